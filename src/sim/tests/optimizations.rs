@@ -1,5 +1,5 @@
-//! Tests that three optimizations do not change a run: lazy watch delivery, compacting idle kubelet pod workers, and
-//! aggregating the endpoints of large workloads.
+//! Tests that optimizations do not change a run: lazy watch delivery, compacting idle kubelet pod workers, and the
+//! shortcuts of the traffic model.
 
 use std::path::PathBuf;
 
@@ -60,6 +60,23 @@ at = "3m"
 name = "kubeadm"
 "#;
 
+/// Clients on nodes and in pods, with pods that stop before and after their endpoints are removed.
+const CALLERS_SCENARIO: &str = r#"
+schema = 1
+cluster.version = { from = "1.33.4", to = "1.34.2" }
+node_pool = [{ name = "workers", count = 4 }, { name = "clients", count = 2, upgrade = false, runs_apps = false }]
+strategy.name = "eks-managed"
+[app.web]
+replicas = 3
+readiness = { period = "2s" }
+traffic.users = { from = "pool:clients", rps = 200 }
+traffic.agents = { from = "pool:workers", rps = 200 }
+[app.api]
+replicas = 2
+latency = "300ms"
+traffic.web = { from = "app:web", rps = 200 }
+"#;
+
 /// The trace hash and event count of a run whose cluster model is modified by `change` before it starts.
 fn trace_hash_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{scenario_name}.toml"));
@@ -90,6 +107,22 @@ proptest! {
     }
 
     #[test]
+    fn skipping_the_accounting_of_losses_while_none_is_possible_does_not_change_the_run(
+        pre_stop in prop::sample::select(&["0s", "200ms", "20s"][..]),
+        kind in prop::sample::select(&["node-power-off", "node-link-cut", "kube-proxy-restart"][..]),
+        at in 1_u32..1_500,
+        seed in 1_u64..1_000,
+    ) {
+        let fault = format!("fault=[{{kind='{kind}',target='workers-3',at='{at}s'}}]");
+        let overrides = [format!("app.*.pre_stop='{pre_stop}'"), fault];
+        let scenario = scenario::parse("callers.toml", CALLERS_SCENARIO, &overrides, None).unwrap();
+        let quick = run_with_modified_world(&scenario, seed, |_| {});
+        let full = run_with_modified_world(&scenario, seed, World::disable_traffic_shortcuts);
+        prop_assert_eq!(quick.digest, full.digest);
+        prop_assert_eq!(quick.requests, full.requests);
+    }
+
+    #[test]
     fn compacting_idle_pod_workers_does_not_change_the_run(
         name in prop::sample::select(&CONTAINER_LIFECYCLE_SCENARIO_NAMES[..]), seed in 1_u64..1_000
     ) {
@@ -109,8 +142,8 @@ fn aggregating_endpoints_of_a_large_workload_does_not_change_the_run() {
         scenario::parse("crowd.toml", LARGE_WORKLOAD_SCENARIO, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let mut lost = 0;
     for seed in 1..=2 {
-        let [crowded, listed] =
-            [|_: &mut World| {}, World::lists_crowds].map(|change| run_with_modified_world(&scenario, seed, change));
+        let [crowded, listed] = [|_: &mut World| {}, World::disable_traffic_shortcuts]
+            .map(|change| run_with_modified_world(&scenario, seed, change));
         assert_eq!((&crowded.digest, crowded.events), (&listed.digest, listed.events), "seed {seed}");
         let counts = |it: &Requests| (it.sent, it.ok, it.lost, it.in_flight, it.by_cause.clone());
         assert_eq!(counts(&crowded.requests), counts(&listed.requests), "seed {seed}");

@@ -366,11 +366,10 @@ impl World {
     pub fn wakes_workers(&mut self) {
         self.kubelets.wake_workers();
     }
-    /// For tests: tracks the destinations of client requests pod by pod instead of in aggregate. Outcomes must not
-    /// change.
+    /// For tests: recomputes the outcomes of requests in full after every change. Results must not change.
     #[cfg(test)]
-    pub fn lists_crowds(&mut self) {
-        self.traffic.lists_crowds(&mut ctx!(self));
+    pub fn disable_traffic_shortcuts(&mut self) {
+        self.traffic.disable_shortcuts(&mut ctx!(self));
     }
     /// Whether the cluster has changed in a way that upgrade tools can see since the last [`World::take_changes`].
     pub(crate) fn has_unseen_changes(&self) -> bool {

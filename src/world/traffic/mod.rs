@@ -374,9 +374,12 @@ impl Traffic {
         // first sync. It takes a share of the total request rate, so that sync affects the clients on all nodes.
         self.count_requests_on((!is_first).then_some(node), &changes.groups, ctx);
         let (routing, backends) = (&self.routing_tables, &self.backends);
-        changes
-            .groups
-            .retain(|id| is_first || !self.groups[*id].try_incremental_sync(node, from, to, routing, backends, ctx));
+        changes.groups.retain(|id| {
+            let group = &mut self.groups[*id];
+            is_first
+                || !(group.try_reroute(node, routing, backends, ctx)
+                    || group.try_incremental_sync(node, from, to, routing, backends, ctx))
+        });
         self.recompute_outcomes_on(Some(node), &changes.groups, ctx);
     }
     fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
@@ -401,11 +404,10 @@ impl Traffic {
     fn is_cpu_contended(&self) -> bool {
         self.backends.cpus_contended
     }
-    /// For tests: always stores a request share per pod, even if thousands of pods have equal shares. Results must not
-    /// change.
+    /// For tests: turns off `groups::even_shares` and `groups::reroute`. Results must not change.
     #[cfg(test)]
-    pub fn lists_crowds(&mut self, ctx: &mut Ctx<'_>) {
-        self.backends.forces_per_pod_shares = true;
+    pub fn disable_shortcuts(&mut self, ctx: &mut Ctx<'_>) {
+        self.backends.disables_shortcuts = true;
         let all: Vec<GroupId> = self.groups.ids().collect();
         self.recompute_connect_outcomes(&all, ctx);
     }

@@ -141,7 +141,8 @@ impl ClientRequestOutcomeProbabilities {
     }
 }
 
-fn request_fractions_by_pod(client: &Client, backends: &Backends) -> Vec<PackedPodRequestFraction> {
+/// How the client's answered requests are distributed over pods, sorted.
+pub(crate) fn request_fractions_by_pod(client: &Client, backends: &Backends) -> Vec<PackedPodRequestFraction> {
     let target = |via: Option<NodeId>| {
         via.filter(|_| client.location == ClientLocation::Outside)
             .map_or(LbNodesTraversed::Direct, LbNodesTraversed::Node)

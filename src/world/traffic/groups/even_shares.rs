@@ -81,7 +81,7 @@ impl ClientGroup {
             && !backends.dns_down
             && !backends.node_local_apps.contains(self.app)
             && !backends.may_return_errors
-            && !backends.forces_per_pod_shares;
+            && !backends.disables_shortcuts;
         if is_possible {
             let pods = |client: &Client| {
                 let reached = client.connect_outcomes.successes.iter().map(|(path, _)| path.pod);

@@ -5,6 +5,7 @@ pub(super) mod downstream;
 pub(super) mod even_shares;
 pub(super) mod interruptions;
 pub(super) mod interval_outcomes;
+mod reroute;
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -321,8 +322,10 @@ impl ClientGroup {
         for location in gone {
             self.remove_client(location, backends, ledger, ctx);
         }
-        for location in locations {
-            self.add_client(location, backends, ctx);
+        for (index, location) in locations.into_iter().enumerate() {
+            if self.clients.get(index).is_none_or(|client| client.location != location) {
+                self.add_client(location, backends, ctx);
+            }
         }
     }
     /// Adds or removes the node's client, according to the node's power and kube-proxy rules.

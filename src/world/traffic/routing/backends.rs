@@ -44,9 +44,8 @@ pub(crate) struct Backends {
     /// Whether any pod has been created from a faulty template that slows its responses.
     pub(crate) has_slow_replica_set: bool,
     pub(crate) has_had_slow_pod: bool,
-    /// For tests: always store a request share per pod, even if thousands of pods have equal shares. Results must not
-    /// change.
-    pub(crate) forces_per_pod_shares: bool,
+    /// For tests: turns off `groups::even_shares` and `groups::reroute`. Results must not change.
+    pub(crate) disables_shortcuts: bool,
 }
 
 /// The state of a pod's process. Kept to 12 bytes, because entries of deleted pods stay for the whole run.

@@ -300,16 +300,7 @@ impl RoutingTables {
             self.rules[app].remove(&node);
         }
     }
-    /// Sets `changes.groups` to the client groups that use the node's kube-proxy rules for any of `changes.apps`.
-    #[inline]
-    fn fill_affected_groups(&self, node: NodeId, changes: &mut ProxyRuleChanges) {
-        changes.groups.clear();
-        let rules = changes.apps.iter().filter_map(|app| self.tracked_proxy_rules(node, *app));
-        changes.groups.extend(rules.flat_map(|rules| &rules.client_groups));
-        changes.groups.sort_unstable();
-        changes.groups.dedup();
-    }
-    /// Fills `changes` with what changes on the node between EndpointSlice revisions `from` and `to`.
+    /// Fills `changes` with the workloads and pods that change on the node between revisions `from` and `to`.
     pub(crate) fn collect_proxy_rule_changes(
         &self,
         node: NodeId,
@@ -331,23 +322,25 @@ impl RoutingTables {
                 changes.apps.dedup();
             }
         }
-        self.fill_affected_groups(node, changes);
     }
-    /// Updates the node's kube-proxy rules from EndpointSlice revision `from` to `to`. `changes` is the result of
-    /// [`RoutingTables::collect_proxy_rule_changes`]. Returns whether an iptables nat table commit is now pending,
-    /// because a workload gained its first endpoint. Always false for the node's first sync and for an eBPF proxy.
+    /// Updates the node's kube-proxy rules from EndpointSlice revision `from` to `to`, and adds their users to
+    /// `changes`, the result of [`RoutingTables::collect_proxy_rule_changes`]. Returns whether an iptables nat table
+    /// commit is now pending, because a workload gained its first endpoint. Always false for the node's first sync and
+    /// for an eBPF proxy.
     pub(crate) fn update_proxy_rules(
         &mut self,
         node: NodeId,
-        changes: &ProxyRuleChanges,
+        changes: &mut ProxyRuleChanges,
         from: Revision,
         to: Revision,
         ctx: &Ctx<'_>,
     ) -> bool {
         let (pods, touched, falls_back) = (ctx.store.pods(), &changes.pods, uses_terminating_endpoints(node, ctx));
         let mut gains_first = false;
+        changes.groups.clear();
         for &app in &changes.apps {
             let Some(rules) = self.rules[app].get_mut(&node) else { continue };
+            changes.groups.extend(&rules.client_groups);
             let (view, same_pods) = (&mut rules.view, &mut rules.last_sync_kept_destinations);
             if from == Revision(0) {
                 (*view, *same_pods) = (EndpointView::for_node(node, app, to, &mut self.pods, ctx), false);
@@ -372,6 +365,10 @@ impl RoutingTables {
                 gains_first = true;
             }
         }
+        if changes.apps.len() > 1 {
+            changes.groups.sort_unstable();
+            changes.groups.dedup();
+        }
         gains_first
     }
     /// Whether the node's new connections to the workload go to the same pods as before the last kube-proxy sync.
@@ -383,9 +380,11 @@ impl RoutingTables {
     pub(crate) fn pending_nat_changes(&self, node: NodeId) -> ProxyRuleChanges {
         let mut apps = self.nodes.get(node).map_or_else(Vec::new, |rules| rules.awaiting_nat_commit.clone());
         apps.retain(|app| self.node_endpoint_view(node, *app).is_some_and(EndpointView::awaits_nat_commit));
-        let mut changes = ProxyRuleChanges { apps, ..ProxyRuleChanges::default() };
-        self.fill_affected_groups(node, &mut changes);
-        changes
+        let rules = apps.iter().filter_map(|app| self.tracked_proxy_rules(node, *app));
+        let mut groups: Vec<GroupId> = rules.flat_map(|rules| &rules.client_groups).copied().collect();
+        groups.sort_unstable();
+        groups.dedup();
+        ProxyRuleChanges { apps, groups, pods: Vec::new() }
     }
     /// Records that kube-proxy has committed the node's iptables nat table, so connections are forwarded.
     pub(crate) fn commit_nat_table(&mut self, node: NodeId) {

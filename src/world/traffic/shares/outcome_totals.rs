@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::request_shares::{ClientCountsByPodRequestFraction, PodRequestFraction};
+use super::request_shares::{ClientCountsByPodRequestFraction, PackedPodRequestFraction, PodRequestFraction};
 use crate::world::ids::NodeId;
 use crate::world::traffic::clients::client::{ClientLocation, ClientRequestOutcomeProbabilities};
 use crate::world::traffic::requests::time_at_risk::PodAndLossCause;
@@ -35,6 +35,10 @@ impl ClientOutcomeTotals {
             self.subtract_failures(location, old);
             self.add_client(location, new);
         }
+    }
+    /// Like `replace_client`, if only the client's distribution of requests over pods has changed.
+    pub(crate) fn replace_shares(&mut self, old: &[PackedPodRequestFraction], new: &[PackedPodRequestFraction]) {
+        self.shares.replace(old, new);
     }
     fn add_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomeProbabilities) {
         for (risk, share) in &contribution.failures {

@@ -120,22 +120,20 @@ impl ClientCountsByPodRequestFraction {
     }
 }
 
-fn normalized_fractions(fractions_with_client_counts: &[(PackedPodRequestFraction, u32)]) -> Arc<[PodRequestFraction]> {
-    let routes = || {
-        fractions_with_client_counts
-            .chunk_by(|(one, _), (other, _)| one.lb_target_and_pod_bits() == other.lb_target_and_pod_bits())
-    };
-    let part = |route: &[(PackedPodRequestFraction, u32)]| {
-        route.iter().map(|(share, count)| share.unpack_scaled_by(*count).fraction).sum::<f64>()
-    };
-    let (count, all) = routes().fold((0, 0.0), |(count, all), route| (count + 1, all + part(route)));
-    let mut routes = routes();
-    // Iterating over a range has a known length, which lets `collect` fill the `Arc` without a temporary `Vec`.
-    let next_share = |_: usize| {
-        let route = routes.next().unwrap_or(fractions_with_client_counts);
-        PodRequestFraction { fraction: part(route) / all, ..route[0].0.unpack_scaled_by(1) }
-    };
-    (0..count).map(next_share).collect()
+fn normalized_fractions(share_counts: &[(PackedPodRequestFraction, u32)]) -> Arc<[PodRequestFraction]> {
+    let mut routes: Vec<PodRequestFraction> = Vec::with_capacity(share_counts.len());
+    let mut last_route = None;
+    for &(share, count) in share_counts {
+        let part = share.unpack_scaled_by(count);
+        match routes.last_mut() {
+            Some(route) if last_route == Some(share.lb_target_and_pod_bits()) => route.fraction += part.fraction,
+            Some(_) | None => routes.push(part),
+        }
+        last_route = Some(share.lb_target_and_pod_bits());
+    }
+    let total: f64 = routes.iter().map(|route| route.fraction).sum();
+    routes.iter_mut().for_each(|route| route.fraction /= total);
+    routes.into()
 }
 
 /// Skips the leading items that equal `share`, and returns their number.
