@@ -61,6 +61,14 @@ impl Dist {
         }
     }
 
+    /// Like [`Dist::sample`], for a stream that is used once. It is faster but larger, so it is for the hottest loops.
+    #[inline(always)]
+    pub(crate) fn sample_once(&self, mut draw: Draw) -> Span {
+        let Dist::Uniform { low, high } = *self else { return self.sample_without_inlining(&mut { draw }) };
+        draw.prime();
+        low + draw.span_below(high - low)
+    }
+
     #[inline(never)]
     fn sample_without_inlining(&self, draw: &mut Draw) -> Span {
         match *self {
@@ -154,15 +162,16 @@ impl PrecomputedDist {
         match self.dist {
             Dist::LogNormal { median, .. } if self.sigma > 0.0 => {
                 let mut shares = [0.0; N];
-                shares.iter_mut().enumerate().for_each(|(place, share)| *share = draw(place).open_unit());
+                for (place, share) in shares.iter_mut().enumerate() {
+                    let mut draw = draw(place);
+                    draw.prime();
+                    *share = draw.open_unit();
+                }
                 let mut powers = normal::standard_normal_quantiles(shares);
                 powers.iter_mut().for_each(|power| *power *= self.sigma);
                 return scale_by_exp(median, powers);
             }
-            Dist::Uniform { low, high } => {
-                places.for_each(|(place, value)| *value = low + draw(place).span_below(high - low))
-            }
-            dist => places.for_each(|(place, value)| *value = dist.sample(&mut draw(place))),
+            dist => places.for_each(|(place, value)| *value = dist.sample_once(draw(place))),
         }
         values
     }

@@ -107,37 +107,54 @@ fn next_philox_key(stream: &mut ChaCha8Rng) -> PhiloxKey {
 
 impl Draw {
     /// Returns the next 64 random bits.
-    #[inline]
+    #[inline(always)]
     pub fn bits(&mut self) -> u64 {
         let count = self.values_drawn;
         self.values_drawn += 1;
+        if self.key.is_some() {
+            self.prime_without_inlining();
+        }
         match count {
-            0 => self.first_random_u64(),
+            0 => self.counter_or_output[0],
             _ => mix(self.counter_or_output[1].wrapping_add(count.wrapping_mul(SPLITMIX64_INCREMENT))),
         }
     }
 
     #[inline(never)]
-    fn first_random_u64(&mut self) -> u64 {
+    fn prime_without_inlining(&mut self) {
+        self.prime();
+    }
+
+    /// Computes the stream's Philox block now, which changes no value. Inlined into a loop over streams, this lets the
+    /// processor compute several blocks at once.
+    #[inline(always)]
+    pub(crate) fn prime(&mut self) {
         if let Some(key) = self.key.take() {
             self.counter_or_output = philox::philox_random_block(key, self.counter_or_output);
         }
-        self.counter_or_output[0]
     }
 
     /// Returns a uniformly distributed integer in `0..n`, or 0 if `n` is 0.
     ///
     /// Uses the unbiased multiply-and-reject method (Lemire, ACM TOMACS 29(1), 2019).
-    #[inline]
+    #[inline(always)]
     pub fn below(&mut self, n: u64) -> u64 {
         let mut product = u128::from(self.bits()) * u128::from(n);
         if (product as u64) < n {
-            let too_low = n.wrapping_neg() % n;
-            while (product as u64) < too_low {
-                product = u128::from(self.bits()) * u128::from(n);
-            }
+            (*self, product) = self.redraw_if_biased(product, n);
         }
         (product >> 64) as u64
+    }
+
+    /// Takes the stream by value, so that the callers of [`Draw::below`] can keep it in registers.
+    #[cold]
+    #[inline(never)]
+    fn redraw_if_biased(mut self, mut product: u128, n: u64) -> (Draw, u128) {
+        let too_low = n.wrapping_neg() % n;
+        while (product as u64) < too_low {
+            product = u128::from(self.bits()) * u128::from(n);
+        }
+        (self, product)
     }
 
     /// Returns a uniformly distributed float in `[0, 1)` with 53 random bits.
@@ -153,7 +170,7 @@ impl Draw {
     }
 
     /// Returns a uniformly distributed duration in `[0, limit)` with nanosecond resolution, or zero if `limit` is zero.
-    #[inline]
+    #[inline(always)]
     pub fn span_below(&mut self, limit: Span) -> Span {
         Span::nanos(self.below(limit.as_nanos()))
     }

@@ -99,6 +99,17 @@ impl ChangeLog {
         later.take_while(move |entry| entry.revision <= to).map(|entry| entry.modified_object)
     }
 
+    /// The objects modified by `latest`, the revision of the last write.
+    #[inline]
+    pub(super) fn changes_of_latest(&self, latest: Revision) -> impl Iterator<Item = ModifiedObject> + '_ {
+        let latest = revision_as_u32(latest);
+        let mut start = self.entries.len();
+        while start > 0 && self.entries[start - 1].revision == latest {
+            start -= 1;
+        }
+        (start..self.entries.len()).map(|index| self.entries[index].modified_object)
+    }
+
     /// The changes to one node and its pods after revision `from`, up to and including `to`. Returns `None` only if the
     /// log was compacted after `from`, or if one of those changes was dropped from it.
     pub(super) fn node_changes_between(

@@ -270,7 +270,7 @@ impl Store {
     /// The objects that the latest write modified, limited to those that fit in the change log.
     #[inline]
     pub(crate) fn objects_in_last_write(&self) -> impl Iterator<Item = ModifiedObject> + '_ {
-        self.log.changes_between(Revision(self.revision.0 - 1), self.revision)
+        self.log.changes_of_latest(self.revision)
     }
 
     /// Pods whose endpoint changed after `from`, up to and including `to`, oldest first and possibly with duplicates.

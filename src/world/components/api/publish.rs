@@ -115,7 +115,7 @@ impl Api {
         let kubelet = kubelet.and_then(|node| self.watchers.kubelets.get(node).copied().flatten());
         for client in [manager.filter(|_| controllers), scheduling.filter(|_| scheduler), kubelet].into_iter().flatten()
         {
-            self.schedule_watch_delivery(client, revision, false, ctx);
+            self.schedule_watch_delivery(client, revision, ctx);
         }
         if proxies {
             if let Some(log) = &mut self.watchers.log {
@@ -123,7 +123,10 @@ impl Api {
             }
             for index in 0..self.watchers.endpoint_watchers.len() {
                 let client = self.watchers.endpoint_watchers[index];
-                self.schedule_watch_delivery(client, revision, at_work(client), ctx);
+                match at_work(client) && !self.watchers.buffering_disabled {
+                    true => self.buffer_watch_delivery(client, ctx.now, revision, ctx),
+                    false => self.schedule_watch_delivery(client, revision, ctx),
+                }
             }
         }
     }
@@ -139,20 +142,25 @@ impl Api {
         let buffered = self.watchers.buffered_deliveries[client].iter();
         let arrived = buffered.take_while(|(at, _)| *at <= ctx.now).last().map(|(_, revision)| *revision);
         if has_watch && ctx.cursor(client).max(arrived.unwrap_or_default()) < revision {
-            self.schedule_watch_delivery(client, revision, false, ctx);
+            self.schedule_watch_delivery(client, revision, ctx);
         }
     }
 
-    fn schedule_watch_delivery(&mut self, client: ClientId, revision: Revision, is_busy: bool, ctx: &mut Ctx<'_>) {
-        let Some(at) = self.draw_arrival(client, ctx.now, ctx) else { return };
-        match is_busy && !self.watchers.buffering_disabled {
-            true => self.watchers.buffered_deliveries[client].push_back((at, revision)),
-            false => ctx.at(at, Event::Api(ApiEvent::Delivers { client, revision })),
+    fn schedule_watch_delivery(&mut self, client: ClientId, revision: Revision, ctx: &mut Ctx<'_>) {
+        if let Some(at) = self.draw_arrival(client, ctx.now, ctx) {
+            ctx.at(at, Event::Api(ApiEvent::Delivers { client, revision }));
+        }
+    }
+
+    #[inline(always)]
+    fn buffer_watch_delivery(&mut self, client: ClientId, sent: Time, revision: Revision, ctx: &Ctx<'_>) {
+        if let Some(at) = self.draw_arrival(client, sent, ctx) {
+            self.watchers.buffered_deliveries[client].push_back((at, revision));
         }
     }
 
     /// Returns when a watch event that is sent at `sent` reaches the client, or `None` if the client has no watch.
-    #[inline]
+    #[inline(always)]
     fn draw_arrival(&mut self, client: ClientId, sent: Time, ctx: &Ctx<'_>) -> Option<Time> {
         let api_client = &self.clients[client];
         let ConnectionState::Connected(master) = api_client.connection else { return None };
@@ -161,7 +169,7 @@ impl Api {
         }
         let from = self.watch_ready_at(client, master, sent, ctx);
         let (last_arrival, deliveries) = self.watchers.last_delivery_and_count[client];
-        let delay = ctx.spec.timings.watch.sample(&mut ctx.draw(Purpose::WatchDelay, api_client.name, deliveries));
+        let delay = ctx.spec.timings.watch.sample_once(ctx.draw(Purpose::WatchDelay, api_client.name, deliveries));
         let at = last_arrival.max(from + delay);
         self.watchers.last_delivery_and_count[client] = (at, deliveries + 1);
         Some(at)
@@ -190,9 +198,7 @@ impl Api {
         let name = self.clients[client].name;
         let draw = || ctx.draw(Purpose::WatchDelay, name.part(1), ctx.store.revision().0);
         for &(sent, revision) in log.read(client, ctx.now, draw) {
-            if let Some(at) = self.draw_arrival(client, sent, ctx) {
-                self.watchers.buffered_deliveries[client].push_back((at, revision));
-            }
+            self.buffer_watch_delivery(client, sent, revision, ctx);
         }
         self.watchers.log = Some(log);
     }

@@ -48,11 +48,16 @@ impl Api {
 
     /// Returns the earliest time at which the client's watch on this API server can deliver an event that is
     /// sent at `sent`.
+    #[inline]
     pub(super) fn watch_ready_at(&self, client: ClientId, server_id: MasterId, sent: Time, ctx: &Ctx<'_>) -> Time {
+        let is_ready = self.servers[server_id].watch_caches_ready_at <= sent;
+        if is_ready { sent } else { self.first_delivery_at(client, server_id, ctx) }
+    }
+
+    /// When the client's watch starts to deliver, on an API server that is still filling its watch caches.
+    #[cold]
+    fn first_delivery_at(&self, client: ClientId, server_id: MasterId, ctx: &Ctx<'_>) -> Time {
         let (server, api_client) = (&self.servers[server_id], &self.clients[client]);
-        if server.watch_caches_ready_at <= sent {
-            return sent;
-        }
         let refused = Behaviour::of(server.version).refuses_until_cached;
         let mut draw = ctx.draw(Purpose::CacheSync, api_client.name, u64::from(server.liveness_generation));
         server.watch_caches_ready_at + if refused { draw.span_below(REJECTED_WATCH_RETRY_AFTER) } else { Span::ZERO }

@@ -71,7 +71,7 @@ struct KubeProxy {
 impl KubeProxy {
     fn durations<'c>(&self, ctx: &Ctx<'c>) -> impl Fn(u32) -> Span + use<'c> {
         let (name, draws, dist) = (self.name, ctx.draws, &ctx.spec.timings.proxy_sync);
-        move |count| dist.sample(&mut draws.at(Purpose::ProxySync as u16, name, u64::from(count)))
+        move |count| dist.sample_once(draws.at(Purpose::ProxySync as u16, name, u64::from(count)))
     }
 
     fn awaits(&mut self, revision: Revision) {

@@ -56,13 +56,14 @@ impl SyncLoop {
         goal: Option<Revision>,
         duration: &impl Fn(u32) -> Span,
     ) -> Option<Time> {
-        let mut arrivals = arrivals.iter().take_while(|(at, _)| *at <= until).peekable();
+        let mut next = 0;
         loop {
             let due = match self.stage {
                 Stage::Stopped | Stage::Idle => Time::NEVER,
                 Stage::Waiting(at) | Stage::Running(at, _) => at,
             };
-            if let Some(&(at, revision)) = arrivals.next_if(|(at, _)| *at < due) {
+            if let Some(&(at, revision)) = arrivals.get(next).filter(|(at, _)| *at < due && *at <= until) {
+                next += 1;
                 if revision > self.heard {
                     self.hear(at, revision, duration);
                 }
@@ -86,6 +87,7 @@ impl SyncLoop {
     }
 
     /// Handles a watch event: requests a sync, unless one is pending.
+    #[inline]
     pub(super) fn hear(&mut self, now: Time, revision: Revision, duration: &impl Fn(u32) -> Span) {
         self.heard = revision;
         if self.stage == Stage::Idle {
@@ -93,6 +95,7 @@ impl SyncLoop {
         }
     }
 
+    #[inline]
     fn request(&mut self, now: Time, duration: &impl Fn(u32) -> Span) {
         match self.limiter.take(1, now).max(self.allowed_at) {
             at if at <= now => self.start(now, duration),
@@ -100,6 +103,7 @@ impl SyncLoop {
         }
     }
 
+    #[inline]
     fn start(&mut self, now: Time, duration: &impl Fn(u32) -> Span) {
         self.count += 1;
         self.stage = Stage::Running(now + duration(self.count), self.heard);

@@ -65,6 +65,12 @@ impl<'a> PodSchedulingFilters<'a> {
         self.pod_filter.has_no_rules() && self.volume.allows_any_node()
     }
 
+    /// Whether a node that the cache has as feasible also passes the filters that depend on more than the node.
+    pub(super) fn passes_uncached(&self, node: NodeId) -> bool {
+        self.volume.rejecting_filter(node, &self.snapshot.node_infos[node]).is_none()
+            && self.pod_filter.first_violated_rule(node).is_none()
+    }
+
     pub(super) fn rejecting_filter(&self, node: NodeId) -> Option<Filter> {
         self.rejecting_filter_for(node, &self.snapshot.cache.nodes[node.index()])
     }

@@ -103,7 +103,7 @@ impl NodePicker {
         let (class, pod_counts) = (cache.node_scores_for_workload(app), cache.pod_counts(app));
         let (start, cache_suffices) =
             (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node_state());
-        let fits = |node: &NodeId| filters.rejecting_filter(*node).is_none();
+        let fits = |node: &NodeId| filters.passes_uncached(*node);
         let feasible_in_block = |block: NodeBitmask| {
             let feasible_mask = class.scores_of_node_block(block.block_index).feasible_mask();
             let open = NodeBitmask { bits: block.bits & feasible_mask, ..block };
