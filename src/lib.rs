@@ -61,6 +61,11 @@
 #[cfg(any(test, feature = "cli"))]
 extern crate self as rollproof;
 
+/// The unit tests use the allocator of the `rollproof` binary, because it makes simulations faster.
+#[cfg(all(test, feature = "cli"))]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[cfg_attr(not(rollproof_internals), doc(hidden))]
 pub mod api;
 #[cfg_attr(not(rollproof_internals), doc(hidden))]

@@ -12,6 +12,8 @@ pub mod quantity;
 pub(crate) mod text_width;
 pub mod time;
 pub(crate) mod vec_growth;
+mod vec_map;
+mod vec_set;
 pub mod version;
 pub(crate) mod words;
 
@@ -25,6 +27,8 @@ pub use pages::Pages;
 pub use pool::SlotPool;
 pub use quantity::{IntOrPercent, Rate, Ratio};
 pub use time::{Span, Time};
+pub(crate) use vec_map::VecMap;
+pub(crate) use vec_set::VecSet;
 pub use version::Version;
 
 /// Returns the number of cases for a property test whose default is `default_cases`. Setting `PROPTEST_CASES` above

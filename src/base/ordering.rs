@@ -35,22 +35,29 @@ impl<T> DynSort<T> for [T] {
 /// The swaps that sort `len` elements, which `compare` identifies by their original index.
 #[inline(never)]
 fn swaps_to_sort(len: usize, compare: &mut dyn FnMut(usize, usize) -> Ordering) -> Vec<(usize, usize)> {
-    let mut sources: Vec<usize> = (0..len).collect();
-    sources.sort_by(|a, b| compare(*a, *b));
+    let mut sources: Vec<u32> = (0..len as u32).collect();
+    sources.sort_by(|a, b| compare(*a as usize, *b as usize));
     let mut swaps = Vec::new();
+    apply_permutation(&mut sources, &mut |a, b| swaps.push((a, b)));
+    swaps
+}
+
+/// Calls `swap` so that each position gets the element whose index `sources` has there. Leaves `sources` counting from
+/// 0.
+#[inline(never)]
+pub(super) fn apply_permutation(sources: &mut [u32], swap: &mut dyn FnMut(usize, usize)) {
     // Follow each cycle of the permutation. A finished position is marked by setting `sources[at] = at`.
-    for start in 0..len {
+    for start in 0..sources.len() {
         let mut at = start;
         loop {
-            let source = std::mem::replace(&mut sources[at], at);
+            let source = std::mem::replace(&mut sources[at], at as u32) as usize;
             if source == start {
                 break;
             }
-            swaps.push((at, source));
+            swap(at, source);
             at = source;
         }
     }
-    swaps
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@
 //! reports a conflict between a variable and a flag instead of preferring the flag, and ignores `ROLLPROOF_SET` when
 //! `--set` is given. So the command line is parsed twice: alone, and then with only the variables that apply.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::path::Path;
 
@@ -17,7 +16,7 @@ use super::aliases;
 use super::args::{
     Args, Command, KUBE_CONTEXT_ENV_VAR, SCENARIO_OVERRIDES_ENV_VAR, ScenarioArgs, help, on_off_flag_parser,
 };
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::cli::input::source::input_is_scenario;
 
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
@@ -141,7 +140,7 @@ fn map_args(command: clap::Command, change: &dyn Fn(Arg) -> Arg) -> clap::Comman
     command.mut_args(change).mut_subcommands(|subcommand| map_args(subcommand, change))
 }
 
-fn ids_given_on_command_line(matches: &ArgMatches) -> BTreeSet<&str> {
+fn ids_given_on_command_line(matches: &ArgMatches) -> VecSet<&str> {
     let ids = matches.ids().map(clap::Id::as_str);
     let own = ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine));
     own.chain(matches.subcommand().into_iter().flat_map(|(_, matches)| ids_given_on_command_line(matches)))
@@ -149,7 +148,7 @@ fn ids_given_on_command_line(matches: &ArgMatches) -> BTreeSet<&str> {
 }
 
 /// Returns the names of the environment variables that supply a value to this subcommand, keyed by clap argument id.
-fn effective_env_vars(subcommand: Option<&str>, arg_ids_on_command_line: &BTreeSet<&str>) -> BTreeMap<String, String> {
+fn effective_env_vars(subcommand: Option<&str>, arg_ids_on_command_line: &VecSet<&str>) -> VecMap<String, String> {
     let root = Args::command();
     let own = subcommand.and_then(|name| root.find_subcommand(name)).into_iter().flat_map(clap::Command::get_arguments);
     let in_use = |arg: &Arg| {

@@ -4,11 +4,9 @@
 //! consistency error may be caused only by that default. Such an error is therefore hidden if it is at the invalid
 //! value or in the same section of the file.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::diagnostic::{Diagnostic, Diagnostics, InputLocation, Severity, code};
 use super::value::{Table, Value, ValueKind};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 
 /// A section of a TOML file: the index of a top-level key and, optionally, of a table under that key, such as one
 /// workload under `app`.
@@ -28,7 +26,7 @@ impl Diagnostics {
                 && malformed_indexes.binary_search(&at).is_err()
         };
         let may_follow = problems.iter().enumerate().map(may_follow).collect_vec();
-        let parts = if may_follow.contains(&true) { toml_sections_by_location(root) } else { BTreeMap::new() };
+        let parts = if may_follow.contains(&true) { toml_sections_by_location(root) } else { VecMap::new() };
         let is_mistake =
             |(problem, follower): &(&Diagnostic, &bool)| !**follower && problem.severity == Severity::Error;
         let mistakes =
@@ -37,7 +35,7 @@ impl Diagnostics {
         let follows = |place: &InputLocation| {
             mistakes.contains(place) || parts.get(place).is_some_and(|part| broken.contains(part))
         };
-        let mut seen = BTreeSet::new();
+        let mut seen = VecSet::new();
         let mut may_follow = may_follow.into_iter();
         problems.retain(|problem| {
             let follows = may_follow.next() == Some(true) && follows(&problem.place);
@@ -46,8 +44,8 @@ impl Diagnostics {
     }
 }
 
-fn toml_sections_by_location(root: &Table) -> BTreeMap<InputLocation, TopLevelKeyAndSubtableIndexes> {
-    let mut parts = BTreeMap::new();
+fn toml_sections_by_location(root: &Table) -> VecMap<InputLocation, TopLevelKeyAndSubtableIndexes> {
+    let mut parts = VecMap::new();
     for (top, (key, value)) in root.entries.iter().enumerate() {
         parts.insert(key.place, (top, None));
         index_sections(value, (top, None), &mut parts);
@@ -59,7 +57,7 @@ fn toml_sections_by_location(root: &Table) -> BTreeMap<InputLocation, TopLevelKe
 fn index_sections(
     value: &Value,
     section: TopLevelKeyAndSubtableIndexes,
-    section_by_location: &mut BTreeMap<InputLocation, TopLevelKeyAndSubtableIndexes>,
+    section_by_location: &mut VecMap<InputLocation, TopLevelKeyAndSubtableIndexes>,
 ) {
     section_by_location.insert(value.place, section);
     // A table or array directly under a top-level key starts its own section of the file. Any other value stays in the

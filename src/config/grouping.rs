@@ -1,7 +1,7 @@
 //! Groups diagnostics that report the same mistake in several places, so that it is shown once.
 
 use super::diagnostic::{Diagnostic, InputLocation, Severity};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 
 pub(super) struct DiagnosticGroup {
     pub(super) problem: Diagnostic,
@@ -11,7 +11,7 @@ pub(super) struct DiagnosticGroup {
 /// Groups diagnostics whose text differs only in table names and values. Groups are ordered by first occurrence.
 pub(super) fn group_similar_problems(problems: Vec<Diagnostic>) -> Vec<DiagnosticGroup> {
     let mut groups: Vec<DiagnosticGroup> = Vec::new();
-    let mut known: std::collections::BTreeMap<(Severity, &'static str, String), usize> = Default::default();
+    let mut known: VecMap<(Severity, &'static str, String), usize> = Default::default();
     for problem in problems {
         let help = grouping_key(problem.help.as_deref().unwrap_or_default());
         let words = format!("{}\n{help}", grouping_key(&problem.message));

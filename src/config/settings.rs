@@ -1,7 +1,6 @@
 //! Declarative settings. One declaration drives the typed reader here and the schema and manual in `manual.rs`.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 
 use super::diagnostic::{Diagnostics, InputLocation};
 use super::item::Item;
@@ -12,7 +11,7 @@ use super::resource::Resource;
 use super::source::Sources;
 use super::table::parse;
 use super::value::Table;
-use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span};
+use crate::base::{Collect, IntOrPercent, Rate, Ratio, Span, VecMap};
 use crate::engine::Dist;
 
 /// The declaration of a named, configurable item, such as an upgrade strategy, a fault kind or a metric.
@@ -216,7 +215,7 @@ impl Setting {
     fn default_setting_value(&self) -> SettingValue {
         thread_local! {
             /// Parsed defaults, by setting key and default text. Every workload and node pool asks for the same ones.
-            static SETTING_DEFAULT_CACHE: RefCell<BTreeMap<[&'static str; 2], Table>> = RefCell::default();
+            static SETTING_DEFAULT_CACHE: RefCell<VecMap<[&'static str; 2], Table>> = RefCell::default();
         }
         let problems = Diagnostics::new();
         let read = SETTING_DEFAULT_CACHE.with_borrow_mut(|parsed| {

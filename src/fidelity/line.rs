@@ -120,7 +120,7 @@ fn parse_measurement(place: &str, text: &str) -> Result<Measurement, Measurement
         None => return Err(problem("`experiment` is missing".to_owned())),
     };
     let mut params: BTreeMap<String, Value> = match object.remove("params") {
-        Some(Value::Object(params)) => params.into_iter().collect_map(),
+        Some(Value::Object(params)) => params.into_iter().collect_plain(),
         None => BTreeMap::new(),
         Some(_) => return Err(problem("`params` must be a JSON object".to_owned())),
     };

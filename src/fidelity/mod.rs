@@ -17,8 +17,6 @@ pub mod row;
 mod simulate;
 pub mod width;
 
-use std::collections::BTreeMap;
-
 use experiments::{CATALOG, Experiment, ExperimentScenario};
 use judge::{MeasuredValue, MetricSamples};
 use line::{Measurement, MeasurementError, MeasurementErrors};
@@ -31,7 +29,7 @@ use row::Metrics;
 pub use simulate::{FidelityError, FidelityOptions, Progress};
 
 use self::UnusableMeasurement::{Invalid, UnknownExperimentOrParam};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::config::nearest;
 use crate::sim::MODEL_VERSION;
 
@@ -94,7 +92,7 @@ pub fn known_cases(
 }
 
 fn group_by_experiment_setup(lines: Vec<Measurement>) -> (Vec<ExperimentConfig>, Vec<UnusableMeasurement>) {
-    let (mut found, mut refused) = (BTreeMap::<(usize, ExperimentScenario), ExperimentConfig>::new(), Vec::new());
+    let (mut found, mut refused) = (VecMap::<(usize, ExperimentScenario), ExperimentConfig>::new(), Vec::new());
     for line in lines {
         match resolve_measurement(&line) {
             Ok((place, experiment, plan, rows)) => {
@@ -186,7 +184,7 @@ pub fn compare(
 /// Pairs the real-cluster and simulated values of each metric of one experiment configuration. The metrics are in the
 /// order in which the simulation reports them.
 fn pair_samples(case: &ExperimentConfig, simulated: &[Metrics], first_repetition: usize) -> Vec<MetricSamples> {
-    let mut seen = std::collections::BTreeSet::new();
+    let mut seen = VecSet::new();
     let all_rows = simulated.iter().take(1).chain(&case.measured_metrics).flat_map(|rows| &rows.0);
     let distinct_rows = all_rows.filter(|row| seen.insert(row.name.as_str()));
     let act = longest_step_secs(case);

@@ -1,12 +1,10 @@
 //! Pod lifecycle metrics: the times of each pod's startup and shutdown events, and the intervals between them.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 
 use super::row::MetricCategory::Pods;
 use super::row::{Metrics, least, most};
-use crate::base::{Collect, Time};
+use crate::base::{Collect, Time, VecMap};
 use crate::observe::trace::Trace;
 use crate::world::ids::PodId;
 use crate::world::messages::Fact;
@@ -34,7 +32,7 @@ type EventTimeGetter = fn(&PodLifecycleEventSecs) -> Option<f64>;
 
 /// Returns the lifecycle times of every pod that has an event at or after `action_time` in the trace.
 pub(super) fn simulated_pod_times(trace: &Trace, action_time: Time) -> Vec<PodLifecycleEventSecs> {
-    let mut pods = BTreeMap::<PodId, PodLifecycleEventSecs>::new();
+    let mut pods = VecMap::<PodId, PodLifecycleEventSecs>::new();
     for record in trace.records.iter().filter(|record| record.at >= action_time) {
         let at = Some(record.at.since(action_time).as_secs_f64());
         let mut first = |pod: PodId, place: fn(&mut PodLifecycleEventSecs) -> &mut Option<f64>| {

@@ -7,14 +7,12 @@
 //! Losses before the experiment's action come from conntrack entries left by the previous repetition. The simulated
 //! cluster has none, so a measured first or last loss from before the action is not compared.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::line::Measurement;
 use super::row::{MetricCategory, Metrics};
-use crate::base::{Id, Span, Time};
+use crate::base::{Id, Span, Time, VecMap};
 use crate::observe::trace::{Record, Trace};
 use crate::sim::Outcome;
 use crate::world::messages::{Fact, LossCause};
@@ -69,9 +67,9 @@ impl FailureKind {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(super) struct ClientRequestStats {
-    counts: BTreeMap<String, u64>,
-    first: BTreeMap<String, f64>,
-    last: BTreeMap<String, f64>,
+    counts: VecMap<String, u64>,
+    first: VecMap<String, f64>,
+    last: VecMap<String, f64>,
     pub(super) sent: u64,
 }
 
@@ -92,7 +90,7 @@ impl LostRequests {
 }
 
 pub(super) fn append_measured_requests(client_stats: &ClientRequestStats, rows: &mut Metrics) {
-    let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
+    let mut lost = VecMap::<FailureKind, LostRequests>::new();
     for (name, &count) in client_stats.counts.iter().filter(|(name, _)| *name != "ok") {
         let (first, last) = (client_stats.first.get(name).copied(), client_stats.last.get(name).copied());
         lost.entry(FailureKind::from_result_name(name)).or_default().add_losses(count, first, last);
@@ -120,7 +118,7 @@ const IN_FLIGHT_TOLERANCE_SECS: f64 = 0.1;
 
 /// Appends the request metrics of a simulated run, with times relative to `action_time`.
 pub(super) fn append_simulated_requests(outcome: &Outcome, trace: &Trace, action_time: Time, rows: &mut Metrics) {
-    let mut lost = BTreeMap::<FailureKind, LostRequests>::new();
+    let mut lost = VecMap::<FailureKind, LostRequests>::new();
     for record in &trace.records {
         if let Fact::RequestsLost { loss, count, since, .. } = record.fact {
             let (first, last) = send_range_secs(record, since, count);
@@ -153,7 +151,7 @@ fn send_range_secs(record: &Record, since: Time, count: u64) -> (f64, f64) {
     (from + gap, to - gap)
 }
 
-fn append_outcomes(success_count: u64, lost: &BTreeMap<FailureKind, LostRequests>, rows: &mut Metrics) {
+fn append_outcomes(success_count: u64, lost: &VecMap<FailureKind, LostRequests>, rows: &mut Metrics) {
     rows.count(MetricCategory::Requests, SUCCESSFUL_REQUESTS_METRIC, success_count);
     let of = |kind: FailureKind| lost.get(&kind).copied().unwrap_or_default();
     for kind in FailureKind::ALL.into_iter().filter(|kind| *kind != FailureKind::Other || of(*kind).count > 0) {

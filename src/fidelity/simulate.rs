@@ -1,8 +1,8 @@
 //! Simulates each experiment configuration with many seeds in parallel. The results are the same as for sequential
 //! runs.
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use rayon::prelude::*;
@@ -13,7 +13,7 @@ use super::public::{self, PUBLIC, PublishedCase, PublishedCaseError};
 use super::report::PublishedResult;
 use super::row::Metrics;
 use super::{ExperimentConfig, pair_samples};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, RunOptions};
 
@@ -77,7 +77,7 @@ pub(super) fn simulate_experiments(
 ) -> Result<Vec<Vec<MetricSamples>>, FidelityError> {
     let FidelityOptions { seeds, progress, .. } = work;
     let pool = thread_pool(work.jobs)?;
-    let plans: BTreeSet<(&str, &ExperimentScenario)> =
+    let plans: VecSet<(&str, &ExperimentScenario)> =
         cases.iter().map(|case| (case.experiment.name, &case.plan)).collect_set();
     let (total, done) = (plans.len() as u64 * seeds, AtomicU64::new(0));
     let mut simulated: BTreeMap<(&str, &ExperimentScenario), Vec<Metrics>> = BTreeMap::new();

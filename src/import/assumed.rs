@@ -1,14 +1,13 @@
 //! Writes the scenario's `[assumed]` table, which lists the values that the manifests lack and the import had to guess,
 //! such as start-up times. The upgrade is later simulated again with more pessimistic values for them.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::apps::scheduling::node_sizing::{ESTIMATED_NODE_COUNT_REASON, ESTIMATED_NODE_SIZE_REASON};
 use super::apps::scheduling::volumes::MISSING_CLAIM_REASON;
 use super::apps::workloads::NO_REPLICAS_REASON;
 use super::output::tables::{Header, LineValue, Origin, ScenarioTable, TomlLine, toml_array};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 
 const ASSUMPTIONS_TOML_TABLE_HEADER: &str = "
 # Assumptions that are tested with worse values. An entry stops applying once you
@@ -44,7 +43,7 @@ pub(super) fn has_estimated_count(table: &ScenarioTable) -> bool {
 /// The values that the import had to assume. Maps a topic, such as `start-up`, and an assumed value to the names of
 /// the workloads or node pools that have that value.
 #[derive(Default)]
-struct AssumedValuesByTopic(BTreeMap<&'static str, BTreeMap<String, Vec<LineValue>>>);
+struct AssumedValuesByTopic(VecMap<&'static str, VecMap<String, Vec<LineValue>>>);
 
 impl AssumedValuesByTopic {
     fn add_assumption(&mut self, topic: &'static str, values: String, workload_or_pool: Option<&str>) {

@@ -1,6 +1,5 @@
 //! Finds the parts of a directory that are deployed apart from each other, so that the user can choose one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use super::checks::duplicates::conflicting_files;
@@ -9,7 +8,7 @@ use super::objects::{Object, ObjectFilter};
 use super::sources::files::InputFiles;
 use super::sources::kustomize::normalize_path;
 use super::sources::read::filtered_sorted_objects;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 
 #[derive(Debug)]
 pub(crate) struct Environments {
@@ -37,7 +36,7 @@ struct Layout<'a> {
     /// The normalized path of each file, by index.
     paths: Vec<PathBuf>,
     /// The resources of each kustomization, by its directory.
-    resources: BTreeMap<&'a Path, &'a [PathBuf]>,
+    resources: VecMap<&'a Path, &'a [PathBuf]>,
 }
 
 /// Whether `--render` can follow the object to others.
@@ -76,11 +75,11 @@ impl<'a> Layout<'a> {
     }
 
     /// The kustomizations that no other one includes, each with all files and directories that it includes.
-    fn roots(&self) -> Vec<(&'a Path, BTreeSet<&'a Path>)> {
+    fn roots(&self) -> Vec<(&'a Path, VecSet<&'a Path>)> {
         let included = self.resources.values().flat_map(|it| it.iter().map(PathBuf::as_path)).collect_set();
         let mut roots = Vec::new();
         for root in self.resources.keys().copied().filter(|it| !included.contains(it)) {
-            let mut reached = BTreeSet::new();
+            let mut reached = VecSet::new();
             let mut pending = vec![root];
             while let Some(folder) = pending.pop() {
                 let resources = self.resources.get(folder).copied().unwrap_or_default();
@@ -108,7 +107,7 @@ impl<'a> Layout<'a> {
     fn overlays(&self) -> Vec<PathBuf> {
         let workloads = self.objects.iter().filter(|it| it.kind.defines_pods_or_nodes());
         let roots = self.roots();
-        let mut overlays = BTreeSet::new();
+        let mut overlays = VecSet::new();
         for file in workloads.map(|it| self.path_of(it)).collect_set() {
             let users = roots.iter().filter(|(_, reached)| reached.contains(file)).collect_vec();
             if users.len() > 1 {
@@ -119,10 +118,10 @@ impl<'a> Layout<'a> {
     }
 
     /// For each file that conflicts with another, the largest directory around it without a conflict, or else itself.
-    fn conflicting_parts(&self, directories: &[PathBuf]) -> BTreeSet<&Path> {
+    fn conflicting_parts(&self, directories: &[PathBuf]) -> VecSet<&Path> {
         let directories = directories.iter().map(|it| normalize_path(it)).collect_vec();
-        let mut files = BTreeSet::new();
-        let mut mixed = BTreeSet::new();
+        let mut files = VecSet::new();
+        let mut mixed = VecSet::new();
         for pair in conflicting_files(&self.objects, self.files) {
             let [first, second] = pair.map(|index| self.paths[index as usize].as_path());
             files.extend([first, second]);
@@ -133,7 +132,7 @@ impl<'a> Layout<'a> {
         parts.filter(|part| part.exists()).collect_set()
     }
 
-    fn among(&self, parts: &BTreeSet<&Path>) -> Option<Environments> {
+    fn among(&self, parts: &VecSet<&Path>) -> Option<Environments> {
         let having = |test: fn(&Object<'_>) -> bool| {
             let found = parts.iter().filter(|part| self.objects_in(part).any(test));
             found.map(|part| part.to_path_buf()).collect_vec()

@@ -1,9 +1,8 @@
 //! Errors and warnings of an import. They never quote a line of the input, which may contain a password.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::{DiagnosticRecord, Diagnostics, Sources, escaped, records};
 
 /// The error and warning codes of an import. Codes are stable and are never reused for another meaning.
@@ -94,7 +93,7 @@ pub(super) fn dedup_messages(messages: Vec<Message>) -> Vec<Message> {
 /// Merges messages that differ only in their location into one that names the first few locations.
 pub(super) fn merge_locations(messages: Vec<Message>) -> Vec<Message> {
     const MAX_LOCATIONS_PER_MESSAGE: usize = 3;
-    let mut places: BTreeMap<(bool, &str, &str, Option<&str>), Vec<&str>> = BTreeMap::new();
+    let mut places: VecMap<(bool, &str, &str, Option<&str>), Vec<&str>> = VecMap::new();
     let mut order = Vec::new();
     for message in &messages {
         let same = (message.is_error, message.code, &*message.text, message.help.as_deref());

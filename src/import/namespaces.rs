@@ -1,9 +1,7 @@
 //! Objects without `metadata.namespace`. They get one only when they are applied, so a reference between such an object
 //! and one that has a namespace may resolve in the cluster although it does not in the manifests.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::apps::network::routes::collect_backend_names;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
@@ -126,7 +124,7 @@ fn references<'a>(object: &Object<'a>) -> Vec<(Option<&'a str>, Target<'a>)> {
     } else if matches!(object.kind, Kind::Quota | Kind::LimitRange) {
         found.push((own, Target::Pods(Selector::default())));
     } else if matches!(object.kind, Kind::Ingress | Kind::Route) {
-        let mut backends = BTreeSet::new();
+        let mut backends = VecSet::new();
         if let Some(spec) = yaml.field("spec") {
             collect_backend_names(spec, own.unwrap_or_default(), &mut backends);
         }
@@ -147,8 +145,8 @@ fn references<'a>(object: &Object<'a>) -> Vec<(Option<&'a str>, Target<'a>)> {
 struct Targets<'a> {
     /// Each object, with the labels of its pods.
     objects: Vec<(Object<'a>, Labels<'a>)>,
-    by_name: BTreeMap<&'a str, Vec<usize>>,
-    by_label_value: BTreeMap<&'a str, Vec<usize>>,
+    by_name: VecMap<&'a str, Vec<usize>>,
+    by_label_value: VecMap<&'a str, Vec<usize>>,
     workloads: Vec<usize>,
 }
 

@@ -1,7 +1,5 @@
 //! The result of an import: the scenario, counts of read, assumed and unsupported values, and a summary by kind.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
 use serde_json::json;
 
@@ -15,8 +13,8 @@ use super::output::tables::{Origin, ScenarioTable};
 use super::output::toml_output::render_scenario;
 use super::sources::files::{InputFiles, SkippedFile};
 use super::workload::Workload;
-use crate::base::Collect;
 use crate::base::words::counted;
+use crate::base::{Collect, VecMap};
 use crate::config::escaped;
 use crate::import::syntax::file_names::FileNames;
 
@@ -70,7 +68,7 @@ pub(super) fn build_import_result(
     gaps: Vec<UnsimulatedInputWithFileAndLine>,
     ledger: Ledger,
 ) -> Imported {
-    let mut kinds: BTreeMap<(Kind, &str), usize> = BTreeMap::new();
+    let mut kinds: VecMap<(Kind, &str), usize> = VecMap::new();
     for object in objects {
         *kinds.entry((object.kind, object.kind_name)).or_default() += 1;
     }
@@ -169,7 +167,7 @@ impl Imported {
         for (word, count, kind) in &self.object_counts_by_kind {
             text.push_str(&format!("{count:>6}  {:<widest$}  {}\n", escaped(word), kind.describe_how_imported()));
         }
-        let mut reasons: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut reasons: VecMap<&str, usize> = VecMap::new();
         self.skipped.iter().for_each(|file| *reasons.entry(file.reason).or_default() += 1);
         for (reason, count) in reasons {
             let noun = if count == 1 { "file" } else { "files" };

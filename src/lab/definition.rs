@@ -1,10 +1,9 @@
 //! A lab as its folder defines it: the task, the files, what a student may change, and how the result is checked.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecMap};
 
 /// The name of the scenario file in a lab that does not use Kubernetes manifests.
 pub(crate) const LAB_SCENARIO_FILE_NAME: &str = "plan.toml";
@@ -18,7 +17,7 @@ pub(crate) const README_FILE: &str = "README.md";
 pub(crate) const LAB_ID_FILE: &str = "lab.id";
 
 /// The contents of text files, by file name.
-pub(crate) type FileSet = BTreeMap<String, String>;
+pub(crate) type FileSet = VecMap<String, String>;
 
 pub(crate) fn is_yaml_file_name(name: &str) -> bool {
     name.ends_with(".yaml") || name.ends_with(".yml")
@@ -57,7 +56,7 @@ pub(crate) struct LabDefinition {
     /// The starting files that the reference solution changes, with their new contents.
     pub(crate) solution_files: FileSet,
     /// What a student may change in each starting file. Other files are locked.
-    pub(crate) editable: BTreeMap<String, StudentEditableKeys>,
+    pub(crate) editable: VecMap<String, StudentEditableKeys>,
     pub(crate) limits: Vec<SettingLimit>,
     pub(crate) checks: Vec<SolutionCheck>,
     /// Steps on the way to a solution, which show progress and do not affect the grade.

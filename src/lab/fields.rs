@@ -1,10 +1,8 @@
 //! Looks up values in TOML and YAML files by dotted path, and detects a student's changes to keys that a lab does not
 //! allow editing.
 
-use std::collections::BTreeMap;
-
 use super::definition::is_yaml_file_name;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse, render_wrapped};
 use crate::import::InputFiles;
 
@@ -22,9 +20,9 @@ type KeyPath = Vec<String>;
 pub(super) struct FileValuesByKeyPath {
     /// The file's leaf values by key path: scalars, lists whose elements have no `name`, and empty tables. A path has
     /// several values if two Kubernetes objects or list elements share a name.
-    values: BTreeMap<KeyPath, Vec<Value>>,
+    values: VecMap<KeyPath, Vec<Value>>,
     /// For each list whose elements have a `name` field, those names in file order.
-    table_name_order: BTreeMap<KeyPath, Vec<String>>,
+    table_name_order: VecMap<KeyPath, Vec<String>>,
 }
 
 pub(super) fn is_toml_or_yaml(file_name: &str) -> bool {

@@ -1,14 +1,12 @@
 //! Parses the files of a lab folder into a [`LabDefinition`], and reports all their errors at once.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::definition::{
     CountOrDuration, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabCheckCondition, LabDefinition,
     LabHint, LabQuestion, README_FILE, RUNBOOK_FILE, SettingLimit, SolutionCheck, StartingFileEdit,
     StudentEditableKeys, is_yaml_file_name,
 };
 use super::fields;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::config::{
     Diagnostic, Diagnostics, InputLocation, Item, Reader, Sources, ValueKind, code, nearest, parse, render_wrapped,
 };
@@ -114,7 +112,7 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     lab.checks = root.optional("check").tables().into_iter().map(|it| read_check(it, "message", start)).collect_vec();
     lab.goals = root.optional("goal").tables().into_iter().map(|it| read_check(it, "text", start)).collect_vec();
     lab.hints = root.optional("hint").tables().into_iter().map(|it| read_lab_hint(it, start)).collect_vec();
-    let mut keys = BTreeSet::new();
+    let mut keys = VecSet::new();
     lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect_vec();
     root.finish();
 }
@@ -132,8 +130,8 @@ fn starting_file<'f>(name: &str, item: &Item<'_>, start: &'f FileSet) -> Option<
     start.get(name)
 }
 
-fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> BTreeMap<String, StudentEditableKeys> {
-    let mut editable = BTreeMap::new();
+fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> VecMap<String, StudentEditableKeys> {
+    let mut editable = VecMap::new();
     for (file, item) in table.entries() {
         if starting_file(&file.name, &item, start).is_none() {
             continue;
@@ -219,7 +217,7 @@ pub(crate) fn unix_newlines(text: &str) -> String {
 }
 
 /// Reads one question of a lab, and reports an error if its key is among `keys`, those of the earlier questions.
-fn read_question(mut table: Reader<'_>, keys: &mut BTreeSet<String>) -> LabQuestion {
+fn read_question(mut table: Reader<'_>, keys: &mut VecSet<String>) -> LabQuestion {
     let item = table.required("key");
     let key = trimmed_string(&item);
     if !keys.insert(key.clone()) && item.is_string() {

@@ -1,7 +1,6 @@
 //! Grades a student's lab solution. Checks, in order: forbidden edits, answers to questions, limits on settings, a
 //! short `prove` search, and the lab's own conditions.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 
@@ -10,7 +9,7 @@ use super::definition::{LAB_ANSWERS_FILE, LabDefinition, LabQuestion};
 use super::fields::parse_toml;
 use super::submission::{LabSubmission, ScenarioWithWarnings};
 use super::{checks, limits, requirements};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::prove::batch::catch_run_failure;
 use crate::prove::counterexample::Counterexample;
 use crate::prove::{ExecOptions, NoJournal, Proof, ProveOptions, SearchFailure, search};
@@ -75,18 +74,18 @@ pub(crate) struct LabGrader<'a> {
     explains_failures: bool,
     /// Caches grading results, so that identical solutions are simulated once. The key is the lab's `name`, `folder`
     /// and `is_first_edition`, and the hash of the student's scenario.
-    cached_results: BTreeMap<(String, Option<PathBuf>, bool, String), Option<MissedLabGoal>>,
+    cached_results: VecMap<(String, Option<PathBuf>, bool, String), Option<MissedLabGoal>>,
 }
 
 impl<'a> LabGrader<'a> {
     /// A grader that explains each failure with a counterexample. Setting `stop` interrupts it.
     pub(crate) const fn new_explaining_failures(stop: &'a AtomicBool) -> LabGrader<'a> {
-        LabGrader { cancel_flag: stop, explains_failures: true, cached_results: BTreeMap::new() }
+        LabGrader { cancel_flag: stop, explains_failures: true, cached_results: VecMap::new() }
     }
 
     /// Creates a grader that saves time by not explaining failures, for callers that only need pass or fail.
     pub(crate) const fn new_pass_fail_only(stop: &'a AtomicBool) -> LabGrader<'a> {
-        LabGrader { cancel_flag: stop, explains_failures: false, cached_results: BTreeMap::new() }
+        LabGrader { cancel_flag: stop, explains_failures: false, cached_results: VecMap::new() }
     }
 
     pub(crate) fn grade(

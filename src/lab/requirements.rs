@@ -1,11 +1,9 @@
 //! Checks that apply to a student's solution in every lab, such as that all nodes end up upgraded. Without them, a
 //! solution could avoid every outage by not upgrading anything.
 
-use std::collections::BTreeSet;
-
 use super::definition::LabDefinition;
 use super::grade::LAB_GRADING_RUN_SEED;
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
 use crate::sim::{self, FinishedRun, Outcome};
@@ -84,8 +82,8 @@ fn check_nodes_upgraded(scenario: &Scenario, trace: &Trace) -> Option<String> {
     (!old.is_empty()).then(|| format!("the upgrade finished, but these nodes do not run {to}: {}", old.join(", ")))
 }
 
-fn stopped_nodes(trace: &Trace) -> BTreeSet<NodeId> {
-    let mut gone = BTreeSet::new();
+fn stopped_nodes(trace: &Trace) -> VecSet<NodeId> {
+    let mut gone = VecSet::new();
     for record in &trace.records {
         match record.fact {
             Fact::MachineStopping { node } | Fact::MachineOff { node } | Fact::NodeDeleted { node } => {

@@ -306,7 +306,7 @@ fn endpoint_removal_causes(trace: &Trace, effect_index: usize) -> BTreeSet<usize
         return BTreeSet::new();
     };
     let subjects = ObjectsInCausalChain::from_event(&trace.records[removal].fact, trace);
-    collect_cause_indices(subjects, trace, removal).into_iter().chain([removal]).collect_set()
+    collect_cause_indices(subjects, trace, removal).into_iter().chain([removal]).collect_plain()
 }
 
 /// Walks back through the trace from the event at `effect_index` to an upgrade step or fault. Returns the indices of

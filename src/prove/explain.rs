@@ -1,9 +1,7 @@
 //! Traces a violation back to its root cause, as an indented chain of events with times and upstream references.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::reference::reference;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::observe::propagation_outage::{EndpointPropagationOutage, longest_loss_window};
 use crate::observe::trace::{Record, Trace};
 use crate::observe::{laws, tell};
@@ -120,7 +118,7 @@ fn explain_prolonged_risk(trace: &Trace, found: EndpointPropagationOutage) -> Ve
 
 /// The chain of events behind each etcd member that is down, followed by the loss of quorum.
 fn explain_quorum_loss(trace: &Trace, last_record_index: usize) -> Vec<CausalStep> {
-    let mut down = BTreeMap::new();
+    let mut down = VecMap::new();
     for (record_index, record) in trace.records[..=last_record_index].iter().enumerate() {
         if let Fact::MemberStopped { member } = record.fact {
             down.insert(member, record_index);
@@ -171,7 +169,7 @@ fn explain_blocked_upgrade(finished: &FinishedRun) -> Vec<CausalStep> {
 
 /// The trace index of the last refused eviction of a pod that was not deleted afterwards.
 fn last_refused_eviction(trace: &Trace) -> Option<usize> {
-    let mut gone = BTreeSet::new();
+    let mut gone = VecSet::new();
     trace.records.iter().rposition(|record| match record.fact {
         Fact::EvictionRefused { pod, .. } => !gone.contains(&pod),
         Fact::PodDeleting { pod } | Fact::PodGone { pod } => {

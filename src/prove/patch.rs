@@ -49,7 +49,7 @@ use super::remedies::change::CUSTOM_RESOURCE_FIELD;
 use super::review::{Concluded, ProgressAndCancellation};
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use super::survey::{Extent, Request, Survey};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::config::Setting;
 use crate::config::table::value_of;
 #[cfg(feature = "cli")]
@@ -258,7 +258,7 @@ impl Patch {
 
     /// The new replica count of each workload that had one replica, by title. The first of `notes` names them.
     #[cfg(feature = "cli")]
-    pub(crate) const fn scaled_from_one(&self) -> &std::collections::BTreeMap<String, u64> {
+    pub(crate) const fn scaled_from_one(&self) -> &VecMap<String, u64> {
         &self.draft.scaled_from_one
     }
 

@@ -22,7 +22,7 @@ use super::policy::Policy;
 use super::runs::cases::Cases;
 use super::runs::tally::RunTotals;
 use super::table::Table;
-use crate::base::{Collect, DynSort, Span};
+use crate::base::{Collect, DynSort, Span, VecMap};
 use crate::scenario::Scenario;
 use crate::scenario::stress::Stress;
 use crate::sim::Evidence;
@@ -211,7 +211,7 @@ impl NoUpgradeComparison {
     /// Compares each combination of fault kinds in `stages` with and without the upgrade. The combination to which the
     /// upgrade adds the most time at risk of dropping requests comes first.
     pub(super) fn per_combination(stages: &[ProofStage]) -> Vec<NoUpgradeComparison> {
-        let mut kinds: BTreeMap<&String, FaultTimeAtRisk> = BTreeMap::new();
+        let mut kinds: VecMap<&String, FaultTimeAtRisk> = VecMap::new();
         for (faults, ordinary) in stages.iter().flat_map(|stage| &stage.tally.ordinary) {
             kinds.entry(faults).or_default().merge_keeping_worst(*ordinary);
         }

@@ -3,7 +3,6 @@
 //!
 //! Most runs are reduced to a [`Sample`]. The few that a report quotes are simulated again in full.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 
 use super::decision::{self, Waive};
@@ -17,7 +16,7 @@ use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, non
 use super::runs::seeds::SeedResults;
 use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
 use super::table::{Case, Column, Key, MEASURED_CASES, Sample, Table};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::scenario::Scenario;
 use crate::scenario::stress::Stress;
 use crate::sim::caveats::Caveats;
@@ -77,7 +76,7 @@ pub(super) struct Failures {
     /// The lowest seed that does not hold.
     pub(super) first: Option<u64>,
     /// The workloads whose clients were at risk in a run that does not hold.
-    pub(super) affected: BTreeSet<String>,
+    pub(super) affected: VecSet<String>,
     mildest_refuted: Option<Case>,
     mildest_undecided: Option<Case>,
 }
@@ -222,7 +221,7 @@ struct Summary {
     totals: RunSummary,
     figures: SeedResults,
     lows: PlaneLows,
-    affected: BTreeSet<String>,
+    affected: VecSet<String>,
 }
 
 struct Tally {
@@ -340,8 +339,8 @@ impl Runs<'_> {
     /// Moves the findings of `shown` into the table, and quotes the mildest run of each other finding.
     fn quote(&self, table: &mut Table, shown: &mut Outcome, options: RunOptions<'_>) -> Result<(), SearchFailure> {
         let quoted = shown.findings.iter().map(Key::of_finding).collect_set();
-        let mut missing = BTreeSet::new();
-        let mut cases = BTreeSet::new();
+        let mut missing = VecSet::new();
+        let mut cases = VecSet::new();
         for harm in table.harms().filter(|harm| !quoted.contains(&harm.key)) {
             // An accepted finding is worth no extra run if it exceeds its limit in another.
             if !harm.key.is_accepted || !table.has_harm(&Key { is_accepted: false, ..harm.key.clone() }) {

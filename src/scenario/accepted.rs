@@ -1,12 +1,10 @@
 //! Findings that the scenario's `accept` list tolerates. They are still reported, but do not fail the upgrade.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use super::context::ReadContext;
 use super::{ObjectName, Scenario, gaps};
-use crate::base::{Collect, IdVec};
+use crate::base::{Collect, IdVec, VecMap, VecSet};
 use crate::config::{Diagnostic, Item, code, matches_wildcard, nearest};
 use crate::observe::laws::{self, ACCEPTABLE_INVARIANTS};
 use crate::world::ids::AppId;
@@ -71,11 +69,11 @@ impl Severity {
 /// The findings that `accept` names, apart from pre-flight problems.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AcceptList {
-    findings: BTreeSet<(AppId, Severity)>,
+    findings: VecSet<(AppId, Severity)>,
     /// For those of `findings` that only an ambiguous name covers, that name.
-    ambiguous: BTreeMap<(AppId, Severity), String>,
+    ambiguous: VecMap<(AppId, Severity), String>,
     /// The invariants of the whole cluster that may be violated.
-    invariants: BTreeSet<&'static str>,
+    invariants: VecSet<&'static str>,
 }
 
 impl AcceptList {
@@ -121,7 +119,7 @@ pub(super) struct Acceptable<'a> {
     pub(super) spec: &'a Spec,
     pub(super) objects: &'a IdVec<AppId, ObjectName>,
     /// The ids of gaps and pre-flight problems.
-    pub(super) other_ids: BTreeSet<&'a str>,
+    pub(super) other_ids: VecSet<&'a str>,
     /// Whether the scenario alone shows that a workload blocks the drain.
     pub(super) is_blocker: &'a dyn Fn(AppId) -> bool,
 }
@@ -149,8 +147,8 @@ impl Acceptable<'_> {
     }
 
     /// The workloads by `NAMESPACE/NAME`, by `KIND NAMESPACE/NAME` and by their name in the scenario.
-    fn subjects(&self) -> BTreeMap<String, Vec<AppId>> {
-        let mut subjects: BTreeMap<String, Vec<AppId>> = BTreeMap::new();
+    fn subjects(&self) -> VecMap<String, Vec<AppId>> {
+        let mut subjects: VecMap<String, Vec<AppId>> = VecMap::new();
         for (app, object) in self.objects.entries() {
             subjects.entry(object.qualified()).or_default().push(app);
             subjects.entry(object.to_string()).or_default().push(app);
@@ -160,7 +158,7 @@ impl Acceptable<'_> {
     }
 
     /// Adds the finding with this id. Ignores the id of a gap or a pre-flight problem.
-    fn add_id(&self, list: &mut AcceptList, id: &str, subjects: &BTreeMap<String, Vec<AppId>>) -> Result<(), Refusal> {
+    fn add_id(&self, list: &mut AcceptList, id: &str, subjects: &VecMap<String, Vec<AppId>>) -> Result<(), Refusal> {
         let Some((severity, subject)) = Severity::split_finding_id(id) else { return Ok(()) };
         if let Some(apps) = subjects.get(subject) {
             let named = self.objects.iter().filter(|object| object.name == subject || object.qualified() == subject);
@@ -201,7 +199,7 @@ impl Refusal {
         Refusal { problem: problem.into(), help: help.into() }
     }
 
-    fn of_id(severity: Severity, subject: &str, subjects: &BTreeMap<String, Vec<AppId>>) -> Refusal {
+    fn of_id(severity: Severity, subject: &str, subjects: &VecMap<String, Vec<AppId>>) -> Refusal {
         if subject == laws::COMPLETION {
             let help = "fix its cause, or record it with --baseline FILE --update-baseline";
             return Refusal::new("the upgrade stops there, so the rest of it would pass untested", help);

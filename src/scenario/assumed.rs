@@ -3,12 +3,10 @@
 //! Each entry repeats the guessed values and names the workloads, client groups or node pools that have them. An entry
 //! stops applying to one of these once the user edits or overrides its value.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Map, Value as Json, json};
 
 use super::BackgroundActor;
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::config::printed::printed_value;
 use crate::config::{InputLocation, Item, Reader, SettingValues, SourceId, Table, Value};
 use crate::scenario::settings::json_schema::closed_object_schema;
@@ -344,7 +342,7 @@ pub(crate) fn forget_assumptions(root: &mut Table, spec: &Spec, network: &Networ
 }
 
 /// Removes `subjects` from the entries of `topic` in `[assumed]`.
-pub(super) fn forget_subjects(root: &mut Table, topic: AssumedValueKind, subjects: &BTreeSet<String>) {
+pub(super) fn forget_subjects(root: &mut Table, topic: AssumedValueKind, subjects: &VecSet<String>) {
     let entries = root.child_table_mut(ASSUMED_VALUES_TOML_KEY).and_then(|assumed| assumed.get_mut(topic.id()));
     let Some(entries) = entries.and_then(Value::as_array_mut) else { return };
     entries.retain_mut(|entry| {

@@ -1,11 +1,10 @@
 //! Removes what keeps a workload's pods from being evicted, as an administrator would during the upgrade. Otherwise the
 //! simulation would end at the first blocked eviction, and hide what happens on the remaining nodes.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Scenario, Severity};
-use crate::base::{Collect, Id, IntOrPercent};
+use crate::base::{Collect, Id, IntOrPercent, VecSet};
 use crate::strategy::drain::DrainSettings;
 use crate::world::ids::AppId;
 use crate::world::spec::{
@@ -49,12 +48,12 @@ fn budgets_of(spec: &Spec, app: AppId) -> impl Iterator<Item = &PdbSpec> {
 /// A PodDisruptionBudget that allows evictions stays if the tool refuses the pods for another reason. It also stays if
 /// it covers a workload that is not accepted, whose evictions would still wait for the moved pods.
 pub(super) fn unblock_accepted(
-    accepted: &BTreeSet<AppId>,
+    accepted: &VecSet<AppId>,
     drain: Option<&DrainSettings>,
     spec: &mut Spec,
     ext: &mut SpecExtension,
 ) {
-    let mut released = BTreeSet::new();
+    let mut released = VecSet::new();
     for &app in accepted {
         let is_shared = budgets_of(spec, app).flat_map(|budget| &budget.apps).any(|peer| !accepted.contains(peer));
         let has_other_cause = is_refused(spec, drain, app) || is_annotated(ext, app);
@@ -68,7 +67,7 @@ pub(super) fn unblock_accepted(
 
 /// Takes `apps` out of their PodDisruptionBudgets, which keep their effect on all other workloads. A workload that they
 /// always held gets a budget of its own. Any other gets none, because it blocked on a pod that never became Ready.
-fn release_from_budgets(spec: &mut Spec, apps: &BTreeSet<AppId>) {
+fn release_from_budgets(spec: &mut Spec, apps: &VecSet<AppId>) {
     if apps.is_empty() {
         return;
     }
@@ -105,7 +104,7 @@ fn rule_for_rest(spec: &Spec, rest: &PdbSpec, allowed: u32) -> PdbRule {
 }
 
 /// Removes the workloads' refusals, their operators' PodDisruptionBudgets, and the denials of the webhooks they serve.
-fn remove_other_blockers(spec: &mut Spec, ext: &mut SpecExtension, apps: &BTreeSet<AppId>) {
+fn remove_other_blockers(spec: &mut Spec, ext: &mut SpecExtension, apps: &VecSet<AppId>) {
     for &app in apps {
         remove_refusals(spec, ext, app);
         if let Some(index) = ext.operators.application_index.get(&app) {
@@ -144,7 +143,7 @@ impl Scenario {
     }
 
     /// A copy of this scenario in which nothing blocks the eviction of these workloads' pods.
-    pub(crate) fn without_eviction_blockers(&self, apps: &BTreeSet<AppId>) -> Scenario {
+    pub(crate) fn without_eviction_blockers(&self, apps: &VecSet<AppId>) -> Scenario {
         let mut scenario = self.clone();
         let spec = Arc::make_mut(&mut scenario.spec);
         release_from_budgets(spec, apps);

@@ -1,13 +1,11 @@
 //! The state and the helpers that the parsers of a scenario's tables share.
 
-use std::collections::BTreeSet;
-
 use super::Extensions;
 use super::cloud::ManagedKubernetesCloud;
 use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::settings::section::PresetNameAndCitation;
 use super::settings::section::{SelectedPreset, TableValues};
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecSet};
 use crate::config::{CatalogEntry, Diagnostics, Item, Reader};
 use crate::scenario::settings::key::{Nested, Presets, TableKey};
 
@@ -30,7 +28,7 @@ pub(super) struct ReadContext<'a> {
     pub(super) shutdown_grace: Span,
     /// Descriptions of the defaults, such as the load balancer type, that were chosen to match the cluster's cloud
     /// provider because the scenario did not set them.
-    pub(super) presets: BTreeSet<String>,
+    pub(super) presets: VecSet<String>,
 }
 
 impl ReadContext<'_> {

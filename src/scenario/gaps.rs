@@ -1,15 +1,13 @@
 //! Parts of the imported Kubernetes manifests that cannot be simulated (`[[gap]]` tables), and the `accept` list with
 //! which the user chooses to ignore them.
 
-use std::collections::BTreeSet;
-
 use serde::Serialize;
 
 use super::Severity;
 use super::context::ReadContext;
 use super::preflight::{self, PreflightProblem};
 use super::upgrade::etcd_versions;
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::config::{Diagnostic, Item, Reader, code, matches_wildcard, nearest};
 use crate::scenario::settings::key::{Shape, keys, optional, required};
 
@@ -116,7 +114,7 @@ pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> (Ve
     (gaps, problems)
 }
 
-pub(super) fn acceptable_ids<'a>(gaps: &'a [Gap], problems: &'a [PreflightProblem]) -> BTreeSet<&'a str> {
+pub(super) fn acceptable_ids<'a>(gaps: &'a [Gap], problems: &'a [PreflightProblem]) -> VecSet<&'a str> {
     gaps.iter().map(|gap| gap.id.as_str()).chain(problems.iter().map(|it| it.id.as_str())).collect_set()
 }
 
@@ -134,7 +132,7 @@ fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
 
 /// Returns the id or pattern in one element of `accept`, the problems that the user tolerates. Reports one that names
 /// neither unsimulated input (a `[[gap]]` table) nor a finding such as `outage:shop/redis`.
-fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids: &BTreeSet<&str>) -> Option<&'a str> {
+fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids: &VecSet<&str>) -> Option<&'a str> {
     let id = item.string()?;
     let is_finding = Severity::split_finding_id(id).is_some() || Severity::is_finding_pattern(id);
     // The versions of etcd are read later.

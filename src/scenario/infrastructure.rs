@@ -3,10 +3,8 @@
 //! Instances, node groups and load balancers default to those of the cloud provider that runs the control plane. A
 //! strategy that belongs to no provider would therefore run on different nodes than, say, an EKS strategy.
 
-use std::collections::BTreeSet;
-
 use super::{Extensions, Scenario, assumed, cloud};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Table, Value};
 use crate::strategy::descriptor::Platform;
@@ -45,7 +43,7 @@ pub(super) fn align_providers(base: &Scenario, variants: &mut [&mut Table]) -> V
     // the provider-independent strategies to a managed one.
     let stays_self_hosted =
         base_provider.is_none() && variants.iter().any(|root| !is_portable(root) && provider(root).is_none());
-    let mut notes = BTreeSet::new();
+    let mut notes = VecSet::new();
     for root in variants.iter_mut().filter(|root| is_portable(root) && !has_managed_key(root)) {
         if provider(root).map_or(stays_self_hosted, |provider| provider == common_provider) {
             continue;

@@ -13,7 +13,7 @@ use super::settings::{key_hints, presets};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::{fault, strategy};
 use super::{Extensions, Limits, assumed, runbook, wrong_file_type};
-use crate::base::{Collect, IdVec, Ratio, Span};
+use crate::base::{Collect, IdVec, Ratio, Span, VecMap};
 use crate::config::{
     Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Key, Origin, Override, Severity, SourceId, Sources,
     Table, Value, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
@@ -90,7 +90,7 @@ pub struct Scenario {
     /// The name of the directory, chart or context of an import that names no cluster.
     pub(crate) input_title: Option<String>,
     pub(crate) accept_list: Arc<super::AcceptList>,
-    pub(super) time_at_risk_limits: BTreeMap<AppId, crate::base::Span>,
+    pub(super) time_at_risk_limits: VecMap<AppId, crate::base::Span>,
     /// The parts of the imported Kubernetes manifests that could not be simulated.
     pub gaps: Vec<super::Gap>,
     /// The problems that the import found without a simulation, for any target version.

@@ -25,7 +25,7 @@ use super::workload::parsed::ParsedWorkload;
 use super::workload::workload_limit::collect_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
-use crate::base::{Collect, Id, IdVec, Span};
+use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
 use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, Table, Value, code, matches_wildcard};
 use crate::strategy::checks::skew::SkewPolicy;
@@ -51,7 +51,7 @@ pub(super) struct ParsedScenarioTables {
     pub(super) roles: IdVec<AppId, Option<super::WorkloadRole>>,
     pub(super) object_names: IdVec<AppId, ObjectName>,
     pub(super) accept_list: AcceptList,
-    pub(super) time_at_risk_limits: std::collections::BTreeMap<AppId, crate::base::Span>,
+    pub(super) time_at_risk_limits: VecMap<AppId, Span>,
     pub(super) strategy: SelectedStrategy,
     /// The parsed runbook, if the scenario has one. Set by `runbook::load_runbook`.
     pub(super) runbook: Option<Arc<Runbook>>,
@@ -169,7 +169,7 @@ impl InputGapsAndAssumptions {
         let names = entries.flat_map(|entry| &entry.applies_to).filter_map(|name| name.split_once('/')).collect_set();
         let groups = spec.groups.entries();
         let listed = groups.filter(|(_, it)| names.contains(&(spec.apps[it.app].name.as_str(), it.name.as_str())));
-        listed.map(|(id, _)| id).collect_set()
+        listed.map(|(id, _)| id).collect_plain()
     }
 }
 
@@ -293,7 +293,7 @@ impl<'a> ReadContext<'a> {
             strategy: cloud::strategy_name(root).map(str::to_owned),
             is_kops: cloud::uses_kops_strategy(root),
             shutdown_grace: Span::ZERO,
-            presets: BTreeSet::new(),
+            presets: VecSet::new(),
         }
     }
 

@@ -2,14 +2,13 @@
 //!
 //! If a scenario does not set one of these keys, the commands try it both ways.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
 use super::Scenario;
 use super::assumed::AssumedValueKind;
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecSet};
 use crate::config::printed::printed_value;
 use crate::config::{Key, Reader, Value};
 use crate::engine::Dist;
@@ -233,7 +232,7 @@ impl Scenario {
     /// only if a new pod starts before another old one stops.
     pub(crate) fn unprotected(&self) -> Vec<AppId> {
         let (spec, operators) = (&self.spec, &self.ext.operators);
-        let mut protected: BTreeSet<AppId> = BTreeSet::new();
+        let mut protected: VecSet<AppId> = VecSet::new();
         for budget in &spec.budgets {
             let allowed = spec.evictions_allowed(budget);
             let is_enough = |app: &&AppId| {
@@ -249,7 +248,7 @@ impl Scenario {
         spec.apps.ids().filter(is_exposed).collect_vec()
     }
 
-    fn assumed_start_ups(&self) -> BTreeSet<AppId> {
+    fn assumed_start_ups(&self) -> VecSet<AppId> {
         let assumed = self.assumed.iter().filter(|assumed| assumed.topic == AssumedValueKind::StartUp);
         let names = assumed.flat_map(|assumed| &assumed.applies_to).collect_set();
         self.spec.apps.ids().filter(|app| names.contains(&self.spec.apps[*app].name)).collect_set()

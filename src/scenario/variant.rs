@@ -1,12 +1,10 @@
 //! `[[variant]]`: named changes to a scenario, which `rollproof compare` simulates side by side.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value as Json, json};
 
 use super::context::ReadContext;
 use super::upgrade::strategy;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Diagnostic, InputLocation, Item, Key, Override, Table, Value, ValueKind, code};
 
@@ -34,7 +32,7 @@ pub(super) struct VariantOverride {
 /// Validates the `[[variant]]` names and strategies. The other keys are validated when a variant is built.
 pub(super) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
     ctx.resolved_toml.write_key_if_set(VARIANT_TABLE_KEY, item);
-    let mut seen: BTreeMap<&str, InputLocation> = BTreeMap::new();
+    let mut seen: VecMap<&str, InputLocation> = VecMap::new();
     for mut reader in item.tables() {
         let name_item = reader.required("name");
         for (key, value) in reader.entries() {

@@ -1,9 +1,7 @@
 //! The state in which an upgrade leaves the cluster, and the capacity and maintenance windows that it used.
 
-use std::collections::BTreeMap;
-
 use super::result::outcome::NodeCount;
-use crate::base::{Collect, Id, Span, Time, Version};
+use crate::base::{Collect, Id, Span, Time, VecMap, Version};
 use crate::observe::figures::{RunStatistics, StepSpan};
 use crate::scenario::Scenario;
 use crate::strategy::TargetVersionUse;
@@ -37,12 +35,12 @@ struct TotalAndOutdatedNodeCounts {
 
 /// For each node group that the upgrade left with outdated nodes, counts all its running nodes and the outdated ones.
 /// The key `None` is the control plane, which is included only if at least one of its nodes was upgraded.
-fn outdated_node_groups(world: &World) -> BTreeMap<Option<PoolId>, TotalAndOutdatedNodeCounts> {
+fn outdated_node_groups(world: &World) -> VecMap<Option<PoolId>, TotalAndOutdatedNodeCounts> {
     let (spec, plane) = (world.spec(), &world.spec().control_plane);
     let running = || world.cloud().instances().entries().filter(|(_, instance)| instance.running);
     let covers_plane = running().any(|(_, instance)| instance.pool.is_none() && instance.version > plane.from)
         || has_mixed_control_plane_images(world);
-    let mut groups: BTreeMap<Option<PoolId>, TotalAndOutdatedNodeCounts> = BTreeMap::new();
+    let mut groups: VecMap<Option<PoolId>, TotalAndOutdatedNodeCounts> = VecMap::new();
     for (node, instance) in running() {
         if !instance.pool.map_or(covers_plane, |pool| spec.pools[pool].upgrade) {
             continue;
@@ -100,7 +98,7 @@ pub(super) fn upgraded_node_count(scenario: &Scenario, world: &World) -> u64 {
     let rolls_image = scenario.strategy.rolls_node_image(plane);
     let keeps_plane = scenario.strategy.descriptor().keeps_control_plane_nodes;
     let size = |pool: Option<PoolId>| u64::from(pool.map_or(plane.replicas, |pool| spec.pools[pool].count));
-    let mut counts: BTreeMap<Option<PoolId>, u64> = BTreeMap::new();
+    let mut counts: VecMap<Option<PoolId>, u64> = VecMap::new();
     for (node, instance) in world.cloud().instances().entries() {
         let is_covered = instance.pool.map_or(!(rolls_image && keeps_plane), |pool| spec.pools[pool].upgrade);
         let is_new = if rolls_image { !world.cloud().old_images().contains(node) } else { plane.from != plane.to };
@@ -148,7 +146,7 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
 /// that only hosts simulated clients.
 pub(super) fn final_node_counts(world: &World) -> Vec<NodeCount> {
     let spec = world.spec();
-    let mut counts: BTreeMap<(Option<PoolId>, Version), NodeCount> = BTreeMap::new();
+    let mut counts: VecMap<(Option<PoolId>, Version), NodeCount> = VecMap::new();
     for (node, instance) in world.cloud().instances().entries() {
         let is_users = match instance.pool {
             Some(pool) => world.store().layout().is_visible_to_scheduler(spec, Some(pool)),

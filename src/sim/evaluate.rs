@@ -206,9 +206,9 @@ fn probe_figures(run: &Simulation) -> BTreeMap<String, BTreeMap<String, ProbeFig
             target.map_or(API_LB_PROBE_TARGET_LABEL.to_owned(), |master| format!("master-{}", master.index() + 1))
         };
         let targets = asked.targets(spec.control_plane.replicas).into_iter();
-        (asked.name.clone(), targets.map(|target| (label(target), series(probe, target))).collect_map())
+        (asked.name.clone(), targets.map(|target| (label(target), series(probe, target))).collect_plain())
     };
-    spec.probes.entries().map(of_probe).collect_map()
+    spec.probes.entries().map(of_probe).collect_plain()
 }
 
 /// Converts an invariant violation to a `Reason`, with its causal chain if there is a trace.
@@ -407,7 +407,7 @@ fn application_figures(run: &Simulation) -> BTreeMap<String, ApplicationFigures>
         }
     };
     let all = run.statistics.replicated_apps.0.iter();
-    all.map(|(app, history)| (run.world.spec().apps[*app].name.clone(), figures(history))).collect_map()
+    all.map(|(app, history)| (run.world.spec().apps[*app].name.clone(), figures(history))).collect_plain()
 }
 
 fn collect_pod_statistics(run: &Simulation) -> PodFigures {
@@ -416,7 +416,7 @@ fn collect_pod_statistics(run: &Simulation) -> PodFigures {
     PodFigures {
         moves: run.statistics.moves(),
         max_moves_of_one: run.statistics.apps.iter().map(|app| app.moves_max).max().unwrap_or(0),
-        min_ready: if run.totals_only { BTreeMap::new() } else { names.zip(ready).collect_map() },
+        min_ready: if run.totals_only { BTreeMap::new() } else { names.zip(ready).collect_plain() },
     }
 }
 

@@ -56,7 +56,7 @@ pub(super) fn collect_workload_problems(
             (at_stop.is_held_by_pdb, at_stop.first_refused_eviction) = (true, Some(*refusal));
         }
     }
-    for (app, evidence) in &mut all {
+    for (app, evidence) in all.iter_mut() {
         evidence.scaled_to = availability::scaled_by_hand(&run.statistics, spec, *app).map(|(replicas, _)| replicas);
         evidence.is_failed_job = is_failed_job(world, *app);
         evidence.pending_reason = pod_pending_reason(world, *app).filter(|_| !evidence.is_failed_job);

@@ -1,11 +1,9 @@
 //! Measures how a run affected clients: outages and time at risk of dropping requests. `rollproof prove` compares these
 //! with runs that have the same faults but no upgrade.
 
-use std::collections::BTreeMap;
-
 use super::result::workloads::{ClientDisruption, RunClientImpact};
 use super::simulation::Simulation;
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecMap};
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::figures::StepSpan;
 use crate::world::ids::{AppId, GroupId};
@@ -21,7 +19,7 @@ impl Simulation {
         &self,
         group: GroupId,
         mut harm: ClientDisruption,
-        workloads: &mut BTreeMap<AppId, ClientDisruption>,
+        workloads: &mut VecMap<AppId, ClientDisruption>,
     ) {
         let (spec, servers) = (self.world.spec(), &self.world.store().ext().network.dns_apps);
         let called = spec.groups[group].app;
@@ -44,7 +42,7 @@ impl Simulation {
     /// may explain them.
     pub(super) fn collect_client_impact(&self) -> RunClientImpact {
         let now = self.world.now();
-        let mut workloads: BTreeMap<AppId, ClientDisruption> = BTreeMap::new();
+        let mut workloads: VecMap<AppId, ClientDisruption> = VecMap::new();
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let harm = ClientDisruption { time_at_risk: ledger.exposed, longest_outage: ledger.longest_outage };
             if harm != ClientDisruption::default() {

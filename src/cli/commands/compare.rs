@@ -1,8 +1,6 @@
 //! `rollproof compare`: simulates the variants of a scenario on the same seeds, and writes the reports.
 
-use std::collections::BTreeSet;
-
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use rollproof::prove::ExecOptions;
 use rollproof::prove::compare::{Comparison, RiskOptions, Variant, run_shard};
 use rollproof::prove::drawn::RunMetrics;
@@ -197,7 +195,7 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
 }
 
 /// The strategies for which manifests must be imported again, so that each variant is what `run` simulates.
-fn other_strategies(base: &Scenario, variants: &[Scenario]) -> BTreeSet<&'static str> {
+fn other_strategies(base: &Scenario, variants: &[Scenario]) -> VecSet<&'static str> {
     let names = variants.iter().map(|variant| variant.strategy.name());
     names.filter(|name| ![RUNBOOK_STRATEGY.entry.name, base.strategy.name()].contains(name)).collect_set()
 }

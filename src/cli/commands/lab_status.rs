@@ -1,11 +1,10 @@
 //! `rollproof lab status`: reports the progress of a student or a class. Every solution is checked again, instead of
 //! trusting a stored result.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use rollproof::base::DynSort;
 use rollproof::lab::{
     LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, LabGrader, LabGradingError, LabProgress, LabState,
@@ -79,7 +78,7 @@ fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResu
     let entries = visible_entries(class_dir)?;
     for path in entries.into_iter().filter(|path| !should_skip(path)) {
         let before = submissions.len();
-        collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut BTreeSet::new(), &mut submissions);
+        collect_submissions_under(&path, MAX_LAB_SEARCH_DEPTH, &mut VecSet::new(), &mut submissions);
         if submissions.len() == before && path.is_dir() {
             submissions.push(Ungradable(path, "no lab found".to_owned()));
         }
@@ -94,7 +93,7 @@ fn find_student_submissions(class_dir: &Path) -> Result<Vec<SubmissionSearchResu
 fn collect_submissions_under(
     path: &Path,
     depth_left: usize,
-    visited: &mut BTreeSet<PathBuf>,
+    visited: &mut VecSet<PathBuf>,
     submissions: &mut Vec<SubmissionSearchResult>,
 ) {
     if !path.is_dir() {

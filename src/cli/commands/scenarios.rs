@@ -1,11 +1,10 @@
 //! Scenario entries for `list` and `show`: built-in scenarios and those in `./scenarios`. As for `run`, a local file
 //! takes precedence over a built-in scenario of the same name.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use rollproof::report::safe::{escaped, wrapped};
 use rollproof::scenario::shipped::{self, shop};
 
@@ -14,7 +13,7 @@ use crate::cli::input::source::ScenarioSource;
 
 /// One entry for each top-level scenario, and one for each subdirectory of scenarios.
 pub(crate) fn scenario_list_entries(columns: usize) -> Vec<ListEntry> {
-    let mut folders: BTreeMap<String, Vec<ListEntry>> = BTreeMap::new();
+    let mut folders: VecMap<String, Vec<ListEntry>> = VecMap::new();
     for name in scenario_names() {
         let (folder, short) = name.rsplit_once('/').unwrap_or(("", &name));
         let entry =
@@ -32,7 +31,7 @@ pub(crate) fn scenario_list_entries(columns: usize) -> Vec<ListEntry> {
     entries
 }
 
-fn scenario_names() -> BTreeSet<String> {
+fn scenario_names() -> VecSet<String> {
     let mut names = shipped::ALL.iter().map(|one| one.name.to_owned()).collect_set();
     names.insert(shop::NAME.to_owned());
     for entry in file_names(Path::new("scenarios")) {

@@ -1,9 +1,8 @@
 //! Tells the user about the environments in a directory, and how to check one.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::code::DUPLICATE;
 use crate::import::environments::{Environments, Selection};
 use rollproof::import::code::NO_OBJECT;
@@ -67,7 +66,7 @@ impl Invocation<'_> {
 
     /// The messages of a failed import, with only a few of each kind of warning, and a command that may read more.
     fn abridge(&self, error: &UnusableInput, files: &InputFiles) -> String {
-        let mut helps: BTreeMap<&str, Vec<Option<&str>>> = BTreeMap::new();
+        let mut helps: VecMap<&str, Vec<Option<&str>>> = VecMap::new();
         let mut messages = Vec::new();
         for message in &error.messages {
             if message.is_error || self.is_full {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use rollproof::base::DynSort;
 use rollproof::lab::{
     self, FileSet, LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_STARTER_FILES_FOLDER, LAB_TASK_FILE, LabDefinition,
@@ -65,7 +65,7 @@ pub(crate) fn load_lab(argument: &Path) -> Result<LabDefinition, Failure> {
 
 /// Fails if two labs share a name, because students' directories identify their lab by it.
 pub(crate) fn ensure_distinct_lab_names(labs: &[LabDefinition]) -> Result<(), Failure> {
-    let mut names = std::collections::BTreeSet::new();
+    let mut names = VecSet::new();
     labs.iter().find(|lab| !names.insert(&lab.name)).map_or(Ok(()), |lab| {
         let help = format!("give each lab its own `name` in {LAB_SETTINGS_FILE}");
         Err(Failure::with_help(&format!("two labs have the name `{}`", lab.name), &help))

@@ -2,7 +2,6 @@
 //!
 //! A result's own location may be missing, or name standard input, a live cluster or the output of kustomize or helm.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -10,7 +9,7 @@ use rollproof::import::Declarations;
 use rollproof::report::formats::sarif::Region;
 use rollproof::scenario::ObjectName;
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::cli::args::ScenarioArgs;
 use crate::cli::input::source::SAVED_SCENARIO_FILE;
 use crate::cli::storage::files::{OutputDir, read_text};
@@ -22,9 +21,9 @@ const MANIFEST_EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 pub(crate) struct RegionFinder {
     /// The file for results that have no other.
     fallback: PathBuf,
-    declarations: BTreeMap<PathBuf, Declarations>,
+    declarations: VecMap<PathBuf, Declarations>,
     /// The length of each line of a file in UTF-16 code units, which is how SARIF counts columns.
-    line_lengths: BTreeMap<PathBuf, Vec<usize>>,
+    line_lengths: VecMap<PathBuf, Vec<usize>>,
 }
 
 impl RegionFinder {
@@ -32,7 +31,7 @@ impl RegionFinder {
     pub(crate) fn new(input: &ScenarioArgs, folder: &OutputDir) -> RegionFinder {
         let mut paths = input.scenario.iter().chain(&input.more).chain(&input.sources.facts);
         let fallback = paths.find_map(|path| file_for(path)).unwrap_or_else(|| folder.path().join(SAVED_SCENARIO_FILE));
-        RegionFinder { fallback, declarations: BTreeMap::new(), line_lengths: BTreeMap::new() }
+        RegionFinder { fallback, declarations: VecMap::new(), line_lengths: VecMap::new() }
     }
 
     /// The region for a result about `object` at `location`, which is `FILE:LINE` or `FILE`.

@@ -4,11 +4,11 @@
 //! checksum followed by one run (`compare`) or one batch of runs (`prove`). A truncated or corrupt line is dropped,
 //! along with everything after it.
 
-use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
+use crate::base::VecMap;
 use rollproof::prove::drawn::RunMetrics;
 use rollproof::prove::tally::RunTotals;
 use rollproof::prove::{Journal, Violations};
@@ -20,9 +20,9 @@ use crate::cli::exit::{Failure, JOURNAL_FILE};
 
 /// An append-only file of completed simulation runs, from which an interrupted `prove` or `compare` resumes.
 pub(crate) struct RunCheckpointFile<T> {
-    completed_runs: BTreeMap<String, T>,
+    completed_runs: VecMap<String, T>,
     /// The results that separate `--shard` processes computed, keyed by the name of the run or batch of runs.
-    shard_results: BTreeMap<String, T>,
+    shard_results: VecMap<String, T>,
     /// The open journal file and its path, or the error that stopped writes to it. After an error, simulation continues
     /// without saving its runs.
     file: Result<(File, PathBuf), Failure>,
@@ -40,7 +40,7 @@ impl<T: DeserializeOwned + Serialize> RunCheckpointFile<T> {
         request_key: &str,
         must_be_writable: bool,
     ) -> Result<Self, Failure> {
-        let mut known = BTreeMap::new();
+        let mut known = VecMap::new();
         let file = folder.map_err(Failure::clone).and_then(|folder| {
             let path = folder.join(JOURNAL_FILE);
             reject_symlink(&path)?;
@@ -52,7 +52,7 @@ impl<T: DeserializeOwned + Serialize> RunCheckpointFile<T> {
         });
         match file {
             Err(failure) if must_be_writable => Err(failure),
-            file => Ok(Self { completed_runs: known, shard_results: BTreeMap::new(), file, must_be_writable }),
+            file => Ok(Self { completed_runs: known, shard_results: VecMap::new(), file, must_be_writable }),
         }
     }
 
@@ -75,7 +75,7 @@ impl<T: DeserializeOwned + Serialize> RunCheckpointFile<T> {
     }
 
     /// Adds the runs that `--shard` processes computed for the same command, so that they are not simulated again.
-    pub(crate) fn set_shard_results(&mut self, shard_results: BTreeMap<String, T>) {
+    pub(crate) fn set_shard_results(&mut self, shard_results: VecMap<String, T>) {
         self.shard_results = shard_results;
     }
 
@@ -94,15 +94,15 @@ pub(crate) fn read_journal_header_line(folder: &Path) -> Option<String> {
 }
 
 /// The completed batches or runs that the journal (the file used for resuming) in `folder` records.
-pub(crate) fn read_journal_entries<T: DeserializeOwned>(folder: &Path) -> BTreeMap<String, T> {
+pub(crate) fn read_journal_entries<T: DeserializeOwned>(folder: &Path) -> VecMap<String, T> {
     let text = std::fs::read_to_string(folder.join(JOURNAL_FILE)).unwrap_or_default();
     let request = text.lines().next().unwrap_or_default();
     parse_journal(&text, request).0
 }
 
 /// Parses the file of completed runs (the journal). Returns its entries and the byte length of its valid prefix.
-fn parse_journal<T: DeserializeOwned>(text: &str, request: &str) -> (BTreeMap<String, T>, usize) {
-    let mut known = BTreeMap::new();
+fn parse_journal<T: DeserializeOwned>(text: &str, request: &str) -> (VecMap<String, T>, usize) {
+    let mut known = VecMap::new();
     let mut lines = text.split_inclusive('\n');
     let Some(head) = lines.next().filter(|head| head.strip_suffix('\n') == Some(request)) else { return (known, 0) };
     let mut valid_len = head.len();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use rollproof::config::printed;
 use rollproof::prove::Shard;
 use rollproof::report::json;
@@ -178,7 +178,7 @@ pub(crate) struct MergedShards<T> {
     scenarios: Vec<Scenario>,
     /// The settings that `rollproof compare` varied, with their values. `None` if the shards did not record them.
     pub(crate) grid: Option<Grid>,
-    results: BTreeMap<String, T>,
+    results: VecMap<String, T>,
 }
 
 impl<T: DeserializeOwned> MergedShards<T> {
@@ -206,7 +206,7 @@ impl<T> MergedShards<T> {
     /// Returns the simulation results that the `--shard` processes saved. Fails if they ran a different command from
     /// the one in `request_key`. If an older rollproof release ran the same command, returns an empty map, so that the
     /// runs are repeated.
-    fn into_results(self, request_key: &str, terminal: &Terminal) -> Result<BTreeMap<String, T>, Failure> {
+    fn into_results(self, request_key: &str, terminal: &Terminal) -> Result<VecMap<String, T>, Failure> {
         if self.request_key == request_key {
             return Ok(self.results);
         }
@@ -217,7 +217,7 @@ impl<T> MergedShards<T> {
                  model version {MODEL_VERSION}; all of their runs are repeated here",
                 env!("CARGO_PKG_VERSION")
             ));
-            return Ok(BTreeMap::new());
+            return Ok(VecMap::new());
         }
         Err(Failure::Input(format!(
             "error: shard `{}` was created by a different version of rollproof: {}\n  help: merge the shards with \

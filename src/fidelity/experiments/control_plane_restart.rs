@@ -4,7 +4,7 @@
 use serde::Deserialize;
 
 use super::{DISRUPTION_START, Experiment, ExperimentScenario, cluster, result_field, web_workload};
-use crate::base::{Collect, Span, Time};
+use crate::base::{Collect, Span, Time, VecMap};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::requests::CLIENT_WARM_UP_DURATION;
@@ -74,7 +74,7 @@ struct MeasuredControlPlaneRestartSecs {
     /// When the node's restart began, in seconds after the experiment started.
     at: f64,
     /// Seconds from the start of the restart until each process exited, by name. Killed processes are absent.
-    exited: std::collections::BTreeMap<String, f64>,
+    exited: VecMap<String, f64>,
     /// Seconds from the start of the node's restart until the first of its processes was started again.
     down: f64,
 }

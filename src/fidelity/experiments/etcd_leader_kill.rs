@@ -1,11 +1,9 @@
 //! Experiment: the etcd leader receives SIGKILL or SIGTERM while clients write to each surviving member.
 
-use std::collections::BTreeMap;
-
 use serde::Deserialize;
 
 use super::{DISRUPTION_START, Experiment, ExperimentScenario, cluster, result_field};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::fidelity::line::{Measurement, MeasurementError};
 use crate::fidelity::params::ParamReader;
 use crate::fidelity::row::MetricCategory::Writes;
@@ -72,7 +70,7 @@ impl From<&ProbeFigures> for MeasuredEtcdClientWriteStats {
 }
 
 fn measured_metrics(measurement: &Measurement) -> Result<Metrics, MeasurementError> {
-    let members = result_field::<BTreeMap<String, MeasuredEtcdClientWriteStats>>(measurement, "members")?;
+    let members = result_field::<VecMap<String, MeasuredEtcdClientWriteStats>>(measurement, "members")?;
     Ok(members.map(|members| etcd_member_write_metrics(&members.into_values().collect_vec())).unwrap_or_default())
 }
 

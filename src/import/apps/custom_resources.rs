@@ -1,10 +1,8 @@
 //! Reports custom resources for which an operator runs pods that are not in the input.
 
-use std::collections::BTreeSet;
-
 use super::App;
 use super::operator_workloads::declares_pods;
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Definition, Object};
 use crate::import::output::{UnsimulatedInput, UnsimulatedInputKind};
@@ -63,7 +61,7 @@ pub(crate) fn operator_pod_gaps(objects: &[Object<'_>], apps: &[App<'_>]) -> Vec
 }
 
 /// The objects of an unknown kind whose pods are in the input.
-pub(crate) fn workload_owner_definitions<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> BTreeSet<Definition> {
+pub(crate) fn workload_owner_definitions<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> VecSet<Definition> {
     let owners = workload_owners(objects, apps);
     let owns =
         |object: &&Object<'a>| object.kind == Kind::Other && owners.contains(&OwnerReferenceKey::from_object(object));
@@ -119,13 +117,13 @@ impl<'a> OwnerReferenceKey<'a> {
 }
 
 /// The objects that own an imported workload or its pods, directly or through other custom resources.
-fn workload_owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> BTreeSet<OwnerReferenceKey<'a>> {
+fn workload_owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> VecSet<OwnerReferenceKey<'a>> {
     let custom = objects.iter().filter(|it| it.kind == Kind::Other);
     let custom = custom.map(|it| (OwnerReferenceKey::from_object(it), it.yaml)).collect_map();
     let imported = apps.iter().filter(|app| app.object.kind != Kind::Other);
     let mut pending =
         imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.yaml).collect_vec();
-    let mut owners = BTreeSet::new();
+    let mut owners = VecSet::new();
     while let Some(at) = pending.pop() {
         for reference in at.items_at("metadata.ownerReferences") {
             let [kind, name] = ["kind", "name"].map(|key| reference.text_at(key).unwrap_or_default());

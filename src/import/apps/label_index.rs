@@ -1,9 +1,7 @@
 //! An index of workloads by their pods' labels, so that a selector is tested only against workloads that it may match.
 
-use std::collections::BTreeMap;
-
 use super::App;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::config::selector::{LabelRequirement, Selector, SelectorOperator};
 use crate::import::objects::kinds::Kind;
 
@@ -32,7 +30,7 @@ pub(super) fn count_by_ordinal(app: &App<'_>, selector: &Selector) -> usize {
 
 #[derive(Debug)]
 pub(super) struct WorkloadLabelIndex<'a> {
-    namespaces: BTreeMap<&'a str, NamespaceWorkloadIndex<'a>>,
+    namespaces: VecMap<&'a str, NamespaceWorkloadIndex<'a>>,
 }
 
 #[derive(Debug, Default)]
@@ -41,12 +39,12 @@ struct NamespaceWorkloadIndex<'a> {
     /// The workloads that are custom resources, whose pod labels are unknown.
     custom_resources: Vec<usize>,
     /// The workloads by the key and value of each label on their pod template or live pods.
-    by_label: BTreeMap<&'a str, BTreeMap<&'a str, Vec<usize>>>,
+    by_label: VecMap<&'a str, VecMap<&'a str, Vec<usize>>>,
 }
 
 impl<'a> WorkloadLabelIndex<'a> {
     pub(super) fn new(apps: &[App<'a>]) -> WorkloadLabelIndex<'a> {
-        let mut namespaces: BTreeMap<&str, NamespaceWorkloadIndex<'_>> = BTreeMap::new();
+        let mut namespaces: VecMap<&str, NamespaceWorkloadIndex<'_>> = VecMap::new();
         for (index, app) in apps.iter().enumerate() {
             let namespace = namespaces.entry(app.object.namespace).or_default();
             namespace.workload_indexes.push(index);

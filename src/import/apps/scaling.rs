@@ -4,11 +4,9 @@
 //! autoscaler's minimum, where a drain is most likely to block. A live workload keeps the size that it has, unless that
 //! is below the minimum.
 
-use std::collections::BTreeMap;
-
 use super::App;
 use super::network::services::Service;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, has_live_pods};
@@ -37,7 +35,7 @@ pub(crate) fn apply_autoscalers(
     cluster: &mut ScenarioTable,
 ) {
     let (metrics, is_dump) = (find_metrics_server(apps, services, objects), has_live_pods(objects));
-    let mut by_name: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
+    let mut by_name: VecMap<(&str, &str), Vec<usize>> = VecMap::new();
     for (index, app) in apps.iter().enumerate() {
         by_name.entry((app.object.namespace, app.object.name)).or_default().push(index);
     }

@@ -1,10 +1,8 @@
 //! Imports the admission webhooks that intercept the API writes of an upgrade.
 
-use std::collections::BTreeMap;
-
 use super::App;
 use super::network::services::Service;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::config::Value;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
@@ -150,12 +148,12 @@ fn intercepted_api_operations(webhook: YamlRef<'_>, objects: &[Object<'_>]) -> V
     found
 }
 
-fn namespace_labels<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Labels<'a>> {
+fn namespace_labels<'a>(objects: &[Object<'a>]) -> VecMap<&'a str, Labels<'a>> {
     objects.iter().filter(|object| object.kind == Kind::Namespace).map(|it| (it.name, it.labels())).collect_map()
 }
 
 /// Whether a webhook's `namespaceSelector` matches this namespace.
-fn webhook_matches_namespace(webhook: YamlRef<'_>, namespace: &str, namespaces: &BTreeMap<&str, Labels<'_>>) -> bool {
+fn webhook_matches_namespace(webhook: YamlRef<'_>, namespace: &str, namespaces: &VecMap<&str, Labels<'_>>) -> bool {
     let Some(selector) = webhook.get("namespaceSelector").map(Selector::from_label_selector) else { return true };
     let mut labels = namespaces.get(namespace).cloned().unwrap_or_default();
     // Since Kubernetes 1.21, every namespace has this label.

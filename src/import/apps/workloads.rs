@@ -1,9 +1,7 @@
 //! Finds the workloads: objects with a pod template, and Pods whose owner is not in the input.
 
-use std::collections::BTreeMap;
-
 use super::{App, WorkloadKind};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::import::cluster::is_static_pod;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
@@ -106,13 +104,13 @@ fn workload_selector(app: &App<'_>) -> Selector {
 /// Gives each workload its Pod objects. Returns the remaining pods as workloads, grouped by their owner: an operator, a
 /// workload that is not in the input, or none.
 fn assign_pods_to_workloads<'a>(objects: &[Object<'a>], apps: &mut [App<'a>]) -> Vec<App<'a>> {
-    let mut selectors: BTreeMap<&str, Vec<(usize, Selector)>> = BTreeMap::new();
-    let mut by_name: BTreeMap<(&str, &str, &str), usize> = BTreeMap::new();
+    let mut selectors: VecMap<&str, Vec<(usize, Selector)>> = VecMap::new();
+    let mut by_name: VecMap<(&str, &str, &str), usize> = VecMap::new();
     for (index, app) in apps.iter().enumerate() {
         selectors.entry(app.object.namespace).or_default().push((index, workload_selector(app)));
         by_name.insert((app.object.namespace, app.object.kind_name, app.object.name), index);
     }
-    let mut groups: BTreeMap<(&str, &str, &str), Vec<&Object<'a>>> = BTreeMap::new();
+    let mut groups: VecMap<(&str, &str, &str), Vec<&Object<'a>>> = VecMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && !is_static_pod(object)) {
         if is_inactive(pod) || is_helm_hook(pod) {
             continue;

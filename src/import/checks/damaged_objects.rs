@@ -1,10 +1,8 @@
 //! Finds objects that are valid YAML but truncated or misidentified. Ignoring one could hide the object that blocks an
 //! upgrade, so each is an error.
 
-use std::collections::BTreeSet;
-
 use super::values;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecSet};
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{FlattenedObjects, Object, is_workload_kind};
@@ -127,7 +125,7 @@ fn suggest_type_fix(object: &Object<'_>) -> Option<String> {
 ///
 /// Objects with the same [`Object::identity`] must be adjacent.
 pub(crate) fn remove_incomplete_objects(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Vec<Message> {
-    let (mut kept, mut messages, mut patch_files) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let (mut kept, mut messages, mut patch_files) = (Vec::new(), Vec::new(), VecSet::new());
     for copies in objects.chunk_by(|a, b| a.identity() == b.identity()) {
         let base = copies
             .iter()

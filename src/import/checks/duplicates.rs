@@ -1,10 +1,9 @@
 //! Objects that the input defines more than once. Identical copies are merged. Different definitions are an error,
 //! because the simulation's result would depend on which one is deployed.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::code as config_code;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
@@ -32,7 +31,7 @@ pub(crate) fn merge_duplicate_objects(objects: &mut Vec<Object<'_>>, files: &Inp
             continue;
         }
         // `kustomize build` may rename objects, so compare only the definitions that are in the same overlay directory.
-        let mut by_overlay: BTreeMap<Option<&Path>, &Object<'_>> = BTreeMap::new();
+        let mut by_overlay: VecMap<Option<&Path>, &Object<'_>> = VecMap::new();
         for copy in copies {
             let first = *by_overlay.entry(overlay_directory(copy, files)).or_insert(copy);
             if !is_same_definition(first, copy) {
@@ -107,7 +106,7 @@ fn have_equal_fields(a: YamlRef<'_>, b: YamlRef<'_>, ignored_keys: &[&str]) -> b
     a.len() == b.len() && a.iter().zip(&b).all(|(a, b)| a.0 == b.0 && are_equal_values(*a.1, *b.1))
 }
 
-fn non_null_fields_to_compare<'a>(yaml: YamlRef<'a>, ignored_keys: &[&str]) -> BTreeMap<&'a str, YamlRef<'a>> {
+fn non_null_fields_to_compare<'a>(yaml: YamlRef<'a>, ignored_keys: &[&str]) -> VecMap<&'a str, YamlRef<'a>> {
     let is_compared = |key: &str| !ignored_keys.contains(&key) && !VOLATILE_FIELDS.contains(&key);
     yaml.map_entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect_map()
 }

@@ -1,8 +1,7 @@
 //! Checks that the numbers, quantities and durations of an object are readable, so that none silently becomes zero or
 //! a default. Messages name the field but never quote its value.
 
-use std::collections::BTreeSet;
-
+use crate::base::VecSet;
 use crate::config::Resource;
 use crate::config::quantity::span;
 use crate::import::apps::operator_workloads::declares_pods;
@@ -144,7 +143,7 @@ struct InvalidValue<'a> {
 /// Reports each unparsable field value as an error. Unrendered templates get one warning per file instead: an object
 /// with a quoted `{{ }}` is removed, and a `$VARIABLE` in `replicas` is replaced by an assumed count.
 pub(crate) fn check_field_value_types(objects: &mut Vec<Object<'_>>, files: &InputFiles) -> Vec<Message> {
-    let (mut messages, mut unrendered_files) = (Vec::new(), BTreeSet::new());
+    let (mut messages, mut unrendered_files) = (Vec::new(), VecSet::new());
     objects.retain(|object| {
         let mut keep = true;
         for InvalidValue { key, value: at, expected } in find_invalid_values(object) {

@@ -1,12 +1,11 @@
 //! Computes what a node offers to pods from its instance type, with the formulas in `capacity.toml`.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use serde::Deserialize;
 
 use super::instance_types::{InstanceCapacity, ec2_instance_capacity, non_ec2_instance_capacity};
-use crate::base::Version;
+use crate::base::{VecMap, Version};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::syntax::quantity::CpuAndMemory;
@@ -67,7 +66,7 @@ type Tier = (f64, f64);
 #[serde(default, deny_unknown_fields)]
 struct Reservation {
     cpu: Vec<Tier>,
-    cpu_by_type: BTreeMap<String, u32>,
+    cpu_by_type: VecMap<String, u32>,
     memory: Option<Vec<Tier>>,
     memory_by_pods: Option<MemoryByPods>,
     overhead_percent: f64,

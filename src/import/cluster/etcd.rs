@@ -1,9 +1,7 @@
 //! Works out where etcd runs: on the control-plane nodes, on machines outside the cluster, or in a way that is a gap.
 
-use std::collections::BTreeSet;
-
 use super::{Cluster, static_pods};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::{Origin, TomlLine, UnsimulatedInput};
@@ -20,7 +18,7 @@ const EXTERNAL_ENDPOINTS: &str = "etcd.external.endpoints";
 
 /// The hosts at which the API servers reach etcd.
 struct Endpoints {
-    hosts: BTreeSet<String>,
+    hosts: VecSet<String>,
     location: Location,
 }
 

@@ -1,11 +1,9 @@
 //! Derives the nodes from live pods' `spec.nodeName` when the input has no Node objects.
 
-use std::collections::BTreeMap;
-
 use super::instance_types::TYPICAL_NODE_SIZE;
 use super::static_pods::{api_server_nodes, has_api_server, is_static_pod, total_requests};
 use super::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, LiveNode, NodePool, Taint, provider};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -54,7 +52,7 @@ pub(super) fn infer_nodes_from_pods(cluster: &mut Cluster, objects: &[Object<'_>
 
 /// Returns the nodes of live pods, sorted by name. Fargate nodes are skipped: each runs one pod and is never upgraded.
 fn nodes_from_pods<'a>(objects: &[Object<'a>]) -> Vec<InferredNode<'a>> {
-    let mut hosts: BTreeMap<&str, InferredNode<'a>> = BTreeMap::new();
+    let mut hosts: VecMap<&str, InferredNode<'a>> = VecMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod) {
         let is_static = is_static_pod(pod);
         let is_live = is_static || matches!(pod.yaml.text_at("status.phase"), Some("Running" | "Pending"));

@@ -1,11 +1,10 @@
 //! Derives a node's CPU and memory from the name of its instance type, using each cloud's naming convention.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::syntax::quantity::CpuAndMemory;
 
 /// The allocatable resources of a typical node with 4 cores and 16 GiB.
@@ -20,7 +19,7 @@ static SIZES: LazyLock<Sizes> =
 struct Sizes {
     ec2: Vec<(f64, String)>,
     gce: Vec<(f64, String)>,
-    irregular: BTreeMap<String, (u32, f64)>,
+    irregular: VecMap<String, (u32, f64)>,
 }
 
 /// The CPU and memory of an instance type before any is reserved for the system.

@@ -3,13 +3,11 @@
 //!
 //! Source: karpenter `pkg/apis/v1/nodepool.go`.
 
-use std::collections::BTreeMap;
-
 use super::upgrade_tools::{EKS_AUTO_STRATEGY_NAME, KARPENTER_STRATEGY_NAME, toml_duration};
 use super::{
     Cluster, NodePool, NodeProvider, Taint, UpgradeTool, karpenter_budgets, karpenter_template, to_owned_pairs,
 };
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::{UniqueNameAllocator, UnsimulatedInput, UnsupportedField, ValueWithOrigin};
@@ -108,7 +106,7 @@ pub(crate) fn apply_node_pool_settings(pools: &mut [NodePool], objects: &[Object
         karpenter_template::dropped_labels(objects).into_iter().map(|(it, keys)| (it.name, keys)).collect_map();
     let definitions = objects.iter().filter(|object| object.kind == Kind::KarpenterNodePool);
     let definitions = definitions.map(|object| (object.name, object.yaml)).collect_map();
-    let mut by_name: BTreeMap<String, Vec<&mut NodePool>> = BTreeMap::new();
+    let mut by_name: VecMap<String, Vec<&mut NodePool>> = VecMap::new();
     let is_karpenter = |tool: Option<&str>| matches!(tool, Some(KARPENTER_STRATEGY_NAME | EKS_AUTO_STRATEGY_NAME));
     for pool in pools.iter_mut().filter(|pool| is_karpenter(pool.upgrade_tool_name())) {
         by_name.entry(pool.node_group_name.clone().unwrap_or_default()).or_default().push(pool);

@@ -2,12 +2,10 @@
 //!
 //! Source: karpenter `pkg/apis/v1/nodepool.go`.
 
-use std::collections::BTreeMap;
-
 use super::MAX_ZONES_PER_POOL;
 use super::nodes::selected_node_labels;
 use super::{NodePool, NodeProvider, Taint, max_pods};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::selector::{LabelRequirement, SelectorOperator, ZONE_LABEL};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
@@ -43,11 +41,11 @@ fn allowed_values<'a>(node_pool: YamlRef<'a>, label: &str) -> Option<Vec<&'a str
 
 /// The labels that a NodePool's requirements can give a node, each with its values if they are listed.
 #[derive(Clone, Debug)]
-pub(crate) struct LabelChoices(BTreeMap<String, Option<Vec<String>>>);
+pub(crate) struct LabelChoices(VecMap<String, Option<Vec<String>>>);
 
 impl LabelChoices {
     pub(super) fn read(node_pool: YamlRef<'_>) -> LabelChoices {
-        let mut choices = BTreeMap::new();
+        let mut choices = VecMap::new();
         for (key, _) in requirements(node_pool).filter(|(_, at)| at.text_at("operator") != Some("DoesNotExist")) {
             let values = allowed_values(node_pool, key).map(|all| all.into_iter().map(str::to_owned).collect_vec());
             choices.insert(key.to_owned(), values);

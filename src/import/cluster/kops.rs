@@ -1,10 +1,8 @@
 //! Reads a kOps Cluster and its InstanceGroups. Source: kops `pkg/apis/kops/v1alpha2/cluster.go`, `instancegroup.go`.
 
-use std::collections::BTreeSet;
-
 use super::upgrade_tools::KARPENTER_STRATEGY_NAME;
 use super::{Cluster, ControlPlaneNodes, NodePool, Taint, UpgradeTool, flags, read_version, to_owned_pairs};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::UniqueNameAllocator;
@@ -105,7 +103,7 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
 }
 
 /// Returns an InstanceGroup's zones, or else its subnets, because on AWS each subnet is in one zone.
-fn instance_group_zones(yaml: YamlRef<'_>) -> BTreeSet<&str> {
+fn instance_group_zones(yaml: YamlRef<'_>) -> VecSet<&str> {
     let named = yaml.items_at("spec.zones").filter_map(YamlRef::text).collect_set();
     if named.is_empty() { yaml.items_at("spec.subnets").filter_map(YamlRef::text).collect_set() } else { named }
 }

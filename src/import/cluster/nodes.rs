@@ -1,12 +1,10 @@
 //! Groups Node objects into the control plane and node pools.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::static_pods::{api_server_nodes, total_requests};
 use super::{
     Cluster, ControlPlaneAllocatable, ControlPlaneNodes, NodePool, Taint, is_static_pod, provider, to_owned_pairs,
 };
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecMap, VecSet, Version};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::node_selector_terms;
@@ -167,8 +165,8 @@ fn kubelet_version(node: &NodeObject<'_>) -> Option<ValueWithOrigin<Version>> {
 }
 
 /// The millicores and MiB that each static pod requests, by node name.
-fn static_pod_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<CpuAndMemory>> {
-    let mut by_node: BTreeMap<&str, Vec<CpuAndMemory>> = BTreeMap::new();
+fn static_pod_requests<'a>(objects: &[Object<'a>]) -> VecMap<&'a str, Vec<CpuAndMemory>> {
+    let mut by_node: VecMap<&str, Vec<CpuAndMemory>> = VecMap::new();
     for pod in objects.iter().filter(|object| object.kind == Kind::Pod && is_static_pod(object)) {
         let node = pod.yaml.text_at("spec.nodeName").unwrap_or_default();
         by_node.entry(node).or_default().push(total_requests(pod));
@@ -177,12 +175,12 @@ fn static_pod_requests<'a>(objects: &[Object<'a>]) -> BTreeMap<&'a str, Vec<CpuA
 }
 
 /// The node labels that some pod selects, other than those for a node's name and zone.
-pub(super) fn selected_node_labels<'a>(objects: impl Iterator<Item = Object<'a>>) -> BTreeSet<String> {
+pub(super) fn selected_node_labels<'a>(objects: impl Iterator<Item = Object<'a>>) -> VecSet<String> {
     let pods = objects.filter_map(|object| match object.kind {
         Kind::Pod => object.yaml.field("spec"),
         _ => object.yaml.get("spec.template.spec"),
     });
-    let mut keys = BTreeSet::new();
+    let mut keys = VecSet::new();
     pods.flat_map(node_selector_terms).for_each(|term| keys.extend(term.keys().map(str::to_owned)));
     keys.retain(|key| key != HOSTNAME_LABEL && key != NODE_NAME_SELECTOR_KEY && !key.ends_with("/zone"));
     keys
@@ -229,8 +227,8 @@ struct PoolGroupingKey<'a> {
 /// Groups nodes by their provider's pool name, or else by shared properties such as instance type. Karpenter pools are
 /// also split by the node labels that pods select, because a simulated replacement node gets only the labels that all
 /// nodes of its pool share.
-fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &BTreeSet<String>) -> Vec<NodePool> {
-    let mut groups: BTreeMap<PoolGroupingKey<'_>, Vec<&NodeObject<'_>>> = BTreeMap::new();
+fn group_into_pools(nodes: &[NodeObject<'_>], selected_label_keys: &VecSet<String>) -> Vec<NodePool> {
+    let mut groups: VecMap<PoolGroupingKey<'_>, Vec<&NodeObject<'_>>> = VecMap::new();
     for node in nodes {
         let mut key = PoolGroupingKey { name: provider::pool_name(&node.object), ..PoolGroupingKey::default() };
         if key.name.is_none() {

@@ -1,9 +1,7 @@
 //! Recognizes static pods, and reads the control plane's versions and flags from them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Cluster, LiveNode, flags};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::ValueWithOrigin;
@@ -41,7 +39,7 @@ pub(super) fn read_static_pods(objects: &[Object<'_>]) -> Cluster {
 /// Records which control-plane components are down on each node. One is down if its pod is not Ready, or if the node
 /// lacks the pod although a node with a component in common has it. So nodes may have different roles.
 pub(super) fn mark_down_components(nodes: &mut [LiveNode], objects: &[Object<'_>]) {
-    let mut by_node: BTreeMap<&str, BTreeMap<&str, bool>> = BTreeMap::new();
+    let mut by_node: VecMap<&str, VecMap<&str, bool>> = VecMap::new();
     for pod in objects.iter().filter(|object| is_control_plane_pod(object)) {
         let component = CONTROL_PLANE_COMPONENTS.into_iter().find(|it| is_named_after_component(pod, it));
         if let Some((node, component)) = pod.yaml.text_at("spec.nodeName").zip(component) {
@@ -100,7 +98,7 @@ pub(super) fn has_api_server(objects: &[Object<'_>]) -> bool {
     objects.iter().any(is_api_server)
 }
 
-pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> BTreeSet<&'a str> {
+pub(super) fn api_server_nodes<'a>(objects: &[Object<'a>]) -> VecSet<&'a str> {
     let api_servers = objects.iter().filter(|object| is_api_server(object));
     api_servers.filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect_set()
 }

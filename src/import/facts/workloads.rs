@@ -1,9 +1,7 @@
 //! Matches each entry of a facts file to a workload, and applies the values that do not concern its clients.
 
-use std::collections::BTreeMap;
-
 use super::{ContainerFacts, FactsFile, MAX_HINTS, WorkloadOverrides, WorkloadRef, did_you_mean_hint};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::apps::lifecycle::hooks::hook_only_sleeps;
 use crate::import::apps::{App, PodContainer};
 use crate::import::message::{Message, code};
@@ -14,21 +12,21 @@ use crate::import::syntax::tree::Location;
 pub(crate) struct UserOverridesByWorkload<'f> {
     pub(super) facts: &'f FactsFile,
     /// The settings that the user supplied for each workload, by workload index.
-    pub(super) entries: BTreeMap<usize, ResolvedWorkloadOverrides<'f>>,
+    pub(super) entries: VecMap<usize, ResolvedWorkloadOverrides<'f>>,
 }
 
 /// The settings that the user supplied for one workload, with its callers resolved to workload indexes.
 pub(super) struct ResolvedWorkloadOverrides<'f> {
     pub(super) overrides: &'f WorkloadOverrides,
     /// The user-supplied client settings of each workload that calls this one, by the caller's workload index.
-    pub(super) callers: BTreeMap<usize, &'f [TomlLine]>,
+    pub(super) callers: VecMap<usize, &'f [TomlLine]>,
 }
 
 /// Resolves workload names in the user's facts file, and reports those that do not identify exactly one workload.
 struct WorkloadNameResolver<'r> {
     facts: &'r FactsFile,
     /// Maps `NAMESPACE/NAME` and `KIND NAMESPACE/NAME` to the indexes of the workloads with that name.
-    indexes: BTreeMap<String, Vec<usize>>,
+    indexes: VecMap<String, Vec<usize>>,
     gaps: &'r mut Vec<UnsimulatedInput>,
     /// Once no hint is left, every unmatched entry is a gap, since it may be misspelt.
     hints_left: usize,
@@ -41,7 +39,7 @@ impl WorkloadNameResolver<'_> {
         &mut self,
         name: &WorkloadRef,
         apps: &[App<'_>],
-        taken: &BTreeMap<usize, T>,
+        taken: &VecMap<usize, T>,
     ) -> Option<usize> {
         let error = |text: String, help: String| {
             Message::error(code::AMBIGUOUS_FACT, self.facts.format_location(name.location), text).with_help(help)
@@ -84,16 +82,16 @@ impl<'f> UserOverridesByWorkload<'f> {
     ) -> Self {
         let gaps = &mut cluster.unsimulated_inputs;
         let mut resolver =
-            WorkloadNameResolver { facts, indexes: BTreeMap::new(), gaps, hints_left: MAX_HINTS, messages };
+            WorkloadNameResolver { facts, indexes: VecMap::new(), gaps, hints_left: MAX_HINTS, messages };
         for (index, app) in apps.iter().enumerate() {
             for name in [format!("{}/{}", app.object.namespace, app.object.name), app.qualified_name()] {
                 resolver.indexes.entry(name).or_default().push(index);
             }
         }
-        let mut entries = BTreeMap::new();
+        let mut entries = VecMap::new();
         for own in &facts.workloads {
             let Some(index) = resolver.resolve_workload_index(&own.name, apps, &entries) else { continue };
-            let mut callers = BTreeMap::new();
+            let mut callers = VecMap::new();
             for caller in &own.callers {
                 let index = resolver.resolve_workload_index(&caller.name, apps, &callers);
                 callers.extend(index.map(|index| (index, caller.lines.as_slice())));

@@ -12,8 +12,6 @@ mod rule;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
-
 use super::apps::network::services::Service;
 use super::apps::workloads::is_inactive;
 use super::apps::{App, WorkloadKind};
@@ -23,7 +21,7 @@ use super::objects::{Object, is_workload_kind};
 use super::output::gaps::UnsimulatedInput;
 use super::output::tables::ScenarioTable;
 use super::syntax::tree::{Location, YamlRef, YamlValue};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use rule::{FieldHandling, FieldRuleSet, ManifestField, field_rules_for_key};
 
 const UNKNOWN_FIELD_MESSAGE: &str = "rollproof does not know this field";
@@ -82,7 +80,7 @@ pub(super) fn report_unsupported_fields<'a>(
 }
 
 /// Returns the nodes on which a drain must wait for a pod, even a terminating one. `None` if the input has no Pods.
-fn nodes_with_pods_to_evict<'a>(objects: &[Object<'a>]) -> Option<BTreeSet<&'a str>> {
+fn nodes_with_pods_to_evict<'a>(objects: &[Object<'a>]) -> Option<VecSet<&'a str>> {
     let mut pods = objects.iter().filter(|object| object.kind == Kind::Pod).peekable();
     pods.peek()?;
     Some(pods.filter(|pod| is_removed_by_drain(pod)).filter_map(|pod| pod.yaml.text_at("spec.nodeName")).collect_set())
@@ -207,7 +205,7 @@ fn record_unsupported_fields(
     workloads: &[String],
     table: &mut ScenarioTable,
 ) {
-    let mut seen = BTreeSet::new();
+    let mut seen = VecSet::new();
     for field in field_reports {
         let (name, key) = (field.short_path(), field.path.last().copied().unwrap_or_default());
         match field.fix {

@@ -1,10 +1,9 @@
 //! Tests that the import classifies every Kubernetes API field in `api_fields.txt`, a listing that is generated from
 //! the API server's OpenAPI schema. That file says how to regenerate it.
 
-use std::collections::BTreeMap;
-
 use super::objects::field_rules_for_kind;
 use super::rule::{FieldHandling, FieldRuleSet, field_rules_for_key};
+use crate::base::VecMap;
 use crate::import::objects::kinds::Kind;
 
 const KUBERNETES_API_FIELD_LISTING: &str = include_str!("api_fields.txt");
@@ -17,7 +16,7 @@ fn api_field_list_rows_with_prefix(line_prefix: &str) -> impl Iterator<Item = Ve
 }
 
 /// Returns the field paths below a Kubernetes API type that have no rule in `schema`.
-fn unclassified_field_paths(types: &BTreeMap<&str, Vec<&str>>, type_name: &str, schema: FieldRuleSet) -> Vec<String> {
+fn unclassified_field_paths(types: &VecMap<&str, Vec<&str>>, type_name: &str, schema: FieldRuleSet) -> Vec<String> {
     let mut paths = Vec::new();
     for field in &types[type_name] {
         let (key, of_type) = field.split_once('=').map_or((*field, None), |(key, type_name)| (key, Some(type_name)));
@@ -34,7 +33,7 @@ fn unclassified_field_paths(types: &BTreeMap<&str, Vec<&str>>, type_name: &str, 
     paths
 }
 
-fn fields_by_api_type() -> BTreeMap<&'static str, Vec<&'static str>> {
+fn fields_by_api_type() -> VecMap<&'static str, Vec<&'static str>> {
     api_field_list_rows_with_prefix("type ").map(|words| (words[0], words[1..].to_vec())).collect()
 }
 

@@ -3,8 +3,6 @@
 mod assumptions;
 mod unknown_kinds;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::Serialize;
 
 use super::apps::{App, custom_resources};
@@ -17,7 +15,7 @@ use super::output::gaps::strip_line_and_column;
 use super::output::{ScenarioTable, UnsimulatedInputWithFileAndLine};
 use super::profiles::ProductProfiles;
 use super::sources::files::InputFiles;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 
 const UNKNOWN_KIND_REASON: &str = "an unknown kind that refers to nothing that is simulated and describes no pods";
 
@@ -70,8 +68,8 @@ impl Entry {
 #[derive(Debug, Default)]
 pub(super) struct Usage {
     /// The workloads and pods that are simulated, and the custom resources that own them.
-    simulated: BTreeSet<Definition>,
-    idle: BTreeMap<Definition, &'static str>,
+    simulated: VecSet<Definition>,
+    idle: VecMap<Definition, &'static str>,
 }
 
 impl Usage {
@@ -161,7 +159,7 @@ impl Account<'_, '_> {
     }
 
     /// The gaps that concern a whole file and not one of its objects, by file name.
-    fn file_gaps(&self) -> BTreeMap<&str, &UnsimulatedInputWithFileAndLine> {
+    fn file_gaps(&self) -> VecMap<&str, &UnsimulatedInputWithFileAndLine> {
         let gaps = self.gaps.iter().filter(|gap| gap.object.is_none());
         gaps.filter_map(|gap| Some((strip_line_and_column(gap.location.as_deref()?), gap))).collect_map()
     }
@@ -199,7 +197,7 @@ impl Account<'_, '_> {
         let in_tables = self.tables.iter().flat_map(|table| &table.unsimulated_inputs).rev();
         let gaps = in_tables.filter_map(|gap| Some((gap.object?, *by_id.get(&gap.id)?))).collect_map();
         let imported = self.imported.iter().map(|object| (object.definition(), object)).collect_map();
-        let mut unknown_kinds = BTreeSet::new();
+        let mut unknown_kinds = VecSet::new();
         for object in FlattenedObjects::from_documents(&self.files.documents).objects {
             let file = &*self.files.file_names[object.yaml.file_index as usize];
             let (definition, file_gap) = (object.definition(), file_gaps.get(file).copied());

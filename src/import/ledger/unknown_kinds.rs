@@ -1,7 +1,6 @@
 //! Decides whether an object of a kind that rollproof does not know could change the outcome of an upgrade.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use crate::base::{VecMap, VecSet};
 use crate::import::apps::App;
 use crate::import::apps::custom_resources::is_scaled_to_zero;
 use crate::import::cluster::procedure::UNREAD_PROCEDURE_FIX;
@@ -84,10 +83,10 @@ fn has_upgrade_field(yaml: YamlRef<'_>) -> bool {
 pub(super) struct Context<'c, 'a> {
     profiles: &'c ProductProfiles,
     /// Services, workloads and Nodes by name.
-    by_name: BTreeMap<&'a str, Vec<Object<'a>>>,
-    by_namespace: BTreeMap<&'a str, Vec<&'c App<'a>>>,
+    by_name: VecMap<&'a str, Vec<Object<'a>>>,
+    by_namespace: VecMap<&'a str, Vec<&'c App<'a>>>,
     /// The namespace and the selector values of each PodDisruptionBudget that selects no pods.
-    protected_names: BTreeSet<(&'a str, &'a str)>,
+    protected_names: VecSet<(&'a str, &'a str)>,
     is_dump: bool,
 }
 
@@ -95,7 +94,7 @@ impl<'c, 'a> Context<'c, 'a> {
     pub(super) fn new(
         objects: &[Object<'a>],
         apps: &'c [App<'a>],
-        idle: &BTreeMap<Definition, &str>,
+        idle: &VecMap<Definition, &str>,
         profiles: &'c ProductProfiles,
     ) -> Self {
         let (by_name, by_namespace, protected_names) = Default::default();

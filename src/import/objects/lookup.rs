@@ -1,23 +1,21 @@
 //! An index of the input's objects by kind and name.
 
-use std::collections::BTreeMap;
-
-use crate::base::DynSort;
+use crate::base::{DynSort, VecMap};
 use crate::import::objects::Object;
 
 /// Finds the objects that other objects refer to. Kinds are spelled as in the API.
 #[derive(Debug)]
 pub(crate) struct ObjectIndex<'a> {
-    by_kind: BTreeMap<&'a str, BTreeMap<&'a str, Vec<Object<'a>>>>,
+    by_kind: VecMap<&'a str, VecMap<&'a str, Vec<Object<'a>>>>,
 }
 
 impl<'a> ObjectIndex<'a> {
     pub(crate) fn new(objects: &[Object<'a>]) -> ObjectIndex<'a> {
-        let mut by_kind: BTreeMap<&str, BTreeMap<&str, Vec<Object<'a>>>> = BTreeMap::new();
+        let mut by_kind: VecMap<&str, VecMap<&str, Vec<Object<'a>>>> = VecMap::new();
         for object in objects {
             by_kind.entry(object.kind_name).or_default().entry(object.name).or_default().push(*object);
         }
-        for same_name in by_kind.values_mut().flat_map(BTreeMap::values_mut) {
+        for same_name in by_kind.values_mut().flat_map(VecMap::values_mut) {
             same_name.dyn_sort_by_key(|object| object.namespace);
         }
         ObjectIndex { by_kind }
@@ -25,7 +23,7 @@ impl<'a> ObjectIndex<'a> {
 
     /// Iterates over all objects of a kind, ordered by name.
     pub(crate) fn all_of_kind<'s>(&'s self, kind: &str) -> impl Iterator<Item = Object<'a>> + use<'s, 'a> {
-        self.by_kind.get(kind).into_iter().flat_map(BTreeMap::values).flatten().copied()
+        self.by_kind.get(kind).into_iter().flat_map(VecMap::values).flatten().copied()
     }
 
     /// The objects of a kind that have this name, ordered by namespace.

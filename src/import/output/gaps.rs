@@ -3,13 +3,12 @@
 //! A gap's id contains no line number or generated name, so that a user's `--accept ID` still matches after manifests
 //! are edited or nodes are replaced.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use serde::Serialize;
 
 use super::tables::{ScenarioTable, UnsupportedField};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::printed::printed_string;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
@@ -187,7 +186,7 @@ pub(crate) fn collect_unsimulated_inputs(
     let located = |UnsimulatedInput { id, message, fix, location, object, objects, restricts }: UnsimulatedInput| {
         UnsimulatedInput { id, message, fix, location: Some(location.format(file_names)), object, objects, restricts }
     };
-    let mut by_id: BTreeMap<String, (UnsimulatedInputWithFileAndLine, usize)> = BTreeMap::new();
+    let mut by_id: VecMap<String, (UnsimulatedInputWithFileAndLine, usize)> = VecMap::new();
     for gap in messages.iter().filter_map(gap_from_warning).chain(in_objects.map(located)) {
         let Some((first, more)) = by_id.get_mut(&gap.id) else {
             by_id.insert(gap.id.clone(), (gap, 0));

@@ -1,14 +1,13 @@
 //! Converts object names into unique scenario names, which consist of lower-case letters, digits and dashes.
 
-use crate::base::Collect;
-use std::collections::BTreeSet;
+use crate::base::{Collect, VecSet};
 
 /// The maximum length of a DNS label, and so of a name in a scenario. Source: RFC 1123.
 const MAX_DNS_LABEL_LENGTH: usize = 63;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UniqueNameAllocator {
-    used_names: BTreeSet<String>,
+    used_names: VecSet<String>,
 }
 
 impl UniqueNameAllocator {

@@ -1,11 +1,9 @@
 //! Changes to load balancers, which are configured on Services, Namespaces and BackendConfigs.
 
-use std::collections::BTreeSet;
-
 use super::change::BalancerChange;
 use super::edit::{Edit, FieldPath};
 use super::planner::{PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::apps::network::balancers::{
     ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
     AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, find_gke_backend_config,
@@ -85,7 +83,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let origin = subject.app.table.find_line_by_key("service").map(|row| &row.origin);
         let mut backends = Vec::new();
         for ingress in self.objects_of_kind(Kind::Ingress, subject.app.object.namespace) {
-            let mut names = BTreeSet::new();
+            let mut names = VecSet::new();
             let creates_balancer = origin == Some(&Origin::Taken(ingress.yaml.location()));
             if creates_balancer && let Some(spec) = ingress.yaml.field("spec") {
                 collect_backend_names(spec, ingress.namespace, &mut names);

@@ -1,9 +1,7 @@
 //! Edits of one object, and their two written forms: a strategic merge patch and a JSON patch (RFC 6902).
 
-use std::collections::BTreeSet;
-
 use super::yaml::{CommentedMapEntry, Yaml};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::apps::PodContainer;
 use crate::import::objects::Object;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
@@ -170,12 +168,12 @@ pub(super) struct EditedObject<'a> {
     pub(super) node: YamlNode,
     pub(super) edits: Vec<Edit>,
     /// The titles of the workloads for whose sake the object changes.
-    pub(super) subjects: BTreeSet<String>,
+    pub(super) subjects: VecSet<String>,
 }
 
 impl<'a> EditedObject<'a> {
     pub(super) fn new(object: Object<'a>) -> EditedObject<'a> {
-        EditedObject { object, node: object.yaml.node.clone(), edits: Vec::new(), subjects: BTreeSet::new() }
+        EditedObject { object, node: object.yaml.node.clone(), edits: Vec::new(), subjects: VecSet::new() }
     }
 
     pub(super) fn would_change(object: YamlRef<'_>, edit: &Edit) -> bool {

@@ -1,11 +1,9 @@
 //! The files of a patch folder: one for each object, a kustomize component that lists them, and a kubectl script.
 
-use std::collections::BTreeMap;
-
 use super::edit::EditedObject;
 use super::planner::{NewPdb, PatchPlanner};
 use super::yaml::{CommentedMapEntry, Yaml, format_yaml_comment};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::config::escape::shell_quote;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
@@ -37,7 +35,7 @@ pub(crate) struct PatchFile {
 /// Returns the patch files in the order of application. Workloads come last, so that their new pods see the other
 /// changes.
 pub(super) fn patch_files_in_apply_order(planner: &PatchPlanner<'_, '_>) -> Vec<PatchFile> {
-    let mut namesakes: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+    let mut namesakes: VecMap<(&str, &str), usize> = VecMap::new();
     planner.input.objects.iter().for_each(|object| *namesakes.entry((object.kind_name, object.name)).or_default() += 1);
     let mut edited = planner.edited_objects.values().collect_vec();
     edited.dyn_sort_by_key(|edited| is_workload_kind(edited.object.kind));

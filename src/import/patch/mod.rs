@@ -16,8 +16,6 @@ mod pods;
 mod selectors;
 mod yaml;
 
-use std::collections::BTreeMap;
-
 use super::apps::App;
 use super::apps::network::services::Service;
 use super::message::UnusableInput;
@@ -28,7 +26,7 @@ use super::output::tables::ScenarioTable;
 use super::sources::files::InputFiles;
 use super::syntax::tree::{Document, YamlNode, YamlValue};
 use super::{Options, import_with};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecMap, Version};
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
 pub(crate) use folder::{APPLY_SCRIPT_FILE_NAME, PatchFile, patch_folder_files};
@@ -68,7 +66,7 @@ pub(crate) struct PlannedPatches {
     /// The patch files, in the order in which they are applied.
     pub(crate) files: Vec<PatchFile>,
     /// Notes on what the user should check before applying the patches, each with the objects that it concerns.
-    pub(crate) objects_by_review_note: BTreeMap<String, Vec<String>>,
+    pub(crate) objects_by_review_note: VecMap<String, Vec<String>>,
     pub(crate) patched_input: InputFiles,
     /// The names of the manifest files that the objects came from, without cluster definitions. Empty if any
     /// object was exported from a cluster, because the files from which it is deployed are then unknown.
@@ -76,7 +74,7 @@ pub(crate) struct PlannedPatches {
     pub(crate) helm: Option<helm::HelmPatch>,
     fixes: Vec<helm::Fix>,
     /// The new replica count of each workload that had one replica, by title.
-    pub(crate) scaled_from_one: BTreeMap<String, u64>,
+    pub(crate) scaled_from_one: VecMap<String, u64>,
     #[cfg(feature = "cli")]
     pub(crate) diff: Option<diff::SourceDiff>,
     #[cfg(feature = "cli")]
@@ -153,7 +151,7 @@ fn object_after_rollout(edited: &EditedObject<'_>) -> YamlNode {
 }
 
 /// Replaces the objects in `copy`, a clone of `original`. Objects are identified by their address in `original`.
-fn replace_yaml_objects(original: &YamlNode, copy: &mut YamlNode, replacements: &BTreeMap<*const YamlNode, &YamlNode>) {
+fn replace_yaml_objects(original: &YamlNode, copy: &mut YamlNode, replacements: &VecMap<*const YamlNode, &YamlNode>) {
     if let Some(replacement) = replacements.get(&std::ptr::from_ref(original)) {
         return copy.clone_from(replacement);
     }

@@ -1,12 +1,10 @@
 //! Decides which Kubernetes objects each recommended change edits, and whether a patch may edit them.
 
-use std::collections::BTreeMap;
-
 use super::change::{SettingChangeRequest, WorkloadChange};
 use super::edit::{Edit, EditedObject, FieldPath};
 use super::yaml::Yaml;
 use super::{ImportedObjects, PatchOutcome};
-use crate::base::{Collect, DynSort, Version};
+use crate::base::{Collect, DynSort, VecMap, Version};
 use crate::config::Value;
 use crate::import::apps::network::services::Service;
 use crate::import::apps::{App, WorkloadKind};
@@ -77,14 +75,14 @@ pub(super) struct PatchPlanner<'r, 'a> {
     pub(super) input: &'r ImportedObjects<'r, 'a>,
     /// The oldest version among the API server and the kubelets.
     pub(super) oldest_version: Version,
-    objects_by_kind: BTreeMap<(Kind, &'a str), Vec<Object<'a>>>,
+    objects_by_kind: VecMap<(Kind, &'a str), Vec<Object<'a>>>,
     pub(super) pdbs: Vec<Object<'a>>,
-    pub(super) apps_by_namespace: BTreeMap<&'a str, Vec<&'r App<'a>>>,
-    pub(super) edited_objects: BTreeMap<ObjectId<'a>, EditedObject<'a>>,
+    pub(super) apps_by_namespace: VecMap<&'a str, Vec<&'r App<'a>>>,
+    pub(super) edited_objects: VecMap<ObjectId<'a>, EditedObject<'a>>,
     pub(super) new_pdbs: Vec<NewPdb<'a>>,
-    pub(super) objects_by_review_note: BTreeMap<String, Vec<String>>,
+    pub(super) objects_by_review_note: VecMap<String, Vec<String>>,
     /// The new replica count of each workload that had one replica, by title.
-    pub(super) scaled_from_one: BTreeMap<String, u64>,
+    pub(super) scaled_from_one: VecMap<String, u64>,
 }
 
 impl<'r, 'a> PatchPlanner<'r, 'a> {
@@ -94,13 +92,13 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         let mut planner = PatchPlanner {
             input,
             oldest_version: kubelets.fold(version.min(input.current_version), Ord::min),
-            objects_by_kind: BTreeMap::new(),
+            objects_by_kind: VecMap::new(),
             pdbs: input.objects.iter().filter(|object| object.kind == Kind::Pdb).copied().collect_vec(),
-            apps_by_namespace: BTreeMap::new(),
-            edited_objects: BTreeMap::new(),
+            apps_by_namespace: VecMap::new(),
+            edited_objects: VecMap::new(),
             new_pdbs: Vec::new(),
-            objects_by_review_note: BTreeMap::new(),
-            scaled_from_one: BTreeMap::new(),
+            objects_by_review_note: VecMap::new(),
+            scaled_from_one: VecMap::new(),
         };
         for object in input.objects {
             planner.objects_by_kind.entry((object.kind, object.namespace)).or_default().push(*object);

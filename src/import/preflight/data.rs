@@ -1,11 +1,9 @@
 //! Finds databases and brokers whose data a drain erases.
 
-use std::collections::BTreeMap;
-
 use super::images::Image;
 use super::problem::Problem;
 use super::template::PodTemplate;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::apps::App;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::behaviour::preflight::PreflightRule;
@@ -48,7 +46,7 @@ pub(super) fn check(template: &PodTemplate<'_, '_>) -> Option<Problem> {
 /// Finds the Elasticsearch nodes of ECK whose data volume is ephemeral. They are replicated, so the loss is certain
 /// only if one pod has all the data.
 pub(super) fn check_elasticsearch(apps: &[App<'_>]) -> Vec<Problem> {
-    let mut clusters: BTreeMap<_, Vec<&App<'_>>> = BTreeMap::new();
+    let mut clusters: VecMap<_, Vec<&App<'_>>> = VecMap::new();
     for app in apps.iter().filter(|app| app.replicas.value > 0 && holds_shards(app)) {
         if let Some((_, name)) = app.labels.iter().find(|(key, _)| *key == ECK_CLUSTER_LABEL) {
             clusters.entry((app.object.namespace, *name)).or_default().push(app);

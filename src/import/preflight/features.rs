@@ -1,11 +1,9 @@
 //! Finds pods that use a volume type or another feature that Kubernetes removes.
 
-use std::collections::BTreeSet;
-
 use super::problem::Problem;
 use super::tables::{TABLES, Volume};
 use super::template::{PodTemplate, containers};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecSet, Version};
 use crate::import::apps::scheduling::volumes::storage_class_of;
 use crate::import::cluster::is_static_pod;
 use crate::import::objects::Object;
@@ -48,7 +46,7 @@ fn host_paths<'a>(template: &PodTemplate<'_, 'a>) -> impl Iterator<Item = &'a st
 }
 
 /// The keys of the pods' volumes and PersistentVolumes, and the provisioners of claims whose volume is not known.
-fn volume_plugins<'a>(template: &PodTemplate<'_, 'a>, index: &ObjectIndex<'a>) -> BTreeSet<&'a str> {
+fn volume_plugins<'a>(template: &PodTemplate<'_, 'a>, index: &ObjectIndex<'a>) -> VecSet<&'a str> {
     let (owner, volumes) = (&template.owner, template.spec.items_at("volumes"));
     let claim = |name: &str| Some(index.get("PersistentVolumeClaim", owner.namespace, name)?.yaml);
     let mut claims =

@@ -1,11 +1,9 @@
 //! Rules that read container images: add-on versions, kube-proxy's version, and retired registries.
 
-use std::collections::BTreeSet;
-
 use super::problem::Problem;
 use super::tables::{Product, Support, TABLES, leading_version};
 use super::template::PodTemplate;
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecSet, Version};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::EKS_ADDON_TF_TYPE;
 use crate::world::behaviour::Behaviour;
@@ -38,7 +36,7 @@ fn images<'a>(template: &PodTemplate<'_, 'a>) -> impl Iterator<Item = Image<'a>>
 
 /// Reports each release of an add-on once per namespace, because an add-on's workloads often share one image.
 pub(super) fn check_addons(templates: &[PodTemplate<'_, '_>]) -> Vec<Problem> {
-    let (mut seen, mut problems) = (BTreeSet::new(), Vec::new());
+    let (mut seen, mut problems) = (VecSet::new(), Vec::new());
     for (template, image) in templates.iter().flat_map(|it| images(it).map(move |image| (it, image))) {
         let Some(addon) = TABLES.addon.iter().find(|addon| addon.matches.iter().any(|path| image.is(path))) else {
             continue;

@@ -1,13 +1,11 @@
 //! Compares the operating system, kernel and container runtime that Nodes report with what a kubelet requires.
 
-use std::collections::BTreeMap;
-
 use super::images::outside_support;
 use super::node_images;
 use super::problem::Problem;
 use super::tables::{NodeRequirement, TABLES, leading_version};
-use crate::base::Collect;
 use crate::base::words::counted;
+use crate::base::{Collect, VecMap};
 use crate::import::cluster;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -19,7 +17,7 @@ use crate::world::behaviour::preflight::PreflightRule;
 pub(super) fn check(index: &ObjectIndex<'_>) -> Vec<Problem> {
     let nodes = index.all_of_kind("Node").filter(|node| node.api_group().is_empty()).collect_vec();
     let allows_cgroup_v1 = !nodes.is_empty() && allows_cgroup_v1(index);
-    let mut alike: BTreeMap<(String, String), (Problem, u64)> = BTreeMap::new();
+    let mut alike: VecMap<(String, String), (Problem, u64)> = VecMap::new();
     for node in &nodes {
         let rows = TABLES.node.iter().filter(|row| !(allows_cgroup_v1 && row.topic == "cgroup"));
         let mut problems = rows.filter_map(|row| unmet(row, node)).collect_vec();

@@ -1,11 +1,10 @@
 //! The version tables of the pre-flight rules, from `tables.toml`, which describes their columns.
 
-use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use serde::Deserialize;
 
-use crate::base::Version;
+use crate::base::{VecMap, Version};
 
 pub(super) static TABLES: LazyLock<Tables> =
     LazyLock::new(|| toml::from_str(include_str!("tables.toml")).expect("a test parses the embedded tables"));
@@ -83,7 +82,7 @@ pub(super) struct Product {
     pub(super) matches: Vec<String>,
     pub(super) date: String,
     pub(super) retired: Option<String>,
-    releases: Option<BTreeMap<String, Vec<u16>>>,
+    releases: Option<VecMap<String, Vec<u16>>>,
 }
 
 /// The minor versions of Kubernetes that a release supports. A bound is `None` if there is none, or it is not known.
@@ -123,7 +122,7 @@ mod tests {
 
     #[test]
     fn every_row_has_a_source_a_date_and_valid_versions() {
-        let tables: BTreeMap<String, Vec<toml::Table>> = toml::from_str(include_str!("tables.toml")).unwrap();
+        let tables: VecMap<String, Vec<toml::Table>> = toml::from_str(include_str!("tables.toml")).unwrap();
         for row in tables.values().flatten() {
             assert!(row.contains_key("source") && row["date"].as_str().unwrap().len() == "2026-08".len(), "{row}");
         }

@@ -1,8 +1,7 @@
 //! Finds the PersistentVolumeClaims that a storage system provides, and the workloads that mount them.
 
-use std::collections::BTreeSet;
-
 use super::operator_rule::StorageProvisioner;
+use crate::base::VecSet;
 use crate::import::apps::App;
 use crate::import::apps::scheduling::volumes::storage_class_of;
 use crate::import::objects::Object;
@@ -12,7 +11,7 @@ use crate::import::syntax::tree::{Location, YamlRef};
 #[derive(Debug, Default)]
 pub(super) struct StorageSystemPvcs<'a> {
     pub(super) count: u64,
-    pub(super) mounting_workloads: BTreeSet<usize>,
+    pub(super) mounting_workloads: VecSet<usize>,
     /// The StorageClasses of the matching PersistentVolumeClaims, except those that are not in the input.
     pub(super) classes: Vec<Object<'a>>,
     /// The location of the first matching PersistentVolumeClaim or claim template, if any.

@@ -1,12 +1,10 @@
 //! Generates the objects that an operator would create for a custom resource, because a user's manifests lack them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::expression::{ExprValue, ExprVariables, Expression};
 use super::manifest::{self, YamlTemplate};
 use super::query::{NamedObjectQueries, ObjectQuery};
 use super::{ProductProfile, ProductProfiles};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::config::{Diagnostic, InputLocation, Item, Reader, Sources, TextSpan, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
@@ -100,11 +98,11 @@ fn with_owner_reference(mut node: YamlNode, owner: &Object<'_>) -> YamlNode {
     node
 }
 
-struct InputPodsByNamespace<'a>(BTreeMap<&'a str, Vec<(Kind, Labels<'a>)>>);
+struct InputPodsByNamespace<'a>(VecMap<&'a str, Vec<(Kind, Labels<'a>)>>);
 
 impl<'a> InputPodsByNamespace<'a> {
-    fn new(objects: &[Object<'a>], namespaces: &BTreeSet<&str>) -> InputPodsByNamespace<'a> {
-        let mut all: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    fn new(objects: &[Object<'a>], namespaces: &VecSet<&str>) -> InputPodsByNamespace<'a> {
+        let mut all: VecMap<&str, Vec<_>> = VecMap::new();
         let workloads = objects.iter().filter(|it| is_workload_kind(it.kind) && it.kind != Kind::Job);
         for object in workloads.filter(|it| namespaces.contains(it.namespace)) {
             let path = if object.kind == Kind::Pod { "metadata.labels" } else { "spec.template.metadata.labels" };

@@ -1,8 +1,6 @@
 //! Recognizes installations of known software, such as databases and operators, among the imported workloads, and adds
 //! their scenario settings.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::claims::StorageSystemPvcs;
 use super::expression::{ExprValue, ExprVariables};
 use super::matcher::LabelPatterns;
@@ -10,7 +8,7 @@ use super::operator_rule::ReplicationAndOperatorRule;
 use super::roles::ServicesByLabel;
 use super::scenario_keys::InstallationSettings;
 use super::{ProductProfile, ProductProfiles};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::apps::lifecycle::shutdown::mounted_config_maps;
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
@@ -47,9 +45,9 @@ struct SoftwareInstallationWithSettings<'p> {
 pub(crate) struct DetectedInstallations<'p, 'a> {
     products: Vec<SoftwareInstallationWithSettings<'p>>,
     /// The indexes of the workloads behind each Service that selects pods by a leader or follower label.
-    pub(crate) workloads_by_role_service: BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
+    pub(crate) workloads_by_role_service: VecMap<ObjectId<'a>, VecSet<usize>>,
     /// The PodDisruptionBudgets that an operator rewrites during a drain. Their limits in the input are not simulated.
-    operator_pdbs: BTreeSet<ObjectId<'a>>,
+    operator_pdbs: VecSet<ObjectId<'a>>,
     pub(crate) warnings: Vec<Message>,
 }
 
@@ -66,7 +64,7 @@ impl ProductProfiles {
     /// identified by the first profile rule that matches it and has `replication` or `evictions` settings.
     fn group_workloads(&self, apps: &[App<'_>]) -> Vec<SoftwareInstallation<'_>> {
         let mut all: Vec<SoftwareInstallation<'_>> = Vec::new();
-        let mut groups: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
+        let mut groups: VecMap<(&str, &str), Vec<usize>> = VecMap::new();
         for (index, app) in apps.iter().enumerate() {
             let mut matching = self.workload_rules().filter(|(_, rule)| rule.matches(app));
             let Some((profile, rule)) = matching.find_map(|(profile, rule)| Some((profile, rule.operator.as_ref()?)))

@@ -1,20 +1,19 @@
 //! Finds the Services and PodDisruptionBudgets that select pods by leader or follower labels, which are set at run
 //! time.
 
-use std::collections::BTreeMap;
-
 use super::operator_rule::{LeaderOrFollowerLabel, ReplicationAndOperatorRule};
+use crate::base::VecMap;
 use crate::import::apps::{App, SelectedPodCount};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, labels_at};
 
 /// The Services of the input, by their namespace and each label and value in their selector.
-pub(super) struct ServicesByLabel<'a>(BTreeMap<[&'a str; 3], Vec<Object<'a>>>);
+pub(super) struct ServicesByLabel<'a>(VecMap<[&'a str; 3], Vec<Object<'a>>>);
 
 impl<'a> ServicesByLabel<'a> {
     pub(super) fn new(objects: &[Object<'a>]) -> ServicesByLabel<'a> {
-        let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let mut all: VecMap<_, Vec<_>> = VecMap::new();
         for service in objects.iter().filter(|object| object.kind == Kind::Service) {
             for (key, value) in labels_at(service.yaml, "spec.selector") {
                 all.entry([service.namespace, key, value]).or_default().push(*service);

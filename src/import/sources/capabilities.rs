@@ -1,11 +1,10 @@
 //! What a chart asks of `.Capabilities.APIVersions`. `helm template` answers without a cluster: it denies every custom
 //! API, and claims the built-in groups that Kubernetes has removed.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::disk::{list, read_text};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecSet, Version};
 use crate::import::objects::FlattenedObjects;
 use crate::import::objects::kinds::{BUILT_IN_API_GROUPS, Kind};
 use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
@@ -89,7 +88,7 @@ impl Questions {
     }
 
     /// The APIs that only a CustomResourceDefinition or an extension can provide.
-    pub(super) fn custom_apis(&self) -> BTreeSet<&str> {
+    pub(super) fn custom_apis(&self) -> VecSet<&str> {
         let is_custom = |api: &&str| {
             let group = api.split('/').next().unwrap_or_default();
             let is_name = api.chars().all(|c| c.is_ascii_alphanumeric() || "./-".contains(c));
@@ -124,7 +123,7 @@ impl Questions {
 }
 
 /// The kinds and names of the objects that can affect an upgrade, with the limits of their replicas and evictions.
-pub(super) fn relevant_objects(documents: &[Document]) -> BTreeSet<(&str, &str, [Option<&str>; 3])> {
+pub(super) fn relevant_objects(documents: &[Document]) -> VecSet<(&str, &str, [Option<&str>; 3])> {
     let objects = FlattenedObjects::from_documents(documents).objects;
     let relevant = objects.iter().filter(|it| it.kind != Kind::Irrelevant);
     let limits = ["spec.replicas", "spec.minAvailable", "spec.maxUnavailable"];

@@ -1,6 +1,6 @@
 //! Charts on disk: their names and subcharts, and the template that a `# Source:` comment names.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -11,7 +11,7 @@ use super::helm::{helm_command, local_path};
 use super::kustomize::normalize_path;
 use super::render::RENDER_TIMEOUT;
 use super::subprocess::run_with_timeout;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::import::syntax::file_names::{Origin, TemplatePath};
 use crate::import::syntax::tree::YamlNode;
 use crate::import::syntax::yaml::parse_documents;
@@ -107,7 +107,7 @@ fn kind_lines(template: &str, kind: &str) -> Vec<u32> {
 
 /// Points each origin at its template. `file_of` returns the template's file if it is on disk.
 fn point_at_templates(origins: &mut [Origin], file_of: &dyn Fn(&TemplatePath) -> Option<PathBuf>) {
-    let mut alike: BTreeMap<(TemplatePath, String), Vec<&mut Origin>> = BTreeMap::new();
+    let mut alike: VecMap<(TemplatePath, String), Vec<&mut Origin>> = VecMap::new();
     for origin in origins {
         alike.entry((origin.template.clone(), origin.kind.clone())).or_default().push(origin);
     }

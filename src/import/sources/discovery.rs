@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::kustomize;
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::config::escape::shell_quote;
 use crate::import::facts::FACTS_FILE;
 use crate::import::message::{Message, UnusableInput, code};
@@ -60,7 +60,7 @@ pub(crate) fn discover(
 
 /// Keeps the first of the paths that lead to the same file.
 fn distinct(paths: impl Iterator<Item = PathBuf>) -> Vec<PathBuf> {
-    let mut seen = std::collections::BTreeSet::new();
+    let mut seen = VecSet::new();
     paths.filter(|path| seen.insert(path.canonicalize().unwrap_or_else(|_| path.clone()))).collect_vec()
 }
 

@@ -1,13 +1,12 @@
 //! [`InputFiles`], the parsed input to which every source adds its documents and messages.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 pub use super::disk::MAX_BYTES;
 use super::gitops_resource::Resource;
 use super::helm::RenderedChart;
 use super::kustomize::{Kustomization, KustomizeRole};
-use crate::base::Version;
+use crate::base::{VecMap, VecSet, Version};
 use crate::import::facts::FactsFile;
 use crate::import::message::Message;
 use crate::import::profiles::ProductProfiles;
@@ -37,7 +36,7 @@ pub struct InputFiles {
     pub(in crate::import) charts: Vec<RenderedChart>,
     pub(super) gitops_resources: Vec<Resource>,
     /// The indexes of the files that were read for an Argo CD Application or a Flux Kustomization.
-    pub(super) followed_files: BTreeSet<u32>,
+    pub(super) followed_files: VecSet<u32>,
     /// The charts that were met in input directories.
     pub(in crate::import) unrendered_charts: Vec<PathBuf>,
     pub(in crate::import) kustomizations: Vec<Kustomization>,
@@ -45,7 +44,7 @@ pub struct InputFiles {
     pub(super) kustomize_roles: Vec<KustomizeRole>,
     /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
     /// has no entry.
-    pub(super) block_yaml_ends: BTreeMap<u32, BlockStyleYamlLastLine>,
+    pub(super) block_yaml_ends: VecMap<u32, BlockStyleYamlLastLine>,
     pub(super) total_bytes: u64,
     /// The name of the directory, chart or context that was read.
     pub(in crate::import) title: Option<String>,

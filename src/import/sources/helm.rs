@@ -1,6 +1,5 @@
 //! Renders a Helm chart with the user's own helm. No flag that enables a plugin or a post-renderer is ever passed.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::AtomicBool;
@@ -9,7 +8,7 @@ use super::capabilities::{Questions, relevant_objects};
 use super::files::InputFiles;
 use super::render::{RENDER_TIMEOUT, manifests_from_output, rendered_label};
 use super::subprocess::{self, ProgramOutput};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecSet, Version};
 use crate::config::code as config_code;
 use crate::config::escape::shell_quote;
 use crate::import::message::{Message, UnusableInput, code};
@@ -222,7 +221,7 @@ impl InputFiles {
         version: Version,
         manifests: Vec<u8>,
         questions: &Questions,
-    ) -> BTreeSet<String> {
+    ) -> VecSet<String> {
         let (file_index, first) = (self.file_names.len() as u32, self.documents.len());
         self.parse_file_contents(rendered_label(&release.chart), manifests, true);
         if let Some(namespace) = &release.namespace {

@@ -1,6 +1,5 @@
 //! Combines the sources of an import: files, rendered directories and a live cluster.
 
-use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -11,7 +10,7 @@ use super::gitops::{Follower, checkout_root};
 use super::helm::Release;
 use super::live;
 use super::render::{HelmOrKustomizeDir, RenderTool, build_kustomization, rendered_label};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecSet, Version};
 use crate::config::{Diagnostics, Sources};
 use crate::import::facts::parse::parse_facts_file;
 use crate::import::message::{Message, UnusableInput, code};
@@ -60,7 +59,7 @@ impl Input {
     pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<InputFiles, UnusableInput> {
         self.check_chart_options()?;
         let is_facts = |path: &PathBuf| discovery::is_facts_file(path) || self.facts.as_ref() == Some(path);
-        let (mut plain, mut renderable, mut seen) = (Vec::new(), Vec::new(), BTreeSet::new());
+        let (mut plain, mut renderable, mut seen) = (Vec::new(), Vec::new(), VecSet::new());
         for path in self.paths.iter().filter(|path| !is_facts(path) && seen.insert(*path)) {
             match self.render.then(|| HelmOrKustomizeDir::detect(path)).flatten() {
                 Some(directory) => renderable.push(directory),

@@ -1,11 +1,10 @@
 //! Determines which input files are patches or overlay files of a kustomization, so that they are not mistaken for
 //! complete or conflicting objects. This module does not run `kustomize build`.
 
-use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
 use super::disk::read_text;
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::message::Message;
 use crate::import::syntax::parse::parse_manifest_file;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
@@ -97,7 +96,7 @@ impl Kustomization {
 
     /// Whether the kustomization changes or generates objects, or lists a resource that is outside its directory or not
     /// in `files_already_read`.
-    fn needs_kustomize_build(&self, files_already_read: &BTreeSet<&Path>) -> bool {
+    fn needs_kustomize_build(&self, files_already_read: &VecSet<&Path>) -> bool {
         let is_local =
             |resource: &PathBuf| resource.starts_with(self.folder()) && files_already_read.contains(resource.as_path());
         !(self.only_lists_resources && self.resources.iter().all(is_local))
@@ -131,7 +130,7 @@ pub(crate) struct KustomizeFileRoles {
 pub(crate) fn assign_kustomize_roles(kustomizations: &[Kustomization], file_names: &[String]) -> KustomizeFileRoles {
     let files = file_names.iter().map(|name| normalize_path(Path::new(name))).collect_vec();
     let read = files.iter().map(PathBuf::as_path).collect_set();
-    let [mut advice, mut patches, mut resources, mut folders] = [const { BTreeSet::<&Path>::new() }; 4];
+    let [mut advice, mut patches, mut resources, mut folders] = [const { VecSet::<&Path>::new() }; 4];
     let mut warnings = Vec::new();
     for kustomization in kustomizations {
         let listed = kustomization.resources.iter().map(PathBuf::as_path);
@@ -167,7 +166,7 @@ pub(crate) fn local_bases(folder: &Path) -> Vec<PathBuf> {
         let parsed = parse_manifest_file(&name, &text).ok()?;
         Kustomization::from_document(parsed.documents.first()?.root(), &name, &text)
     };
-    let (mut bases, mut seen, mut pending) = (Vec::new(), BTreeSet::new(), vec![folder.to_owned()]);
+    let (mut bases, mut seen, mut pending) = (Vec::new(), VecSet::new(), vec![folder.to_owned()]);
     while let Some(folder) = pending.pop() {
         let kustomization = KUSTOMIZATION_FILE_NAMES.iter().find_map(|name| read(folder.join(name)));
         for base in kustomization.into_iter().flat_map(|it| it.resources).filter(|path| path.is_dir()) {
@@ -184,11 +183,11 @@ pub(crate) fn local_bases(folder: &Path) -> Vec<PathBuf> {
 #[derive(Debug, Default)]
 pub(crate) struct BuildInputs {
     /// The canonical paths of the kustomization, of its bases, and of every file that they name.
-    pub(super) paths: BTreeSet<PathBuf>,
+    pub(super) paths: VecSet<PathBuf>,
     /// Whether a file is named by a URL, or a resource is missing and may be the name of a repository.
     pub(super) has_remote: bool,
     /// The configurations of plugins that only generate Secrets.
-    pub(super) secret_generators: BTreeSet<PathBuf>,
+    pub(super) secret_generators: VecSet<PathBuf>,
     /// Whether a file is outside the directory of the kustomization that names it.
     reaches_out: bool,
     /// Whether something that can name more files was not read.

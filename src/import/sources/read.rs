@@ -1,7 +1,6 @@
 //! Reads files, directories and standard input into documents. Each file is released once it is parsed, so a large
 //! dump is never in memory twice.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -11,7 +10,7 @@ use super::kustomize::{self, Kustomization, KustomizeRole};
 use super::render::RENDERED_SUFFIX;
 use super::terraform;
 use super::walk::{DirWalkLimitError, MAX_ENTRIES, MAX_LEVELS, WalkEntry, walk_directory};
-use crate::base::DynSort;
+use crate::base::{DynSort, VecSet};
 use crate::config::{binary_file_error, code as config_code, utf16};
 use crate::import::checks::damaged_objects;
 use crate::import::message::{Message, UnusableInput, code};
@@ -48,7 +47,7 @@ impl InputFiles {
     /// [`InputFiles::run_cross_file_checks`] after adding any other input.
     pub(crate) fn read_unvalidated(paths: &[PathBuf], stdin: &mut dyn Read, exclude: &[GlobPattern]) -> Self {
         let mut files = Self::default();
-        let mut asked = BTreeSet::new();
+        let mut asked = VecSet::new();
         for path in paths.iter().filter(|path| asked.insert(path.as_path())) {
             match path.to_str() {
                 Some("-") => files.read_stdin(stdin),

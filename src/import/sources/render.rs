@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::disk::CHART_FILE;
 use super::kustomize::BuildInputs;
 use super::subprocess::{self, ProgramOutput, SubprocessError};
+use crate::base::VecMap;
 use crate::import::message::{Message, code};
 
 /// The time limit for kustomize or helm. An estimate: enough to clone the remote bases of a kustomization.
@@ -85,7 +86,7 @@ pub(crate) fn build_kustomization(directory: &Path, root: &Path, stop: &AtomicBo
     #[cfg(feature = "cli")]
     if !inputs.secret_generators.is_empty()
         && inputs.is_within(root)
-        && let Some(built) = build_copy(directory, &inputs, &std::collections::BTreeMap::new(), stop)
+        && let Some(built) = build_copy(directory, &inputs, &VecMap::new(), stop)
     {
         return built;
     }
@@ -98,7 +99,7 @@ pub(crate) fn build_kustomization(directory: &Path, root: &Path, stop: &AtomicBo
 pub(crate) fn build_copy(
     directory: &Path,
     inputs: &BuildInputs,
-    edited: &std::collections::BTreeMap<&Path, String>,
+    edited: &VecMap<&Path, String>,
     stop: &AtomicBool,
 ) -> Option<Result<Vec<u8>, Message>> {
     let original = directory.canonicalize().ok()?;

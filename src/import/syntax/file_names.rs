@@ -1,11 +1,10 @@
 //! The names that locations refer to: those of the input files, and of the templates that helm rendered them from.
 
-use std::collections::BTreeMap;
 use std::ops::{Deref, Range};
 use std::path::{Path, PathBuf};
 
 use super::tree::Location;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 
 /// The path in a `# Source:` comment, such as `shop/charts/cache/templates/service.yaml`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,7 +77,7 @@ pub(crate) fn origin_at(origins: &[Origin], line: u32) -> Option<&Origin> {
 pub(crate) struct FileNames {
     names: Vec<String>,
     /// By file index. Only files that helm rendered have an entry.
-    origins: BTreeMap<u32, Vec<Origin>>,
+    origins: VecMap<u32, Vec<Origin>>,
 }
 
 impl Deref for FileNames {

@@ -2,12 +2,11 @@
 //! parsing, because they make up most of a large cluster's dump.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, StructureStyle, options};
 
 use super::tree::{YamlNode, YamlValue};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 
 /// The maximum nesting depth of a YAML or JSON document: three times the greatest depth seen in real manifests.
 pub const MAX_DEPTH: usize = 100;
@@ -166,7 +165,7 @@ pub(crate) struct YamlTreeBuilder<'t> {
     duplicate_keys: &'t mut Vec<DuplicateKey>,
     open_collections: Vec<OpenYamlCollection>,
     documents: Vec<YamlNode>,
-    anchors: BTreeMap<usize, YamlNode>,
+    anchors: VecMap<usize, YamlNode>,
     alias_budget: AliasCopyBudget,
     /// The nesting depth inside a collection that is being skipped, or 0 outside one.
     skipped_depth: usize,
@@ -189,7 +188,7 @@ enum MappingKeyState {
 
 impl<'t> YamlTreeBuilder<'t> {
     pub(crate) fn new(first_line: u32, duplicate_keys: &'t mut Vec<DuplicateKey>) -> YamlTreeBuilder<'t> {
-        let (open, done, anchors) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let (open, done, anchors) = (Vec::new(), Vec::new(), VecMap::new());
         YamlTreeBuilder {
             first_line,
             duplicate_keys,
@@ -372,7 +371,7 @@ impl<'t> YamlTreeBuilder<'t> {
     /// Expands merge keys (`<<`) and removes duplicate keys. The last value of a duplicate key is used.
     fn merge_entries(&mut self, entries: Vec<(Box<str>, YamlNode)>) -> Vec<(Box<str>, YamlNode)> {
         let mut kept: Vec<(Box<str>, YamlNode)> = Vec::with_capacity(entries.len());
-        let mut places: BTreeMap<Box<str>, usize> = BTreeMap::new();
+        let mut places: VecMap<Box<str>, usize> = VecMap::new();
         let mut merged: Vec<(Box<str>, YamlNode)> = Vec::new();
         // Find duplicate keys with an index if the mapping is large, and by linear search otherwise.
         let uses_index = entries.len() > 16;

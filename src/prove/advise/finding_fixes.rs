@@ -1,10 +1,8 @@
 //! Tests the fixes that `run` prints, with a small budget of the search that `advise` makes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::search::{CandidateFixWithResults, FixSearch};
 use super::trials::last_change_per_setting;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem};
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::remedies::{ScenarioIndex, SettingChange, summarize_changes};
@@ -77,9 +75,9 @@ struct Trial<'a, 'w> {
     /// The scenario with the fixes.
     index: ScenarioIndex<'a>,
     /// The subject and severity of each finding without the fixes.
-    known: BTreeSet<(AffectedObject, Severity)>,
+    known: VecSet<(AffectedObject, Severity)>,
     /// The worst problem that each subject still has once nothing blocks the drains.
-    left: BTreeMap<AffectedObject, DiagnosedProblem>,
+    left: VecMap<AffectedObject, DiagnosedProblem>,
     /// The severity of the worst new problem of a subject that was not changed, which any fix may have caused.
     side_effect: Option<Severity>,
 }

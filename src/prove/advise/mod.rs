@@ -12,8 +12,6 @@ mod result;
 mod search;
 mod trials;
 
-use std::collections::BTreeMap;
-
 pub use faults::SingleFaultResults;
 pub(super) use finding_fixes::test_fixes;
 pub use result::{Advice, AdvisedChange, Fix, RemainingProblem};
@@ -30,7 +28,7 @@ use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use super::runs::cases::{Cases, none_if_unhealthy};
 use super::survey::{Request, Survey};
 use super::table::Column;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim::outcome::{LIMIT, Verdict};
@@ -293,7 +291,7 @@ impl FixSearch<'_, '_> {
         needed: &mut [AdvisedChange],
     ) -> Result<(), SearchFailure> {
         let changes = last_change_per_setting(&state.steps);
-        let mut without: BTreeMap<String, SeedResults> = BTreeMap::new();
+        let mut without: VecMap<String, SeedResults> = VecMap::new();
         let keys = changes.iter().map(|change| change.setting.key).collect_set();
         for key in keys.into_iter().take_while(|_| !self.is_out_of_time()) {
             let mut steps = state.steps.clone();

@@ -4,9 +4,7 @@
 //! small cluster runs on enough seeds to show them for every workload. A large cluster runs on few seeds, and each seed
 //! affects different workloads. Fixing only those workloads would fail on the next seed.
 
-use std::collections::BTreeMap;
-
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
@@ -25,7 +23,7 @@ pub(super) struct ProblemInferredFromSimilarWorkload {
 /// observed in a workload with the same configuration. Returns these presumed problems.
 pub(super) fn infer_problems(
     index: &ScenarioIndex<'_>,
-    observed: &BTreeMap<AffectedObject, DiagnosedProblem>,
+    observed: &VecMap<AffectedObject, DiagnosedProblem>,
 ) -> Vec<ProblemInferredFromSimilarWorkload> {
     let (scenario, likeness) = (index.scenario, equivalence_classes(&index.scenario.spec));
     let class = |app: AppId| (likeness[app], scenario.ext.layout.workload_layout(app).eligibility_class);
@@ -35,7 +33,7 @@ pub(super) fn infer_problems(
         matches!(problem.severity, Severity::Outage | Severity::Errors)
             && problem.evidence.ready_pods_if_unavailable.is_none()
     };
-    let mut examples = BTreeMap::new();
+    let mut examples = VecMap::new();
     for problem in observed.values().filter(is_transient) {
         if let Some(app) = problem.subject.workload() {
             examples.entry(class(app)).or_insert((app, problem));

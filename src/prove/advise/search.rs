@@ -4,15 +4,13 @@
 //! number of runs therefore depends on how many kinds of problem there are, and not on the number of workloads.
 
 use std::cell::RefCell;
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
 
 use super::peers::{self, ProblemInferredFromSimilarWorkload};
 use super::trials::{
     CandidateFixRunner, MultiSeedResults, NormalAndSlowPodStartResults, ScenarioFixStep, ScenarioWithSeeds,
     last_change_per_setting, with_slow_pod_starts,
 };
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
@@ -37,7 +35,7 @@ pub(super) struct CandidateFixWithResults {
     pub(super) steps: Vec<ScenarioFixStep>,
     /// The workloads that block node drains and that no change fixes. Their pods are made evictable in the simulation,
     /// so that the other fixes can be tested.
-    pub(super) unfixed_drain_blockers: BTreeMap<AppId, DiagnosedProblem>,
+    pub(super) unfixed_drain_blockers: VecMap<AppId, DiagnosedProblem>,
     /// The scenario with the fixes in `steps` applied, and with the pods of `unfixed_drain_blockers` made evictable.
     pub(super) scenario: Scenario,
     /// A pessimistic copy of `scenario`, in which pods start slowly or exit at once on SIGTERM. `None` if it would not
@@ -46,7 +44,7 @@ pub(super) struct CandidateFixWithResults {
     pub(super) normal_start: MultiSeedResults,
     pub(super) slow_start: MultiSeedResults,
     /// The problems found with normal start-ups, slow start-ups or injected faults.
-    pub(super) problems: BTreeMap<AffectedObject, DiagnosedProblem>,
+    pub(super) problems: VecMap<AffectedObject, DiagnosedProblem>,
 }
 
 impl CandidateFixWithResults {
@@ -77,8 +75,8 @@ fn is_worse_problem(one: Option<&DiagnosedProblem>, other: Option<&DiagnosedProb
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct CandidateFixCacheKey {
-    changed_settings: BTreeMap<String, String>,
-    changed_workloads: BTreeSet<AppId>,
+    changed_settings: VecMap<String, String>,
+    changed_workloads: VecSet<AppId>,
     drain_blockers: Vec<AppId>,
 }
 
@@ -91,7 +89,7 @@ pub(super) struct FixSearch<'p, 'w> {
     /// Whether fixes are also tested with slow start-ups that no case of a `run` has.
     pub(super) slows_pods: bool,
     /// The only subjects that get fixes. `None` means all.
-    pub(super) subjects: Option<BTreeSet<AffectedObject>>,
+    pub(super) subjects: Option<VecSet<AffectedObject>>,
     /// The most rounds of fixes, and the most times that the search resumes with new seeds.
     pub(super) rounds: usize,
     pub(super) retries: usize,
@@ -99,18 +97,18 @@ pub(super) struct FixSearch<'p, 'w> {
     pub(super) seeds: Vec<u64>,
     /// Whether the fixes must also pass the cases of a default `run` that come after the requested seeds.
     pub(super) covers_run: bool,
-    cached_results: RefCell<BTreeMap<CandidateFixCacheKey, NormalAndSlowPodStartResults>>,
+    cached_results: RefCell<VecMap<CandidateFixCacheKey, NormalAndSlowPodStartResults>>,
     /// Whether a best-practice fix for one workload, such as a preStop hook, also goes to all workloads configured like
     /// it.
     pub(super) fixes_similar_workloads: bool,
     /// For each workload that was fixed only because it is configured like a failing one, that failing workload.
-    pub(super) similar_workloads: BTreeMap<AffectedObject, AppId>,
+    pub(super) similar_workloads: VecMap<AffectedObject, AppId>,
     /// For each setting's path, such as `app.web.pre_stop`, the values that the search has already tried as a fix, as
     /// TOML.
-    tried_values: BTreeMap<String, Vec<String>>,
-    pub(super) original_problems: BTreeMap<AffectedObject, DiagnosedProblem>,
+    tried_values: VecMap<String, Vec<String>>,
+    pub(super) original_problems: VecMap<AffectedObject, DiagnosedProblem>,
     /// For each workload or invariant whose suggested fix was abandoned, the reason to show to the user.
-    pub(super) withdrawal_reasons: BTreeMap<AffectedObject, String>,
+    pub(super) withdrawal_reasons: VecMap<AffectedObject, String>,
     /// The fault kinds that each candidate fix must also tolerate.
     pub(super) fault_kinds: Vec<&'static crate::fault::FaultEntry>,
 }
@@ -135,10 +133,10 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             covers_run: false,
             cached_results: RefCell::default(),
             fixes_similar_workloads: false,
-            similar_workloads: BTreeMap::new(),
-            tried_values: BTreeMap::new(),
-            original_problems: BTreeMap::new(),
-            withdrawal_reasons: BTreeMap::new(),
+            similar_workloads: VecMap::new(),
+            tried_values: VecMap::new(),
+            original_problems: VecMap::new(),
+            withdrawal_reasons: VecMap::new(),
             fault_kinds: Vec::new(),
         }
     }
@@ -149,14 +147,14 @@ impl<'p, 'w> FixSearch<'p, 'w> {
 
     /// Simulates the scenario without any fixes. Returns an error if its cluster never becomes healthy.
     pub(super) fn simulate_original_scenario(&self) -> Result<CandidateFixWithResults, SearchFailure> {
-        self.simulate_candidate(self.index.scenario.clone(), Vec::new(), BTreeMap::new())
+        self.simulate_candidate(self.index.scenario.clone(), Vec::new(), VecMap::new())
     }
 
     /// Simulates a candidate set of changes. `None` if they make the scenario invalid or the cluster never healthy.
     pub(super) fn evaluate_candidate(
         &self,
         steps: Vec<ScenarioFixStep>,
-        blockers: &BTreeMap<AppId, DiagnosedProblem>,
+        blockers: &VecMap<AppId, DiagnosedProblem>,
     ) -> Result<Option<CandidateFixWithResults>, SearchFailure> {
         let Some(scenario) = self.trial_runner.scenario_with_steps(&steps) else { return Ok(None) };
         let blocking_apps = blockers.keys().copied().collect_set();
@@ -168,7 +166,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         &self,
         scenario: Scenario,
         steps: Vec<ScenarioFixStep>,
-        blockers: BTreeMap<AppId, DiagnosedProblem>,
+        blockers: VecMap<AppId, DiagnosedProblem>,
     ) -> Result<CandidateFixWithResults, SearchFailure> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
@@ -315,8 +313,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             let step = step.filter(|step| step.is_standard_practice && !state.is_unfixed_drain_blocker(&subject));
             let Some(step) = step else { continue };
             steps.push(step);
-            if let Entry::Vacant(original) = self.original_problems.entry(subject.clone()) {
-                original.insert(problem);
+            if !self.original_problems.contains_key(&subject) {
+                self.original_problems.insert(subject.clone(), problem);
                 self.similar_workloads.insert(subject, observed_in);
             }
         }
@@ -399,7 +397,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             step.changes.first().filter(|_| !step.is_standard_practice).map(|change| change.setting.key)
         };
         let mut keys = state.steps.iter().rev().filter_map(key_of).collect_vec();
-        let mut seen = BTreeSet::new();
+        let mut seen = VecSet::new();
         keys.retain(|key| seen.insert(*key));
         for key in keys {
             if self.is_out_of_time() {

@@ -1,12 +1,11 @@
 //! Simulates changed scenarios on several seeds and collects their problems.
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::SeedResults;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::engine::Dist;
 use crate::prove::findings::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::prove::remedies::{ScenarioIndex, SettingChange};
@@ -29,7 +28,7 @@ pub(super) struct ScenarioFixStep {
 
 /// The scenario changes of all `steps`. If several steps set the same key, only the last value is kept.
 pub(super) fn last_change_per_setting(steps: &[ScenarioFixStep]) -> Vec<&SettingChange> {
-    let mut seen = BTreeSet::new();
+    let mut seen = VecSet::new();
     let latest_first = steps.iter().flat_map(|step| &step.changes).rev();
     let mut changes = latest_first.filter(|change| seen.insert(change.path())).collect_vec();
     changes.reverse();
@@ -41,10 +40,10 @@ pub(super) struct MultiSeedResults {
     pub(super) totals: SeedResults,
     /// The worst problem of each workload or invariant on any seed, with the causes from all seeds. Accepted problems
     /// are left out.
-    pub(super) problems: BTreeMap<AffectedObject, DiagnosedProblem>,
+    pub(super) problems: VecMap<AffectedObject, DiagnosedProblem>,
     /// The failing seeds, each with the workloads or invariants that have a problem. That set is empty for a seed that
     /// only reached a simulation limit.
-    pub(super) failing_seeds: Vec<(u64, BTreeSet<AffectedObject>)>,
+    pub(super) failing_seeds: Vec<(u64, VecSet<AffectedObject>)>,
 }
 
 impl MultiSeedResults {

@@ -6,7 +6,6 @@
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use super::control::{
@@ -16,7 +15,7 @@ use super::cost::{NoUpgradeHarm, to_nanos, with_tolerance_ns};
 use super::provider::ProviderPlane;
 use super::unavoidable::{self, FailoverReplay};
 use super::violations::{HarmAvoidability, HarmMetric, ViolatingRun, Violation};
-use crate::base::{Collect, DynSort, Span};
+use crate::base::{Collect, DynSort, Span, VecMap, VecSet};
 use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::observe::laws::{self, Objective};
 use crate::prove::policy::Policy;
@@ -41,10 +40,10 @@ pub(crate) struct HarmClassifier {
     objective: Objective,
     /// The invariants for which `[objective.faults.N]` sets a limit. Violating one fails the plan even if the same
     /// faults also violate it without an upgrade.
-    explicitly_limited_invariants: BTreeSet<&'static str>,
+    explicitly_limited_invariants: VecSet<&'static str>,
     policy: Policy,
     /// Per-workload limits on the time at risk of dropping requests, for the workloads that set one.
-    at_risk_time_limits: BTreeMap<AppId, Span>,
+    at_risk_time_limits: VecMap<AppId, Span>,
     provider: Option<ProviderPlane>,
     /// The conditions that the search added to the scenario.
     stress: Stress,
@@ -384,7 +383,7 @@ fn worst_controls<'s>(sample: &'s NoUpgradeRunSample, excess: &HarmBeyondNoUpgra
 
 /// The invariants for which the scenario's `[objective.faults.N]` table sets a limit. Uses the table with the highest N
 /// that does not exceed `fault_count`.
-fn limited_invariants(scenario: &Scenario, fault_count: u32) -> BTreeSet<&'static str> {
+fn limited_invariants(scenario: &Scenario, fault_count: u32) -> VecSet<&'static str> {
     const INVARIANTS_BY_OBJECTIVE_KEY: [(&str, &str); 7] = [
         ("max_lost", laws::NO_LOSS),
         ("max_exposed", laws::NO_EXPOSURE),

@@ -4,14 +4,13 @@
 //! and injection times, and every equivalent fault target, because the upgrade plan does not control pod placement. A
 //! run with the upgrade may do as much harm as the worst of these runs.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::cost::{NoUpgradeHarm, to_nanos};
 use super::outage;
 use super::unavoidable::FailoverReplay;
-use crate::base::{Collect, Span, Time, Version};
+use crate::base::{Collect, Span, Time, VecMap, Version};
 use crate::fault::{FaultSpec, FaultTarget, Trigger};
 use crate::prove::placement::TargetedFault;
 use crate::scenario::{Scenario, SelectedStrategy};
@@ -65,7 +64,7 @@ pub(crate) struct NoUpgradeRunResult {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorstHarmWithoutUpgrade {
     pub(crate) cluster_harm: NoUpgradeHarm,
-    workload_harm: BTreeMap<AppId, ClientDisruption>,
+    workload_harm: VecMap<AppId, ClientDisruption>,
 }
 
 impl WorstHarmWithoutUpgrade {
@@ -83,7 +82,7 @@ impl WorstHarmWithoutUpgrade {
             return;
         }
         self.cluster_harm.exposed = self.cluster_harm.exposed.max(other.cluster_harm.exposed);
-        for (app, harm) in &mut self.workload_harm {
+        for (app, harm) in self.workload_harm.iter_mut() {
             harm.merge_max(other.harm_to_workload(*app));
         }
     }
@@ -117,10 +116,10 @@ pub(crate) struct NoUpgradeBaselineSimulator {
     clusters: Vec<ClusterWithoutUpgrade>,
     /// Cached runs with one fault and no upgrade. Keyed by fault kind and by group of interchangeable targets, such as
     /// all worker nodes. The group's first target identifies it.
-    standard_run_cache: Mutex<BTreeMap<String, Arc<NoUpgradeRunSample>>>,
+    standard_run_cache: Mutex<VecMap<String, Arc<NoUpgradeRunSample>>>,
     /// Cached extra runs with one fault and no upgrade, such as those that fail one workload's nodes. Keyed by fault
     /// kind and run parameters.
-    additional_run_cache: Mutex<BTreeMap<String, Option<Arc<NoUpgradeRunResult>>>>,
+    additional_run_cache: Mutex<VecMap<String, Option<Arc<NoUpgradeRunResult>>>>,
 }
 
 struct ClusterWithoutUpgrade {
@@ -296,7 +295,7 @@ impl NoUpgradeBaselineSimulator {
         // runs with a replayed leader failover or API reconnection, because those are only temporary.
         let lasts = run.is_exposed() && failover_replay.is_none();
         let outcome = run.with_totals_only().complete(&scenario, RunOptions::default())?.outcome;
-        let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_set();
+        let laws = outcome.reasons.into_iter().map(|reason| reason.law).collect_plain();
         let cost = NoUpgradeHarm { exposed: to_nanos(outcome.requests.exposed_s), lasts, laws };
         let harm = WorstHarmWithoutUpgrade { cluster_harm: cost, workload_harm: outcome.impact.workloads };
         Ok(Some(NoUpgradeRunResult { parameters: run_spec, harm }))
@@ -335,7 +334,7 @@ impl ClusterWithoutUpgrade {
 
 /// Looks `key` up, or computes the value. The lock is not held meanwhile, so two threads may compute the same value.
 fn get_cached_or_compute<T: Clone>(
-    cache: &Mutex<BTreeMap<String, T>>,
+    cache: &Mutex<VecMap<String, T>>,
     key: Option<String>,
     compute: impl FnOnce() -> Result<T, RunError>,
 ) -> Result<T, RunError> {

@@ -2,7 +2,6 @@
 //! probability, and the length of time in the upgrade during which a fault triggers it.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +11,7 @@ use super::violations::{
     FaultKeys, HarmAvoidability, HarmVsFaultTimePlotPoint, ViolatingRun, ViolationGroup, ViolationGroupingKey,
     Violations,
 };
-use crate::base::{Collect, DynSort, Span, Time};
+use crate::base::{Collect, DynSort, Span, Time, VecMap};
 use crate::observe::laws;
 use crate::prove::probability;
 use crate::scenario::{ObjectName, Scenario};
@@ -273,10 +272,10 @@ pub(crate) struct FaultCategoryRuns {
 pub(crate) struct FaultVulnerabilityMeasurements {
     /// The length of the period over which the randomly timed faults were spread. It begins at the start of the run.
     pub(crate) injection_period: Span,
-    pub(crate) runs_by_fault_kind_and_node_role: BTreeMap<FaultKindAndNodeRole, FaultCategoryRuns>,
+    pub(crate) runs_by_fault_kind_and_node_role: VecMap<FaultKindAndNodeRole, FaultCategoryRuns>,
     /// For how long a fault on one target causes each violation, found by moving a known harmful fault earlier and
     /// later. Only for violations that none of the randomly timed faults reproduced.
-    pub(crate) searched_durations: BTreeMap<ViolationGroupingKey, Span>,
+    pub(crate) searched_durations: VecMap<ViolationGroupingKey, Span>,
 }
 
 impl Risks {
@@ -338,13 +337,13 @@ impl Risks {
     pub(in crate::prove) fn name_flaws(&mut self, scenario: &Scenario) {
         let apps = scenario.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
         let app_of = |flaw: &Risk| apps.get(flaw.worst.workload.as_ref()?).copied();
-        let mut uses: BTreeMap<String, u32> = BTreeMap::new();
+        let mut uses: VecMap<String, u32> = VecMap::new();
         for flaw in &self.flaws {
             if let Some(app) = app_of(flaw) {
                 *uses.entry(flaw.id_for(scenario.unprefixed_name(app))).or_default() += 1;
             }
         }
-        let mut renamed = BTreeMap::new();
+        let mut renamed = VecMap::new();
         for flaw in &mut self.flaws {
             let Some(app) = app_of(flaw) else { continue };
             let short = flaw.id_for(scenario.unprefixed_name(app));
@@ -514,7 +513,7 @@ pub(in crate::prove) fn format_fault_as_toml(keys: &FaultKeys) -> String {
 /// Groups the violations by [`Risk::id`], such as `total-outage/web`. Avoidable harm comes first. Within one id, the
 /// most harmful group comes first.
 pub(in crate::prove) fn group_by_failure_mechanism(violations: &Violations) -> Vec<(String, Vec<&ViolationGroup>)> {
-    let mut by_id: BTreeMap<String, Vec<&ViolationGroup>> = BTreeMap::new();
+    let mut by_id: VecMap<String, Vec<&ViolationGroup>> = VecMap::new();
     for group in &violations.groups {
         by_id.entry(failure_mechanism_id(&group.key)).or_default().push(group);
     }

@@ -1,8 +1,6 @@
 //! The risk budget: flaws are accepted if their total chance per upgrade is shown to be low enough.
 
-use std::collections::BTreeMap;
-
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecMap};
 use crate::prove::assess::risk::{Budget, FaultKindAndNodeRole, Risks, TriggeringFault};
 use crate::prove::policy::Policy;
 
@@ -34,11 +32,11 @@ impl Policy {
         &self,
         risks: &Risks,
         period: Span,
-    ) -> Option<BTreeMap<FaultKindAndNodeRole, u64>> {
+    ) -> Option<VecMap<FaultKindAndNodeRole, u64>> {
         let budget = risks.budget.filter(Budget::is_open)?;
         let windows = self.counted_windows(risks);
         let share = budget.max_chance / windows.len() as f64;
-        let mut runs = BTreeMap::new();
+        let mut runs = VecMap::new();
         for trigger in windows {
             let Some(window) = trigger.window else { continue };
             let faults = window.targets as f64 * period.as_secs_f64() * risks.faults_per_second(&trigger.kind);

@@ -2,11 +2,9 @@
 //!
 //! Earlier releases stored ids, which two objects can share. Such an entry covers only its worst match.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::baseline::BaselineFile;
 use super::snapshot::{Figures, id_of, stored_key};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::table::input::Digest;
 use crate::prove::table::{Column, Harm, Origin, Row, Table};
@@ -27,12 +25,12 @@ pub(super) struct Entry<'a> {
 }
 
 /// The entries of one plan, by the name under which they are stored.
-pub(super) struct Entries<'a>(BTreeMap<&'a str, Entry<'a>>);
+pub(super) struct Entries<'a>(VecMap<&'a str, Entry<'a>>);
 
 impl<'a> Entries<'a> {
     /// The flaws and residual risks are included only if `table` is that of a proof.
     pub(super) fn new(table: &'a Table, file: &'a BaselineFile) -> Entries<'a> {
-        let mut entries = Entries(BTreeMap::new());
+        let mut entries = Entries(VecMap::new());
         for (key, figures) in file.findings.get(&table.plan).into_iter().flat_map(|it| &it.findings) {
             let has_key = figures.kind.is_some();
             let entry =
@@ -97,7 +95,7 @@ impl<'a> Entries<'a> {
 
     /// The entries that the table has neither as they are nor as worse harm.
     pub(super) fn missing_from(&self, table: &Table) -> Vec<&Entry<'a>> {
-        let mut present = BTreeSet::new();
+        let mut present = VecSet::new();
         for harm in table.harms() {
             present.extend(self.name_of(harm, |name| Some(name.to_owned())).map(str::to_owned));
             present.extend(milder_name(&stored_key(&harm.key)));

@@ -1,11 +1,9 @@
 //! What a baseline stores of a table's columns without faults.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
 use super::open_harms;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::Digest;
 use crate::prove::table::{Column, Harm, Key, Table};
@@ -25,10 +23,10 @@ pub(crate) struct Snapshot {
     pub(super) runs: u64,
     pub(super) etcd_tolerance: Option<i64>,
     /// By [`stored_key`].
-    pub(super) findings: BTreeMap<String, Figures>,
+    pub(super) findings: VecMap<String, Figures>,
     /// The number of objects that each known gap covers, by its id.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(super) gaps: BTreeMap<String, u32>,
+    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    pub(super) gaps: VecMap<String, u32>,
     /// `None` in some entries of earlier releases.
     pub(super) input: Option<Digest>,
 }
@@ -43,7 +41,7 @@ pub(super) struct Figures {
     pub(super) share: f64,
     /// The conditions under which runs showed it. `None` stands for all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) seen: Option<BTreeSet<Condition>>,
+    pub(super) seen: Option<VecSet<Condition>>,
     /// The size of the harm. See [`Harm::size`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) seconds: Option<f64>,
@@ -68,11 +66,15 @@ impl Snapshot {
         if is_close(old.runs as f64, self.runs as f64) {
             self.runs = old.runs;
         }
-        for (key, new) in &mut self.findings {
+        for (key, new) in self.findings.iter_mut() {
             let Some(old) = old.findings.get(key).filter(|old| old.kind == new.kind) else { continue };
             if is_close(old.share, new.share) {
                 new.share = old.share;
-                new.seen = old.seen.as_ref().zip(new.seen.as_ref()).map(|(old, new)| old | new);
+                new.seen = old
+                    .seen
+                    .as_ref()
+                    .zip(new.seen.as_ref())
+                    .map(|(old, new)| old.iter().chain(new).copied().collect_set());
             }
             if old.seconds.zip(new.seconds).is_some_and(|(old, new)| is_close(old, new)) {
                 new.seconds = old.seconds;

@@ -1,8 +1,7 @@
 //! One test for each rule of the decision, on tables that are filled by hand.
 
-use std::collections::BTreeSet;
-
 use super::*;
+use crate::base::VecSet;
 use crate::prove::findings::examine;
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::{Case, Sample};
@@ -72,7 +71,7 @@ impl Fixture {
             let holds = outcome.findings.iter().all(|finding| finding.accepted);
             outcome.verdict = if holds { Verdict::Holds } else { Verdict::Refuted };
             let case = Case { seed, ..Case::default() };
-            let safe = seeds(seed).then(BTreeSet::new);
+            let safe = seeds(seed).then(VecSet::new);
             table.add_sample(Sample::new(Column::Cases(Condition::of(seed)), case, true, &outcome, safe));
         }
         table

@@ -129,7 +129,7 @@ impl Race {
             let delay = age.as_nanos() / SYNC_RESOLUTION.as_nanos();
             (change.after && snapshot.routes_to(target, *pod)).then_some(Race::Sync { workload_class, delay })
         };
-        change.pods.iter().filter_map(race).collect_set()
+        change.pods.iter().filter_map(race).collect_plain()
     }
 }
 

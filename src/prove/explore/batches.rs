@@ -1,11 +1,9 @@
 //! Simulates a batch of single-fault runs.
 
-use std::collections::BTreeMap;
-
 use super::alike::SearchSize;
 use super::forks::{PausedRunAndFaultToInject, SingleFaultSearchContext};
 use super::shared;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, aggregate_runs};
 use crate::prove::runs::tally::RunTotals;
 use crate::sim::FaultFreeReference;
@@ -23,7 +21,7 @@ pub(super) fn run_injection_batch(
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<RunTotals, SearchFailure> {
     let batch = runner.run_batch_if_time_left(name, |runner| {
-        let (mut index_by_key, mut distinct) = (BTreeMap::new(), Vec::new());
+        let (mut index_by_key, mut distinct) = (VecMap::new(), Vec::new());
         let indices = injections.iter().map(|&(fork, injection)| {
             *index_by_key.entry(fork.run_deduplication_key(injection)).or_insert_with(|| {
                 distinct.push((fork, injection));
@@ -37,7 +35,7 @@ pub(super) fn run_injection_batch(
             let set = set.iter().map(|index| distinct[*index]).collect_vec();
             shared::simulate(context, context.inputs.simulator(reference), &set)
         };
-        let mut results = BTreeMap::new();
+        let mut results = VecMap::new();
         for (set, summaries) in sets.iter().zip(runner.map_parallel(&sets, simulate)) {
             results.extend(set.iter().zip(summaries?));
         }

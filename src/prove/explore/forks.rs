@@ -240,7 +240,7 @@ impl<'a> PausedRunCopyGenerator<'a> {
         let changes = context.injection_points.changes.iter().enumerate();
         let due = changes
             .map(|(place, at)| ((*at, at_start), vec![PendingInjectionPoint::LeaderOrEndpointChange(place)]))
-            .collect_map();
+            .collect_plain();
         let faults = context.inputs.targeted_faults;
         Ok(PausedRunCopyGenerator {
             context,

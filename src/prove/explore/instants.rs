@@ -1,9 +1,7 @@
 //! The injection points for faults: the start, middle and end of each upgrade phase in the fault-free run, just before
 //! and after each leader or endpoint change, just after a pod's deletion, and just before a late kube-proxy removes it.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::base::{Collect, Span, Time};
+use crate::base::{Collect, Span, Time, VecMap, VecSet};
 use crate::observe::trace::Trace;
 use crate::prove::assess::cost::to_nanos;
 use crate::sim::Outcome;
@@ -76,13 +74,13 @@ fn start_middle_end_offsets(phase_length: Span) -> Vec<Span> {
     vec![Span::ZERO, Span::millis(millis / 2), Span::millis(millis.saturating_sub(1))]
 }
 
-fn times_near_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, NearbyEvents> {
+fn times_near_changes(trace: &Trace, during: (Time, Time)) -> VecMap<Time, NearbyEvents> {
     let before_and_after = |at: Time| {
         let since_start = Span::millis(at.nanos() / 1_000_000);
         let offset = CHANGE_OFFSET;
         [Time::ZERO + since_start.saturating_sub(offset), Time::ZERO + since_start + offset]
     };
-    let mut all: BTreeMap<Time, NearbyEvents> = BTreeMap::new();
+    let mut all: VecMap<Time, NearbyEvents> = VecMap::new();
     for record in trace.records.iter().filter(|record| (during.0..=during.1).contains(&record.at)) {
         let (leader, lease, pod) = match record.fact {
             Fact::MemberLeads { .. } => (true, false, None),
@@ -113,8 +111,8 @@ fn times_near_changes(trace: &Trace, during: (Time, Time)) -> BTreeMap<Time, Nea
 
 /// The pods that a kube-proxy keeps in its rules for longer than usual, each with the time at which the last one removes
 /// it. A restart just before then leaves the rules stale for longest.
-fn late_removals(trace: &Trace) -> BTreeMap<PodId, Time> {
-    let (mut left, mut last_change, mut late) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+fn late_removals(trace: &Trace) -> VecMap<PodId, Time> {
+    let (mut left, mut last_change, mut late) = (VecSet::new(), VecMap::new(), VecMap::new());
     for record in &trace.records {
         if let Fact::EndpointSet { pod, endpoint } = record.fact {
             let leaves = endpoint != Endpoint::Ready && left.insert(pod);

@@ -3,12 +3,10 @@
 //! Whether drains take several pods of a workload at once depends on their placement and start-up time. A random fault
 //! would rarely hit the last pod at that moment.
 
-use std::collections::BTreeSet;
-
 use super::forks::SingleFaultSearchContext;
 use super::simulator::{FaultedRunSimulator, Prefix};
 use super::stressed::Stressed;
-use crate::base::{Collect, Span, Time};
+use crate::base::{Collect, Span, Time, VecSet};
 use crate::fault::{FaultTarget, Trigger};
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::placement::TargetedFault;
@@ -97,9 +95,9 @@ fn inject_all(
 }
 
 /// The workloads that have at most one Ready pod at some time. Empty if the pods do not fit with this seed.
-fn low_workloads(simulator: FaultedRunSimulator<'_>, seed: u64) -> Result<BTreeSet<AppId>, SearchFailure> {
+fn low_workloads(simulator: FaultedRunSimulator<'_>, seed: u64) -> Result<VecSet<AppId>, SearchFailure> {
     let Some(Prefix { run, .. }) = none_if_unhealthy(simulator.prefix(seed, Time::NEVER))? else {
-        return Ok(BTreeSet::new());
+        return Ok(VecSet::new());
     };
     Ok(simulator.scenario.spec.apps.ids().filter(|app| run.fewest_ready(*app) <= 1).collect_set())
 }

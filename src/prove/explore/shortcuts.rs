@@ -1,11 +1,9 @@
 //! Validates two shortcuts of the fault search: skipping equivalent faults, and stopping runs early. A sample of single
 //! faults is run twice: to the end of the upgrade, and only until the cluster has recovered.
 
-use std::collections::BTreeSet;
-
 use serde::{Serialize, Serializer};
 
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::prove::runs::tally::RunTotals;
 
 /// The name prefix of stored batches of single-fault runs. Each of these runs stands for a group of equivalent fault
@@ -36,7 +34,7 @@ impl ShortcutChecks {
     /// Compares the sampled full-length runs with the runs that were stopped early. `batches` has each batch's name and
     /// totals.
     pub fn of(batches: &[(String, RunTotals)]) -> ShortcutChecks {
-        let refuting = |prefix: &str| -> BTreeSet<&String> {
+        let refuting = |prefix: &str| -> VecSet<&String> {
             let kinds =
                 batches.iter().filter(|(name, _)| name.starts_with(prefix)).flat_map(|(_, tally)| &tally.by_kind);
             kinds.filter(|(_, counts)| counts.refuted > 0).map(|(kind, _)| kind).collect_set()

@@ -4,12 +4,11 @@
 //! Instead, each kind is injected at evenly spread random times, each run with its own seed and target. The share of
 //! violating runs estimates the vulnerable share of the time.
 
-use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::simulator::FaultedRunSimulator;
 use super::stressed::Stressed;
-use crate::base::{Collect, Name, Span, Time};
+use crate::base::{Collect, Name, Span, Time, VecMap};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, FaultTarget, Trigger};
 use crate::prove::assess::risk::{
@@ -108,13 +107,13 @@ fn measure_periods(
 /// the first ones, so that the estimate does not depend on the result that asked for them.
 pub(crate) fn remeasure(
     windows: &mut FaultVulnerabilityMeasurements,
-    wanted: &BTreeMap<FaultKindAndNodeRole, u64>,
+    wanted: &VecMap<FaultKindAndNodeRole, u64>,
     options: &VulnerableWindowOptions<'_>,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
     let capped = |runs: &u64| options.max_runs_per_stratum.min(*runs);
     let (mut done, total) = (0, wanted.values().map(capped).sum());
-    for (stratum, known) in &mut windows.runs_by_fault_kind_and_node_role {
+    for (stratum, known) in windows.runs_by_fault_kind_and_node_role.iter_mut() {
         let Some(runs) = wanted.get(stratum).map(capped).filter(|runs| *runs > known.runs) else { continue };
         let round = Round { name: "/budget", runs, done, total };
         let sampler = Sampler::new(options, std::slice::from_ref(stratum), round, windows.injection_period);
@@ -144,7 +143,7 @@ struct Sampler<'a> {
     round: Round,
     period: Span,
     /// The runs that were branched before the turn of their stratum, by stratum and index.
-    branched: Mutex<BTreeMap<(usize, u64), RunSummary>>,
+    branched: Mutex<VecMap<(usize, u64), RunSummary>>,
 }
 
 impl<'a> Sampler<'a> {
@@ -202,7 +201,7 @@ impl<'a> Sampler<'a> {
         (targeted.when(Trigger::At(at)), at)
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<(usize, u64), RunSummary>> {
+    fn lock(&self) -> MutexGuard<'_, VecMap<(usize, u64), RunSummary>> {
         self.branched.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

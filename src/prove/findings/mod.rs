@@ -11,14 +11,13 @@ mod runbook;
 mod wording;
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 pub(super) use diagnosis::{AffectedObject, DiagnosedProblem, diagnose_problems};
 pub(super) use wording::describe_problem;
 
 use super::remedies::ScenarioIndex;
 use super::rules::RootCause;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecSet};
 use crate::observe::laws;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::Finding;
@@ -38,7 +37,7 @@ pub(super) struct Examination {
     /// The run's time at risk in seconds, without the DNS delays that the findings add to it.
     pub(super) exposed_s: f64,
     /// The workloads that receive requests and were unharmed. `None` if no rerun completed the upgrade either.
-    pub(super) safe: Option<BTreeSet<AppId>>,
+    pub(super) safe: Option<VecSet<AppId>>,
 }
 
 /// Simulates one seed of `scenario` with its findings. `original` has the file and line of each workload.
@@ -63,7 +62,7 @@ pub(super) fn add_findings(
 ) -> Result<Examination, RunError> {
     let index = ScenarioIndex::new(simulated);
     let mut report =
-        FindingCollector { index: &index, original_scenario, findings: Vec::new(), reported: BTreeSet::new() };
+        FindingCollector { index: &index, original_scenario, findings: Vec::new(), reported: VecSet::new() };
     let mut problems = diagnose_problems(&index, &finished.outcome);
     problems.extend(accepted_blockers(&index));
     let mut blockers = Blockers::default();
@@ -125,9 +124,9 @@ fn topic(problem: &DiagnosedProblem) -> (AffectedObject, bool) {
 #[derive(Default)]
 struct Blockers {
     /// The tool does not try to evict their pods.
-    refused: BTreeSet<AppId>,
+    refused: VecSet<AppId>,
     /// The cluster denies their eviction, or a write that the upgrade needs.
-    held: BTreeSet<AppId>,
+    held: VecSet<AppId>,
 }
 
 impl Blockers {
@@ -174,7 +173,7 @@ struct FindingCollector<'a> {
     original_scenario: &'a Scenario,
     findings: Vec<Finding>,
     /// The [`topic`] of each finding.
-    reported: BTreeSet<(AffectedObject, bool)>,
+    reported: VecSet<(AffectedObject, bool)>,
 }
 
 impl FindingCollector<'_> {
@@ -211,7 +210,7 @@ impl FindingCollector<'_> {
     }
 
     /// Returns the workloads that receive requests and had no problem in `run`. `None` if the upgrade did not complete.
-    fn unharmed_workloads(&self, run: &FinishedRun) -> Option<BTreeSet<AppId>> {
+    fn unharmed_workloads(&self, run: &FinishedRun) -> Option<VecSet<AppId>> {
         let is_harmed = |app: &AppId| {
             self.has_finding(*app)
                 || run.outcome.problems.get(app).is_some_and(|evidence| evidence.request_failure_severity().is_some())

@@ -37,7 +37,7 @@ impl<'a> FurtherJournal<'a> {
             *name = self.name(name);
         }
         let violations = std::mem::take(&mut proof.violations).into_iter();
-        proof.violations = violations.map(|(name, found)| (self.name(&name), found)).collect_map();
+        proof.violations = violations.map(|(name, found)| (self.name(&name), found)).collect_plain();
     }
 }
 
@@ -81,7 +81,7 @@ pub(super) fn join(first: Proof, further: Proof) -> Proof {
         over_after: further.over_after.map(|checks| first.time_checks + checks),
         time_checks: first.time_checks + further.time_checks,
         batches: [first.batches, further.batches].concat(),
-        violations: first.violations.into_iter().chain(further.violations).collect_map(),
+        violations: first.violations.into_iter().chain(further.violations).collect_plain(),
         ..further
     }
 }

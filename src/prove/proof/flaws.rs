@@ -1,11 +1,10 @@
 //! Finds the cause of each flaw in its worst run, and tests the remedy for that cause.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use super::config::{FaultAnalysisDepth, FaultSearchConfig};
 use super::stages::search_for_violation;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::fault::FaultEntry;
 use crate::observe::harm::WorkloadDowntime;
 use crate::observe::laws;
@@ -46,7 +45,7 @@ pub(crate) fn diagnose_each(
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<Option<DiagnosedProblem>>, sim::RunError> {
     let (index, run_options) = (ScenarioIndex::new(scenario), RunOptions { stop, ..RunOptions::default() });
-    let mut replayed = BTreeMap::new();
+    let mut replayed = VecMap::new();
     let mut all = Vec::new();
     for flaw in flaws {
         let run = (flaw.example.seed, &flaw.example.faults, flaw.example.stress);
@@ -155,7 +154,7 @@ pub(crate) fn add_causes_and_fixes(
         execution_options: exec,
         coverage,
         is_reduced,
-        remaining_risks_by_fix: BTreeMap::new(),
+        remaining_risks_by_fix: VecMap::new(),
         quorum_fix: None,
     });
     for (_, ranks) in groups {
@@ -189,7 +188,7 @@ struct FixTester<'a, 'w> {
     /// Whether the search skipped equivalent injection points, so that it tested few of a set of like workloads.
     is_reduced: bool,
     /// The flaws that remain with each tested fix. `None` if the changed scenario could not be tested with faults.
-    remaining_risks_by_fix: BTreeMap<FixTestCacheKey, Option<Vec<Risk>>>,
+    remaining_risks_by_fix: VecMap<FixTestCacheKey, Option<Vec<Risk>>>,
     /// The changes that were found to keep etcd's quorum under a fault, and the scenario with those changes applied.
     quorum_fix: Option<(Vec<SettingChange>, Scenario)>,
 }
@@ -243,7 +242,7 @@ impl FixTester<'_, '_> {
 
     /// The workloads to change, or `None` for the cluster. After a reduced search, these include the workloads that are
     /// configured like a harmed one, because they have its flaw too.
-    fn subjects(&self, group: &[(&Risk, &DiagnosedProblem)]) -> BTreeSet<Option<AppId>> {
+    fn subjects(&self, group: &[(&Risk, &DiagnosedProblem)]) -> VecSet<Option<AppId>> {
         let mut subjects = group.iter().map(|(_, problem)| problem.subject.workload()).collect_set();
         if self.is_reduced {
             let classes = alike::classes(self.scenario);
@@ -281,7 +280,7 @@ impl FixTester<'_, '_> {
 
 /// Names each kind of change once, and says so if the changes reach more workloads than the `flaws` that they fix.
 fn describe(changes: &[SettingChange], worst: &Risk, flaws: usize) -> String {
-    let mut seen = BTreeSet::new();
+    let mut seen = VecSet::new();
     let summary = remedies::summarize_changes(changes.iter().filter(|change| seen.insert(&change.summary)));
     match changes.iter().filter_map(SettingChange::workload).collect_set().len() {
         workloads if workloads > flaws => format!("{summary}, for all {workloads} workloads with these settings"),

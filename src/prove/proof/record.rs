@@ -1,8 +1,6 @@
 //! Enters the results of a search into the table.
 
-use std::collections::BTreeSet;
-
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::prove::assess::risk::Risks;
 use crate::prove::explore::alike;
 use crate::prove::report::{Proof, ProofStage, format_count_with_noun};
@@ -72,7 +70,7 @@ pub(super) fn share_with_classes(risks: &mut Risks, scenario: &Scenario) {
     let apps = &scenario.spec.apps;
     let classes = alike::classes(scenario);
     let class_by_name = apps.entries().map(|(app, spec)| (&spec.name, classes[app])).collect_map();
-    let mut known = BTreeSet::new();
+    let mut known = VecSet::new();
     for flaw in &risks.flaws {
         known.extend(flaw.worst.workload.as_ref().map(|name| flaw.id_for(name)));
     }

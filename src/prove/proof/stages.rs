@@ -544,7 +544,7 @@ impl<'a> ProofSearch<'a, '_> {
             digest: digest.finalize().to_hex()[..32].to_owned(),
             over_after: self.runner.time_checks_before_timeout(),
             time_checks: self.runner.time_checks(),
-            violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect_map(),
+            violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect_plain(),
             batches: self.runner.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect_vec(),
         }
     }

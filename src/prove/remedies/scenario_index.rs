@@ -1,8 +1,6 @@
 //! Per-workload lookup tables for a scenario, so that diagnosing one workload does not scan all workloads.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::base::{Collect, IdVec, Span};
+use crate::base::{Collect, IdVec, Span, VecMap, VecSet};
 use crate::config::matches_wildcard;
 use crate::prove::policy::Policy;
 use crate::scenario::assumed::AssumedValueKind;
@@ -15,11 +13,11 @@ pub(crate) struct ScenarioIndex<'p> {
     pub(crate) scenario: &'p Scenario,
     pdbs: IdVec<AppId, Vec<&'p PdbSpec>>,
     pub(in crate::prove) policy: Policy,
-    workloads_with_clients: BTreeSet<AppId>,
+    workloads_with_clients: VecSet<AppId>,
     /// For each workload whose pod addresses clients cache, the longest time between their DNS lookups.
-    pub(super) address_caches: BTreeMap<AppId, Span>,
-    unknown_start_up: BTreeSet<&'p str>,
-    unknown_sigterm: BTreeSet<&'p str>,
+    pub(super) address_caches: VecMap<AppId, Span>,
+    unknown_start_up: VecSet<&'p str>,
+    unknown_sigterm: VecSet<&'p str>,
 }
 
 impl<'p> ScenarioIndex<'p> {
@@ -35,7 +33,7 @@ impl<'p> ScenarioIndex<'p> {
         };
         let (unknown_start_up, unknown_sigterm) =
             (unknown(AssumedValueKind::StartUp), unknown(AssumedValueKind::Sigterm));
-        let (network, mut address_caches) = (&scenario.ext.network, BTreeMap::new());
+        let (network, mut address_caches) = (&scenario.ext.network, VecMap::new());
         for (group, cache) in network.addressing.keys().filter_map(|id| Some((*id, network.dns_cache_settings(*id)?))) {
             let longest = address_caches.entry(scenario.spec.groups[group].app).or_insert(cache.interval);
             *longest = cache.interval.max(*longest);

@@ -13,7 +13,6 @@ mod variants;
 mod wording;
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 
 use super::decision;
@@ -21,7 +20,7 @@ use super::findings::{Examination, examine};
 use super::policy::Policy;
 use super::runs::cases::{Cases, Condition};
 use super::table::{Case, Column, Sample, Table};
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
 use crate::scenario::assumed::{AssumedValueKind, GuessedSettingValues};
@@ -137,7 +136,7 @@ pub(super) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, 
 }
 
 /// The workloads whose clients lost requests in the run, or could have.
-pub(super) fn workloads_at_risk(outcome: &Outcome) -> BTreeSet<String> {
+pub(super) fn workloads_at_risk(outcome: &Outcome) -> VecSet<String> {
     let at_risk = outcome.requests.by_app.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0);
     at_risk.map(|(name, _)| name.clone()).collect_set()
 }
@@ -218,11 +217,11 @@ struct FailureCausedByGuessedSettings {
 #[derive(Clone, Default)]
 struct RunWithAlteredAssumptions {
     /// The workloads, client groups or node pools whose assumed values were replaced.
-    changed_objects: BTreeSet<String>,
+    changed_objects: VecSet<String>,
     /// The run's outcome, or `None` if the scenario with the replaced settings could not be simulated.
     outcome: Option<Outcome>,
     /// The workloads whose clients were at risk in that run, or in another that fails with the same settings.
-    affected: BTreeSet<String>,
+    affected: VecSet<String>,
 }
 
 impl AssumptionReview {
@@ -233,7 +232,7 @@ impl AssumptionReview {
         &mut self,
         scenario: &Scenario,
         run: &FinishedRun,
-        affected: &BTreeSet<String>,
+        affected: &VecSet<String>,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<bool, RunError> {
         if run.outcome.verdict != Verdict::Refuted {
@@ -406,7 +405,7 @@ fn untested_assumption(assumed: &GuessedSettingValues) -> Assumption {
     Assumption {
         id: assumed.topic.id(),
         message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.applies_to), false),
-        values: assumed.values.iter().cloned().collect_map(),
+        values: assumed.values.iter().cloned().collect_plain(),
         of: assumed.applies_to.clone(),
         flips_verdict: None,
         consequence: None,
@@ -469,7 +468,7 @@ fn suspected_assumptions(
 
 /// Whether a pod that was created during the run stayed unscheduled for longer than [`MAX_NORMAL_POD_PENDING_TIME`].
 fn had_pending_pod(trace: &Trace) -> bool {
-    let mut waiting = BTreeMap::new();
+    let mut waiting = VecMap::new();
     for record in &trace.records {
         if let Fact::PodCreated { pod } = record.fact {
             waiting.insert(pod, record.at);

@@ -1,8 +1,6 @@
 //! Scenarios in which one kind of assumed value, such as the start-up time, is replaced for all workloads at once.
 
-use std::collections::BTreeSet;
-
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecSet};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::quantity::span;
 use crate::config::{Table, Value, ValueKind};
@@ -46,7 +44,7 @@ const GENERIC_LOAD_BALANCER_PRESET: &str = "generic";
 pub(super) struct ScenarioWithAlteredAssumptions {
     pub(super) scenario: Result<Scenario, ScenarioError>,
     /// The workloads, client groups or node pools whose assumed values were replaced.
-    pub(super) changed_objects: BTreeSet<String>,
+    pub(super) changed_objects: VecSet<String>,
 }
 
 /// Returns another upgrade strategy that the cluster may really use. It is also tested if `strategy` was only a guess.
@@ -204,7 +202,7 @@ pub(super) fn with_favorable_values(
 pub(super) fn favorable_overrides(
     favorable: &Scenario,
     topics: &[AssumedValueKind],
-    changed: &BTreeSet<String>,
+    changed: &VecSet<String>,
 ) -> Vec<String> {
     let (mut root, mut sets) = (favorable.table.clone(), Vec::new());
     for &topic in topics {
@@ -231,7 +229,7 @@ fn edit_guesses(
 ) -> Option<ScenarioWithAlteredAssumptions> {
     let assumed = |topic: AssumedValueKind| scenario.assumed.iter().filter(move |entry| entry.topic == topic);
     setting_kinds.iter().flat_map(|topic| assumed(*topic)).next()?;
-    let (mut root, mut changed) = (scenario.table.clone(), BTreeSet::new());
+    let (mut root, mut changed) = (scenario.table.clone(), VecSet::new());
     for &topic in setting_kinds {
         let names = assumed(topic).flat_map(|entry| &entry.applies_to).collect_set();
         for (name, table) in topic.subject_tables(&mut root) {

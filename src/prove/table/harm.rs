@@ -1,9 +1,7 @@
 //! The harmed cells of the table: what is harmed, how badly, and in which columns.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Case, Column};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::observe::laws;
 use crate::prove::assess::risk::{HarmMetric, Risk};
 use crate::scenario::{ObjectName, Severity};
@@ -96,7 +94,7 @@ pub(in crate::prove) struct Harm {
     /// The harmed workload's name in the scenario.
     pub(in crate::prove) workload: Option<String>,
     /// The number of runs that showed the harm, by column.
-    pub(in crate::prove) hits: BTreeMap<Column, u64>,
+    pub(in crate::prove) hits: VecMap<Column, u64>,
     /// Whether only sampling shows the harm, so that a search can miss it.
     pub(in crate::prove) is_sampled: bool,
     /// Whether clients are known to tolerate the harm.
@@ -104,7 +102,7 @@ pub(in crate::prove) struct Harm {
     /// Whether the workload's PodDisruptionBudget was violated in a run with the harm.
     pub(in crate::prove) violates_pdb: bool,
     /// The callers and backends that suffer too, as `NAMESPACE/NAME`.
-    pub(super) affects: BTreeSet<String>,
+    pub(super) affects: VecSet<String>,
     /// The case that shows the harm with the fewest conditions.
     pub(in crate::prove) mildest: Case,
     /// The duration of the harm in each measured run or, under faults, in the worst run. In seconds.
@@ -122,7 +120,7 @@ impl Harm {
             severity: finding.severity,
             summary: finding.problem.clone(),
             workload: finding.workload.clone(),
-            hits: BTreeMap::from([(column, 1)]),
+            hits: VecMap::from([(column, 1)]),
             is_sampled: !finding.is_preflight(),
             is_tolerated: finding.is_tolerated,
             violates_pdb: finding.violates_pdb,
@@ -168,11 +166,11 @@ impl Harm {
             severity: severity_of(risk),
             summary: risk.title.clone(),
             workload: risk.worst.workload.clone(),
-            hits: BTreeMap::from([(Column::Faults(risk.faults), hits)]),
+            hits: VecMap::from([(Column::Faults(risk.faults), hits)]),
             is_sampled: risk.needs_sampling,
             is_tolerated: false,
             violates_pdb: false,
-            affects: BTreeSet::new(),
+            affects: VecSet::new(),
             mildest: Case { stress: risk.example.stress, seed: risk.example.seed },
             sizes: vec![risk.worst.harm_s],
         }

@@ -1,10 +1,8 @@
 //! Tells which parts of a scenario have changed since a baseline was written.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::{Deserialize, Serialize};
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::config::{Table, Value};
 use crate::scenario::Scenario;
 use crate::scenario::assumed::AssumedValueKind;
@@ -27,14 +25,14 @@ pub(in crate::prove) struct Digest {
     /// A hash of the settings that belong to no workload.
     cluster: String,
     /// A hash of each workload's settings, by its name in the scenario.
-    workloads: BTreeMap<String, String>,
+    workloads: VecMap<String, String>,
 }
 
 impl Digest {
     fn new(scenario: &Scenario) -> Digest {
         let root = &scenario.table;
         let plane = &scenario.spec.control_plane;
-        let mut workloads = BTreeMap::new();
+        let mut workloads = VecMap::new();
         for (key, own) in root.child_table("app").into_iter().flat_map(|apps| &apps.entries) {
             workloads.insert(key.name.clone(), workload_hash(root, &key.name, own));
         }
@@ -51,19 +49,19 @@ impl Digest {
 pub(in crate::prove) struct Input {
     pub(in crate::prove) digest: Digest,
     /// For each workload, those whose settings can change what the upgrade does to it.
-    neighbors: BTreeMap<String, BTreeSet<String>>,
+    neighbors: VecMap<String, VecSet<String>>,
     /// The workloads whose objects have the same name, by that name.
-    namesakes: BTreeMap<String, Vec<String>>,
+    namesakes: VecMap<String, Vec<String>>,
 }
 
 impl Input {
     pub(super) fn new(scenario: &Scenario) -> Input {
         let apps = &scenario.spec.apps;
-        let mut neighbors: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        let mut neighbors: VecMap<String, VecSet<String>> = VecMap::new();
         for (app, other) in dependencies(scenario) {
             neighbors.entry(apps[app].name.clone()).or_default().insert(apps[other].name.clone());
         }
-        let mut namesakes: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut namesakes: VecMap<String, Vec<String>> = VecMap::new();
         for (app, spec) in apps.entries() {
             namesakes.entry(scenario.workload_object_name(app).name.clone()).or_default().push(spec.name.clone());
         }
@@ -98,9 +96,9 @@ impl Input {
 
 /// Pairs of a workload and one that it depends on: through a PodDisruptionBudget, a request, a scheduling rule, or
 /// because the other one serves DNS or a webhook.
-fn dependencies(scenario: &Scenario) -> BTreeSet<(AppId, AppId)> {
+fn dependencies(scenario: &Scenario) -> VecSet<(AppId, AppId)> {
     let spec = &scenario.spec;
-    let mut pairs = BTreeSet::new();
+    let mut pairs = VecSet::new();
     for budget in spec.budgets.iter().filter(|budget| budget.apps.len() > 1) {
         for &app in &budget.apps {
             pairs.extend(budget.apps.iter().map(|peer| (app, *peer)));

@@ -10,8 +10,6 @@ pub(crate) mod input;
 mod sample;
 mod workloads;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 pub(super) use harm::{Harm, Key, Origin, Row};
 pub(super) use sample::{Case, Sample};
 
@@ -19,7 +17,7 @@ use self::input::Input;
 use self::workloads::WorkloadRow;
 use super::findings::finding_sort_key;
 use super::runs::cases::Condition;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::scenario::{Gap, Scenario, Severity};
 use crate::sim::caveats::Assumption;
 use crate::sim::findings::Finding;
@@ -92,8 +90,8 @@ pub(crate) struct Table {
     /// The key of the plan's entries in a baseline.
     pub(super) plan: String,
     workloads: Vec<WorkloadRow>,
-    columns: BTreeMap<Column, Coverage>,
-    harms: BTreeMap<Key, Harm>,
+    columns: VecMap<Column, Coverage>,
+    harms: VecMap<Key, Harm>,
     /// The findings of the runs that a report quotes.
     examples: Vec<Finding>,
     /// The input that no column tests.
@@ -104,7 +102,7 @@ pub(crate) struct Table {
     /// `None` until [`Table::describe_input`] is called, which only a comparison with a baseline needs.
     pub(super) input: Option<Input>,
     /// The columns in which a case completed the upgrade, if only once its blockers were removed.
-    completed: BTreeSet<Column>,
+    completed: VecSet<Column>,
     /// Whether a run failed without a finding, flaw or risk that says why.
     pub(super) has_unexplained_failure: bool,
     /// Whether only some of the objective's invariants were checked.
@@ -116,14 +114,14 @@ impl Table {
         let mut table = Table {
             plan: plan_key(&scenario.name, scenario.strategy.name()),
             workloads: WorkloadRow::all(scenario),
-            columns: BTreeMap::new(),
-            harms: BTreeMap::new(),
+            columns: VecMap::new(),
+            harms: VecMap::new(),
             examples: Vec::new(),
             gaps: scenario.gaps.clone(),
             sensitive_assumptions: Vec::new(),
             totals: Totals::default(),
             input: None,
-            completed: BTreeSet::new(),
+            completed: VecSet::new(),
             has_unexplained_failure: false,
             is_partial: false,
         };

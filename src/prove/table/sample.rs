@@ -1,8 +1,7 @@
 //! What the table keeps of one run without faults.
 
-use std::collections::BTreeSet;
-
 use super::{Column, Harm};
+use crate::base::VecSet;
 use crate::scenario::Severity;
 use crate::scenario::stress::Stress;
 use crate::sim::Outcome;
@@ -22,7 +21,7 @@ pub(in crate::prove) struct Sample {
     pub(super) is_measured: bool,
     pub(super) harms: Vec<Harm>,
     /// The workloads that served all requests. `None` if the upgrade did not complete.
-    pub(super) safe: Option<BTreeSet<AppId>>,
+    pub(super) safe: Option<VecSet<AppId>>,
     /// Why the run could hide harm.
     pub(super) cut_short: Option<String>,
     pub(super) is_unexplained: bool,
@@ -37,9 +36,9 @@ impl Sample {
         case: Case,
         is_measured: bool,
         outcome: &Outcome,
-        safe: Option<BTreeSet<AppId>>,
+        safe: Option<VecSet<AppId>>,
     ) -> Sample {
-        let mut keys = BTreeSet::new();
+        let mut keys = VecSet::new();
         let mut harms = Vec::new();
         for finding in &outcome.findings {
             let harm = Harm::of_finding(finding, column, case);

@@ -1,9 +1,7 @@
 //! The table by workload, as results list it.
 
-use std::collections::BTreeMap;
-
 use super::{Harm, Table};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::scenario::{ObjectName, Scenario};
 use crate::sim::result::status::{Workload, WorkloadStatus};
 use crate::world::ids::AppId;
@@ -32,13 +30,13 @@ impl WorkloadRow {
 impl Table {
     /// The result of each workload, in the scenario's order.
     pub(in crate::prove) fn workloads(&self) -> Vec<Workload> {
-        let mut harms: BTreeMap<&ObjectName, Vec<&Harm>> = BTreeMap::new();
+        let mut harms: VecMap<&ObjectName, Vec<&Harm>> = VecMap::new();
         for harm in self.harms() {
             if let Some(object) = harm.key.row.object() {
                 harms.entry(object).or_default().push(harm);
             }
         }
-        let mut indirect: BTreeMap<&String, Vec<&Harm>> = BTreeMap::new();
+        let mut indirect: VecMap<&String, Vec<&Harm>> = VecMap::new();
         for harm in self.harms() {
             harm.affects.iter().for_each(|name| indirect.entry(name).or_default().push(harm));
         }

@@ -5,6 +5,7 @@ pub use super::canvas::DrawError;
 use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, LABEL_FONT_PX, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, PANEL_COLOR, Rgba, TEXT_COLOR, VERMILLION};
+use crate::base::VecMap;
 use crate::prove::Proof;
 use crate::report::figures::clock;
 
@@ -88,7 +89,7 @@ fn draw_fault_impact_plot(proof: &Proof) -> Canvas {
     for (top, (kind, _)) in kinds {
         // Keep only the most harmful fault injection in each column of the plot, because overlapping translucent marks
         // would look darker.
-        let mut worst_by_column = std::collections::BTreeMap::new();
+        let mut worst_by_column = VecMap::new();
         for mark in map.points.iter().filter(|mark| mark.kind == *kind) {
             let worst: &mut (bool, u64) =
                 worst_by_column.entry((x(mark.second as f64) - PLOT_LEFT_PX) / FAULT_MARK_WIDTH_PX).or_default();

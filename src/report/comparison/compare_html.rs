@@ -1,8 +1,6 @@
 //! A comparison as one HTML file, without scripts or external resources.
 
-use std::collections::BTreeSet;
-
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::prove::compare::{Comparison, VariantResult};
 use crate::report::charts::canvas::DrawError;
 use crate::report::charts::compare_plot;
@@ -80,7 +78,7 @@ fn rollbacks_html(variants: &[Inputs]) -> String {
     let strategies = variants.iter().flat_map(|variant| {
         std::iter::once(&variant.strategy).chain(variant.pools.iter().filter_map(|pool| pool.strategy.as_ref()))
     });
-    let mut seen = BTreeSet::new();
+    let mut seen = VecSet::new();
     let tools = strategies.map(|strategy| &strategy.tool).filter(|tool| seen.insert(tool.name()));
     definitions(tools.map(|tool| (tool.name(), inputs::rollback(tool))))
 }

@@ -3,12 +3,10 @@
 //! Source of the required properties: GitHub Docs, "SARIF support for code scanning". GitHub ignores `suppressions`, so
 //! what the user has accepted is no result. It is listed in the run's `properties.accepted`.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value as Json, json};
 
 use super::{Format, RenderedResult, ResultOrigin};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::observe::laws;
 use crate::report::figures::reformat_timestamp;
 use crate::report::json;
@@ -109,7 +107,7 @@ pub(crate) fn render(result: RenderedResult<'_>, origin: ResultOrigin<'_>, find_
         laws::CATALOG.iter().map(|law| sarif_rule_json(law.name(), law.entry.about, law.entry.details)).collect_vec();
     let mut results = Vec::new();
     let mut accepted = Vec::new();
-    let mut counts = BTreeMap::new();
+    let mut counts = VecMap::new();
     for row in result.rows().iter() {
         if row.standing == Standing::Accepted {
             accepted.push(json!({ "id": row.id, "message": message(row) }));

@@ -1,9 +1,7 @@
 //! Time series of the API server's long-lived clients, such as kubelets: how many of each kind exist and are connected.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::series::StepSeries;
-use crate::base::{Collect, Id, Time};
+use crate::base::{Collect, Id, Time, VecMap, VecSet};
 use crate::observe::trace::Trace;
 use crate::world::ids::NodeId;
 use crate::world::messages::Fact;
@@ -67,8 +65,8 @@ fn stopped_clients(trace_event: &Fact, trace: &Trace) -> Vec<ApiClientKindAndIns
 
 /// One time series for each kind of API client in the trace. Clients on a powered-off node are not counted.
 pub(crate) fn api_client_series(trace: &Trace) -> Vec<ApiClientSeries> {
-    let mut known: BTreeMap<ApiClientKindAndInstanceId, bool> = BTreeMap::new();
-    let mut powered_off: BTreeSet<NodeId> = BTreeSet::new();
+    let mut known: VecMap<ApiClientKindAndInstanceId, bool> = VecMap::new();
+    let mut powered_off: VecSet<NodeId> = VecSet::new();
     let mut now = [KubeApiClientCounts::default(); API_CLIENT_NAMES.len()];
     let mut steps: [StepSeries<KubeApiClientCounts>; API_CLIENT_NAMES.len()] = Default::default();
     for record in &trace.records {

@@ -1,9 +1,7 @@
 //! Assigns each node to a row (lane) of the timeline. A replacement node shares the row of the node that it replaces.
 
-use std::collections::BTreeMap;
-
 use super::series::Interval;
-use crate::base::{Collect, DynSort, Id, Version};
+use crate::base::{Collect, DynSort, Id, VecMap, Version};
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::world::ids::NodeId;
@@ -43,7 +41,7 @@ pub(crate) enum LaneKind {
 /// Nodes that only host simulated clients get none.
 pub(crate) fn build_timeline_lanes(outcome: &Outcome, trace: &Trace) -> Vec<TimelineLane> {
     let mut lanes: Vec<TimelineLane> = Vec::new();
-    let mut index_by_name: BTreeMap<String, usize> = BTreeMap::new();
+    let mut index_by_name: VecMap<String, usize> = VecMap::new();
     for ((node, life), unready) in node_lifetimes(trace).into_iter().zip(not_ready_intervals(trace)) {
         let base = without_replacement_number(&trace.names.nodes[node]);
         let is_control_plane = trace.names.master_of.get(node).is_some_and(Option::is_some);
@@ -180,7 +178,7 @@ fn node_lifetimes(trace: &Trace) -> Vec<(NodeId, Vec<(Interval, Version)>)> {
 
 /// For each node, when it was not Ready. That includes the time from its launch until it first became Ready.
 fn not_ready_intervals(trace: &Trace) -> Vec<Vec<Interval>> {
-    let mut since: BTreeMap<NodeId, f64> = BTreeMap::new();
+    let mut since: VecMap<NodeId, f64> = VecMap::new();
     let mut intervals = vec![Vec::new(); trace.names.nodes.len()];
     for record in &trace.records {
         let at = record.at.secs_f64();

@@ -1,9 +1,7 @@
 //! Extracts the time series for charts from a trace: etcd failure tolerance, ready pods, API availability and request
 //! loss.
 
-use std::collections::BTreeMap;
-
-use crate::base::{Collect, DynSort, Id, Time};
+use crate::base::{Collect, DynSort, Id, Time, VecMap};
 use crate::observe::trace::Trace;
 use crate::world::ids::{AppId, GroupId, PodId};
 use crate::world::messages::{Fact, LossCause};
@@ -168,13 +166,13 @@ pub(crate) fn risk_intervals(trace: &Trace) -> Vec<(f64, f64)> {
 }
 
 /// Like [`risk_intervals`], for each client group that has any.
-pub(crate) fn risk_intervals_by_group(trace: &Trace) -> BTreeMap<GroupId, Vec<(f64, f64)>> {
+pub(crate) fn risk_intervals_by_group(trace: &Trace) -> VecMap<GroupId, Vec<(f64, f64)>> {
     risk_spans(trace).into_iter().map(|(group, spans)| (group, merge_spans(spans))).collect_map()
 }
 
-fn risk_spans(trace: &Trace) -> BTreeMap<GroupId, Vec<(Time, Time)>> {
-    let mut open: BTreeMap<(GroupId, Option<PodId>, LossCause), Time> = BTreeMap::new();
-    let mut spans: BTreeMap<GroupId, Vec<(Time, Time)>> = BTreeMap::new();
+fn risk_spans(trace: &Trace) -> VecMap<GroupId, Vec<(Time, Time)>> {
+    let mut open: VecMap<(GroupId, Option<PodId>, LossCause), Time> = VecMap::new();
+    let mut spans: VecMap<GroupId, Vec<(Time, Time)>> = VecMap::new();
     for record in &trace.records {
         if let Fact::Exposed { group, lasting, .. } = record.fact {
             spans.entry(group).or_default().push((record.at - lasting, record.at));

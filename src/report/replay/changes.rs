@@ -2,12 +2,10 @@
 //!
 //! In runs with thousands of pods, individual pods are not visible, so periodic ready-pod counts replace their changes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::{Value as Json, json};
 
 use super::events::is_etcd_event;
-use crate::base::{Collect, DynSort, Id};
+use crate::base::{Collect, DynSort, Id, VecMap, VecSet};
 use crate::observe::trace::{Record, Trace};
 use crate::report::history::api_clients::{self, ApiClientSeries};
 use crate::report::history::series;
@@ -207,7 +205,7 @@ fn pod_state_change(at: f64, fact: &Fact) -> Option<Json> {
 /// Tracks the upgrade phases in progress on each node or node group. The replay page shows the one that started last.
 #[derive(Default)]
 struct PhasesInProgress {
-    open: BTreeMap<UpgradeUnit, Vec<StepPhase>>,
+    open: VecMap<UpgradeUnit, Vec<StepPhase>>,
 }
 
 impl PhasesInProgress {
@@ -238,12 +236,12 @@ impl PhasesInProgress {
 struct ReadyPodCounts<'a> {
     trace: &'a Trace,
     ready: Vec<bool>,
-    ready_by_node: BTreeMap<NodeId, i64>,
-    ready_by_app: BTreeMap<AppId, i64>,
+    ready_by_node: VecMap<NodeId, i64>,
+    ready_by_app: VecMap<AppId, i64>,
     /// The nodes whose ready-pod counts have changed since those counts were last emitted.
-    changed_nodes: BTreeSet<NodeId>,
+    changed_nodes: VecSet<NodeId>,
     /// The workloads whose ready-pod counts have changed since those counts were last emitted.
-    changed_apps: BTreeSet<AppId>,
+    changed_apps: VecSet<AppId>,
     /// The minimum simulated time between two emitted ready-pod counts, in seconds.
     emit_interval_secs: f64,
     last_emitted_secs: f64,
@@ -254,10 +252,10 @@ impl<'a> ReadyPodCounts<'a> {
         let ready = series::initial_readiness_by_pod(trace);
         let mut pod_counts = ReadyPodCounts {
             trace,
-            ready_by_node: BTreeMap::new(),
-            ready_by_app: BTreeMap::new(),
-            changed_nodes: BTreeSet::new(),
-            changed_apps: BTreeSet::new(),
+            ready_by_node: VecMap::new(),
+            ready_by_app: VecMap::new(),
+            changed_nodes: VecSet::new(),
+            changed_apps: VecSet::new(),
             emit_interval_secs: (trace.end.secs_f64() / MAX_POINTS_PER_TIME_SERIES).max(1.0),
             last_emitted_secs: 0.0,
             ready: vec![false; ready.len()],

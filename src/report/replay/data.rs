@@ -1,7 +1,5 @@
 //! The data that the script of the HTML replay page reads.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde::Serialize;
 use serde_json::Value as Json;
 
@@ -10,7 +8,7 @@ use super::super::finding::versions;
 use super::super::safe::escaped;
 use super::changes::{self, round_to_microseconds, upgrade_phase_index};
 use super::{events, findings};
-use crate::base::{Collect, DynSort, Id};
+use crate::base::{Collect, DynSort, Id, VecMap, VecSet};
 use crate::observe::tell::split_time;
 use crate::observe::trace::Trace;
 use crate::report::charts::palette;
@@ -71,12 +69,12 @@ struct RunData {
     #[serde(rename = "laneGroups")]
     lane_groups: Vec<String>,
     /// The intervals in which each client group was at risk, in seconds.
-    exposures: BTreeMap<usize, Vec<(f64, f64)>>,
+    exposures: VecMap<usize, Vec<(f64, f64)>>,
     #[serde(rename = "lossTimes")]
     loss_times: Vec<(f64, u64)>,
     changes: Vec<Json>,
     events: Vec<Json>,
-    chains: BTreeMap<usize, Vec<usize>>,
+    chains: VecMap<usize, Vec<usize>>,
     left: usize,
 }
 
@@ -186,7 +184,7 @@ fn run_data(outcome: &Outcome, trace: &Trace) -> RunData {
     }
 }
 
-fn exposures(trace: &Trace) -> BTreeMap<usize, Vec<(f64, f64)>> {
+fn exposures(trace: &Trace) -> VecMap<usize, Vec<(f64, f64)>> {
     let rounded = |(from, to)| (round_to_microseconds(from), round_to_microseconds(to));
     let groups = series::risk_intervals_by_group(trace).into_iter();
     groups.map(|(group, spans)| (group.index(), spans.into_iter().map(rounded).collect_vec())).collect_map()
@@ -227,7 +225,7 @@ fn replay_reason(reason: &crate::sim::outcome::Reason) -> HtmlReplayVerdictReaso
 }
 
 fn nodes_for_html_replay(outcome: &Outcome, trace: &Trace) -> Vec<HtmlReplayClusterNode> {
-    let (mut launched, mut registered) = (BTreeSet::new(), BTreeSet::new());
+    let (mut launched, mut registered) = (VecSet::new(), VecSet::new());
     for record in &trace.records {
         match record.fact {
             Fact::MachineLaunched { node } => _ = launched.insert(node),

@@ -1,12 +1,10 @@
 //! The replay page's event list: a description of each event and a link to its cause.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::{Value as Json, json};
 
 use super::super::safe::escaped;
 use super::changes::round_to_microseconds;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::sim::result::backdrop::Backdrop;
@@ -162,7 +160,7 @@ pub(super) struct HtmlReplayEventList {
     /// 1 if it is routine or else 0]`.
     pub(super) events: Vec<Json>,
     /// Maps an event's index to the indices of all events that led to it.
-    pub(super) causal_chains: BTreeMap<usize, Vec<usize>>,
+    pub(super) causal_chains: VecMap<usize, Vec<usize>>,
     pub(super) omitted_count: usize,
 }
 
@@ -207,7 +205,7 @@ pub(super) fn event_list(
 
 /// Maps the index of a trace record to the indices of the records that caused it. Covers the first `MAX_CAUSAL_CHAINS`
 /// records that report lost requests or a risk of losing them.
-fn causal_chains(trace: &Trace) -> BTreeMap<usize, Vec<usize>> {
+fn causal_chains(trace: &Trace) -> VecMap<usize, Vec<usize>> {
     let affects_requests = |(_, record): &(usize, &Record)| {
         matches!(record.fact, Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. })
     };
@@ -221,11 +219,11 @@ fn select_records(
     trace: &Trace,
     has_description: &[bool],
     include_pods: bool,
-    causal_chains: &BTreeMap<usize, Vec<usize>>,
-) -> BTreeSet<usize> {
+    causal_chains: &VecMap<usize, Vec<usize>>,
+) -> VecSet<usize> {
     let mut wanted = causal_chains.values().flatten().copied().collect_set();
     wanted.retain(|record| has_description[*record]);
-    let mut by_kind: BTreeMap<ReplayEventCategory, Vec<usize>> = BTreeMap::new();
+    let mut by_kind: VecMap<ReplayEventCategory, Vec<usize>> = VecMap::new();
     for (index, record) in trace.records.iter().enumerate().filter(|(index, _)| has_description[*index]) {
         // A cluster too large to show individual pods also omits API client connections, which would crowd out other
         // events.
@@ -272,7 +270,7 @@ const NO_CAUSE_EVENT_INDEX: u32 = u32::MAX;
 
 /// Maps each simulator event to the index of its row in the HTML replay's event list. An event without a row maps to
 /// the row of its most recent cause that has one.
-fn rows_by_event(trace: &Trace, list_index_by_record: &BTreeMap<usize, usize>) -> Vec<u32> {
+fn rows_by_event(trace: &Trace, list_index_by_record: &VecMap<usize, usize>) -> Vec<u32> {
     // Map each simulator event to its row in the replay page's event list. If it has several rows, keep the last.
     let rows = list_index_by_record.iter().map(|(record, list_index)| (trace.records[*record].event, *list_index));
     let mut list_index_by_event = rows.collect_map().into_iter().peekable();

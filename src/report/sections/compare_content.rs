@@ -1,9 +1,7 @@
 //! The tables and notes of a comparison, which the text, Markdown and HTML reports lay out.
 
-use std::collections::BTreeMap;
-
 use super::winner::{most_common_failure, signed_duration};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::prove::compare::{Comparison, FinalState, PairedComparison, VariantResult};
 use crate::prove::drawn::RunEnding;
 use crate::prove::risk::Chance;
@@ -322,7 +320,7 @@ pub(crate) fn comparison_setup_notes(comparison: &Comparison) -> Vec<(&'static s
 
 /// The warnings about the variants' scenarios. One that applies to only some variants names them.
 pub(crate) fn variant_warnings(comparison: &Comparison) -> Vec<String> {
-    let mut warned: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut warned: VecMap<&str, Vec<&str>> = VecMap::new();
     for row in &comparison.rows {
         row.warnings.iter().for_each(|warning| warned.entry(warning).or_default().push(&row.label));
     }

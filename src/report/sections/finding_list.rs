@@ -1,9 +1,7 @@
 //! Prints the problems (findings) that `run` or `advise` found to a terminal, worst first. In a long list, findings
 //! with the same cause and fix share one entry. A short report has a [summary](super::summary) instead.
 
-use std::collections::BTreeMap;
-
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::observe::laws::ETCD_QUORUM;
 use crate::report::figures::{counted, format_count, listed};
 use crate::report::layout::page::{ColorRole, Page};
@@ -47,11 +45,11 @@ pub(crate) enum ListKind {
 /// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if
 /// no workload has a finding that refutes the upgrade.
 pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
-    let mut worst: BTreeMap<&str, Severity> = BTreeMap::new();
+    let mut worst: VecMap<&str, Severity> = VecMap::new();
     for finding in outcome.findings.iter().rev().filter(|finding| !finding.accepted) {
         worst.extend(finding.workload.as_deref().map(|workload| (workload, finding.severity)));
     }
-    worst.first_key_value()?;
+    worst.iter().next()?;
     let count_with = |severities: &[Severity]| worst.values().filter(|severity| severities.contains(severity)).count();
     let parts = [
         (count_with(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
@@ -75,7 +73,7 @@ pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], lis
     }
     let weighty = findings.iter().filter(|finding| finding.severity != Severity::Warning).count();
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
-    let mut group_index_by_key = BTreeMap::new();
+    let mut group_index_by_key = VecMap::new();
     for (index, finding) in findings.iter().enumerate() {
         let is_separate = weighty <= MAX_FINDINGS_WITHOUT_GROUPING || finding.workload.is_none();
         let is_separate = is_separate && !(finding.is_preflight() && finding.accepted);

@@ -1,9 +1,7 @@
 //! Text timeline of an upgrade. Each node or node group gets one line: label, start time, duration and a bar of blocks.
 
-use std::collections::BTreeMap;
-
 use super::versions::{CONTROL_PLANE_LABEL, pool_name_from_node_label};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::report::figures::{clock, format_duration};
 use crate::report::history::overlap::visible_phases;
 use crate::report::layout::page::{ColorRole, Page};
@@ -111,7 +109,7 @@ impl Bar<'_> {
 /// Groups the steps into one bar for each node or node group, in the order of their first step. A managed control plane
 /// gets one plain bar, because its nodes are not the user's.
 fn bars(steps: &[Step], end: f64, is_managed: bool) -> Vec<Bar<'_>> {
-    let (mut index, mut bars) = (BTreeMap::new(), Vec::new());
+    let (mut index, mut bars) = (VecMap::new(), Vec::new());
     for step in steps {
         let is_provider = is_managed && (step.unit == "masters" || pool_name_from_node_label(&step.unit) == "master");
         let (label, activity) = match is_provider {

@@ -1,13 +1,11 @@
 //! The findings of a short report: each workload once, grouped by root cause, with the surprising ones first.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::finding_list::{
     FindingListOptions, INDENT, ListKind, MEMBER_PREFIX, fix_sentence, print_finding, print_member, print_occurrence,
     severity_label, subject,
 };
 use crate::base::words::abbreviated_list;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::prove::rules::RootCause;
 use crate::report::figures::counted;
 use crate::report::layout::page::{ColorRole, Page};
@@ -58,7 +56,7 @@ struct Group<'a>(Vec<&'a Finding>);
 
 /// Prints the findings, which must be sorted worst first.
 pub(super) fn print(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
-    let mut listed = BTreeSet::new();
+    let mut listed = VecSet::new();
     let mut open = findings.iter().copied().filter(|it| !it.accepted).collect_vec();
     open.retain(|it| it.workload.is_none() || listed.insert(&it.object));
     let mut groups = Group::by_cause(&open);
@@ -79,7 +77,7 @@ impl<'a> Group<'a> {
     /// A finding about the cluster stays alone, because each has its own message.
     fn by_cause(findings: &[&'a Finding]) -> Vec<Group<'a>> {
         let mut groups: Vec<Group<'a>> = Vec::new();
-        let mut places = BTreeMap::new();
+        let mut places = VecMap::new();
         for finding in findings {
             let alone = (finding.workload.is_none() && !finding.is_preflight()).then_some(groups.len());
             let rank = Rank::of(finding);
@@ -170,7 +168,7 @@ impl<'a> Group<'a> {
 
     /// Says how many of the members depend on each guess, unless only the first does.
     fn count_guesses(&self) -> Option<String> {
-        let mut counts: BTreeMap<Guess, usize> = BTreeMap::new();
+        let mut counts: VecMap<Guess, usize> = VecMap::new();
         for guess in self.0.iter().flat_map(|it| &it.guesses) {
             *counts.entry(*guess).or_default() += 1;
         }
@@ -203,7 +201,7 @@ fn print_briefly(page: &mut Page, finding: &Finding, form: Form, listing: Findin
 fn print_warnings(
     page: &mut Page,
     warnings: &[&Finding],
-    listed: &BTreeSet<&ObjectName>,
+    listed: &VecSet<&ObjectName>,
     form: Form,
     listing: FindingListOptions,
 ) {

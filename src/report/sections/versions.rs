@@ -1,8 +1,6 @@
 //! The VERSIONS section of a run's text report: when the nodes of each group reached each Kubernetes version.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecMap, VecSet, Version};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, counted};
 use crate::report::finding::versions;
@@ -21,11 +19,11 @@ pub(super) const CONTROL_PLANE_LABEL: &str = "control plane";
 struct NodeRegistrations {
     first_at_secs: f64,
     last_at_secs: f64,
-    nodes: BTreeSet<NodeId>,
+    nodes: VecSet<NodeId>,
 }
 
 /// Node registrations by node group and Kubernetes version.
-type NodeRegistrationsByPoolAndVersion = BTreeMap<String, BTreeMap<Version, NodeRegistrations>>;
+type NodeRegistrationsByPoolAndVersion = VecMap<String, VecMap<Version, NodeRegistrations>>;
 
 fn node_registrations(trace: &Trace) -> NodeRegistrationsByPoolAndVersion {
     let mut by_group = NodeRegistrationsByPoolAndVersion::new();
@@ -33,7 +31,7 @@ fn node_registrations(trace: &Trace) -> NodeRegistrationsByPoolAndVersion {
         let Fact::NodeRegistered { node, version } = record.fact else { continue };
         let Some(group) = node_group_name(trace, node) else { continue };
         let at = record.at.secs_f64();
-        let new = NodeRegistrations { first_at_secs: at, last_at_secs: at, nodes: BTreeSet::new() };
+        let new = NodeRegistrations { first_at_secs: at, last_at_secs: at, nodes: VecSet::new() };
         let arrivals = by_group.entry(group.to_owned()).or_default().entry(version).or_insert(new);
         arrivals.last_at_secs = at;
         arrivals.nodes.insert(node);
@@ -51,9 +49,9 @@ fn node_group_name(trace: &Trace, node: NodeId) -> Option<&str> {
 
 /// The version of each node that is running and registered at the end of the run. Nodes that exist from the start
 /// have version `initial` until they register again.
-fn final_versions(trace: &Trace, initial: Version) -> BTreeMap<NodeId, Version> {
+fn final_versions(trace: &Trace, initial: Version) -> VecMap<NodeId, Version> {
     let mut registered = trace.names.nodes.ids().map(|node| (node, initial)).collect_map();
-    let mut off: BTreeSet<NodeId> = BTreeSet::new();
+    let mut off: VecSet<NodeId> = VecSet::new();
     for record in &trace.records {
         match record.fact {
             Fact::MachineLaunched { node } | Fact::NodeDeleted { node } => _ = registered.remove(&node),

@@ -1,8 +1,6 @@
 //! Students' lab progress for a terminal: one line for each lab, or for each student if the labs are in subfolders.
 
-use std::collections::BTreeMap;
-
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::lab::{LabProgress, LabState, StudentProgressRow, builtin};
 use crate::report::layout::look::TerminalStyle;
 use crate::report::layout::page::{ColorRole, Page};
@@ -63,7 +61,7 @@ fn lab_table_columns(rows: &[StudentProgressRow]) -> Vec<LabColumn<'_>> {
 }
 
 fn print_progress_per_student(rows: &[StudentProgressRow], page: &mut Page) {
-    let mut students: BTreeMap<&str, Vec<&StudentProgressRow>> = BTreeMap::new();
+    let mut students: VecMap<&str, Vec<&StudentProgressRow>> = VecMap::new();
     for row in rows {
         students.entry(&row.progress.student).or_default().push(row);
     }

@@ -1,9 +1,7 @@
 //! Terminal report of `compare`: the recommendation, tables of metrics, and an explanation for each variant.
 
-use std::collections::BTreeMap;
-
-use crate::base::Collect;
 use crate::base::words::abbreviated_list;
+use crate::base::{Collect, VecMap};
 use crate::observe::laws;
 use crate::prove::compare::Comparison;
 use crate::prove::ranking::NoWinner;
@@ -73,7 +71,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
 
 /// Prints each finding of any variant in one entry, with the variants that have it unless all do.
 fn print_findings(page: &mut Page, comparison: &Comparison) {
-    let mut variants: BTreeMap<_, (&Finding, Vec<&str>)> = BTreeMap::new();
+    let mut variants: VecMap<_, (&Finding, Vec<&str>)> = VecMap::new();
     for row in &comparison.rows {
         for finding in &row.findings {
             // Every tool that stops has the same id, but its own error.

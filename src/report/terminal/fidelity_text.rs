@@ -1,9 +1,7 @@
 //! Terminal report that compares the simulation with measurements from real clusters: the verdict, then a table for
 //! each experiment configuration.
 
-use std::collections::BTreeMap;
-
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::fidelity::report::{
     ConfigResult, Coverage, ExperimentResult, FidelityReport, MetricResult, MetricVerdict, PublishedResult, Totals,
 };
@@ -238,7 +236,7 @@ fn print_coverage(page: &mut Page, tests: &[Coverage]) {
 
 /// Prints how well the simulation matches real measurements for each Kubernetes version, if there are several.
 fn print_by_version(page: &mut Page, families: &[ExperimentResult]) {
-    let mut by_version = BTreeMap::<&str, (Totals, [usize; 2])>::new();
+    let mut by_version = VecMap::<&str, (Totals, [usize; 2])>::new();
     for setting in families.iter().flat_map(|experiment| &experiment.settings) {
         let (totals, values) = by_version.entry(setting.version()).or_default();
         for row in &setting.rows {

@@ -34,7 +34,7 @@ fn empty_outcome() -> Outcome {
         gate: None,
         unprotected: Vec::new(),
         workloads: Vec::new(),
-        problems: BTreeMap::new(),
+        problems: Default::default(),
         preflight: Vec::new(),
         caveats: Default::default(),
         next: Vec::new(),

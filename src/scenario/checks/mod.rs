@@ -2,15 +2,13 @@
 
 mod skew;
 
-use std::collections::BTreeSet;
-
 use super::platform::cluster::ClusterTomlKeyLocations;
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::pool::ParsedPool;
 use super::upgrade::strategy::SelectedStrategy;
 use super::workload::parsed::ParsedWorkload;
 use super::workload::{apis, app_records as keys};
-use crate::base::{Collect, IntOrPercent};
+use crate::base::{Collect, IntOrPercent, VecSet};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, code};
 use crate::strategy::catalog::check_settings;
 use crate::strategy::checks::setting_checks::is_zero;
@@ -160,7 +158,7 @@ fn check_strategy_settings(input: &CrossTableCheckInput<'_, '_>, problems: &Diag
     let inheriting_pools = input.pools.iter().filter(|pool| pool.spec.upgrade && pool.strategy.is_none());
     let shared = (input.strategy.values.clone(), inheriting_pools.map(|pool| pool.spec.count).max().unwrap_or(0));
     let own = |pool: &ParsedPool| Some((pool.strategy.as_ref()?.effective_settings(input.strategy), pool.spec.count));
-    let mut reported = BTreeSet::new();
+    let mut reported = VecSet::new();
     for (values, nodes) in std::iter::once(shared).chain(input.pools.iter().filter_map(own)) {
         // Node pools inherit settings from `[strategy]`, so one bad value can show up in several pools. Report it once.
         for objection in check_settings(&values, nodes) {

@@ -2,8 +2,6 @@
 
 mod factors;
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use self::factors::{ComparisonAxis, ComparisonAxisValue};
@@ -12,7 +10,7 @@ use super::load::{ScenarioSources, build_validated};
 use super::settings::presets;
 use super::upgrade::strategy;
 use super::{Scenario, ScenarioError, cloud, infrastructure, scaled_load_overrides, variant};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Override, SourceId, Sources, Table, Value, code};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
@@ -245,14 +243,14 @@ fn apply_selected_strategy(
 }
 
 /// The path and location of each key in `[strategy]` and in the node pools' strategy tables.
-fn strategy_key_locations(root: &Table) -> BTreeMap<String, InputLocation> {
+fn strategy_key_locations(root: &Table) -> VecMap<String, InputLocation> {
     let mut owners = vec![(String::new(), root)];
     for pool in root.tables_in_array("node_pool") {
         if let Some(name) = pool.get("name").and_then(Value::as_str) {
             owners.push((format!("node_pool.{name}."), pool));
         }
     }
-    let mut keys = BTreeMap::new();
+    let mut keys = VecMap::new();
     for (prefix, owner) in owners {
         let entries = owner.child_table("strategy").into_iter().flat_map(|table| &table.entries);
         keys.extend(entries.map(|(key, _)| (format!("{prefix}strategy.{}", key.name), key.place)));
@@ -300,7 +298,7 @@ fn build_variant(
 /// Merges the problems of all invalid variants, without duplicates. If only some of the `variant_count` variants have a
 /// problem, its message is prefixed with the name of the first such variant.
 fn merge_variant_problems(errors: &[(String, Vec<Diagnostic>)], variant_count: usize) -> Diagnostics {
-    let mut distinct: BTreeMap<(InputLocation, &str), (&Diagnostic, Vec<&str>)> = BTreeMap::new();
+    let mut distinct: VecMap<(InputLocation, &str), (&Diagnostic, Vec<&str>)> = VecMap::new();
     for (name, problems) in errors {
         for problem in problems {
             distinct.entry((problem.place, &problem.message)).or_insert((problem, Vec::new())).1.push(name);
@@ -319,7 +317,7 @@ fn merge_variant_problems(errors: &[(String, Vec<Diagnostic>)], variant_count: u
 
 /// Appends ` (2)`, ` (3)` and so on to repeated names.
 fn number_duplicates(cells: &mut [Cell]) {
-    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
+    let mut seen: VecMap<String, usize> = VecMap::new();
     for cell in cells {
         let count = seen.entry(cell.name.clone()).or_default();
         *count += 1;

@@ -83,7 +83,7 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
 pub(crate) fn build_zone_rebalancer(pools: &[ParsedPool]) -> ZoneRebalancer {
     let rebalanced = pools.iter().enumerate().filter(|(_, pool)| pool.spec.group.rebalance);
     let drain_timeouts = rebalanced.map(|(index, pool)| (PoolId::from_index(index), pool.rebalance_drain_timeout));
-    ZoneRebalancer::new(drain_timeouts.collect_map())
+    ZoneRebalancer::new(drain_timeouts.collect_plain())
 }
 
 /// The pools that have a price, each with that price. Warns if only some of the upgraded pools have a price.

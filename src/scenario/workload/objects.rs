@@ -1,12 +1,12 @@
 //! `app.NAME.object`: the kind, namespace and name of a workload's Kubernetes object, and its manifest's location.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::config::{Diagnostic, Item, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
@@ -71,14 +71,14 @@ impl Scenario {
     /// Returns this scenario with the `FILE:LINE` of each workload's manifest, by workload name, as in
     /// `Imported::places`. Reported problems then point at the manifests instead of the scenario file.
     pub fn with_locations(mut self, locations: impl IntoIterator<Item = (String, String)>) -> Scenario {
-        self.manifest_locations = Some(Arc::new(locations.into_iter().collect_map()));
+        self.manifest_locations = Some(Arc::new(locations.into_iter().collect_plain()));
         self
     }
 
     /// Returns the `FILE:LINE` at which each workload is defined, by workload name.
     pub fn locations(&self) -> BTreeMap<String, String> {
         let apps = self.spec.apps.entries();
-        apps.filter_map(|(id, app)| Some((app.name.clone(), self.workload_source_location(id)?))).collect_map()
+        apps.filter_map(|(id, app)| Some((app.name.clone(), self.workload_source_location(id)?))).collect_plain()
     }
 
     pub(crate) fn workload_object_name(&self, app: AppId) -> &ObjectName {
@@ -95,7 +95,7 @@ impl Scenario {
     }
 
     /// The workloads that receive or forward requests.
-    pub(crate) fn served_workloads(&self) -> BTreeSet<AppId> {
+    pub(crate) fn served_workloads(&self) -> VecSet<AppId> {
         self.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set()
     }
 

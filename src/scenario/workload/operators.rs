@@ -1,6 +1,8 @@
 //! Reads the tables that describe replicated applications, such as databases, and their Kubernetes operators:
 //! `[app.NAME.replication]`, `[app.NAME.operator]` and `[webhook.evictions]`.
 
+use std::collections::BTreeMap;
+
 use super::parsed::{ParsedDataReplicationSettings, ParsedOperatorAndReplication, ParsedWorkload};
 use crate::base::{Collect, DynSort, Id, Span};
 use crate::config::printed::printed_key;
@@ -66,7 +68,7 @@ pub(crate) fn read_operator_settings<'a>(
     let Some(mut reader) = operator.table() else { return keys };
     let entries = reader.get(FIELDS).entries();
     let entries = entries.iter().filter_map(|(key, item)| Some((key.name.clone(), item.string()?.to_owned())));
-    let fields = entries.collect_map();
+    let fields: BTreeMap<_, _> = entries.collect_plain();
     keys.pdb_location = reader.place_of(keys::OPERATOR_PDB.key);
     let own = TableValues::read_strict(&WORKLOAD_OPERATOR_TOML_TABLE, reader);
     ctx.resolved_toml.write_table(&format!("[{header}.operator]"), &own.to_toml_lines());

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::network::UnparsedClientDnsKeys;
 use super::parsed::ParsedWorkload;
 use super::traffic_records::{self as keys, CLIENT_GROUP_TABLE};
-use crate::base::{Collect, Id, IdVec, Ratio};
+use crate::base::{Collect, Id, IdVec, Ratio, VecMap};
 use crate::config::printed::printed_key;
 use crate::config::quantity::MAX_DURATION;
 use crate::config::quantity::is_label;
@@ -60,7 +60,7 @@ pub(crate) fn read_client_groups(
 struct ClientGroupReadContext<'k, 'a> {
     app: AppId,
     apps: &'k [ParsedWorkload<'a>],
-    app_ids_by_name: &'k BTreeMap<&'k str, AppId>,
+    app_ids_by_name: &'k VecMap<&'k str, AppId>,
     pools: &'k [ParsedPool],
 }
 

@@ -1,10 +1,8 @@
 //! `app.NAME.max_exposed`: how long one workload may be in a state in which requests to it could fail.
 
-use std::collections::BTreeMap;
-
 use super::app_records as keys;
 use super::parsed::{MaxTimeAtRiskOfRequestLoss, ParsedWorkload};
-use crate::base::{Id, Span};
+use crate::base::{Id, Span, VecMap};
 use crate::config::{Diagnostic, Diagnostics, Reader, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
@@ -27,8 +25,8 @@ pub(crate) fn collect_risk_limits(
     apps: &[ParsedWorkload<'_>],
     scenario_wide_limit: Option<Span>,
     problems: &Diagnostics,
-) -> BTreeMap<AppId, Span> {
-    let mut limits = BTreeMap::new();
+) -> VecMap<AppId, Span> {
+    let mut limits = VecMap::new();
     for (index, app) in apps.iter().enumerate() {
         let Some(limit) = app.time_at_risk_limit else { continue };
         if scenario_wide_limit.is_none_or(|scenario_wide_limit| scenario_wide_limit > limit.max_duration) {
@@ -49,7 +47,7 @@ pub(crate) fn collect_risk_limits(
 }
 
 impl Scenario {
-    pub(crate) const fn time_at_risk_limits(&self) -> &BTreeMap<AppId, Span> {
+    pub(crate) const fn time_at_risk_limits(&self) -> &VecMap<AppId, Span> {
         &self.time_at_risk_limits
     }
 }

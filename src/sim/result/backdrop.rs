@@ -1,10 +1,8 @@
 //! What reports show beside the result of a run.
 #![cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only reports read it"))]
 
-use std::collections::BTreeMap;
-
 use super::measured::PlaneLows;
-use crate::base::{Collect, IdVec};
+use crate::base::{Collect, IdVec, VecMap};
 use crate::scenario::Scenario;
 use crate::scenario::inputs::Inputs;
 use crate::world::cluster::World;
@@ -19,7 +17,7 @@ pub(crate) struct Backdrop {
     nodes: IdVec<NodeId, Site>,
     pools: IdVec<PoolId, String>,
     /// The names that the input gives to zones.
-    zones: BTreeMap<ZoneId, String>,
+    zones: VecMap<ZoneId, String>,
 }
 
 #[derive(Clone, Copy, Debug)]

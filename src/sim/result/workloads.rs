@@ -1,9 +1,7 @@
 //! What a run observed about each workload and its clients. Findings, advice and the comparison with runs without an
 //! upgrade are derived from it. It is not part of the JSON output.
 
-use std::collections::BTreeMap;
-
-use crate::base::{Span, Time};
+use crate::base::{Span, Time, VecMap};
 use crate::observe::ObservedEvent;
 use crate::observe::applications::QuorumState;
 use crate::observe::failovers::ControlPlaneFailover;
@@ -84,7 +82,7 @@ impl ObservedWorkloadProblems {
 
 /// The problems observed during a run, by workload. If the upgrade completed, workloads with nothing to report are
 /// omitted.
-pub(crate) type ProblemsByWorkload = BTreeMap<AppId, ObservedWorkloadProblems>;
+pub(crate) type ProblemsByWorkload = VecMap<AppId, ObservedWorkloadProblems>;
 
 /// How long one workload's clients were disrupted. Each figure is the highest among its groups of clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -104,7 +102,7 @@ impl ClientDisruption {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunClientImpact {
     /// The workloads whose clients were at risk of losing requests or had an outage.
-    pub(crate) workloads: BTreeMap<AppId, ClientDisruption>,
+    pub(crate) workloads: VecMap<AppId, ClientDisruption>,
     /// End of the last period in which client requests could have been dropped.
     pub(crate) at_risk_until: Time,
     /// The leader failovers and API reconnections that began during or shortly after a step of the control-plane

@@ -1,6 +1,8 @@
 //! Executes the commands that upgrade tools and other external agents send to the cluster, such as a cordon or a
 //! reboot. Fault injection is in `faults`.
 
+use std::collections::BTreeSet;
+
 use UpgradeCommandOutcome::{Finished, InProgress, Write};
 
 use crate::base::{Collect, Id, Version};
@@ -84,7 +86,7 @@ impl World {
     /// Publishes a new node image for the pools to upgrade, and optionally for the control plane.
     pub(crate) fn publish_node_image(&mut self, includes_control_plane: bool) {
         let pools = self.spec.pools.ids().filter(|pool| self.spec.pools[*pool].upgrade);
-        let mut groups = pools.map(Some).collect_set();
+        let mut groups: BTreeSet<_> = pools.map(Some).collect_plain();
         if includes_control_plane {
             groups.insert(None);
         }

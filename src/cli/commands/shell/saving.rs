@@ -1,16 +1,16 @@
 //! Decides which files the shell's `save` and `replay` commands may replace.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::format_error;
+use crate::base::VecMap;
 use crate::cli::exit::Failure;
 use crate::cli::storage::files::{path_is_taken, write_user_file};
 
 /// The files that this session loaded or wrote, by canonical path, each with the hash of its contents at that time.
 #[derive(Default)]
-pub(super) struct SessionFiles(BTreeMap<PathBuf, blake3::Hash>);
+pub(super) struct SessionFiles(VecMap<PathBuf, blake3::Hash>);
 
 impl SessionFiles {
     /// Parses the `[--force] [FILE]` arguments of `command`. Without `--force`, an existing file is accepted only if it

@@ -4,11 +4,9 @@
 //! That includes a working hook whose container is stopped at the end of the grace period. Source: kubernetes
 //! `pkg/kubelet/kuberuntime/kuberuntime_container.go`, `killContainer` and `executePreStopHook`.
 
-use std::collections::BTreeMap;
-
 use super::hooks::{PreStopEffect, analyze_pre_stop_hook};
 use super::termination::DEFAULT_GRACE_PERIOD_SECONDS;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::apps::{App, WorkloadKind, image_name, parse_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -44,12 +42,12 @@ struct ContainerStopEvent<'a> {
 
 #[derive(Debug)]
 pub(crate) struct PreStopHookEvents<'a> {
-    stops_by_namespace: BTreeMap<&'a str, Vec<ContainerStopEvent<'a>>>,
+    stops_by_namespace: VecMap<&'a str, Vec<ContainerStopEvent<'a>>>,
 }
 
 impl<'a> PreStopHookEvents<'a> {
     pub(crate) fn new(lookup: &ObjectIndex<'a>) -> PreStopHookEvents<'a> {
-        let mut stops: BTreeMap<&str, Vec<ContainerStopEvent<'a>>> = BTreeMap::new();
+        let mut stops: VecMap<&str, Vec<ContainerStopEvent<'a>>> = VecMap::new();
         for event in lookup.all_of_kind("Event") {
             if let Some(stop) = parse_stop_event(&event) {
                 stops.entry(event.namespace).or_default().push(stop);

@@ -1,11 +1,9 @@
 //! Calls between workloads, found where a container is configured with the address of a Service. The configured values
 //! are never written to any output.
 
-use std::collections::BTreeMap;
-
 use super::client_exemptions;
 use super::services::Service;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::apps::App;
 use crate::import::apps::scheduling::live;
 use crate::import::objects::lookup::ObjectIndex;
@@ -24,8 +22,8 @@ pub(crate) fn find_caller_callee_pairs(
     apps: &[App<'_>],
     services: &[Service<'_>],
     lookup: &ObjectIndex<'_>,
-) -> BTreeMap<(usize, usize), CalleeAddressing> {
-    let mut found = BTreeMap::new();
+) -> VecMap<(usize, usize), CalleeAddressing> {
+    let mut found = VecMap::new();
     let by_name = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
     for (caller, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
         for (name, text) in env_and_args(app, lookup) {

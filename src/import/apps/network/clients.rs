@@ -1,8 +1,6 @@
 //! Gives each workload its simulated clients and the path that their requests take. Manifests do not specify request
 //! rates, so the import has to guess every group of clients.
 
-use std::collections::BTreeMap;
-
 use super::announcements::L2Announcers;
 use super::aws_controller::{self, AwsController};
 use super::balancers::{self, LoadBalancer};
@@ -13,7 +11,7 @@ use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
 use super::services::{PortPurpose, Service};
 use super::{addons, calls, client_exemptions, unexposed_ports};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
@@ -56,7 +54,7 @@ struct TrafficSources {
     /// The requests per second of external clients that come through one of the workload's load balancers.
     external_rps: Option<u32>,
     /// Maps each ingress proxy's name to the requests per second that external clients send through that proxy.
-    rps_by_proxy: BTreeMap<String, u32>,
+    rps_by_proxy: VecMap<String, u32>,
     callers: Vec<(String, CalleeAddressing)>,
     /// The requests per second of the simulated in-cluster clients that represent unknown callers.
     internal_rps: Option<u32>,

@@ -2,10 +2,8 @@
 //!
 //! A generated object gets the source location of its Gateway. Its owner reference names the object that configures it.
 
-use std::collections::BTreeSet;
-
 use super::routers::ProxyWorkloads;
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::apps::workloads::find_workloads;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -124,7 +122,7 @@ impl<'p, 'a> Gateway<'p, 'a> {
             }
         };
         nodes.iter_mut().for_each(|node| node.edit_recursively(&fill));
-        let mut configured = BTreeSet::new();
+        let mut configured = VecSet::new();
         for source in [self.object].iter().chain(&parameters) {
             let value_at =
                 |path: &str| field_at_dotted_path(source.yaml, path.strip_prefix(source.kind_name)?.strip_prefix('.')?);
@@ -166,8 +164,8 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &ProductPro
         let resolve = |parent| Gateway::from_route_parent_ref(parent, route.namespace, &lookup, profiles);
         route.yaml.items_at("spec.parentRefs").filter_map(resolve).collect_vec()
     });
-    let (mut seen, mut documents) = (BTreeSet::new(), Vec::new());
-    let mut served_classes = BTreeSet::new();
+    let (mut seen, mut documents) = (VecSet::new(), Vec::new());
+    let mut served_classes = VecSet::new();
     for gateway in parents.filter(|gateway| seen.insert((gateway.object.namespace, gateway.object.name))) {
         let (Some((profile, controller)), at) = (gateway.controller, gateway.object.yaml) else { continue };
         // Generate proxy manifests only for a Gateway that is not deployed yet: a live one's proxies may differ from

@@ -1,8 +1,7 @@
 //! Services and routes whose requests reach no pod in the input, so that no request to them is simulated.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::services::{PortPurpose, Service, target_port_name};
+use crate::base::{VecMap, VecSet};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, has_live_pods, labels_at};
@@ -19,8 +18,8 @@ pub(crate) struct PodlessServiceReporter<'a> {
     has_live_pods: bool,
     /// The pod labels of all Jobs, CronJobs and Pod objects, by namespace. A Service that selects no workload is not
     /// reported if it matches one of these, such as a static or finished pod.
-    non_serving_pod_labels: BTreeMap<&'a str, Vec<Labels<'a>>>,
-    reported_services: BTreeSet<(&'a str, &'a str)>,
+    non_serving_pod_labels: VecMap<&'a str, Vec<Labels<'a>>>,
+    reported_services: VecSet<(&'a str, &'a str)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -36,7 +35,7 @@ pub(crate) struct PodlessBackend<'a> {
 
 impl<'a> PodlessServiceReporter<'a> {
     pub(crate) fn new(objects: &[Object<'a>]) -> PodlessServiceReporter<'a> {
-        let mut other_pods: BTreeMap<&str, Vec<Labels<'_>>> = BTreeMap::new();
+        let mut other_pods: VecMap<&str, Vec<Labels<'_>>> = VecMap::new();
         let paths = [
             (Kind::Job, "spec.template.metadata.labels"),
             (Kind::CronJob, "spec.jobTemplate.spec.template.metadata.labels"),
@@ -52,7 +51,7 @@ impl<'a> PodlessServiceReporter<'a> {
             }
         }
         let has_live_pods = has_live_pods(objects);
-        PodlessServiceReporter { has_live_pods, non_serving_pod_labels: other_pods, reported_services: BTreeSet::new() }
+        PodlessServiceReporter { has_live_pods, non_serving_pod_labels: other_pods, reported_services: VecSet::new() }
     }
 
     /// Whether the object comes from a live cluster export that includes pods. If so, a Service that selects no pods

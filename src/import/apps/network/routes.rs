@@ -1,14 +1,12 @@
 //! Resolves Ingresses and routes to their backend Services and to the load balancer or proxy that serves them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::aws_controller::is_made_by_controller;
 use super::clouds::Cloud;
 use super::gateways::Gateway;
 use super::podless_services::{PodlessBackend, PodlessServiceReporter};
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::services::{Service, is_endpoint};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::apps::App;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::{INGRESS_ROUTE, Kind, TARGET_GROUP_BINDING};
@@ -86,10 +84,9 @@ impl<'a> RouteResolver<'_, 'a> {
         cluster: &mut ScenarioTable,
     ) -> Vec<ExternalRoute<'s, 'a>> {
         let by_name = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
-        let (mut routes, mut podless, mut gateways) =
-            (Vec::new(), PodlessServiceReporter::new(objects), BTreeMap::new());
+        let (mut routes, mut podless, mut gateways) = (Vec::new(), PodlessServiceReporter::new(objects), VecMap::new());
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
-            let mut backends = BTreeSet::new();
+            let mut backends = VecSet::new();
             if let Some(spec) = object.yaml.field("spec") {
                 collect_backend_names(spec, object.namespace, &mut backends);
             }
@@ -244,7 +241,7 @@ fn missing_proxy_gap(gateway: &Object<'_>) -> UnsimulatedInput {
 pub(crate) fn collect_backend_names<'a>(
     yaml: YamlRef<'a>,
     namespace: &'a str,
-    backends: &mut BTreeSet<(&'a str, &'a str)>,
+    backends: &mut VecSet<(&'a str, &'a str)>,
 ) {
     let mut references = Vec::new();
     collect_backends(yaml, namespace, &mut references);

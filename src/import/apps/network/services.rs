@@ -1,8 +1,6 @@
 //! Resolves each Service to the workloads that it selects, and classifies its ports.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::apps::label_index::{WorkloadLabelIndex, selects_by_ordinal};
 use crate::import::apps::{App, SelectedPodCount, live_containers};
 use crate::import::objects::kinds::Kind;
@@ -67,7 +65,7 @@ pub(crate) fn resolve_services<'a>(
     objects: &[Object<'a>],
     apps: &mut [App<'_>],
     lookup: &ObjectIndex<'a>,
-    by_role: &BTreeMap<ObjectId<'a>, BTreeSet<usize>>,
+    by_role: &VecMap<ObjectId<'a>, VecSet<usize>>,
 ) -> Vec<Service<'a>> {
     let api_calls = ports_called_by_api_server(lookup);
     let (mut services, labels) = (Vec::new(), WorkloadLabelIndex::new(apps));
@@ -179,7 +177,7 @@ struct PortCalledByApiServer<'a> {
 /// Returns the webhook and aggregated API ports that the API server calls, by Service namespace and name.
 fn ports_called_by_api_server<'a>(
     lookup: &ObjectIndex<'a>,
-) -> BTreeMap<(&'a str, &'a str), Vec<PortCalledByApiServer<'a>>> {
+) -> VecMap<(&'a str, &'a str), Vec<PortCalledByApiServer<'a>>> {
     let configurations =
         lookup.all_of_kind("MutatingWebhookConfiguration").chain(lookup.all_of_kind("ValidatingWebhookConfiguration"));
     let admission = configurations.flat_map(|object| object.yaml.items_at("webhooks"));
@@ -188,7 +186,7 @@ fn ports_called_by_api_server<'a>(
     let webhooks =
         admission.chain(conversion).filter_map(|it| Some((it.get("clientConfig.service")?, PortPurpose::Webhook)));
     let apis = lookup.all_of_kind("APIService").filter_map(|it| it.yaml.get("spec.service"));
-    let mut calls: BTreeMap<_, Vec<PortCalledByApiServer<'a>>> = BTreeMap::new();
+    let mut calls: VecMap<_, Vec<PortCalledByApiServer<'a>>> = VecMap::new();
     for (service, purpose) in webhooks.chain(apis.map(|service| (service, PortPurpose::AggregatedApi))) {
         let key = (service.text_at("namespace").unwrap_or("default"), service.text_at("name").unwrap_or_default());
         let port = service.text_at("port").unwrap_or(DEFAULT_SERVICE_REFERENCE_PORT);

@@ -3,10 +3,8 @@
 //! Label selectors are resolved to the workloads that they match. Simple spreading over hosts or zones is written as
 //! the scenario key `spread`. Preferred rules are approximated by the scheduler's default spreading.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::constraints::{self, REQUIRED_AFFINITY_PATH, REQUIRED_ANTI_AFFINITY_PATH, hard_spread_constraints};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::config::selector::{HOSTNAME_LABEL, Selector, SelectorOperator, ZONE_LABEL};
 use crate::import::apps::label_index::WorkloadLabelIndex;
 use crate::import::apps::scheduling::inventory::NodeInventory;
@@ -37,7 +35,7 @@ struct PodAffinityOrSpreadTerm<'a> {
 struct AffinityResolver<'r, 'a> {
     apps: &'r [App<'a>],
     labels: WorkloadLabelIndex<'a>,
-    namespaces: BTreeMap<&'a str, Labels<'a>>,
+    namespaces: VecMap<&'a str, Labels<'a>>,
     inventory: &'r NodeInventory,
 }
 
@@ -205,7 +203,7 @@ impl<'a> AffinityResolver<'_, 'a> {
 
 /// Whether the workload's node selector and node affinity may allow fewer zones than an assumed node pool has.
 fn may_restrict_zones(app: &App<'_>) -> bool {
-    let mut named = BTreeSet::new();
+    let mut named = VecSet::new();
     for Selector { requirements: rules } in constraints::node_terms(app) {
         let mut operators = rules.into_iter().filter(|rule| rule.key.ends_with("/zone")).map(|rule| rule.operator);
         match operators.find(|operator| *operator != SelectorOperator::Exists) {
@@ -230,7 +228,7 @@ fn add_spread(table: &mut ScenarioTable, term: &PodAffinityOrSpreadTerm<'_>) {
 /// Sets `host_ports` to the host ports that more than one workload uses. With `hostNetwork`, every container port is a
 /// host port. Source: kubernetes `pkg/apis/core/v1/defaults.go`, `defaultHostNetworkPorts`.
 fn add_shared_host_ports(apps: &mut [App<'_>]) {
-    let ports_of = |app: &App<'_>| -> BTreeMap<String, Location> {
+    let ports_of = |app: &App<'_>| -> VecMap<String, Location> {
         let field = if app.pod_spec.is_true_at("hostNetwork") { "containerPort" } else { "hostPort" };
         let port = |at: YamlRef<'_>| {
             let number = at.u64_at(field).filter(|number| *number > 0)?;
@@ -238,7 +236,7 @@ fn add_shared_host_ports(apps: &mut [App<'_>]) {
         };
         app.containers().flat_map(|container| container.items_at("ports")).filter_map(port).collect_map()
     };
-    let mut users: BTreeMap<String, usize> = BTreeMap::new();
+    let mut users: VecMap<String, usize> = VecMap::new();
     apps.iter().flat_map(|app| ports_of(app).into_keys()).for_each(|port| *users.entry(port).or_default() += 1);
     for app in apps {
         let mut ports = ports_of(app);

@@ -1,9 +1,7 @@
 //! Collects node names, labels and taints from the input, and writes them to the scenario.
 
-use std::collections::BTreeSet;
-
 use super::constraints::{node_terms, topology_keys};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecMap, VecSet, Version};
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::import::apps::App;
@@ -24,11 +22,11 @@ pub(crate) struct NodeInventory {
     /// Whether the facts file lists node pools. They are then the user's, so a selector must not be ignored.
     pub(crate) has_stated_pools: bool,
     pub(crate) all_have_zones: bool,
-    pub(crate) names: BTreeSet<String>,
+    pub(crate) names: VecSet<String>,
     /// Every taint that prevents pods from being scheduled on some node.
-    pub(crate) taints: BTreeSet<Taint>,
+    pub(crate) taints: VecSet<Taint>,
     /// The label keys that a workload or a runbook refers to. Only these labels are written to the scenario.
-    used_keys: BTreeSet<String>,
+    used_keys: VecSet<String>,
     pools: Vec<NodePoolLabelsAndTaints>,
     /// One for each Karpenter NodePool whose Nodes are not in the input.
     label_choices: Vec<LabelChoices>,
@@ -188,7 +186,7 @@ impl NodeInventory {
     /// accepts.
     fn used_labels_toml(&self, labels: &Labels, include_label: impl Fn(&str, &str) -> bool) -> Option<LineValue> {
         let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && include_label(key, value));
-        let unique: std::collections::BTreeMap<&String, &String> = used.map(|(key, value)| (key, value)).collect_map();
+        let unique: VecMap<&String, &String> = used.map(|(key, value)| (key, value)).collect_map();
         (!unique.is_empty()).then(|| toml_table(unique.into_iter().map(|(key, value)| (key.as_str(), value.into()))))
     }
 }

@@ -1,8 +1,6 @@
 //! The planned changes of each object, in a form that outlives the import.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::checks::duplicates::is_same_definition;
 use crate::import::objects::{FlattenedObjects, Object, ObjectId};
 use crate::import::patch::planner::PatchPlanner;
@@ -20,7 +18,7 @@ pub(in crate::import::patch) struct ObjectChange {
     /// The title and the manifest of the workload's new PDB.
     pub(super) pdb: Option<(String, YamlNode)>,
     /// The titles of the workloads for whose sake the object changes.
-    pub(super) subjects: BTreeSet<String>,
+    pub(super) subjects: VecSet<String>,
 }
 
 pub(in crate::import::patch) fn object_changes(
@@ -28,7 +26,7 @@ pub(in crate::import::patch) fn object_changes(
     files: &InputFiles,
 ) -> Vec<ObjectChange> {
     let objects = FlattenedObjects::from_documents(&files.documents).objects;
-    let mut definitions: BTreeMap<ObjectId<'_>, Vec<usize>> = BTreeMap::new();
+    let mut definitions: VecMap<ObjectId<'_>, Vec<usize>> = VecMap::new();
     for (index, object) in objects.iter().enumerate() {
         definitions.entry(object.identity()).or_default().push(index);
     }
@@ -40,10 +38,10 @@ pub(in crate::import::patch) fn object_changes(
             patched: object.yaml.node.clone(),
             keys: Vec::new(),
             pdb: None,
-            subjects: BTreeSet::new(),
+            subjects: VecSet::new(),
         }
     };
-    let mut changes = BTreeMap::new();
+    let mut changes = VecMap::new();
     for (identity, edited) in &planner.edited_objects {
         let keys = edited.edits.iter().filter_map(|edit| edit.path.setting().into_iter().next()).collect_vec();
         let subjects = edited.subjects.clone();

@@ -1,11 +1,10 @@
 //! Edits the text of a YAML file in place, so that every line without a changed field stays as it is.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::merge::same;
 use super::obstacle::Obstacle;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::import::patch::replace_yaml_objects;
 use crate::import::patch::yaml::{Indents, Yaml};
 use crate::import::syntax::spans::{Form, Span, parse_spans};
@@ -82,7 +81,7 @@ impl Source {
         Ok(if self.original.starts_with(BOM) { format!("{BOM}{text}") } else { text })
     }
 
-    fn wanted(&self, edited: &BTreeMap<*const YamlNode, &YamlNode>, added: &[(usize, &YamlNode)]) -> Vec<YamlNode> {
+    fn wanted(&self, edited: &VecMap<*const YamlNode, &YamlNode>, added: &[(usize, &YamlNode)]) -> Vec<YamlNode> {
         let mut wanted = Vec::new();
         for (index, document) in self.documents.iter().enumerate() {
             let mut copy = document.node.clone();

@@ -10,7 +10,6 @@ mod obstacle;
 mod overlays;
 mod unified;
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
@@ -19,7 +18,7 @@ use serde::Serialize;
 
 use super::PlannedPatches;
 use super::yaml::format_yaml_comment;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::checks::duplicates::{are_equal_values, is_same_definition};
 use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::sources::files::InputFiles;
@@ -72,7 +71,7 @@ impl PlannedPatches {
     /// Plans the diff of `files`, from which the patches were made, unless no patched object comes from a file.
     pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, stop: &AtomicBool) {
         let Some(workspace) = Workspace::open(files, &self.changes, stop) else { return };
-        let mut refused = BTreeMap::new();
+        let mut refused = VecMap::new();
         let mut edits = Vec::new();
         for (index, change) in self.changes.iter().enumerate() {
             match workspace.plan(index, change) {
@@ -114,7 +113,7 @@ impl PlannedPatches {
 }
 
 /// The obstacle of each change that is left out, by index.
-type Refused = BTreeMap<usize, Obstacle>;
+type Refused = VecMap<usize, Obstacle>;
 
 fn refuse_dependents(changes: &[ObjectChange], refused: &mut Refused) {
     let mut pending = refused.keys().copied().collect_vec();
@@ -176,9 +175,9 @@ struct Workspace<'a> {
     changes: &'a [ObjectChange],
     directory: WorkDir,
     /// By file index. Standard input, a live cluster and a Helm chart have no entry.
-    origins: BTreeMap<u32, Origin>,
+    origins: VecMap<u32, Origin>,
     /// A file that is not plain YAML has no entry.
-    sources: BTreeMap<PathBuf, Source>,
+    sources: VecMap<PathBuf, Source>,
     /// The kustomizations of the input that were not built, and those beside its files.
     overlays: Vec<Overlay>,
     /// The other kustomizations of the checkout. They were not simulated, but an edit of a base reaches them.
@@ -269,8 +268,8 @@ impl<'a> Workspace<'a> {
     }
 
     /// Returns the new text of each edited file, or at least one more change to refuse.
-    fn apply<'e>(&self, edits: &[SourceEdit<'e>]) -> Result<BTreeMap<&'e Path, String>, Refused> {
-        let mut texts = BTreeMap::new();
+    fn apply<'e>(&self, edits: &[SourceEdit<'e>]) -> Result<VecMap<&'e Path, String>, Refused> {
+        let mut texts = VecMap::new();
         for path in edits.iter().map(|edit| edit.path).collect_set() {
             let own = edits.iter().filter(|edit| edit.path == path).collect_vec();
             texts.insert(path, self.edit_file(&self.sources[path], &own)?);
@@ -297,13 +296,7 @@ impl<'a> Workspace<'a> {
     }
 
     /// Reads or builds one file of the input again, and refuses the edits that keep it from having the tested objects.
-    fn verify(
-        &self,
-        file: u32,
-        origin: &Origin,
-        texts: &BTreeMap<&Path, String>,
-        edits: &[&SourceEdit<'_>],
-    ) -> Refused {
+    fn verify(&self, file: u32, origin: &Origin, texts: &VecMap<&Path, String>, edits: &[&SourceEdit<'_>]) -> Refused {
         let (bytes, obstacle) = match origin {
             Origin::File(path) => (texts.get(path.as_path()).map(|text| text.clone().into_bytes()), Obstacle::Mismatch),
             Origin::Built(overlay) => (overlay.build(texts, self.stop), Obstacle::Build),
@@ -328,7 +321,7 @@ impl<'a> Workspace<'a> {
         if refused.is_empty() && !found.is_empty() { blame(edits, obstacle) } else { refused }
     }
 
-    fn diff(&self, texts: &BTreeMap<&Path, String>) -> SourceDiff {
+    fn diff(&self, texts: &VecMap<&Path, String>) -> SourceDiff {
         let mut files = Vec::new();
         for (path, new) in texts {
             let old = self.sources[*path].original.as_str();

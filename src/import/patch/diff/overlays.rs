@@ -1,11 +1,10 @@
 //! What the kustomizations around a file do with it.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use super::merge::POD_LABELS;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{FlattenedObjects, Object, labels_at};
 use crate::import::sources::disk::read_text;
@@ -100,7 +99,7 @@ impl Overlay {
     }
 
     /// Builds a temporary copy of the kustomization, in which the files of `edited` have that text.
-    pub(super) fn build(&self, edited: &BTreeMap<&Path, String>, stop: &AtomicBool) -> Option<Vec<u8>> {
+    pub(super) fn build(&self, edited: &VecMap<&Path, String>, stop: &AtomicBool) -> Option<Vec<u8>> {
         let inputs = BuildInputs::of(&self.root);
         build_copy(&self.root, &inputs, edited, stop)?.ok()
     }

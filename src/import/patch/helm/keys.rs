@@ -1,9 +1,8 @@
 //! Finds the keys that a chart's values may have, and ranks them as candidates for a field.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::sources::chart::Chart;
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::helm::Release;
@@ -20,9 +19,9 @@ const MAX_TEMPLATE_LEVELS: usize = 4;
 #[derive(Default)]
 pub(super) struct Keys {
     /// Each key, with whether its default is a string.
-    pub(super) known: BTreeMap<Key, bool>,
+    pub(super) known: VecMap<Key, bool>,
     /// The keys that the object's own template names.
-    used: BTreeSet<Key>,
+    used: VecSet<Key>,
     depth: usize,
 }
 

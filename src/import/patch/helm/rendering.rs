@@ -1,9 +1,7 @@
 //! The output of helm in a form that can be compared. Nothing is dropped, so it may hold secrets and is never shown.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::{Fix, Goal};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::objects::labels_at;
 use crate::import::objects::selector::Selector;
 use crate::import::patch::yaml::Yaml;
@@ -14,7 +12,7 @@ use crate::import::syntax::yaml::parse_whole;
 const MIN_DIGEST_LENGTH: usize = 32;
 
 /// Each line of each scalar, with whether it is a string, by its object's kind and path.
-type Leaves = BTreeMap<String, (String, bool)>;
+type Leaves = VecMap<String, (String, bool)>;
 
 #[derive(Clone)]
 pub(super) struct Rendering {
@@ -25,9 +23,9 @@ pub(super) struct Rendering {
 /// What differs between renderings of the same values, such as generated passwords.
 #[derive(Default)]
 pub(super) struct Noise {
-    paths: BTreeSet<String>,
+    paths: VecSet<String>,
     /// The kinds of which an object has a random name.
-    kinds: BTreeSet<String>,
+    kinds: VecSet<String>,
 }
 
 fn identity(object: &YamlNode) -> [&str; 3] {
@@ -53,7 +51,8 @@ fn leaves_of(at: Option<YamlRef<'_>>) -> Leaves {
 impl Noise {
     pub(super) fn learn(&mut self, a: &Rendering, b: &Rendering) {
         let [left, right] = [a, b].map(|it| it.objects.iter().map(identity).collect_set());
-        self.kinds.extend(left.symmetric_difference(&right).map(|[kind, ..]| (*kind).to_owned()));
+        let unmatched = left.difference(&right).chain(right.difference(&left));
+        self.kinds.extend(unmatched.map(|[kind, ..]| (*kind).to_owned()));
         let paths = a.differences(b, self);
         self.paths.extend(paths);
     }
@@ -83,7 +82,7 @@ impl Rendering {
     }
 
     fn leaves(&self, noise: &Noise) -> Leaves {
-        let (mut leaves, mut counts) = (Leaves::new(), BTreeMap::<String, usize>::new());
+        let (mut leaves, mut counts) = (Leaves::new(), VecMap::<String, usize>::new());
         for object in &self.objects {
             let [kind, namespace, name] = identity(object);
             let key = format!("{kind}/{namespace}/{}", if noise.kinds.contains(kind) { "" } else { name });

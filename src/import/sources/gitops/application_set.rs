@@ -2,12 +2,11 @@
 //!
 //! Source: `applicationset/generators/{list,git}.go` and `applicationset/utils/utils.go` in Argo CD.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::plan::check_fields;
 use super::repository::{Refusal, Repository};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::walk::MAX_LEVELS;
 use crate::import::syntax::pattern::GlobPattern;
@@ -19,7 +18,7 @@ const SET_FIELDS: &str = "generators template goTemplate goTemplateOptions syncP
 const GIT_FIELDS: &str = "repoURL revision directories files pathParamPrefix values requeueAfterSeconds";
 
 /// The values for one Application, by dotted name.
-type Parameters = BTreeMap<String, String>;
+type Parameters = VecMap<String, String>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Syntax {

@@ -6,7 +6,6 @@ mod application_set;
 mod plan;
 mod repository;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -17,7 +16,7 @@ use super::files::InputFiles;
 use super::gitops_resource::{Resource, Role};
 use super::input::Input;
 use super::render::{RENDERED_SUFFIX, build_kustomization, rendered_label};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecMap, VecSet, Version};
 use crate::import::message::{Message, code};
 use crate::import::namespaces;
 use crate::import::objects::kinds::Kind;
@@ -107,13 +106,13 @@ pub(super) struct Follower<'a> {
     /// The canonical directories of the arguments.
     arguments: Vec<PathBuf>,
     /// The indexes of the resources that were followed or refused.
-    settled: BTreeSet<usize>,
+    settled: VecSet<usize>,
     /// The ApplicationSets that were expanded, by index, with the reasons for what is missing from their Applications.
-    expanded: BTreeMap<usize, BTreeSet<Refusal>>,
-    followed: BTreeSet<(Role, String, String)>,
+    expanded: VecMap<usize, VecSet<Refusal>>,
+    followed: VecSet<(Role, String, String)>,
     /// The canonical files, kustomizations and charts that followed sources consist of.
-    covered: BTreeSet<PathBuf>,
-    directories: BTreeSet<PathBuf>,
+    covered: VecSet<PathBuf>,
+    directories: VecSet<PathBuf>,
     /// The destination of the first source that had objects to simulate.
     cluster: Option<String>,
     /// The messages about followed sources, which stay when those about the arguments' copies are removed.
@@ -184,7 +183,7 @@ impl<'a> Follower<'a> {
             if set.role != Role::ApplicationSet || self.settled.contains(&index) || self.expanded.contains_key(&index) {
                 continue;
             }
-            let mut refusals = BTreeSet::new();
+            let mut refusals = VecSet::new();
             match self.repository_of(set) {
                 Ok(repository) => {
                     for result in application_set::expand(set.node.root(), &repository) {
@@ -314,11 +313,11 @@ impl<'a> Follower<'a> {
         let source_of = |it: &Object<'_>| source_starts.partition_point(|start| *start <= it.yaml.file_index);
         let objects = FlattenedObjects::from_documents(&files.documents[first_document..]).objects;
         let key = |it: &Object<'_>| format!("{} {}/{}", it.qualified_kind(), it.namespace, it.name);
-        let mut last_source = BTreeMap::new();
+        let mut last_source = VecMap::new();
         for object in &objects {
             last_source.insert(key(object), source_of(object));
         }
-        let mut unapplied = BTreeSet::new();
+        let mut unapplied = VecSet::new();
         for object in &objects {
             let reason = if object.annotation(HOOK_ANNOTATION).map(str::trim) == Some("Skip") {
                 "it has the hook `Skip`"

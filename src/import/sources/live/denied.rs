@@ -4,14 +4,13 @@
 //! effect on an upgrade. So a kind is reported with [`code::DENIED`] only if it could change the simulation's result.
 
 use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
 use super::kubectl::{FailedResourceList, ResourceListFailure};
 use super::resources::ApiResource;
 use super::schema;
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 
@@ -29,7 +28,7 @@ pub(super) struct ListFailureReport {
 /// `Kind.group`. `fetch_openapi` is called at most once, and only if a schema is needed.
 pub(super) fn report_list_failures(
     unlisted: &[FailedResourceList<'_>],
-    workload_owners: &BTreeSet<String>,
+    workload_owners: &VecSet<String>,
     fetch_openapi: impl FnOnce() -> Vec<u8>,
 ) -> ListFailureReport {
     let without_pods = LazyCell::new(|| schema::podless_kinds(&fetch_openapi()));
@@ -77,13 +76,13 @@ struct ClusterRole<'a> {
     /// replace an earlier one.
     name: String,
     /// Resource names by API group.
-    rules: BTreeMap<&'a str, BTreeSet<&'a str>>,
+    rules: VecMap<&'a str, VecSet<&'a str>>,
     user: Option<&'a str>,
 }
 
 impl<'a> ClusterRole<'a> {
     fn granting_list_access(unlisted: &[&'a FailedResourceList<'a>]) -> ClusterRole<'a> {
-        let (mut rules, mut user) = (BTreeMap::<&str, BTreeSet<&str>>::new(), None);
+        let (mut rules, mut user) = (VecMap::<&str, VecSet<&str>>::new(), None);
         for FailedResourceList { resource, cause } in unlisted {
             if let ResourceListFailure::Forbidden { user: named } = cause {
                 rules.entry(&resource.group).or_default().insert(&resource.name);

@@ -1,9 +1,7 @@
 //! Splits the Lists that kubectl prints into one document per object. kubectl's output is not saved to a file, so each
 //! document is named after its object, for use in messages.
 
-use std::collections::BTreeSet;
-
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::sources::files::InputFiles;
 use crate::import::syntax::parse::parse_manifest_file;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
@@ -85,7 +83,7 @@ fn describes_another_cluster(object: YamlRef<'_>, imported_cluster: Option<&Capi
 }
 
 /// The kinds that own a pod, a workload or a PodDisruptionBudget, each as `Kind.group`.
-pub(super) fn workload_owner_kinds(documents: &[Document]) -> BTreeSet<String> {
+pub(super) fn workload_owner_kinds(documents: &[Document]) -> VecSet<String> {
     let is_owned_kind =
         |object: &YamlRef<'_>| object.text_at("kind") == Some("Pod") || matches!(api_group(*object), "apps" | "policy");
     let objects = documents.iter().map(|document| document.node.root()).filter(is_owned_kind);

@@ -3,12 +3,11 @@
 //! With several resources and `-o json`, `kubectl get` prints the objects that it could list, reports the other
 //! resources on stderr and exits 1. Source: kubectl `pkg/cmd/get/get.go`, `Run` and `printGeneric`.
 
-use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use super::resources::{self, ApiResource, DiscoveredResources};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecSet, Version};
 use crate::import::message::{Message, code};
 use crate::import::sources::subprocess::{self, ProgramOutput};
 use crate::import::syntax::versions::parse_partial_version;
@@ -58,13 +57,13 @@ pub(super) struct Kubectl<'a> {
     cancel_flag: &'a AtomicBool,
     /// Lines that a wrapper script or a credential plugin prints on stderr even when a call succeeds, each as its
     /// [`fixed_words`].
-    harmless_stderr_lines: BTreeSet<String>,
+    harmless_stderr_lines: VecSet<String>,
 }
 
 impl<'a> Kubectl<'a> {
     /// Asks for the server version, which also tests the context and the connection.
     pub(super) fn connect(context: &'a str, cancel_flag: &'a AtomicBool) -> Result<(Kubectl<'a>, Version), Message> {
-        let mut kubectl = Kubectl { context, cancel_flag, harmless_stderr_lines: BTreeSet::new() };
+        let mut kubectl = Kubectl { context, cancel_flag, harmless_stderr_lines: VecSet::new() };
         let output = kubectl.run_with_context(&["version", "--output=json"], KUBECTL_CONNECT_TIMEOUT)?;
         if !output.succeeded {
             return Err(kubectl.connection_failed_error(&output));

@@ -1,8 +1,6 @@
 //! Decides which API resources are fetched from a live cluster with `kubectl get`.
 
-use std::collections::BTreeSet;
-
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::objects::kinds::{BUILT_IN_API_GROUPS, Kind};
 
 /// The built-in resources that an import reads. A macro, because `concat!` accepts only literals.
@@ -111,9 +109,9 @@ pub(super) fn kubectl_get_argument(resources: &[&ApiResource]) -> String {
 
 #[derive(Debug)]
 pub(super) struct DiscoveredResources {
-    served: BTreeSet<ApiResource>,
+    served: VecSet<ApiResource>,
     /// The API groups whose aggregated API server did not answer discovery, except groups that the import never reads.
-    pub(super) unavailable_groups: BTreeSet<String>,
+    pub(super) unavailable_groups: VecSet<String>,
 }
 
 impl DiscoveredResources {
@@ -122,7 +120,7 @@ impl DiscoveredResources {
         rows: &str,
         unavailable_groups: impl Iterator<Item = &'a str>,
     ) -> Option<DiscoveredResources> {
-        let served: BTreeSet<ApiResource> =
+        let served: VecSet<ApiResource> =
             rows.lines().map(ApiResource::parse_api_resources_row).collect::<Option<_>>()?;
         let unavailable_groups = unavailable_groups.filter(|group| !is_skipped_api_group(group)).map(str::to_owned);
         let has_pods = served.iter().any(|resource| resource.qualified_name() == "pods");

@@ -1,7 +1,6 @@
 //! Finds the custom kinds whose OpenAPI schema shows that they cannot run pods.
 
-use crate::base::Collect;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::base::{Collect, VecMap, VecSet};
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -15,13 +14,13 @@ const POD_DECLARING_SPEC_FIELDS: [&str; 4] = ["size", "nodes", "members", "templ
 
 #[derive(Deserialize)]
 struct OpenApiDocument {
-    definitions: BTreeMap<String, Value>,
+    definitions: VecMap<String, Value>,
 }
 
 /// The kinds, each as `Kind.group`, that declare no pods in any served version. Empty if the document is unreadable.
-pub(super) fn podless_kinds(openapi: &[u8]) -> BTreeSet<String> {
+pub(super) fn podless_kinds(openapi: &[u8]) -> VecSet<String> {
     let definitions = serde_json::from_slice::<OpenApiDocument>(openapi).map(|all| all.definitions).unwrap_or_default();
-    let mut may_have_pods: BTreeMap<String, bool> = BTreeMap::new();
+    let mut may_have_pods: VecMap<String, bool> = VecMap::new();
     for schema in definitions.values() {
         for id in schema["x-kubernetes-group-version-kind"].as_array().into_iter().flatten() {
             let (Some(kind), Some(group)) = (id["kind"].as_str(), id["group"].as_str()) else { continue };

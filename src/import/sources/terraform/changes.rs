@@ -2,14 +2,12 @@
 //!
 //! Source: Terraform documentation, "JSON Output Format" and "Dependency Graph".
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::Value;
 
 use super::attributes::ManagedKubernetesTerraformSchema;
 use super::resource::TerraformResource;
 use super::show::{address_of, json_array_items, module_resources};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::objects::pool_change::PoolChange;
 
 impl PoolChange {
@@ -37,7 +35,7 @@ impl TerraformResource<'_> {
 
 /// Returns the addresses of node pools that are never updated at the same time, because each depends on the one before.
 /// If the dependencies branch, that is one of the branches.
-pub(super) fn dependency_chain<'p>(root: &Value, pools: &[&'p str]) -> BTreeSet<&'p str> {
+pub(super) fn dependency_chain<'p>(root: &Value, pools: &[&'p str]) -> VecSet<&'p str> {
     let mut edges = Vec::new();
     for state in [&root["values"], &root["prior_state"]["values"]] {
         for resource in module_resources(&state["root_module"]) {
@@ -47,7 +45,7 @@ pub(super) fn dependency_chain<'p>(root: &Value, pools: &[&'p str]) -> BTreeSet<
     add_configured_edges(&mut edges, "", &root["configuration"]["root_module"]);
     // Dependencies join whole blocks, so the instances of one `count` or `for_each` never wait for one another.
     let blocks = pools.iter().map(|pool| (without_keys(pool), *pool)).collect_map();
-    let mut waits_for: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    let mut waits_for: VecMap<&str, VecSet<&str>> = VecMap::new();
     for (from, to) in &edges {
         let inside = |scope: &str| blocks.keys().map(String::as_str).filter(|it| contains(scope, it)).collect_vec();
         inside(from).into_iter().for_each(|block| waits_for.entry(block).or_default().extend(inside(to)));
@@ -90,8 +88,8 @@ fn contains(scope: &str, block: &str) -> bool {
     block.strip_prefix(scope).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
-fn reaches(waits_for: &BTreeMap<&str, BTreeSet<&str>>, from: &str, to: &str) -> bool {
-    let (mut seen, mut next) = (BTreeSet::new(), vec![from]);
+fn reaches(waits_for: &VecMap<&str, VecSet<&str>>, from: &str, to: &str) -> bool {
+    let (mut seen, mut next) = (VecSet::new(), vec![from]);
     while let Some(block) = next.pop() {
         next.extend(waits_for.get(block).into_iter().flatten().copied().filter(|other| seen.insert(*other)));
     }

@@ -1,8 +1,7 @@
 //! Finds the other Terraform resources that describe a node pool: its subnets, launch template and network plugin.
 
-use std::collections::BTreeSet;
-
 use super::resource::TerraformResource;
+use crate::base::VecSet;
 use crate::import::cluster::{enables_prefix_delegation, max_pods};
 
 /// The resource or data source of this type whose attribute `key` has this value.
@@ -59,8 +58,7 @@ pub(super) fn subnet_zone_count<'j>(
     let zone = |id: &serde_json::Value| {
         find(resources, "aws_subnet", "id", id.as_str()?)?.unredacted_text("availability_zone")
     };
-    let zones: BTreeSet<&str> =
-        pool.attribute("subnet_ids")?.raw.as_array()?.iter().map(zone).collect::<Option<_>>()?;
+    let zones: VecSet<&str> = pool.attribute("subnet_ids")?.raw.as_array()?.iter().map(zone).collect::<Option<_>>()?;
     Some(zones.len()).filter(|count| *count > 0)
 }
 

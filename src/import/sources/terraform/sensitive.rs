@@ -3,11 +3,9 @@
 //! Source: Terraform documentation, "JSON Output Format". A mask has the structure of the value that it describes, with
 //! `true` in place of each sensitive part.
 
-use std::collections::BTreeSet;
-
 use serde_json::Value;
 
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
 /// The minimum length in bytes at which a Terraform secret is also redacted from attributes that are not marked as
@@ -65,7 +63,7 @@ impl<'j> JsonWithSensitiveMasks<'j> {
 /// The strings that Terraform marks as sensitive anywhere in a state or plan. They are redacted everywhere, because
 /// providers copy them into computed attributes that are not marked.
 #[derive(Debug, Default)]
-pub(super) struct SensitiveStrings<'j>(BTreeSet<&'j str>);
+pub(super) struct SensitiveStrings<'j>(VecSet<&'j str>);
 
 pub(super) struct RedactedCopy {
     /// The Terraform attribute without its sensitive parts. `None` if it is not set or entirely sensitive.

@@ -7,8 +7,6 @@
 //!
 //! Source: Terraform documentation, "JSON Output Format".
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::Value;
 
 use super::attributes::{
@@ -20,7 +18,7 @@ use super::changes::dependency_chain;
 use super::related;
 use super::resource::TerraformResource;
 use super::sensitive::{JsonWithSensitiveMasks, SensitiveStrings};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::config::code as config_code;
 use crate::import::message::{Message, code};
 use crate::import::objects::kinds::{EKS_ADDON_TF_TYPE, GKE_CLUSTER_TF_TYPE, TERRAFORM_PSEUDO_API_GROUP};
@@ -113,7 +111,7 @@ fn resources_and_secrets(root: &Value) -> (Vec<TerraformResource<'_>>, Sensitive
         json_array_items(&root["resource_changes"]).map(|change| (address_of(change), &change["change"])).collect_map();
     let change_of = |resource: &Value| changes.get(address_of(resource)).copied().unwrap_or(&Value::Null);
     let mut secrets = SensitiveStrings::default();
-    let mut before = BTreeMap::new();
+    let mut before = VecMap::new();
     for (address, change) in &changes {
         let old = JsonWithSensitiveMasks::new(&change["before"], [&change["before_sensitive"]]);
         secrets.add_sensitive_strings_of(&old);
@@ -407,7 +405,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
     ) {
         let references =
             pools.iter().filter_map(|pool| pool.unredacted_text(service.cluster_reference)?.rsplit('/').next());
-        if let Some(first) = pools.first().filter(|_| BTreeSet::from_iter(references).len() > cluster_count.max(1)) {
+        if let Some(first) = pools.first().filter(|_| VecSet::from_iter(references).len() > cluster_count.max(1)) {
             let text = "the node pools in this file belong to several clusters, but are simulated as one".to_owned();
             let fix = "leave out the others with --exclude 'default/ADDRESS', then accept this gap";
             self.add_warning(self.first_line_mentioning(&first.address), text, fix);

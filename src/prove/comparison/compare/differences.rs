@@ -1,11 +1,11 @@
 //! Finds what differs between variants although the user did not vary it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
 
 use super::row::VariantRuns;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse};
 use crate::scenario::{self, Scenario};
@@ -41,12 +41,12 @@ pub struct SettingDifference {
     pub message: String,
 }
 
-type SettingsByPath = BTreeMap<String, String>;
+type SettingsByPath = VecMap<String, String>;
 
 /// Lists the settings that differ between variants although the user did not vary them: first those that a strategy
 /// ignores, then those whose defaults differ, each sorted by key.
 pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<SettingDifference> {
-    let mut ignored: BTreeMap<&str, Vec<Option<String>>> = BTreeMap::new();
+    let mut ignored: VecMap<&str, Vec<Option<String>>> = VecMap::new();
     for (index, it) in variants.iter().enumerate() {
         let version = it.skips_upgrade.then_some("cluster.version.to");
         for key in it.grid_cell.ignored.iter().map(String::as_str).chain(version) {
@@ -57,7 +57,7 @@ pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<Settin
         let named =
             variants.iter().zip(values).filter_map(|(it, value)| Some((it.variant.name.clone(), value.clone()?)));
         let message = describe_difference(kind, variants, values);
-        SettingDifference { key, kind, values: named.collect_map(), message }
+        SettingDifference { key, kind, values: named.collect_plain(), message }
     };
     let ignored = ignored.into_iter().map(|(key, values)| describe(key.to_owned(), DifferenceKind::Ignored, &values));
     let defaults =
@@ -66,14 +66,14 @@ pub(super) fn unintended_differences(variants: &[VariantRuns<'_>]) -> Vec<Settin
 }
 
 /// Each variant's value of every setting whose default differs.
-fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Option<String>>> {
+fn differing_defaults(variants: &[VariantRuns<'_>]) -> VecMap<String, Vec<Option<String>>> {
     let scenarios = || variants.iter().map(|it| &it.variant.plan);
     if scenarios().map(|scenario| scenario.strategy.name()).collect_set().len() < 2 {
-        return BTreeMap::new();
+        return VecMap::new();
     }
     // For each setting: the distinct default values that variants fell back to, and the distinct values of all
     // variants.
-    let mut values_by_path: BTreeMap<String, (BTreeSet<String>, BTreeSet<String>)> = BTreeMap::new();
+    let mut values_by_path: VecMap<String, (VecSet<String>, VecSet<String>)> = VecMap::new();
     for scenario in scenarios() {
         let given = infrastructure_settings(&scenario.table);
         for (path, value) in effective_settings(scenario) {
@@ -101,10 +101,10 @@ fn differing_defaults(variants: &[VariantRuns<'_>]) -> BTreeMap<String, Vec<Opti
 
 /// Merges the settings that differ in the same way in all node pools, or in all workloads.
 fn merge_into_wildcards<'p>(
-    mut values: BTreeMap<String, Vec<Option<String>>>,
+    mut values: VecMap<String, Vec<Option<String>>>,
     all_paths: impl Iterator<Item = &'p String>,
-) -> BTreeMap<String, Vec<Option<String>>> {
-    let mut families: BTreeMap<String, Vec<&String>> = BTreeMap::new();
+) -> VecMap<String, Vec<Option<String>>> {
+    let mut families: VecMap<String, Vec<&String>> = VecMap::new();
     for path in all_paths {
         if let [table @ ("node_pool" | "app"), _, rest] = path.splitn(3, '.').collect_vec()[..] {
             families.entry(format!("{table}.*.{rest}")).or_default().push(path);
@@ -173,11 +173,11 @@ fn unquoted_toml(value: &Value) -> String {
 /// Describes a setting's distinct values, each with the strategies that use it. Names variants instead if one strategy
 /// has several values.
 fn describe_difference(kind: DifferenceKind, variants: &[VariantRuns<'_>], values: &[Option<String>]) -> String {
-    let mut by_strategy: BTreeMap<&str, BTreeSet<&Option<String>>> = BTreeMap::new();
+    let mut by_strategy: VecMap<&str, VecSet<&Option<String>>> = VecMap::new();
     for (it, value) in variants.iter().zip(values) {
         by_strategy.entry(it.variant.plan.strategy.name()).or_default().insert(value);
     }
-    let mut owners: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    let mut owners: VecMap<&str, VecSet<&str>> = VecMap::new();
     for (it, value) in variants.iter().zip(values) {
         let (Some(value), strategy) = (value, it.variant.plan.strategy.name()) else { continue };
         let is_uniform = by_strategy.get(strategy).is_some_and(|values| values.len() == 1);

@@ -1,12 +1,12 @@
 //! Summarises the runs of one variant.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
 use super::{Variant, VariantRisk};
-use crate::base::{Collect, DynSort, Ratio};
+use crate::base::{Collect, DynSort, Ratio, VecMap, VecSet};
 use crate::prove::explain;
 use crate::prove::ranking::ComparedMetric;
 use crate::prove::runs::batch::{SearchFailure, run_seed};
@@ -180,7 +180,7 @@ pub(super) struct VariantRuns<'a> {
     pub(super) variant: &'a Variant,
     pub(super) grid_cell: &'a Cell,
     pub(super) runs: &'a [RunMetrics],
-    pub(super) faults_fired_in_any_variant: &'a BTreeSet<&'a str>,
+    pub(super) faults_fired_in_any_variant: &'a VecSet<&'a str>,
     pub(super) skips_upgrade: bool,
 }
 
@@ -362,7 +362,7 @@ fn format_largest_percentages(mut parts: Vec<(&str, f64)>, max_parts: usize) -> 
 }
 
 fn longest_upgrade_phases(outcome: &Outcome) -> Option<String> {
-    let mut phases: BTreeMap<&str, f64> = BTreeMap::new();
+    let mut phases: VecMap<&str, f64> = VecMap::new();
     for step in &outcome.upgrade.steps {
         *phases.entry(&step.phase).or_default() += step.end_s.unwrap_or(step.start_s) - step.start_s;
     }

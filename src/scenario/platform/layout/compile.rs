@@ -1,10 +1,8 @@
 //! Replaces the names, labels and selectors of nodes and workloads with numeric ids for the simulated scheduler.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use super::nodes::{Labels, ParsedNode, ParsedNodeGroup};
 use super::pods::{ParsedPodPlacement, ParsedTopologyTerm};
-use crate::base::{Collect, DynSort, Id};
+use crate::base::{Collect, DynSort, Id, VecMap, VecSet};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY, POOL_NAME_LABELS, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, KARPENTER_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostic, Diagnostics, code};
@@ -85,9 +83,9 @@ struct LayoutCompiler<'k> {
     /// Zone names in alphabetical order, which is the order of their ids.
     zones: Vec<&'k str>,
     /// Each topology key other than the host name, with a numeric id for each of its label values seen so far.
-    topologies: Vec<(&'k str, BTreeMap<String, u32>)>,
+    topologies: Vec<(&'k str, VecMap<String, u32>)>,
     classes: Vec<SelectorsAndTolerations<'k>>,
-    nodes: BTreeMap<&'k str, NodeId>,
+    nodes: VecMap<&'k str, NodeId>,
     next_node: u32,
 }
 
@@ -102,9 +100,9 @@ impl<'k> LayoutCompiler<'k> {
             spec,
             problems,
             zones: zones.into_iter().collect_vec(),
-            topologies: topologies.into_iter().map(|key| (key, BTreeMap::new())).collect_vec(),
+            topologies: topologies.into_iter().map(|key| (key, VecMap::new())).collect_vec(),
             classes: classes.into_iter().collect_vec(),
-            nodes: BTreeMap::new(),
+            nodes: VecMap::new(),
             next_node: 0,
         }
     }
@@ -141,7 +139,7 @@ impl<'k> LayoutCompiler<'k> {
             let (name, version, cordoned) = (node.name.name.clone(), node.version, node.cordoned);
             nodes.push(InitialNode {
                 name,
-                labels: declared_labels(group, node),
+                labels: declared_labels(group, node).into_iter().collect_plain(),
                 zone,
                 version,
                 cordoned,
@@ -152,7 +150,7 @@ impl<'k> LayoutCompiler<'k> {
             });
             labels.push((zone, own_labels));
         }
-        let zones: BTreeSet<ZoneId> = match group.nodes.iter().any(|node| node.zone.is_some()) {
+        let zones: VecSet<ZoneId> = match group.nodes.iter().any(|node| node.zone.is_some()) {
             true => nodes.iter().map(|node| node.zone).collect_set(),
             false => (0..zone_count.max(1)).map(ZoneId).collect_set(),
         };
@@ -172,7 +170,7 @@ impl<'k> LayoutCompiler<'k> {
             .map(|name| (NodeId(first_node.saturating_add(count)), profiles(Some(name))));
         NodeGroupLayout {
             first_node,
-            labels: group.labels.clone(),
+            labels: group.labels.clone().into_iter().collect_plain(),
             zones: initial,
             replacements,
             nodes,
@@ -211,7 +209,7 @@ impl<'k> LayoutCompiler<'k> {
             selected: selectors.is_empty() || selectors.iter().any(|selector| selector.fits(&pairs)),
             tolerated: taints.iter().all(|taint| taint.allows_scheduling(tolerations)),
         };
-        let domain = |(key, known): &mut (&str, BTreeMap<String, u32>)| {
+        let domain = |(key, known): &mut (&str, VecMap<String, u32>)| {
             let next = known.len() as u32;
             labels.get(*key).map(|value| *known.entry(value.clone()).or_insert(next))
         };
@@ -224,7 +222,7 @@ impl<'k> LayoutCompiler<'k> {
         let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
         let placements_by_id = || self.spec.apps.ids().zip(placements);
         let mut apps = placements_by_id().map(|(id, app)| self.compile_workload_layout(id, app, &names)).collect_vec();
-        let mut by_port: BTreeMap<&str, Vec<AppId>> = BTreeMap::new();
+        let mut by_port: VecMap<&str, Vec<AppId>> = VecMap::new();
         for (id, app) in placements_by_id() {
             app.host_ports.iter().for_each(|port| by_port.entry(port).or_default().push(id));
         }
@@ -252,7 +250,7 @@ impl<'k> LayoutCompiler<'k> {
         &self,
         id: AppId,
         placement: &'k ParsedPodPlacement,
-        app_ids_by_name: &BTreeMap<&str, AppId>,
+        app_ids_by_name: &VecMap<&str, AppId>,
     ) -> WorkloadSchedulingProfile {
         let term = |term: &ParsedTopologyTerm| {
             let apps = term.apps.iter().filter_map(|app| app.resolve(app_ids_by_name, "workload", self.problems));

@@ -10,7 +10,6 @@ mod pods;
 mod quota;
 mod subnet;
 
-use std::collections::BTreeMap;
 use std::str::FromStr;
 
 pub(in crate::scenario) use compile::{ParsedSchedulingConfig, compile_cluster_layout};
@@ -19,7 +18,7 @@ pub(in crate::scenario) use pods::{PLACEMENT_KEYS, ParsedPodPlacement};
 pub(in crate::scenario) use quota::{QUOTA_KEYS, read_quotas};
 pub(in crate::scenario) use subnet::{SUBNET_KEYS, read_subnets};
 
-use crate::base::Collect;
+use crate::base::{Collect, VecMap};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code, nearest};
 use crate::scenario::settings::key::TableKey;
@@ -57,7 +56,7 @@ impl NameReference {
     }
 
     /// Looks the name up, and reports an error if there is no such `kind_noun`.
-    fn resolve<T: Copy>(&self, ids_by_name: &BTreeMap<&str, T>, kind_noun: &str, problems: &Diagnostics) -> Option<T> {
+    fn resolve<T: Copy>(&self, ids_by_name: &VecMap<&str, T>, kind_noun: &str, problems: &Diagnostics) -> Option<T> {
         let found = ids_by_name.get(self.name.as_str()).copied();
         if found.is_none() {
             let help = nearest(&self.name, ids_by_name.keys().copied()).map_or_else(

@@ -1,11 +1,9 @@
 //! Reads `labels`, `taints` and `nodes` of a node pool or the control plane.
 
-use std::collections::BTreeMap;
-
 use serde_json::json;
 
 use super::{NameReference, TomlLineRecordingReader, parse_string_or_array};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecMap, Version};
 use crate::config::taint::Taint;
 use crate::config::{Item, Reader, Resource, ValueKind};
 use crate::scenario::settings::key::{Shape, flag, keys, names, optional, required};
@@ -64,7 +62,7 @@ keys! { static NODE_KEYS = [
         .about("Whether Karpenter drift skips the node (karpenter.sh/do-not-disrupt)."),
 ]}
 
-pub(super) type Labels = BTreeMap<String, String>;
+pub(super) type Labels = VecMap<String, String>;
 
 /// The `labels`, `taints` and `nodes` keys of a node pool or the control plane.
 #[derive(Clone, Debug)]

@@ -1,6 +1,6 @@
 //! Removes the values of unused variables, such as exported credentials, from the runbook that a scenario stores.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::lexer::Token;
 use super::parser::{ShellCommand, Statement, parse_script};
@@ -20,7 +20,7 @@ pub(crate) fn without_unused_values(text: &str) -> String {
         return text.to_owned();
     }
     variables.add(&statements);
-    let error_lines = Runbook::parse(text).errors.iter().map(|error| error.line).collect_set();
+    let error_lines: BTreeSet<_> = Runbook::parse(text).errors.iter().map(|error| error.line).collect_plain();
     let (mut redacted, mut copied) = (String::new(), 0);
     for word in variables.unused_assignments() {
         let Some((name, value)) = text[word.byte_range.clone()].split_once('=') else { continue };

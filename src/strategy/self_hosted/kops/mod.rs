@@ -118,7 +118,7 @@ fn build_kops_actor(values: &SettingValues, release: KopsReleaseBehavior) -> Box
 
 /// Builds the kOps upgrade tool for a cluster in which some instance groups have their own `rollingUpdate`.
 fn build_with_pools(values: &SettingValues, pools: &PoolValues<'_>, release: KopsReleaseBehavior) -> Box<dyn Actor> {
-    let pools = pools.iter().map(|(pool, own)| (*pool, KopsSettings::from_values(own, release))).collect_map();
+    let pools = pools.iter().map(|(pool, own)| (*pool, KopsSettings::from_values(own, release))).collect_plain();
     Box::new(RollingUpdate::new(KopsSettings::from_values(values, release)).with_pool_settings(pools))
 }
 

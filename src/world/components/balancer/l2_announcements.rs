@@ -61,7 +61,7 @@ impl L2AnnouncementState {
         };
         let announcements = &ctx.store.ext().network.announcements;
         L2AnnouncementState {
-            addresses: announcements.iter().map(|(app, spec)| (*app, address(*spec))).collect_map(),
+            addresses: announcements.iter().map(|(app, spec)| (*app, address(*spec))).collect_plain(),
             nodes: IdVec::new(),
             has_cni: !announcements.is_empty() && ctx.spec.apps.iter().any(|app| app.is_cni),
         }

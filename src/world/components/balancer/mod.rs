@@ -444,7 +444,7 @@ impl ServiceBalancer {
         let is_gated =
             |pod: &PodObject| spec.readiness_gate && pod.deleting.is_none() && (pod.ready || pod.phase == Phase::Gated);
         let is_wanted = |pod: &PodId| pods.endpoint(*pod) == Endpoint::Ready || is_gated(&pods.now(*pod));
-        let wanted = ctx.store.pods_of(app).iter().copied().filter(is_wanted).collect_set();
+        let wanted: BTreeSet<_> = ctx.store.pods_of(app).iter().copied().filter(is_wanted).collect_plain();
         let mut changes = Vec::new();
         for &pod in wanted.symmetric_difference(&self.desired_pods) {
             let next_index = self.pod_indices.len() as u32;

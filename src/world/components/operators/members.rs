@@ -116,7 +116,7 @@ impl ReplicatedAppMembers {
         for member in &mut self.0 {
             member.process.take_if(|process| !is_pod_reachable(process.pod, ctx));
         }
-        let known = self.0.iter().filter_map(ReplicatedAppMember::pod).collect_set();
+        let known: BTreeSet<_> = self.0.iter().filter_map(ReplicatedAppMember::pod).collect_plain();
         let pods = application.workloads().flat_map(|app| ctx.store.pods_of(app)).copied();
         for pod in pods.filter(|pod| !known.contains(pod) && is_pod_reachable(*pod, ctx)) {
             self.add_member_process(pod, application, sampler, ctx);

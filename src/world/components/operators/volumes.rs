@@ -181,7 +181,7 @@ impl ReplicatedVolumes {
                 let is_leaving = |node: NodeId| hosts.0.get(&node).is_some_and(|host| host.is_terminating);
                 let degraded =
                     self.copies_by_volume.iter().flatten().filter(|copy| !copy.is_healthy() || is_leaving(copy.node));
-                let degraded = degraded.map(|copy| copy.node).collect_set();
+                let degraded: BTreeSet<_> = degraded.map(|copy| copy.node).collect_plain();
                 let is_protected = |node: NodeId| degraded.iter().any(|other| *other != node);
                 placed.map(|(pod, node)| PdbDecision { pod, is_protected: is_protected(node) }).collect()
             }
@@ -208,7 +208,7 @@ impl ReplicatedVolumes {
         // pod's PodDisruptionBudget until they are gone would block the drain forever.
         let volume_users = application.node_storage.iter().flat_map(|storage| &storage.mounted_by);
         let pods = volume_users.filter(|app| !ctx.spec.apps[**app].is_daemon()).flat_map(|app| ctx.store.pods_of(*app));
-        holding.map(|copy| copy.node).chain(pods.filter_map(|pod| ctx.store.pods().now(*pod).node)).collect_set()
+        holding.map(|copy| copy.node).chain(pods.filter_map(|pod| ctx.store.pods().now(*pod).node)).collect_plain()
     }
 }
 
