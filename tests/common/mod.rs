@@ -38,6 +38,11 @@ on_sigterm = "drain"
 readiness = { period = "2s" }
 pdb = { max_unavailable = 1 }"#;
 
+/// Chooses how much work a test does: `quick` by default, and `thorough` if `THOROUGH` is set, as in `.ci/soak`.
+pub fn scaled<T>(quick: T, thorough: T) -> T {
+    if std::env::var_os("THOROUGH").is_some() { thorough } else { quick }
+}
+
 pub fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
