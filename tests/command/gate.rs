@@ -1,5 +1,7 @@
 //! `--baseline`, `--fail-on` and patterns in `--accept` judge each finding, in the same way for `run` and `prove`.
 
+use std::sync::LazyLock;
+
 use serde_json::{Value as Json, json};
 
 use crate::common::{TestDir, files_under, repository_root};
@@ -33,6 +35,14 @@ impl Repository {
     fn with_baseline(command: &str, arguments: &str) -> Repository {
         let repository = Repository::new();
         repository.run(command, &format!("{arguments} {UPDATE}")).assert_code(0);
+        repository
+    }
+
+    /// Has the baseline of `RUN` without further arguments, which is recorded once for all tests.
+    fn with_run_baseline() -> Repository {
+        static BASELINE: LazyLock<String> = LazyLock::new(|| Repository::with_baseline(RUN, "").0.read("known.json"));
+        let repository = Repository::new();
+        repository.0.write("known.json", &*BASELINE);
         repository
     }
 
@@ -107,7 +117,7 @@ fn a_new_blocker_is_a_regression_against_a_baseline_without_findings() {
 
 #[test]
 fn run_and_prove_share_a_baseline() {
-    Repository::with_baseline(RUN, "").check(PROVE, "safe.yaml").assert_code(0);
+    Repository::with_run_baseline().check(PROVE, "safe.yaml").assert_code(0);
     let repository = Repository::with_baseline(PROVE, "");
     repository.check(RUN, "safe.yaml").assert_code(0);
     repository.check(RUN, "blocker.yaml").assert_code(1);
@@ -122,7 +132,7 @@ fn prove_judges_a_finding_that_its_own_failing_run_does_not_show() {
 
 #[test]
 fn a_known_finding_is_a_regression_if_it_becomes_much_longer_or_more_frequent() {
-    let repository = Repository::with_baseline(RUN, "");
+    let repository = Repository::with_run_baseline();
     repository.check(RUN, "--set app.admin.start_up=10s").assert_code(0);
     repository.check(RUN, "--set app.admin.start_up=3m").assert_code(1).assert_says("its time at risk was");
     repository.edit_baseline(|plan| plan["findings"]["errors:default/web"]["share"] = json!(0.1));
@@ -134,7 +144,7 @@ fn a_known_finding_is_a_regression_if_it_becomes_much_longer_or_more_frequent() 
 #[test]
 fn a_partial_fix_passes_and_undoing_it_fails() {
     let partial = "--set app.admin.replicas=2 --set app.admin.pdb.max_unavailable=1";
-    let repository = Repository::with_baseline(RUN, "");
+    let repository = Repository::with_run_baseline();
     repository.check(RUN, partial).assert_code(0).assert_says("FIXED outage:default/admin");
     repository.run(RUN, &format!("{partial} {UPDATE}")).assert_code(0);
     repository.check(RUN, "").assert_code(1);
@@ -161,7 +171,7 @@ fn a_rare_finding_fails_only_if_its_workload_has_changed() {
 
 #[test]
 fn a_new_gap_or_a_limit_never_passes() {
-    let repository = Repository::with_baseline(RUN, "");
+    let repository = Repository::with_run_baseline();
     repository.check(RUN, "gap.yaml").assert_code(3).assert_says("GATE UNDECIDED").assert_says("gap.yaml:1");
     repository.run(RUN, "gap.yaml --fail-on blocks").assert_code(3);
     repository.check(RUN, "gap.yaml blocker.yaml").assert_code(1);
@@ -200,7 +210,7 @@ fn a_lower_etcd_failure_tolerance_is_a_regression() {
 
 #[test]
 fn an_update_for_a_safe_workload_adds_one_line() {
-    let repository = Repository::with_baseline(RUN, "");
+    let repository = Repository::with_run_baseline();
     let before = repository.0.read("known.json");
     repository.run(RUN, &format!("safe.yaml {UPDATE}")).assert_code(0);
     let after = repository.0.read("known.json");
@@ -209,7 +219,7 @@ fn an_update_for_a_safe_workload_adds_one_line() {
 
 #[test]
 fn fail_on_sets_the_threshold_with_and_without_a_baseline() {
-    let repository = Repository::with_baseline(RUN, "");
+    let repository = Repository::with_run_baseline();
     for command in [RUN, PROVE] {
         repository.run(command, "--fail-on outage").assert_code(1).assert_says("1 finding of severity outage or worse");
         let passed = repository.run(command, "--fail-on blocks").assert_code(0).assert_has("✗ REFUTED");
@@ -223,7 +233,7 @@ fn fail_on_sets_the_threshold_with_and_without_a_baseline() {
 
 #[test]
 fn reports_separate_new_fixed_and_known_findings() {
-    let repository = Repository::with_baseline(RUN, "");
+    let repository = Repository::with_run_baseline();
     repository.check(RUN, "safe.yaml --set app.catalog.pre_stop=0s --set app.web.pre_stop=15s").assert_code(1);
     let summary = repository.report("summary.md");
     let parts = [

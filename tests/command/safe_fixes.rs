@@ -14,9 +14,11 @@ fn web(container: &str) -> String {
         + &flow_style_manifest("v1", "Service", "name: web", "spec: {selector: {app: web}, ports: [{port: 80}]}")
 }
 
-/// All text of the patch for this container.
-fn patch(container: &str) -> String {
-    let dir = TestDir::with_files(&[("web.yaml", &web(container))]);
+/// All text of the patch for one workload for each of these containers.
+fn patch(containers: &[&str]) -> String {
+    let named = |(index, container)| web(container).replace("web", &format!("web-{index}"));
+    let yaml: String = containers.iter().copied().enumerate().map(named).collect();
+    let dir = TestDir::with_files(&[("web.yaml", &yaml)]);
     dir.run("advise web.yaml --seeds 1 --patch fix");
     read_tree(&dir.join("fix")).values().map(|bytes| String::from_utf8_lossy(bytes)).collect()
 }
@@ -25,19 +27,19 @@ fn patch(container: &str) -> String {
 fn a_patch_copies_a_hook_or_probe_only_if_it_can_hold_no_credential() {
     let hook =
         |value| format!("lifecycle: {{preStop: {{exec: {{command: [sh, -c, 'redis-cli -a {value} shutdown']}}}}}}");
-    let probe =
-        |name| format!("livenessProbe: {{httpGet: {{port: 80, httpHeaders: [{{name: {name}, value: VALUE}}]}}}}");
-    for (container, is_copied) in
-        [(hook("$VALUE"), true), (hook("VALUE"), false), (probe("Host"), true), (probe("X-Auth-Key"), false)]
-    {
-        assert_eq!(patch(&container).contains("VALUE"), is_copied, "{container}");
+    let probe = |name, value| {
+        format!("livenessProbe: {{httpGet: {{port: 80, httpHeaders: [{{name: {name}, value: {value}}}]}}}}")
+    };
+    let text = patch(&[&hook("$VALUE1"), &hook("VALUE2"), &probe("Host", "VALUE3"), &probe("X-Auth-Key", "VALUE4")]);
+    for (value, is_copied) in [("VALUE1", true), ("VALUE2", false), ("VALUE3", true), ("VALUE4", false)] {
+        assert_eq!(text.contains(value), is_copied, "{value}: {text}");
     }
 }
 
 #[test]
 fn a_patch_probes_only_a_port_that_the_container_declares() {
-    assert!(patch("ports: [{containerPort: 80}]").contains("tcpSocket"));
-    assert!(!patch("command: [./work]").contains("tcpSocket"));
+    assert!(patch(&["ports: [{containerPort: 80}]"]).contains("tcpSocket"));
+    assert!(!patch(&["command: [./work]"]).contains("tcpSocket"));
 }
 
 /// A LoadBalancer application with a readiness probe, a preStop sleep and a PodDisruptionBudget.
