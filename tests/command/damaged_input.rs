@@ -117,7 +117,7 @@ fn an_unapplied_patch_directory_does_not_change_the_verdict() {
     ]);
     let advised = files.run("advise . --seeds 1 --patch fix");
     assert!(files.join("fix/kustomization.yaml").exists(), "{}", advised.text());
-    files.run("run . --no-out").assert_code(1).assert_has("files skipped");
+    files.run("run . --seed 1 --no-out").assert_code(1).assert_has("files skipped");
 }
 
 #[test]

@@ -207,7 +207,7 @@ fn resource_quantities_are_parsed_as_in_kubernetes() {
             .replacen("count = 2", node, 1)
             .replace("replicas = 1", &format!("replicas = 4\n{resources}"));
         let home = TestDir::with_files(&[("plan.toml", &plan)]);
-        let CommandOutput { code, stdout: shown, stderr: said } = home.run("run plan.toml --no-out");
+        let CommandOutput { code, stdout: shown, stderr: said } = home.run("run plan.toml --seed 1 --no-out");
         assert!(code == Some(1) || said.contains("can be scheduled"), "{resources}: {shown}{said}");
         code == Some(1)
     };

@@ -105,14 +105,14 @@ fn chart_options_that_cannot_be_used_are_refused() {
 fn findings_point_to_the_templates_of_charts_and_subcharts() {
     let dir = shop();
     let templates = ["deploy/chart/charts/vendored/templates/all.yaml:1", "deploy/chart/templates/all.yaml:4"];
-    let piped = || dir.run_with_stdin("run - --no-out -o json", dir.read("rendered.yaml"));
-    assert_eq!(finding_locations(&run(&dir, "run deploy/chart --render --no-out -o json")), templates);
-    assert_eq!(finding_locations(&dir.run("run rendered.yaml --no-out -o json")), templates);
+    let piped = || dir.run_with_stdin("run - --seed 1 --no-out -o json", dir.read("rendered.yaml"));
+    assert_eq!(finding_locations(&run(&dir, "run deploy/chart --render --seed 1 --no-out -o json")), templates);
+    assert_eq!(finding_locations(&dir.run("run rendered.yaml --seed 1 --no-out -o json")), templates);
     assert_eq!(finding_locations(&piped()), templates);
 
     fs::remove_dir_all(dir.join("deploy")).unwrap();
     assert_eq!(finding_locations(&piped()), ["shop/charts/cache/templates/all.yaml:1", "shop/templates/all.yaml:1"]);
-    let saved = dir.run("run rendered.yaml --no-out -o json");
+    let saved = dir.run("run rendered.yaml --seed 1 --no-out -o json");
     assert_eq!(finding_locations(&saved), ["rendered.yaml:31", "rendered.yaml:9"]);
 }
 

@@ -312,7 +312,7 @@ fn overrides_from_the_environment_are_applied_before_the_flags() {
 fn a_flag_wins_over_a_conflicting_env_var() {
     let workspace = WorkingDir::new();
     let stderr = |line: &str, variables: &[_]| {
-        let finished = workspace.run(line, variables);
+        let finished = workspace.run(&format!("{line} --seed 1"), variables);
         assert!(matches!(finished.code, Some(0 | 1)), "{line}: {}", finished.stderr);
         finished.stderr
     };
