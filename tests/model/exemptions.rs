@@ -4,7 +4,7 @@ use rollproof::results::WorkloadStatus;
 use rollproof::{BaselineFile, ImportOptions, Outcome, ProveOptions, Scenario, Verdict, fault_kinds};
 
 use crate::common::servers::{APART, SPREAD, Server, manifests, shared_pdb};
-use crate::common::{flow_style_manifest, import_with_options, owned_strings};
+use crate::common::{flow_style_manifest, import_with_options, owned_strings, scaled};
 
 fn scenario(yaml: &str, strategy: &str, overrides: &[&str], accept: &[&str]) -> Scenario {
     let text = import_with_options(yaml, &ImportOptions { to: Some("1.35".into()), ..Default::default() }).scenario;
@@ -64,8 +64,8 @@ fn the_caller_of_a_harmed_workload_is_not_safe() {
 }
 
 /// So many equal workloads that the search injects faults into only some of them.
-fn equal_pairs() -> String {
-    let copies = (1..=39).map(|index| Server { namespace: "dev", ..Server::pair(&format!("a{index:02}")) });
+fn equal_pairs(count: u32) -> String {
+    let copies = (1..count).map(|index| Server { namespace: "dev", ..Server::pair(&format!("a{index:02}")) });
     manifests(&copies.chain([Server::pair("pay")]).collect::<Vec<_>>())
 }
 
@@ -79,13 +79,15 @@ fn pod_crashes() -> ProveOptions {
 
 #[test]
 fn an_accepted_workload_does_not_stand_in_for_one_that_is_not() {
-    let proof = scenario(&equal_pairs(), "eks-managed", &[], &["outage:dev/*"]).prove(&pod_crashes()).expect("a proof");
+    let proof =
+        scenario(&equal_pairs(40), "eks-managed", &[], &["outage:dev/*"]).prove(&pod_crashes()).expect("a proof");
     assert_eq!(proof.workload("shop/pay").expect("a workload").findings, ["total-outage/pay"]);
 }
 
 #[test]
 fn a_flaw_of_one_workload_goes_to_all_that_it_stands_for() {
-    let proof = scenario(&equal_pairs(), "eks-managed", &[], &[]).prove(&pod_crashes()).expect("a proof");
+    let yaml = equal_pairs(scaled(20, 40));
+    let proof = scenario(&yaml, "eks-managed", &[], &[]).prove(&pod_crashes()).expect("a proof");
     assert!(proof.risks.flaws.iter().any(|flaw| flaw.observed_in.is_some()));
     assert!(proof.workloads.iter().all(|workload| workload.status == WorkloadStatus::Harmed));
 }

@@ -8,20 +8,34 @@ use rollproof::report::json;
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
 
-use crate::common::{exec_options, parse, run};
+use crate::common::{exec_options, parse, run, scaled};
 
-const WORKLOADS: u32 = 20;
+const POOLS: [&str; 3] = ["a", "b", "c"];
+
+/// Even the smaller number makes runs so long that the search for faults is a large one.
+fn workload_count() -> u32 {
+    scaled(14, 20)
+}
+
+fn sound_cluster(overrides: &[&str]) -> Scenario {
+    cluster(workload_count(), &POOLS, overrides)
+}
+
+/// A sound cluster for a test that needs no shortcut. It has at least the workload `w0`.
+fn any_cluster(overrides: &[&str]) -> Scenario {
+    cluster(scaled(1, 20), scaled(&["a"], &POOLS), overrides)
+}
 
 /// An EKS cluster whose workloads all follow good practice. Each odd one is called by the one before it.
-fn sound_cluster(overrides: &[&str]) -> Scenario {
+fn cluster(workloads: u32, pools: &[&str], overrides: &[&str]) -> Scenario {
     let mut text = "schema = 1\nname = 'sound'\n[strategy]\nname = 'eks-managed'\n[cluster]\n\
                     version = { from = '1.33.4', to = '1.34.2' }\ncontrol_plane.hidden = true\n\
                     [[node_pool]]\nname = 'clients'\ncount = 1\nupgrade = false\nruns_apps = false\n"
         .to_owned();
-    for pool in ["a", "b", "c"] {
+    for pool in pools {
         let _ = write!(text, "[[node_pool]]\nname = '{pool}'\ncount = 3\nzones = 3\ncpu = 8000\n");
     }
-    for app in 0..WORKLOADS {
+    for app in 0..workloads {
         let from = if app % 2 == 1 { format!("app:w{}", app - 1) } else { "pool:clients".to_owned() };
         let _ = write!(
             text,
@@ -35,7 +49,7 @@ fn sound_cluster(overrides: &[&str]) -> Scenario {
 
 fn options(kind: &str) -> ProveOptions {
     let kinds = ask::kinds(&[kind.to_owned()]).unwrap_or_else(|unknown| panic!("{unknown}"));
-    ProveOptions { kinds, bound: 0.05, seeds: 200, statics: false, ..ProveOptions::default() }
+    ProveOptions { kinds, bound: scaled(0.3, 0.05), seeds: 200, statics: false, ..ProveOptions::default() }
 }
 
 fn proof(scenario: &Scenario, kind: &str, jobs: usize) -> Proof {
@@ -82,7 +96,7 @@ fn weak_workloads_among_sound_ones_are_named_and_share_one_tested_fix() {
 #[test]
 fn a_risk_budget_accepts_flaws_only_if_their_upper_limit_is_below_it() {
     let with = |budget: &[&str]| {
-        let scenario = sound_cluster(&[&["app.w7.replicas=2"], budget].concat());
+        let scenario = any_cluster(&[&["app.w0.replicas=2"], budget].concat());
         (proof(&scenario, "pod-crash", 2), scenario)
     };
     let (loose, scenario) = with(&["objective.max_chance=0.05"]);
@@ -113,7 +127,7 @@ fn a_flaw_that_depends_on_the_placement_is_found_although_the_enumerated_seed_la
         sound_cluster(&keys.map(|key| format!("app.w{app}.{key}")).each_ref().map(String::as_str))
     };
     let is_lucky = |app: &u32| run(&with(*app), 1).pods.min_ready[&format!("w{app}")] > 1;
-    let app = (0..WORKLOADS).find(is_lucky).expect("some workload keeps two pods with seed 1");
+    let app = (0..workload_count()).find(is_lucky).expect("some workload keeps two pods with seed 1");
     let found = proof(&with(app), "pod-crash", 2);
     let flaw = found.risks.flaws.iter().find(|flaw| flaw.id == format!("total-outage/w{app}"));
     assert!(flaw.is_some_and(|flaw| flaw.worst.seed > 1), "{:#?}", found.risks.flaws);
@@ -123,7 +137,8 @@ fn a_flaw_that_depends_on_the_placement_is_found_although_the_enumerated_seed_la
 #[test]
 fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_tested_fix() {
     let keys = ["app.w4.pdb.max_unavailable=3", "app.w4.spread='none'"];
-    let found = proof(&sound_cluster(&keys), "pod-crash", 2);
+    // With fewer workloads, the flaw also shows without packing.
+    let found = proof(&cluster(20, &POOLS, &keys), "pod-crash", 2);
     let [flaw] = &found.risks.flaws[..] else { panic!("{:#?}", found.risks.flaws) };
     assert_eq!(flaw.title, "workload w4 has a total outage after one fault, if replicas share a node");
     assert_eq!(flaw.worst.overrides, ["cluster.placement=packed"]);
@@ -133,7 +148,7 @@ fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_test
     let example = found.counterexample.unwrap();
     assert_eq!(run(&parse("example.toml", &example.scenario, &[]), example.seed).verdict, Verdict::Refuted);
 
-    let stated = sound_cluster(&[&keys[..], &["cluster.placement='scheduler'"]].concat());
+    let stated = cluster(20, &POOLS, &[&keys[..], &["cluster.placement='scheduler'"]].concat());
     assert_eq!(proof(&stated, "pod-crash", 2).verdict, Verdict::Holds);
 }
 
@@ -141,7 +156,7 @@ fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_test
 #[test]
 fn a_proof_says_so_if_a_limit_on_lost_requests_leaves_those_under_faults_unjudged() {
     let text = |overrides: &[&str]| {
-        let found = proof(&sound_cluster(overrides), "orchestrator-crash", 2);
+        let found = proof(&any_cluster(overrides), "orchestrator-crash", 2);
         rollproof::report::prove_text::render(&found, &rollproof::report::text::Style::default())
     };
     assert!(text(&["objective.max_lost=10"]).contains("requests are not judged under faults"));
@@ -152,8 +167,8 @@ fn a_proof_says_so_if_a_limit_on_lost_requests_leaves_those_under_faults_unjudge
 fn a_fix_names_the_ingress_controller_if_that_is_what_must_change() {
     let ingress = "app.edge={replicas=2,router='nginx',pdb={max_unavailable=1},readiness={period='5s'},\
                    pre_stop='60s',grace='90s',spread='hosts'}";
-    let found = proof(&sound_cluster(&[ingress, "app.w4.traffic.users.via='edge'"]), "pod-crash", 2);
-    let flaw = found.risks.flaws.iter().find(|flaw| flaw.id == "total-outage/w4");
+    let found = proof(&any_cluster(&[ingress, "app.w0.traffic.users.via='edge'"]), "pod-crash", 2);
+    let flaw = found.risks.flaws.iter().find(|flaw| flaw.id == "total-outage/w0");
     let fix = flaw.and_then(|flaw| flaw.fix.as_ref());
     assert!(fix.is_some_and(|fix| fix.description.ends_with(" for workload edge")), "{:#?}", found.risks.flaws);
 }
