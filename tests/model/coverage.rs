@@ -10,6 +10,8 @@ use rollproof::sim::outcome::Verdict;
 use rollproof::statistics::binomial::{clopper_pearson, fewest_plausible};
 use rollproof::statistics::sequential::{Decision, RateTest, TrialCounts, confidence_sequence};
 
+use crate::common::scaled;
+
 const CONFIDENCE_LEVEL: f64 = 0.95;
 /// The mean time between crashes of the etcd member, in seconds.
 const MEAN_UPTIME_S: f64 = 3_000.0;
@@ -100,8 +102,8 @@ fn assert_intervals_cover_true_rate(repetitions: u64) {
 }
 
 #[test]
-fn intervals_have_nominal_coverage_over_1000_repetitions() {
-    assert_intervals_cover_true_rate(1_000);
+fn intervals_have_nominal_coverage_over_many_repetitions() {
+    assert_intervals_cover_true_rate(scaled(200, 1_000));
 }
 
 #[test]

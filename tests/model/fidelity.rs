@@ -9,6 +9,8 @@ use rollproof::fidelity::row::{MetricCategory, Unit};
 use rollproof::fidelity::{FidelityOptions, bundled, cases, compare};
 use serde_json::Value;
 
+use crate::common::scaled;
+
 /// Seeds to simulate for each measured configuration: few enough to be fast, but enough to detect a mismatch with only
 /// four measurements.
 const SEEDS_PER_CONFIGURATION: u64 = 60;
@@ -160,8 +162,8 @@ fn measurements_with_tripled_times_fail_the_fidelity_check_in_every_experiment()
             let report = compare_with_measurements(late.clone(), seeds, 0);
             !report.fits && all_metrics(&report).any(|row| row.verdict == MetricVerdict::Off)
         };
-        // An experiment with few measurements may need ten times as many seeds to reach a significant p-value.
-        assert!(is_rejected(SEEDS_PER_CONFIGURATION) || is_rejected(10 * SEEDS_PER_CONFIGURATION), "{name}");
+        // An experiment with few measurements may need more seeds to reach a significant p-value.
+        assert!(is_rejected(SEEDS_PER_CONFIGURATION) || is_rejected(scaled(200, 600)), "{name}");
     }
 }
 

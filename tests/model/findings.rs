@@ -8,7 +8,7 @@ use rollproof::sim::findings::Finding;
 use rollproof::sim::outcome::Verdict;
 use rollproof::sim::{Outcome, RunOptions};
 
-use crate::common::{exec_options, parse};
+use crate::common::{exec_options, parse, scaled};
 
 const CLIENT_TRAFFIC_TOML: &str = "traffic.users = { from = \"pool:clients\", rps = 20 }";
 const SAFE_WORKLOAD_KEYS: &str = "replicas = 2\nreadiness = {}\npre_stop = \"10s\"\npdb = { max_unavailable = 1 }";
@@ -264,7 +264,7 @@ fn any_workload() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(12))]
+    #![proptest_config(ProptestConfig::with_cases(scaled(3, 12)))]
 
     #[test]
     fn findings_match_the_verdict_and_advice_does_no_harm(

@@ -8,7 +8,7 @@ use rollproof::prove::{Proof, ProveOptions, ask, prove};
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
 
-use crate::common::{exec_options, load, repository_root};
+use crate::common::{exec_options, load, repository_root, scaled};
 
 /// A planted flaw: its scenario, the number of faults that expose it, the violated invariant, and text that its causal
 /// chain must contain.
@@ -231,7 +231,7 @@ mod shrinking {
             diff_keys(&scenario_table(&format!("{}-repaired", flaw.name)), &scenario_table(flaw.name))
         };
         let all: Vec<TomlKeyChange> = PLANTED_FLAWS.iter().flat_map(of).collect();
-        for flaw in PLANTED_FLAWS.iter().filter(|flaw| is_cheap_to_find_by_random_search(flaw)) {
+        for flaw in PLANTED_FLAWS.iter().filter(|flaw| is_cheap_to_find_by_random_search(flaw)).step_by(scaled(4, 1)) {
             let repairs = diff_keys(&scenario_table(flaw.name), &scenario_table(&format!("{}-repaired", flaw.name)));
             let search = Search::new(flaw.name)
                 .cases(PROPERTY_TEST_CASE_COUNT)

@@ -4,7 +4,7 @@
 use rollproof::scenario::{self, Scenario};
 use rollproof::world::fact::{Fact, LossCause};
 
-use crate::common::{client_pool_toml, parse, run, run_traced};
+use crate::common::{client_pool_toml, parse, run, run_traced, scaled};
 
 /// A scenario in which clients reach the workload `web` through the proxy workload `front`, and `restarted_app` gets a
 /// rolling restart. The `*_toml` arguments add settings to `web`, `front` and the clients.
@@ -127,7 +127,7 @@ fn ingress_retries_hide_refused_and_reset_connections() {
 #[test]
 fn aggregated_and_per_request_traffic_models_agree_behind_an_ingress() {
     let group = "idempotent = false\nsteps = [{ at = \"4m\", rps = 0 }]";
-    for (connections, seeds) in [("new", 12), ("kept-alive", 24)] {
+    for (connections, seeds) in [("new", scaled(4, 12)), ("kept-alive", scaled(8, 24))] {
         for rolled in ["web", "front"] {
             let moments = |mode: &str, first: u64| {
                 let group = format!("{group}\nconnections = \"{connections}\"\nmode = \"{mode}\"");

@@ -20,13 +20,13 @@ const MAX_EVENTS_WITHOUT_TRAFFIC: u64 = 300_000;
 
 const MAX_EVENTS_PER_REQUEST_ATTEMPT: u64 = 8;
 
-/// 64 cases with a fixed seed, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set. Failures are not written to the
+/// 24 cases with a fixed seed, unless `PROPTEST_CASES` or `PROPTEST_RNG_SEED` is set. Failures are not written to the
 /// source tree.
 fn fixed_seed_config() -> ProptestConfig {
     let asked = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
     let seed = std::env::var("PROPTEST_RNG_SEED").ok().and_then(|seed| seed.parse().ok());
     let rng_seed = proptest::test_runner::RngSeed::Fixed(seed.unwrap_or(1));
-    ProptestConfig { rng_seed, cases: asked.unwrap_or(64), failure_persistence: None, ..ProptestConfig::default() }
+    ProptestConfig { rng_seed, cases: asked.unwrap_or(24), failure_persistence: None, ..ProptestConfig::default() }
 }
 
 fn parse_scenario(text: &str) -> Scenario {

@@ -19,7 +19,7 @@ use rollproof::scenario;
 use rollproof::sim::outcome::{Outcome, UpgradeResult, Verdict};
 use rollproof::strategy::CATALOG;
 
-use crate::common::{load_with_strategy, parse, path, run};
+use crate::common::{load_with_strategy, parse, path, run, scaled};
 
 fn violated_invariants(outcome: &Outcome) -> Vec<&str> {
     let mut laws: Vec<&str> = outcome.reasons.iter().map(|reason| reason.law.as_str()).collect();
@@ -111,8 +111,8 @@ fn every_strategy_completes_with_only_its_known_violations() {
 
 /// The environment variable `SEEDS` overrides the number of seeds.
 #[test]
-fn violations_over_100_seeds_are_exactly_the_known_ones() {
-    let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(100);
+fn violations_over_many_seeds_are_exactly_the_known_ones() {
+    let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(scaled(25, 100));
     let mut wrong = String::new();
     for name in strategy_names() {
         let scenario = load_with_strategy("book-ch18", name, &[]);

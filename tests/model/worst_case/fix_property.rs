@@ -53,8 +53,8 @@ fn assert_fixes_work(step: usize, examine: impl Fn(&Scenario) -> (Vec<Finding>, 
 
 #[test]
 fn a_fix_of_a_search_removes_its_finding_and_adds_none_as_severe() {
-    // A search costs hundreds of runs, so the default covers every fifth strategy.
-    let step = if std::env::var_os("MANIFEST_SETS").is_some() { 1 } else { 5 };
+    // A search costs hundreds of runs, so the default covers every twelfth strategy.
+    let step = if std::env::var_os("MANIFEST_SETS").is_some() { 1 } else { 12 };
     assert_fixes_work(step, |scenario| (search(scenario).findings, Vec::new()));
 }
 

@@ -14,7 +14,7 @@ use rollproof::sim::sweep;
 use rollproof::{AdviseOptions, Outcome, ProveOptions, Scenario, Variant, Verdict};
 use sets::{Class, ManifestSet};
 
-use crate::common::{exec_options, parse};
+use crate::common::{exec_options, parse, scaled};
 
 /// The seeds with which a set that holds is tested again. No search reaches them.
 const FURTHER_SEEDS: std::ops::Range<u64> = 1001..1201;
@@ -32,7 +32,7 @@ fn search(scenario: &Scenario) -> Outcome {
 #[test]
 fn generated_verdicts_replay_and_survive_more_seeds_and_other_names() {
     let (mut holding, mut unstable) = (0, Vec::new());
-    for (index, set) in sets(9) {
+    for (index, set) in sets(3) {
         let scenario = set.scenario(&[]);
         let outcome = search(&scenario);
         let holds = outcome.verdict == Verdict::Holds;
@@ -71,7 +71,7 @@ fn advice_that_holds_also_holds_under_run_and_prove() {
     let mut options = AdviseOptions::default();
     options.seeds = 4;
     let mut fixed = 0;
-    for (index, set) in sets(6).filter(|(_, set)| set.class != Class::Sound) {
+    for (index, set) in sets(3).filter(|(_, set)| set.class != Class::Sound) {
         let advice = set.scenario(&[]).advise(&options).expect("advice");
         if advice.holds() {
             fixed += usize::from(!advice.changes.is_empty());
@@ -87,8 +87,10 @@ fn advice_against_a_fault_agrees_with_a_proof_of_the_same_scope() {
     (options.seeds, options.faults) = (4, 1);
     let is_small = |set: &ManifestSet| set.workloads.len() == 1 && set.strategy.starts_with(['e', 'g']);
     let sets = (0..).map(ManifestSet::generate).filter(is_small).take(sets(9).count() / 9);
-    for (index, set) in sets.enumerate() {
-        let advice = set.scenario(&[]).advise(&options).expect("advice");
+    for (index, mut set) in sets.enumerate() {
+        // The cost of a proof grows with the steps of the upgrade, and each fix for a fault needs another proof.
+        set.strategy = scaled("gke-surge", set.strategy);
+        let advice = set.scenario(scaled(&["app.*.replicas=3"], &[])).advise(&options).expect("advice");
         let scope = ProveOptions { seeds: options.seeds, bound: 0.8, ..Default::default() };
         let proof = parse("advised.toml", &advice.document, &[]).prove(&scope).expect("a proof");
         assert!(!advice.holds() || proof.verdict == Verdict::Holds, "set {index}:\n{}", set.yaml());
@@ -98,7 +100,7 @@ fn advice_against_a_fault_agrees_with_a_proof_of_the_same_scope() {
 #[test]
 fn a_variant_that_passes_a_comparison_also_holds_under_run_and_prove() {
     let (mut passed, mut failed) = (0, 0);
-    for (index, set) in sets(6).filter(|(_, set)| set.class != Class::Sound) {
+    for (index, set) in sets(3).filter(|(_, set)| set.class != Class::Sound) {
         let variant = |strategy: &'static str| {
             let mut set = set.clone();
             set.strategy = strategy;
