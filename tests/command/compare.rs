@@ -15,7 +15,7 @@ use rollproof::scenario::{self, Scenario, ScenarioError};
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
 use serde_json::Value;
 
-use crate::common::{TestDir, assert_contains, exec_options, parse};
+use crate::common::{TestDir, assert_contains, exec_options, parse, scaled};
 use crate::harness::{collapse_whitespace, first_subdirectory};
 
 const BASE_SCENARIO_TOML: &str = r#"schema = 1
@@ -266,7 +266,7 @@ fn run_property_test<S: Strategy>(cases: u32, values: S, test: impl Fn(S::Value)
 
 #[test]
 fn a_variant_compared_with_itself_is_a_tie() {
-    run_property_test(8, any_comparison_variant_toml(), |keys| {
+    run_property_test(scaled(3, 8), any_comparison_variant_toml(), |keys| {
         let found = compare_variants([&keys, &keys].into_iter().enumerate(), SEED_COUNT);
         let [tie] = &found.ties[..] else { panic!("{:?}", found.ties) };
         assert!(found.winner.is_none() && tie.ranked_by.is_none() && tie.differs.is_empty(), "{tie:?}");
@@ -277,7 +277,7 @@ fn a_variant_compared_with_itself_is_a_tie() {
 #[test]
 fn reordering_the_compared_scenarios_changes_no_result() {
     let orders = (prop::collection::vec(any_comparison_variant_toml(), 3), Just(vec![0, 1, 2]).prop_shuffle());
-    run_property_test(8, orders, |(variants, order)| {
+    run_property_test(scaled(3, 8), orders, |(variants, order)| {
         let figures = |found: Comparison| {
             let mut result: Value = serde_json::from_str(&json::render(&found)).expect("the output is JSON");
             // Ignore the JSON fields that repeat the input, because they list the compared scenarios in input order.
@@ -292,7 +292,8 @@ fn reordering_the_compared_scenarios_changes_no_result() {
 #[test]
 fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives() {
     let mixed = std::cell::Cell::new(0);
-    run_property_test(12, prop::collection::vec(any_comparison_variant_toml(), 4), |variants| {
+    let cases = scaled(4, 12);
+    run_property_test(cases, prop::collection::vec(any_comparison_variant_toml(), 4), |variants| {
         let found = compare_variants(variants.iter().enumerate(), 2);
         let last_finished = found.rows.iter().rposition(|row| row.completed == 2 && row.holds == 2);
         if let (Some(finished), Some(unfinished)) = (last_finished, found.rows.iter().position(|row| row.completed < 2))
@@ -301,12 +302,12 @@ fn an_unfinished_upgrade_never_outranks_a_finished_one_that_meets_the_objectives
             mixed.set(mixed.get() + 1);
         }
     });
-    assert!(mixed.get() >= 4, "only {} cases had both kinds of variant", mixed.get());
+    assert!(mixed.get() * 3 >= cases, "only {} cases had both kinds of variant", mixed.get());
 }
 
 #[test]
 fn each_compared_variant_matches_separate_runs_of_its_scenario() {
-    run_property_test(8, prop::collection::vec(any_comparison_variant_toml(), 2), |variants| {
+    run_property_test(scaled(3, 8), prop::collection::vec(any_comparison_variant_toml(), 2), |variants| {
         for row in compare_variants(variants.iter().enumerate(), 3).rows {
             let scenario = parse("row.toml", &row.document, &[]);
             let runs = [1, 2, 3].map(|seed| scenario.run(seed).expect("the scenario runs"));

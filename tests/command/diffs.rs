@@ -7,7 +7,7 @@ use std::process::Command;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use crate::common::{TestDir, assert_contains};
+use crate::common::{TestDir, assert_contains, scaled};
 use crate::harness::{CommandOutput, output_of, run_in};
 
 const DEPLOYMENT: &str = "\
@@ -268,7 +268,7 @@ impl Layout {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2, max_shrink_iters: 10, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: scaled(1, 2), max_shrink_iters: 10, ..ProptestConfig::default() })]
 
     #[test]
     fn any_layout_keeps_its_lines_and_holds_after_git_apply(layouts in prop::collection::vec(layout(), 24)) {

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use crate::common::TestDir;
+use crate::common::{TestDir, scaled};
 
 const FAST_PROBE_TIMING_YAML: &str = "periodSeconds: 2, failureThreshold: 1";
 const PRESTOP_SLEEP_YAML: &str = "lifecycle: {preStop: {exec: {command: [sleep, '15']}}}";
@@ -71,8 +71,9 @@ fn run_subcommand_on_manifests(command: &str, manifests: &str, arguments: &str) 
 }
 
 fn run_result_json(manifests: &str, arguments: &str) -> Value {
-    serde_json::from_str(&run_subcommand_on_manifests("run", manifests, &format!("--no-out -o json {arguments}")).0)
-        .unwrap()
+    let seeds = if arguments.contains("--seeds") { "" } else { scaled("--seeds 12", "") };
+    let (stdout, _) = run_subcommand_on_manifests("run", manifests, &format!("{seeds} --no-out -o json {arguments}"));
+    serde_json::from_str(&stdout).unwrap()
 }
 
 fn finding_workloads_and_causes(result: &Value) -> Value {

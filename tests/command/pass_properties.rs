@@ -9,13 +9,14 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value as Json;
 
-use crate::common::TestDir;
 use crate::common::servers::{SPREAD, Server, manifests, shared_pdb};
+use crate::common::{TestDir, scaled};
 
 const STRATEGIES: [&str; 6] = ["eks-managed", "eksctl", "gke-surge", "aks-rolling", "kubeadm", "karpenter-drift"];
 const NAMES: [&str; 6] = ["web", "api", "cart", "search", "auth", "orders"];
 /// Consecutive sets take turns. Every set is also judged with `--accept`.
 const GATES: [&str; 5] = ["--baseline known.json", "", "--fail-on outage", "--strict", "--fail-on blocks"];
+const MAX_SERVERS: usize = 4;
 const RUN: &str = "run --no-out --seeds 40";
 const PROVE: &str = "prove --kinds pod-crash --bound 0.5";
 
@@ -59,7 +60,7 @@ fn generate_server(name: &str, rng: &mut ChaCha8Rng) -> Server {
 impl Set {
     fn generate(number: u64) -> Set {
         let rng = &mut ChaCha8Rng::seed_from_u64(number);
-        let count = rng.random_range(2..=4);
+        let count = rng.random_range(2..=MAX_SERVERS);
         let names: Vec<_> = NAMES.sample(rng, count).collect();
         Set {
             number,
@@ -156,11 +157,12 @@ fn key(finding: &Json) -> Key {
     (text(&finding["object"]["kind"]).to_owned(), text(&finding["id"]).to_owned())
 }
 
-/// Checks as many sets as the environment variable `count` says, or else `default`.
-fn check_sets(count: &str, default: u64, violations: impl Fn(&Set) -> Vec<String>) {
+/// Checks as many sets as the environment variable `count` says, or else `default`. Each keeps its first `servers`.
+fn check_sets(count: &str, default: u64, servers: usize, violations: impl Fn(&Set) -> Vec<String>) {
     let count = std::env::var(count).map_or(default, |count| count.parse().expect("a number"));
     let mut all = Vec::new();
-    for set in (0..count).map(Set::generate) {
+    for mut set in (0..count).map(Set::generate) {
+        set.servers.truncate(servers);
         let context = format!("set {} ({} {})", set.number, set.strategy, set.gate);
         all.extend(violations(&set).into_iter().map(|violation| format!("{context}: {violation}")));
     }
@@ -169,15 +171,15 @@ fn check_sets(count: &str, default: u64, violations: impl Fn(&Set) -> Vec<String
 
 #[test]
 fn no_workload_changes_what_run_says_about_another() {
-    check_sets("SETS", GATES.len() as u64, |set| set.violations(RUN));
+    check_sets("SETS", GATES.len() as u64, MAX_SERVERS, |set| set.violations(RUN));
 }
 
 #[test]
 fn no_workload_changes_what_prove_says_about_another() {
-    check_sets("PROOF_SETS", 1, |set| set.violations(PROVE));
+    check_sets("PROOF_SETS", 1, scaled(2, MAX_SERVERS), |set| set.violations(PROVE));
 }
 
 #[test]
 fn every_command_lists_the_findings_of_run() {
-    check_sets("PROOF_SETS", 2, Set::omissions);
+    check_sets("PROOF_SETS", 2, MAX_SERVERS, Set::omissions);
 }

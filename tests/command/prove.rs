@@ -22,7 +22,7 @@ use rollproof::scenario::{self, Extensions, Scenario};
 use rollproof::sim::outcome::Verdict;
 use rollproof::sim::{PauseReason, RunOptions, Simulation, run};
 
-use crate::common::{self, exec_options, parse};
+use crate::common::{self, exec_options, parse, scaled};
 
 /// A cluster with only control-plane nodes, followed by the TOML in `extra_toml`. A run takes less than a millisecond.
 fn control_plane_only_scenario(replicas: u32, extra_toml: &str) -> Scenario {
@@ -184,7 +184,7 @@ fn a_proof_that_was_stopped_and_resumed_gives_the_same_bytes() {
     let (scenario, ask) =
         (control_plane_only_scenario(3, ""), prove_options(1, &["scheduler-crash"], &["etcd-quorum"]));
     let whole = run_proof(&scenario, &ask);
-    for after in 1..whole.batches.len() {
+    for after in (1..whole.batches.len()).step_by(scaled(3, 1)) {
         let stop = AtomicBool::new(false);
         let mut journal =
             InterruptingProofJournal { finished_batches: Vec::new(), stop_after_batches: after, stop: &stop };
@@ -252,7 +252,7 @@ fn proof_that_runs_out_of_time_is_undecided_and_still_verifies() {
     let (scenario, ask) =
         (control_plane_only_scenario(3, ""), prove_options(1, &["scheduler-crash"], &["etcd-quorum"]));
     let mut whole = false;
-    for after in 0..50 {
+    for after in (0..50).step_by(scaled(3, 1)) {
         let looks = AtomicU64::new(0);
         let over = || looks.fetch_add(1, Ordering::Relaxed) >= after;
         let mut work = ExecOptions { over: &over, ..exec_options(2) };
@@ -481,7 +481,7 @@ fn stopping_runs_once_the_cluster_recovers_finds_the_same_failures_as_full_runs(
                on_sigterm = \"drain\"\nreadiness = { period = \"2s\" }\n\
                pdb = { max_unavailable = 1 }\ntraffic.users = { from = \"pool:clients\", rps = 20 }\n";
     let ask = prove_options(1, &["node-power-off", "pod-delete", "api-server-crash"], &[]);
-    for strategy in ["kops-1.15", "kubeadm", "gke-surge"] {
+    for &strategy in scaled(&["kubeadm"][..], &["kops-1.15", "kubeadm", "gke-surge"]) {
         let scenario = control_plane_with_strategy(Some(strategy), 3, app);
         let short = prove_with_search_mode(&scenario, &ask, SearchOptions::default());
         let whole = prove_with_search_mode(

@@ -6,7 +6,7 @@ use rollproof::scenario;
 use rollproof::sim::outcome::Verdict;
 use serde_json::{Value as Json, json};
 
-use crate::common::{TestDir, parse};
+use crate::common::{TestDir, parse, scaled};
 use crate::harness::{CommandOutput, output_of};
 
 /// A scenario whose upgrade violates no invariant: two replicas on two nodes, with a PodDisruptionBudget.
@@ -88,7 +88,9 @@ impl InputDir {
     }
 
     fn run(&self, command: &[&str], options: &[&str]) -> CommandOutput {
-        self.dir.run_args(&[&command[..1], &[self.file], &command[1..], options].concat())
+        let is_default_search = command[0] == "run" && !command.iter().any(|word| word.starts_with("--seed"));
+        let seeds: &[&str] = if is_default_search { scaled(&["--seeds", "4"], &[]) } else { &[] };
+        self.dir.run_args(&[&command[..1], &[self.file], &command[1..], seeds, options].concat())
     }
 
     fn result_file_path(&self, output_dir: &str, file: &str) -> PathBuf {

@@ -5,7 +5,7 @@ use rollproof::report::safe::columns;
 use serde_json::json;
 
 use crate::common::servers::{Server, manifests};
-use crate::common::{TestDir, assert_contains, flow_style_manifest};
+use crate::common::{TestDir, assert_contains, flow_style_manifest, scaled};
 use crate::harness::{CommandOutput, collapse_whitespace};
 
 const SUMMARY_LINES: usize = 40;
@@ -59,7 +59,7 @@ fn troubled(name: &str, trouble: u8) -> String {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 4,
+        cases: scaled(1, 4),
         rng_seed: proptest::test_runner::RngSeed::Fixed(1),
         failure_persistence: None,
         max_shrink_iters: 0,
