@@ -5,7 +5,7 @@ use rollproof::{Scenario, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::common::{repository_root, run, scaled};
+use crate::common::{repository_root, run};
 
 /// The predicted loss is the median of these runs, because the real upgrade is one sample too.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=9;
@@ -54,15 +54,12 @@ fn recorded(file: &str) -> Vec<Workload> {
 fn true_facts_predict_the_real_losses() {
     let workloads = recorded("workloads.jsonl");
     let (mut wrong, mut far) = (Vec::new(), Vec::new());
-    let searched: Vec<_> = workloads.iter().step_by(scaled(6, 1)).collect();
-    for workload @ Workload { name, lost, .. } in &searched {
-        let verdict = workload.scenario(true).search_runs(SEARCH_RUNS).unwrap().verdict;
+    for workload @ Workload { name, lost, .. } in &workloads {
+        let scenario = workload.scenario(true);
+        let verdict = scenario.search_runs(SEARCH_RUNS).unwrap().verdict;
         assert!(*lost == 0 || verdict != Verdict::Holds, "{name} holds, but really lost {lost} requests");
         wrong.extend((verdict != if *lost > 0 { Verdict::Refuted } else { Verdict::Holds }).then_some(name));
-    }
-    for workload @ Workload { name, lost, .. } in &workloads {
         if *lost > LARGE_LOSS {
-            let scenario = workload.scenario(true);
             let mut losses: Vec<_> = SEEDS.map(|seed| run(&scenario, seed).requests.lost).collect();
             losses.sort_unstable();
             let predicted = losses[losses.len() / 2];
@@ -71,7 +68,7 @@ fn true_facts_predict_the_real_losses() {
     }
     let large = workloads.iter().filter(|workload| workload.lost > LARGE_LOSS).count();
     assert!(workloads.len() >= 120 && large >= 30, "{} workloads, {large} large losses", workloads.len());
-    assert!(wrong.len() * 10 <= searched.len(), "more than 10% of the verdicts are wrong: {wrong:?}");
+    assert!(wrong.len() * 10 <= workloads.len(), "more than 10% of the verdicts are wrong: {wrong:?}");
     assert!(far.len() * 5 <= large, "more than 20% of {large} losses are off by a factor of two: {far:?}");
 }
 
@@ -93,8 +90,7 @@ fn patched_workloads_hold_and_really_lose_nothing() {
 
 #[test]
 fn manifests_alone_warn_of_every_real_loss() {
-    let workloads = recorded("workloads.jsonl");
-    for workload in workloads.iter().filter(|workload| workload.lost > 0).step_by(scaled(6, 1)) {
+    for workload in recorded("workloads.jsonl").iter().filter(|workload| workload.lost > 0) {
         let outcome = workload.scenario(false).search_runs(8).unwrap();
         let mut decisive = outcome.caveats.assumptions.iter().filter(|it| it.flips_verdict == Some(true));
         let is_named = decisive.any(|assumption| assumption.affected.contains(&workload.name));
