@@ -98,6 +98,8 @@ pub struct AppPods {
     pub healthy: u32,
     /// The lowest number of healthy pods during the run.
     pub healthy_min: u32,
+    /// Whether the deletion of a pod has ever left several healthy pods that were all on one other node.
+    pub(crate) was_left_on_one_node: bool,
     /// The most recent time that a pod stopped being healthy.
     pub fell: Option<Occurrence>,
     /// The current `spec.replicas` and when it was set, if the run has scaled the workload.
@@ -390,6 +392,7 @@ impl RunStatistics {
         self.apps[object.app].pending_replacement_counts.push_back(moves);
         if object.ready {
             self.adjust_healthy_count(object.app, false, occurrence);
+            self.apps[object.app].was_left_on_one_node |= leaves_peers_on_one_node(object, store);
             self.check_pdbs_after_delete(object, store, demands, occurrence);
         }
     }
@@ -454,6 +457,19 @@ impl RunStatistics {
     pub fn moves(&self) -> u64 {
         self.apps.iter().map(|app| app.created).sum()
     }
+}
+
+/// Whether the workload of a terminating pod has several healthy pods, all on one node that is not the pod's.
+fn leaves_peers_on_one_node(pod: PodObject, store: &Store) -> bool {
+    /// Larger workloads are skipped, to keep a deletion cheap. An estimate of the most that could share a node.
+    const MAX_PODS: usize = 64;
+    let peers = store.pods_of(pod.app);
+    if peers.len() > MAX_PODS {
+        return false;
+    }
+    let mut nodes = peers.iter().map(|peer| store.pods().now(*peer)).filter(|it| it.is_healthy()).map(|it| it.node);
+    let (Some(first), Some(second)) = (nodes.next(), nodes.next()) else { return false };
+    first != pod.node && second == first && nodes.all(|node| node == first)
 }
 
 // Names from earlier releases.

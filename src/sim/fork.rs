@@ -164,6 +164,11 @@ impl Simulation {
         self.statistics.apps[app].healthy_min
     }
 
+    /// Whether a pod's deletion has so far left several Ready pods of the workload, all on one other node.
+    pub(crate) fn was_left_on_one_node(&self, app: AppId) -> bool {
+        self.statistics.apps[app].was_left_on_one_node
+    }
+
     /// Adds a fault that fires at `at`. If `at` is `None`, it fires as its trigger says: at that time, or now if the
     /// time has passed; at that rate from now on; or when that upgrade phase next starts.
     pub fn add_fault(&mut self, fault: FaultSpec, at: Option<Time>) {

@@ -135,6 +135,25 @@ fn a_flaw_that_depends_on_the_placement_is_found_although_the_enumerated_seed_la
 }
 
 #[test]
+fn a_flaw_that_depends_on_the_drain_order_is_found_whichever_node_the_enumerated_seed_drains_first() {
+    for pods in ["['a', 'a', 'b']", "['b', 'b', 'a']"] {
+        let text = format!(
+            "schema = 1\nstrategy.name = 'eks-managed'\n[cluster]\nversion = {{ from = '1.33.4', to = '1.34.2' }}\n\
+             control_plane.hidden = true\n[[node_pool]]\nname = 'workers'\ncount = 2\n\
+             nodes = [{{ name = 'a' }}, {{ name = 'b' }}]\n\
+             [[node_pool]]\nname = 'spare'\ncount = 3\nupgrade = false\n\
+             [[node_pool]]\nname = 'clients'\ncount = 1\nupgrade = false\nruns_apps = false\n\
+             [app.web]\nreplicas = 3\npods = {pods}\nreadiness = {{ period = '5s', initial_delay = '120s' }}\n\
+             pre_stop = '60s'\ngrace = '90s'\npdb = {{ max_unavailable = 1 }}\n\
+             traffic.users = {{ from = 'pool:clients', rps = 10 }}\n"
+        );
+        let question = ProveOptions { bound: 0.5, ..options("node-power-off") };
+        let found = prove(&parse("order.toml", &text, &[]), &question, &mut exec_options(2)).unwrap();
+        assert!(found.risks.flaws.iter().any(|flaw| flaw.id == "total-outage/web"), "{pods}: {:#?}", found.risks.flaws);
+    }
+}
+
+#[test]
 fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_tested_fix() {
     let keys = ["app.w4.pdb.max_unavailable=3", "app.w4.spread='none'"];
     // With fewer workloads, the flaw also shows without packing.

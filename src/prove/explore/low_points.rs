@@ -1,7 +1,7 @@
-//! Injects faults where a run leaves a workload with a single Ready pod.
+//! Injects faults where a run leaves a workload with a single Ready pod, or with all its Ready pods on one node.
 //!
-//! Whether drains take several pods of a workload at once depends on their placement and start-up time. A random fault
-//! would rarely hit the last pod at that moment.
+//! Whether that happens depends on the pods' placement and start-up time, and on the order of the drains. A random
+//! fault would rarely hit the last pod or node at that moment.
 
 use super::forks::SingleFaultSearchContext;
 use super::simulator::{FaultedRunSimulator, Prefix};
@@ -14,6 +14,7 @@ use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, ag
 use crate::prove::runs::cases::none_if_unhealthy;
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
 use crate::scenario::stress::Stress;
+use crate::sim::Simulation;
 use crate::world::ids::AppId;
 
 /// The number of seeds that are searched for low points. They show a placement that one seed in five has with a
@@ -33,6 +34,34 @@ const MAX_PODS: u32 = 8;
 /// The most workloads whose low point in the enumerated run is tried first. An estimate of a second or two.
 const MAX_ENUMERATED_POINTS: usize = 8;
 
+/// A moment at which one fault can stop every Ready pod of a workload.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LowPoint {
+    OnePod(AppId),
+    OneNode(AppId),
+}
+
+impl LowPoint {
+    const fn app(self) -> AppId {
+        match self {
+            LowPoint::OnePod(app) | LowPoint::OneNode(app) => app,
+        }
+    }
+
+    /// Whether `run` is at or past this point.
+    fn is_reached(self, run: &Simulation) -> bool {
+        match self {
+            LowPoint::OnePod(app) => run.fewest_ready(app) <= 1,
+            LowPoint::OneNode(app) => run.was_left_on_one_node(app),
+        }
+    }
+
+    /// Whether a fault on such a target can stop all the pods.
+    const fn is_hit_by(self, target: FaultTarget) -> bool {
+        matches!((self, target), (_, FaultTarget::Machine { .. }) | (LowPoint::OnePod(_), FaultTarget::Pod { .. }))
+    }
+}
+
 /// Runs the faults at the low points of the enumerated run. The search of all its faults covers them too, but may take
 /// minutes to get there.
 pub(super) fn search_enumerated(
@@ -41,9 +70,9 @@ pub(super) fn search_enumerated(
 ) -> Result<RunTotals, SearchFailure> {
     let simulator = context.inputs.simulator(context.fault_free_health.as_ref());
     let batch = runner.run_batch_if_time_left("low-points/enumerated", |runner| {
-        let low = low_workloads(simulator, ENUMERATED_SEED)?;
-        let redundant = low.into_iter().filter(|app| simulator.scenario.spec.apps[*app].replicas > 1);
-        let points = redundant.take(MAX_ENUMERATED_POINTS).map(|app| (ENUMERATED_SEED, app)).collect_vec();
+        let low = low_points(simulator, ENUMERATED_SEED)?;
+        let redundant = low.into_iter().filter(|point| simulator.scenario.spec.apps[point.app()].replicas > 1);
+        let points = redundant.take(MAX_ENUMERATED_POINTS).map(|point| (ENUMERATED_SEED, point)).collect_vec();
         inject_all(simulator, context, &points, runner)
     });
     Ok(batch?.tally)
@@ -66,10 +95,10 @@ pub(super) fn search(
                 Some(stressed) => (stressed.simulator(plain.stop), ENUMERATED_SEED..ENUMERATED_SEED + STRESSED_SEEDS),
                 None => (plain, ENUMERATED_SEED + 1..ENUMERATED_SEED + 1 + SEEDS),
             };
-            let (seeds, mut seen) = (seeds.collect_vec(), low_workloads(plain, ENUMERATED_SEED)?);
+            let (seeds, mut seen) = (seeds.collect_vec(), low_points(plain, ENUMERATED_SEED)?);
             let mut points = Vec::new();
-            for (seed, low) in seeds.iter().zip(runner.map_parallel(&seeds, |seed| low_workloads(simulator, *seed))) {
-                points.extend(low?.into_iter().filter(|app| seen.insert(*app)).map(|app| (*seed, app)));
+            for (seed, low) in seeds.iter().zip(runner.map_parallel(&seeds, |seed| low_points(simulator, *seed))) {
+                points.extend(low?.into_iter().filter(|point| seen.insert(*point)).map(|point| (*seed, point)));
             }
             inject_all(simulator, context, &points, runner)
         });
@@ -81,42 +110,41 @@ pub(super) fn search(
     Ok(totals.finish())
 }
 
-/// Runs the faults at each point, which is a seed and a workload.
+/// Runs the faults at each point, in the run with its seed.
 fn inject_all(
     simulator: FaultedRunSimulator<'_>,
     context: &SingleFaultSearchContext<'_>,
-    points: &[(u64, AppId)],
+    points: &[(u64, LowPoint)],
     runner: &BatchRunner<'_, '_>,
 ) -> Result<BatchResult, SearchFailure> {
-    let runs = runner.map_parallel(points, |&(seed, app)| {
-        inject(simulator, context.inputs.targeted_faults, seed, app).unwrap_or_else(|failure| vec![Err(failure)])
+    let runs = runner.map_parallel(points, |&(seed, point)| {
+        inject(simulator, context.inputs.targeted_faults, seed, point).unwrap_or_else(|failure| vec![Err(failure)])
     });
     aggregate_runs(runs.into_iter().flatten())
 }
 
-/// The workloads that have at most one Ready pod at some time. Empty if the pods do not fit with this seed.
-fn low_workloads(simulator: FaultedRunSimulator<'_>, seed: u64) -> Result<VecSet<AppId>, SearchFailure> {
+/// The low points of a run, at most one for each workload. Empty if the pods do not fit with this seed.
+fn low_points(simulator: FaultedRunSimulator<'_>, seed: u64) -> Result<VecSet<LowPoint>, SearchFailure> {
     let Some(Prefix { run, .. }) = none_if_unhealthy(simulator.prefix(seed, Time::NEVER))? else {
         return Ok(VecSet::new());
     };
-    Ok(simulator.scenario.spec.apps.ids().filter(|app| run.fewest_ready(*app) <= 1).collect_set())
+    let lowest = |app| [LowPoint::OnePod(app), LowPoint::OneNode(app)].into_iter().find(|it| it.is_reached(&run));
+    Ok(simulator.scenario.spec.apps.ids().filter_map(lowest).collect_set())
 }
 
-/// Injects each kind of pod or node fault into each pod of `app` or its node, just after only one pod is left Ready.
+/// Injects each kind of pod or node fault into each of the workload's pods or its node, just after the low point.
 fn inject(
     simulator: FaultedRunSimulator<'_>,
     faults: &[TargetedFault],
     seed: u64,
-    app: AppId,
+    point: LowPoint,
 ) -> Result<Vec<RunSummaryResult>, SearchFailure> {
+    let app = point.app();
     let mut run = simulator.prefix(seed, Time::ZERO)?.run;
-    simulator.catch(seed, &[], || run.reach(simulator.scenario, |run| run.fewest_ready(app) <= 1))?;
+    simulator.catch(seed, &[], || run.reach(simulator.scenario, |run| point.is_reached(run)))?;
     let at = Time::ZERO + Span::millis(run.now().nanos() / 1_000_000 + 1);
     let prefix = simulator.prefix(seed, at)?;
-    let mut kinds = faults
-        .iter()
-        .filter(|it| matches!(it.target, FaultTarget::Pod { .. } | FaultTarget::Machine { .. }))
-        .collect_vec();
+    let mut kinds = faults.iter().filter(|it| point.is_hit_by(it.target)).collect_vec();
     kinds.dedup_by_key(|it| it.kind.entry.name);
     let mut runs = Vec::new();
     for fault in kinds {
