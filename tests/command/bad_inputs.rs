@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use crate::common::{self, TestDir, files_under, repository_root};
+use crate::common::{self, TestDir, files_under, repository_root, scaled};
 use crate::harness::{CommandOutput, collapse_whitespace, output_of, rollproof};
 
 /// A command that is still running after this many polls (two minutes) counts as hung. Most input is rejected in
@@ -333,7 +333,7 @@ fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
         }
         let dir = ScenarioDir::new();
         let digest = |path: &Path| {
-            let mut command = rollproof(&["run", "--seeds", "3", "--no-out", "-o", "json"]);
+            let mut command = rollproof(&["run", "--no-out", "-o", "json", scaled("--seed=1", "--seeds=3")]);
             command.arg(path).current_dir(repository_root());
             output_of(&mut command).json()["digest"].as_str().expect("the result has a digest").to_owned()
         };
