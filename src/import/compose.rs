@@ -170,9 +170,10 @@ fn convert_workloads<'p, 'a>(
     messages.append(&mut products.warnings);
     let services = services::resolve_services(objects, &mut apps, lookup, &products.workloads_by_role_service);
     addons::mark_addons(&mut apps, &services, lookup, profiles);
-    scaling::apply_autoscalers(&mut apps, &services, objects, &mut general);
+    let shrinking = scaling::apply_autoscalers(&mut apps, &services, objects, &mut general);
     let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
     let budgets = pdbs::import_pdbs(&mut apps, &products.unmanaged_pdbs(objects), profiles, &mut general, &mut warn);
+    general.unsimulated_inputs.extend(shrinking.iter().filter_map(|it| it.gap(&apps)));
     let cloud = clouds::detect_cloud(lookup, platform_strategy(cluster, request));
     let context = ClientImportContext { objects, object_index: lookup, profiles, cloud };
     let mut needs_pool = clients::import_traffic(&mut apps, &services, &context, &mut general);

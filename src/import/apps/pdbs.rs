@@ -216,11 +216,20 @@ pub(crate) fn import_pdbs<'a>(
 
 /// A PodDisruptionBudget's limit as a number of the workload's pods. The disruption controller rounds a percentage up.
 fn pdb_bound(pdb: &Object<'_>, path: &str, app: &App<'_>) -> Option<u64> {
+    pdb_bound_of(pdb, path, app.replicas.value)
+}
+
+fn pdb_bound_of(pdb: &Object<'_>, path: &str, replicas: u32) -> Option<u64> {
     let at = pdb.yaml.get(path)?;
     match at.text()?.strip_suffix('%') {
-        Some(percent) => Some(percent.parse::<u64>().ok()?.saturating_mul(app.replicas.value.into()).div_ceil(100)),
+        Some(percent) => Some(percent.parse::<u64>().ok()?.saturating_mul(replicas.into()).div_ceil(100)),
         None => u64::try_from(at.as_int()?).ok(),
     }
+}
+
+/// Whether the workload's own PodDisruptionBudget would allow no eviction if it had this many replicas.
+pub(super) fn needs_all_of(app: &App<'_>, replicas: u32) -> bool {
+    app.pdb.is_some_and(|budget| pdb_bound_of(&budget, "spec.minAvailable", replicas) >= Some(replicas.into()))
 }
 
 /// Whether the workload has several replicas and its own PodDisruptionBudget keeps at least one replica Ready.

@@ -2,10 +2,10 @@
 //!
 //! An autoscaler overrides `spec.replicas`. A manifest does not show the load, so its workload is simulated at the
 //! autoscaler's minimum, where a drain is most likely to block. A live workload keeps the size that it has, unless that
-//! is below the minimum.
+//! is below the minimum. It is a gap if the autoscaler is shrinking it, and its minimum cannot be drained safely.
 
-use super::App;
 use super::network::services::Service;
+use super::{App, pdbs};
 use crate::base::{Collect, VecMap};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
@@ -27,13 +27,63 @@ fn find_metrics_server(apps: &[App<'_>], services: &[Service<'_>], objects: &[Ob
     Some(apps[*app].name.clone())
 }
 
-/// Sets `hpa` and the replica count of each autoscaled workload.
-pub(crate) fn apply_autoscalers(
+/// A live workload, by index, and the HPA that is about to remove some of its replicas.
+pub(crate) struct Shrinking<'a> {
+    app: usize,
+    hpa: Object<'a>,
+}
+
+impl Shrinking<'_> {
+    /// The gap for this workload, if a drain would block or stop its only pod at the HPA's minimum. Needs the PDBs.
+    pub(crate) fn gap(&self, apps: &[App<'_>]) -> Option<UnsimulatedInput> {
+        let app = &apps[self.app];
+        let min = self.hpa.yaml.get("spec.minReplicas").and_then(YamlRef::as_u32).unwrap_or(1).max(1);
+        if app.replicas.value <= min {
+            return None;
+        }
+        let harm = if pdbs::needs_all_of(app, min) {
+            format!("its PodDisruptionBudget allows no eviction at the minimum of {min}")
+        } else if min == 1 {
+            "it may be left with one replica".to_owned()
+        } else {
+            return None;
+        };
+        let message = format!("{} is scaling down `{}`, and {harm}", self.hpa.display_name(), app.object.name);
+        let fix = "raise `minReplicas` for the upgrade";
+        Some(UnsimulatedInput::for_object(UnsimulatedInputKind::Field("minReplicas"), &self.hpa, message, fix))
+    }
+}
+
+/// Whether an HPA wants fewer than `replicas`, now or once its stabilization window has passed. Source:
+/// `pkg/controller/podautoscaler/horizontal.go`, `normalizeDesiredReplicas`.
+fn is_scaling_down(hpa: &Object<'_>, replicas: u32) -> bool {
+    let is_lower = |path| hpa.yaml.u64_at(path).is_some_and(|count| (1..u64::from(replicas)).contains(&count));
+    let mut conditions = hpa.yaml.items_at("status.conditions");
+    is_lower("spec.maxReplicas")
+        || is_lower("status.desiredReplicas")
+        || conditions.any(|condition| condition.text_at("reason") == Some("ScaleDownStabilized"))
+        || wanted_for_cpu(hpa, replicas).is_some_and(|wanted| wanted < u64::from(replicas))
+}
+
+/// The replicas that the current CPU utilization calls for, if that is the HPA's only metric.
+fn wanted_for_cpu(hpa: &Object<'_>, replicas: u32) -> Option<u64> {
+    let only = |path| match hpa.yaml.items_at(path).collect_vec()[..] {
+        [metric] if metric.text_at("resource.name") == Some("cpu") => Some(metric),
+        _ => None,
+    };
+    let target = only("spec.metrics")?.u64_at("resource.target.averageUtilization").filter(|percent| *percent > 0)?;
+    let current = only("status.currentMetrics")?.u64_at("resource.current.averageUtilization")?;
+    Some(current.saturating_mul(replicas.into()).div_ceil(target))
+}
+
+/// Sets `hpa` and the replica count of each autoscaled workload. Returns the workloads that are being scaled down.
+pub(crate) fn apply_autoscalers<'a>(
     apps: &mut [App<'_>],
     services: &[Service<'_>],
-    objects: &[Object<'_>],
+    objects: &[Object<'a>],
     cluster: &mut ScenarioTable,
-) {
+) -> Vec<Shrinking<'a>> {
+    let mut shrinking = Vec::new();
     let (metrics, is_dump) = (find_metrics_server(apps, services, objects), has_live_pods(objects));
     let mut by_name: VecMap<(&str, &str), Vec<usize>> = VecMap::new();
     for (index, app) in apps.iter().enumerate() {
@@ -57,7 +107,11 @@ pub(crate) fn apply_autoscalers(
         if let Err(reason) = simulated {
             cluster.add_unsupported_field(scaler.kind_name, reason, scaler.yaml.location());
         }
+        if let Some(app) = target.filter(|app| is_scaling_down(scaler, apps[*app].replicas.value)) {
+            shrinking.push(Shrinking { app, hpa: *scaler });
+        }
     }
+    shrinking
 }
 
 fn missing_target_gap(scaler: &Object<'_>) -> UnsimulatedInput {
