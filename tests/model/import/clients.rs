@@ -1,9 +1,13 @@
 //! Tests of which workloads get clients, and which load balancer or proxy their requests pass through.
 
+use rollproof::{ImportOptions, Scenario, Verdict};
+
 use super::*;
+use crate::common::TestDir;
 
 const INTERNAL_CLIENTS_TOML: &str = "{ from = \"pool:clients\", rps = 10 }";
 const EXTERNAL_CLIENTS_TOML: &str = "{ from = \"outside\", rps = 10 }";
+const DNS_CACHE_TOML: &str = "address_cache = { refresh = \"periodic\", interval = \"30s\" }, rps = 10";
 const AWS_LB_ANNOTATION_STEM: &str = "service.beta.kubernetes.io/aws-load-balancer";
 
 fn deployment_manifest_named(name: &str, image: &str) -> String {
@@ -141,7 +145,39 @@ fn import_simulates_clients_for_a_headless_stateful_set_unless_a_pdb_keeps_a_pod
     };
     assert_eq!(users("StatefulSet", "maxUnavailable: 1"), "unset");
     assert_eq!(users("StatefulSet", "maxUnavailable: 70%"), INTERNAL_CLIENTS_TOML);
-    assert_eq!(users("Deployment", "maxUnavailable: 1"), INTERNAL_CLIENTS_TOML);
+    assert_eq!(users("Deployment", "maxUnavailable: 1"), format!("{{ from = \"pool:clients\", {DNS_CACHE_TOML} }}"));
+}
+
+#[test]
+fn clients_of_a_headless_service_lose_requests_unless_the_pods_outlast_the_dns_cache() {
+    let verdict = |sleep: u32, service: &str| {
+        let hook = format!("lifecycle: {{preStop: {{sleep: {{seconds: {sleep}}}}}}}");
+        let container = format!("containers: [{{name: a, readinessProbe: {{httpGet: {{port: 80}}}}, {hook}}}]");
+        let pod = format!("terminationGracePeriodSeconds: 90, {container}");
+        let rule = "spec: {selector: {matchLabels: {app: web}}, maxUnavailable: 1}";
+        let budget = flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", rule);
+        let text = deployment_yaml(&pod, "  replicas: 3\n") + &service_yaml(service) + &budget;
+        let dir = TestDir::with_files(&[("web.yaml", &text)]);
+        let scenario = Scenario::from_manifests(&[dir.join("web.yaml")], &ImportOptions::default()).unwrap();
+        scenario.search_runs(4).unwrap().verdict
+    };
+    assert_eq!(verdict(10, ""), Verdict::Holds);
+    assert_eq!(verdict(10, ", clusterIP: None"), Verdict::Refuted);
+    assert_eq!(verdict(40, ", clusterIP: None"), Verdict::Holds);
+}
+
+#[test]
+fn a_caller_caches_pod_addresses_only_if_it_names_the_headless_service() {
+    let calls = |host: &str| {
+        let container = format!("containers: [{{name: a, env: [{{name: URL, value: 'http://{host}'}}]}}]");
+        let caller = deployment_yaml(&container, "").replace("web}", "front}");
+        let headless = service_yaml(", clusterIP: None").replace("name: web", "name: pods");
+        imported_web_value(&(deployment_yaml("", "") + &service_yaml("") + &headless + &caller), "traffic.front")
+    };
+    assert_eq!(calls("web"), "{ from = \"app:front\", rps = 10 }");
+    assert_eq!(calls("pods"), format!("{{ from = \"app:front\", {DNS_CACHE_TOML} }}"));
+    let both = deployment_yaml("", "") + &service_yaml(", clusterIP: None").replace("name: web", "name: pods");
+    assert_web_value(&(both + &service_yaml("")), "traffic.users", INTERNAL_CLIENTS_TOML);
 }
 
 #[test]

@@ -100,6 +100,44 @@ fn an_autoscaled_manifest_has_the_minimum_number_of_replicas() {
 }
 
 #[test]
+fn a_live_workload_that_is_shrinking_toward_an_unsafe_minimum_is_a_gap() {
+    let gaps = |min: u32, rule: &str, status: &str| {
+        let live = deployment_yaml(CONTAINER_WITH_CPU_REQUEST_YAML, THREE_REPLICAS_YAML)
+            .replace("{name: web}", "{name: web, uid: a}");
+        let spec = format!("spec: {{selector: {{matchLabels: {{app: web}}}}, {rule}}}");
+        let budget = flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", &spec);
+        let metrics = "metrics: [{type: Resource, resource: {name: cpu, target: {averageUtilization: 70}}}]";
+        let hpa = hpa_manifest("Deployment", min).replace("9}", &format!("9, {metrics}}}, status: {{{status}}}"));
+        unsimulated_input_ids(&import_yaml_text(&(live + &budget + &hpa)))
+    };
+    let cpu =
+        |percent| format!("currentMetrics: [{{resource: {{name: cpu, current: {{averageUtilization: {percent}}}}}}}]");
+    for status in ["desiredReplicas: 2", "conditions: [{reason: ScaleDownStabilized}]", &cpu(5)] {
+        assert_eq!(gaps(2, "minAvailable: 2", status), ["field:default/web:minReplicas"], "{status}");
+        assert_eq!(gaps(2, "minAvailable: 60%", status), ["field:default/web:minReplicas"], "{status}");
+        assert_eq!(gaps(1, "maxUnavailable: 1", status), ["field:default/web:minReplicas"], "{status}");
+        assert_eq!(gaps(2, "maxUnavailable: 1", status), [""; 0], "{status}");
+    }
+    assert_eq!(gaps(2, "minAvailable: 2", &format!("desiredReplicas: 3, {}", cpu(60))), [""; 0]);
+}
+
+#[test]
+fn an_nginx_that_resolves_a_headless_service_only_once_is_a_gap() {
+    let gaps = |service: &str, config: &str| {
+        let map = flow_style_manifest("v1", "ConfigMap", "name: proxy", &format!("data: {{nginx.conf: '{config}'}}"));
+        unsimulated_input_ids(&import_yaml_text(&(deployment_yaml("", "") + &service_yaml(service) + &map)))
+    };
+    let upstream = |options| format!("upstream web {{ server web.default:80 {options}; }} proxy_pass http://web;");
+    for config in ["location / { proxy_pass http://web.default.svc.cluster.local; }", &upstream("")] {
+        assert_eq!(gaps(", clusterIP: None", config), ["field:default/web:clusterIP"], "{config}");
+        assert_eq!(gaps("", config), [""; 0], "{config}");
+    }
+    for config in ["set $up http://web.default; proxy_pass $up;", "server web.default:80;", &upstream("resolve")] {
+        assert_eq!(gaps(", clusterIP: None", config), [""; 0], "{config}");
+    }
+}
+
+#[test]
 fn a_keda_cpu_trigger_is_one_autoscaler_even_with_its_hpa() {
     let trigger = "minReplicaCount: 2, triggers: [{type: cpu, metricType: Utilization, metadata: {value: '60'}}]";
     let text = deployment_yaml(CONTAINER_WITH_CPU_REQUEST_YAML, "") + &keda_scaled_object_manifest("", trigger);

@@ -4,8 +4,8 @@
 use super::client_exemptions;
 use super::services::Service;
 use crate::base::{Collect, VecMap};
-use crate::import::apps::App;
 use crate::import::apps::scheduling::live;
+use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::YamlRef;
 
@@ -13,6 +13,8 @@ use crate::import::syntax::tree::YamlRef;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum CalleeAddressing {
     Service,
+    /// Any other client of a headless Service gets pod addresses from DNS, which may be out of date by their TTL.
+    ResolvedAddresses,
     /// A gRPC client keeps the pod addresses that DNS returns for a headless Service.
     CachedAddresses,
 }
@@ -36,7 +38,7 @@ pub(crate) fn find_caller_callee_pairs(
                 };
                 for called in service.apps.iter().filter(is_called) {
                     let path = found.entry((caller, *called)).or_insert(CalleeAddressing::Service);
-                    *path = callee_addressing(text, service).max(*path);
+                    *path = callee_addressing(text, service, &apps[*called]).max(*path);
                 }
             }
         }
@@ -46,7 +48,7 @@ pub(crate) fn find_caller_callee_pairs(
 
 /// Returns the namespace and name of each Service that `text` may refer to. Every word is tried as a name, both in
 /// `namespace` and with the next word as its namespace.
-fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
+pub(super) fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> impl Iterator<Item = (&'t str, &'t str)> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
     let qualified = words.clone().skip(1).zip(words.clone());
     let hosts = words.map(|name| (namespace, name)).chain(qualified).collect_set();
@@ -78,7 +80,7 @@ fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'
 
 /// Whether `text` uses the Service's name as a hostname: with one of its ports, in a URL, with its namespace, or as the
 /// whole value of a variable such as `DB_HOST`. The name alone, as in `CACHE_TYPE=redis`, does not count.
-fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &Service<'_>) -> bool {
+pub(super) fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &Service<'_>) -> bool {
     let (name, own) = (service.object.name, service.object.namespace);
     let is_word_char = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     text.match_indices(name).any(|(at, _)| {
@@ -107,7 +109,7 @@ fn refers_to_service(env_var_name: &str, text: &str, namespace: &str, service: &
 }
 
 /// Infers how a caller configured with the address `text` reaches the pods: through the Service, or by caching pod IPs.
-fn callee_addressing(text: &str, service: &Service<'_>) -> CalleeAddressing {
+fn callee_addressing(text: &str, service: &Service<'_>, callee: &App<'_>) -> CalleeAddressing {
     let is_grpc = |port: YamlRef<'_>| {
         let is_named =
             ["appProtocol", "name"].iter().filter_map(|key| port.text_at(key)).any(|it| it.starts_with("grpc"));
@@ -119,5 +121,20 @@ fn callee_addressing(text: &str, service: &Service<'_>) -> CalleeAddressing {
     let has_own_discovery = text.contains("dns+") || text.contains("dnssrv");
     let uses_grpc = text.contains(&format!("dns:///{}", service.object.name))
         || !has_own_discovery && service.object.yaml.items_at("spec.ports").any(is_grpc);
-    if service.is_headless() && uses_grpc { CalleeAddressing::CachedAddresses } else { CalleeAddressing::Service }
+    if service.is_headless() && uses_grpc {
+        CalleeAddressing::CachedAddresses
+    } else if has_own_discovery {
+        CalleeAddressing::Service
+    } else {
+        default_addressing(service, callee)
+    }
+}
+
+/// How a client without its own service discovery reaches the pods of `callee`. Clients of a StatefulSet are taken to
+/// have one, because they usually name its members or fail over between them.
+pub(super) fn default_addressing(service: &Service<'_>, callee: &App<'_>) -> CalleeAddressing {
+    match service.is_headless() && callee.workload_kind != WorkloadKind::StatefulSet {
+        true => CalleeAddressing::ResolvedAddresses,
+        false => CalleeAddressing::Service,
+    }
 }

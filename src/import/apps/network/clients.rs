@@ -10,7 +10,7 @@ use super::clouds::Cloud;
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
 use super::services::{PortPurpose, Service};
-use super::{addons, calls, client_exemptions, unexposed_ports};
+use super::{addons, calls, client_exemptions, static_upstreams, unexposed_ports};
 use crate::base::{Collect, VecMap};
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
@@ -23,6 +23,10 @@ use crate::import::profiles::ProductProfiles;
 /// The assumed requests per second of a group of simulated clients. The rate affects how many requests fail, but not
 /// how long an outage lasts.
 pub(crate) const ASSUMED_CLIENT_RPS: u32 = 10;
+
+/// How long DNS may still answer with the address of a pod that is no longer Ready. Source: `ttl 30` and `cache 30` in
+/// kubeadm's Corefile, `cmd/kubeadm/app/phases/addons/dns/manifests.go`.
+const DNS_TTL: &str = "30s";
 
 pub(crate) struct ClientImportContext<'c, 'a> {
     pub(crate) objects: &'c [Object<'a>],
@@ -58,6 +62,8 @@ struct TrafficSources {
     callers: Vec<(String, CalleeAddressing)>,
     /// The requests per second of the simulated in-cluster clients that represent unknown callers.
     internal_rps: Option<u32>,
+    /// How those clients reach the pods: through a Service's address if any of the workload's Services has one.
+    internal_addressing: Option<CalleeAddressing>,
     /// Whether the simulated in-cluster clients send DNS queries over UDP.
     are_dns_queries: bool,
     /// Set if the workload is an ingress controller or gateway, so that other workloads' requests pass through it.
@@ -111,6 +117,8 @@ pub(crate) fn import_traffic<'a>(
     for service_type in ["LoadBalancer", "NodePort", "ClusterIP"] {
         for &(service, index) in served.iter().filter(|(service, _)| service.service_type() == service_type) {
             let own = &mut entries[index];
+            let addressing = calls::default_addressing(service, &apps[index]);
+            own.internal_addressing = Some(own.internal_addressing.map_or(addressing, |other| other.min(addressing)));
             match service_type {
                 "ClusterIP" if !own.has_clients() => own.internal_rps = Some(rps_per_workload(service)),
                 "LoadBalancer" => own.add_load_balancer(chooser.load_balancer_for(service), service),
@@ -130,6 +138,7 @@ pub(crate) fn import_traffic<'a>(
     }
     add_unexposed_clients(apps, &mut entries);
     cluster.unsimulated_inputs.extend(services.iter().filter_map(|it| client_exemptions::idle_endpoints_gap(it, apps)));
+    cluster.unsimulated_inputs.extend(static_upstreams::gaps(context.objects, services));
     apps.iter_mut().for_each(|app| aws_controller::report_unserved_pods(app, lookup));
     let needs_pool = entries.iter().any(|own| own.internal_rps.is_some());
     apps.iter_mut().zip(entries).for_each(|(app, own)| write_client_traffic(app, own, context));
@@ -165,8 +174,14 @@ fn add_dns_clients(
 }
 
 pub(crate) fn has_grpc_clients(app: &App<'_>) -> bool {
+    let is_grpc = |cache: &LineValue| cache.get("refresh").is_none();
     let mut lines = app.table.lines.iter();
-    lines.any(|row| row.key.ends_with(".address_cache") || row.value.get("address_cache").is_some())
+    lines.any(|row| row.key.ends_with(".address_cache") || row.value.get("address_cache").is_some_and(is_grpc))
+}
+
+/// The keys of clients that use the pod addresses of a headless Service for as long as DNS allows.
+fn dns_cache_keys() -> Vec<(&'static str, LineValue)> {
+    vec![("address_cache", toml_table([("refresh", "periodic".into()), ("interval", DNS_TTL.into())]))]
 }
 
 /// Adds simulated clients to the backend of an Ingress or route. Even a workload that would otherwise get no clients
@@ -238,6 +253,9 @@ fn write_client_traffic(app: &mut App<'_>, mut traffic_sources: TrafficSources, 
         let (keys, reason) = match traffic_sources.are_dns_queries {
             true => (dns, "pods send DNS queries from random source ports, and send lost ones again"),
             false if app.unexposed_port.is_some() => (vec![], "it declares a port, although no Service selects it"),
+            false if traffic_sources.internal_addressing == Some(CalleeAddressing::ResolvedAddresses) => {
+                (dns_cache_keys(), "unknown clients of this headless Service get pod addresses from cached DNS answers")
+            }
             false => (vec![], "the input does not show which clients call this Service, or how often"),
         };
         group("users", "pool:clients", keys, rps, reason);
@@ -245,6 +263,9 @@ fn write_client_traffic(app: &mut App<'_>, mut traffic_sources: TrafficSources, 
     for (caller, path) in &traffic_sources.callers {
         let (keys, how) = match path {
             CalleeAddressing::Service => (vec![], "with this Service's address"),
+            CalleeAddressing::ResolvedAddresses => {
+                (dns_cache_keys(), "with this headless Service's name, whose DNS answers are cached")
+            }
             CalleeAddressing::CachedAddresses => {
                 let keys = vec![("connections", "kept-alive".into()), ("address_cache", toml_table([]))];
                 (keys, "as a gRPC client of this headless Service")

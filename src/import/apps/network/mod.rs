@@ -14,4 +14,5 @@ pub(crate) mod routers;
 pub(crate) mod routes;
 pub(crate) mod service_options;
 pub(crate) mod services;
+mod static_upstreams;
 mod unexposed_ports;
