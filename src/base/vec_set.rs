@@ -32,10 +32,6 @@ impl<T> VecSet<T> {
         self.iter().next()
     }
 
-    pub(crate) fn clear(&mut self) {
-        *self = VecSet::new();
-    }
-
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(&T) -> bool) {
         self.0.retain(|item, ()| keep(item));
     }

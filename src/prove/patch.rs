@@ -49,7 +49,9 @@ use super::remedies::change::CUSTOM_RESOURCE_FIELD;
 use super::review::{Concluded, ProgressAndCancellation};
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use super::survey::{Extent, Request, Survey};
-use crate::base::{Collect, DynSort, VecMap};
+#[cfg(feature = "cli")]
+use crate::base::VecMap;
+use crate::base::{Collect, DynSort};
 use crate::config::Setting;
 use crate::config::table::value_of;
 #[cfg(feature = "cli")]

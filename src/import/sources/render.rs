@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::disk::CHART_FILE;
 use super::kustomize::BuildInputs;
 use super::subprocess::{self, ProgramOutput, SubprocessError};
+#[cfg(feature = "cli")]
 use crate::base::VecMap;
 use crate::import::message::{Message, code};
 

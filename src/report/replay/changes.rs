@@ -263,8 +263,8 @@ impl<'a> ReadyPodCounts<'a> {
         for (place, ready) in ready.into_iter().enumerate() {
             pod_counts.set_ready(PodId::from_index(place), ready);
         }
-        pod_counts.changed_nodes.clear();
-        pod_counts.changed_apps.clear();
+        pod_counts.changed_nodes = VecSet::new();
+        pod_counts.changed_apps = VecSet::new();
         pod_counts
     }
 
