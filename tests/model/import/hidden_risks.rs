@@ -137,6 +137,53 @@ fn an_nginx_that_resolves_a_headless_service_only_once_is_a_gap() {
     }
 }
 
+/// The Deployment `web` on port 8080, with a live pod at 10.0.0.7 and fd00::7.
+fn web_with_pod_address(pod_spec: &str) -> String {
+    let containers = "containers: [{name: web, ports: [{containerPort: 8080}]}]";
+    let status = "status: {phase: Running, podIP: 10.0.0.7, podIPs: [{ip: 10.0.0.7}, {ip: 'fd00::7'}]}";
+    let pod = format!("spec: {{{pod_spec}{containers}}}, {status}");
+    deployment_yaml(containers, "") + &flow_style_manifest("v1", "Pod", "name: web-1, labels: {app: web}", &pod)
+}
+
+#[test]
+fn a_client_that_is_configured_with_a_pods_address_is_a_gap() {
+    let gaps = |pod_spec: &str, value: &str| {
+        let container = format!("containers: [{{name: a, env: [{{name: UPSTREAM, value: '{value}'}}]}}]");
+        let caller = deployment_yaml(&container, "").replace("web", "caller");
+        unsimulated_input_ids(&import_yaml_text(&(web_with_pod_address(pod_spec) + &caller)))
+    };
+    for value in ["10.0.0.7", "http://10.0.0.7:80/1", "a:1,10.0.0.7:80", "redis://u:p@10.0.0.7:1/a", "[fd00::7]:80"] {
+        assert_eq!(gaps("", value), ["field:default/caller:podIP"], "{value}");
+        assert_eq!(gaps("hostNetwork: true, ", value), [""; 0], "{value}");
+    }
+    for value in ["10.0.0.70", "110.0.0.7:80", "10.0.0.7/24"] {
+        assert_eq!(gaps("", value), [""; 0], "{value}");
+    }
+    let nginx = flow_style_manifest("v1", "ConfigMap", "name: proxy", "data: {a.conf: 'proxy_pass http://10.0.0.7;'}");
+    assert_unsimulated(&(web_with_pod_address("") + &nginx), &["field:default/proxy:podIP"]);
+}
+
+#[test]
+fn a_service_without_a_selector_is_a_gap_if_its_endpoints_may_be_pods() {
+    let gaps = |port: u16, others: &str| {
+        let spec = format!("spec: {{ports: [{{port: 80, targetPort: {port}}}]}}");
+        let service = flow_style_manifest("v1", "Service", "name: manual", &spec);
+        unsimulated_input_ids(&import_yaml_text(&(web_with_pod_address("") + &service + others)))
+    };
+    let slice = |address: &str| {
+        let metadata = "name: manual-1, labels: {kubernetes.io/service-name: manual}";
+        let endpoints = format!("endpoints: [{{addresses: [{address}]}}]");
+        flow_style_manifest("discovery.k8s.io/v1", "EndpointSlice", metadata, &endpoints)
+    };
+    let endpoints = flow_style_manifest("v1", "Endpoints", "name: manual", "subsets: [{addresses: [{ip: 10.0.0.7}]}]");
+    for (port, others) in [(1, slice("10.0.0.7")), (1, endpoints), (8080, String::new())] {
+        assert_eq!(gaps(port, &others), ["field:default/manual:selector"], "{port} {others}");
+    }
+    for (port, others) in [(8080, slice("192.0.2.1")), (8080, service_yaml("")), (5432, String::new())] {
+        assert_eq!(gaps(port, &others), [""; 0], "{port} {others}");
+    }
+}
+
 #[test]
 fn a_keda_cpu_trigger_is_one_autoscaler_even_with_its_hpa() {
     let trigger = "minReplicaCount: 2, triggers: [{type: cpu, metricType: Utilization, metadata: {value: '60'}}]";

@@ -56,7 +56,7 @@ pub(super) fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> im
 }
 
 /// Returns a workload's environment variables and arguments as (name, value) pairs. Arguments have an empty name.
-fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
+pub(super) fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
     let mut all = Vec::new();
     let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.yaml.field("data");
     for container in app.containers() {

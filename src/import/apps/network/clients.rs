@@ -10,7 +10,7 @@ use super::clouds::Cloud;
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
 use super::services::{PortPurpose, Service};
-use super::{addons, calls, client_exemptions, static_upstreams, unexposed_ports};
+use super::{addons, calls, client_exemptions, pod_addresses, static_upstreams, unexposed_ports};
 use crate::base::{Collect, VecMap};
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
@@ -139,6 +139,7 @@ pub(crate) fn import_traffic<'a>(
     add_unexposed_clients(apps, &mut entries);
     cluster.unsimulated_inputs.extend(services.iter().filter_map(|it| client_exemptions::idle_endpoints_gap(it, apps)));
     cluster.unsimulated_inputs.extend(static_upstreams::gaps(context.objects, services));
+    cluster.unsimulated_inputs.extend(pod_addresses::gaps(context.objects, apps, lookup));
     apps.iter_mut().for_each(|app| aws_controller::report_unserved_pods(app, lookup));
     let needs_pool = entries.iter().any(|own| own.internal_rps.is_some());
     apps.iter_mut().zip(entries).for_each(|(app, own)| write_client_traffic(app, own, context));

@@ -9,6 +9,7 @@ pub(crate) mod client_exemptions;
 pub(crate) mod clients;
 pub(crate) mod clouds;
 pub(crate) mod gateways;
+mod pod_addresses;
 pub(crate) mod podless_services;
 pub(crate) mod routers;
 pub(crate) mod routes;

@@ -1,0 +1,136 @@
+//! Finds clients that reach a live pod by its IP address. A replacement pod gets another address, which they never learn.
+
+use std::net::IpAddr;
+
+use super::calls::env_and_args;
+use super::static_upstreams::static_addresses_in;
+use super::unexposed_ports::readiness_port;
+use crate::base::{Collect, VecMap};
+use crate::import::apps::App;
+use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::objects::selector::Selector;
+use crate::import::output::UnsimulatedInput;
+use crate::import::syntax::tree::YamlRef;
+
+/// The label that assigns an EndpointSlice to its Service.
+const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
+
+/// The workload of each live pod, by the pod's address.
+struct PodAddresses<'c, 'a>(VecMap<IpAddr, &'c App<'a>>);
+
+impl<'c, 'a> PodAddresses<'c, 'a> {
+    /// Leaves out the pods on the host network, which have their node's address.
+    fn new(apps: &'c [App<'a>]) -> Self {
+        let mut owners = Vec::new();
+        for app in apps {
+            let pods = app.pods.iter().filter(|pod| !pod.yaml.is_true_at("spec.hostNetwork"));
+            owners.extend(pods.flat_map(pod_ips).map(|address| (address, app)));
+        }
+        PodAddresses(owners.into_iter().collect_map())
+    }
+
+    /// The workload of the first pod whose address is in one of `texts`.
+    fn find<'t>(&self, texts: impl IntoIterator<Item = &'t str>) -> Option<&'c App<'a>> {
+        texts.into_iter().flat_map(ips_in).find_map(|address| self.0.get(&address).copied())
+    }
+}
+
+/// One gap for each workload, nginx configuration and Service that depends on the address of a pod.
+pub(super) fn gaps<'a>(objects: &[Object<'a>], apps: &[App<'a>], lookup: &ObjectIndex<'a>) -> Vec<UnsimulatedInput> {
+    let pods = PodAddresses::new(apps);
+    if pods.0.is_empty() {
+        return Vec::new();
+    }
+    let mut gaps = Vec::new();
+    for app in apps {
+        let values = env_and_args(app, lookup).into_iter().map(|(_, value)| value);
+        gaps.extend(pods.find(values).map(|called| configured_gap(&app.object, called)));
+    }
+    for map in objects.iter().filter(|object| object.kind == Kind::ConfigMap) {
+        gaps.extend(pods.find(static_addresses_in(map)).map(|called| configured_gap(map, called)));
+    }
+    for service in objects.iter().filter(|object| has_manual_endpoints(object)) {
+        let backend = match listed_endpoints(service, lookup) {
+            Some(addresses) => pods.find(addresses),
+            None => apps.iter().find(|app| may_be_endpoint(app, service)),
+        };
+        gaps.extend(backend.map(|app| selectorless_gap(service, app)));
+    }
+    gaps
+}
+
+fn configured_gap(caller: &Object<'_>, called: &App<'_>) -> UnsimulatedInput {
+    let message = format!(
+        "{} has the IP address of a pod of {}, which changes when the pod is evicted",
+        caller.display_name(),
+        called.object.display_name()
+    );
+    UnsimulatedInput::for_unsupported_field("podIP", caller, message, "replace the address with the name of a Service")
+}
+
+fn selectorless_gap(service: &Object<'_>, backend: &App<'_>) -> UnsimulatedInput {
+    let message = format!(
+        "{} has no selector, so Kubernetes does not update its endpoints when the pods of {} are evicted",
+        service.display_name(),
+        backend.object.display_name()
+    );
+    let fix = "add a selector, or accept the gap if a controller maintains the endpoints or they are not these pods";
+    UnsimulatedInput::for_unsupported_field("selector", service, message, fix)
+}
+
+fn pod_ips<'a>(pod: &Object<'a>) -> impl Iterator<Item = IpAddr> + use<'a> {
+    let all_families = pod.yaml.items_at("status.podIPs").filter_map(|entry| entry.text_at("ip"));
+    all_families.chain(pod.yaml.text_at("status.podIP")).filter_map(|text| text.parse().ok())
+}
+
+/// The IP addresses in a URL, a flag or a list of hosts. An address range has none.
+fn ips_in(text: &str) -> impl Iterator<Item = IpAddr> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | ':' | '/'));
+    words.filter_map(|word| {
+        let (host, path) = match word.split_once("://") {
+            Some((_, url)) => (url.split('/').next()?, None),
+            None => word.split_once('/').map_or((word, None), |(host, path)| (host, Some(path))),
+        };
+        if path.is_some_and(|prefix_length| prefix_length.parse::<u8>().is_ok()) {
+            return None;
+        }
+        host.parse().ok().or_else(|| host.split(':').find_map(|part| part.parse().ok()))
+    })
+}
+
+fn has_manual_endpoints(object: &Object<'_>) -> bool {
+    object.kind == Kind::Service
+        && object.yaml.text_at("spec.type") != Some("ExternalName")
+        && Selector::from_label_map(object.yaml.get("spec.selector")).is_empty()
+}
+
+/// The addresses in the Service's Endpoints and EndpointSlices. `None` if the input has neither.
+fn listed_endpoints<'a>(service: &Object<'a>, lookup: &ObjectIndex<'a>) -> Option<Vec<&'a str>> {
+    let is_own = |slice: &Object<'_>| {
+        slice.namespace == service.namespace && slice.label(SERVICE_NAME_LABEL) == Some(service.name)
+    };
+    let slices = lookup.all_of_kind("EndpointSlice").filter(is_own).collect_vec();
+    let endpoints = lookup.get("Endpoints", service.namespace, service.name);
+    if slices.is_empty() && endpoints.is_none() {
+        return None;
+    }
+    let entries = slices.iter().flat_map(|slice| slice.yaml.items_at("endpoints"));
+    let subsets = endpoints.iter().flat_map(|object| object.yaml.items_at("subsets"));
+    let addresses = entries.chain(subsets).flat_map(|entry| entry.items_at("addresses"));
+    Some(addresses.filter_map(|address| address.text().or(address.text_at("ip"))).collect_vec())
+}
+
+/// Whether a live workload that no Service selects listens on a target port of `service`.
+fn may_be_endpoint(app: &App<'_>, service: &Object<'_>) -> bool {
+    let is_target = |port: YamlRef<'_>| {
+        let mut ports = service.yaml.items_at("spec.ports");
+        ports.any(|it| it.text_at("targetPort").or(it.text_at("port")) == port.text())
+    };
+    let declared = app.containers().flat_map(|it| it.items_at("ports")).filter_map(|it| it.field("containerPort"));
+    app.object.namespace == service.namespace
+        && !app.has_service
+        && app.pods.iter().any(|pod| !pod.yaml.is_true_at("spec.hostNetwork"))
+        && declared.chain(app.containers().filter_map(readiness_port)).any(is_target)
+}
