@@ -1,4 +1,5 @@
-//! `cluster.placement`, `cluster.slow_start` and `cluster.busy_proxy`: unfavorable values for what inputs leave open.
+//! Unfavorable values for what inputs leave open: `placement`, `slow_start`, `busy_proxy` and `reverse_order` in
+//! `[cluster]`.
 //!
 //! If a scenario does not set one of these keys, the commands try it both ways.
 
@@ -29,6 +30,7 @@ keys! { pub(super) static STRESS_KEYS = [
     ),
     SLOW_START = optional("slow_start", Shape::Schema(slow_start_schema)),
     BUSY_PROXY = optional("busy_proxy", Shape::Schema(busy_proxy_schema)),
+    REVERSE_ORDER = optional("reverse_order", Shape::Schema(reverse_order_schema)),
 ]}
 
 fn slow_start_schema() -> Json {
@@ -49,6 +51,14 @@ fn busy_proxy_schema() -> Json {
     json!({ "type": "boolean", "description": about })
 }
 
+fn reverse_order_schema() -> Json {
+    let about = "Whether the node pools, and the workers of each, are upgraded in reverse order. kOps keeps the order of \
+                 its groups and OpenShift that of the zones; what a runbook or a stage lists by name is not reversed. If \
+                 this is not set, one seed uses false, and a search tries both if several pools are upgraded or `pods` \
+                 names nodes, except for a runbook or a custom plan.";
+    json!({ "type": "boolean", "description": about })
+}
+
 /// How much later a pod starts on a node that starts many at once. An estimate.
 const BUSY_NODE_DELAY: Span = Span::secs(3);
 /// The time until kube-proxy applies a change if it has just synced another Service: its `minSyncPeriod` of 1 s, plus
@@ -65,10 +75,14 @@ pub(crate) struct Stress {
     /// Changes to Services outside the input delay kube-proxy.
     #[serde(default)]
     pub(crate) busy_proxy: bool,
+    /// Node pools and workers are upgraded in reverse order, where the tool does not fix it.
+    #[serde(default)]
+    pub(crate) reverse_order: bool,
 }
 
 impl Stress {
-    pub(crate) const NONE: Stress = Stress { slow_start: false, packed: false, busy_proxy: false };
+    pub(crate) const NONE: Stress =
+        Stress { slow_start: false, packed: false, busy_proxy: false, reverse_order: false };
 
     pub(crate) fn is_none(&self) -> bool {
         *self == Stress::NONE
@@ -80,6 +94,7 @@ impl Stress {
             slow_start: self.slow_start && other.slow_start,
             packed: self.packed && other.packed,
             busy_proxy: self.busy_proxy && other.busy_proxy,
+            reverse_order: self.reverse_order && other.reverse_order,
         }
     }
 
@@ -97,7 +112,9 @@ impl Stress {
             (false, true) => Some("pods start slowly"),
             (true, true) => Some("replicas share a node and start slowly"),
         };
-        let parts = pods.into_iter().chain(self.busy_proxy.then_some("other Services delay kube-proxy")).collect_vec();
+        let proxy = self.busy_proxy.then_some("other Services delay kube-proxy");
+        let order = self.reverse_order.then_some("nodes are upgraded in another order");
+        let parts = [pods, proxy, order].into_iter().flatten().collect_vec();
         (!parts.is_empty()).then(|| format!("if {}", parts.join(" and ")))
     }
 
@@ -114,7 +131,8 @@ impl Stress {
         let packed = self.packed.then(|| (PLACEMENT.name, PACKED.into()));
         let slow = self.slow_start.then(|| (SLOW_START.name, true.into()));
         let busy = self.busy_proxy.then(|| (BUSY_PROXY.name, true.into()));
-        [packed, slow, busy].into_iter().flatten()
+        let reverse = self.reverse_order.then(|| (REVERSE_ORDER.name, true.into()));
+        [packed, slow, busy, reverse].into_iter().flatten()
     }
 }
 
@@ -124,6 +142,7 @@ pub(crate) struct StatedStress {
     packed: Option<bool>,
     slow_start: Option<bool>,
     busy_proxy: Option<bool>,
+    reverse_order: Option<bool>,
 }
 
 impl StatedStress {
@@ -132,13 +151,18 @@ impl StatedStress {
             packed: cluster.get(PLACEMENT).choice(&PLACEMENTS),
             slow_start: cluster.get(SLOW_START).bool(),
             busy_proxy: cluster.get(BUSY_PROXY).bool(),
+            reverse_order: cluster.get(REVERSE_ORDER).bool(),
         }
     }
 
     pub(super) fn toml_lines(self) -> impl Iterator<Item = String> {
         let placement = PLACEMENTS.iter().find(|(_, packed)| Some(*packed) == self.packed);
         let placement = placement.map(|(name, _)| format!("{} = \"{name}\"", PLACEMENT.name));
-        let flags = [(SLOW_START.name, self.slow_start), (BUSY_PROXY.name, self.busy_proxy)];
+        let flags = [
+            (SLOW_START.name, self.slow_start),
+            (BUSY_PROXY.name, self.busy_proxy),
+            (REVERSE_ORDER.name, self.reverse_order),
+        ];
         placement.into_iter().chain(flags.into_iter().filter_map(|(key, flag)| Some(format!("{key} = {}", flag?))))
     }
 }
@@ -150,7 +174,15 @@ impl Scenario {
             packed: self.stress.packed.is_none() && self.spec.apps.ids().any(|app| self.can_pack(app)),
             slow_start: self.stress.slow_start.is_none() && !self.slow_starters().is_empty(),
             busy_proxy: self.stress.busy_proxy.is_none() && self.spec.groups.iter().any(|it| self.stops_soon(it.app)),
+            reverse_order: self.stress.reverse_order.is_none() && self.may_depend_on_order(),
         }
+    }
+
+    /// Whether the strategy leaves the order open, and the nodes differ by their pool or their pods.
+    fn may_depend_on_order(&self) -> bool {
+        let pools = self.spec.pools.iter().filter(|pool| pool.upgrade && pool.count > 0).count();
+        let is_placed = |app| self.ext.layout.workload_layout(app).pods.iter().any(|pod| pod.node.is_some());
+        !self.strategy.descriptor().states_order && (pools > 1 || self.spec.apps.ids().any(is_placed))
     }
 
     /// Whether a busy kube-proxy can add to a fault's delay. Unlike without faults, no sleep is long enough to rule it out.
@@ -175,6 +207,8 @@ impl Scenario {
         }
         scenario.stress.busy_proxy = scenario.stress.busy_proxy.or(stress.busy_proxy.then_some(true));
         scenario.apply_busy_proxy();
+        scenario.stress.reverse_order = scenario.stress.reverse_order.or(stress.reverse_order.then_some(true));
+        scenario.apply_order();
         scenario
     }
 
@@ -182,6 +216,13 @@ impl Scenario {
         self.apply_placement();
         self.apply_slow_start();
         self.apply_busy_proxy();
+        self.apply_order();
+    }
+
+    fn apply_order(&mut self) {
+        if self.stress.reverse_order == Some(true) {
+            Arc::make_mut(&mut self.ext).layout.reverse_order = true;
+        }
     }
 
     fn apply_placement(&mut self) {

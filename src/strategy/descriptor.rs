@@ -27,6 +27,8 @@ pub(crate) struct Descriptor {
     pub(crate) renames_pools: bool,
     /// Whether the tool passes over the pods that it cannot evict, and deletes them all together at the end.
     pub(crate) skips_blocked_pods: bool,
+    /// Whether the user's own steps say which nodes are upgraded in which order.
+    pub(crate) states_order: bool,
     /// Whether Karpenter drains the nodes.
     pub(crate) is_karpenter: bool,
     /// Whether kubeadm sets up the control plane, and so chooses etcd's version and the kubelets' API server.
@@ -66,6 +68,7 @@ impl Descriptor {
             keeps_control_plane_nodes: false,
             renames_pools: false,
             skips_blocked_pods: false,
+            states_order: false,
             is_karpenter: false,
             uses_kubeadm: false,
             packaging: |_| Packaging::StaticPods,

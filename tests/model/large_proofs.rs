@@ -154,6 +154,26 @@ fn a_flaw_that_depends_on_the_drain_order_is_found_whichever_node_the_enumerated
 }
 
 #[test]
+fn a_flaw_that_depends_on_the_order_of_the_pools_is_found_and_names_that_condition() {
+    let text = "schema = 1\nstrategy.name = 'eks-managed'\n\
+        cluster = { version = { from = '1.33.4', to = '1.34.2' }, control_plane.hidden = true }\n\
+        node_pool = [{ name = 'first', count = 1, nodes = [{ name = 'a' }] }, \
+            { name = 'second', count = 1, nodes = [{ name = 'b' }] }, { name = 'spare', count = 3, upgrade = false }, \
+            { name = 'clients', count = 1, upgrade = false, runs_apps = false }]\n\
+        [app.web]\nreplicas = 3\npods = ['a', 'a', 'b']\nreadiness = { period = '5s', initial_delay = '120s' }\n\
+        pre_stop = '60s'\ngrace = '90s'\npdb = { max_unavailable = 1 }\n\
+        traffic.users = { from = 'pool:clients', rps = 10 }\n";
+    let outages = |overrides: &[&str]| {
+        let question = ProveOptions { bound: 0.5, ..options("node-power-off") };
+        let found = prove(&parse("order.toml", text, overrides), &question, &mut exec_options(2)).unwrap();
+        let outages = found.risks.flaws.into_iter().filter(|flaw| flaw.id == "total-outage/web");
+        outages.map(|flaw| flaw.worst.overrides).collect::<Vec<_>>()
+    };
+    assert_eq!(outages(&[]), [["cluster.reverse_order=true"]]);
+    assert!(outages(&["cluster.reverse_order=false"]).is_empty());
+}
+
+#[test]
 fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_tested_fix() {
     let keys = ["app.w4.pdb.max_unavailable=3", "app.w4.spread='none'"];
     // With fewer workloads, the flaw also shows without packing.

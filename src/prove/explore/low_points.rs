@@ -23,11 +23,13 @@ const SEEDS: u64 = 16;
 /// The number of seeds for each set of unfavorable conditions, which leave less to chance. An estimate.
 const STRESSED_SEEDS: u64 = 3;
 /// The sets of conditions that are searched, as far as the scenario leaves them open.
-const CONDITIONS: [Stress; 4] = [
+const CONDITIONS: [Stress; 6] = [
     Stress::NONE,
     Stress { packed: true, ..Stress::NONE },
     Stress { slow_start: true, ..Stress::NONE },
     Stress { packed: true, slow_start: true, ..Stress::NONE },
+    Stress { reverse_order: true, ..Stress::NONE },
+    Stress { reverse_order: true, slow_start: true, ..Stress::NONE },
 ];
 /// The most pods of one workload that are targeted. An estimate.
 const MAX_PODS: u32 = 8;

@@ -1,5 +1,6 @@
 //! The order in which nodes are upgraded, and the polling schedules of per-node agents.
 
+use super::arrival::UpgradeGroup;
 use super::plan::{Concurrency, Order, Stage};
 use crate::base::{DynSort, Name, Time};
 use crate::strategy::turn::ActorTurn;
@@ -16,15 +17,25 @@ pub(super) fn reboot_lock_poll_schedule(node: NodeId, stage: &Stage, turn: &Acto
     Some(Poll { phase: Time::ZERO + turn.seen.draw(Purpose::Operator, name, 0).span_below(period), period })
 }
 
-pub(super) fn sort_for_upgrade(nodes: &mut [NodeId], order: Order, cluster_view: &ReportedState<'_>) {
+pub(super) fn sort_for_upgrade(
+    nodes: &mut [NodeId],
+    group: UpgradeGroup,
+    order: Order,
+    cluster_view: &ReportedState<'_>,
+) {
     let label = |node: &NodeId| Name::new(&cluster_view.instance(*node).label);
     match order {
-        Order::List | Order::EmptyFirst => {}
+        Order::List | Order::EmptyFirst | Order::Zones => {}
         Order::Reverse => nodes.reverse(),
         Order::Random => nodes.dyn_sort_by_key(|node| {
             cluster_view.draw(Purpose::Operator, Name::new("order").with(label(node)), 0).bits()
         }),
         Order::Hash => nodes.dyn_sort_by_key(|node| label(node).0),
-        Order::Zones => nodes.dyn_sort_by_key(|node| (cluster_view.instance(*node).zone, *node)),
+    }
+    if cluster_view.store().layout().reverse_order && group != UpgradeGroup::Masters {
+        nodes.reverse();
+    }
+    if order == Order::Zones {
+        nodes.dyn_sort_by_key(|node| cluster_view.instance(*node).zone);
     }
 }

@@ -330,6 +330,9 @@ impl Window {
 fn groups_of_stage(stage: &Stage, cluster_view: &ReportedState<'_>) -> Result<Vec<UpgradeGroup>, String> {
     let mut pools = cluster_view.spec.pools.ids().filter(|pool| cluster_view.spec.pools[*pool].upgrade).collect_vec();
     pools.dyn_sort_by(|one, other| cluster_view.spec.pools[*one].name.cmp(&cluster_view.spec.pools[*other].name));
+    if cluster_view.store().layout().reverse_order {
+        pools.reverse();
+    }
     let workers = pools.iter().map(|pool| UpgradeGroup::Workers(*pool));
     Ok(match &stage.groups {
         Groups::Masters if cluster_view.workers_only => Vec::new(),

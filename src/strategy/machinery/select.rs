@@ -38,7 +38,7 @@ pub(super) fn select_nodes_to_upgrade(
     let cordoned = |node: NodeId| seen.node(node).is_some_and(|object| object.unschedulable);
     let ids = machines.iter().map(|(node, _)| *node);
     let (finished, mut nodes): (Vec<_>, Vec<_>) = ids.partition(|node| is_upgraded(*node, seen.instance(*node)));
-    sort_for_upgrade(&mut nodes, stage.order, seen);
+    sort_for_upgrade(&mut nodes, group, stage.order, seen);
     if let NodeSelection::First(amount) = stage.select {
         nodes.truncate(amount.of(machines.len()).max(1));
     }

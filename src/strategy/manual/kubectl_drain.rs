@@ -29,6 +29,7 @@ pub static KUBECTL_DRAIN: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Any,
     replaces_nodes: false,
+    states_order: true,
     roles: &[
         (Role::DrainTimeout, DRAIN_TIMEOUT.key),
         (Role::EmptyDir, DELETE_EMPTYDIR_DATA.key),

@@ -17,7 +17,7 @@ pub static NONE: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor =
-    Descriptor { platform: Platform::Any, replaces_nodes: false, ..Descriptor::new(&NONE) };
+    Descriptor { platform: Platform::Any, replaces_nodes: false, states_order: true, ..Descriptor::new(&NONE) };
 
 static NO_UPGRADE_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "none",

@@ -16,7 +16,7 @@ pub static PLAN: StrategyEntry = StrategyEntry {
 };
 
 pub(crate) static DESCRIPTOR: Descriptor =
-    Descriptor { platform: Platform::Any, replaces_nodes: false, ..Descriptor::new(&PLAN) };
+    Descriptor { platform: Platform::Any, replaces_nodes: false, states_order: true, ..Descriptor::new(&PLAN) };
 
 static CUSTOM_PLAN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "plan",

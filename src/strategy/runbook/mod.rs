@@ -49,6 +49,7 @@ pub(crate) static RUNBOOK_STRATEGY: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     uses_kubeadm: true,
     replaces_nodes: false,
+    states_order: true,
     roles: &[
         (Role::Workers, "kops_max_unavailable"),
         (Role::Workers, "kops_max_surge"),

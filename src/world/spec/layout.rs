@@ -23,6 +23,8 @@ pub(crate) struct ClusterLayout {
     pub(crate) allows_pending: bool,
     /// Whether each workload's replicas start on as few nodes as its required constraints allow.
     pub(crate) packed: bool,
+    /// Whether node pools and workers are upgraded in reverse order, where the tool does not fix it.
+    pub(crate) reverse_order: bool,
     /// The hidden pool whose machines run the members of external etcd, one each. `None` if etcd is stacked.
     pub(crate) etcd_pool: Option<PoolId>,
 }

@@ -301,7 +301,11 @@ fn group_update(
         node_name: machine.label.clone(),
         has_node_object: cluster_view.node(node).is_some(),
     };
-    let selected = members(false).chain(members(true)).filter(old).map(select).collect_vec();
+    let mut selected = members(false).filter(old).map(select).collect_vec();
+    if cluster_view.store().layout().reverse_order {
+        selected.reverse();
+    }
+    selected.extend(members(true).filter(old).map(select));
     let size = u32::try_from(size).unwrap_or(u32::MAX);
     (!selected.is_empty()).then(|| InstanceGroupUpdate::new(key, name, selected, size, settings))
 }
