@@ -39,7 +39,7 @@ pub(in crate::prove) const FIRST_ROUND_END: u64 = ROUND_STARTS[0] + ROUND.len() 
 #[serde(rename_all = "kebab-case")]
 pub(in crate::prove) enum Condition {
     Plain,
-    /// Replicas share a node, or the nodes are upgraded in reverse order, or both.
+    /// Replicas share a node, and the nodes are upgraded in reverse order.
     Packed,
     PackedAndSlow,
     /// Pods start slowly, and kube-proxy is busy.
@@ -60,16 +60,12 @@ impl Condition {
             None => cases - ROUND.iter().map(|condition| condition.among(cases)).sum::<u64>(),
         }
     }
-}
 
-/// Those of the `open` conditions that a case has. The first packed case keeps the order unless there is nothing to
-/// pack, so that a finding which needs only packing does not name the order.
-fn case_stress(open: Stress, seed: u64) -> Stress {
-    let condition = Condition::of(seed);
-    let packed = matches!(condition, Condition::Packed | Condition::PackedAndSlow);
-    let is_slow = matches!(condition, Condition::Slow | Condition::PackedAndSlow);
-    let reverse_order = condition == Condition::Packed && (!open.packed || seed > FIRST_ROUND_END);
-    open.and(Stress { packed, slow_start: is_slow, busy_proxy: is_slow, reverse_order })
+    const fn stress(self) -> Stress {
+        let packed = matches!(self, Condition::Packed | Condition::PackedAndSlow);
+        let is_slow = matches!(self, Condition::Slow | Condition::PackedAndSlow);
+        Stress { packed, slow_start: is_slow, busy_proxy: is_slow, reverse_order: matches!(self, Condition::Packed) }
+    }
 }
 
 impl fmt::Display for Condition {
@@ -108,18 +104,17 @@ pub(in crate::prove) struct Cases<'s> {
 impl<'s> Cases<'s> {
     pub(in crate::prove) fn new(plain: &'s Scenario) -> Cases<'s> {
         let open = plain.open_stress();
-        let kinds =
-            (1..=ROUND_STARTS[1]).map(|seed| case_stress(open, seed)).filter(|stress| !stress.is_none()).collect_set();
+        let kinds = ROUND.iter().map(|it| open.and(it.stress())).filter(|stress| !stress.is_none()).collect_set();
         Cases { plain, open, stressed: kinds.into_iter().map(|stress| (stress, plain.stressed(stress))).collect_vec() }
     }
 
     pub(in crate::prove) fn stress(&self, seed: u64) -> Stress {
-        case_stress(self.open, seed)
+        self.open.and(Condition::of(seed).stress())
     }
 
     /// Like [`Cases::stress`], without the copies.
     pub(in crate::prove) fn stress_of(plain: &Scenario, seed: u64) -> Stress {
-        case_stress(plain.open_stress(), seed)
+        plain.open_stress().and(Condition::of(seed).stress())
     }
 
     /// The scenario of this case, unless it is the plain one.

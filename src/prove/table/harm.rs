@@ -4,6 +4,7 @@ use super::{Case, Column};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::observe::laws;
 use crate::prove::assess::risk::{HarmMetric, Risk};
+use crate::scenario::stress::Stress;
 use crate::scenario::{ObjectName, Severity};
 use crate::sim::findings::Finding;
 
@@ -105,6 +106,8 @@ pub(in crate::prove) struct Harm {
     pub(super) affects: VecSet<String>,
     /// The case that shows the harm with the fewest conditions.
     pub(in crate::prove) mildest: Case,
+    /// The conditions that all runs with the harm had.
+    pub(super) needs: Stress,
     /// The duration of the harm in each measured run or, under faults, in the worst run. In seconds.
     sizes: Vec<f64>,
 }
@@ -126,6 +129,7 @@ impl Harm {
             violates_pdb: finding.violates_pdb,
             affects: finding.affects.iter().cloned().collect_set(),
             mildest: case,
+            needs: case.stress,
             sizes: Vec::new(),
         }
     }
@@ -172,6 +176,7 @@ impl Harm {
             violates_pdb: false,
             affects: VecSet::new(),
             mildest: Case { stress: risk.example.stress, seed: risk.example.seed },
+            needs: risk.example.stress,
             sizes: vec![risk.worst.harm_s],
         }
     }
@@ -181,6 +186,7 @@ impl Harm {
             *self.hits.entry(column).or_default() += hits;
         }
         self.mildest = self.mildest.min(other.mildest);
+        self.needs = self.needs.and(other.needs);
         self.violates_pdb |= other.violates_pdb;
         self.affects.extend(other.affects);
         self.sizes.extend(other.sizes);

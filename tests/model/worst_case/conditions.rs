@@ -130,6 +130,14 @@ fn the_reverse_order_of_the_nodes_is_tried_unless_the_scenario_rules_it_out() {
 }
 
 #[test]
+fn the_shortest_search_tries_the_reverse_order_even_if_another_workload_can_be_packed() {
+    let scenario = parse("order.toml", SAFE_IN_LISTED_ORDER, &["app.other={replicas = 2, pdb.max_unavailable = 1}"]);
+    let outcome = scenario.search_runs(3).expect("a search");
+    assert_eq!(outcome.verdict, Verdict::Refuted);
+    assert_eq!(outcome.overrides, ["cluster.placement=packed", "cluster.reverse_order=true"]);
+}
+
+#[test]
 fn a_stated_placement_is_the_only_one_tried() {
     let stated = imported(&web(2, 5, ""), "gke-surge", &["app.web.start_up=10s", "cluster.placement=scheduler"]);
     assert_eq!(stated.search_runs(3).expect("a search").verdict, Verdict::Holds);
