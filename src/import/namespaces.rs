@@ -1,8 +1,8 @@
 //! Objects without `metadata.namespace`. They get one only when they are applied, so a reference between such an object
 //! and one that has a namespace may resolve in the cluster although it does not in the manifests.
 
-use crate::base::{Collect, VecMap, VecSet};
-use crate::import::apps::network::routes::collect_backend_names;
+use crate::base::{Collect, VecMap};
+use crate::import::apps::network::routes::backend_names;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Definition, FlattenedObjects, Labels, Object, is_workload_kind, labels_at};
@@ -124,10 +124,7 @@ fn references<'a>(object: &Object<'a>) -> Vec<(Option<&'a str>, Target<'a>)> {
     } else if matches!(object.kind, Kind::Quota | Kind::LimitRange) {
         found.push((own, Target::Pods(Selector::default())));
     } else if matches!(object.kind, Kind::Ingress | Kind::Route) {
-        let mut backends = VecSet::new();
-        if let Some(spec) = yaml.field("spec") {
-            collect_backend_names(spec, own.unwrap_or_default(), &mut backends);
-        }
+        let backends = backend_names(object, own.unwrap_or_default());
         let given = |namespace: &'a str| Some(namespace).filter(|it| !it.is_empty());
         found.extend(backends.into_iter().map(|(namespace, name)| (given(namespace), Target::Named("Service", name))));
     } else if object.kind == Kind::WebhookConfig {

@@ -81,7 +81,8 @@ pub(super) const SERVICE_ANNOTATION_RULES: FieldRuleSet = &[
     rule_for_keys_with_prefix("service.beta.kubernetes.io/azure-*", AZURE_LB_ANNOTATION_RULES),
     rule_for_keys_with_prefix("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
     simulated_fields_rule(
-        "*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs",
+        "*cloud.google.com/backend-config *.io/load-balancer-type *.com/load-balancer-type *.com/l4-rbs \
+         cloud.google.com/neg",
     ),
     harmless_fields(
         "service.kubernetes.io/topology-mode service.kubernetes.io/topology-aware-hints",
@@ -139,11 +140,10 @@ const AZURE_LB_ANNOTATION_RULES: FieldRuleSet = &[
 
 const ALB_ANNOTATION_RULES: FieldRuleSet = &[
     simulated_fields_rule(
-        "healthcheck-interval-seconds healthcheck-timeout-seconds healthy-threshold-count target-group-attributes \
-         target-type unhealthy-threshold-count",
+        "actions.* healthcheck-interval-seconds healthcheck-timeout-seconds healthy-threshold-count \
+         target-group-attributes target-type unhealthy-threshold-count",
     ),
     harmless_fields("healthcheck-* success-codes", "the simulated health check passes whenever its target can serve"),
-    harmless_fields("actions.*", "Services that only an action forwards to get no requests through this load balancer"),
     unsupported_risky_fields(
         "target-node-labels",
         "only some nodes are targets, and a drain can remove all of them",

@@ -212,11 +212,8 @@ const SERVICE_SPEC_FIELD_RULES: FieldRuleSet = &[
             irrelevant_fields("appProtocol nodePort protocol", "all ports share endpoints"),
         ],
     ),
-    harmless_fields(
-        "clusterIP",
-        "only gRPC clients that name this headless Service are simulated as keeping pod addresses",
-    )
-    .report_only_when(is_headless),
+    harmless_fields("clusterIP", "how long the clients of this headless Service keep pod addresses is assumed")
+        .report_only_when(is_headless),
     harmless_fields(
         "sessionAffinity",
         "to approximate clients that stay on one pod, set `connections = \"keep-alive\"`",

@@ -3,12 +3,12 @@
 use super::change::BalancerChange;
 use super::edit::{Edit, FieldPath};
 use super::planner::{PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
-use crate::base::{Collect, VecSet};
+use crate::base::Collect;
 use crate::import::apps::network::balancers::{
     ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
     AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, find_gke_backend_config,
 };
-use crate::import::apps::network::routes::collect_backend_names;
+use crate::import::apps::network::routes::backend_names;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::Origin;
@@ -83,11 +83,10 @@ impl<'a> PatchPlanner<'_, 'a> {
         let origin = subject.app.table.find_line_by_key("service").map(|row| &row.origin);
         let mut backends = Vec::new();
         for ingress in self.objects_of_kind(Kind::Ingress, subject.app.object.namespace) {
-            let mut names = VecSet::new();
-            let creates_balancer = origin == Some(&Origin::Taken(ingress.yaml.location()));
-            if creates_balancer && let Some(spec) = ingress.yaml.field("spec") {
-                collect_backend_names(spec, ingress.namespace, &mut names);
+            if origin != Some(&Origin::Taken(ingress.yaml.location())) {
+                continue;
             }
+            let names = backend_names(ingress, ingress.namespace);
             let routed = services.clone().filter(|it| names.contains(&(it.object.namespace, it.object.name)));
             backends.extend(routed.map(|service| BalancerBackend { service: service.object, ingress: Some(*ingress) }));
         }

@@ -1,6 +1,7 @@
 //! Finds Ingresses and routes that name a port which their backend Service does not have.
 
 use super::problem::Problem;
+use crate::import::apps::network::alb_actions::ACTION_PORT;
 use crate::import::apps::network::routes::backends;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -17,8 +18,9 @@ pub(super) fn check(route: &Object<'_>, index: &ObjectIndex<'_>) -> Option<Probl
     } else {
         return None;
     };
-    let (name, port) = backends(route).into_iter().find_map(|((namespace, name), port)| {
-        let (service, port) = (index.get_in_group("", "Service", namespace, name)?.yaml, port?);
+    let (name, port) = backends(route, route.namespace).into_iter().find_map(|((namespace, name), port)| {
+        let service = index.get_in_group("", "Service", namespace, name)?.yaml;
+        let port = port.filter(|port| *port != ACTION_PORT)?;
         let is_named = |at: YamlRef<'_>| keys.iter().any(|key| at.text_at(key) == Some(port));
         let is_alias = service.text_at("spec.type") == Some("ExternalName");
         let mut ports = service.items_at("spec.ports").peekable();

@@ -139,7 +139,7 @@ fn an_nginx_that_resolves_a_headless_service_only_once_is_a_gap() {
 
 /// The Deployment `web` on port 8080, with a live pod at 10.0.0.7 and fd00::7.
 fn web_with_pod_address(pod_spec: &str) -> String {
-    let containers = "containers: [{name: web, ports: [{containerPort: 8080}]}]";
+    let containers = "containers: [{name: web, ports: [{name: http, containerPort: 8080}]}]";
     let status = "status: {phase: Running, podIP: 10.0.0.7, podIPs: [{ip: 10.0.0.7}, {ip: 'fd00::7'}]}";
     let pod = format!("spec: {{{pod_spec}{containers}}}, {status}");
     deployment_yaml(containers, "") + &flow_style_manifest("v1", "Pod", "name: web-1, labels: {app: web}", &pod)
@@ -152,20 +152,33 @@ fn a_client_that_is_configured_with_a_pods_address_is_a_gap() {
         let caller = deployment_yaml(&container, "").replace("web", "caller");
         unsimulated_input_ids(&import_yaml_text(&(web_with_pod_address(pod_spec) + &caller)))
     };
-    for value in ["10.0.0.7", "http://10.0.0.7:80/1", "a:1,10.0.0.7:80", "redis://u:p@10.0.0.7:1/a", "[fd00::7]:80"] {
+    for value in [
+        "10.0.0.7",
+        "http://10.0.0.7/1",
+        "a:1,10.0.0.7:80",
+        "redis://u:p@10.0.0.7:6379/0",
+        "[fd00::7]:80",
+        "10-0-0-7.default.pod.cluster.local",
+    ] {
         assert_eq!(gaps("", value), ["field:default/caller:podIP"], "{value}");
         assert_eq!(gaps("hostNetwork: true, ", value), [""; 0], "{value}");
     }
-    for value in ["10.0.0.70", "110.0.0.7:80", "10.0.0.7/24"] {
+    for value in ["10.0.0.70", "110.0.0.7:80", "10.0.0.7/24", "ip-10-0-0-7.ec2.internal"] {
         assert_eq!(gaps("", value), [""; 0], "{value}");
     }
-    let nginx = flow_style_manifest("v1", "ConfigMap", "name: proxy", "data: {a.conf: 'proxy_pass http://10.0.0.7;'}");
-    assert_unsimulated(&(web_with_pod_address("") + &nginx), &["field:default/proxy:podIP"]);
+    let map = flow_style_manifest("v1", "ConfigMap", "name: files", "data: {a.conf: 'proxy_pass http://10.0.0.7;'}");
+    let with =
+        |pod_spec: &str| web_with_pod_address("") + &map + &deployment_yaml(pod_spec, "").replace("web", "caller");
+    for pod_spec in ["volumes: [{name: a, configMap: {name: files}}]", "hostAliases: [{ip: 10.0.0.7, hostnames: [a]}]"]
+    {
+        assert_unsimulated(&with(pod_spec), &["field:default/caller:podIP"]);
+    }
+    assert_unsimulated(&with(""), &[]);
 }
 
 #[test]
 fn a_service_without_a_selector_is_a_gap_if_its_endpoints_may_be_pods() {
-    let gaps = |port: u16, others: &str| {
+    let gaps = |port: &str, others: &str| {
         let spec = format!("spec: {{ports: [{{port: 80, targetPort: {port}}}]}}");
         let service = flow_style_manifest("v1", "Service", "name: manual", &spec);
         unsimulated_input_ids(&import_yaml_text(&(web_with_pod_address("") + &service + others)))
@@ -176,10 +189,11 @@ fn a_service_without_a_selector_is_a_gap_if_its_endpoints_may_be_pods() {
         flow_style_manifest("discovery.k8s.io/v1", "EndpointSlice", metadata, &endpoints)
     };
     let endpoints = flow_style_manifest("v1", "Endpoints", "name: manual", "subsets: [{addresses: [{ip: 10.0.0.7}]}]");
-    for (port, others) in [(1, slice("10.0.0.7")), (1, endpoints), (8080, String::new())] {
+    for (port, others) in [("1", slice("10.0.0.7")), ("1", endpoints), ("8080", String::new()), ("http", String::new())]
+    {
         assert_eq!(gaps(port, &others), ["field:default/manual:selector"], "{port} {others}");
     }
-    for (port, others) in [(8080, slice("192.0.2.1")), (8080, service_yaml("")), (5432, String::new())] {
+    for (port, others) in [("8080", slice("192.0.2.1")), ("8080", service_yaml("")), ("5432", String::new())] {
         assert_eq!(gaps(port, &others), [""; 0], "{port} {others}");
     }
 }
@@ -249,6 +263,103 @@ fn of_two_load_balancers_the_one_with_local_traffic_policy_is_simulated() {
     let local = service_yaml(", type: LoadBalancer, externalTrafficPolicy: Local").replace("{name: web}", "{name: z}");
     let text = deployment_yaml("", "") + &service_yaml(", type: LoadBalancer") + &local;
     assert_web_value(&text, "load_balancer.external_traffic_policy", "\"Local\"");
+}
+
+const AWS_LB: &str = "service.beta.kubernetes.io/aws-load-balancer";
+
+fn annotated_service(name: &str, annotations: &str, spec: &str) -> String {
+    service_yaml(spec).replace("{name: web}", &format!("{{name: {name}, annotations: {{{annotations}}}}}"))
+}
+
+fn alb_ingress(annotations: &str, backend: &str) -> String {
+    let spec = format!("spec: {{ingressClassName: alb, defaultBackend: {{service: {backend}}}}}");
+    flow_style_manifest("networking.k8s.io/v1", "Ingress", &format!("name: i, annotations: {{{annotations}}}"), &spec)
+}
+
+#[test]
+fn a_second_load_balancer_with_different_settings_is_a_gap() {
+    let balancer = |name: &str, annotations: &str| annotated_service(name, annotations, ", type: LoadBalancer");
+    let classic = balancer("web", &format!("{AWS_LB}-internal: 'true'"));
+    let draining = balancer("other", &format!("{AWS_LB}-connection-draining-enabled: 'true'"));
+    let nlb = balancer("other", &format!("{AWS_LB}-type: nlb"));
+    let alb = alb_ingress("alb.ingress.kubernetes.io/target-type: ip", "{name: web}");
+    for others in
+        [classic.clone() + &draining, classic.clone() + &nlb, classic.clone() + &alb, balancer("web", "") + &alb]
+    {
+        assert_unsimulated(&(deployment_yaml("", "") + &others), &["field:default/web:load-balancers"]);
+    }
+    let same = balancer("other", &format!("{AWS_LB}-internal: 'false'"));
+    let unidentified = alb_ingress("", "{name: web}").replace("alb", "other");
+    for others in [classic.clone() + &same, classic + &unidentified, balancer("web", "") + &unidentified] {
+        assert_unsimulated(&(deployment_yaml("", "") + &others), &[]);
+    }
+}
+
+#[test]
+fn a_service_that_an_alb_action_forwards_to_is_behind_the_alb() {
+    let with = |name: &str, action: &str| {
+        let annotation = format!("alb.ingress.kubernetes.io/actions.split: '{action}'");
+        let backend = format!("{{name: {name}, port: {{name: use-annotation}}}}");
+        deployment_yaml("", "") + &service_yaml("") + &alb_ingress(&annotation, &backend)
+    };
+    let forward = r#"{"type": "forward", "forwardConfig": {"targetGroups": [{"serviceName": "web", "weight": 9}]}}"#;
+    let capitalized = r#"{"Type": "forward", "ForwardConfig": {"TargetGroups": [{"ServiceName": "web"}]}}"#;
+    for manifests in [with("split", forward), with("split", capitalized), with("web", forward)] {
+        assert_web_value(&manifests, "load_balancer.preset", "\"alb-ip\"");
+    }
+    for manifests in [with("split", &forward.replace('9', "0")), with("split", r#"{"type": "redirect"}"#)] {
+        assert_web_value(&manifests, "load_balancer.preset", "unset");
+        assert_unsimulated(&manifests, &[]);
+    }
+    assert_unsimulated(&with("split", &forward.replace("web", "gone")), &["no-pods:default/gone"]);
+    assert_unsimulated(&with("split", &forward.replace('9', "9,")), &["field:default/i:actions"]);
+}
+
+#[test]
+fn a_standalone_neg_puts_a_load_balancer_in_front_of_the_pods() {
+    let with = |value: &str| {
+        deployment_yaml("", "") + &annotated_service("web", &format!("cloud.google.com/neg: '{value}'"), "")
+    };
+    assert_web_value(&with(r#"{"exposed_ports": {"80": {}}}"#), "load_balancer.preset", "\"google-http\"");
+    let standalone = with(r#"{"exposed_ports": {"80": {}}}"#);
+    assert!(is_web_key_assumed(&import_yaml_text(&standalone), "load_balancer.preset"));
+    let config = flow_style_manifest(
+        "cloud.google.com/v1",
+        "BackendConfig",
+        "name: c",
+        "spec: {connectionDraining: {drainingTimeoutSec: 60}}",
+    );
+    let draining = annotated_service("other", r#"cloud.google.com/backend-config: '{"default": "c"}'"#, "");
+    let ingress = alb_ingress("", "{name: other}").replace("alb", "gce");
+    assert_unsimulated(&(standalone + &config + &draining + &ingress), &["field:default/web:load-balancers"]);
+    for value in [r#"{"ingress": true}"#, r#"{"exposed_ports": {}}"#] {
+        assert_web_value(&with(value), "load_balancer.preset", "unset");
+    }
+}
+
+#[test]
+fn a_setting_that_limits_the_retries_of_nginx_is_a_gap() {
+    let controller = deployment_yaml("containers: [{name: a, image: ingress-nginx/controller}]", "");
+    let workloads =
+        controller.replace("web", "ingress-nginx-controller") + &deployment_yaml("", "") + &service_yaml("");
+    let ingress = |annotations: &str| alb_ingress(annotations, "{name: web}");
+    for (key, value, is_gap) in [
+        ("proxy-next-upstream", "off", true),
+        ("proxy-next-upstream", "error timeout http_502", false),
+        ("proxy-next-upstream-tries", "1", true),
+        ("proxy-next-upstream-tries", "0", false),
+        ("proxy-next-upstream-timeout", "2", true),
+        ("server-snippet", "proxy_next_upstream off;", true),
+        ("server-snippet", "gzip on;", false),
+    ] {
+        let expected = |name: &str| Vec::from_iter(is_gap.then(|| format!("field:default/{name}:{key}")));
+        let gaps = |objects: String| unsimulated_input_ids(&import_yaml_text(&(workloads.clone() + &objects)));
+        let annotated = ingress(&format!("nginx.ingress.kubernetes.io/{key}: '{value}'"));
+        assert_eq!(gaps(annotated.replace("alb", "nginx")), expected("i"), "{value}");
+        assert_eq!(gaps(annotated), [""; 0], "an ALB ignores {key}");
+        let map = flow_style_manifest("v1", "ConfigMap", "name: nginx", &format!("data: {{{key}: '{value}'}}"));
+        assert_eq!(gaps(ingress("").replace("alb", "nginx") + &map), expected("nginx"), "{value}");
+    }
 }
 
 #[test]

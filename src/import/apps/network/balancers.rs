@@ -6,11 +6,12 @@
 use super::aws_controller::{AUTO_MODE_GATE_LABEL, AwsController, CONTROLLER_GATE_LABEL, TargetType};
 use super::clouds::Cloud;
 use super::services::Service;
+use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::UnsimulatedInput;
-use crate::import::output::tables::{LineValue, Origin, ScenarioTable, ValueWithOrigin, toml_seconds};
+use crate::import::output::tables::{LineValue, Origin, ScenarioTable, TomlLine, ValueWithOrigin, toml_seconds};
 use crate::import::syntax::tree::{Location, YamlRef};
 
 pub(crate) const AWS_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/aws-load-balancer-";
@@ -65,6 +66,8 @@ pub(crate) struct LoadBalancer {
     is_auto_mode: bool,
     /// The location of the Service or route that creates the load balancer.
     location: Location,
+    /// The display name of that Service or route. Empty if the load balancer is only assumed to exist.
+    source: String,
     /// The TOML lines that the load balancer adds to the workload's scenario table.
     table: ScenarioTable,
 }
@@ -75,7 +78,11 @@ impl LoadBalancer {
         let service = if targets == BalancerTargetType::Unknown { origin.clone() } else { Origin::Taken(location) };
         table.add_line("service", "LoadBalancer", service);
         table.add_line("load_balancer.preset", preset, origin);
-        Self { preset, targets, is_auto_mode: false, location, table }
+        Self { preset, targets, is_auto_mode: false, location, source: String::new(), table }
+    }
+
+    pub(crate) fn created_by(self, source: &Object<'_>) -> Self {
+        Self { source: source.display_name(), ..self }
     }
 
     pub(crate) fn assumed_of_unknown_type(reason: &str, source_location: Location) -> Self {
@@ -175,7 +182,8 @@ impl LoadBalancer {
         let location = service.object.yaml.location_of("spec.type");
         table.add_from_input("service", "LoadBalancer", location);
         let targets = BalancerTargetType::Nodes;
-        let mut balancer = Self { preset: "l2_announcement", targets, is_auto_mode: false, location, table };
+        let mut balancer =
+            Self { preset: "l2_announcement", targets, is_auto_mode: false, location, source: String::new(), table };
         balancer.apply_traffic_policy(service);
         balancer
     }
@@ -272,6 +280,35 @@ impl LoadBalancer {
         balancer
     }
 
+    /// The load balancer in front of a Service's standalone network endpoint groups (NEGs), if it has any. Source:
+    /// kubernetes/ingress-gce `pkg/annotations/service.go`, `NEGExposed`.
+    pub(crate) fn for_standalone_neg(service: &Object<'_>) -> Option<Self> {
+        let at = service.yaml.get("metadata.annotations")?.field("cloud.google.com/neg")?;
+        let value: serde_json::Value = serde_json::from_str(at.text()?).ok()?;
+        if value.get("exposed_ports")?.as_object()?.is_empty() {
+            return None;
+        }
+        let origin = Origin::assumed("the load balancer of this standalone NEG is not in the input");
+        Some(Self::new("google-http", BalancerTargetType::Pods, origin, at.location()))
+    }
+
+    /// Orders load balancers by how likely they are to drop requests.
+    fn risk(&self) -> (BalancerTargetType, bool, bool) {
+        let is_local = self.table.has_key("load_balancer.external_traffic_policy");
+        (self.targets, is_local, self.table.has_key("cloud_balancer"))
+    }
+
+    /// Whether a run with this load balancer also stands for `other`. An unidentified one behind a route or a NodePort
+    /// adds no failure, and one of a Service is an assumption that only another unidentified one has too.
+    fn covers(&self, other: &LoadBalancer) -> bool {
+        let has_line =
+            |line: &TomlLine| self.table.find_line_by_key(&line.key).is_some_and(|it| it.value == line.value);
+        let is_same = self.table.lines.len() == other.table.lines.len() && other.table.lines.iter().all(has_line);
+        is_same && self.is_auto_mode == other.is_auto_mode
+            || self.targets == BalancerTargetType::Unknown
+            || other.risk() == (BalancerTargetType::Unknown, false, false)
+    }
+
     fn set_setting_from_manifest(&mut self, key: &str, value: impl Into<LineValue>, location: Location) {
         self.table.replace_line(&format!("load_balancer.{key}"), value, Origin::Taken(location));
     }
@@ -350,11 +387,10 @@ impl LoadBalancer {
 }
 
 /// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to
-/// drop requests.
+/// drop requests. Any other with different settings is a gap.
 pub(crate) fn write_load_balancer(app: &mut App<'_>, balancers: &[LoadBalancer], lookup: &ObjectIndex<'_>) {
-    let demands =
-        |it: &&LoadBalancer| std::cmp::Reverse((it.targets, it.table.has_key("load_balancer.external_traffic_policy")));
-    let Some(mut chosen) = balancers.iter().min_by_key(demands).cloned() else { return };
+    let Some(mut chosen) = balancers.iter().min_by_key(|it| std::cmp::Reverse(it.risk())).cloned() else { return };
+    app.table.unsimulated_inputs.extend(other_balancers_gap(&app.object, &chosen, balancers));
     app.gate_label = match chosen.preset {
         "nlb-ip" | "alb-ip" if chosen.is_auto_mode => Some(AUTO_MODE_GATE_LABEL),
         "nlb-ip" | "alb-ip" => Some(CONTROLLER_GATE_LABEL),
@@ -364,15 +400,23 @@ pub(crate) fn write_load_balancer(app: &mut App<'_>, balancers: &[LoadBalancer],
     if let Some(at) = find_aws_readiness_gate(app, lookup) {
         chosen.set_setting_from_manifest("readiness_gate", true, at.location());
     }
-    let mut identified = balancers.iter().filter(|it| it.targets != BalancerTargetType::Unknown);
-    if let Some(other) = identified.find(|it| it.preset != chosen.preset) {
-        let reason =
-            format!("only the workload's `{}` load balancer is simulated, not its `{}`", chosen.preset, other.preset);
-        app.table.add_unsupported_field("second load balancer", reason, other.location);
-    }
     app.table.lines.append(&mut chosen.table.lines);
     app.table.unsupported_fields.append(&mut chosen.table.unsupported_fields);
     app.table.unsimulated_inputs.extend(balancers.iter().flat_map(|it| &it.table.unsimulated_inputs).cloned());
+}
+
+fn other_balancers_gap(workload: &Object<'_>, chosen: &LoadBalancer, all: &[LoadBalancer]) -> Option<UnsimulatedInput> {
+    let others = all.iter().filter(|other| !chosen.covers(other)).collect_vec();
+    let location = others.first()?.location;
+    let sources = others.iter().map(|other| other.source.as_str()).collect_vec();
+    let message = format!(
+        "{} has load balancers with different settings; that of {} is simulated, but not that of {}",
+        workload.display_name(),
+        chosen.source,
+        sources.join(" or ")
+    );
+    let fix = format!("run again without {}, and accept this gap if that also holds", chosen.source);
+    Some(UnsimulatedInput::for_unsupported_field("load-balancers", workload, message, &fix).with_location(location))
 }
 
 /// The gap for a NodePort Service with `externalTrafficPolicy: Local`. Only a LoadBalancer Service gets a

@@ -10,14 +10,14 @@ use super::clouds::Cloud;
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
 use super::services::{PortPurpose, Service};
-use super::{addons, calls, client_exemptions, pod_addresses, static_upstreams, unexposed_ports};
+use super::{addons, calls, client_exemptions, nginx_retries, pod_addresses, static_upstreams, unexposed_ports};
 use crate::base::{Collect, VecMap};
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{LineValue, ScenarioTable, ValueWithOrigin, toml_table};
+use crate::import::output::{UniqueNameAllocator, UnsimulatedInput};
 use crate::import::profiles::ProductProfiles;
 
 /// The assumed requests per second of a group of simulated clients. The rate affects how many requests fail, but not
@@ -82,8 +82,9 @@ impl TrafficSources {
             || self.proxy_workload.is_some()
     }
 
-    fn add_load_balancer(&mut self, balancer: LoadBalancer, service: &Service<'_>) {
-        self.balancers.push(balancer);
+    /// `source` is the Service or route that creates the load balancer.
+    fn add_load_balancer(&mut self, balancer: LoadBalancer, source: &Object<'_>, service: &Service<'_>) {
+        self.balancers.push(balancer.created_by(source));
         self.external_rps = self.external_rps.max(Some(rps_per_workload(service)));
     }
 }
@@ -102,9 +103,12 @@ pub(crate) fn import_traffic<'a>(
     let chooser = LoadBalancerResolver { context, announcers, aws };
     let resolver =
         RouteResolver { object_index: lookup, proxies: ProxyWorkloads::new(apps, profiles), profiles, cloud };
-    for route in resolver.resolve_routes(context.objects, services, cluster) {
-        add_clients_for_route(&route, apps, &chooser, &mut entries);
+    let routes = resolver.resolve_routes(context.objects, services, cluster);
+    for route in &routes {
+        add_clients_for_route(route, apps, &chooser, &mut entries);
     }
+    cluster.unsimulated_inputs.extend(retry_gaps(&routes, apps));
+    add_standalone_negs(apps, services, &routes, &mut entries);
     for ((caller, called), path) in calls::find_caller_callee_pairs(apps, services, lookup) {
         entries[called].callers.push((apps[caller].name.clone(), path));
     }
@@ -121,9 +125,9 @@ pub(crate) fn import_traffic<'a>(
             own.internal_addressing = Some(own.internal_addressing.map_or(addressing, |other| other.min(addressing)));
             match service_type {
                 "ClusterIP" if !own.has_clients() => own.internal_rps = Some(rps_per_workload(service)),
-                "LoadBalancer" => own.add_load_balancer(chooser.load_balancer_for(service), service),
+                "LoadBalancer" => own.add_load_balancer(chooser.load_balancer_for(service), &service.object, service),
                 "NodePort" if !own.has_external_clients() => {
-                    own.add_load_balancer(chooser.load_balancer_for(service), service)
+                    own.add_load_balancer(chooser.load_balancer_for(service), &service.object, service)
                 }
                 _ => {}
             }
@@ -144,6 +148,41 @@ pub(crate) fn import_traffic<'a>(
     let needs_pool = entries.iter().any(|own| own.internal_rps.is_some());
     apps.iter_mut().zip(entries).for_each(|(app, own)| write_client_traffic(app, own, context));
     needs_pool
+}
+
+/// One gap for each Ingress that limits the retries of the nginx that serves it.
+fn retry_gaps(routes: &[ExternalRoute<'_, '_>], apps: &[App<'_>]) -> Vec<UnsimulatedInput> {
+    let mut gaps = Vec::new();
+    for route in routes {
+        if let RouteFrontend::Proxy(proxy) = route.frontend
+            && proxy.is_nginx()
+        {
+            gaps.extend(nginx_retries::ingress_gap(&route.object, &apps[proxy.app_index]));
+        }
+    }
+    gaps.dedup();
+    gaps
+}
+
+/// Adds the load balancers of standalone NEGs. The backend of a route that a GKE Gateway may serve gets none, because
+/// its NEG is taken to be the Gateway's.
+fn add_standalone_negs(
+    apps: &[App<'_>],
+    services: &[Service<'_>],
+    routes: &[ExternalRoute<'_, '_>],
+    entries: &mut [TrafficSources],
+) {
+    let may_be_gke_gateway = |route: &&ExternalRoute<'_, '_>| {
+        route.object.kind_name == "HTTPRoute"
+            && matches!(route.frontend, RouteFrontend::GoogleHttp | RouteFrontend::Unknown)
+    };
+    let behind_gateway = routes.iter().filter(may_be_gke_gateway).map(|it| it.backend.object.identity()).collect_set();
+    for service in services.iter().filter(|service| !behind_gateway.contains(&service.object.identity())) {
+        let Some(balancer) = LoadBalancer::for_standalone_neg(&service.object) else { continue };
+        for &index in service.apps.iter().filter(|index| live::has_ready_pod(&apps[**index])) {
+            entries[index].add_load_balancer(balancer.clone(), &service.object, service);
+        }
+    }
 }
 
 /// Adds simulated clients to each server that has neither clients nor a Service.
@@ -217,7 +256,7 @@ fn add_clients_for_route(
                 LoadBalancer::assumed_of_unknown_type(&reason, object.yaml.location())
             }
         };
-        traffic_sources[index].add_load_balancer(balancer, backend);
+        traffic_sources[index].add_load_balancer(balancer, object, backend);
     }
 }
 

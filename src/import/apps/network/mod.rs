@@ -1,6 +1,7 @@
 //! How requests reach a workload: Services, routes, proxies, load balancers and the simulated clients.
 
 pub(crate) mod addons;
+pub(crate) mod alb_actions;
 pub(crate) mod announcements;
 mod aws_controller;
 pub(crate) mod balancers;
@@ -9,6 +10,7 @@ pub(crate) mod client_exemptions;
 pub(crate) mod clients;
 pub(crate) mod clouds;
 pub(crate) mod gateways;
+mod nginx_retries;
 mod pod_addresses;
 pub(crate) mod podless_services;
 pub(crate) mod routers;

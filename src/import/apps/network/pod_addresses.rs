@@ -3,7 +3,6 @@
 use std::net::IpAddr;
 
 use super::calls::env_and_args;
-use super::static_upstreams::static_addresses_in;
 use super::unexposed_ports::readiness_port;
 use crate::base::{Collect, VecMap};
 use crate::import::apps::App;
@@ -37,7 +36,7 @@ impl<'c, 'a> PodAddresses<'c, 'a> {
     }
 }
 
-/// One gap for each workload, nginx configuration and Service that depends on the address of a pod.
+/// One gap for each workload and Service that depends on the address of a pod.
 pub(super) fn gaps<'a>(objects: &[Object<'a>], apps: &[App<'a>], lookup: &ObjectIndex<'a>) -> Vec<UnsimulatedInput> {
     let pods = PodAddresses::new(apps);
     if pods.0.is_empty() {
@@ -45,11 +44,7 @@ pub(super) fn gaps<'a>(objects: &[Object<'a>], apps: &[App<'a>], lookup: &Object
     }
     let mut gaps = Vec::new();
     for app in apps {
-        let values = env_and_args(app, lookup).into_iter().map(|(_, value)| value);
-        gaps.extend(pods.find(values).map(|called| configured_gap(&app.object, called)));
-    }
-    for map in objects.iter().filter(|object| object.kind == Kind::ConfigMap) {
-        gaps.extend(pods.find(static_addresses_in(map)).map(|called| configured_gap(map, called)));
+        gaps.extend(pods.find(configuration(app, lookup)).map(|called| configured_gap(&app.object, called)));
     }
     for service in objects.iter().filter(|object| has_manual_endpoints(object)) {
         let backend = match listed_endpoints(service, lookup) {
@@ -59,6 +54,19 @@ pub(super) fn gaps<'a>(objects: &[Object<'a>], apps: &[App<'a>], lookup: &Object
         gaps.extend(backend.map(|app| selectorless_gap(service, app)));
     }
     gaps
+}
+
+/// The workload's environment, arguments and host aliases, and the files of the ConfigMaps that it mounts.
+fn configuration<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<&'a str> {
+    let mut texts = env_and_args(app, lookup).into_iter().map(|(_, value)| value).collect_vec();
+    texts.extend(app.pod_spec.items_at("hostAliases").filter_map(|alias| alias.text_at("ip")));
+    let volumes = app.pod_spec.items_at("volumes");
+    let projected = volumes.clone().flat_map(|volume| volume.items_at("projected.sources"));
+    let names = volumes.chain(projected).filter_map(|source| source.text_at("configMap.name"));
+    for map in names.filter_map(|name| lookup.get("ConfigMap", app.object.namespace, name)) {
+        texts.extend(map.yaml.entries_at("data").filter_map(|(_, file)| file.text()));
+    }
+    texts
 }
 
 fn configured_gap(caller: &Object<'_>, called: &App<'_>) -> UnsimulatedInput {
@@ -76,7 +84,7 @@ fn selectorless_gap(service: &Object<'_>, backend: &App<'_>) -> UnsimulatedInput
         service.display_name(),
         backend.object.display_name()
     );
-    let fix = "add a selector, or accept the gap if a controller maintains the endpoints or they are not these pods";
+    let fix = "accept this gap if a controller maintains the endpoints or they are other hosts; else add a selector";
     UnsimulatedInput::for_unsupported_field("selector", service, message, fix)
 }
 
@@ -85,19 +93,21 @@ fn pod_ips<'a>(pod: &Object<'a>) -> impl Iterator<Item = IpAddr> + use<'a> {
     all_families.chain(pod.yaml.text_at("status.podIP")).filter_map(|text| text.parse().ok())
 }
 
-/// The IP addresses in a URL, a flag or a list of hosts. An address range has none.
+/// The IP addresses in `text`, including those in the DNS names of pods, such as `10-0-0-7.shop.pod`.
 fn ips_in(text: &str) -> impl Iterator<Item = IpAddr> {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | ':' | '/'));
-    words.filter_map(|word| {
-        let (host, path) = match word.split_once("://") {
-            Some((_, url)) => (url.split('/').next()?, None),
-            None => word.split_once('/').map_or((word, None), |(host, path)| (host, Some(path))),
-        };
-        if path.is_some_and(|prefix_length| prefix_length.parse::<u8>().is_ok()) {
-            return None;
-        }
-        host.parse().ok().or_else(|| host.split(':').find_map(|part| part.parse().ok()))
-    })
+    let labels = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '-');
+    let named = labels.filter(|label| label.contains('-')).filter_map(|label| label.replace('-', ".").parse().ok());
+    words.filter_map(host_ip).chain(named)
+}
+
+/// The address in `HOST`, `HOST:PORT` or a URL. `None` for an address range.
+fn host_ip(word: &str) -> Option<IpAddr> {
+    let is_range = |(start, length): (&str, &str)| start.parse::<IpAddr>().is_ok() && length.parse::<u8>().is_ok();
+    if word.split_once('/').is_some_and(is_range) {
+        return None;
+    }
+    word.parse().ok().or_else(|| word.split([':', '/']).find_map(|part| part.parse().ok()))
 }
 
 fn has_manual_endpoints(object: &Object<'_>) -> bool {
@@ -128,7 +138,8 @@ fn may_be_endpoint(app: &App<'_>, service: &Object<'_>) -> bool {
         let mut ports = service.yaml.items_at("spec.ports");
         ports.any(|it| it.text_at("targetPort").or(it.text_at("port")) == port.text())
     };
-    let declared = app.containers().flat_map(|it| it.items_at("ports")).filter_map(|it| it.field("containerPort"));
+    let ports = app.containers().flat_map(|container| container.items_at("ports"));
+    let declared = ports.flat_map(|port| [port.field("containerPort"), port.field("name")]).flatten();
     app.object.namespace == service.namespace
         && !app.has_service
         && app.pods.iter().any(|pod| !pod.yaml.is_true_at("spec.hostNetwork"))

@@ -2,6 +2,7 @@
 
 use super::client_exemptions;
 use super::gateways::Gateway;
+use super::nginx_retries;
 use crate::import::apps::lifecycle::mesh;
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, is_mesh_proxy};
@@ -65,6 +66,10 @@ pub(crate) struct ProxyWorkload {
 }
 
 impl ProxyWorkload {
+    pub(super) fn is_nginx(self) -> bool {
+        self.product.class_keyword == "nginx"
+    }
+
     fn is_istio_or_envoy(self) -> bool {
         [ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword].contains(&self.product.class_keyword)
     }
@@ -76,7 +81,7 @@ impl ProxyWorkload {
         lookup: &ObjectIndex<'_>,
         profiles: &ProductProfiles,
     ) {
-        let reason = match self.product.preset == "envoy" || self.product.class_keyword == "nginx" {
+        let reason = match self.product.preset == "envoy" || self.is_nginx() {
             true => "ingress controller detected from the workload's name or image",
             false => "closest available preset for this ingress controller",
         };
@@ -90,6 +95,10 @@ impl ProxyWorkload {
         settings.extend(mesh_retries.map(|_| ("resends", false.into())));
         let value = if settings.len() == 1 { self.product.preset.into() } else { toml_table(settings) };
         app.table.add_assumed("router", value, reason);
+        if self.is_nginx() {
+            let gaps = nginx_retries::config_map_gaps(app, lookup);
+            app.table.unsimulated_inputs.extend(gaps);
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Resolves Ingresses and routes to their backend Services and to the load balancer or proxy that serves them.
 
+use super::alb_actions::{self, ACTION_PORT};
 use super::aws_controller::is_made_by_controller;
 use super::clouds::Cloud;
 use super::gateways::Gateway;
@@ -54,7 +55,7 @@ impl ExternalRoute<'_, '_> {
         if all.len() == 1 {
             return all.clone();
         }
-        let mut references = backends(&self.object);
+        let mut references = backends(&self.object, self.object.namespace);
         references.retain(|(other, _)| *other == (service.namespace, service.name));
         let is_used = |port: &YamlRef<'_>| {
             let names = [port.text_at("port"), port.text_at("name")];
@@ -86,17 +87,14 @@ impl<'a> RouteResolver<'_, 'a> {
         let by_name = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
         let (mut routes, mut podless, mut gateways) = (Vec::new(), PodlessServiceReporter::new(objects), VecMap::new());
         for object in objects.iter().filter(|object| matches!(object.kind, Kind::Ingress | Kind::Route)) {
-            let mut backends = VecSet::new();
-            if let Some(spec) = object.yaml.field("spec") {
-                collect_backend_names(spec, object.namespace, &mut backends);
-            }
             let frontends = self.frontends_serving_route(object);
             cluster.unsimulated_inputs.extend(traefik_backend_gap(object));
+            cluster.unsimulated_inputs.extend(alb_actions::gap(object));
             gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
-            for (namespace, name) in backends {
+            for ((namespace, name), port) in backends(object, object.namespace).into_iter().collect_map() {
                 if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
                     routes.extend(frontends.iter().map(|it| ExternalRoute { object: *object, frontend: *it, backend }));
-                } else {
+                } else if port != Some(ACTION_PORT) {
                     let service = self.object_index.get("Service", namespace, name);
                     let backend =
                         PodlessBackend { namespace, name, object: service, is_exposed: !frontends.is_empty() };
@@ -237,23 +235,28 @@ fn missing_proxy_gap(gateway: &Object<'_>) -> UnsimulatedInput {
     UnsimulatedInput::for_object(UnsimulatedInputKind::GatewayProxies, gateway, message, fix)
 }
 
-/// Collects the namespace and name of each Service that a route refers to.
-pub(crate) fn collect_backend_names<'a>(
-    yaml: YamlRef<'a>,
-    namespace: &'a str,
-    backends: &mut VecSet<(&'a str, &'a str)>,
-) {
-    let mut references = Vec::new();
-    collect_backends(yaml, namespace, &mut references);
-    backends.extend(references.into_iter().map(|(service, _)| service));
+/// The namespace and name of each Service that a route in `namespace` refers to.
+pub(crate) fn backend_names<'a>(route: &Object<'a>, namespace: &'a str) -> VecSet<(&'a str, &'a str)> {
+    backends(route, namespace).into_iter().map(|(service, _)| service).collect_set()
 }
 
 /// A Service's namespace and name, and the number or name of its port if the route gives one.
 type BackendReference<'a> = ((&'a str, &'a str), Option<&'a str>);
 
-pub(crate) fn backends<'a>(route: &Object<'a>) -> Vec<BackendReference<'a>> {
+/// A route's references to Services. An ALB action that no annotation defines stays as it is, because Argo Rollouts
+/// names it after a Service and writes the annotation at run time.
+pub(crate) fn backends<'a>(route: &Object<'a>, namespace: &'a str) -> Vec<BackendReference<'a>> {
+    let mut written = Vec::new();
+    if let Some(spec) = route.yaml.field("spec") {
+        collect_backends(spec, namespace, &mut written);
+    }
     let mut references = Vec::new();
-    route.yaml.field("spec").into_iter().for_each(|spec| collect_backends(spec, route.namespace, &mut references));
+    for reference @ ((_, name), port) in written {
+        match alb_actions::targets(route, name).filter(|_| port == Some(ACTION_PORT)) {
+            Some(targets) => references.extend(targets.into_iter().map(|target| ((namespace, target), None))),
+            None => references.push(reference),
+        }
+    }
     references
 }
 
@@ -265,9 +268,6 @@ fn collect_backends<'a>(yaml: YamlRef<'a>, namespace: &'a str, backends: &mut Ve
         |yaml: YamlRef<'a>| Some(((yaml.text_at("namespace").unwrap_or(namespace), yaml.text_at("name")?), port(yaml)));
     for (key, value) in yaml.map_entries() {
         match key {
-            // The port name `use-annotation` marks an AWS Load Balancer Controller action, so the backend is not a
-            // Service.
-            _ if [value.text_at("port.name"), yaml.text_at("servicePort")].contains(&Some("use-annotation")) => {}
             "serviceName" => backends.extend(value.text().map(|name| ((namespace, name), yaml.text_at("servicePort")))),
             "service" | "serviceRef" | "to" => backends.extend(reference(value)),
             "backendRefs" => backends.extend(value.list_items().filter_map(reference)),

@@ -9,6 +9,7 @@ use crate::base::{Collect, VecMap};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::{UnsimulatedInput, UnsimulatedInputKind};
+use crate::import::syntax::tree::YamlRef;
 
 const PASS_DIRECTIVES: [&str; 4] = ["proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass"];
 
@@ -18,7 +19,8 @@ pub(super) fn gaps(objects: &[Object<'_>], services: &[Service<'_>]) -> Vec<Unsi
     let by_name = headless.map(|service| ((service.object.namespace, service.object.name), service)).collect_map();
     let mut found = VecMap::new();
     for map in objects.iter().filter(|object| object.kind == Kind::ConfigMap) {
-        for address in static_addresses_in(map) {
+        let files = map.yaml.field("data").into_iter().flat_map(YamlRef::map_entries);
+        for address in files.filter_map(|(_, file)| file.text()).flat_map(static_addresses) {
             for name in service_names_in_text(address, map.namespace) {
                 let service = by_name.get(&name).filter(|it| refers_to_service("HOST", address, map.namespace, it));
                 found.extend(service.map(|service| (name, gap(map, service))));
@@ -36,11 +38,6 @@ fn gap(map: &Object<'_>, service: &Service<'_>) -> UnsimulatedInput {
     );
     let fix = "point nginx to a Service with a cluster IP";
     UnsimulatedInput::for_object(UnsimulatedInputKind::Field("clusterIP"), &service.object, message, fix)
-}
-
-/// The [static addresses](static_addresses) in all files of a ConfigMap.
-pub(super) fn static_addresses_in<'a>(map: &Object<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
-    map.yaml.entries_at("data").filter_map(|(_, file)| file.text()).flat_map(static_addresses)
 }
 
 /// The upstream addresses that nginx resolves only at start-up. Empty if `config` is not for nginx.
