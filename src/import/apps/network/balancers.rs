@@ -284,12 +284,12 @@ impl LoadBalancer {
     /// kubernetes/ingress-gce `pkg/annotations/service.go`, `NEGExposed`.
     pub(crate) fn for_standalone_neg(service: &Object<'_>) -> Option<Self> {
         let at = service.yaml.get("metadata.annotations")?.field("cloud.google.com/neg")?;
-        let value: serde_json::Value = serde_json::from_str(at.text()?).ok()?;
-        if value.get("exposed_ports")?.as_object()?.is_empty() {
-            return None;
-        }
-        let origin = Origin::assumed("the load balancer of this standalone NEG is not in the input");
-        Some(Self::new("google-http", BalancerTargetType::Pods, origin, at.location()))
+        let reason = match serde_json::from_str::<serde_json::Value>(at.text()?) {
+            Ok(value) if value.get("exposed_ports")?.as_object()?.is_empty() => return None,
+            Ok(_) => "the load balancer of this standalone NEG is not in the input",
+            Err(_) => "the NEG annotation is not valid JSON, so it may expose a standalone NEG",
+        };
+        Some(Self::new("google-http", BalancerTargetType::Pods, Origin::assumed(reason), at.location()))
     }
 
     /// Orders load balancers by how likely they are to drop requests.

@@ -9,9 +9,11 @@ use crate::import::output::UnsimulatedInput;
 use crate::import::syntax::tree::YamlRef;
 
 const ANNOTATION_PREFIX: &str = "nginx.ingress.kubernetes.io/";
-/// The tries of the `nginx` router.
+/// The tries of the `nginx` router. Source: the default of `proxy-next-upstream-tries` in ingress-nginx
+/// `docs/user-guide/nginx-configuration/configmap.md`.
 const DEFAULT_TRIES: u32 = 3;
-/// The time that the router may take to reach its last try, in seconds: two connection timeouts of 5 s.
+/// The time that the router may take to reach its last try, in seconds: two connection timeouts. Source: the same
+/// page, where `proxy-connect-timeout` is 5 s.
 const RETRY_SECONDS: u32 = 10;
 
 /// The gap for an Ingress that `controller` serves.
