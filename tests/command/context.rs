@@ -257,6 +257,25 @@ fn a_cluster_that_cannot_be_read_completely_exits_2_with_the_cause() {
 }
 
 #[test]
+fn endpoint_slices_are_needed_only_for_a_service_without_a_selector() {
+    let gaps = |sandbox: &FakeClusterDir| sandbox.run("import --context prod -o json").result_json()["gaps"].clone();
+    let sandbox = FakeClusterDir::new();
+    let usual = gaps(&sandbox);
+    let forbidden = FakeClusterDir::new();
+    forbidden.forbid_listing("endpointslices.discovery.k8s.io");
+    assert_eq!(gaps(&forbidden), usual);
+
+    let service = kubernetes_object("v1", "Service", "db", json!({ "spec": { "ports": [{ "port": 5432 }] } }));
+    sandbox.append_to_file("cluster/objects/services", &format!(",{service}"));
+    assert!(gaps(&sandbox).to_string().contains("field:shop/db:selector"));
+    let metadata = json!({ "labels": { "kubernetes.io/service-name": "db" } });
+    let body = json!({ "metadata": metadata, "endpoints": [{ "addresses": ["192.0.2.1"] }] });
+    let slice = kubernetes_object("discovery.k8s.io/v1", "EndpointSlice", "db-1", body);
+    sandbox.serve_objects("endpointslices.discovery.k8s.io", &[slice]);
+    assert_eq!(gaps(&sandbox), usual);
+}
+
+#[test]
 fn a_forbidden_resource_kind_is_reported_if_it_could_change_the_verdict() {
     let sandbox = FakeClusterDir::new();
     let mut definitions = json!({});

@@ -29,7 +29,7 @@ pub(super) use capacity::{NodeProvider, enables_prefix_delegation};
 pub(super) use inferred_nodes::{ASSUMED_CONTROL_PLANE_NODES, spread_over_zones};
 pub(super) use karpenter::apply_node_pool_settings;
 pub(super) use karpenter_template::{LabelChoices, dropped_labels};
-pub(super) use nodes::{LiveNode, RESERVED_NODE_POOL_NAMES};
+pub(super) use nodes::{LiveNode, RESERVED_NODE_POOL_NAMES, is_control_plane_node};
 pub(super) use provider::tool_from_version;
 pub(super) use static_pods::is_static_pod;
 pub(super) use subnets::build_subnet_toml_tables;

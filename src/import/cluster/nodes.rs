@@ -56,6 +56,11 @@ const CORDON_TAINT: &str = "node.kubernetes.io/unschedulable";
 /// The taints of a node whose Ready condition is False or Unknown.
 const NOT_READY_TAINTS: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
 
+pub(crate) fn is_control_plane_node(object: &Object<'_>) -> bool {
+    let has_role = CONTROL_PLANE_LABELS.iter().any(|role| object.label(role).is_some());
+    object.kind == Kind::Node && (has_role || object.label("kubernetes.io/role") == Some("master"))
+}
+
 struct NodeObject<'a> {
     labels: Labels<'a>,
     taints: Vec<Taint>,
@@ -68,8 +73,7 @@ impl<'a> NodeObject<'a> {
         self.labels.iter().find(|(name, _)| *name == key).map(|(_, value)| *value)
     }
     fn is_control_plane(&self) -> bool {
-        CONTROL_PLANE_LABELS.iter().any(|role| self.label(role).is_some())
-            || self.label("kubernetes.io/role") == Some("master")
+        is_control_plane_node(&self.object)
     }
     fn zone(&self) -> Option<&'a str> {
         self.label("topology.kubernetes.io/zone").or_else(|| self.label("failure-domain.beta.kubernetes.io/zone"))

@@ -176,25 +176,70 @@ fn a_client_that_is_configured_with_a_pods_address_is_a_gap() {
     assert_unsimulated(&with(""), &[]);
 }
 
+/// The Node `a` at 10.1.0.4.
+fn node_with_address(labels: &str) -> String {
+    let status = "status: {allocatable: {cpu: '4', memory: 16Gi}, addresses: [{type: InternalIP, address: 10.1.0.4}]}";
+    flow_style_manifest("v1", "Node", &format!("name: a, labels: {{{labels}}}"), status)
+}
+
 #[test]
-fn a_service_without_a_selector_is_a_gap_if_its_endpoints_may_be_pods() {
-    let gaps = |port: &str, others: &str| {
-        let spec = format!("spec: {{ports: [{{port: 80, targetPort: {port}}}]}}");
-        let service = flow_style_manifest("v1", "Service", "name: manual", &spec);
-        unsimulated_input_ids(&import_yaml_text(&(web_with_pod_address("") + &service + others)))
+fn a_client_that_is_configured_with_a_workers_address_is_a_gap() {
+    let caller = deployment_yaml("containers: [{name: a, args: ['--upstream=http://10.1.0.4:30080']}]", "");
+    let is_gap = |labels: &str| {
+        let gaps = unsimulated_input_ids(&import_yaml_text(&(node_with_address(labels) + &caller)));
+        gaps.iter().any(|gap| gap == "field:default/web:hostIP")
     };
-    let slice = |address: &str| {
-        let metadata = "name: manual-1, labels: {kubernetes.io/service-name: manual}";
-        let endpoints = format!("endpoints: [{{addresses: [{address}]}}]");
-        flow_style_manifest("discovery.k8s.io/v1", "EndpointSlice", metadata, &endpoints)
-    };
+    assert!(is_gap(""));
+    assert!(!is_gap("node-role.kubernetes.io/control-plane: ''"));
+}
+
+fn selectorless_service(metadata: &str, port: &str) -> String {
+    flow_style_manifest("v1", "Service", metadata, &format!("spec: {{ports: [{{port: 80, name: {port}}}]}}"))
+}
+
+fn endpoint_slice(service: &str, address: &str) -> String {
+    let metadata = format!("name: {service}-1, labels: {{kubernetes.io/service-name: {service}}}");
+    let endpoints = format!("endpoints: [{{addresses: [{address}]}}]");
+    flow_style_manifest("discovery.k8s.io/v1", "EndpointSlice", &metadata, &endpoints)
+}
+
+fn has_selector_gap(text: &str) -> bool {
+    unsimulated_input_ids(&import_yaml_text(text)).iter().any(|gap| gap.ends_with(":selector"))
+}
+
+#[test]
+fn a_service_without_a_selector_is_a_gap_if_it_leads_to_a_pod_or_a_node() {
+    let service = selectorless_service("name: manual", "http");
     let endpoints = flow_style_manifest("v1", "Endpoints", "name: manual", "subsets: [{addresses: [{ip: 10.0.0.7}]}]");
-    for (port, others) in [("1", slice("10.0.0.7")), ("1", endpoints), ("8080", String::new()), ("http", String::new())]
-    {
-        assert_eq!(gaps(port, &others), ["field:default/manual:selector"], "{port} {others}");
+    for listed in [endpoint_slice("manual", "10.0.0.7"), endpoints] {
+        assert_unsimulated(&(web_with_pod_address("") + &service + &listed), &["field:default/manual:selector"]);
+        assert!(has_selector_gap(&(web_with_pod_address("hostNetwork: true, ") + &service + &listed)));
     }
-    for (port, others) in [("8080", slice("192.0.2.1")), ("8080", service_yaml("")), ("5432", String::new())] {
-        assert_eq!(gaps(port, &others), [""; 0], "{port} {others}");
+    let cluster = web_with_pod_address("") + &node_with_address("") + &service;
+    assert!(has_selector_gap(&(cluster.clone() + &endpoint_slice("manual", "10.1.0.4"))));
+    assert!(!has_selector_gap(&(cluster + &endpoint_slice("manual", "192.0.2.1"))));
+}
+
+#[test]
+fn a_service_without_a_selector_is_a_gap_while_its_endpoints_are_unknown() {
+    let live = web_with_pod_address("") + &service_yaml("");
+    let manifests = deployment_yaml("", "") + &service_yaml("");
+    let exported = selectorless_service("name: manual, uid: u", "http");
+    let external = endpoint_slice("manual", "192.0.2.1");
+    assert!(has_selector_gap(&(live.clone() + &exported)));
+    assert!(has_selector_gap(&(live.clone() + &selectorless_service("name: manual, namespace: other", "http"))));
+    assert!(has_selector_gap(&(manifests.clone() + &selectorless_service("name: manual", "http"))));
+    assert!(has_selector_gap(&(manifests.clone() + &exported + &external)), "the address may be a pod's");
+    assert!(!has_selector_gap(&(manifests + &selectorless_service("name: manual", "http") + &external)));
+    assert!(!has_selector_gap(&(live + &exported + &endpoint_slice("kubernetes", "192.0.2.1"))), "it has no endpoints");
+}
+
+#[test]
+fn the_services_of_the_api_server_the_kubelets_and_metrics_need_no_selector() {
+    for (metadata, port) in
+        [("name: kubernetes", "https"), ("name: a, labels: {k8s-app: kubelet}", "cadvisor"), ("name: a", "metrics")]
+    {
+        assert_unsimulated(&(web_with_pod_address("") + &selectorless_service(metadata, port)), &[]);
     }
 }
 
@@ -321,6 +366,7 @@ fn a_standalone_neg_puts_a_load_balancer_in_front_of_the_pods() {
         deployment_yaml("", "") + &annotated_service("web", &format!("cloud.google.com/neg: '{value}'"), "")
     };
     assert_web_value(&with(r#"{"exposed_ports": {"80": {}}}"#), "load_balancer.preset", "\"google-http\"");
+    assert!(is_web_key_assumed(&import_yaml_text(&with("{exposed_ports: 80}")), "load_balancer.preset"));
     let standalone = with(r#"{"exposed_ports": {"80": {}}}"#);
     assert!(is_web_key_assumed(&import_yaml_text(&standalone), "load_balancer.preset"));
     let config = flow_style_manifest(

@@ -1,59 +1,73 @@
-//! Finds clients that reach a live pod by its IP address. A replacement pod gets another address, which they never learn.
+//! Finds clients that reach a pod by its IP address, or by that of its node. A replacement pod gets another address,
+//! which they never learn.
 
 use std::net::IpAddr;
 
 use super::calls::env_and_args;
-use super::unexposed_ports::readiness_port;
+use super::services::selectorless_services;
 use crate::base::{Collect, VecMap};
 use crate::import::apps::App;
+use crate::import::cluster::is_control_plane_node;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::objects::selector::Selector;
 use crate::import::output::UnsimulatedInput;
-use crate::import::syntax::tree::YamlRef;
 
 /// The label that assigns an EndpointSlice to its Service.
 const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
+/// The namespace and name of the API server's Service, which every cluster has.
+const API_SERVICE: (&str, &str) = ("default", "kubernetes");
+/// The label of prometheus-operator's Service for the kubelets. Source: its `syncNodeEndpoints`.
+const KUBELET_LABEL: (&str, &str) = ("k8s-app", "kubelet");
 
-/// The workload of each live pod, by the pod's address.
-struct PodAddresses<'c, 'a>(VecMap<IpAddr, &'c App<'a>>);
+/// The workload or Node that has each IP address.
+struct Addresses<'a>(VecMap<IpAddr, Object<'a>>);
 
-impl<'c, 'a> PodAddresses<'c, 'a> {
-    /// Leaves out the pods on the host network, which have their node's address.
-    fn new(apps: &'c [App<'a>]) -> Self {
+impl<'a> Addresses<'a> {
+    /// The addresses of the pods and Nodes for which `is_included` holds.
+    fn new(apps: &[App<'a>], lookup: &ObjectIndex<'a>, is_included: impl Fn(&Object<'_>) -> bool) -> Self {
         let mut owners = Vec::new();
         for app in apps {
-            let pods = app.pods.iter().filter(|pod| !pod.yaml.is_true_at("spec.hostNetwork"));
-            owners.extend(pods.flat_map(pod_ips).map(|address| (address, app)));
+            let pods = app.pods.iter().filter(|pod| is_included(pod));
+            owners.extend(pods.flat_map(pod_ips).map(|address| (address, app.object)));
         }
-        PodAddresses(owners.into_iter().collect_map())
+        for node in lookup.all_of_kind("Node").filter(&is_included) {
+            owners.extend(node_ips(&node).map(|address| (address, node)));
+        }
+        Addresses(owners.into_iter().filter(|(address, _)| !address.is_loopback()).collect_map())
     }
 
-    /// The workload of the first pod whose address is in one of `texts`.
-    fn find<'t>(&self, texts: impl IntoIterator<Item = &'t str>) -> Option<&'c App<'a>> {
-        texts.into_iter().flat_map(ips_in).find_map(|address| self.0.get(&address).copied())
+    fn has_pods(&self) -> bool {
+        self.0.values().any(|owner| owner.kind != Kind::Node)
+    }
+
+    /// The owner of the first address in `texts` that has one.
+    fn find<'t>(&self, texts: impl IntoIterator<Item = &'t str>) -> Option<&Object<'a>> {
+        texts.into_iter().flat_map(ips_in).find_map(|address| self.0.get(&address))
     }
 }
 
-/// One gap for each workload and Service that depends on the address of a pod.
+/// One gap for each workload and Service that may depend on the address of a pod or a node.
 pub(super) fn gaps<'a>(objects: &[Object<'a>], apps: &[App<'a>], lookup: &ObjectIndex<'a>) -> Vec<UnsimulatedInput> {
-    let pods = PodAddresses::new(apps);
-    if pods.0.is_empty() {
-        return Vec::new();
-    }
-    let mut gaps = Vec::new();
-    for app in apps {
-        gaps.extend(pods.find(configuration(app, lookup)).map(|called| configured_gap(&app.object, called)));
-    }
-    for service in objects.iter().filter(|object| has_manual_endpoints(object)) {
-        let backend = match listed_endpoints(service, lookup) {
-            Some(addresses) => pods.find(addresses),
-            None => apps.iter().find(|app| may_be_endpoint(app, service)),
-        };
-        gaps.extend(backend.map(|app| selectorless_gap(service, app)));
+    let mut gaps = configuration_gaps(apps, lookup);
+    let mut services = selectorless_services(objects, lookup);
+    services.retain(|service| !is_system_service(service));
+    if !services.is_empty() {
+        let addresses = Addresses::new(apps, lookup, |_| true);
+        gaps.extend(services.iter().filter_map(|service| endpoints_gap(service, &addresses, lookup)));
     }
     gaps
+}
+
+fn configuration_gaps<'a>(apps: &[App<'a>], lookup: &ObjectIndex<'a>) -> Vec<UnsimulatedInput> {
+    // A pod on the host network has its node's address, and that of a control-plane node is the API server's.
+    let is_included = |it: &Object<'_>| !it.yaml.is_true_at("spec.hostNetwork") && !is_control_plane_node(it);
+    let addresses = Addresses::new(apps, lookup, is_included);
+    if addresses.0.is_empty() {
+        return Vec::new();
+    }
+    let gap = |app: &App<'a>| Some(configured_gap(&app.object, addresses.find(configuration(app, lookup))?));
+    apps.iter().filter_map(gap).collect_vec()
 }
 
 /// The workload's environment, arguments and host aliases, and the files of the ConfigMaps that it mounts.
@@ -69,23 +83,44 @@ fn configuration<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<&'a str> {
     texts
 }
 
-fn configured_gap(caller: &Object<'_>, called: &App<'_>) -> UnsimulatedInput {
-    let message = format!(
-        "{} has the IP address of a pod of {}, which changes when the pod is evicted",
-        caller.display_name(),
-        called.object.display_name()
-    );
-    UnsimulatedInput::for_unsupported_field("podIP", caller, message, "replace the address with the name of a Service")
+fn configured_gap(caller: &Object<'_>, owner: &Object<'_>) -> UnsimulatedInput {
+    let (field, address) = if owner.kind == Kind::Node {
+        ("hostIP", format!("{}, which the upgrade drains", owner.display_name()))
+    } else {
+        ("podIP", format!("a pod of {}, which changes when the pod is evicted", owner.display_name()))
+    };
+    let message = format!("{} has the IP address of {address}", caller.display_name());
+    UnsimulatedInput::for_unsupported_field(field, caller, message, "replace the address with the name of a Service")
 }
 
-fn selectorless_gap(service: &Object<'_>, backend: &App<'_>) -> UnsimulatedInput {
-    let message = format!(
-        "{} has no selector, so Kubernetes does not update its endpoints when the pods of {} are evicted",
-        service.display_name(),
-        backend.object.display_name()
-    );
-    let fix = "accept this gap if a controller maintains the endpoints or they are other hosts; else add a selector";
-    UnsimulatedInput::for_unsupported_field("selector", service, message, fix)
+/// The gap for a Service without a selector, unless the input shows that its endpoints are outside the cluster.
+fn endpoints_gap<'a>(
+    service: &Object<'a>,
+    addresses: &Addresses<'a>,
+    lookup: &ObjectIndex<'a>,
+) -> Option<UnsimulatedInput> {
+    let is_export_without_pods = service.is_exported_from_cluster() && !addresses.has_pods();
+    let (problem, fix) = match listed_endpoints(service, lookup).filter(|_| !is_export_without_pods) {
+        Some(listed) => (
+            format!("so Kubernetes does not update its endpoints on {}", addresses.find(listed)?.display_name()),
+            "add a selector, or accept this gap if a controller maintains the endpoints",
+        ),
+        None => (
+            "and the input does not show whether its endpoints are pods".to_owned(),
+            "add the cluster's EndpointSlices and pods, as --context NAME does if it may list them",
+        ),
+    };
+    let message = format!("{} has no selector, {problem}; its requests are not simulated", service.display_name());
+    Some(UnsimulatedInput::for_unsupported_field("selector", service, message, fix))
+}
+
+/// Whether the Service leads to the API servers or to the kubelets, which need no pod.
+fn is_system_service(service: &Object<'_>) -> bool {
+    (service.namespace, service.name) == API_SERVICE || service.labels().contains(&KUBELET_LABEL)
+}
+
+fn node_ips<'a>(node: &Object<'a>) -> impl Iterator<Item = IpAddr> + use<'a> {
+    node.yaml.items_at("status.addresses").filter_map(|entry| entry.text_at("address")?.parse().ok())
 }
 
 fn pod_ips<'a>(pod: &Object<'a>) -> impl Iterator<Item = IpAddr> + use<'a> {
@@ -110,20 +145,13 @@ fn host_ip(word: &str) -> Option<IpAddr> {
     word.parse().ok().or_else(|| word.split([':', '/']).find_map(|part| part.parse().ok()))
 }
 
-fn has_manual_endpoints(object: &Object<'_>) -> bool {
-    object.kind == Kind::Service
-        && object.yaml.text_at("spec.type") != Some("ExternalName")
-        && Selector::from_label_map(object.yaml.get("spec.selector")).is_empty()
-}
-
-/// The addresses in the Service's Endpoints and EndpointSlices. `None` if the input has neither.
+/// The addresses in the Service's Endpoints and EndpointSlices. `None` if the input does not show them. An export that
+/// has the API server's EndpointSlice is taken to have all others too.
 fn listed_endpoints<'a>(service: &Object<'a>, lookup: &ObjectIndex<'a>) -> Option<Vec<&'a str>> {
-    let is_own = |slice: &Object<'_>| {
-        slice.namespace == service.namespace && slice.label(SERVICE_NAME_LABEL) == Some(service.name)
-    };
-    let slices = lookup.all_of_kind("EndpointSlice").filter(is_own).collect_vec();
+    let slices = slices_of((service.namespace, service.name), lookup);
     let endpoints = lookup.get("Endpoints", service.namespace, service.name);
-    if slices.is_empty() && endpoints.is_none() {
+    let has_all_slices = service.is_exported_from_cluster() && !slices_of(API_SERVICE, lookup).is_empty();
+    if slices.is_empty() && endpoints.is_none() && !has_all_slices {
         return None;
     }
     let entries = slices.iter().flat_map(|slice| slice.yaml.items_at("endpoints"));
@@ -132,16 +160,7 @@ fn listed_endpoints<'a>(service: &Object<'a>, lookup: &ObjectIndex<'a>) -> Optio
     Some(addresses.filter_map(|address| address.text().or(address.text_at("ip"))).collect_vec())
 }
 
-/// Whether a live workload that no Service selects listens on a target port of `service`.
-fn may_be_endpoint(app: &App<'_>, service: &Object<'_>) -> bool {
-    let is_target = |port: YamlRef<'_>| {
-        let mut ports = service.yaml.items_at("spec.ports");
-        ports.any(|it| it.text_at("targetPort").or(it.text_at("port")) == port.text())
-    };
-    let ports = app.containers().flat_map(|container| container.items_at("ports"));
-    let declared = ports.flat_map(|port| [port.field("containerPort"), port.field("name")]).flatten();
-    app.object.namespace == service.namespace
-        && !app.has_service
-        && app.pods.iter().any(|pod| !pod.yaml.is_true_at("spec.hostNetwork"))
-        && declared.chain(app.containers().filter_map(readiness_port)).any(is_target)
+fn slices_of<'a>((namespace, service): (&str, &str), lookup: &ObjectIndex<'a>) -> Vec<Object<'a>> {
+    let slices = lookup.all_of_kind("EndpointSlice").filter(|slice| slice.namespace == namespace);
+    slices.filter(|slice| slice.label(SERVICE_NAME_LABEL) == Some(service)).collect_vec()
 }

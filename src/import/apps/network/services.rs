@@ -112,6 +112,24 @@ pub(crate) fn resolve_services<'a>(
     services
 }
 
+/// The Services that have no selector and may carry the requests of clients or the calls of a webhook.
+pub(super) fn selectorless_services<'a>(objects: &[Object<'a>], lookup: &ObjectIndex<'a>) -> Vec<Object<'a>> {
+    let api_calls = ports_called_by_api_server(lookup);
+    let mut found = Vec::new();
+    for object in objects.iter().filter(|object| object.kind == Kind::Service) {
+        let selector = Selector::from_label_map(object.yaml.get("spec.selector"));
+        if !selector.is_empty() || object.yaml.text_at("spec.type") == Some("ExternalName") {
+            continue;
+        }
+        let calls = api_calls.get(&(object.namespace, object.name)).map_or(&[][..], Vec::as_slice);
+        let purposes = object.yaml.items_at("spec.ports").map(|port| classify_service_port(object, port, calls));
+        if matches!(purposes.min(), None | Some(PortPurpose::Clients | PortPurpose::Webhook)) {
+            found.push(*object);
+        }
+    }
+    found
+}
+
 /// Whether a Service names a pod of a StatefulSet inside the cluster, ready or not, as replicas need to find each other.
 fn is_peer_address(service: &Object<'_>, selector: &Selector) -> bool {
     selects_by_ordinal(selector)

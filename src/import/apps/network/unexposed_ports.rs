@@ -63,7 +63,7 @@ fn client_port(container: YamlRef<'_>) -> Option<YamlRef<'_>> {
 }
 
 /// A server need not list its ports, and a readiness probe says when it can take requests.
-pub(super) fn readiness_port(container: YamlRef<'_>) -> Option<YamlRef<'_>> {
+fn readiness_port(container: YamlRef<'_>) -> Option<YamlRef<'_>> {
     let probe = container.field("readinessProbe")?;
     ["httpGet.port", "grpc.port", "tcpSocket.port"].into_iter().find_map(|path| probe.get(path))
 }

@@ -37,7 +37,9 @@ pub(super) fn report_list_failures(
         let is_read = resource.is_built_in() || !matches!(kind, Kind::Irrelevant | Kind::Other);
         is_read || workload_owners.contains(&name) || (kind == Kind::Other && !without_pods.contains(&name))
     };
-    let (needed, harmless): (Vec<_>, Vec<_>) = unlisted.iter().partition(|it| could_change_verdict(it.resource));
+    // Only a Service without a selector needs EndpointSlices, and it is a gap without them.
+    let unlisted = unlisted.iter().filter(|it| it.resource.qualified_kind() != "EndpointSlice");
+    let (needed, harmless): (Vec<_>, Vec<_>) = unlisted.partition(|it| could_change_verdict(it.resource));
     let role = ClusterRole::granting_list_access(&needed);
     let mut warnings = needed.iter().map(|unlisted| list_failure_warning(unlisted, &role)).collect_vec();
     warnings.extend(harmless.iter().map(|unlisted| {

@@ -9,7 +9,7 @@ macro_rules! built_in_resources {
         "nodes,namespaces,deployments,statefulsets,daemonsets,replicasets,replicationcontrollers,jobs,cronjobs,pods,\
          poddisruptionbudgets,horizontalpodautoscalers,services,ingresses,ingressclasses,configmaps,limitranges,\
          resourcequotas,persistentvolumeclaims,persistentvolumes,storageclasses,priorityclasses,\
-         validatingwebhookconfigurations,mutatingwebhookconfigurations,apiservices,events"
+         validatingwebhookconfigurations,mutatingwebhookconfigurations,apiservices,endpointslices,events"
     };
 }
 
