@@ -235,10 +235,13 @@ fn a_service_without_a_selector_is_a_gap_while_its_endpoints_are_unknown() {
 }
 
 #[test]
-fn the_services_of_the_api_server_the_kubelets_and_metrics_need_no_selector() {
-    for (metadata, port) in
-        [("name: kubernetes", "https"), ("name: a, labels: {k8s-app: kubelet}", "cadvisor"), ("name: a", "metrics")]
-    {
+fn the_services_of_the_api_server_node_agents_and_metrics_need_no_selector() {
+    for (metadata, port) in [
+        ("name: kubernetes", "https"),
+        ("name: a, labels: {k8s-app: kubelet}", "cadvisor"),
+        ("name: a, labels: {cilium.io/ingress: 'true'}", "http"),
+        ("name: a", "metrics"),
+    ] {
         assert_unsimulated(&(web_with_pod_address("") + &selectorless_service(metadata, port)), &[]);
     }
 }

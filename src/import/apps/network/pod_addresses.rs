@@ -17,8 +17,11 @@ use crate::import::output::UnsimulatedInput;
 const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
 /// The namespace and name of the API server's Service, which every cluster has.
 const API_SERVICE: (&str, &str) = ("default", "kubernetes");
-/// The label of prometheus-operator's Service for the kubelets. Source: its `syncNodeEndpoints`.
-const KUBELET_LABEL: (&str, &str) = ("k8s-app", "kubelet");
+/// The labels of Services that lead to an agent on every node: prometheus-operator's for the kubelets, and Cilium's
+/// for its proxies. Source: `syncNodeEndpoints` of the former, and the tests of Cilium's `getService`.
+const NODE_AGENT_LABELS: [(&str, &str); 2] = [("k8s-app", "kubelet"), ("cilium.io/ingress", "true")];
+/// The label of the same Service for a Cilium Gateway, as in the `cilium` profile.
+const CILIUM_GATEWAY_LABEL: &str = "io.cilium.gateway/owning-gateway";
 
 /// The workload or Node that has each IP address.
 struct Addresses<'a>(VecMap<IpAddr, Object<'a>>);
@@ -114,9 +117,11 @@ fn endpoints_gap<'a>(
     Some(UnsimulatedInput::for_unsupported_field("selector", service, message, fix))
 }
 
-/// Whether the Service leads to the API servers or to the kubelets, which need no pod.
+/// Whether the Service leads to the API servers or to an agent on every node, which no drain evicts.
 fn is_system_service(service: &Object<'_>) -> bool {
-    (service.namespace, service.name) == API_SERVICE || service.labels().contains(&KUBELET_LABEL)
+    (service.namespace, service.name) == API_SERVICE
+        || service.labels().iter().any(|label| NODE_AGENT_LABELS.contains(label))
+        || service.label(CILIUM_GATEWAY_LABEL).is_some()
 }
 
 fn node_ips<'a>(node: &Object<'a>) -> impl Iterator<Item = IpAddr> + use<'a> {
