@@ -11,7 +11,7 @@ use super::probed::ProbeResults;
 use super::removals::FaultInducedPodRemovals;
 use super::{ConditionTimer, ObservedEvent};
 use crate::base::vec_growth::push_grow_fast;
-use crate::base::{IdVec, Time};
+use crate::base::{Collect, IdVec, Time};
 use crate::world::ids::{ActorId, AppId, PodId};
 use crate::world::messages::{Fact, LossCause, StepPhase, UpgradeUnit};
 use crate::world::spec::PdbRule;
@@ -98,8 +98,9 @@ pub struct AppPods {
     pub healthy: u32,
     /// The lowest number of healthy pods during the run.
     pub healthy_min: u32,
-    /// Whether the deletion of a pod has ever left several healthy pods that were all on one other node.
-    pub(crate) was_left_on_one_node: bool,
+    /// Whether the deletion of a pod has ever left several healthy pods on one other node, without which the workload
+    /// would have no pod or no quorum.
+    pub(crate) has_depended_on_one_node: bool,
     /// The most recent time that a pod stopped being healthy.
     pub fell: Option<Occurrence>,
     /// The current `spec.replicas` and when it was set, if the run has scaled the workload.
@@ -392,7 +393,9 @@ impl RunStatistics {
         self.apps[object.app].pending_replacement_counts.push_back(moves);
         if object.ready {
             self.adjust_healthy_count(object.app, false, occurrence);
-            self.apps[object.app].was_left_on_one_node |= leaves_peers_on_one_node(object, store);
+            let app = &mut self.apps[object.app];
+            app.has_depended_on_one_node |=
+                leaves_peers_on_one_node(object, app.healthy, store) || leaves_quorum_to_one_node(object, store);
             self.check_pdbs_after_delete(object, store, demands, occurrence);
         }
     }
@@ -460,16 +463,27 @@ impl RunStatistics {
 }
 
 /// Whether the workload of a terminating pod has several healthy pods, all on one node that is not the pod's.
-fn leaves_peers_on_one_node(pod: PodObject, store: &Store) -> bool {
-    /// Larger workloads are skipped, to keep a deletion cheap. An estimate of the most that could share a node.
-    const MAX_PODS: usize = 64;
-    let peers = store.pods_of(pod.app);
-    if peers.len() > MAX_PODS {
+fn leaves_peers_on_one_node(pod: PodObject, healthy: u32, store: &Store) -> bool {
+    /// An estimate of the most pods that any node runs. The limit keeps a deletion cheap in a large workload.
+    const MAX_PODS_PER_NODE: u32 = 1_000;
+    if healthy > MAX_PODS_PER_NODE {
         return false;
     }
+    let peers = store.pods_of(pod.app);
     let mut nodes = peers.iter().map(|peer| store.pods().now(*peer)).filter(|it| it.is_healthy()).map(|it| it.node);
     let (Some(first), Some(second)) = (nodes.next(), nodes.next()) else { return false };
     first != pod.node && second == first && nodes.all(|node| node == first)
+}
+
+/// Whether a terminating voter leaves a majority that needs another node with several healthy voters.
+fn leaves_quorum_to_one_node(pod: PodObject, store: &Store) -> bool {
+    let voters = store.voters_with(pod.app);
+    let wanted: u32 = voters.iter().map(|app| store.deployments().now(*app).replicas).sum();
+    let peers = voters.iter().flat_map(|app| store.pods_of(*app)).map(|peer| store.pods().now(*peer));
+    let nodes = peers.filter(|peer| peer.is_healthy()).map(|peer| peer.node).collect_vec();
+    let Some(spare) = nodes.len().checked_sub(wanted as usize / 2 + 1) else { return false };
+    let voters_on = |node| nodes.iter().filter(|other| *other == node).count();
+    nodes.iter().any(|node| *node != pod.node && voters_on(node) > spare.max(1))
 }
 
 // Names from earlier releases.

@@ -19,7 +19,7 @@ use super::explore::singles::{SingleFaultSearch, SkippedInjections};
 use super::minimize::counterexample::Counterexample;
 use super::options::{ENUMERATED_SEED, InjectionCoverage, SearchOptions};
 use super::policy::Policy;
-use super::runs::cases::Cases;
+use super::runs::cases::{Cases, sampled_stress};
 use super::runs::tally::RunTotals;
 use super::table::Table;
 use crate::base::{Collect, DynSort, Span, VecMap};
@@ -329,11 +329,12 @@ impl ProofStage {
         }
     }
 
-    /// The conditions under which the stage's failing run of `scenario` was simulated.
-    pub(super) fn stress(&self, scenario: &Scenario) -> Stress {
-        let is_case = self.faults == 0 && self.method == SearchMethod::Enumerated;
-        let run = self.tally.first.as_ref().filter(|_| is_case);
-        run.map_or(Stress::NONE, |run| Cases::stress_of(scenario, run.seed))
+    /// The conditions of this seed of `scenario`. `None` if the stage does not choose them by the seed.
+    pub(super) fn stress(&self, seed: u64, scenario: &Scenario) -> Option<Stress> {
+        match self.method {
+            SearchMethod::Enumerated => (self.faults == 0).then(|| Cases::stress_of(scenario, seed)),
+            SearchMethod::Sampled => self.rate.map(|_| scenario.open_stress().and(sampled_stress(seed))),
+        }
     }
 
     pub(super) const fn evidence(&self) -> Evidence {

@@ -371,7 +371,7 @@ fn add_conditions(findings: &mut [Finding], scenario: &Scenario, stress: Stress)
                 packed: index.may_share_a_node(app),
                 slow_start: slowed.contains(&app),
                 busy_proxy: scenario.stops_soon(app),
-                reverse_order: true,
+                ..Stress::SHUFFLED
             }),
             None => stress,
         };

@@ -1,5 +1,5 @@
-//! Unfavorable values for what inputs leave open: `placement`, `slow_start`, `busy_proxy` and `reverse_order` in
-//! `[cluster]`.
+//! Unfavorable values for what inputs leave open: `placement`, `slow_start`, `busy_proxy`, `reverse_order` and
+//! `shuffle_order` in `[cluster]`.
 //!
 //! If a scenario does not set one of these keys, the commands try it both ways.
 
@@ -15,7 +15,7 @@ use crate::config::{Key, Reader, Value};
 use crate::engine::Dist;
 use crate::scenario::settings::key::{Shape, keys, names, optional};
 use crate::world::ids::AppId;
-use crate::world::spec::{OperatorPdbPolicy, SLOW_START_UP, slowest};
+use crate::world::spec::{NodeOrder, OperatorPdbPolicy, SLOW_START_UP, slowest};
 
 pub(crate) const SLOW_START_KEY: &str = SLOW_START.name;
 const PACKED: &str = "packed";
@@ -31,6 +31,7 @@ keys! { pub(super) static STRESS_KEYS = [
     SLOW_START = optional("slow_start", Shape::Schema(slow_start_schema)),
     BUSY_PROXY = optional("busy_proxy", Shape::Schema(busy_proxy_schema)),
     REVERSE_ORDER = optional("reverse_order", Shape::Schema(reverse_order_schema)),
+    SHUFFLE_ORDER = optional("shuffle_order", Shape::Schema(shuffle_order_schema)),
 ]}
 
 fn slow_start_schema() -> Json {
@@ -59,6 +60,13 @@ fn reverse_order_schema() -> Json {
     json!({ "type": "boolean", "description": about })
 }
 
+fn shuffle_order_schema() -> Json {
+    let about = "Whether the seed decides the order that `reverse_order` would reverse. It takes precedence over that \
+                 key. If neither is set, one seed uses false, and a search that tries the reverse order also shuffles \
+                 about half of its seeds.";
+    json!({ "type": "boolean", "description": about })
+}
+
 /// How much later a pod starts on a node that starts many at once. An estimate.
 const BUSY_NODE_DELAY: Span = Span::secs(3);
 /// The time until kube-proxy applies a change if it has just synced another Service: its `minSyncPeriod` of 1 s, plus
@@ -78,11 +86,15 @@ pub(crate) struct Stress {
     /// Node pools and workers are upgraded in reverse order, where the tool does not fix it.
     #[serde(default)]
     pub(crate) reverse_order: bool,
+    /// They are shuffled instead. `reverse_order` is then set too, as what all runs in another order have in common.
+    #[serde(default)]
+    pub(crate) shuffle_order: bool,
 }
 
 impl Stress {
     pub(crate) const NONE: Stress =
-        Stress { slow_start: false, packed: false, busy_proxy: false, reverse_order: false };
+        Stress { slow_start: false, packed: false, busy_proxy: false, reverse_order: false, shuffle_order: false };
+    pub(crate) const SHUFFLED: Stress = Stress { reverse_order: true, shuffle_order: true, ..Stress::NONE };
 
     pub(crate) fn is_none(&self) -> bool {
         *self == Stress::NONE
@@ -95,6 +107,7 @@ impl Stress {
             packed: self.packed && other.packed,
             busy_proxy: self.busy_proxy && other.busy_proxy,
             reverse_order: self.reverse_order && other.reverse_order,
+            shuffle_order: self.shuffle_order && other.shuffle_order,
         }
     }
 
@@ -131,8 +144,9 @@ impl Stress {
         let packed = self.packed.then(|| (PLACEMENT.name, PACKED.into()));
         let slow = self.slow_start.then(|| (SLOW_START.name, true.into()));
         let busy = self.busy_proxy.then(|| (BUSY_PROXY.name, true.into()));
-        let reverse = self.reverse_order.then(|| (REVERSE_ORDER.name, true.into()));
-        [packed, slow, busy, reverse].into_iter().flatten()
+        let order_key = if self.shuffle_order { SHUFFLE_ORDER.name } else { REVERSE_ORDER.name };
+        let order = self.reverse_order.then(|| (order_key, true.into()));
+        [packed, slow, busy, order].into_iter().flatten()
     }
 }
 
@@ -143,6 +157,7 @@ pub(crate) struct StatedStress {
     slow_start: Option<bool>,
     busy_proxy: Option<bool>,
     reverse_order: Option<bool>,
+    shuffle_order: Option<bool>,
 }
 
 impl StatedStress {
@@ -152,6 +167,7 @@ impl StatedStress {
             slow_start: cluster.get(SLOW_START).bool(),
             busy_proxy: cluster.get(BUSY_PROXY).bool(),
             reverse_order: cluster.get(REVERSE_ORDER).bool(),
+            shuffle_order: cluster.get(SHUFFLE_ORDER).bool(),
         }
     }
 
@@ -162,6 +178,7 @@ impl StatedStress {
             (SLOW_START.name, self.slow_start),
             (BUSY_PROXY.name, self.busy_proxy),
             (REVERSE_ORDER.name, self.reverse_order),
+            (SHUFFLE_ORDER.name, self.shuffle_order),
         ];
         placement.into_iter().chain(flags.into_iter().filter_map(|(key, flag)| Some(format!("{key} = {}", flag?))))
     }
@@ -170,11 +187,14 @@ impl StatedStress {
 impl Scenario {
     /// The conditions that the scenario leaves open and that would change one of its workloads.
     pub(crate) fn open_stress(&self) -> Stress {
+        let is_order_stated = self.stress.reverse_order.is_some() || self.stress.shuffle_order == Some(true);
+        let is_order_open = !is_order_stated && self.may_depend_on_order();
         Stress {
             packed: self.stress.packed.is_none() && self.spec.apps.ids().any(|app| self.can_pack(app)),
             slow_start: self.stress.slow_start.is_none() && !self.slow_starters().is_empty(),
             busy_proxy: self.stress.busy_proxy.is_none() && self.spec.groups.iter().any(|it| self.stops_soon(it.app)),
-            reverse_order: self.stress.reverse_order.is_none() && self.may_depend_on_order(),
+            reverse_order: is_order_open,
+            shuffle_order: is_order_open && self.stress.shuffle_order.is_none(),
         }
     }
 
@@ -207,7 +227,9 @@ impl Scenario {
         }
         scenario.stress.busy_proxy = scenario.stress.busy_proxy.or(stress.busy_proxy.then_some(true));
         scenario.apply_busy_proxy();
-        scenario.stress.reverse_order = scenario.stress.reverse_order.or(stress.reverse_order.then_some(true));
+        let order =
+            if stress.shuffle_order { &mut scenario.stress.shuffle_order } else { &mut scenario.stress.reverse_order };
+        *order = order.or(stress.reverse_order.then_some(true));
         scenario.apply_order();
         scenario
     }
@@ -220,8 +242,10 @@ impl Scenario {
     }
 
     fn apply_order(&mut self) {
-        if self.stress.reverse_order == Some(true) {
-            Arc::make_mut(&mut self.ext).layout.reverse_order = true;
+        if self.stress.shuffle_order == Some(true) {
+            Arc::make_mut(&mut self.ext).layout.node_order = NodeOrder::Shuffled;
+        } else if self.stress.reverse_order == Some(true) {
+            Arc::make_mut(&mut self.ext).layout.node_order = NodeOrder::Reversed;
         }
     }
 

@@ -164,9 +164,10 @@ impl Simulation {
         self.statistics.apps[app].healthy_min
     }
 
-    /// Whether a pod's deletion has so far left several Ready pods of the workload, all on one other node.
-    pub(crate) fn was_left_on_one_node(&self, app: AppId) -> bool {
-        self.statistics.apps[app].was_left_on_one_node
+    /// Whether a pod's deletion has so far left one other node with all the workload's Ready pods, or with several that
+    /// its quorum needs.
+    pub(crate) fn has_depended_on_one_node(&self, app: AppId) -> bool {
+        self.statistics.apps[app].has_depended_on_one_node
     }
 
     /// Adds a fault that fires at `at`. If `at` is `None`, it fires as its trigger says: at that time, or now if the

@@ -23,20 +23,21 @@ const SEEDS: u64 = 16;
 /// The number of seeds for each set of unfavorable conditions, which leave less to chance. An estimate.
 const STRESSED_SEEDS: u64 = 3;
 /// The sets of conditions that are searched, as far as the scenario leaves them open.
-const CONDITIONS: [Stress; 6] = [
+const CONDITIONS: [Stress; 7] = [
     Stress::NONE,
     Stress { packed: true, ..Stress::NONE },
     Stress { slow_start: true, ..Stress::NONE },
     Stress { packed: true, slow_start: true, ..Stress::NONE },
     Stress { reverse_order: true, ..Stress::NONE },
     Stress { reverse_order: true, slow_start: true, ..Stress::NONE },
+    Stress::SHUFFLED,
 ];
 /// The most pods of one workload that are targeted. An estimate.
 const MAX_PODS: u32 = 8;
 /// The most workloads whose low point in the enumerated run is tried first. An estimate of a second or two.
 const MAX_ENUMERATED_POINTS: usize = 8;
 
-/// A moment at which one fault can stop every Ready pod of a workload.
+/// A moment at which one fault can stop every Ready pod of a workload, or break its quorum.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum LowPoint {
     OnePod(AppId),
@@ -54,7 +55,7 @@ impl LowPoint {
     fn is_reached(self, run: &Simulation) -> bool {
         match self {
             LowPoint::OnePod(app) => run.fewest_ready(app) <= 1,
-            LowPoint::OneNode(app) => run.was_left_on_one_node(app),
+            LowPoint::OneNode(app) => run.has_depended_on_one_node(app),
         }
     }
 

@@ -15,7 +15,10 @@ use crate::fault::{FaultSpec, Trigger};
 use crate::prove::placement::TargetedFault;
 use crate::prove::progress;
 use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, none_if_timed_out};
+use crate::prove::runs::cases::sampled_stress;
 use crate::prove::runs::tally::{BatchResult, RunAggregator, RunTotals};
+use crate::scenario::Scenario;
+use crate::scenario::stress::Stress;
 use crate::statistics::sequential::{Decision, RateTest, TrialCounts};
 
 /// The number of seeds in a batch of runs. The first batches are smaller, because one failing seed decides the verdict.
@@ -37,6 +40,8 @@ pub struct SamplingResult {
 
 pub(in crate::prove) struct RandomFaultSamplingOptions<'a> {
     pub(in crate::prove) simulator: FaultedRunSimulator<'a>,
+    /// The simulator's scenario in another order, and that condition. `None` if the order is not open.
+    pub(in crate::prove) reordered: Option<&'a (Scenario, Stress)>,
     pub(in crate::prove) fault_count: u32,
     pub(in crate::prove) failure_rate_test: RateTest,
     pub(in crate::prove) targets_by_kind: &'a [Vec<TargetedFault>],
@@ -60,17 +65,27 @@ impl Branches {
 
 impl RandomFaultSamplingOptions<'_> {
     fn run(&self, seed: u64) -> RunSummaryResult {
+        match self.reordered.filter(|_| !sampled_stress(seed).is_none()) {
+            Some((scenario, stress)) => {
+                let run = self.run_with(FaultedRunSimulator { scenario, ..self.simulator }, seed)?;
+                Ok(run.under(*stress))
+            }
+            None => self.run_with(self.simulator, seed),
+        }
+    }
+
+    fn run_with(&self, simulator: FaultedRunSimulator<'_>, seed: u64) -> RunSummaryResult {
         let (earliest, latest) = self.injection_period;
         let drawn = |count| sample_faults(seed, count, self.targets_by_kind, earliest, latest);
         let faulted = self.branch_simulator.filter(|_| seed <= MAX_KEPT_BRANCHES);
         if let Some((faulted, fault)) = faulted.and_then(|it| Some((it, drawn(1).pop()?))) {
-            let prefix = self.simulator.prefix(seed, fault.1)?;
+            let prefix = simulator.prefix(seed, fault.1)?;
             let branch = faulted.branch(&prefix, &fault);
             self.branches.lock().insert(seed, branch);
-            return self.simulator.finish(prefix.run, &[]);
+            return simulator.finish(prefix.run, &[]);
         }
         let kept = (self.fault_count == 1).then(|| self.branches.lock().remove(&seed)).flatten();
-        kept.unwrap_or_else(|| self.simulator.run(seed, &drawn(self.fault_count)))
+        kept.unwrap_or_else(|| simulator.run(seed, &drawn(self.fault_count)))
     }
 }
 

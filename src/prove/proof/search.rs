@@ -20,6 +20,7 @@ use crate::prove::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailu
 use crate::prove::survey::{Extent, Request, Survey};
 use crate::prove::table::{Key, MEASURED_CASES};
 use crate::scenario::Scenario;
+use crate::scenario::stress::Stress;
 use crate::sim::findings::{Finding, Replay};
 use crate::sim::outcome::Verdict;
 use crate::sim::{self, RunOptions};
@@ -188,11 +189,13 @@ impl<'a> Prover<'a> {
         let Some(failing) = stage.tally.first.as_ref().filter(|_| stage.method == SearchMethod::Sampled) else {
             return Ok(true);
         };
-        let scenario = with_objective_for(&self.simulated, self.options, 0, &[]);
+        let stress = stage.stress(failing.seed, &self.simulated).unwrap_or(Stress::NONE);
+        let scenario = with_objective_for(&self.simulated, self.options, 0, &[]).stressed(stress);
         let (run, _) = past_deadline(exec, |stop| {
             catch_enumerated_failure(|| examine(&scenario, self.original, failing.seed, RunOptions::cancellable(stop)))
         })?;
-        let replay = Replay::new(failing.seed, &self.survey.review.overrides(&self.simulated));
+        let overrides = [self.survey.review.overrides(&self.simulated), stress.overrides()].concat();
+        let replay = Replay::new(failing.seed, &overrides);
         let table = &mut self.survey.table;
         table.has_unexplained_failure |= run.outcome.findings.iter().all(|finding| finding.accepted);
         for finding in run.outcome.findings {

@@ -34,6 +34,7 @@ use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, none_if
 use crate::prove::runs::tally::RunTotals;
 use crate::prove::table::Table;
 use crate::scenario::Scenario;
+use crate::scenario::stress::Stress;
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
 use crate::sim::{Evidence, MODEL_VERSION};
@@ -352,6 +353,8 @@ impl<'a> ProofSearch<'a, '_> {
         // A shard does not run the same seeds in both stages, and a flaw ends the search, so both would waste the
         // branches.
         let branches = fault_count == 0 && self.mode.options.part.is_none() && !self.is_refuted();
+        let order = scenario.open_stress().and(Stress::SHUFFLED);
+        let reordered = (!order.is_none()).then(|| (scenario.stressed(order), order));
         let stage_options = RandomFaultSamplingOptions {
             simulator: (one_fault.filter(|_| fault_count == 1)).unwrap_or(FaultedRunSimulator {
                 scenario,
@@ -359,6 +362,7 @@ impl<'a> ProofSearch<'a, '_> {
                 reference: None,
                 stop,
             }),
+            reordered: reordered.as_ref(),
             fault_count,
             failure_rate_test: RateTest { bound: self.options.bound, risk: 1.0 - self.options.confidence },
             targets_by_kind: &self.fault_targets_by_kind(),
@@ -408,11 +412,12 @@ impl<'a> ProofSearch<'a, '_> {
     fn first_counterexample(&self) -> Result<Option<Counterexample>, SearchFailure> {
         let first_failure = self.stages.iter().find_map(|stage| Some((stage, stage.tally.first.as_ref()?)));
         let Some((stage, run)) = first_failure else { return Ok(None) };
-        // All runs of a batch with faults have the same conditions.
+        // Unless the seed decides, all runs of a batch have the same conditions.
         let batch = self.runner.batches.iter().find(|(_, batch)| batch.tally.first.as_ref() == Some(run));
         let violation = batch.and_then(|(_, batch)| batch.violations.groups.first());
-        let (faults, stress) =
-            (stage.faults, violation.map_or_else(|| stage.stress(self.scenario), |it| it.worst.stress));
+        let stress =
+            stage.stress(run.seed, self.scenario).or(violation.map(|it| it.worst.stress)).unwrap_or(Stress::NONE);
+        let faults = stage.faults;
         let minimize = !self.runner.has_timed_out() && !self.mode.options.fail_fast;
         if minimize {
             self.runner.report_progress("minimizing the counterexample", 0, 0);

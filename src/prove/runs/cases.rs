@@ -1,7 +1,7 @@
 //! The runs of the search for the worst case without faults, which `run`, `advise`, `compare` and `prove` share.
 //!
 //! Case N is seed N. A few of the first seeds also get the unfavorable conditions that the scenario leaves open, so
-//! that these do not depend on chance.
+//! that these do not depend on chance. Every second seed of the rest upgrades the nodes in a random order.
 
 use std::fmt;
 use std::sync::atomic::AtomicBool;
@@ -60,12 +60,28 @@ impl Condition {
             None => cases - ROUND.iter().map(|condition| condition.among(cases)).sum::<u64>(),
         }
     }
+}
 
-    const fn stress(self) -> Stress {
-        let packed = matches!(self, Condition::Packed | Condition::PackedAndSlow);
-        let is_slow = matches!(self, Condition::Slow | Condition::PackedAndSlow);
-        Stress { packed, slow_start: is_slow, busy_proxy: is_slow, reverse_order: matches!(self, Condition::Packed) }
-    }
+/// The conditions of a case, out of those that are `open`.
+fn stress(seed: u64, open: Stress) -> Stress {
+    let slow = Stress { slow_start: true, busy_proxy: true, ..Stress::NONE };
+    open.and(match Condition::of(seed) {
+        Condition::Plain => sampled_stress(seed),
+        Condition::Packed => Stress { packed: true, reverse_order: true, ..Stress::NONE },
+        Condition::PackedAndSlow => Stress { packed: true, ..slow },
+        // If nothing can be packed, the seed before has already tried the listed order with slow starts.
+        Condition::Slow => Stress { reverse_order: !open.packed || round_of(seed).is_multiple_of(2), ..slow },
+    })
+}
+
+/// The conditions of a seed in a random sample, if they are open. A failure rate thus covers all orders.
+pub(in crate::prove) const fn sampled_stress(seed: u64) -> Stress {
+    if seed.is_multiple_of(2) { Stress::SHUFFLED } else { Stress::NONE }
+}
+
+/// The number of rounds that have started by this seed.
+fn round_of(seed: u64) -> usize {
+    ROUND_STARTS.partition_point(|start| *start <= seed)
 }
 
 impl fmt::Display for Condition {
@@ -104,17 +120,17 @@ pub(in crate::prove) struct Cases<'s> {
 impl<'s> Cases<'s> {
     pub(in crate::prove) fn new(plain: &'s Scenario) -> Cases<'s> {
         let open = plain.open_stress();
-        let kinds = ROUND.iter().map(|it| open.and(it.stress())).filter(|stress| !stress.is_none()).collect_set();
+        let kinds = (1..=MAX_CASES).map(|seed| stress(seed, open)).filter(|stress| !stress.is_none()).collect_set();
         Cases { plain, open, stressed: kinds.into_iter().map(|stress| (stress, plain.stressed(stress))).collect_vec() }
     }
 
     pub(in crate::prove) fn stress(&self, seed: u64) -> Stress {
-        self.open.and(Condition::of(seed).stress())
+        stress(seed, self.open)
     }
 
     /// Like [`Cases::stress`], without the copies.
     pub(in crate::prove) fn stress_of(plain: &Scenario, seed: u64) -> Stress {
-        plain.open_stress().and(Condition::of(seed).stress())
+        stress(seed, plain.open_stress())
     }
 
     /// The scenario of this case, unless it is the plain one.

@@ -12,6 +12,7 @@ use crate::prove::assess::classify::{HarmClassifier, ViolationsAndNoUpgradeHarm}
 use crate::prove::assess::cost::{FaultTimeAtRisk, NoUpgradeHarm, to_nanos};
 use crate::prove::assess::violations::{Violation, ViolationGroupingKey, Violations};
 use crate::prove::runs::sweep::{HistogramSample, SeedHistograms};
+use crate::scenario::stress::Stress;
 use crate::sim::outcome::Verdict;
 use crate::sim::{Outcome, RunError};
 use crate::world::spec::Spec;
@@ -196,6 +197,14 @@ impl RunSummary {
     /// Marks the run as stopped early after recovery, which leaves the duration of its upgrade unknown.
     pub(in crate::prove) fn mark_stopped_early(self) -> RunSummary {
         RunSummary { stopped_early: true, sweep_point: self.sweep_point.without_duration(), ..self }
+    }
+
+    /// Marks the run's violations as found under `stress`.
+    pub(in crate::prove) fn under(mut self, stress: Stress) -> RunSummary {
+        for violation in &mut self.violations {
+            violation.example.stress = stress;
+        }
+        self
     }
 
     /// Whether the run has a violation with this key. The key ignores the seed and the fault's target and time.

@@ -181,6 +181,13 @@ impl Harm {
         }
     }
 
+    /// The conditions that all its runs had, without a shuffled order that a few runs may share by chance.
+    pub(super) fn known_needs(&self) -> Stress {
+        /// Half of the seeds are shuffled, so that many hits have a chance of 3% to be all among them.
+        const MIN_SHUFFLED_HITS: u64 = 5;
+        if self.needs.shuffle_order && self.total_hits() < MIN_SHUFFLED_HITS { Stress::NONE } else { self.needs }
+    }
+
     pub(super) fn merge(&mut self, other: Harm) {
         for (column, hits) in other.hits {
             *self.hits.entry(column).or_default() += hits;

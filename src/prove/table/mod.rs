@@ -279,7 +279,7 @@ impl Table {
             let harm = &self.harms[&Key::of_finding(finding)];
             finding.runs = self.runs_for(harm);
             finding.runs_affected = Some(harm.total_hits());
-            finding.needs = finding.needs.and(harm.needs);
+            finding.needs = finding.needs.and(harm.known_needs());
         }
         findings.dyn_sort_by_key(finding_sort_key);
         findings

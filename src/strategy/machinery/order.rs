@@ -32,8 +32,8 @@ pub(super) fn sort_for_upgrade(
         }),
         Order::Hash => nodes.dyn_sort_by_key(|node| label(node).0),
     }
-    if cluster_view.store().layout().reverse_order && group != UpgradeGroup::Masters {
-        nodes.reverse();
+    if group != UpgradeGroup::Masters {
+        cluster_view.reorder(nodes, label);
     }
     if order == Order::Zones {
         nodes.dyn_sort_by_key(|node| cluster_view.instance(*node).zone);

@@ -9,7 +9,7 @@ use super::options::ToolOptions;
 use super::plan::{Drain, Groups, Plan, Stage};
 use super::rollout::RunningWorkloadRolloutRestart;
 use super::select::leftover_surge_nodes;
-use crate::base::{Collect, DynSort, Time};
+use crate::base::{Collect, DynSort, Name, Time};
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups, Window};
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::start::waits_for_start;
@@ -330,9 +330,7 @@ impl Window {
 fn groups_of_stage(stage: &Stage, cluster_view: &ReportedState<'_>) -> Result<Vec<UpgradeGroup>, String> {
     let mut pools = cluster_view.spec.pools.ids().filter(|pool| cluster_view.spec.pools[*pool].upgrade).collect_vec();
     pools.dyn_sort_by(|one, other| cluster_view.spec.pools[*one].name.cmp(&cluster_view.spec.pools[*other].name));
-    if cluster_view.store().layout().reverse_order {
-        pools.reverse();
-    }
+    cluster_view.reorder(&mut pools, |pool| Name::new(&cluster_view.spec.pools[*pool].name));
     let workers = pools.iter().map(|pool| UpgradeGroup::Workers(*pool));
     Ok(match &stage.groups {
         Groups::Masters if cluster_view.workers_only => Vec::new(),

@@ -1,7 +1,7 @@
 //! The view of the cluster that upgrade tools and autoscalers get: what the Kubernetes API and the cloud API would
 //! return now.
 
-use crate::base::{Id, Name, Time, Version};
+use crate::base::{DynSort, Id, Name, Time, Version};
 use crate::engine::{Draw, Draws};
 use crate::world::components::etcd::Etcd;
 use crate::world::components::kubelet::Kubelets;
@@ -10,7 +10,7 @@ use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::membership::Membership;
 use crate::world::purpose::Purpose;
-use crate::world::spec::{ControlPlaneSpec, PodController, Spec};
+use crate::world::spec::{ControlPlaneSpec, NodeOrder, PodController, Spec};
 use crate::world::store::{ApiError, NodeObject, PodObject, Store};
 use crate::world::tables::{CloudInstancesByNodeGroup, EventLog, OldImages};
 use crate::world::traffic::{PodRequestMetrics, Traffic};
@@ -312,6 +312,15 @@ impl<'a> ReportedState<'a> {
     /// the next node to upgrade or the duration of a command.
     pub fn draw(&self, purpose: Purpose, name: Name, ordinal: u64) -> Draw {
         self.random_source.at(purpose as u16, name, ordinal)
+    }
+    /// Puts node pools or workers into the order that the scenario asks for. `name` identifies each of them.
+    pub(crate) fn reorder<T>(&self, items: &mut [T], name: impl Fn(&T) -> Name) {
+        let rank = |item: &T| self.draw(Purpose::Operator, Name::new("shuffle").with(name(item)), 0).bits();
+        match self.store().layout().node_order {
+            NodeOrder::Listed => {}
+            NodeOrder::Reversed => items.reverse(),
+            NodeOrder::Shuffled => items.dyn_sort_by_key(rank),
+        }
     }
     /// The current request metrics of a ReplicaSet's pods, or `None` if they receive no requests.
     pub fn served_by(&self, app: AppId, set: SetId) -> Option<PodRequestMetrics> {

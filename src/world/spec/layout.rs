@@ -9,6 +9,16 @@ use super::{AppSpec, MASTER_MAX_PODS, PodSchedulingRules, Spec, WorkloadKind};
 use crate::base::{Collect, Id, Span, Version};
 use crate::world::ids::{AppId, MasterId, NodeId, PoolId, ZoneId};
 
+/// The order in which node pools and workers are upgraded, where the tool does not fix it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum NodeOrder {
+    #[default]
+    Listed,
+    Reversed,
+    /// An order that depends on the seed.
+    Shuffled,
+}
+
 /// Individual nodes, scheduling constraints and the initial state of a cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterLayout {
@@ -23,8 +33,7 @@ pub(crate) struct ClusterLayout {
     pub(crate) allows_pending: bool,
     /// Whether each workload's replicas start on as few nodes as its required constraints allow.
     pub(crate) packed: bool,
-    /// Whether node pools and workers are upgraded in reverse order, where the tool does not fix it.
-    pub(crate) reverse_order: bool,
+    pub(crate) node_order: NodeOrder,
     /// The hidden pool whose machines run the members of external etcd, one each. `None` if etcd is stacked.
     pub(crate) etcd_pool: Option<PoolId>,
 }

@@ -27,6 +27,13 @@ impl Store {
         self.applications.get(*self.ext.operators.application_index.get(&app)?)
     }
 
+    /// The workloads whose pods form a quorum with those of `app`, including it. Empty if its pods do not vote.
+    pub(crate) fn voters_with(&self, app: AppId) -> &[AppId] {
+        let operators = &self.ext.operators;
+        let voters = operators.application_index.get(&app).map(|index| &operators.applications[*index].voters[..]);
+        voters.filter(|voters| voters.contains(&app)).unwrap_or_default()
+    }
+
     /// Replaces the published state of the application at `application_index`. This is a new revision, so that drains
     /// retry their evictions. Returns whether the leader label moved, which the EndpointSlice controller must see.
     pub(crate) fn set_replicated_app_status(&mut self, application_index: usize, status: ReplicatedAppStatus) -> bool {

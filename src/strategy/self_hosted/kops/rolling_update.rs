@@ -9,7 +9,7 @@ use super::group::InstanceGroupUpdate;
 use super::instance_update::{InstanceToReplace, RollingUpdateError};
 use super::replacement::ReplacementNodeTracker;
 use super::settings::{InstanceGroupRoles, KopsSettings};
-use crate::base::{Collect, DynSort, Span, Time};
+use crate::base::{Collect, DynSort, Name, Span, Time};
 use crate::strategy::actor::{Actor, Orders, Poll, WaitReason, Wakeups};
 use crate::strategy::checks::validation::InstanceGroupKey;
 use crate::strategy::start::waits_for_start;
@@ -302,9 +302,7 @@ fn group_update(
         has_node_object: cluster_view.node(node).is_some(),
     };
     let mut selected = members(false).filter(old).map(select).collect_vec();
-    if cluster_view.store().layout().reverse_order {
-        selected.reverse();
-    }
+    cluster_view.reorder(&mut selected, |instance| Name::new(&instance.node_name));
     selected.extend(members(true).filter(old).map(select));
     let size = u32::try_from(size).unwrap_or(u32::MAX);
     (!selected.is_empty()).then(|| InstanceGroupUpdate::new(key, name, selected, size, settings))
