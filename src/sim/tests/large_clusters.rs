@@ -9,8 +9,8 @@ use crate::scenario::{self, Scenario};
 use crate::sim::outcome::Outcome;
 use crate::sim::{RunOptions, Simulation};
 
-const STRATEGIES: [&str; 7] =
-    ["eks-managed", "kops", "kubeadm", "gke-surge", "aks-rolling", "gke-blue-green", "big-bang"];
+const STRATEGIES: [&str; 8] =
+    ["eks-managed", "kops", "kubeadm", "gke-surge", "aks-rolling", "gke-blue-green", "big-bang", "eks-auto"];
 const VERSIONS: [(&str, &str); 3] = [("1.33.5", "1.34.0"), ("1.25.16", "1.26.15"), ("1.29.10", "1.30.6")];
 const BALANCERS: [&str; 6] = ["elb-classic", "nlb", "nlb-local", "alb", "google", "azure"];
 const PRE_STOPS: [&str; 4] = ["0s", "1s", "15s", "15s"];
@@ -148,6 +148,12 @@ fn following_some_nodes_finds_the_same_harm_as_following_all() {
 fn followed_departures_stand_for_all_of_them() {
     let text = header(150, "eks-managed", VERSIONS[0]) + &workload(0, 3, "15s", Some("elb-classic"));
     assert_close(&text, 1);
+}
+
+/// Karpenter replaces a tenth of the nodes at a time, so most targets of a load balancer are new or leaving.
+#[test]
+fn nodes_that_are_replaced_in_batches_lose_as_much_as_when_all_are_followed() {
+    assert_close(&(header(60, "eks-auto", VERSIONS[0]) + &workload(0, 3, "15s", Some("nlb"))), 5);
 }
 
 #[test]
