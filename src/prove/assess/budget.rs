@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::risk::{Chance, Risks};
+use super::risk::{Chance, Risk, Risks};
 
 /// The result of comparing the flaws with `--max-chance`.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -17,7 +17,19 @@ pub struct Budget {
     pub accepted: bool,
 }
 
+impl Risk {
+    /// Whether only runs under an unfavorable condition showed it. Chances are measured without those conditions, so its
+    /// own is then too low.
+    pub(crate) fn is_conditional(&self) -> bool {
+        !self.example.stress.is_none()
+    }
+}
+
 impl Risks {
+    pub(crate) fn conditional_flaw(&self) -> Option<&Risk> {
+        self.flaws.iter().find(|flaw| flaw.is_conditional())
+    }
+
     /// Whether the budget accepts the harm from single faults, which would refute the plan otherwise.
     pub(crate) fn are_accepted(&self) -> bool {
         self.budget.is_some_and(|budget| budget.accepted)

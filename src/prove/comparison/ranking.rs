@@ -238,6 +238,7 @@ pub(in crate::prove) fn rank_variants(
         (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
         (NoWinner::ObjectivesNotMet, !first.passes_on_every_seed()),
         (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
+        (NoWinner::RiskNotMeasured, first.has_understated_risk()),
         (NoWinner::LessAvailable, !first.shortfalls.is_empty()),
         (NoWinner::Tie, !ranking.ties.is_empty()),
     ];

@@ -21,7 +21,8 @@ impl Policy {
         let max_chance = self.tolerated_chance()?;
         let residual_risks = risks.residual_risks.iter().filter(|_| self.counts_residual_risks());
         let is_measured = risks.flaws.iter().chain(residual_risks).all(|risk| risk.chance.is_some());
-        let spent = risks.chance(&self.counted_windows(risks)).filter(|_| is_measured);
+        let is_understated = risks.conditional_flaw().is_some();
+        let spent = risks.chance(&self.counted_windows(risks)).filter(|_| is_measured && !is_understated);
         let accepted = spent.is_some_and(|spent| spent.chance_interval[1] < max_chance);
         Some(Budget { max_chance, spent, accepted })
     }

@@ -73,7 +73,8 @@ fn levels(proof: &Proof) -> String {
             prose(&risk_text::fault_count_result_summary(level)),
         )
     };
-    let totals = [("a flaw", proof.risks.flaw_total), ("a residual risk", proof.risks.residual_total)];
+    let flaw_total = proof.risks.flaw_total.filter(|_| proof.risks.conditional_flaw().is_none());
+    let totals = [("a flaw", flaw_total), ("a residual risk", proof.risks.residual_total)];
     let total = |(harm, chance): (&str, Option<Chance>)| {
         let chance = risk_text::format_chance(chance?);
         Some(paragraph(&format!("Chance per upgrade that one fault triggers {harm}: {chance}.")))

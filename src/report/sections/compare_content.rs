@@ -186,7 +186,10 @@ pub(crate) fn risk_table(comparison: &Comparison) -> MetricTable {
     let columns = vec![
         downtime.column_if_not_empty(rows, |row| Some(short_length(row.risk.as_ref()?.downtime_s))),
         flaws.column_if_not_empty(rows, |row| Some(format_count(row.risk.as_ref()?.flaws.len() as u64))),
-        of_flaw.column_if_not_empty(rows, |row| Some(odds(row.risk.as_ref()?.flaw_total))),
+        of_flaw.column_if_not_empty(rows, |row| {
+            let risk = row.risk.as_ref()?;
+            Some(if risk.is_understated() { "unknown".to_owned() } else { odds(risk.flaw_total) })
+        }),
         residual.column_if_not_empty(rows, |row| Some(odds(row.risk.as_ref()?.residual_total))),
     ];
     let note =

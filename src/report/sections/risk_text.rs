@@ -57,6 +57,10 @@ pub(crate) fn print_levels(page: &mut Page, proof: &Proof) {
 /// The chance per upgrade of all flaws and residual risks, and how the risk budget judged it. `None` if not measured.
 pub(crate) fn total_chance(proof: &Proof) -> Option<String> {
     let total = proof.risks.total_chance?;
+    if let Some(flaw) = proof.risks.conditional_flaw() {
+        let options = flaw.worst.overrides.join(" --set ");
+        return Some(format!("unknown, so no risk budget applies; measure it with --set {options}"));
+    }
     let odds = match total.chance_interval {
         [0.0, high] => format!("at most {}", format_odds(high)),
         _ => format_odds(total.chance),
@@ -203,6 +207,9 @@ pub(crate) fn describe_window(risk: &Risk) -> Option<String> {
         _ => format!("about {}", format_duration(window.window_s)),
     };
     let kind = if risk.by_fault.len() > 1 { format!(" for {kind}") } else { String::new() };
+    if risk.is_conditional() {
+        return risk.window_s.map(|_| format!("{seconds}{kind}"));
+    }
     Some(format!("{seconds}{kind}; chance per upgrade {}", format_chance(risk.chance?)))
 }
 

@@ -1,7 +1,7 @@
 //! The recommendation of a comparison: the winner and why it wins, or why there is none.
 
 use crate::base::Collect;
-use crate::prove::compare::{Comparison, DifferenceKind, VariantResult};
+use crate::prove::compare::{Comparison, DifferenceKind, VariantResult, VariantRisk};
 use crate::prove::drawn::RunEnding;
 use crate::prove::ranking::ComparedMetric::{
     ApiOutage, Completed, Exposure, ExtraNodeHours, FaultDowntime, FlawChance, Length, Refuted, ResidualChance,
@@ -42,7 +42,7 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
     let mut sentences = vec![format!("{subject} {}.", variant_result_phrase(first, comparison.seeds))];
     sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
         Some(chance) => {
-            format!("With one fault it still has {}.", format_flaws(risk.flaws.len(), chance))
+            format!("With one fault it still has {}.", format_flaws(risk, chance))
         }
         None => match comparison.fault_kinds[..] {
             [kind] => format!("With one {kind} fault it has no flaw."),
@@ -106,8 +106,8 @@ pub(crate) fn ranking_warnings_listed(comparison: &Comparison, place: &str) -> V
     let ignored = (of_kind(DifferenceKind::Ignored) > 0).then(|| {
         format!("Some variants ignore {}, listed {place}.", counted(of_kind(DifferenceKind::Ignored), "setting"))
     });
-    let unmeasured =
-        names(|row| row.passes_on_every_seed() && row.risk.is_none()).filter(|_| comparison.failure_rate.is_some());
+    let unmeasured = names(|row| row.passes_on_every_seed() && row.risk.is_none() || row.has_understated_risk())
+        .filter(|_| comparison.failure_rate.is_some());
     let unmeasured = unmeasured.map(|names| {
         format!(
             "The risk under one fault could not be measured for {names}. `rollproof prove` on that variant says why."
@@ -172,7 +172,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         ApiOutage | FaultDowntime => describe_shortfall(row, lead.figure),
         FlawChance => {
             let risk = row.risk.as_ref()?;
-            Some(format!("has {}", format_flaws(risk.flaws.len(), risk.flaw_total?)))
+            Some(format!("has {}", format_flaws(risk, risk.flaw_total?)))
         }
         ResidualChance => {
             let chance = risk_text::format_chance(row.risk.as_ref()?.residual_total?);
@@ -188,9 +188,12 @@ fn describe_shortfall(row: &VariantResult, metric: ComparedMetric) -> Option<Str
     Some(format!("has far more downtime under faults, {} in all", short_length(row.risk.as_ref()?.downtime_s)))
 }
 
-fn format_flaws(flaw_count: usize, chance: Chance) -> String {
-    let chance = risk_text::format_chance(chance);
-    format!("{}, with a chance per upgrade of {chance}", counted(flaw_count as u64, "flaw"))
+fn format_flaws(risk: &VariantRisk, chance: Chance) -> String {
+    let flaws = counted(risk.flaws.len() as u64, "flaw");
+    if risk.is_understated() {
+        return format!("{flaws}, with an unknown chance per upgrade");
+    }
+    format!("{flaws}, with a chance per upgrade of {}", risk_text::format_chance(chance))
 }
 
 /// Returns a note that names the safe scenario with the fewest extra node-hours in a comparison, if the top-ranked

@@ -43,7 +43,7 @@ pub(super) fn print(page: &mut Page, proof: &Proof) {
 
 /// The chance per upgrade, or its upper limit if no sampled run showed the harm.
 fn chance(risk: &Risk) -> Option<String> {
-    let estimate = risk.chance?;
+    let estimate = risk.chance.filter(|_| !risk.is_conditional())?;
     Some(match estimate.chance_interval {
         [0.0, high] => format!("at most {}", format_odds(high)),
         [_, _] => format_odds(estimate.chance),

@@ -97,46 +97,6 @@ fn every_command_finds_replicas_that_could_share_a_node() {
     assert_eq!((comparison.seeds, comparison.rows[0].refuted, comparison.winner), (2, 1, None));
 }
 
-/// The slow drain of node `a` gives the first replacement of `web` time to start, but only if `a` goes first.
-const SAFE_IN_LISTED_ORDER: &str = r#"
-schema = 1
-cluster.version = { from = "1.34.0", to = "1.35.0" }
-strategy.name = "kubeadm"
-node_pool = [
-    { name = "workers", count = 2, nodes = [{ name = "a" }, { name = "b" }] },
-    { name = "spare", count = 3, upgrade = false },
-    { name = "clients", count = 1, upgrade = false, runs_apps = false },
-]
-app.batch = { replicas = 1, pods = ["a"], pre_stop = "800s", grace = "810s" }
-
-[app.web]
-replicas = 2
-pods = ["a", "b"]
-start_up = "700s"
-readiness = { period = "5s" }
-pre_stop = "10s"
-traffic.users = { from = "pool:clients", rps = 10 }
-"#;
-
-#[test]
-fn the_reverse_order_of_the_nodes_is_tried_unless_the_scenario_rules_it_out() {
-    for strategy in ["strategy.name=kubeadm", "strategy.name=kops"] {
-        let search = |overrides: &[&str]| parse("order.toml", SAFE_IN_LISTED_ORDER, overrides).search_runs(3).unwrap();
-        let outcome = search(&[strategy]);
-        assert_eq!((outcome.verdict, outcome.seed), (Verdict::Refuted, 2), "{strategy}");
-        assert_eq!(outcome.overrides, ["cluster.reverse_order=true"], "{strategy}");
-        assert_eq!(search(&[strategy, "cluster.reverse_order=false"]).verdict, Verdict::Holds, "{strategy}");
-    }
-}
-
-#[test]
-fn the_shortest_search_tries_the_reverse_order_even_if_another_workload_can_be_packed() {
-    let scenario = parse("order.toml", SAFE_IN_LISTED_ORDER, &["app.other={replicas = 2, pdb.max_unavailable = 1}"]);
-    let outcome = scenario.search_runs(3).expect("a search");
-    assert_eq!(outcome.verdict, Verdict::Refuted);
-    assert_eq!(outcome.overrides, ["cluster.placement=packed", "cluster.reverse_order=true"]);
-}
-
 #[test]
 fn a_stated_placement_is_the_only_one_tried() {
     let stated = imported(&web(2, 5, ""), "gke-surge", &["app.web.start_up=10s", "cluster.placement=scheduler"]);

@@ -4,6 +4,7 @@
 mod conditions;
 mod fix_property;
 mod fixes;
+mod orders;
 mod providers;
 mod sets;
 

@@ -40,6 +40,19 @@ pub struct VariantRisk {
     pub residual_risks: Vec<Risk>,
 }
 
+impl VariantRisk {
+    /// Whether a flaw needs an unfavorable condition, so that `flaw_total` is too low.
+    pub(crate) fn is_understated(&self) -> bool {
+        self.flaws.iter().any(Risk::is_conditional)
+    }
+}
+
+impl VariantResult {
+    pub(crate) fn has_understated_risk(&self) -> bool {
+        self.risk.as_ref().is_some_and(VariantRisk::is_understated)
+    }
+}
+
 /// Measures the probability that one fault does harm during a variant's upgrade. `None` if the variant fails even
 /// without faults, or if the fault search ends without a verdict or without a probability.
 pub(super) fn measure_single_fault_risk(
