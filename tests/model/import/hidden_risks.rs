@@ -178,19 +178,37 @@ fn a_client_that_is_configured_with_a_pods_address_is_a_gap() {
 
 /// The Node `a` at 10.1.0.4.
 fn node_with_address(labels: &str) -> String {
-    let status = "status: {allocatable: {cpu: '4', memory: 16Gi}, addresses: [{type: InternalIP, address: 10.1.0.4}]}";
-    flow_style_manifest("v1", "Node", &format!("name: a, labels: {{{labels}}}"), status)
+    let addresses = "[{type: InternalIP, address: 10.1.0.4}, {type: InternalDNS, address: ip-10-1-0-4.ec2.internal}]";
+    let status = format!("status: {{allocatable: {{cpu: '4', memory: 16Gi}}, addresses: {addresses}}}");
+    flow_style_manifest("v1", "Node", &format!("name: a, labels: {{{labels}}}"), &status)
+}
+
+fn has_node_address_gap(text: &str) -> bool {
+    unsimulated_input_ids(&import_yaml_text(text)).iter().any(|gap| gap.ends_with(":hostIP"))
 }
 
 #[test]
 fn a_client_that_is_configured_with_a_workers_address_is_a_gap() {
-    let caller = deployment_yaml("containers: [{name: a, args: ['--upstream=http://10.1.0.4:30080']}]", "");
-    let is_gap = |labels: &str| {
-        let gaps = unsimulated_input_ids(&import_yaml_text(&(node_with_address(labels) + &caller)));
-        gaps.iter().any(|gap| gap == "field:default/web:hostIP")
+    for host in ["10.1.0.4", "ip-10-1-0-4.ec2.internal"] {
+        let caller = deployment_yaml(&format!("containers: [{{name: a, args: ['--url=http://{host}:30080']}}]"), "");
+        assert!(has_node_address_gap(&(node_with_address("") + &caller)), "{host}");
+        assert!(!has_node_address_gap(&(node_with_address("node-role.kubernetes.io/control-plane: ''") + &caller)));
+        let spec = format!("spec: {{type: ExternalName, externalName: {host}}}");
+        let alias = flow_style_manifest("v1", "Service", "name: alias", &spec);
+        assert!(has_node_address_gap(&(node_with_address("") + &deployment_yaml("", "") + &alias)), "{host}");
+    }
+}
+
+#[test]
+fn an_address_that_is_only_listed_is_no_gap() {
+    let pod = "containers: [{name: a, env: [{name: NO_PROXY, value: 10.1.0.4}]}], \
+               volumes: [{name: a, configMap: {name: files}}]";
+    let with = |files: &str| {
+        let map = flow_style_manifest("v1", "ConfigMap", "name: files", &format!("data: {{{files}}}"));
+        node_with_address("") + &deployment_yaml(pod, "") + &map
     };
-    assert!(is_gap(""));
-    assert!(!is_gap("node-role.kubernetes.io/control-plane: ''"));
+    assert!(!has_node_address_gap(&with("NodeHosts: 10.1.0.4 a, a.conf: ' # was 10.1.0.4'")));
+    assert!(has_node_address_gap(&with("a.conf: 'server 10.1.0.4'")));
 }
 
 fn selectorless_service(metadata: &str, port: &str) -> String {
@@ -217,6 +235,8 @@ fn a_service_without_a_selector_is_a_gap_if_it_leads_to_a_pod_or_a_node() {
     }
     let cluster = web_with_pod_address("") + &node_with_address("") + &service;
     assert!(has_selector_gap(&(cluster.clone() + &endpoint_slice("manual", "10.1.0.4"))));
+    let other_pod = "subsets: [{addresses: [{ip: 10.0.9.9, targetRef: {kind: Pod, name: elsewhere}}]}]";
+    assert!(has_selector_gap(&(cluster.clone() + &flow_style_manifest("v1", "Endpoints", "name: manual", other_pod))));
     assert!(!has_selector_gap(&(cluster + &endpoint_slice("manual", "192.0.2.1"))));
 }
 

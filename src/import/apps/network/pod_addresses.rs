@@ -12,6 +12,7 @@ use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::UnsimulatedInput;
+use crate::import::syntax::tree::YamlRef;
 
 /// The label that assigns an EndpointSlice to its Service.
 const SERVICE_NAME_LABEL: &str = "kubernetes.io/service-name";
@@ -22,31 +23,46 @@ const API_SERVICE: (&str, &str) = ("default", "kubernetes");
 const NODE_AGENT_LABELS: [(&str, &str); 2] = [("k8s-app", "kubelet"), ("cilium.io/ingress", "true")];
 /// The label of the same Service for a Cilium Gateway, as in the `cilium` profile.
 const CILIUM_GATEWAY_LABEL: &str = "io.cilium.gateway/owning-gateway";
+/// Variables and files that list hosts, but are not used to connect to them. k3s keeps `NodeHosts` up to date for
+/// CoreDNS.
+const HOST_LISTS: [&str; 3] = ["NO_PROXY", "no_proxy", "NodeHosts"];
 
-/// The workload or Node that has each IP address.
-struct Addresses<'a>(VecMap<IpAddr, Object<'a>>);
+/// The workload or Node that has each address.
+struct Addresses<'a> {
+    by_ip: VecMap<IpAddr, Object<'a>>,
+    /// The qualified DNS names of the Nodes.
+    by_name: VecMap<&'a str, Object<'a>>,
+}
 
 impl<'a> Addresses<'a> {
     /// The addresses of the pods and Nodes for which `is_included` holds.
     fn new(apps: &[App<'a>], lookup: &ObjectIndex<'a>, is_included: impl Fn(&Object<'_>) -> bool) -> Self {
-        let mut owners = Vec::new();
+        let (mut ips, mut names) = (Vec::new(), Vec::new());
         for app in apps {
             let pods = app.pods.iter().filter(|pod| is_included(pod));
-            owners.extend(pods.flat_map(pod_ips).map(|address| (address, app.object)));
+            ips.extend(pods.flat_map(pod_ips).map(|ip| (ip, app.object)));
         }
         for node in lookup.all_of_kind("Node").filter(&is_included) {
-            owners.extend(node_ips(&node).map(|address| (address, node)));
+            for address in node.yaml.items_at("status.addresses").filter_map(|entry| entry.text_at("address")) {
+                match address.parse() {
+                    Ok(ip) => ips.push((ip, node)),
+                    Err(_) if address.contains('.') => names.push((address, node)),
+                    Err(_) => {}
+                }
+            }
         }
-        Addresses(owners.into_iter().filter(|(address, _)| !address.is_loopback()).collect_map())
+        ips.retain(|(ip, _)| !ip.is_loopback());
+        Addresses { by_ip: ips.into_iter().collect_map(), by_name: names.into_iter().collect_map() }
     }
 
     fn has_pods(&self) -> bool {
-        self.0.values().any(|owner| owner.kind != Kind::Node)
+        self.by_ip.values().any(|owner| owner.kind != Kind::Node)
     }
 
-    /// The owner of the first address in `texts` that has one.
-    fn find<'t>(&self, texts: impl IntoIterator<Item = &'t str>) -> Option<&Object<'a>> {
-        texts.into_iter().flat_map(ips_in).find_map(|address| self.0.get(&address))
+    /// The owner of an address in `text`.
+    fn find(&self, text: &str) -> Option<&Object<'a>> {
+        let mut names = text.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '.' | '-'));
+        ips_in(text).find_map(|ip| self.by_ip.get(&ip)).or_else(|| names.find_map(|name| self.by_name.get(name)))
     }
 }
 
@@ -66,22 +82,33 @@ fn configuration_gaps<'a>(apps: &[App<'a>], lookup: &ObjectIndex<'a>) -> Vec<Uns
     // A pod on the host network has its node's address, and that of a control-plane node is the API server's.
     let is_included = |it: &Object<'_>| !it.yaml.is_true_at("spec.hostNetwork") && !is_control_plane_node(it);
     let addresses = Addresses::new(apps, lookup, is_included);
-    if addresses.0.is_empty() {
+    if addresses.by_ip.is_empty() {
         return Vec::new();
     }
-    let gap = |app: &App<'a>| Some(configured_gap(&app.object, addresses.find(configuration(app, lookup))?));
-    apps.iter().filter_map(gap).collect_vec()
+    let mut gaps = Vec::new();
+    for app in apps {
+        let owner = configuration(app, lookup).into_iter().find_map(|text| addresses.find(text));
+        gaps.extend(owner.map(|owner| configured_gap(&app.object, owner)));
+    }
+    for service in lookup.all_of_kind("Service") {
+        let owner = service.yaml.text_at("spec.externalName").and_then(|name| addresses.find(name));
+        gaps.extend(owner.map(|owner| configured_gap(&service, owner)));
+    }
+    gaps
 }
 
-/// The workload's environment, arguments and host aliases, and the files of the ConfigMaps that it mounts.
+/// The workload's environment, arguments and host aliases, and the lines of the ConfigMaps that it mounts.
 fn configuration<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<&'a str> {
-    let mut texts = env_and_args(app, lookup).into_iter().map(|(_, value)| value).collect_vec();
+    let variables = env_and_args(app, lookup).into_iter().filter(|(name, _)| !HOST_LISTS.contains(name));
+    let mut texts = variables.map(|(_, value)| value).collect_vec();
     texts.extend(app.pod_spec.items_at("hostAliases").filter_map(|alias| alias.text_at("ip")));
     let volumes = app.pod_spec.items_at("volumes");
     let projected = volumes.clone().flat_map(|volume| volume.items_at("projected.sources"));
     let names = volumes.chain(projected).filter_map(|source| source.text_at("configMap.name"));
     for map in names.filter_map(|name| lookup.get("ConfigMap", app.object.namespace, name)) {
-        texts.extend(map.yaml.entries_at("data").filter_map(|(_, file)| file.text()));
+        let files = map.yaml.entries_at("data").filter(|(name, _)| !HOST_LISTS.contains(name));
+        let lines = files.filter_map(|(_, file)| file.text()).flat_map(str::lines);
+        texts.extend(lines.filter(|line| !line.trim_start().starts_with('#')));
     }
     texts
 }
@@ -92,7 +119,7 @@ fn configured_gap(caller: &Object<'_>, owner: &Object<'_>) -> UnsimulatedInput {
     } else {
         ("podIP", format!("a pod of {}, which changes when the pod is evicted", owner.display_name()))
     };
-    let message = format!("{} has the IP address of {address}", caller.display_name());
+    let message = format!("{} has the address of {address}", caller.display_name());
     UnsimulatedInput::for_unsupported_field(field, caller, message, "replace the address with the name of a Service")
 }
 
@@ -104,17 +131,26 @@ fn endpoints_gap<'a>(
 ) -> Option<UnsimulatedInput> {
     let is_export_without_pods = service.is_exported_from_cluster() && !addresses.has_pods();
     let (problem, fix) = match listed_endpoints(service, lookup).filter(|_| !is_export_without_pods) {
-        Some(listed) => (
-            format!("so Kubernetes does not update its endpoints on {}", addresses.find(listed)?.display_name()),
-            "add a selector, or accept this gap if a controller maintains the endpoints",
-        ),
-        None => (
-            "and the input does not show whether its endpoints are pods".to_owned(),
-            "add the cluster's EndpointSlices and pods, as --context NAME does if it may list them",
-        ),
+        Some(listed) => {
+            let backend = listed.into_iter().find_map(|endpoint| backend_name(endpoint, addresses))?;
+            let fix = "add a selector, or accept this gap if a controller maintains the endpoints";
+            (format!("so Kubernetes does not update its endpoint on {backend}"), fix)
+        }
+        None => {
+            let fix = "add the cluster's EndpointSlices and pods, as --context NAME does if it may list them";
+            ("and the input does not show whether its endpoints are pods".to_owned(), fix)
+        }
     };
     let message = format!("{} has no selector, {problem}; its requests are not simulated", service.display_name());
     Some(UnsimulatedInput::for_unsupported_field("selector", service, message, fix))
+}
+
+/// The workload, Node or pod behind an entry of Endpoints or of an EndpointSlice. `None` if it is outside the cluster.
+fn backend_name(endpoint: YamlRef<'_>, addresses: &Addresses<'_>) -> Option<String> {
+    let mut listed = endpoint.items_at("addresses").filter_map(YamlRef::text).chain(endpoint.text_at("ip"));
+    let pod = endpoint.text_at("targetRef.name").filter(|_| endpoint.text_at("targetRef.kind") == Some("Pod"));
+    let owner = listed.find_map(|address| addresses.find(address));
+    owner.map(Object::display_name).or(pod.map(|name| format!("Pod {name}")))
 }
 
 /// Whether the Service leads to the API servers or to an agent on every node, which no drain evicts.
@@ -122,10 +158,6 @@ fn is_system_service(service: &Object<'_>) -> bool {
     (service.namespace, service.name) == API_SERVICE
         || service.labels().iter().any(|label| NODE_AGENT_LABELS.contains(label))
         || service.label(CILIUM_GATEWAY_LABEL).is_some()
-}
-
-fn node_ips<'a>(node: &Object<'a>) -> impl Iterator<Item = IpAddr> + use<'a> {
-    node.yaml.items_at("status.addresses").filter_map(|entry| entry.text_at("address")?.parse().ok())
 }
 
 fn pod_ips<'a>(pod: &Object<'a>) -> impl Iterator<Item = IpAddr> + use<'a> {
@@ -150,9 +182,9 @@ fn host_ip(word: &str) -> Option<IpAddr> {
     word.parse().ok().or_else(|| word.split([':', '/']).find_map(|part| part.parse().ok()))
 }
 
-/// The addresses in the Service's Endpoints and EndpointSlices. `None` if the input does not show them. An export that
+/// The entries of the Service's Endpoints and EndpointSlices. `None` if the input does not show them. An export that
 /// has the API server's EndpointSlice is taken to have all others too.
-fn listed_endpoints<'a>(service: &Object<'a>, lookup: &ObjectIndex<'a>) -> Option<Vec<&'a str>> {
+fn listed_endpoints<'a>(service: &Object<'a>, lookup: &ObjectIndex<'a>) -> Option<Vec<YamlRef<'a>>> {
     let slices = slices_of((service.namespace, service.name), lookup);
     let endpoints = lookup.get("Endpoints", service.namespace, service.name);
     let has_all_slices = service.is_exported_from_cluster() && !slices_of(API_SERVICE, lookup).is_empty();
@@ -161,8 +193,7 @@ fn listed_endpoints<'a>(service: &Object<'a>, lookup: &ObjectIndex<'a>) -> Optio
     }
     let entries = slices.iter().flat_map(|slice| slice.yaml.items_at("endpoints"));
     let subsets = endpoints.iter().flat_map(|object| object.yaml.items_at("subsets"));
-    let addresses = entries.chain(subsets).flat_map(|entry| entry.items_at("addresses"));
-    Some(addresses.filter_map(|address| address.text().or(address.text_at("ip"))).collect_vec())
+    Some(entries.chain(subsets.flat_map(|subset| subset.items_at("addresses"))).collect_vec())
 }
 
 fn slices_of<'a>((namespace, service): (&str, &str), lookup: &ObjectIndex<'a>) -> Vec<Object<'a>> {
