@@ -333,7 +333,7 @@ impl ProofStage {
     pub(super) fn stress(&self, seed: u64, scenario: &Scenario) -> Option<Stress> {
         match self.method {
             SearchMethod::Enumerated => (self.faults == 0).then(|| Cases::stress_of(scenario, seed)),
-            SearchMethod::Sampled => self.rate.map(|_| scenario.open_stress().and(sampled_stress(seed))),
+            SearchMethod::Sampled => self.rate.map(|_| sampled_stress(seed, scenario.open_stress())),
         }
     }
 

@@ -76,6 +76,10 @@ const BUSY_PROXY_SYNC: Span = Span::millis(1300);
 /// The unfavorable conditions of one run. Milder ones sort first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Stress {
+    /// The seed decides the order. `reverse_order` is then set too, as what all runs in another order have in common.
+    /// It sorts last, because a run may fail by its timings and not by its order.
+    #[serde(default)]
+    pub(crate) shuffle_order: bool,
     /// Workloads that only a fast start-up protects start slowly.
     pub(crate) slow_start: bool,
     /// Each workload's replicas start on as few nodes as its required constraints allow.
@@ -86,9 +90,6 @@ pub(crate) struct Stress {
     /// Node pools and workers are upgraded in reverse order, where the tool does not fix it.
     #[serde(default)]
     pub(crate) reverse_order: bool,
-    /// They are shuffled instead. `reverse_order` is then set too, as what all runs in another order have in common.
-    #[serde(default)]
-    pub(crate) shuffle_order: bool,
 }
 
 impl Stress {

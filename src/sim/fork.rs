@@ -164,6 +164,13 @@ impl Simulation {
         self.statistics.apps[app].healthy_min
     }
 
+    /// Whether the workload has so far been down to one Ready pod, or to the fewest that are a quorum.
+    pub(crate) fn has_had_no_spare_pod(&self, app: AppId) -> bool {
+        let votes_alone = self.world.store().voters_with(app) == [app];
+        let needed = if votes_alone { self.world.spec().apps[app].replicas / 2 + 1 } else { 1 };
+        self.fewest_ready(app) <= needed
+    }
+
     /// Whether a pod's deletion has so far left one other node with all the workload's Ready pods, or with several that
     /// its quorum needs.
     pub(crate) fn has_depended_on_one_node(&self, app: AppId) -> bool {

@@ -14,7 +14,6 @@ use super::violations::{
 use crate::base::{Collect, DynSort, Span, Time, VecMap};
 use crate::observe::laws;
 use crate::prove::probability;
-use crate::scenario::stress::Stress;
 use crate::scenario::{ObjectName, Scenario};
 use crate::statistics::binomial::clopper_pearson;
 
@@ -308,7 +307,7 @@ impl Risks {
             let is_flaw = groups[0].key.class == HarmAvoidability::Flaw;
             let list = if is_flaw { &mut risks.flaws } else { &mut risks.residual_risks };
             let stress = groups[0].worst.stress;
-            let may_be_sampled = stress == stress.and(Stress::SHUFFLED);
+            let may_be_sampled = stress.is_none() || stress.shuffle_order;
             let needs_sampling = may_be_sampled && enumerated.violation_group_for_key(&groups[0].key).is_none();
             list.push(Risk { needs_sampling, ..Risk::new(id, groups[0], groups.iter().map(trigger).collect_vec()) });
         }

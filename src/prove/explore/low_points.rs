@@ -22,6 +22,8 @@ use crate::world::ids::AppId;
 const SEEDS: u64 = 16;
 /// The number of seeds for each set of unfavorable conditions, which leave less to chance. An estimate.
 const STRESSED_SEEDS: u64 = 3;
+/// The number of random orders. They show one that a tenth of all orders has with a probability of 97%.
+const SHUFFLED_SEEDS: u64 = 32;
 /// The sets of conditions that are searched, as far as the scenario leaves them open.
 const CONDITIONS: [Stress; 7] = [
     Stress::NONE,
@@ -54,7 +56,7 @@ impl LowPoint {
     /// Whether `run` is at or past this point.
     fn is_reached(self, run: &Simulation) -> bool {
         match self {
-            LowPoint::OnePod(app) => run.fewest_ready(app) <= 1,
+            LowPoint::OnePod(app) => run.has_had_no_spare_pod(app),
             LowPoint::OneNode(app) => run.has_depended_on_one_node(app),
         }
     }
@@ -95,7 +97,10 @@ pub(super) fn search(
         let batch = runner.run_batch_if_time_left(&name, |runner| {
             let stressed = Stressed::new(plain.scenario, stress);
             let (simulator, seeds) = match &stressed {
-                Some(stressed) => (stressed.simulator(plain.stop), ENUMERATED_SEED..ENUMERATED_SEED + STRESSED_SEEDS),
+                Some(stressed) => {
+                    let count = if stress.shuffle_order { SHUFFLED_SEEDS } else { STRESSED_SEEDS };
+                    (stressed.simulator(plain.stop), ENUMERATED_SEED..ENUMERATED_SEED + count)
+                }
                 None => (plain, ENUMERATED_SEED + 1..ENUMERATED_SEED + 1 + SEEDS),
             };
             let (seeds, mut seen) = (seeds.collect_vec(), low_points(plain, ENUMERATED_SEED)?);
@@ -126,13 +131,18 @@ fn inject_all(
     aggregate_runs(runs.into_iter().flatten())
 }
 
-/// The low points of a run, at most one for each workload. Empty if the pods do not fit with this seed.
+/// The low points of a run. Empty if the pods do not fit with this seed.
 fn low_points(simulator: FaultedRunSimulator<'_>, seed: u64) -> Result<VecSet<LowPoint>, SearchFailure> {
     let Some(Prefix { run, .. }) = none_if_unhealthy(simulator.prefix(seed, Time::NEVER))? else {
         return Ok(VecSet::new());
     };
-    let lowest = |app| [LowPoint::OnePod(app), LowPoint::OneNode(app)].into_iter().find(|it| it.is_reached(&run));
-    Ok(simulator.scenario.spec.apps.ids().filter_map(lowest).collect_set())
+    let mut points = VecSet::new();
+    for app in simulator.scenario.spec.apps.ids() {
+        // The faults on a single pod include those on its node.
+        let node = (run.fewest_ready(app) > 1).then_some(LowPoint::OneNode(app));
+        points.extend([LowPoint::OnePod(app)].into_iter().chain(node).filter(|point| point.is_reached(&run)));
+    }
+    Ok(points)
 }
 
 /// Injects each kind of pod or node fault into each of the workload's pods or its node, just after the low point.

@@ -40,8 +40,8 @@ pub struct SamplingResult {
 
 pub(in crate::prove) struct RandomFaultSamplingOptions<'a> {
     pub(in crate::prove) simulator: FaultedRunSimulator<'a>,
-    /// The simulator's scenario in another order, and that condition. `None` if the order is not open.
-    pub(in crate::prove) reordered: Option<&'a (Scenario, Stress)>,
+    /// The simulator's scenario with a shuffled order, unless it rules that out.
+    pub(in crate::prove) shuffled: Option<&'a Scenario>,
     pub(in crate::prove) fault_count: u32,
     pub(in crate::prove) failure_rate_test: RateTest,
     pub(in crate::prove) targets_by_kind: &'a [Vec<TargetedFault>],
@@ -65,13 +65,12 @@ impl Branches {
 
 impl RandomFaultSamplingOptions<'_> {
     fn run(&self, seed: u64) -> RunSummaryResult {
-        match self.reordered.filter(|_| !sampled_stress(seed).is_none()) {
-            Some((scenario, stress)) => {
-                let run = self.run_with(FaultedRunSimulator { scenario, ..self.simulator }, seed)?;
-                Ok(run.under(*stress))
-            }
-            None => self.run_with(self.simulator, seed),
-        }
+        let stress = sampled_stress(seed, Stress::SHUFFLED);
+        let Some(scenario) = self.shuffled.filter(|_| stress.shuffle_order) else {
+            return self.run_with(self.simulator, seed);
+        };
+        let run = self.run_with(FaultedRunSimulator { scenario, ..self.simulator }, seed)?;
+        Ok(run.under(stress))
     }
 
     fn run_with(&self, simulator: FaultedRunSimulator<'_>, seed: u64) -> RunSummaryResult {

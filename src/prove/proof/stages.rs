@@ -353,8 +353,7 @@ impl<'a> ProofSearch<'a, '_> {
         // A shard does not run the same seeds in both stages, and a flaw ends the search, so both would waste the
         // branches.
         let branches = fault_count == 0 && self.mode.options.part.is_none() && !self.is_refuted();
-        let order = scenario.open_stress().and(Stress::SHUFFLED);
-        let reordered = (!order.is_none()).then(|| (scenario.stressed(order), order));
+        let shuffled = scenario.open_stress().shuffle_order.then(|| scenario.stressed(Stress::SHUFFLED));
         let stage_options = RandomFaultSamplingOptions {
             simulator: (one_fault.filter(|_| fault_count == 1)).unwrap_or(FaultedRunSimulator {
                 scenario,
@@ -362,7 +361,7 @@ impl<'a> ProofSearch<'a, '_> {
                 reference: None,
                 stop,
             }),
-            reordered: reordered.as_ref(),
+            shuffled: shuffled.as_ref(),
             fault_count,
             failure_rate_test: RateTest { bound: self.options.bound, risk: 1.0 - self.options.confidence },
             targets_by_kind: &self.fault_targets_by_kind(),

@@ -66,7 +66,7 @@ impl Condition {
 fn stress(seed: u64, open: Stress) -> Stress {
     let slow = Stress { slow_start: true, busy_proxy: true, ..Stress::NONE };
     open.and(match Condition::of(seed) {
-        Condition::Plain => sampled_stress(seed),
+        Condition::Plain => sampled_stress(seed, open),
         Condition::Packed => Stress { packed: true, reverse_order: true, ..Stress::NONE },
         Condition::PackedAndSlow => Stress { packed: true, ..slow },
         // If nothing can be packed, the seed before has already tried the listed order with slow starts.
@@ -74,9 +74,9 @@ fn stress(seed: u64, open: Stress) -> Stress {
     })
 }
 
-/// The conditions of a seed in a random sample, if they are open. A failure rate thus covers all orders.
-pub(in crate::prove) const fn sampled_stress(seed: u64) -> Stress {
-    if seed.is_multiple_of(2) { Stress::SHUFFLED } else { Stress::NONE }
+/// The conditions of a seed in a random sample, out of those that are `open`. A failure rate thus covers all orders.
+pub(in crate::prove) const fn sampled_stress(seed: u64, open: Stress) -> Stress {
+    if open.shuffle_order && seed.is_multiple_of(2) { Stress::SHUFFLED } else { Stress::NONE }
 }
 
 /// The number of rounds that have started by this seed.

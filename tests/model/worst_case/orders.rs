@@ -161,3 +161,35 @@ fn a_variant_does_not_win_on_a_chance_that_was_measured_in_the_wrong_order() {
     let found = compare_risks(&scenario, &variants, &Grid::default(), 1, 0.95, Some(&risk), &mut exec_options(2));
     assert_eq!(found.expect("a comparison").no_winner, Some(NoWinner::RiskNotMeasured));
 }
+
+/// Two voters are down together only if the slow node `b` is not drained between `a` and `c`.
+const SPREAD_VOTERS: &str = r#"
+schema = 1
+cluster.version = { from = "1.34.0", to = "1.35.0" }
+strategy.name = "kubeadm"
+node_pool = [
+    { name = "workers", count = 3, nodes = [{ name = "a" }, { name = "b" }, { name = "c" }] },
+    { name = "spare", count = 3, upgrade = false, nodes = [{ name = "x" }, { name = "y" }, { name = "z" }] },
+    { name = "clients", count = 1, upgrade = false, runs_apps = false },
+]
+app.batch = { replicas = 1, pods = ["b"], pre_stop = "800s", grace = "810s" }
+
+[app.zk]
+kind = "StatefulSet"
+replication.quorum = "majority"
+replicas = 5
+pods = ["a", "c", "x", "y", "z"]
+start_up = "700s"
+readiness = { period = "5s" }
+pre_stop = "10s"
+"#;
+
+#[test]
+fn a_quorum_that_only_a_random_order_leaves_without_a_spare_voter_is_found() {
+    let kinds = ask::kinds(&["pod-crash".to_owned()]).expect("a fault kind");
+    let options = ProveOptions { kinds, ..lost_nodes() };
+    let proof = prove(&parse("order.toml", SPREAD_VOTERS, &[]), &options, &mut exec_options(2)).expect("a proof");
+    let [flaw] = &proof.risks.flaws[..] else { panic!("{:#?}", proof.risks.flaws) };
+    assert_eq!(flaw.id, "app-quorum");
+    assert_eq!(flaw.worst.overrides, ["cluster.shuffle_order=true"]);
+}
