@@ -258,6 +258,7 @@ fn a_service_without_a_selector_is_a_gap_while_its_endpoints_are_unknown() {
 fn the_services_of_the_api_server_node_agents_and_metrics_need_no_selector() {
     for (metadata, port) in [
         ("name: kubernetes", "https"),
+        ("name: kubelet, namespace: kube-system", "https"),
         ("name: a, labels: {k8s-app: kubelet}", "cadvisor"),
         ("name: a, labels: {cilium.io/ingress: 'true'}", "http"),
         ("name: a", "metrics"),

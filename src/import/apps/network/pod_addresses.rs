@@ -156,6 +156,7 @@ fn backend_name(endpoint: YamlRef<'_>, addresses: &Addresses<'_>) -> Option<Stri
 /// Whether the Service leads to the API servers or to an agent on every node, which no drain evicts.
 fn is_system_service(service: &Object<'_>) -> bool {
     (service.namespace, service.name) == API_SERVICE
+        || service.namespace == "kube-system" && service.name.ends_with("kubelet")
         || service.labels().iter().any(|label| NODE_AGENT_LABELS.contains(label))
         || service.label(CILIUM_GATEWAY_LABEL).is_some()
 }
