@@ -47,6 +47,9 @@ pub struct Proof {
     /// Whether a limit on lost requests has left the runs with faults without any limit on their traffic.
     #[serde(skip)]
     pub(crate) ignores_requests: bool,
+    /// The unfavorable conditions that the scenario leaves open. The chances were measured without them.
+    #[serde(skip)]
+    pub(crate) open_stress: Stress,
     /// Version of the simulation model.
     pub model_version: String,
     /// A hash of sample outputs of the simulator's random number generators, as 32 hexadecimal digits. Builds with the

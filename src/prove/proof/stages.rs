@@ -514,6 +514,7 @@ impl<'a> ProofSearch<'a, '_> {
             input_title: scenario.input_title.clone(),
             document: crate::scenario::document(scenario),
             ignores_requests: self.setups.first().is_some_and(|setup| ignores_requests(scenario, &setup.scenario)),
+            open_stress: scenario.open_stress(),
             model_version: MODEL_VERSION.to_owned(),
             samplers: rng_output_fingerprint(),
             strategy: scenario.strategy.name().to_owned(),

@@ -6,6 +6,7 @@ use crate::prove::levels::FaultCountVerdict;
 use crate::prove::risk::{Chance, FailureRate, FlawFix, HarmMetric, Risk, TriggeringFault};
 use crate::report::figures::{counted, format_count, format_duration, listed};
 use crate::report::layout::page::{ColorRole, Page};
+use crate::scenario::stress::Stress;
 use crate::sim::outcome::Verdict;
 
 /// The most flaws that a report describes in full; the rest get one line each.
@@ -74,7 +75,14 @@ pub(crate) fn total_chance(proof: &Proof) -> Option<String> {
             (false, false) => format!("; {what} at least {}, over the budget of {most}", format_odds(low)),
         })
     });
-    Some(odds + &judged.unwrap_or_default())
+    Some(odds + &judged.unwrap_or_default() + &budget_assumption(proof).unwrap_or_default())
+}
+
+/// Names the open conditions under which the flaws that the budget accepts may be more likely.
+fn budget_assumption(proof: &Proof) -> Option<String> {
+    let open = Stress { shuffle_order: false, ..proof.open_stress };
+    let condition = open.phrase().filter(|_| proof.risks.are_accepted())?;
+    Some(format!(". It may be higher {condition}; measure that with --set {}", open.overrides().join(" --set ")))
 }
 
 /// How many of the possible injection points or pairs of faults were simulated. `None` if none was skipped.

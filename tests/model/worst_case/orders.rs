@@ -3,6 +3,8 @@
 use rollproof::prove::compare::{RiskOptions, compare_risks};
 use rollproof::prove::ranking::NoWinner;
 use rollproof::prove::{Proof, ask, prove};
+use rollproof::report::prove_text;
+use rollproof::report::text::Style;
 use rollproof::scenario::grid::Grid;
 use rollproof::{ProveOptions, Scenario, Variant, Verdict};
 
@@ -150,6 +152,16 @@ fn a_risk_budget_accepts_a_flaw_only_if_its_chance_was_measured_in_the_order_tha
     assert_eq!((open.verdict, open.risks.budget.expect("a budget").spent), (Verdict::Refuted, None));
     let stated = with(&["cluster.reverse_order=true"]);
     assert!(stated.verdict == Verdict::Holds && stated.risks.budget.expect("a budget").accepted);
+}
+
+#[test]
+fn a_risk_budget_that_accepts_a_flaw_names_the_order_that_it_did_not_measure() {
+    let keys =
+        ["app.zk.replicas=2", "app.zk.pods=['a', 'b']", "app.zk.pdb.max_unavailable=1", "objective.max_chance=0.5"];
+    let proof = proof_with_lost_nodes(&keys);
+    assert_eq!(proof.verdict, Verdict::Holds);
+    let text = prove_text::render(&proof, &Style::default());
+    assert!(text.contains("cluster.reverse_order=true"), "{text}");
 }
 
 #[test]
