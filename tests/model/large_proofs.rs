@@ -187,10 +187,10 @@ fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_test
     let example = found.counterexample.unwrap();
     assert_eq!(run(&parse("example.toml", &example.scenario, &[]), example.seed).verdict, Verdict::Refuted);
 
-    // Some orders of the drains gather the replicas too.
-    let conditions = ["cluster.placement='scheduler'", "cluster.shuffle_order=false"];
-    let stated = cluster(20, &POOLS, &[keys, conditions].concat());
-    assert_eq!(proof(&stated, "pod-crash", 2).verdict, Verdict::Holds);
+    let stated = [&keys[..], &["cluster.placement='scheduler'"]].concat();
+    let verdict = |order: &[&str]| proof(&cluster(20, &POOLS, &[&stated, order].concat()), "pod-crash", 2).verdict;
+    assert_eq!(verdict(&["cluster.shuffle_order=false"]), Verdict::Holds);
+    assert_eq!(verdict(&[]), Verdict::Refuted, "some orders of the drains gather the replicas too");
 }
 
 #[cfg(feature = "cli")]
