@@ -113,7 +113,7 @@ pub use api::{
 #[cfg(feature = "proptest")]
 pub use api::{Search, cases};
 pub use import::Options as ImportOptions;
-pub use observe::own::{ClusterState, Invariant};
+pub use observe::own::{ClusterState, Invariant, NodeState, PodState, PoolState, WorkloadState};
 pub use prove::advise::{Advice, AdviseOptions};
 pub use prove::ask::{ProveOptions, kinds as fault_kinds};
 pub use prove::baseline::BaselineFile;
@@ -147,7 +147,9 @@ pub mod results {
         ApiFigures, Cost, EtcdFigures, FiredFault, Latency, NodeCount, PodFigures, ProbeFigures, Reason, Remark,
         Requests, RestoreFigures, ScenarioId, Share, Step, Upgrade, UpgradeResult,
     };
+    pub use crate::sim::result::invariants::InvariantResult;
     pub use crate::sim::result::status::{Workload, WorkloadStatus};
+    pub use crate::sim::result::worst::{Worst, WorstReplays};
     pub use crate::sim::runbook::{ClusterStatus, CommandResult, EtcdStatus, RunbookLine};
 
     // Names from earlier releases.

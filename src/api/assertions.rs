@@ -4,6 +4,7 @@ use std::fmt;
 
 use crate::base::Collect;
 use crate::config::escaped;
+use crate::sim::result::invariants::InvariantResult;
 use crate::sim::result::status::Workload;
 use crate::{Finding, Outcome, Proof, Verdict};
 
@@ -52,12 +53,20 @@ impl Outcome {
         Workload::find(&self.workloads, id)
     }
 
+    /// The result of the invariant with this name, which the scenario or the program states.
+    pub fn invariant(&self, name: &str) -> Option<&InvariantResult> {
+        self.invariants.iter().find(|result| result.name == name)
+    }
+
     /// Fails a test, through `?`, unless the run or search holds.
     ///
     /// # Errors
     /// Fails if the verdict is `Refuted` or `Undecided`.
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
-        let reasons = self.reasons.iter().map(|reason| format!("{}: {}", reason.law, reason.message));
+        let has_finding = |name: &String| self.findings.iter().any(|it| it.breach.is_some() && it.invariant == *name);
+        let reasons = self.reasons.iter().filter(|reason| !has_finding(&reason.law));
+        let reasons = reasons.map(|reason| format!("{}: {}", reason.law, reason.message));
+        let reasons = reasons.chain(warnings(&self.invariants));
         let sets = self.overrides.iter().map(|set| format!(" and {set}")).collect::<String>();
         let subject = format!("the run with seed {}{sets}", self.seed);
         error_unless_verdict_holds(self.verdict, &subject, reasons.collect_vec(), &self.findings)
@@ -70,15 +79,33 @@ impl Proof {
         Workload::find(&self.workloads, id)
     }
 
+    /// The result of the invariant with this name, as in [`Outcome::invariant`].
+    pub fn invariant(&self, name: &str) -> Option<&InvariantResult> {
+        self.invariants.iter().find(|result| result.name == name)
+    }
+
     /// Fails a test, through `?`, unless the proof (a search over seeds and faults) holds.
     ///
     /// # Errors
     /// Fails if the verdict is `Refuted` or `Undecided`.
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
+        let failure = self.counterexample.iter().filter(|found| found.faults > 0).map(|found| &found.plans_own);
+        let causes = failure.flat_map(|it| it.faults.iter().chain(&it.chain)).map(|line| format!("  {}", line.trim()));
         let open = self.open_questions().map(|(kind, why)| format!("{kind}: {why}"));
-        let reasons = [self.finding.clone()].into_iter().chain(open).collect_vec();
+        let reasons = [self.finding.clone()]
+            .into_iter()
+            .chain(causes)
+            .chain(open)
+            .chain(warnings(&self.invariants))
+            .collect_vec();
         error_unless_verdict_holds(self.verdict, "the upgrade", reasons, &self.findings)
     }
+}
+
+fn warnings(results: &[InvariantResult]) -> impl Iterator<Item = String> {
+    results
+        .iter()
+        .flat_map(|it| it.warnings.iter().map(|warning| format!("warning: invariant `{}`: {warning}", it.name)))
 }
 
 fn error_unless_verdict_holds(
@@ -97,7 +124,11 @@ fn error_unless_verdict_holds(
     }
     for finding in findings.iter().filter(|finding| !finding.accepted) {
         let location = finding.location.as_ref().map(|location| format!("{location}: ")).unwrap_or_default();
-        report += &format!("\n{}\n  fix: {}", escaped(&(location + &finding.title())), escaped(&finding.advice()));
+        report += &format!("\n{}", escaped(&(location + &finding.title())));
+        for event in finding.chain.iter().filter(|_| finding.breach.is_some()) {
+            report += &format!("\n    {}", escaped(event));
+        }
+        report += &format!("\n  fix: {}", escaped(&finding.advice()));
         report.extend(finding.occurrence().map(|text| format!("\n  {}", escaped(&text))));
     }
     Err(VerdictError { verdict, report })

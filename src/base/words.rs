@@ -54,6 +54,19 @@ pub(crate) fn abbreviated_list(items: &[impl AsRef<str>], max_named: usize, noun
     format!("{} and {}", named.join(", "), counted((items.len() - max_named) as u64, noun))
 }
 
+/// Formats a time as minutes and seconds (`3:07`), with hours from 100 minutes on (`1:43:07`).
+pub fn clock(seconds: f64) -> String {
+    let whole = seconds_to_rounded_millis(seconds) / 1000;
+    let (minutes, rest) = (whole / 60, whole % 60);
+    if minutes < 100 { format!("{minutes}:{rest:02}") } else { clock_with_hours(seconds) }
+}
+
+/// Formats a time as hours, minutes and seconds: `0:43:07`.
+pub fn clock_with_hours(seconds: f64) -> String {
+    let whole = seconds_to_rounded_millis(seconds) / 1000;
+    format!("{}:{:02}:{:02}", whole / 3600, whole / 60 % 60, whole % 60)
+}
+
 /// Rounds to whole milliseconds. Negative values and NaN become 0.
 pub(crate) fn seconds_to_rounded_millis(seconds: f64) -> u64 {
     /// Cap on a duration in milliseconds (about 30,000 years), so that rounding cannot overflow.

@@ -47,6 +47,7 @@ pages! {
     scale, "docs/" "large-clusters", "run times, shortcuts and sharding";
     ci, "docs/" "ci", "fail a CI job on a regression; the GitHub Action";
     scenarios, "docs/" "scenarios", "the scenario file, objectives and faults";
+    invariants, "docs/" "invariants", "state your own limits, in TOML or in Rust";
     strategies, "docs/" "strategies", "upgrade tools and custom procedures";
     runbooks, "docs/" "runbooks", "simulate your own commands, from a file or a shell";
     #[cfg(any(not(doctest), feature = "proptest"))]
@@ -81,7 +82,7 @@ const TOPICS: &[(&str, &[&str])] = &[
     ("large-clusters", &["scale", "performance", "shard", "sharding"]),
     ("ci", &["baseline", "github-actions", "gitlab-ci"]),
     ("scenarios#editor-setup", &["editor", "editor-setup"]),
-    ("scenarios#objectives", &["objective", "objectives", "invariants", "laws", "slo"]),
+    ("scenarios#objectives", &["objective", "objectives", "laws", "slo"]),
     ("scenarios#faults", &["faults", "fault-injection", "chaos"]),
     ("import-reference#profiles", &["profiles", "operators"]),
     ("labs#syllabus", &["syllabus"]),

@@ -153,7 +153,8 @@ fn import_with(
         preflight.acceptable.extend_from_slice(&gaps);
         messages.extend(files.facts.write_accepted(head, &preflight.acceptable, &draft.workload_names));
     }
-    draft.tables.extend(files.facts.objective_table());
+    draft.tables.extend(files.facts.objective_table().into_iter().chain(files.facts.invariant_table()));
+    draft.workload_locations.extend(files.facts.invariant_locations());
     // Only the first few warnings are shown to the user, so put those about unused `--facts` entries first.
     messages.dyn_sort_by_key(|message| message.code != code::UNUSED_FACT);
     if messages.iter().any(|message| message.is_error) {

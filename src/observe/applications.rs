@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use super::{ConditionTimer, ObservedEvent};
 use crate::base::Time;
-use crate::world::ids::AppId;
+use crate::world::ids::{AppId, PodId};
 use crate::world::messages::Fact;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct QuorumAndLeaderHistory {
     pub(crate) without_quorum: ConditionTimer,
     pub(crate) leaderless: ConditionTimer,
+    pub(crate) leader: Option<PodId>,
     pub(crate) leader_changes: u64,
     /// The application's quorum state when it had the fewest spare members. `None` if it has no quorum rule.
     pub(crate) lowest_margin: Option<QuorumState>,
@@ -56,6 +57,7 @@ impl ReplicatedAppHistories {
             history.first_quorum_loss = history.first_quorum_loss.or((state.spare_members() < 0).then_some(state));
         } else if let Fact::AppLeaderIs { app, leader } = trace_event.fact {
             let history = self.0.entry(app).or_default();
+            history.leader = leader;
             history.leaderless.set(leader.is_none(), trace_event.at);
             history.leader_changes += u64::from(leader.is_some() && trace_event.at > Time::ZERO);
         }

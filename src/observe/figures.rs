@@ -158,6 +158,9 @@ pub struct RunStatistics {
     pub last_progress: Time,
     /// The last time that a pod became Ready.
     pub last_ready: Time,
+    /// When the last period at risk of dropping requests ended.
+    pub(crate) last_exposed: Time,
+    pub(crate) etcd_members_up: u32,
     pub(crate) replicated_apps: ReplicatedAppHistories,
     pub(crate) failovers: ControlPlaneFailovers,
     /// Injected faults and the pod failures that followed them.
@@ -227,6 +230,8 @@ impl RunStatistics {
             probed: ProbeResults::default(),
             last_progress: Time::ZERO,
             last_ready: Time::ZERO,
+            last_exposed: Time::ZERO,
+            etcd_members_up: voters,
             replicated_apps: ReplicatedAppHistories::default(),
             failovers: ControlPlaneFailovers::default(),
             pod_removals: FaultInducedPodRemovals::default(),
@@ -258,13 +263,7 @@ impl RunStatistics {
             Fact::Restored { .. } => self.on_restore(heard, store),
             Fact::AppScaled { app, replicas } => self.apps[app].scaled = Some((replicas, first)),
             Fact::MemberYields { .. } => self.quorum.leaderless.set(true, heard.at),
-            Fact::ApiServes { answering, in_rotation } => {
-                self.api_gone.set(answering == 0, heard.at);
-                self.record_api_outage(answering == 0, first);
-                let degraded = answering > 0 && answering < in_rotation;
-                self.api_degraded.set(degraded, heard.at);
-                self.first_degraded = self.first_degraded.or(degraded.then_some(first));
-            }
+            Fact::ApiServes { answering, in_rotation } => self.on_api_health(answering, in_rotation, first),
             Fact::Probed { probe, target, sent, result, took } => {
                 self.probed.hear((probe, target), sent, result.is_ok(), took);
             }
@@ -293,9 +292,13 @@ impl RunStatistics {
                 self.exposed.begin(heard.at);
                 self.first_exposed = self.first_exposed.or(Some(first));
             }
-            Fact::ExposureEnded { .. } => self.exposed.end(heard.at),
+            Fact::ExposureEnded { .. } => {
+                self.exposed.end(heard.at);
+                self.last_exposed = heard.at;
+            }
             Fact::Exposed { lasting, .. } => {
                 self.exposed.add(heard.at - lasting, heard.at);
+                self.last_exposed = heard.at;
                 self.first_exposed = self.first_exposed.or(Some(first));
             }
             Fact::RequestsLost { loss, count, .. } => {
@@ -351,6 +354,14 @@ impl RunStatistics {
         }
     }
 
+    fn on_api_health(&mut self, answering: u32, in_rotation: u32, occurrence: Occurrence) {
+        self.api_gone.set(answering == 0, occurrence.at);
+        self.record_api_outage(answering == 0, occurrence);
+        let degraded = answering > 0 && answering < in_rotation;
+        self.api_degraded.set(degraded, occurrence.at);
+        self.first_degraded = self.first_degraded.or(degraded.then_some(occurrence));
+    }
+
     fn record_api_outage(&mut self, is_down: bool, occurrence: Occurrence) {
         match self.api_gaps.last_mut() {
             Some((_, end @ None)) if !is_down => *end = Some(occurrence.at),
@@ -363,6 +374,7 @@ impl RunStatistics {
     fn record_etcd_quorum(&mut self, members_up: u32, voters: u32, occurrence: Occurrence) {
         let margin = i64::from(members_up) - i64::from(voters / 2 + 1);
         self.quorum.margin = margin;
+        self.etcd_members_up = members_up;
         self.quorum.margin_min = self.quorum.margin_min.min(margin);
         self.quorum.up_min = self.quorum.up_min.min(members_up);
         self.quorum.broken.set(margin < 0, occurrence.at);

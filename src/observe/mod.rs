@@ -58,6 +58,9 @@ impl ConditionTimer {
             (None, false) | (Some(_), true) => {}
         }
     }
+    pub(crate) const fn is_true(self) -> bool {
+        self.true_since.is_some()
+    }
     /// Returns the total time, the longest period and the number of periods, as if the run ended at `now`.
     pub fn figures(mut self, now: Time) -> (Span, Span, u64) {
         self.set(false, now);

@@ -57,6 +57,10 @@ fn events_before_violation(finished: &FinishedRun, reason: &Reason) -> Vec<Causa
 
 pub(super) fn chain_to_first_violation(finished: &FinishedRun, reason: &Reason) -> Vec<CausalStep> {
     let Some(trace) = &finished.trace else { return Vec::new() };
+    if let Some(breach) = finished.outcome.stated.open(&reason.law).next() {
+        let last = trace.records.iter().position(|record| Some(*record) == breach.cause);
+        return last.map(|last| causal_chain(trace, last)).unwrap_or_default();
+    }
     let after = |record: &&Record| record.at.secs_f64() + 1e-9 >= reason.at_s;
     let cause = finished.outcome.requests.loss_cause_of_violation(reason);
     let found =

@@ -75,6 +75,8 @@ pub struct Proof {
     pub findings: Vec<crate::sim::findings::Finding>,
     /// The result of each workload.
     pub workloads: Vec<crate::sim::result::status::Workload>,
+    /// The result of each invariant that the scenario or the program states, over all runs with and without faults.
+    pub invariants: Vec<crate::sim::result::invariants::InvariantResult>,
     #[serde(skip)]
     pub(crate) table: Table,
     #[serde(skip)]

@@ -22,8 +22,10 @@ use crate::scenario::stress::Stress;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::{Finding, Replay};
 use crate::sim::outcome::Verdict;
-use crate::sim::result::measured::{Measured, PlaneLows};
+use crate::sim::result::invariants::InvariantResult;
+use crate::sim::result::measured::Measured;
 use crate::sim::result::scene;
+use crate::sim::result::worst::Worst;
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunOptions};
 
 /// The number of runs in a batch, which keeps memory from growing with their total. An estimate.
@@ -106,7 +108,7 @@ impl Survey {
         request: Request<'_>,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<Survey, SearchFailure> {
-        let scenario = review.scenario_to_simulate(original).into_owned();
+        let scenario = review.scenario_to_simulate(original).for_search().into_owned();
         let runs = Runs { original, cases: Cases::new(&scenario), overrides: review.overrides(&scenario) };
         let mut tally = Tally::new(&scenario);
         let (first, examination) = runs.in_full(ENUMERATED_SEED, request.options)?;
@@ -118,7 +120,7 @@ impl Survey {
             Extent::Exactly(count) => count,
         };
         runs.add_remaining(&mut tally, count, request.is_timed, runner)?;
-        let Tally { mut table, totals, failures, lows } = tally;
+        let Tally { mut table, totals, failures, worst } = tally;
         let mut shown = match failures.mildest_refuted.or(failures.mildest_undecided) {
             Some(case) if case.seed != ENUMERATED_SEED => {
                 drop(first);
@@ -126,7 +128,7 @@ impl Survey {
             }
             Some(_) | None => first,
         };
-        shown.outcome.backdrop.lows = Some(lows);
+        shown.outcome.worst = worst;
         runs.quote(&mut table, &mut shown.outcome, request.options)?;
         table.add_ambiguities(&Policy::of(original));
         Ok(Survey { table, shown, review, scenario, events, totals: totals.finish(), failures })
@@ -177,7 +179,7 @@ impl Survey {
         let is_tested = match decision::is_refuted(&self.table, &policy) {
             true => {
                 let ids = waive.filter(|_| policy.counts_assumptions()).and_then(|waive| waive(&self.table));
-                waived = ids.and_then(|ids| self.review.waiving(original, &ids));
+                waived = ids.and_then(|ids| self.review.waiving(&original.for_search(), &ids));
                 waived.is_some()
             }
             false => self.table.untested().next().is_none(),
@@ -203,8 +205,18 @@ impl Survey {
         self.table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec()
     }
 
+    pub(super) fn invariants(&self) -> Vec<InvariantResult> {
+        self.table.invariants(&self.scenario, &self.review.overrides(&self.scenario))
+    }
+
+    /// Like [`Survey::findings_without_replays`].
+    pub(super) fn invariants_without_replays(&self) -> Vec<InvariantResult> {
+        self.invariants().into_iter().map(|result| InvariantResult { replay: None, ..result }).collect_vec()
+    }
+
     /// Turns the shown run into the result of the whole survey.
     pub(super) fn conclude(mut self, findings: Vec<Finding>, caveats: Caveats) -> review::Concluded {
+        self.shown.outcome.invariants = self.invariants();
         let outcome = &mut self.shown.outcome;
         outcome.findings = findings;
         outcome.runs = self.totals.runs;
@@ -220,7 +232,8 @@ struct Summary {
     sample: Sample,
     totals: RunSummary,
     figures: SeedResults,
-    lows: PlaneLows,
+    lows: Worst,
+    replay: Replay,
     affected: VecSet<String>,
 }
 
@@ -228,7 +241,7 @@ struct Tally {
     table: Table,
     totals: RunAggregator,
     failures: Failures,
-    lows: PlaneLows,
+    worst: Worst,
 }
 
 impl Tally {
@@ -237,14 +250,14 @@ impl Tally {
             table: Table::new(scenario),
             totals: RunAggregator::default(),
             failures: Failures::default(),
-            lows: PlaneLows::default(),
+            worst: Worst::default(),
         }
     }
 
     fn add(&mut self, run: Summary) {
         self.table.add_sample(run.sample);
         self.totals.add(run.totals);
-        self.lows.add(run.lows);
+        self.worst.add(run.lows, &run.replay);
         let failures = &mut self.failures;
         failures.figures.add_seeds(run.figures);
         let mildest = match run.verdict {
@@ -317,9 +330,14 @@ impl Runs<'_> {
             sample: Sample::new(column, case, seed <= MEASURED_CASES, outcome, examination.safe),
             totals: RunSummary::of(outcome, &[], &self.original.spec),
             figures: SeedResults { exposed_s: examination.exposed_s, ..SeedResults::from_run(outcome) },
-            lows: PlaneLows::of(outcome),
+            lows: outcome.lows(),
+            replay: Replay::new(seed, &self.overrides_of(seed)),
             affected: review::workloads_at_risk(outcome),
         }
+    }
+
+    fn overrides_of(&self, seed: u64) -> Vec<String> {
+        [self.overrides.clone(), self.cases.stress(seed).overrides()].concat()
     }
 
     /// Simulates a case as its replay would.
@@ -329,7 +347,7 @@ impl Runs<'_> {
         let (mut finished, examination) =
             catch_run_failure(seed, Vec::new, || examine(scenario, self.original, seed, options))?;
         let outcome = &mut finished.outcome;
-        outcome.overrides = [self.overrides.clone(), stress.overrides()].concat();
+        outcome.overrides = self.overrides_of(seed);
         let replay = Replay::new(seed, &outcome.overrides);
         outcome.findings.iter_mut().for_each(|finding| finding.replay = Some(replay.clone()));
         add_conditions(&mut outcome.findings, scenario, stress);

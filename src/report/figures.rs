@@ -1,21 +1,8 @@
 //! Formats times and numbers for reports.
 
 use crate::base::words::seconds_to_rounded_millis;
-pub use crate::base::words::{counted, format_count, format_duration, listed};
+pub use crate::base::words::{clock, clock_with_hours, counted, format_count, format_duration, listed};
 use crate::observe::tell::split_time;
-
-/// Formats a time as minutes and seconds (`3:07`), with hours from 100 minutes on (`1:43:07`).
-pub fn clock(seconds: f64) -> String {
-    let whole = seconds_to_rounded_millis(seconds) / 1000;
-    let (minutes, rest) = (whole / 60, whole % 60);
-    if minutes < 100 { format!("{minutes}:{rest:02}") } else { clock_with_hours(seconds) }
-}
-
-/// Formats a time as hours, minutes and seconds: `0:43:07`.
-pub fn clock_with_hours(seconds: f64) -> String {
-    let whole = seconds_to_rounded_millis(seconds) / 1000;
-    format!("{}:{:02}:{:02}", whole / 3600, whole / 60 % 60, whole % 60)
-}
 
 /// Formats a time with milliseconds: `3:07.310`.
 pub fn instant(seconds: f64) -> String {

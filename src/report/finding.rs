@@ -51,6 +51,7 @@ pub fn finding(outcome: &Outcome) -> String {
     if outcome.skew_violations > 0 && outcome.verdict == Verdict::Refuted {
         parts.push("version skew policy violated".to_owned());
     }
+    parts.extend(violated_invariants(outcome));
     let at_rest = outcome.upgrade.steps.is_empty().then(|| "no node was upgraded".to_owned());
     let notes = [failed_probes_note(outcome), at_rest, unavailable_workloads_note(outcome)];
     let notes_suffix: String = notes.into_iter().flatten().map(|note| format!("; {note}")).collect();
@@ -67,6 +68,17 @@ pub fn finding(outcome: &Outcome) -> String {
         }
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{notes_suffix}"),
     }
+}
+
+/// Names or counts the stated invariants that refute the plan.
+pub(super) fn violated_invariants(outcome: &Outcome) -> Option<String> {
+    let open = outcome.findings.iter().filter(|finding| !finding.accepted && finding.breach.is_some());
+    let names = open.map(|finding| &finding.invariant).collect_set();
+    let first = names.first()?;
+    Some(match names.len() {
+        1 => format!("invariant {first} is violated"),
+        count => format!("{count} invariants are violated"),
+    })
 }
 
 /// A note with the number of failed synthetic probe requests, which do not affect the verdict. `None` if none failed.

@@ -3,10 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::context::ReadContext;
-use super::{ObjectName, Scenario, gaps};
+use super::{Extensions, ObjectName, Scenario, gaps};
 use crate::base::{Collect, IdVec, VecMap, VecSet};
 use crate::config::{Diagnostic, Item, code, matches_wildcard, nearest};
 use crate::observe::laws::{self, ACCEPTABLE_INVARIANTS};
+use crate::observe::own::LimitSet;
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 
@@ -72,8 +73,8 @@ pub(crate) struct AcceptList {
     findings: VecSet<(AppId, Severity)>,
     /// For those of `findings` that only an ambiguous name covers, that name.
     ambiguous: VecMap<(AppId, Severity), String>,
-    /// The invariants of the whole cluster that may be violated.
-    invariants: VecSet<&'static str>,
+    /// The invariants that may be violated. One that the user states can be named for one object, as `NAME@OBJECT`.
+    invariants: VecSet<String>,
 }
 
 impl AcceptList {
@@ -120,6 +121,8 @@ pub(super) struct Acceptable<'a> {
     pub(super) objects: &'a IdVec<AppId, ObjectName>,
     /// The ids of gaps and pre-flight problems.
     pub(super) other_ids: VecSet<&'a str>,
+    /// From [`stated_invariants`].
+    pub(super) invariants: VecSet<String>,
     /// Whether the scenario alone shows that a workload blocks the drain.
     pub(super) is_blocker: &'a dyn Fn(AppId) -> bool,
 }
@@ -166,8 +169,10 @@ impl Acceptable<'_> {
             apps.iter().for_each(|app| list.insert(*app, severity, ambiguous_name));
             return Ok(());
         }
-        let invariant = accepted_invariant(id).ok_or_else(|| Refusal::of_id(severity, subject, subjects))?;
-        list.invariants.insert(invariant);
+        let is_stated = severity == Severity::Violation && self.invariants.contains(subject);
+        let invariant = accepted_invariant(id).or(is_stated.then_some(subject));
+        let invariant = invariant.ok_or_else(|| Refusal::of_id(severity, subject, subjects, &self.invariants))?;
+        list.invariants.insert(invariant.to_owned());
         Ok(())
     }
 
@@ -199,7 +204,12 @@ impl Refusal {
         Refusal { problem: problem.into(), help: help.into() }
     }
 
-    fn of_id(severity: Severity, subject: &str, subjects: &VecMap<String, Vec<AppId>>) -> Refusal {
+    fn of_id(
+        severity: Severity,
+        subject: &str,
+        subjects: &VecMap<String, Vec<AppId>>,
+        invariants: &VecSet<String>,
+    ) -> Refusal {
         if subject == laws::COMPLETION {
             let help = "fix its cause, or record it with --baseline FILE --update-baseline";
             return Refusal::new("the upgrade stops there, so the rest of it would pass untested", help);
@@ -215,12 +225,22 @@ impl Refusal {
             let help = "accept each violation by its id";
             return Refusal::new("a pattern can accept only blocks, outage and errors findings", help);
         }
+        if let Some(meant) = nearest(subject, invariants.iter().map(String::as_str)) {
+            return Refusal::new("no finding has that id", format!("did you mean `violation:{meant}`?"));
+        }
         let help = match nearest(subject, subjects.keys().map(String::as_str)) {
             Some(meant) => format!("did you mean `{}:{meant}`?", severity.name()),
             None => "use a finding's id, as `-o json` lists it".to_owned(),
         };
         Refusal::new(format!("there is no workload `{subject}`"), help)
     }
+}
+
+/// What can follow `violation:` to accept an invariant that the user states, for all its objects or for one.
+pub(super) fn stated_invariants(set: &LimitSet, own: &Extensions) -> VecSet<String> {
+    let limits = set.limits.iter().map(|limit| limit.name.clone());
+    let conditions = own.laws().iter().map(|it| it.name().to_owned()).filter(|name| laws::find(name).is_none());
+    limits.chain(set.claim_keys()).chain(conditions).collect_set()
 }
 
 /// The invariant of the whole cluster that an id such as `violation:version-skew` accepts.
@@ -244,8 +264,9 @@ impl Scenario {
     /// The entries of `ids` that name a finding, a gap or a pre-flight problem that this scenario can have.
     pub(crate) fn acceptable(&self, ids: &[String]) -> Vec<String> {
         let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
+        let invariants = stated_invariants(&self.invariants, &self.own);
         let acceptable =
-            Acceptable { spec: &self.spec, objects: &self.object_names, other_ids, is_blocker: &|_| false };
+            Acceptable { spec: &self.spec, objects: &self.object_names, other_ids, invariants, is_blocker: &|_| false };
         let subjects = acceptable.subjects();
         let mut list = AcceptList::default();
         let is_acceptable = |id: &&String| match Severity::split_finding_id(id) {

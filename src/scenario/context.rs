@@ -7,6 +7,7 @@ use super::settings::section::PresetNameAndCitation;
 use super::settings::section::{SelectedPreset, TableValues};
 use crate::base::{Collect, Span, VecSet};
 use crate::config::{CatalogEntry, Diagnostics, Item, Reader};
+use crate::observe::own::LimitSet;
 use crate::scenario::settings::key::{Nested, Presets, TableKey};
 
 /// The version of the scenario file format.
@@ -29,6 +30,8 @@ pub(super) struct ReadContext<'a> {
     /// Descriptions of the defaults, such as the load balancer type, that were chosen to match the cluster's cloud
     /// provider because the scenario did not set them.
     pub(super) presets: VecSet<String>,
+    /// The entries of `[invariant]`, which `accept` can name.
+    pub(super) invariants: LimitSet,
 }
 
 impl ReadContext<'_> {

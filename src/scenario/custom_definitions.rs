@@ -3,7 +3,7 @@
 use crate::base::{Collect, DynSort};
 use crate::config::{CatalogEntry, Diagnostic, Diagnostics, InputLocation, code, nearest};
 use crate::fault::{self, FaultEntry, UnknownFault};
-use crate::observe::own::Invariant;
+use crate::observe::own::{Invariant, When};
 use crate::strategy::StrategyEntry;
 use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 
@@ -64,6 +64,13 @@ impl Extensions {
     /// The names of the custom strategies and fault kinds.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
         self.custom_catalog_entries().map(|entry| entry.name)
+    }
+
+    /// Lets any one run of a search satisfy the `sometimes` invariants.
+    pub(super) fn pool_sometimes(&mut self) {
+        for invariant in self.invariants.iter_mut().filter(|invariant| invariant.when == When::Sometimes) {
+            invariant.when = When::InSomeRun;
+        }
     }
 
     fn custom_catalog_entries(&self) -> impl Iterator<Item = &'static CatalogEntry> {

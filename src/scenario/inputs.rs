@@ -4,7 +4,7 @@
 use super::Scenario;
 use super::assumed::AssumedValueKind;
 use super::upgrade::objective::{UNLIMITED_THRESHOLD_KEYWORD, entries_with_share};
-use crate::base::{Collect, VecMap, Version};
+use crate::base::{Collect, Version};
 use crate::config::SettingValues;
 use crate::config::printed::{printed_string, printed_value};
 use crate::strategy::descriptor::{Descriptor, StrategyEvidence};
@@ -76,13 +76,6 @@ impl Scenario {
     pub(crate) fn strategy_evidence(&self) -> StrategyEvidence {
         let of_pools = self.pool_strategies().iter().map(|own| own.tool.evidence);
         of_pools.fold(self.strategy.descriptor().evidence, Ord::min)
-    }
-
-    /// The zone of each node that the scenario lists with one.
-    pub(crate) fn zones_by_node_name(&self) -> VecMap<&str, &str> {
-        let plane = self.table.child_table("cluster").and_then(|cluster| cluster.child_table("control_plane"));
-        let nodes = self.table.tables_in_array("node_pool").chain(plane).flat_map(|it| it.tables_in_array("nodes"));
-        nodes.filter_map(|node| node.get("name")?.as_str().zip(node.get("zone")?.as_str())).collect_map()
     }
 
     pub(crate) fn inputs(&self) -> Inputs {

@@ -20,6 +20,7 @@ use crate::config::{
 };
 use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
+use crate::observe::own::{LimitSet, location_key};
 use crate::strategy::delivery::Rollout;
 use crate::strategy::managed::WorkerOnlyUpgradeWrapper;
 use crate::strategy::per_pool::PoolStrategy;
@@ -75,6 +76,10 @@ pub struct Scenario {
     fault_percent_triggers: Vec<(usize, Ratio)>,
     /// The time limit for the upgrade without faults, from `objective.max_duration`.
     pub(crate) max_duration: Option<Span>,
+    /// The entries of `[invariant]`.
+    pub(crate) invariants: Arc<LimitSet>,
+    /// The number of faults that a proof adds to each run, which selects the bounds of `invariants`.
+    pub(crate) injected_faults: u32,
     pub(crate) risk_budget: super::upgrade::objective::RiskBudget,
     pub(crate) max_lost_share: super::upgrade::objective::LostShares,
     /// The node pools that set `price_per_hour`, each with that price.
@@ -345,13 +350,15 @@ pub(crate) fn parse_imported(
     let file = sources.add(NAME, text);
     let root = parse_text(&sources, file, &problems);
     let places = places.iter().cloned().collect_map();
-    let origin = |(key, value): &(Key, Value)| {
-        let (path, line) = places.get(&key.name)?.rsplit_once(':')?;
+    let origin = |name: &str, (key, value): &(Key, Value)| {
+        let (path, line) = places.get(name)?.rsplit_once(':')?;
         let InputLocation::At(_, span) = key.place.to(last_place(value)) else { return None };
         Some(Origin { span, file: path.to_owned(), line: line.parse().ok()? })
     };
-    let workloads = root.child_table("app").into_iter().flat_map(|apps| &apps.entries);
-    sources.mark_generated(file, workloads.filter_map(origin).collect_vec());
+    let entries = |table| root.child_table(table).into_iter().flat_map(|table| &table.entries);
+    let workloads = entries("app").filter_map(|entry| origin(&entry.0.name, entry));
+    let invariants = entries("invariant").filter_map(|entry| origin(&location_key(&entry.0.name), entry));
+    sources.mark_generated(file, workloads.chain(invariants).collect_vec());
     let sources = ScenarioSources::new(sources, file, NAME);
     Ok(override_and_build(root, sources, problems, changes, WorkloadSource::Manifests, &Extensions::default())?
         .with_locations(places))
@@ -497,6 +504,8 @@ fn build_scenario(
         rebalancing: parsed_parts.rebalancing,
         fault_percent_triggers: parsed_parts.faults.progress_triggers,
         max_duration: parsed_parts.objectives.max_duration,
+        invariants: parsed_parts.invariants,
+        injected_faults: 0,
         risk_budget: parsed_parts.objectives.risk_budget,
         max_lost_share: parsed_parts.objectives.max_lost_share,
         prices: parsed_parts.prices,

@@ -16,6 +16,7 @@ mod gaps;
 pub mod grid;
 mod infrastructure;
 pub(crate) mod inputs;
+mod invariants;
 mod load;
 mod platform;
 pub(crate) mod preflight;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::accepted::{AcceptList, Acceptable, Severity};
+use super::accepted::{self, AcceptList, Acceptable, Severity};
 use super::assumed::{self, AssumedValueKind, GuessedSettingValues};
 use super::blockers;
 use super::cloud::{self, ManagedKubernetesCloud};
@@ -20,7 +20,7 @@ use super::upgrade::actors::{self, BackgroundActor};
 use super::upgrade::fault::Targets;
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::strategy::SelectedStrategy;
-use super::upgrade::{etcd_versions, fault, intermediate_versions, objective, probe, strategy};
+use super::upgrade::{etcd_versions, fault, intermediate_versions, invariant, objective, probe, strategy};
 use super::workload::parsed::ParsedWorkload;
 use super::workload::workload_limit::collect_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
@@ -28,6 +28,7 @@ use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
 use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, Table, Value, code, matches_wildcard};
+use crate::observe::own::LimitSet;
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::delivery::Rollout;
 use crate::strategy::hops::hop_targets;
@@ -63,6 +64,7 @@ pub(super) struct ParsedScenarioTables {
     pub(super) faults: fault::ParsedFaults,
     pub(super) prices: Vec<(PoolId, f64)>,
     pub(super) objectives: objective::PassCriteriaByFaultCount,
+    pub(super) invariants: Arc<LimitSet>,
     pub(super) limits: Limits,
     pub(super) presets: Vec<String>,
     pub(super) verdict_settings: InputGapsAndAssumptions,
@@ -94,7 +96,8 @@ impl InputGapsAndAssumptions {
         let drain = crate::strategy::kubectl_drain_settings(&strategy.values);
         let is_blocker = &|app| blockers::always_blocks(spec, drain.as_ref(), app);
         let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
-        let list = Acceptable { spec, objects, other_ids, is_blocker }.read(ctx, &accept.items());
+        let invariants = accepted::stated_invariants(&ctx.invariants, ctx.custom_catalog);
+        let list = Acceptable { spec, objects, other_ids, invariants, is_blocker }.read(ctx, &accept.items());
         // Nobody has to move pods that the tool does not wait for, and their deletion is worse than a move.
         if !strategy.descriptor().skips_blocked_pods {
             blockers::unblock_accepted(&list.workloads(Severity::Blocks).collect_set(), drain.as_ref(), spec, ext);
@@ -251,6 +254,7 @@ pub(super) fn read_scenario_tables(
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
     verdict_settings.add_open_settings(&strategy, &concurrent_actors, &cluster, &pools, &spec, &ext);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
+    ctx.invariants = invariant::read_invariants(&mut ctx, &reader.get(keys::INVARIANT), &spec, &ext, &objects);
     let accept = reader.get(gaps::ACCEPT);
     let runbook = strategy.parse_runbook(earlier_runbook, (!problems.has_errors()).then_some((&spec, &ext.layout)));
     verdict_settings.add_etcd_problems(problems, &cluster, &strategy, runbook.as_deref(), &accept);
@@ -276,6 +280,7 @@ pub(super) fn read_scenario_tables(
         concurrent_actors,
         faults,
         objectives,
+        invariants: Arc::new(ctx.invariants),
         limits,
         verdict_settings,
         resolved_toml: ctx.resolved_toml.text().to_owned(),
@@ -294,6 +299,7 @@ impl<'a> ReadContext<'a> {
             is_kops: cloud::uses_kops_strategy(root),
             shutdown_grace: Span::ZERO,
             presets: VecSet::new(),
+            invariants: LimitSet::default(),
         }
     }
 

@@ -8,6 +8,7 @@ use super::platform::cluster_keys::CLUSTER_KEYS;
 use super::platform::layout::{QUOTA_KEYS, SUBNET_KEYS};
 use super::platform::pool_records::NODE_POOL_TABLE;
 use super::settings::json_schema::{closed_object_schema, json_schema_properties, object_schema, set_schema_keyword};
+use super::upgrade::invariant::INVARIANT_KEYS;
 use super::upgrade::objective::{OBJECTIVE_TABLE, SIMULATION_LIMITS_TABLE};
 use super::upgrade::probe::SYNTHETIC_PROBE_TABLE;
 use super::workload::app_records::{self, WORKLOAD_TABLE};
@@ -47,6 +48,8 @@ keys! { pub(super) static ROOT_KEYS = [
     FAULT = optional("fault", Shape::List(&Shape::Schema(fault_schema))),
     PROBE = optional("probe", Shape::Tables(&SYNTHETIC_PROBE_TABLE)),
     OBJECTIVE = optional("objective", Shape::Table(&OBJECTIVE_TABLE)),
+    INVARIANT = optional("invariant", Shape::Map(&Shape::Schema(|| Shape::Keys(INVARIANT_KEYS).schema())))
+        .about("Named limits on measures, such as a workload's unavailable pods. See `rollproof guide invariants`."),
     LIMITS = optional("limits", Shape::Table(&SIMULATION_LIMITS_TABLE)),
     VARIANT = optional(variant::VARIANT_TABLE_KEY, Shape::Schema(variant::variant_json_schema)),
 ]}

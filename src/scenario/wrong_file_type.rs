@@ -12,6 +12,7 @@ const SCENARIO: FileKind = FileKind {
         "strategy",
         "rollout",
         "objective",
+        "invariant",
         "limits",
         "webhook",
         "probe",

@@ -59,7 +59,7 @@ impl FaultFreeReference {
         // their leaders and replication lag.
         let has_hidden_state = !scenario.ext.operators.is_empty();
         let has_rollouts_or_faults = !scenario.rollouts.is_empty() || !scenario.faults.is_empty();
-        if totals_only || has_hidden_state || has_rollouts_or_faults || !scenario.own.laws().is_empty() {
+        if totals_only || has_hidden_state || has_rollouts_or_faults || scenario.states_invariants() {
             return Ok(None);
         }
         let (mut phases, mut states) = (Vec::new(), Vec::new());

@@ -3,18 +3,20 @@
 use std::collections::BTreeMap;
 
 use super::evidence::RequestLossesNotAcceptedByUser;
+use super::invariants::Judge;
 use super::result::backdrop::Backdrop;
 use super::result::caveats::Caveats;
 use super::result::commands::{RunbookFailureCause, command_results};
+use super::result::invariants::Stated;
 use super::result::outcome::*;
 use super::result::workloads::ProblemsByWorkload;
+use super::result::worst::Worst;
 use super::simulation::{Simulation, SimulationLimitReached};
 use super::{end_state, evidence, preflight};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
 use crate::observe::laws::{self, InvariantViolation, RunEvidence, UpgradeEnding};
-use crate::observe::own::InvariantFailure;
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::scenario::{Scenario, Severity};
@@ -38,13 +40,39 @@ pub(super) fn build_outcome(
     let charged = evidence::unaccepted_request_losses(scenario, run, &workloads, requests.lost);
     let mut reasons = violated_invariants(scenario, run, ending, &requests, &charged, trace);
     reasons.retain(|reason| can_judge(&reason.law, limit));
-    let mut open = judge_custom_invariants(run, limit, trace, &mut reasons);
+    let judge = run.monitors.as_deref().map(|monitors| Judge {
+        monitors,
+        scenario,
+        seed: run.seed,
+        end: run.world.now(),
+        has_settled: !limit.cuts_run_short(),
+    });
+    let stated = judge.as_ref().map(Judge::stated).unwrap_or_default();
+    reasons.extend(judge.iter().flat_map(|judge| judge.violations(&stated, trace)));
     let upgrade = summarize_upgrade(scenario, run, ending);
     reasons.extend(max_duration_violation(scenario, run, ending, &upgrade));
     let accepted = take_accepted(scenario, run, &mut reasons, &workloads, &charged);
     let preflight = preflight::judge(scenario, run, ending, &mut reasons);
+    let mut open = judge.iter().flat_map(Judge::open_questions).collect_vec();
     open.extend(unfinished_reasons(scenario, run, ending, limit, upgrade.is_idle));
     let verdict = conclude(&mut reasons, open);
+    let figures = outcome_with_figures(scenario, run, verdict, upgrade, requests);
+    let backdrop = trace.map(|_| Backdrop::new(scenario, &run.world)).unwrap_or_default();
+    let mut outcome = Outcome { backdrop, reasons, accepted, problems: workloads, preflight, stated, ..figures };
+    if let Some(judge) = judge.filter(|_| !run.totals_only) {
+        add_invariants(&mut outcome, &judge, trace.is_some());
+    }
+    outcome
+}
+
+/// An outcome without the evidence for its verdict.
+fn outcome_with_figures(
+    scenario: &Scenario,
+    run: &Simulation,
+    verdict: Verdict,
+    upgrade: Upgrade,
+    requests: Requests,
+) -> Outcome {
     let (now, ended_at, figures) = (run.world.now(), run.actors.upgrade_ended_at(), &run.statistics);
     Outcome {
         schema: 1,
@@ -62,18 +90,21 @@ pub(super) fn build_outcome(
         faults_fired: if run.totals_only { Vec::new() } else { run.faults.fired_faults(&run.world, ended_at) },
         existing_problems: run.existing_problems.to_vec(),
         scaled_to_zero: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
-        backdrop: trace.map(|_| Backdrop::new(scenario, &run.world)).unwrap_or_default(),
+        backdrop: Backdrop::default(),
         impact: run.collect_client_impact(),
         verdict,
-        reasons,
-        accepted,
+        reasons: Vec::new(),
+        accepted: AcceptedHarm::default(),
+        invariants: Vec::new(),
+        stated: Stated::default(),
+        worst: Worst::default(),
         findings: Vec::new(),
         safe_workloads: Vec::new(),
         gate: None,
         workloads: Vec::new(),
         unprotected: Vec::new(),
-        problems: workloads,
-        preflight,
+        problems: ProblemsByWorkload::new(),
+        preflight: Vec::new(),
         caveats: Caveats::default(),
         next: Vec::new(),
         next_command: Vec::new(),
@@ -134,25 +165,14 @@ fn take_accepted(
     AcceptedHarm { violations: violations.collect_vec(), time_at_risk: total - charged.time_at_risk.min(total) }
 }
 
-/// Adds the broken custom invariants to `reasons`, and returns those that the run did not exercise.
-fn judge_custom_invariants(
-    run: &Simulation,
-    limit: SimulationLimitReached,
-    trace: Option<&Trace>,
-    reasons: &mut Vec<Reason>,
-) -> Vec<Reason> {
-    let mut open = Vec::new();
-    for (law, shown) in run.custom_invariants.shown(run.world.now()) {
-        if limit.cuts_run_short() && run.custom_invariants.is_eventual(law) {
-            continue;
-        }
-        let (list, breach) = match shown {
-            InvariantFailure::Broken(breach) => (&mut *reasons, breach),
-            InvariantFailure::NotExercised(breach) => (&mut open, breach),
-        };
-        list.push(violation_reason(law, breach, trace));
+/// Adds the results of the invariants that the user states, and their courses if the run was traced.
+fn add_invariants(outcome: &mut Outcome, judge: &Judge<'_>, is_traced: bool) {
+    let is_complete = outcome.verdict == Verdict::Holds
+        || judge.has_settled && outcome.upgrade.result == UpgradeResult::Completed && !outcome.upgrade.is_idle;
+    outcome.invariants = outcome.stated.margins.results(judge.scenario, &[], is_complete);
+    if is_traced {
+        outcome.backdrop.series = judge.series();
     }
-    open
 }
 
 fn collect_api_statistics(run: &Simulation) -> ApiFigures {
@@ -237,12 +257,13 @@ fn violated_invariants(
         etcd_visible: !scenario.spec.control_plane.managed,
         spec: &scenario.spec,
     };
+    let objective = scenario.objective_for(run.judged_requests(requests.sent));
     let asked = laws::CATALOG.iter().filter(|law| scenario.objective.laws.contains(&law.name()));
     let judge = |law: &laws::BuiltinInvariant| match law.name() {
         laws::APP_QUORUM => laws::check_app_quorum(&evidence, &scenario.objective, |app| {
             scenario.accept_list.covers(app, Severity::Outage)
         }),
-        _ => (law.judge)(&evidence, &scenario.objective_for(requests.sent)),
+        _ => (law.judge)(&evidence, &objective),
     };
     let mut reasons = asked
         .filter_map(|law| judge(law).map(|breach| (law, breach)))
@@ -263,8 +284,12 @@ fn simulation_limit_reason(
     ending: &UpgradeEnding,
     limit: SimulationLimitReached,
 ) -> Option<Reason> {
+    let is_fault_active = run.faults.last_repair(&run.world, |_| true) > Some(run.world.now());
     let unfinished = match ending {
         UpgradeEnding::Horizon(_) => "the upgrade finished",
+        UpgradeEnding::Completed | UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) if is_fault_active => {
+            "an injected fault ended, so the harm is at least what this run shows"
+        }
         UpgradeEnding::Completed | UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) => {
             "the cluster had settled after the upgrade"
         }

@@ -38,6 +38,11 @@ pub(super) struct FaultInjector {
     /// because they never end, but their pending repairs are.
     scheduled_count: u32,
     last_activity_at: Time,
+    /// The repairs that are still due, each with its time.
+    due_repairs: Vec<(FaultId, Time, Disturbance)>,
+    last_repaired_at: Option<Time>,
+    /// The end of the upgrade's tail. No fault recurs after it, so that a run can wait for all its faults to end.
+    pub(super) closes_at: Time,
     /// Cluster changes that are scheduled like faults but are not reported as faults. Their `FaultId`s count down from
     /// `u32::MAX`.
     scripted_changes: Vec<ReplayedFailoverChange>,
@@ -99,6 +104,9 @@ impl FaultInjector {
             random_source: world.draws().clone(),
             scheduled_count: 0,
             last_activity_at: Time::ZERO,
+            due_repairs: Vec::new(),
+            last_repaired_at: None,
+            closes_at: Time::NEVER,
             scripted_changes: Vec::new(),
             fixed_times: None,
         };
@@ -261,6 +269,17 @@ impl FaultInjector {
         self.last_activity_at
     }
 
+    pub(super) fn has_struck(&self) -> bool {
+        self.first_injection_and_count.iter().any(Option::is_some)
+    }
+
+    /// The time of the last repair. One that is still due counts if its fault can have an effect and `is_awaited`.
+    pub(super) fn last_repair(&self, world: &World, is_awaited: impl Fn(Time) -> bool) -> Option<Time> {
+        let due =
+            self.due_repairs.iter().filter(|(_, at, mends)| is_awaited(*at) && !world.is_fault_inert(*mends, world));
+        due.map(|(_, at, _)| *at).chain(self.last_repaired_at).max()
+    }
+
     /// Marks a fault as finished and, if it recurs randomly, schedules its next injection.
     fn finish_fault(&mut self, fault_index: usize, world: &mut World) {
         self.replace_fault_state(fault_index, FaultState::Finished);
@@ -306,7 +325,8 @@ impl FaultInjector {
         }
         let state = *self.states.get(fault.index())?;
         let is_requested = state == FaultState::AwaitingTrigger && self.specs[fault.index()].trigger == RUNBOOK_TRIGGER;
-        if state != FaultState::Scheduled(world.now()) && !is_requested {
+        let is_late = world.now() > self.closes_at && matches!(self.specs[fault.index()].trigger, Trigger::Every(_));
+        if is_late || state != FaultState::Scheduled(world.now()) && !is_requested {
             return None;
         }
         self.last_activity_at = world.now();
@@ -322,8 +342,9 @@ impl FaultInjector {
         let lasts = spec.kind.lasting.is_some();
         self.replace_fault_state(fault.index(), FaultState::Injected(repair.map(|(_, mends)| mends)));
         match repair {
-            Some((lasting, _)) => {
+            Some((lasting, mends)) => {
                 let at = world.now() + lasting;
+                self.due_repairs.push((fault, at, mends));
                 world.effects().queue.push(at, Event::Repair(fault));
             }
             // The fault has no repair event. If the cluster recovers from it unaided, as from a crashed process, it is
@@ -339,6 +360,8 @@ impl FaultInjector {
         let before = self.replace_fault_state(fault.index(), FaultState::Finished);
         let FaultState::Injected(Some(mends)) = before else { return None };
         self.last_activity_at = world.now();
+        self.last_repaired_at = Some(world.now());
+        self.due_repairs.retain(|(other, ..)| *other != fault);
         world.effects().facts.push(Fact::FaultRepaired { fault });
         world.disturb(mends);
         self.finish_fault(fault.index(), world);

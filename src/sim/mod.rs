@@ -5,6 +5,7 @@
 //! a simulation (`complete`, `early_stop`, `runbook`, `sweep`).
 
 mod actors;
+mod aftermath;
 mod complete;
 mod early_stop;
 mod end_state;
@@ -13,6 +14,7 @@ mod evidence;
 mod faults;
 mod fork;
 mod impact;
+mod invariants;
 pub(crate) mod likeness;
 mod node_positions;
 mod pre_upgrade_problems;
@@ -41,7 +43,7 @@ pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "26";
+pub const MODEL_VERSION: &str = "27";
 
 // Names from earlier releases.
 pub use self::{

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use super::invariants::view;
 use super::node_positions::{current_replica, nodes_by_position};
 use super::simulation::Simulation;
 use crate::base::{DynSort, Id, IdVec, Span};
 use crate::fault::FaultTarget;
+use crate::observe::own::{Measure, Subject, Target, Watch};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::store::{Component, NodeReady};
@@ -77,6 +79,17 @@ pub enum FaultTargetState {
     },
     /// No state is recorded: the fault's target is one of a kind, such as the etcd leader, or does not currently exist.
     Alone,
+}
+
+/// What a fault's target means to the invariants that the user states, with exact counts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Stakes {
+    /// For each Ready pod that is hit and that an invariant depends on: its workload, and how many pods of that are
+    /// Ready in all and in the pod's zone.
+    pods: Vec<(AppId, u32, u32)>,
+    /// For a worker: its pool and zone, and the cordoned and the unready nodes of that pool.
+    node: Option<(PoolId, ZoneId, u32, u32)>,
+    zone: Option<ZoneId>,
 }
 
 /// A read-only view of a paused run, which gives the state of each node, pod or workload that a fault could hit.
@@ -181,6 +194,57 @@ impl RunSnapshot<'_> {
             | FaultTarget::Webhook(_)
             | FaultTarget::Cluster => FaultTargetState::Alone,
         }
+    }
+
+    pub(crate) fn stakes(&self, target: FaultTarget, watch: &Watch) -> Stakes {
+        let view = view(&self.run.world, &self.run.statistics);
+        let mut stakes = Stakes::default();
+        if let FaultTarget::Machine { pool, slot } = target
+            && let Some(&Some(node)) = self.nodes_by_pool_slot[pool].get(slot as usize)
+        {
+            let count = |measure| view.read(measure, Target::Group(Some(pool)).into());
+            let zone = view.instances[node].zone;
+            stakes.node = Some((pool, zone, count(Measure::CordonedNodes), count(Measure::UnreadyNodes)));
+        } else if let FaultTarget::Zone(zone) = target {
+            stakes.zone = Some(zone);
+        }
+        let hit = self.pods_under(target).into_iter().map(|pod| view.store.pods().now(pod));
+        for pod in hit.filter(|pod| pod.is_healthy() && watch.contains(pod.app)) {
+            let zone = pod.node.map(|node| view.instances[node].zone);
+            let in_zone = view.read(Measure::ReadyPods, Subject { target: Target::Workload(pod.app), zone });
+            stakes.pods.push((pod.app, self.ready_pods[pod.app], in_zone));
+        }
+        stakes.pods.dyn_sort();
+        stakes
+    }
+
+    /// The pods that a fault on `target` can stop.
+    fn pods_under(&self, target: FaultTarget) -> Vec<PodId> {
+        let world = &self.run.world;
+        let store = world.store();
+        let pod_at = |app, ordinal: u32| store.pods_of(app).get(ordinal as usize).copied();
+        let nodes = match target {
+            FaultTarget::Pod { app, ordinal } => return Vec::from_iter(pod_at(app, ordinal)),
+            FaultTarget::App(app) => return store.pods_of(app).to_vec(),
+            FaultTarget::Machine { pool, slot } => {
+                Vec::from_iter(self.nodes_by_pool_slot[pool].get(slot as usize).copied().flatten())
+            }
+            FaultTarget::HostOf { app, ordinal } => {
+                Vec::from_iter(pod_at(app, ordinal).and_then(|pod| store.pods().now(pod).node))
+            }
+            FaultTarget::Master(master) => vec![world.machine_of(current_replica(world, master))],
+            FaultTarget::Zone(zone) => store.nodes().ids().filter(|node| store.zone(*node) == zone).collect(),
+            FaultTarget::EtcdLeader
+            | FaultTarget::ControllerManagerLeader
+            | FaultTarget::SchedulerLeader
+            | FaultTarget::Api
+            | FaultTarget::Plan
+            | FaultTarget::Group(_)
+            | FaultTarget::Account
+            | FaultTarget::Webhook(_)
+            | FaultTarget::Cluster => Vec::new(),
+        };
+        nodes.into_iter().flat_map(|node| store.pods_on(node)).copied().collect()
     }
 
     /// The workload of each of these pods.

@@ -1,23 +1,24 @@
 //! The event loop: dispatches events in order to the cluster model or to the upgrade tool and other external agents,
 //! and passes the resulting trace events to the observers.
 
+use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::actors::{ToolAndControllerRunners, append_blocker_root_causes};
 use super::faults::FaultInjector;
+use super::invariants::Monitors;
 use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
 use crate::base::{IdVec, IntOrPercent, Name, Ratio, Span, Time};
 use crate::engine::Dist;
+use crate::observe::ObservedEvent;
 use crate::observe::digest::{Digest, StableNames};
 use crate::observe::figures::{PdbDemand, RunStatistics};
 use crate::observe::harm::{RunState, WorkloadImpactTracker};
 use crate::observe::identities::StatefulIdentities;
 use crate::observe::invariants::{SelfCheckFailure, SelfChecks};
 use crate::observe::laws::UpgradeEnding;
-use crate::observe::own::{ClusterState, InvariantMonitor};
-use crate::observe::{ObservedEvent, availability};
 use crate::scenario::Scenario;
 use crate::strategy::none::NONE;
 use crate::world::cluster::begin::UnschedulableAtStart;
@@ -66,10 +67,11 @@ impl<'a> RunOptions<'a> {
 }
 
 /// Why a run produced no outcome.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, thiserror::Error)]
 pub enum RunError {
-    /// The scenario's cluster never became healthy, so its upgrade cannot be evaluated.
-    #[error("the cluster never became healthy: {0}")]
+    /// The scenario cannot be evaluated: its cluster never became healthy, or a custom invariant asked for something
+    /// that the cluster does not have. In the second case, only the field `why` is set.
+    #[error("{}", describe_unusable(.0))]
     NeverHealthy(#[from] UnschedulableAtStart),
     /// A simulator self-check failed. This is a bug in the simulator.
     #[error("simulator self-check failed: {broken} (seed {seed})")]
@@ -85,6 +87,17 @@ pub enum RunError {
         /// The simulated time at which the run was cancelled.
         at: Time,
     },
+}
+
+fn describe_unusable(cause: &UnschedulableAtStart) -> String {
+    if cause.is_of_invariant() { cause.why.clone() } else { format!("the cluster never became healthy: {cause}") }
+}
+
+/// The same as `Display`, because a test that returns an error prints its `Debug` form.
+impl fmt::Debug for RunError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,13 +126,14 @@ pub struct Simulation {
     /// depend on which workload is affected.
     pub(super) impact_tracker: Option<Box<WorkloadImpactTracker>>,
     pub(super) accepts_findings: bool,
-    pub(super) custom_invariants: InvariantMonitor,
+    /// `None` if the scenario states no invariant.
+    pub(super) monitors: Option<Box<Monitors>>,
     invariants: SelfChecks,
     pub(super) digest: Digest,
     pub(super) recorder: Option<TraceRecorder>,
     pdb_requirements: Arc<[PdbDemand]>,
     /// An upgrade that only waits for a cluster change counts as stalled after this long without progress.
-    stall_timeout: Span,
+    pub(super) stall_timeout: Span,
     /// Whether to compute only the totals that `rollproof prove` (a search over seeds and faults) aggregates.
     pub(super) totals_only: bool,
     name_hashes: Arc<ObjectNameHashes>,
@@ -203,7 +217,7 @@ impl Simulation {
             statistics: figures,
             impact_tracker: Some(Box::default()),
             accepts_findings: scenario.accept_list.names_workloads() || !scenario.time_at_risk_limits().is_empty(),
-            custom_invariants: InvariantMonitor::new(scenario.own.laws()),
+            monitors: None,
             invariants: SelfChecks::new(&spec),
             digest: Digest::default(),
             recorder: trace.then(TraceRecorder::default),
@@ -216,7 +230,11 @@ impl Simulation {
         // Creating the cluster emitted trace events for its initial state. Pass them to the statistics and the trace.
         let pushed = simulation.world.effects().queue.pushed();
         simulation.notify_observers(NO_EVENT_ID, pushed)?;
-        simulation.check_custom_invariants(NO_EVENT_ID);
+        if scenario.states_invariants() {
+            simulation.monitors =
+                Some(Box::new(Monitors::new(scenario, &simulation.world, &simulation.statistics, trace)));
+            simulation.check_names()?;
+        }
         if scenario.runbook().is_some() {
             simulation.world.keep_events();
         }
@@ -237,10 +255,11 @@ impl Simulation {
                 && let Some((at, found)) = self.ending_before(next)
             {
                 end = at + scenario.spec.tail;
+                self.faults.closes_at = end;
                 ending = Some((at, found));
             }
             if next > end.min(horizon) || next == Time::NEVER {
-                let last = self.simulation_stop_time(ending.as_ref().map(|(at, _)| *at), end);
+                let last = ending.as_ref().map_or(end, |(at, _)| self.stop_time(scenario, *at));
                 if next > last.min(horizon) || next == Time::NEVER {
                     let (ending, limit) = match ending {
                         // Nothing would change before `last`, so the state is final even at the time limit.
@@ -269,27 +288,6 @@ impl Simulation {
                 self.report_progress(options)?;
             }
         }
-    }
-
-    /// Returns when to stop the run: at `observation_end`, or later if the upgrade has ended (`upgrade_end`) and an
-    /// unavailable workload may still recover or a workload is still scaling. The result does not depend on client traffic.
-    fn simulation_stop_time(&self, upgrade_end: Option<Time>, observation_end: Time) -> Time {
-        match upgrade_end {
-            Some(at) if !self.is_available() || self.is_scaling() => observation_end.max(at + self.stall_timeout),
-            Some(_) => observation_end.max(self.statistics.last_ready),
-            None => observation_end,
-        }
-    }
-
-    /// Whether `kubectl scale` has left pods starting or terminating, which can still lose requests.
-    fn is_scaling(&self) -> bool {
-        let (spec, figures) = (self.world.spec(), &self.statistics);
-        let is_unsettled = |app: AppId| {
-            availability::scaled_by_hand(figures, spec, app).is_some_and(|(replicas, _)| {
-                figures.apps[app].healthy != replicas || self.world.store().pods_of(app).len() != replicas as usize
-            })
-        };
-        self.actors.runbook().is_some() && spec.apps.ids().any(is_unsettled)
     }
 
     /// Reports the simulated time to the progress callback, and returns an error if the run was cancelled.
@@ -410,8 +408,8 @@ impl Simulation {
                     RunState { spec: self.world.spec(), store: self.world.store(), statistics: &self.statistics };
                 harms.observe(&observed, state);
             }
-            if !self.custom_invariants.is_empty() {
-                self.check_custom_invariants(event);
+            if let Some(monitors) = &mut self.monitors {
+                monitors.observe(&observed, &self.world, &self.statistics);
             }
             self.faults.on_trace_event(&observed, &mut self.world);
             raft |= matches!(fact, Fact::MemberLeads { .. } | Fact::MemberStarted { .. } | Fact::MemberStopped { .. });
@@ -431,9 +429,10 @@ impl Simulation {
         self.world.etcd().check().map_err(|broken| self.self_check_error(SelfCheckFailure::Raft(broken.to_string())))
     }
 
-    fn check_custom_invariants(&mut self, event: u64) {
-        let cluster = ClusterState::new(self.world.now(), &self.statistics, self.world.store(), self.world.spec());
-        self.custom_invariants.ask(&cluster, event);
+    /// Fails if a custom invariant has used a name that the cluster does not have.
+    fn check_names(&self) -> Result<(), RunError> {
+        let error = self.monitors.as_ref().and_then(|monitors| monitors.error());
+        error.map_or(Ok(()), |why| Err(UnschedulableAtStart::of_invariant(why).into()))
     }
 
     /// Ends the run at `at`: counts the remaining client requests, flushes the remaining trace events and runs the
@@ -444,6 +443,10 @@ impl Simulation {
         self.world.finish(at);
         self.notify_observers(NO_EVENT_ID, pushed)?;
         self.check_raft_invariants()?;
+        if let Some(monitors) = &mut self.monitors {
+            monitors.observe_end(&self.world, &self.statistics);
+        }
+        self.check_names()?;
         for (group, ledger) in self.world.traffic().ledgers().entries() {
             let (sent, lost, told) = (ledger.sent, ledger.lost_in_all(), self.invariants.told(group));
             let accounted = ledger.ok + lost + ledger.abandoned + ledger.in_flight;

@@ -6,7 +6,7 @@ pub mod bucket;
 pub mod cluster;
 pub mod components;
 pub mod ids;
-mod instance;
+pub(crate) mod instance;
 pub mod lease;
 pub mod messages;
 pub mod purpose;

@@ -27,6 +27,7 @@ mod harness;
 mod helm;
 mod import;
 mod import_traffic;
+mod invariants;
 mod kubectl;
 mod lab_authoring;
 mod lab_grading;

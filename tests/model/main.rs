@@ -8,6 +8,7 @@ mod common;
 #[path = "../common/schema.rs"]
 mod schema_checker;
 
+mod aftermath;
 mod answers;
 mod api;
 mod autoscalers;
@@ -34,6 +35,7 @@ mod import;
 mod imported_tools;
 mod ingress;
 mod instances;
+mod invariants;
 mod kubeadm;
 mod kubeadm_recording;
 mod large_proofs;

@@ -283,6 +283,8 @@ pub(crate) enum ListCategory {
     /// Properties an upgrade must preserve (alias: laws)
     #[value(name = "invariants", aliases = aliases::list_category_aliases("invariants"))]
     Laws,
+    /// Numbers that your own invariants can limit
+    Measures,
     /// Problems that check, run and prove report
     #[value(aliases = aliases::list_category_aliases("rules"))]
     Rules,

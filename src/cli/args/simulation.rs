@@ -229,7 +229,7 @@ pub(crate) struct ProveArgs {
     #[arg(long, help_heading = FAULT_HELP_HEADING)]
     pub(crate) all: bool,
 
-    /// Invariants to check (see `rollproof list invariants`) [default: those in the scenario's objective]
+    /// Built-in invariants to check (see `rollproof list invariants`) [default: those in the scenario's objective]
     #[arg(long = "invariants", visible_alias = "laws", value_name = "NAME", value_delimiter = ',')]
     #[arg(value_parser = values::parse_invariant_name, help_heading = VERDICT_HELP_HEADING)]
     pub(crate) laws: Vec<String>,

@@ -3,6 +3,7 @@
 use crate::base::Collect;
 use rollproof::config::{CatalogEntry, manual_within, nearest};
 use rollproof::observe::laws;
+use rollproof::observe::own::{Measure, Scope};
 use rollproof::prove::rules::{Rule, all as all_rules};
 use rollproof::report::compare_formats::{self, ComparisonFormat};
 use rollproof::report::formats::{self, Format};
@@ -51,6 +52,25 @@ impl ListEntry {
         entry
     }
 
+    fn from_measure(measure: Measure, columns: usize) -> ListEntry {
+        let of = match measure.scope() {
+            Scope::Workloads if measure.needs_workload() => "workloads (required)",
+            Scope::Workloads => "workloads; without it, the whole cluster",
+            Scope::Nodes => "node pools or control-plane; without it, all nodes",
+            Scope::Etcd => "not allowed",
+        };
+        let mut lines = wrapped(&format!("{} (measure): {}", measure.name(), measure.about()), columns);
+        lines.push(format!("\n  of:        {of}"));
+        lines.push(format!("  per:       {}", if measure.has_zones() { "zone (optional)" } else { "not allowed" }));
+        lines.push(format!("  min, max:  {}", if measure.has_total() { "a count or a percentage" } else { "a count" }));
+        lines.push("\nSee `rollproof guide invariants`.\n".to_owned());
+        ListEntry {
+            name: measure.name().to_owned(),
+            summary: measure.about().to_owned(),
+            manual_text: lines.join("\n"),
+        }
+    }
+
     fn from_rule(rule: &Rule, columns: usize) -> ListEntry {
         let manual_text = rules::manual(rule, columns);
         ListEntry { name: rule.id().to_owned(), summary: rule.explanation.to_owned(), manual_text }
@@ -93,6 +113,11 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
         category(ListCategory::Faults, "faults", faults.collect_vec()),
         category(ListCategory::Actors, "actors", actors.collect_vec()),
         category(ListCategory::Laws, "laws", laws.collect_vec()),
+        category(
+            ListCategory::Measures,
+            "measures",
+            Measure::ALL.map(|it| ListEntry::from_measure(it, columns)).into(),
+        ),
         category(ListCategory::Rules, "rules", all_rules().map(|it| ListEntry::from_rule(it, columns)).collect_vec()),
         category(ListCategory::Formats, "formats", formats.collect_vec()),
     ]

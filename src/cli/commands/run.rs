@@ -60,7 +60,8 @@ pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result
         Some(Ok(folder)) => source::rerun_args(&run.input, folder).into(),
         Some(Err(_)) | None => source::to_argv(&run.input).into(),
     };
-    outcome.findings.iter_mut().flat_map(|it| &mut it.replay).for_each(|replay| replay.input = Arc::clone(&input));
+    let replays = result::replays(&mut outcome.findings, &mut outcome.invariants);
+    replays.chain(outcome.worst.replays.iter_mut()).for_each(|replay| replay.input = Arc::clone(&input));
     let command = [rerun_command(&input, run.seed, run.runs), run.gate.words()].concat();
     let save = |folder: Result<_, _>| save(&folder?, run, &scenario, &finished, &command, terminal);
     let written = judged.and_then(|_| folder.map_or(Ok(()), save));

@@ -8,8 +8,10 @@ use rollproof::report::look::TerminalStyle;
 use rollproof::report::text::{self, Style};
 use rollproof::report::{gate_text, json};
 use rollproof::sim::FinishedRun;
+use rollproof::sim::findings::{Finding, Replay};
 use rollproof::sim::outcome::Verdict;
 use rollproof::sim::result::gate::Gate;
+use rollproof::sim::result::invariants::InvariantResult;
 use serde::Serialize;
 
 use self::regions::RegionFinder;
@@ -81,4 +83,13 @@ pub(crate) fn write_formats(
         text.iter().try_for_each(|text| folder.write(format.file, text.as_bytes()))?;
     }
     Ok(())
+}
+
+/// The replays of a result, which do not name the input yet.
+pub(crate) fn replays<'a>(
+    findings: &'a mut [Finding],
+    invariants: &'a mut [InvariantResult],
+) -> impl Iterator<Item = &'a mut Replay> {
+    let of_findings = findings.iter_mut().flat_map(|finding| &mut finding.replay);
+    of_findings.chain(invariants.iter_mut().flat_map(|result| &mut result.replay))
 }

@@ -12,6 +12,12 @@ use crate::observe::laws::ACCEPTABLE_INVARIANTS;
 const FINDING_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
 
 impl FactsFile {
+    /// Whether `id` is `violation:NAME` or `violation:NAME@OBJECT` for an invariant of this file.
+    fn is_invariant(&self, id: &str) -> bool {
+        let name = id.strip_prefix("violation:").and_then(|claim| claim.split('@').next());
+        self.invariants.iter().any(|invariant| Some(invariant.name.as_str()) == name)
+    }
+
     /// Sets `accept` in the scenario's top-level table. `workloads` are given as `NAMESPACE/NAME`.
     ///
     /// Returns a warning for each id or pattern that matches nothing. Unlike with `--accept`, that is not an error:
@@ -30,7 +36,7 @@ impl FactsFile {
         let (mut accepted, mut warnings) = (Vec::new(), Vec::new());
         for entry in &self.accepted_issues {
             let is_pattern = entry.id.contains('*');
-            let is_known = known.contains(&entry.id) || exact_only.contains(&entry.id);
+            let is_known = known.contains(&entry.id) || exact_only.contains(&entry.id) || self.is_invariant(&entry.id);
             if is_known || is_pattern && known.iter().any(|id| matches_wildcard(&entry.id, id)) {
                 accepted.push((entry.id.clone(), entry.reason.clone()));
                 continue;

@@ -16,7 +16,9 @@ use super::objects::ObjectFilter;
 use super::output::tables::{Header, ScenarioTable, TomlLine};
 use super::syntax::tree::Location;
 use crate::base::Collect;
-use crate::config::nearest;
+use crate::config::printed::printed_key;
+use crate::config::{Value, nearest};
+use crate::observe::own::location_key;
 
 /// The name of the facts file (user-supplied values), which is read automatically if it is among the input files.
 pub const FACTS_FILE: &str = "rollproof-facts.toml";
@@ -35,7 +37,16 @@ pub(super) struct FactsFile {
     pub(super) cluster: cluster::ClusterFacts,
     workloads: Vec<WorkloadOverrides>,
     objective: Vec<TomlLine>,
+    invariants: Vec<StatedInvariant>,
     accepted_issues: Vec<UserAcceptedFinding>,
+}
+
+/// An entry of `[invariant]`. The scenario validates it, because that takes the names of the workloads.
+#[derive(Clone, Debug)]
+struct StatedInvariant {
+    name: String,
+    value: Value,
+    location: Location,
 }
 
 /// User-supplied values for one workload: a `[workload."NAMESPACE/NAME"]` table of the facts file.
@@ -106,6 +117,20 @@ impl FactsFile {
     pub(super) fn objective_table(&self) -> Option<ScenarioTable> {
         (!self.objective.is_empty())
             .then(|| ScenarioTable { lines: self.objective.clone(), ..ScenarioTable::new(Header::Objective) })
+    }
+
+    /// `None` if the user states no invariant.
+    pub(super) fn invariant_table(&self) -> Option<ScenarioTable> {
+        let mut table = ScenarioTable::new(Header::Invariant);
+        for invariant in &self.invariants {
+            table.add_from_input(&printed_key(&invariant.name), invariant.value.clone(), invariant.location);
+        }
+        (!table.lines.is_empty()).then_some(table)
+    }
+
+    /// The `FILE:LINE` of each invariant, for the scenario's locations.
+    pub(super) fn invariant_locations(&self) -> impl Iterator<Item = (String, String)> {
+        self.invariants.iter().map(|it| (location_key(&it.name), self.format_location(it.location)))
     }
 
     fn format_location(&self, location: Location) -> String {

@@ -1,6 +1,8 @@
 //! Parses a facts file (user-supplied values that manifests lack), and reports all its errors at once.
 
-use super::{CallerOverrides, ContainerFacts, FactsFile, UserAcceptedFinding, WorkloadOverrides, WorkloadRef};
+use super::{
+    CallerOverrides, ContainerFacts, FactsFile, StatedInvariant, UserAcceptedFinding, WorkloadOverrides, WorkloadRef,
+};
 use crate::base::{Collect, Span};
 use crate::config::quantity::MAX_DURATION;
 use crate::config::{Diagnostic, Diagnostics, FileKind, InputLocation, Item, Key, Reader, SourceId, Sources, code};
@@ -13,7 +15,7 @@ use crate::world::spec::{REPLICATION_SETTINGS_SCHEMA, WorkloadRole, operator_key
 const FACTS_SCHEMA_VERSION: u32 = 1;
 const FACTS: FileKind = FileKind {
     name: "a facts file",
-    tables: &["workload", "accept", "objective", "cluster", "pool"],
+    tables: &["workload", "accept", "objective", "invariant", "cluster", "pool"],
     help: "pass a TOML file as described in `rollproof guide facts`",
 };
 /// The value with which a user disables a limit on the upgrade, such as its maximum duration.
@@ -157,6 +159,7 @@ impl FactsParser<'_> {
         let cluster = self.parse_cluster(&mut reader);
         let (workloads, accept) = (reader.optional("workload").entries(), reader.optional("accept").entries());
         let objective = reader.optional("objective").table().map(|reader| self.parse_upgrade_limits(reader));
+        let invariants = reader.optional("invariant").entries();
         reader.finish();
         let workloads = workloads.iter().filter_map(|(key, item)| self.parse_workload(key, item)).collect_vec();
         let accepted_issues =
@@ -165,6 +168,7 @@ impl FactsParser<'_> {
             cluster,
             workloads,
             objective: objective.unwrap_or_default(),
+            invariants: invariants.iter().filter_map(|(key, item)| self.parse_invariant(key, item)).collect_vec(),
             accepted_issues,
             ..FactsFile::default()
         }
@@ -272,6 +276,15 @@ impl FactsParser<'_> {
         }
         reader.finish();
         rows
+    }
+
+    fn parse_invariant(&self, key: &Key, item: &Item<'_>) -> Option<StatedInvariant> {
+        item.table()?.abandon();
+        Some(StatedInvariant {
+            name: key.name.clone(),
+            value: item.value()?.clone(),
+            location: self.location(key.place),
+        })
     }
 
     fn parse_accepted_problem(&self, key: &Key, item: &Item<'_>) -> Option<UserAcceptedFinding> {

@@ -30,9 +30,11 @@ pub(in crate::prove) fn test_fixes(
     runner: &BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
     let apps = scenario.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
-    let subject = |finding: &Finding| match finding.workload.as_ref().and_then(|name| apps.get(name)) {
-        Some(app) => AffectedObject::Workload(*app),
-        None => AffectedObject::Cluster(finding.invariant.clone()),
+    let subject = |finding: &Finding| match (&finding.breach, finding.workload.as_ref().and_then(|name| apps.get(name)))
+    {
+        (Some(breach), _) => AffectedObject::Stated(breach.claim.clone()),
+        (None, Some(app)) => AffectedObject::Workload(*app),
+        (None, None) => AffectedObject::Cluster(finding.invariant.clone()),
     };
     let is_testable = |finding: &Finding| !finding.accepted && finding.is_testable;
     let testable = findings.iter().filter(|finding| is_testable(finding)).collect_vec();
@@ -57,15 +59,21 @@ pub(in crate::prove) fn test_fixes(
     let known = findings.iter().map(|finding| (subject(finding), finding.severity)).collect_set();
     let is_side_effect = |problem: &&DiagnosedProblem| {
         !matches!(problem.subject, AffectedObject::Preflight(_))
+            && !(problem.subject.is_stated() && state.is_unfixed_drain_blocker(&problem.subject))
             && !known.contains(&(problem.subject.clone(), problem.severity))
             && state.steps.iter().all(|step| step.subject != problem.subject)
     };
     let remaining = left.values().chain(state.unfixed_drain_blockers.values());
-    let side_effect = remaining.filter(is_side_effect).map(|problem| problem.severity).min();
+    let side_effect = remaining.filter(is_side_effect).map(weight).min();
     let index = ScenarioIndex::new(&state.scenario);
     let trial = Trial { search: &search, index, state: &state, known, left, side_effect };
     findings.iter_mut().filter(|finding| is_testable(finding)).for_each(|it| trial.correct(&subject(it), it));
     Ok(())
+}
+
+/// No finding is so bad that its fix may violate an invariant that the user states.
+const fn weight(side_effect: &DiagnosedProblem) -> Severity {
+    if side_effect.subject.is_stated() { Severity::Blocks } else { side_effect.severity }
 }
 
 /// The result of applying all fixes together.
@@ -116,7 +124,7 @@ impl Trial<'_, '_> {
     fn withdraw_values(&self, subject: &AffectedObject, finding: &mut Finding) {
         let rule = rules::all().find(|rule| rule.id() == finding.cause);
         if let Some(rule) = rule.filter(|_| !finding.fix_overrides.is_empty()) {
-            finding.fix = self.search.index.remedy_for_causes(subject.workload(), &[rule.cause]).words;
+            finding.fix = self.search.index.remedy_for_causes(subject.target(), &[rule.cause]).words;
             finding.fix_overrides.clear();
         }
     }
@@ -126,8 +134,8 @@ impl Trial<'_, '_> {
         let subject = &problem.subject;
         // Nothing was tried if the problem appeared only after the last round.
         let Some(original) = self.search.original_problems.get(subject) else { return };
-        let first = self.search.index.remedy_for_causes(subject.workload(), &original.causes);
-        let last = index.remedy_for_causes(subject.workload(), &problem.causes);
+        let first = self.search.index.remedy_for_causes(subject.target(), &original.causes);
+        let last = index.remedy_for_causes(subject.target(), &problem.causes);
         let is_same = original.causes.first() == problem.causes.first();
         finding.fix = match self.search.withdrawal_reasons.get(subject) {
             Some(why) => format!("no safe change, because {why}"),

@@ -19,7 +19,7 @@ pub use result::{Advice, AdvisedChange, Fix, RemainingProblem};
 pub use super::runs::seeds::SeedResults;
 
 use super::decision;
-use super::findings::AffectedObject;
+use super::findings::{AffectedObject, DiagnosedProblem};
 use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
 use super::review::{self, ProgressAndCancellation};
@@ -28,10 +28,12 @@ use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use super::runs::cases::{Cases, none_if_unhealthy};
 use super::survey::{Request, Survey};
 use super::table::Column;
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
+use crate::sim::findings::{Finding, FixStatus};
 use crate::sim::outcome::{LIMIT, Verdict};
+use crate::sim::result::invariants::Claim;
 use crate::sim::{self, Evidence};
 use search::{CandidateFixWithResults, FixSearch};
 use trials::{CandidateFixRunner, NormalAndSlowPodStartResults, ScenarioWithSeeds, last_change_per_setting};
@@ -150,6 +152,7 @@ fn conclude(
     if let Some(reason) = survey.why_idle() {
         advice.remains.iter_mut().filter(|it| it.of == LIMIT).for_each(|it| reason.clone_into(&mut it.why));
     }
+    doubt_fixes(&mut advice);
     let table = &mut survey.table;
     advice.findings.iter().for_each(|finding| table.quote(finding.clone()));
     table.has_unexplained_failure |= evidence.violated && advice.findings.iter().all(|it| it.accepted);
@@ -160,9 +163,21 @@ fn conclude(
     advice.caveats = survey.test_assumptions(advised, None, monitor)?;
     advice.verdict = decision::verdict(&survey.table, &Policy::of(advised));
     advice.measured = Some(survey.measured());
+    advice.invariants = survey.invariants_without_replays();
     advice.workloads = survey.table.workloads();
     advice.out_of_time |= advice.verdict == Verdict::Undecided && runner.is_out_of_time_callback()();
     Ok(advice)
+}
+
+/// Calls no fix tested if the advised scenario violates a stated invariant that the original one kept.
+fn doubt_fixes(advice: &mut Advice) {
+    let claims =
+        |findings: &[Finding]| findings.iter().filter_map(|it| Some(it.breach.as_ref()?.claim.clone())).collect_set();
+    if claims(&advice.findings).difference(&claims(&advice.original_findings)).next().is_some() {
+        for fix in advice.fixes.iter_mut().filter(|fix| fix.finding.fix_status == FixStatus::Tested) {
+            fix.finding.fix_status = FixStatus::Untested;
+        }
+    }
 }
 
 /// A faster [`advise`]: searches for scenario changes that make the upgrade safe on one seed only. It does not check
@@ -223,18 +238,50 @@ impl FixSearch<'_, '_> {
         // If the upgrade is blocked without the fixes, its later problems could never show. So problems that first
         // appear with the fixes do not count as regressions.
         let was_blocked = unchanged.normal_start.problems.values().any(|problem| problem.severity == Severity::Blocks);
+        let violated = self.violated_without_fixes(unchanged)?;
+        let newly_violated = |state: &CandidateFixWithResults| {
+            let mut breaches = state.problems.values().filter_map(|problem| problem.breach.as_ref());
+            let is_new = |claim: &Claim| violated.as_ref().is_some_and(|known| !known.contains(claim));
+            breaches.find(|it| is_new(&it.claim)).map(|breach| breach.claim.name.clone())
+        };
         let is_no_worse = |state: &CandidateFixWithResults| {
             let is_serious =
                 |subject: &AffectedObject, severity| subject.workload().is_none() || severity == Severity::Blocks;
             let problems = state.normal_start.problems.values().chain(state.unfixed_drain_blockers.values());
             let mut serious = problems.filter(|problem| is_serious(&problem.subject, problem.severity));
-            was_blocked || serious.all(|problem| unchanged.problems.contains_key(&problem.subject))
+            newly_violated(state).is_none()
+                && (was_blocked || serious.all(|problem| unchanged.problems.contains_key(&problem.subject)))
         };
         if is_no_worse(&state) {
             return Ok(state);
         }
-        let reason = "the usual fix would violate another objective";
-        self.add_acceptable(unchanged.clone(), &state.steps, &is_no_worse, reason)
+        let broken = newly_violated(&state).map_or("another objective".to_owned(), |name| format!("invariant {name}"));
+        // A blocked upgrade hides what the other changes do, so the blockers are fixed first.
+        let mut steps = state.steps;
+        steps.dyn_sort_by_key(|step| {
+            unchanged.problems.get(&step.subject).is_none_or(|it| it.severity != Severity::Blocks)
+        });
+        self.add_acceptable(unchanged.clone(), &steps, &is_no_worse, &format!("the usual fix would violate {broken}"))
+    }
+
+    /// The stated invariants that are violated without any fix, if only once the drain blockers are gone. `None` if the
+    /// upgrade stops even then.
+    fn violated_without_fixes(
+        &self,
+        unchanged: &CandidateFixWithResults,
+    ) -> Result<Option<VecSet<Claim>>, SearchFailure> {
+        let claim = |problem: &DiagnosedProblem| Some(problem.breach.as_ref()?.claim.clone());
+        let mut claims = unchanged.problems.values().filter_map(claim).collect_set();
+        let is_blocked =
+            |state: &CandidateFixWithResults| state.problems.values().any(|it| it.severity == Severity::Blocks);
+        if !unchanged.scenario.states_invariants() || !is_blocked(unchanged) {
+            return Ok(Some(claims));
+        }
+        let blockers = unchanged.problems.values().filter_map(|it| Some((it.workload_blocking_upgrade()?, it.clone())));
+        let unblocked = self.evaluate_candidate(Vec::new(), &blockers.collect_map())?;
+        let Some(unblocked) = unblocked.filter(|state| !is_blocked(state)) else { return Ok(None) };
+        claims.extend(unblocked.problems.values().filter_map(claim));
+        Ok(Some(claims))
     }
 
     /// Tests the fixes on seeds not used to find them. If `stop_at_new_problem`, stops at and returns the first seeds

@@ -122,6 +122,8 @@ pub struct Advice {
     pub original_findings: Vec<Finding>,
     /// The result of each workload with the changes.
     pub workloads: Vec<crate::sim::result::status::Workload>,
+    /// The result of each stated invariant, with all changes applied.
+    pub invariants: Vec<crate::sim::result::invariants::InvariantResult>,
     /// A summary of each remaining problem, and any simulation limit that was reached.
     pub remains: Vec<RemainingProblem>,
     /// The workloads that would still drop requests of keep-alive clients, or requests in flight, unless their own code
@@ -230,6 +232,7 @@ impl FixSearch<'_, '_> {
             findings: findings.into_iter().filter(|_| after.failing > 0).collect_vec(),
             original_findings: Vec::new(),
             workloads: Vec::new(),
+            invariants: Vec::new(),
             application_changes: Vec::new(),
             out_of_time,
             places: BTreeMap::new(),
@@ -292,7 +295,7 @@ impl FixSearch<'_, '_> {
         let others = confirmed.problems.values().filter(|it| !state.is_unfixed_drain_blocker(&it.subject));
         let others = others.map(|problem| (&index, problem));
         let describe = |(index, problem): (&ScenarioIndex<'_>, &DiagnosedProblem)| {
-            let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
+            let remedy = index.remedy_for_causes(problem.subject.target(), &problem.causes);
             let is_kept = remedy.changes().any(|change| self.changes_protected_key(change));
             let finding = seed_independent_finding(index, original_scenario, problem);
             let fix = match self.withdrawal_reasons.get(&problem.subject) {

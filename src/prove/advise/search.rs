@@ -49,7 +49,7 @@ pub(super) struct CandidateFixWithResults {
 
 impl CandidateFixWithResults {
     pub(super) fn is_unfixed_drain_blocker(&self, subject: &AffectedObject) -> bool {
-        subject.workload().is_some_and(|app| self.unfixed_drain_blockers.contains_key(&app))
+        subject.target().is_some_and(|app| self.unfixed_drain_blockers.contains_key(&app))
     }
 }
 
@@ -185,7 +185,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let mut both = normal_start.clone();
         both.add_problems(slow_start.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.problems_under_faults(&scenario)?);
-        both.problems.retain(|subject, _| subject.workload().is_none_or(|app| !blockers.contains_key(&app)));
+        both.problems.retain(|subject, _| subject.target().is_none_or(|app| !blockers.contains_key(&app)));
         Ok(CandidateFixWithResults {
             steps,
             unfixed_drain_blockers: blockers,
@@ -252,7 +252,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let mut stuck = Vec::new();
         for (subject, problem) in &state.problems {
             self.original_problems.entry(subject.clone()).or_insert_with(|| problem.clone());
-            match self.next_untried_fix_step(subject, index.remedy_for_causes(subject.workload(), &problem.causes)) {
+            match self.next_untried_fix_step(subject, index.remedy_for_causes(subject.target(), &problem.causes)) {
                 Some(step) => added.push(step),
                 None => stuck.push(problem),
             }
@@ -308,8 +308,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         for ProblemInferredFromSimilarWorkload { problem, observed_in } in peers::infer_problems(index, &state.problems)
         {
             let subject = problem.subject.clone();
-            let step =
-                self.next_untried_fix_step(&subject, index.remedy_for_causes(subject.workload(), &problem.causes));
+            let step = self.next_untried_fix_step(&subject, index.remedy_for_causes(subject.target(), &problem.causes));
             let step = step.filter(|step| step.is_standard_practice && !state.is_unfixed_drain_blocker(&subject));
             let Some(step) = step else { continue };
             steps.push(step);

@@ -46,7 +46,7 @@ pub(crate) struct HarmClassifier {
     at_risk_time_limits: VecMap<AppId, Span>,
     provider: Option<ProviderPlane>,
     /// The conditions that the search added to the scenario.
-    stress: Stress,
+    pub(crate) stress: Stress,
 }
 
 #[derive(Debug, Default)]
@@ -231,6 +231,9 @@ impl HarmClassifier {
                 all.extend(overall.filter(|overall| all.len() == before && exceeds(overall)));
             } else if law == laws::NO_EXPOSURE {
                 all.push(excess(None, HarmMetric::TimeAtRisk, at_risk));
+            } else if !self.uses_controls(law) && outcome.stated.open(law).next().is_some() {
+                let apps = outcome.stated.open(law).map(|breach| breach.claim.target.workload()).collect_set();
+                all.extend(apps.into_iter().map(|app| excess(app, HarmMetric::Invariant, Span::ZERO)));
             } else if !(self.uses_controls(law) && controls.cluster_harm.laws.contains(law))
                 && all.iter().all(|known| known.invariant != *law)
             {
@@ -342,6 +345,7 @@ impl HarmClassifier {
                 compared.filter(|_| self.uses_controls(&excess.invariant) && excess.measure != HarmMetric::Invariant);
             let replayed = compared.filter(|compared| !compared.failovers.is_empty());
             let worst_ns = |controls: &WorstHarmWithoutUpgrade| excess.worst_in(controls).as_nanos();
+            let breach = run.outcome.stated.open(&excess.invariant).find(|it| it.claim.target.workload() == excess.app);
             let example = ViolatingRun {
                 seed: run.outcome.seed,
                 stress: self.stress,
@@ -356,12 +360,16 @@ impl HarmClassifier {
                 failover: had(ControlPlaneFailoverKind::LeaderFailover),
                 reconnection: had(ControlPlaneFailoverKind::ApiReconnection),
                 lost: run.outcome.requests.lost,
+                reading: breach.and_then(|breach| breach.worst),
             };
             Violation::new(class, run.faults, example)
         };
         let lost_quorum = excesses.iter().find(|excess| excess.invariant == laws::ETCD_QUORUM);
         match (class, lost_quorum) {
-            (HarmAvoidability::Flaw, Some(cause)) => vec![violation(cause)],
+            (HarmAvoidability::Flaw, Some(cause)) => {
+                let stated = excesses.iter().filter(|excess| laws::find(&excess.invariant).is_none());
+                std::iter::once(cause).chain(stated).map(violation).collect_vec()
+            }
             (HarmAvoidability::Flaw, None) => excesses.iter().map(violation).collect_vec(),
             (HarmAvoidability::Unavoidable | HarmAvoidability::Provider, _) => {
                 excesses.iter().map(violation).max_by_key(|it| it.example.severity_sort_key()).into_iter().collect_vec()

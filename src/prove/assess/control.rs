@@ -310,6 +310,7 @@ impl ClusterWithoutUpgrade {
         scenario.strategy = SelectedStrategy::plain(&NONE);
         scenario.rollouts.clear();
         scenario.faults.clear();
+        scenario.invariants = Arc::default();
         // Clear the scenario's parsed TOML, which is needed only for printing. Otherwise every run would clone it.
         scenario.table.entries.clear();
         ClusterWithoutUpgrade { scenario, initial_states: Default::default() }

@@ -30,6 +30,7 @@ pub fn with_objective_for(scenario: &Scenario, ask: &ProveOptions, faults: u32, 
     held.objective = with_faults(scenario, ask, faults, terms);
     held.max_duration = scenario.max_duration.filter(|_| faults == 0);
     held.max_lost_share = scenario.max_lost_share.with_faults(faults);
+    held.injected_faults = faults;
     held
 }
 
@@ -82,7 +83,7 @@ pub(in crate::prove) fn describe_pass_criteria(
     let applies = |law: &str| law != laws::APP_QUORUM || !scenario.ext.operators.applications.is_empty();
     let others = objective.laws.iter().filter(|law| !described.contains(law) && applies(law));
     clauses.extend(others.map(|law| format!("invariant {law} holds")));
-    clauses.extend(scenario.own.laws().iter().map(|law| format!("invariant {} holds", law.name())));
+    clauses.extend(scenario.invariant_names().map(|name| format!("invariant {name} holds")));
     clauses
 }
 

@@ -230,6 +230,9 @@ pub struct StoredRisk {
     /// In a baseline, the key of a workload's flaw, with its kind and namespace. Earlier releases did not store it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) key: Option<String>,
+    /// How far the worst run was beyond a limit that the user states.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) excess: Option<u32>,
 }
 
 impl StoredRisk {
@@ -241,6 +244,7 @@ impl StoredRisk {
             window_s: risk.window_s.map(rounded),
             harm_s: rounded(risk.worst.harm_s),
             key: None,
+            excess: risk.example.excess(),
         };
         risks.iter().map(stored).collect_vec()
     }
@@ -364,7 +368,8 @@ impl Risks {
         let apps = original_scenario.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
         for risk in self.flaws.iter_mut().chain(&mut self.residual_risks) {
             let app = risk.worst.workload.as_ref().and_then(|name| apps.get(name));
-            risk.location = app.and_then(|app| original_scenario.workload_source_location(*app));
+            let stated = original_scenario.invariant_location(&risk.worst.invariant);
+            risk.location = stated.or_else(|| original_scenario.workload_source_location(*app?));
         }
     }
 
@@ -551,7 +556,8 @@ pub(super) fn flaw_title(workloads: &[String], faults: u32, control_plane: bool,
         HarmMetric::TimeAtRisk => format!("{subject} {drops} requests"),
         HarmMetric::TotalOutage => format!("{subject} {has} a total outage"),
         HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => "etcd loses quorum".to_owned(),
-        HarmMetric::Invariant => format!("invariant {} is violated", example.invariant),
+        HarmMetric::Invariant if workloads.is_empty() => format!("invariant {} is violated", example.invariant),
+        HarmMetric::Invariant => format!("invariant {} is violated by {subject}", example.invariant),
     };
     let condition = example.stress.phrase().map(|phrase| format!(", {phrase}")).unwrap_or_default();
     match (faults, control_plane) {

@@ -10,6 +10,7 @@ use crate::base::{Collect, DynSort};
 use crate::fault::{FaultSpec, FaultTarget};
 use crate::observe::laws;
 use crate::scenario::stress::Stress;
+use crate::sim::result::invariants::Margins;
 
 /// The keys of a `[[fault]]`, each with its value as TOML.
 pub type FaultKeys = Vec<(String, String)>;
@@ -64,6 +65,9 @@ pub(crate) struct ViolatingRun {
     /// Whether an API server's clients had to reconnect while the fault did harm.
     pub(crate) reconnection: bool,
     pub(crate) lost: u64,
+    /// For a limit that the user states, the worst value and the limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) reading: Option<[u32; 2]>,
 }
 
 impl ViolatingRun {
@@ -73,7 +77,11 @@ impl ViolatingRun {
 
     /// A run that needs fewer conditions ranks higher, so that harm is shown with no more of them than it needs.
     pub(crate) fn severity_sort_key(&self) -> (Reverse<Stress>, HarmMetric, u64) {
-        (Reverse(self.stress), self.measure, self.harm_added_by_upgrade_ns())
+        (Reverse(self.stress), self.measure, self.excess().map_or(self.harm_added_by_upgrade_ns(), u64::from))
+    }
+
+    pub(crate) fn excess(&self) -> Option<u32> {
+        self.reading.map(|[value, limit]| value.abs_diff(limit))
     }
 
     /// Describes the harm with and without the upgrade, as a clause.
@@ -86,7 +94,11 @@ impl ViolatingRun {
             HarmMetric::Invariant if self.invariant == laws::ETCD_QUORUM => {
                 return format!("etcd loses quorum for {observed}");
             }
-            HarmMetric::Invariant => return format!("invariant {} is violated", self.invariant),
+            HarmMetric::Invariant => {
+                let reading =
+                    self.reading.map(|[value, limit]| format!(": its measure is {value}, and its limit {limit}"));
+                return format!("invariant {} is violated{}", self.invariant, reading.unwrap_or_default());
+            }
         };
         let fault = if self.faults.len() == 1 { "the same fault" } else { "the same combination of faults" };
         let control = match (self.control_ns, self.measure) {
@@ -183,9 +195,16 @@ pub struct Violations {
     pub(crate) groups: Vec<ViolationGroup>,
     /// The worst violation for each fault kind and second of injection time, in that order, for charts.
     pub(crate) marks: Vec<HarmVsFaultTimePlotPoint>,
+    /// The worst that the runs did to each invariant that the user states, even if they kept it.
+    #[serde(default, skip_serializing_if = "Margins::is_empty")]
+    pub(crate) margins: Margins,
 }
 
 impl Violations {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.groups.is_empty() && self.margins.is_empty()
+    }
+
     pub(crate) fn add_run(&mut self, run: Vec<Violation>) {
         let Some(first) = run.first() else { return };
         let is_flaw = first.key.class == HarmAvoidability::Flaw;
@@ -206,6 +225,7 @@ impl Violations {
         self.flawed = self.flawed.saturating_add(other.flawed);
         self.residual = self.residual.saturating_add(other.residual);
         other.groups.iter().for_each(|group| self.merge_violation_group(group));
+        self.margins.add(&other.margins);
         other.marks.iter().for_each(|mark| self.add_plot_point(mark));
     }
 

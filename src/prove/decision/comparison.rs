@@ -80,6 +80,12 @@ impl<'a> Comparison<'a> {
         if !entry.is_under_faults && now.severity < before.severity {
             return Some(format!("its severity was {}, and is now {}", before.severity.name(), now.severity.name()));
         }
+        if let (Some(before), Some(now)) = (before.excess, now.excess)
+            && now > before
+            && !self.is_unchanged_for(harm)
+        {
+            return Some(format!("it missed its limit by {before}, and now by {now}"));
+        }
         let runs = self.earlier_cases().min(self.table.totals.cases) as f64;
         let is_noisy = self.is_unchanged_for(harm) && before.share.min(now.share) * runs < MIN_SAMPLE;
         if let (Some(before), Some(now)) = (before.seconds, now.seconds)

@@ -48,7 +48,14 @@ impl<'a> Entries<'a> {
     /// The file has no severity for a risk, so `severity` only labels one that no longer occurs.
     fn add_risks(&mut self, risks: Option<&'a Vec<StoredRisk>>, severity: Severity) {
         for risk in risks.into_iter().flatten() {
-            let figures = Figures { severity, kind: None, share: 1.0, seen: None, seconds: Some(risk.harm_s) };
+            let figures = Figures {
+                severity,
+                kind: None,
+                share: 1.0,
+                seen: None,
+                seconds: Some(risk.harm_s),
+                excess: risk.excess,
+            };
             let entry =
                 Entry { id: &risk.id, figures, is_under_faults: true, has_key: risk.key.is_some(), owner: None };
             self.0.insert(risk.key.as_ref().unwrap_or(&risk.id), entry);

@@ -87,6 +87,9 @@ pub(crate) fn waivers(table: &Table, policy: &Policy, terms: &Terms) -> Option<V
 
 /// A workload is named with its kind, because two kinds can share an id.
 fn ids_to_accept(harm: &Harm) -> Vec<String> {
+    if harm.is_stated {
+        return vec![harm.key.name.clone()];
+    }
     let Some(object) = harm.key.row.object().filter(|_| harm.origin == Origin::Run) else {
         return vec![harm.id.clone()];
     };
@@ -164,6 +167,7 @@ impl Doubts {
             doubts.open.extend(table.why_untested(Column::Assumptions).map(str::to_owned));
         }
         doubts.open.extend(table.untested().collect_set().into_iter().map(str::to_owned));
+        doubts.open.extend(table.margins.unreached().map(|(_, why)| why));
         if table.stops_early() && baseline.is_some_and(|baseline| !baseline.is_unchanged()) {
             doubts.open.push(wording::UNTESTED_CHANGE.to_owned());
         }

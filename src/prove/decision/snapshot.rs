@@ -45,6 +45,9 @@ pub(super) struct Figures {
     /// The size of the harm. See [`Harm::size`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) seconds: Option<f64>,
+    /// How far the worst run was beyond a limit that the user states.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) excess: Option<u32>,
 }
 
 impl Snapshot {
@@ -93,6 +96,7 @@ impl Figures {
             share: rounded(share),
             seen: is_occasional.then(|| conditions(harm).map(|(condition, _)| condition).collect_set()),
             seconds: harm.size().map(rounded),
+            excess: harm.excess,
         }
     }
 

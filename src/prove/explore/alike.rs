@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::instants::{CHANGE_OFFSET, NearbyEvents, SYNC_RESOLUTION};
+use super::watched::Watched;
 use crate::base::{Collect, Id, IdVec, Name};
 use crate::engine::Draws;
 use crate::fault::{FaultTarget, UpgradeUnitRef};
@@ -15,7 +16,7 @@ use crate::prove::placement::TargetedFault;
 use crate::prove::policy::Policy;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::likeness::workload_classes;
-use crate::sim::scene::{FaultTargetState, RunSnapshot};
+use crate::sim::scene::{FaultTargetState, RunSnapshot, Stakes};
 use crate::sim::{Simulation, StartedPhase};
 use crate::world::ids::{AppId, PodId, PoolId};
 use crate::world::messages::StepPhase;
@@ -144,7 +145,9 @@ pub(in crate::prove) struct FaultInjectionDeduplicator {
     pool_classes: IdVec<PoolId, PoolId>,
     kind_and_target_indices: Vec<(usize, usize)>,
     targets: Vec<FaultTarget>,
-    target_state_ids: BTreeMap<FaultTargetState, u32>,
+    /// `None` if the scenario states no invariant.
+    pub(super) watched: Option<Watched>,
+    target_state_ids: BTreeMap<(FaultTargetState, Stakes), u32>,
     injection_point_classes: BTreeMap<FaultTimingEquivalenceKey, u32>,
     kind_count: usize,
     /// How many injections of each group of similar faults have been seen so far. The outer index identifies the kind
@@ -165,13 +168,13 @@ impl FaultInjectionDeduplicator {
     /// few are picked at random to be simulated to the end of the upgrade.
     pub(in crate::prove) fn new(
         injection_coverage: InjectionCoverage,
-        targeted_faults: &[TargetedFault],
+        faults: &[TargetedFault],
         scenario: &Scenario,
         expected_injections: u64,
         size: SearchSize,
     ) -> FaultInjectionDeduplicator {
         let (mut kinds, mut targets) = (Vec::new(), Vec::new());
-        let places = targeted_faults
+        let places = faults
             .iter()
             .map(|one| (index_or_push(&mut kinds, one.kind.entry.name), index_or_push(&mut targets, one.target)));
         let targeted_faults = places.collect_vec();
@@ -188,6 +191,7 @@ impl FaultInjectionDeduplicator {
             },
             kind_and_target_indices: targeted_faults,
             targets,
+            watched: scenario.states_invariants().then(|| Watched::new(scenario.watch(), faults, u64::MAX)),
             target_state_ids: BTreeMap::new(),
             injection_point_classes: BTreeMap::new(),
             kind_count: kinds.len(),
@@ -221,7 +225,8 @@ impl FaultInjectionDeduplicator {
             if let FaultTargetState::Machine { group, .. } = &mut state {
                 *group = pools[*group];
             }
-            intern(situations, state)
+            let stakes = self.watched.as_ref().map(|watched| snapshot.stakes(*target, &watched.watch));
+            intern(situations, (state, stakes.unwrap_or_default()))
         };
         let target_states = self.targets.iter().map(state_id).collect_vec();
         let mut all = Vec::new();
@@ -245,7 +250,9 @@ impl FaultInjectionDeduplicator {
                 self.seen_injections += 1;
                 let counts = &mut counts[classes[*target] + kind];
                 *counts += 1;
-                let mut is_due = !self.only_races && (self.size == SearchSize::Small || should_simulate(*counts));
+                let is_watched = self.watched.as_ref().is_some_and(|it| it.is_due(self.targets[*target], *counts));
+                let mut is_due =
+                    !self.only_races && (self.size == SearchSize::Small || is_watched || should_simulate(*counts));
                 for race in &races[*target] {
                     let count = self.injections_per_race.entry((*race, *kind)).or_default();
                     *count += 1;

@@ -8,6 +8,7 @@ use super::fault_order::FaultKindSeverityFilter;
 use super::instants::{CHANGE_OFFSET, InjectionTimes};
 use super::shared::Sharing;
 use super::simulator::FaultedRunSimulator;
+use super::watched::Watched;
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultSpec, Trigger};
 use crate::observe::failovers::ControlPlaneFailoverKind;
@@ -21,6 +22,7 @@ use crate::sim::{
     FaultFreeReference, FinishedRun, Outcome, PauseReason, RecoveryCheckGranularity, RunOptions, Simulation,
     StartedPhase,
 };
+use crate::world::ids::AppId;
 use crate::world::messages::StepPhase;
 
 /// The most paused copies of the simulation that are kept in memory at once to inject faults into.
@@ -71,6 +73,8 @@ pub(crate) struct SingleFaultSearchContext<'a> {
     pub(crate) fault_free_health: Option<FaultFreeReference>,
     pub(super) size: SearchSize,
     pub(super) sharing: Sharing,
+    /// What the invariants read in the fault-free run. `None` if the scenario states none.
+    watched: Option<Watched>,
 }
 
 impl<'a> SingleFaultSearchContext<'a> {
@@ -99,6 +103,7 @@ impl<'a> SingleFaultSearchContext<'a> {
             InjectionCoverage::Every => (MAX_EXHAUSTIVE_INJECTIONS, None),
             InjectionCoverage::Classes => (MAX_CANDIDATE_FAULT_INJECTIONS, catch_enumerated_failure(record)?),
         };
+        let events = injections.min(max_injections).saturating_mul(outcome.events);
         Ok(SingleFaultSearchContext {
             inputs,
             faults: targeted_faults.iter().map(|fault| fault.when(Trigger::At(Time::ZERO))).collect_vec(),
@@ -108,7 +113,13 @@ impl<'a> SingleFaultSearchContext<'a> {
             fault_free_health,
             size,
             sharing: Sharing::new(scenario),
+            watched: scenario.states_invariants().then(|| Watched::new(outcome.stated.watch, targeted_faults, events)),
         })
+    }
+
+    /// Whether an invariant that the user states depends on this workload.
+    pub(super) fn watches(&self, app: AppId) -> bool {
+        self.watched.as_ref().is_some_and(|watched| watched.watch.contains(app))
     }
 
     pub(crate) fn fault_spec(&self, injection: &FaultInjection) -> FaultSpec {
@@ -235,7 +246,8 @@ impl<'a> PausedRunCopyGenerator<'a> {
         fault_pass: FaultKindSeverityFilter,
     ) -> Result<PausedRunCopyGenerator<'a>, SearchFailure> {
         let mut run = context.inputs.start_fault_free_run()?;
-        let classes = context.inputs.new_equivalence_classes(context.injection_count(), context.size);
+        let mut classes = context.inputs.new_equivalence_classes(context.injection_count(), context.size);
+        classes.watched.clone_from(&context.watched);
         let at_start = run.scheduled_event_count();
         let changes = context.injection_points.changes.iter().enumerate();
         let due = changes

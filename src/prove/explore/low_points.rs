@@ -39,17 +39,19 @@ const MAX_PODS: u32 = 8;
 /// The most workloads whose low point in the enumerated run is tried first. An estimate of a second or two.
 const MAX_ENUMERATED_POINTS: usize = 8;
 
-/// A moment at which one fault can stop every Ready pod of a workload, or break its quorum.
+/// A moment at which one fault can stop every Ready pod of a workload, break its quorum, or violate a stated limit.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum LowPoint {
     OnePod(AppId),
     OneNode(AppId),
+    /// A workload that an invariant depends on has the fewest Ready pods of its run.
+    Fewest(AppId, u32),
 }
 
 impl LowPoint {
     const fn app(self) -> AppId {
         match self {
-            LowPoint::OnePod(app) | LowPoint::OneNode(app) => app,
+            LowPoint::OnePod(app) | LowPoint::OneNode(app) | LowPoint::Fewest(app, _) => app,
         }
     }
 
@@ -58,12 +60,16 @@ impl LowPoint {
         match self {
             LowPoint::OnePod(app) => run.has_had_no_spare_pod(app),
             LowPoint::OneNode(app) => run.has_depended_on_one_node(app),
+            LowPoint::Fewest(app, ready) => run.fewest_ready(app) <= ready,
         }
     }
 
     /// Whether a fault on such a target can stop all the pods.
     const fn is_hit_by(self, target: FaultTarget) -> bool {
-        matches!((self, target), (_, FaultTarget::Machine { .. }) | (LowPoint::OnePod(_), FaultTarget::Pod { .. }))
+        matches!(
+            (self, target),
+            (_, FaultTarget::Machine { .. }) | (LowPoint::OnePod(_) | LowPoint::Fewest(..), FaultTarget::Pod { .. })
+        )
     }
 }
 
@@ -75,7 +81,7 @@ pub(super) fn search_enumerated(
 ) -> Result<RunTotals, SearchFailure> {
     let simulator = context.inputs.simulator(context.fault_free_health.as_ref());
     let batch = runner.run_batch_if_time_left("low-points/enumerated", |runner| {
-        let low = low_points(simulator, ENUMERATED_SEED)?;
+        let low = low_points(context, simulator, ENUMERATED_SEED)?;
         let redundant = low.into_iter().filter(|point| simulator.scenario.spec.apps[point.app()].replicas > 1);
         let points = redundant.take(MAX_ENUMERATED_POINTS).map(|point| (ENUMERATED_SEED, point)).collect_vec();
         inject_all(simulator, context, &points, runner)
@@ -103,9 +109,13 @@ pub(super) fn search(
                 }
                 None => (plain, ENUMERATED_SEED + 1..ENUMERATED_SEED + 1 + SEEDS),
             };
-            let (seeds, mut seen) = (seeds.collect_vec(), low_points(plain, ENUMERATED_SEED)?);
+            let (seeds, mut seen) = (seeds.collect_vec(), low_points(context, plain, ENUMERATED_SEED)?);
+            // Under other conditions, the same number of pods can be on fewer nodes.
+            seen.retain(|point| stress.is_none() || !matches!(point, LowPoint::Fewest(..)));
             let mut points = Vec::new();
-            for (seed, low) in seeds.iter().zip(runner.map_parallel(&seeds, |seed| low_points(simulator, *seed))) {
+            for (seed, low) in
+                seeds.iter().zip(runner.map_parallel(&seeds, |seed| low_points(context, simulator, *seed)))
+            {
                 points.extend(low?.into_iter().filter(|point| seen.insert(*point)).map(|point| (*seed, point)));
             }
             inject_all(simulator, context, &points, runner)
@@ -132,7 +142,11 @@ fn inject_all(
 }
 
 /// The low points of a run. Empty if the pods do not fit with this seed.
-fn low_points(simulator: FaultedRunSimulator<'_>, seed: u64) -> Result<VecSet<LowPoint>, SearchFailure> {
+fn low_points(
+    context: &SingleFaultSearchContext<'_>,
+    simulator: FaultedRunSimulator<'_>,
+    seed: u64,
+) -> Result<VecSet<LowPoint>, SearchFailure> {
     let Some(Prefix { run, .. }) = none_if_unhealthy(simulator.prefix(seed, Time::NEVER))? else {
         return Ok(VecSet::new());
     };
@@ -141,6 +155,7 @@ fn low_points(simulator: FaultedRunSimulator<'_>, seed: u64) -> Result<VecSet<Lo
         // The faults on a single pod include those on its node.
         let node = (run.fewest_ready(app) > 1).then_some(LowPoint::OneNode(app));
         points.extend([LowPoint::OnePod(app)].into_iter().chain(node).filter(|point| point.is_reached(&run)));
+        points.extend(context.watches(app).then(|| LowPoint::Fewest(app, run.fewest_ready(app))));
     }
     Ok(points)
 }

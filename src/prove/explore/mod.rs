@@ -16,4 +16,5 @@ pub mod singles;
 pub(super) mod stressed;
 #[cfg(test)]
 mod tests;
+mod watched;
 pub(super) mod windows;

@@ -10,6 +10,7 @@ use crate::prove::rules::{self, RootCause};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, PREFLIGHT, Reason, UpgradeResult, Verdict};
+use crate::sim::result::invariants::{Breach, Claim};
 use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::AppId;
@@ -31,14 +32,25 @@ pub(crate) enum AffectedObject {
     Cluster(String),
     /// The object of the pre-flight problem with this index in the scenario.
     Preflight(usize),
+    /// An invariant that the user states, for one of its objects.
+    Stated(Claim),
 }
 
 impl AffectedObject {
     pub(crate) const fn workload(&self) -> Option<AppId> {
         match self {
             AffectedObject::Workload(app) => Some(*app),
-            AffectedObject::Cluster(_) | AffectedObject::Preflight(_) => None,
+            AffectedObject::Cluster(_) | AffectedObject::Preflight(_) | AffectedObject::Stated(_) => None,
         }
+    }
+
+    /// The workload whose settings a fix would change.
+    pub(crate) const fn target(&self) -> Option<AppId> {
+        if let AffectedObject::Stated(claim) = self { claim.target.workload() } else { self.workload() }
+    }
+
+    pub(crate) const fn is_stated(&self) -> bool {
+        matches!(self, AffectedObject::Stated(_))
     }
 }
 
@@ -52,6 +64,7 @@ pub(crate) struct DiagnosedProblem {
     /// What the run observed about the workload, such as lost requests and downtime. Empty for a cluster-wide problem.
     pub(crate) evidence: ObservedWorkloadProblems,
     pub(crate) cluster_violation: Option<Reason>,
+    pub(crate) breach: Option<Breach>,
     /// The runbook command that led to the problem, if the upgrade strategy is a runbook.
     pub(crate) runbook: Option<ResponsibleRunbookLine>,
     /// The injected fault that led to the problem.
@@ -69,6 +82,7 @@ impl DiagnosedProblem {
             accepted: false,
             evidence,
             cluster_violation: None,
+            breach: None,
             runbook: None,
             fault: None,
         }
@@ -125,6 +139,11 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
             }
         }
     }
+    for breach in &outcome.stated.breaches {
+        // A program may give its invariant the name of a built-in one, which then still needs its own finding.
+        explained.extend(Some(breach.claim.name.as_str()).filter(|name| laws::find(name).is_none()));
+        problems.push(stated_problem(index, outcome, breach));
+    }
     // The reasons of an undecided run are open questions, such as an invariant that it did not exercise.
     let violations = outcome.reasons.iter().filter(|_| outcome.verdict == Verdict::Refuted);
     for reason in violations.filter(|reason| !reason.is_caveat() && reason.law != LIMIT) {
@@ -148,9 +167,26 @@ fn pdb_violation(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkl
     DiagnosedProblem { accepted: index.policy.exempts(app, Severity::Violation), ..problem }
 }
 
+fn stated_problem(index: &ScenarioIndex<'_>, outcome: &Outcome, breach: &Breach) -> DiagnosedProblem {
+    let name = &breach.claim.name;
+    let cause = rules::cause_of_breach(breach, index.scenario.invariants.find(name));
+    let reason = Reason { law: name.clone(), at_s: breach.at_s, message: breach.problem.clone(), cause: Vec::new() };
+    DiagnosedProblem {
+        accepted: breach.is_accepted,
+        cluster_violation: Some(reason),
+        breach: Some(breach.clone()),
+        fault: last_fault(outcome, breach.at_s).map(|fired| fired.fault.clone()),
+        ..DiagnosedProblem::new(AffectedObject::Stated(breach.claim.clone()), Severity::Violation, vec![cause])
+    }
+}
+
+fn last_fault(outcome: &Outcome, until_s: f64) -> Option<&FiredFault> {
+    let earlier = outcome.faults_fired.iter().filter(|fault| fault.at_s <= until_s);
+    earlier.max_by(|one, other| one.at_s.total_cmp(&other.at_s))
+}
+
 fn cluster_problem(index: &ScenarioIndex<'_>, outcome: &Outcome, reason: &Reason) -> DiagnosedProblem {
-    let fault = outcome.faults_fired.iter().filter(|fault| fault.at_s <= reason.at_s);
-    let fault = fault.max_by(|one, other| one.at_s.total_cmp(&other.at_s));
+    let fault = last_fault(outcome, reason.at_s);
     let lost_quorum = outcome.etcd.as_ref().is_some_and(|etcd| etcd.quorum_lost_s > 0.0);
     let needs_etcd = reason.law == laws::ETCD_QUORUM || reason.law == laws::API_PATH && lost_quorum;
     let rule = match needs_etcd && fault.is_some_and(|fault| fault.is_zonal) {

@@ -8,6 +8,7 @@ mod guesses;
 mod operators;
 mod preflight;
 mod runbook;
+mod stated;
 mod wording;
 
 use std::cmp::Reverse;
@@ -30,6 +31,9 @@ use crate::world::ids::AppId;
 /// every blocker that the manifests show, so further runs are for blockers that depend on where pods land.
 const MAX_UNBLOCKED_RERUNS: usize = 4;
 
+/// The longest run that is traced although no trace was requested. An estimate of a few hundred megabytes.
+const TRACE_EVENT_LIMIT: u64 = 5_000_000;
+
 /// What [`add_findings`] learns besides the findings.
 pub(super) struct Examination {
     /// The number of events of the run and its reruns.
@@ -48,7 +52,12 @@ pub(super) fn examine(
     options: RunOptions<'_>,
 ) -> Result<(FinishedRun, Examination), RunError> {
     let mut finished = sim::run(scenario, seed, options)?;
+    // No rule knows the cause of a violated invariant, so only its chain of events explains it.
+    if !options.trace && !finished.outcome.stated.breaches.is_empty() && finished.outcome.events <= TRACE_EVENT_LIMIT {
+        finished = sim::run(scenario, seed, RunOptions { trace: true, ..options })?;
+    }
     let examination = add_findings(&mut finished, scenario, original, options)?;
+    finished.trace = finished.trace.filter(|_| options.trace);
     Ok((finished, examination))
 }
 
@@ -91,9 +100,12 @@ pub(super) fn add_findings(
             blockers.held.contains(&app)
                 && (index.has_operator_pdb(app) || !index.pdbs(app).is_empty() && unblocked.pdbs(app).is_empty())
         };
-        problems.retain(|problem| !problem.subject.workload().is_some_and(lost_pdb));
+        problems.retain(|problem| !problem.subject.target().is_some_and(lost_pdb));
         is_blocked = blockers.extend(&problems);
         problems.retain(|problem| !report.reported.contains(&topic(problem)));
+        for name in problems.iter().filter_map(|problem| Some(&problem.breach.as_ref()?.claim.name)) {
+            finished.outcome.stated.margins.insert(name, &again.outcome.stated.margins.0[name]);
+        }
         let known = report.findings.len();
         report.add_problems(&problems, &again, true);
         safe = report.unharmed_workloads(&again).or(safe);

@@ -11,6 +11,7 @@ use crate::prove::rules::RootCause;
 use crate::scenario::{ObjectName, Scenario, Severity, WorkloadRole};
 use crate::sim::findings::{Finding, FixStatus};
 use crate::sim::outcome::PREFLIGHT;
+use crate::sim::result::invariants::Claim;
 use crate::world::behaviour::preflight::PreflightRule::DataLoss;
 use crate::world::ids::AppId;
 use crate::world::spec::ClientPlacement;
@@ -27,12 +28,25 @@ pub(crate) fn describe_problem(
     problem: &DiagnosedProblem,
     trace: Option<&Trace>,
 ) -> Finding {
+    let finding = build_finding(index, original_scenario, problem, trace);
+    match &problem.breach {
+        Some(breach) => super::stated::describe(finding, breach, original_scenario, trace),
+        None => finding,
+    }
+}
+
+fn build_finding(
+    index: &ScenarioIndex<'_>,
+    original_scenario: &Scenario,
+    problem: &DiagnosedProblem,
+    trace: Option<&Trace>,
+) -> Finding {
     let (scenario, evidence, app) = (index.scenario, &problem.evidence, problem.subject.workload());
     let (object, subject) = match &problem.subject {
         AffectedObject::Workload(app) => {
             (scenario.workload_object_name(*app).clone(), scenario.workload_object_name(*app).qualified())
         }
-        AffectedObject::Cluster(law) => {
+        AffectedObject::Cluster(law) | AffectedObject::Stated(Claim { name: law, .. }) => {
             (ObjectName { kind: "Cluster".to_owned(), namespace: None, name: scenario.name.clone() }, law.clone())
         }
         AffectedObject::Preflight(at) => return super::preflight::describe(scenario, original_scenario, *at, problem),
@@ -43,7 +57,7 @@ pub(crate) fn describe_problem(
     let runbook_location = runbook_line.filter(|it| it.is_cause).map(|it| it.line.location.clone());
     let remedy = match runbook_line.and_then(|runbook_line| runbook_line.fix.clone()) {
         Some(fix) => Remedy::with_only_manual_steps(fix),
-        None => index.remedy_for_causes(app, &problem.causes),
+        None => index.remedy_for_causes(problem.subject.target(), &problem.causes),
     };
     let details = app.map_or_else(|| describe_subnet_usage(index, problem), |app| problem_details(index, app, problem));
     let fault = problem.fault.as_ref().map(|it| format!("It follows the injected fault {it}."));
@@ -78,6 +92,7 @@ pub(crate) fn describe_problem(
             (None, reason) => reason.map(|reason| reason.cause.clone()).unwrap_or_default(),
         },
         scene: None,
+        breach: None,
         after_unblocking: false,
         accepted: problem.accepted,
         is_tolerated: problem.is_tolerated_dns_delay(),
@@ -104,7 +119,7 @@ fn harm_duration(problem: &DiagnosedProblem) -> Span {
 fn violated_invariant(problem: &DiagnosedProblem) -> &str {
     let evidence = &problem.evidence;
     match (&problem.subject, problem.severity) {
-        (AffectedObject::Cluster(law), _) => law,
+        (AffectedObject::Cluster(law) | AffectedObject::Stated(Claim { name: law, .. }), _) => law,
         (AffectedObject::Preflight(_), _) | (_, Severity::Warning) => PREFLIGHT,
         (_, Severity::Blocks) if evidence.pdb_violation.is_none() => laws::COMPLETION,
         (_, Severity::Blocks | Severity::Violation) => laws::BUDGET,

@@ -152,6 +152,7 @@ pub fn with_faults(scenario: &Scenario, faults: &[FaultKeys]) -> Table {
     crate::scenario::assumed::forget_assumptions(&mut table, &scenario.spec, &scenario.ext.network);
     table.set("name", &scenario.name);
     table.set("objective", pass_criteria_table(scenario));
+    scenario.write_bounds(&mut table);
     let mut all = table.get("fault").and_then(Value::as_array).cloned().unwrap_or_default();
     all.extend(faults.iter().map(|keys| edit::table_from_toml_pairs(keys)));
     if !all.is_empty() {

@@ -19,7 +19,8 @@ use crate::prove::progress;
 use crate::prove::remedies::{self, Remedy, ScenarioIndex, SettingChange};
 use crate::prove::report::Proof;
 use crate::prove::rules::RootCause;
-use crate::prove::runs::batch::{ExecOptions, NoJournal, SearchFailure, catch_enumerated_failure};
+use crate::prove::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailure, catch_enumerated_failure};
+use crate::prove::runs::cases::Cases;
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, RunOptions};
 use crate::world::ids::AppId;
@@ -71,7 +72,10 @@ fn problem_explaining_flaw(
 ) -> Option<DiagnosedProblem> {
     let example = &flaw.example;
     let is_named = |problem: &&DiagnosedProblem| match (&problem.subject, &example.workload) {
-        (AffectedObject::Workload(app), Some(name)) => index.app(*app).name == *name,
+        (AffectedObject::Stated(claim), name) => {
+            claim.name == example.invariant && claim.target.workload().map(|app| &index.app(app).name) == name.as_ref()
+        }
+        (AffectedObject::Workload(app), Some(name)) => example.reading.is_none() && index.app(*app).name == *name,
         (AffectedObject::Cluster(law), None) => *law == example.invariant,
         (AffectedObject::Workload(_), None) => {
             example.invariant == laws::APP_QUORUM && problem.evidence.quorum_loss.is_some()
@@ -135,7 +139,7 @@ pub(crate) fn add_causes_and_fixes(
         (flaw.cause, flaw.explanation) = (Some(rule.id()), rule.explanation.to_owned());
         flaw.runbook = problem.runbook.as_ref().map(|blame| blame.line.clone());
         let remedy = || {
-            let remedy = index.remedy_for_causes(problem.subject.workload(), &problem.causes);
+            let remedy = index.remedy_for_causes(problem.subject.target(), &problem.causes);
             // No value follows from the cause alone, because a fault lengthens every delay.
             name_other_workload(remedy.words.clone(), remedy.first_changes(), flaw)
         };
@@ -156,6 +160,7 @@ pub(crate) fn add_causes_and_fixes(
         is_reduced,
         remaining_risks_by_fix: VecMap::new(),
         quorum_fix: None,
+        violated: flaws.iter().map(|flaw| flaw.example.invariant.clone()).collect_set(),
     });
     for (_, ranks) in groups {
         let members = ranks.iter().filter_map(|rank| Some((&flaws[*rank], problems[*rank].as_ref()?))).collect_vec();
@@ -191,6 +196,8 @@ struct FixTester<'a, 'w> {
     remaining_risks_by_fix: VecMap<FixTestCacheKey, Option<Vec<Risk>>>,
     /// The changes that were found to keep etcd's quorum under a fault, and the scenario with those changes applied.
     quorum_fix: Option<(Vec<SettingChange>, Scenario)>,
+    /// The invariants that faults violate without any fix.
+    violated: VecSet<String>,
 }
 
 impl FixTester<'_, '_> {
@@ -243,13 +250,26 @@ impl FixTester<'_, '_> {
     /// The workloads to change, or `None` for the cluster. After a reduced search, these include the workloads that are
     /// configured like a harmed one, because they have its flaw too.
     fn subjects(&self, group: &[(&Risk, &DiagnosedProblem)]) -> VecSet<Option<AppId>> {
-        let mut subjects = group.iter().map(|(_, problem)| problem.subject.workload()).collect_set();
-        if self.is_reduced {
+        let mut subjects = group.iter().map(|(_, problem)| problem.subject.target()).collect_set();
+        if self.is_reduced && group.iter().all(|(_, problem)| !problem.subject.is_stated()) {
             let classes = alike::classes(self.scenario);
             let harmed = subjects.iter().flatten().map(|app| classes[*app]).collect_set();
             subjects.extend(classes.entries().filter(|(_, class)| harmed.contains(*class)).map(|(app, _)| Some(app)));
         }
         subjects
+    }
+
+    /// Whether `changed`, which has these flaws, violates a stated invariant that the scenario keeps.
+    fn breaks_invariant(&self, changed: &Scenario, flaws: &[Risk]) -> Result<bool, SearchFailure> {
+        if !changed.states_invariants() {
+            return Ok(false);
+        }
+        let is_new = |name: &String| changed.states_invariant(name) && !self.violated.contains(name);
+        let ExecOptions { jobs, stop, over, .. } = *self.execution_options;
+        let mut exec = ExecOptions { jobs, progress: &|_, _, _| {}, stop, over, journal: &mut NoJournal };
+        let fault_free = with_objective_for(changed, self.proof_options, 0, &[]);
+        let failure = Cases::new(&fault_free).first_failure(0, &BatchRunner::new(&mut exec)?)?;
+        Ok(failure.is_some() || flaws.iter().any(|flaw| is_new(&flaw.example.invariant)))
     }
 
     /// The flaws that `kind` still causes in `changed`. `None` if that could not be tested, or no test is left.
@@ -272,7 +292,8 @@ impl FixTester<'_, '_> {
                 Err(SearchFailure::Broken { never_healthy: true, .. }) => None,
                 proof => Some(proof?).filter(tested_all_single_faults).map(|proof| proof.risks.flaws),
             };
-            self.remaining_risks_by_fix.insert(key.clone(), found);
+            let is_harmful = self.breaks_invariant(changed, found.as_deref().unwrap_or_default())?;
+            self.remaining_risks_by_fix.insert(key.clone(), found.filter(|_| !is_harmful));
         }
         Ok(self.remaining_risks_by_fix.get(&key).and_then(Option::as_deref))
     }

@@ -51,8 +51,9 @@ fn why_untested(proof: &Proof, faults: u32, stages: &[&ProofStage]) -> Option<St
     }
 }
 
-/// Records the flaws and residual risks.
+/// Records the flaws, the residual risks and the margins of the invariants.
 pub(super) fn add_risks(table: &mut Table, proof: &Proof) {
+    proof.violations.values().for_each(|batch| table.margins.add(&batch.margins));
     let risks = &proof.risks;
     for flaw in &risks.flaws {
         table.add_harm(Harm::of_flaw(flaw, risks.are_accepted()));
@@ -75,7 +76,8 @@ pub(super) fn share_with_classes(risks: &mut Risks, scenario: &Scenario) {
         known.extend(flaw.worst.workload.as_ref().map(|name| flaw.id_for(name)));
     }
     let mut inferred = Vec::new();
-    for flaw in &mut risks.flaws {
+    // A workload that a limit is about has a class of its own.
+    for flaw in risks.flaws.iter_mut().filter(|flaw| flaw.example.reading.is_none()) {
         let Some(class) = flaw.worst.workload.as_ref().and_then(|name| class_by_name.get(name)) else { continue };
         for (name, _) in class_by_name.iter().filter(|(_, other)| *other == class) {
             if known.insert(flaw.id_for(name)) {

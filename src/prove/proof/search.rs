@@ -106,6 +106,7 @@ pub(in crate::prove) fn prove_in_mode(
     exec: &mut ExecOptions<'_>,
 ) -> Result<Proof, SearchFailure> {
     let mode = FaultSearchConfig { past_flaws: waive.is_some(), ..mode };
+    let scenario = &scenario.for_search();
     let mut prover = Prover::new(scenario, options, mode, exec)?;
     // A shard has no verdict of its own, so the cases count only once the shards are merged.
     if mode.options.part.is_some() {
@@ -249,6 +250,10 @@ impl<'a> Prover<'a> {
         if let Some(reason) = survey.why_idle().filter(|_| proof.verdict == Verdict::Undecided) {
             proof.undecided = vec![reason.to_owned()];
         }
+        if proof.verdict == Verdict::Undecided {
+            proof.undecided.extend(survey.table.margins.unreached().map(|(_, why)| why));
+        }
+        proof.invariants = survey.invariants();
         proof.levels = verdicts_by_fault_count(&proof);
         proof.existing_problems = sim::pre_upgrade_problems(&survey.scenario, ENUMERATED_SEED);
         proof.findings = survey.table.findings();

@@ -526,6 +526,7 @@ impl<'a> ProofSearch<'a, '_> {
             levels: Vec::new(),
             findings: Vec::new(),
             workloads: Vec::new(),
+            invariants: Vec::new(),
             table: Table::new(scenario),
             policy: self.policy,
             waivers: None,
@@ -549,7 +550,7 @@ impl<'a> ProofSearch<'a, '_> {
             digest: digest.finalize().to_hex()[..32].to_owned(),
             over_after: self.runner.time_checks_before_timeout(),
             time_checks: self.runner.time_checks(),
-            violations: violations.filter(|(_, found)| !found.groups.is_empty()).collect_plain(),
+            violations: violations.filter(|(_, found)| !found.is_empty()).collect_plain(),
             batches: self.runner.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect_vec(),
         }
     }

@@ -54,7 +54,7 @@ impl ScenarioIndex<'_> {
         Remedy::default().with_alternative(changes.filter(|_| is_own))
     }
 
-    pub(crate) fn cloud_quota_remedy(&self) -> Remedy {
+    pub(crate) fn fewer_nodes_remedy(&self) -> Remedy {
         Remedy::default().with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
     }
 

@@ -188,6 +188,21 @@ impl ScenarioIndex<'_> {
         limitable.map(limit).collect_vec()
     }
 
+    /// Tries one eviction at a time, and then another replica.
+    pub(crate) fn pod_limit_remedy(&self, app: AppId) -> Remedy {
+        if self.app(app).is_daemon() {
+            return self.fewer_nodes_remedy().in_words("upgrade fewer nodes at a time");
+        }
+        let tighter = match *self.pdbs(app) {
+            _ if self.has_operator_pdb(app) || self.app(app).replicas < 2 => Vec::new(),
+            [] => vec![self.inline_pdb_change(app, None)],
+            [pdb] if self.scenario.spec.evictions_allowed(pdb) <= 1 => Vec::new(),
+            [pdb] if self.is_inline_pdb(app, pdb) => vec![self.inline_pdb_change(app, Some(pdb))],
+            [_, ..] => self.standalone_pdb_changes(app),
+        };
+        Remedy::default().with_alternative(tighter).with_alternative(self.one_more_replica_changes(app))
+    }
+
     pub(crate) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
         if self.cannot_spare_a_pod(app) {
             return self.cannot_scale_remedy(app, "relax the PodDisruptionBudget for a planned outage");

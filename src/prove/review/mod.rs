@@ -98,6 +98,9 @@ pub(crate) fn run_seed(
         table = table_of_one(&effective, &run.outcome, examination);
     }
     run.outcome.findings = table.findings();
+    let overrides = review.overrides(&effective);
+    run.outcome.invariants = table.invariants(&effective, &overrides);
+    run.outcome.worst.add(run.outcome.lows(), &Replay::new(seed, &overrides));
     let holds = run.outcome.verdict == Verdict::Holds;
     let caveats = review.caveats(&effective, if holds { Trial::Seed(seed) } else { Trial::Cases(0) }, monitor)?;
     table.add_assumptions(&caveats.assumptions, u64::from(holds));
@@ -128,6 +131,16 @@ pub(super) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, 
     outcome.caveats =
         Caveats { failed_commands: outcome.upgrade.tolerated_failures(), gaps: table.gaps.clone(), ..caveats };
     if outcome.verdict == Verdict::Undecided {
+        for (name, message) in table.margins.unreached() {
+            if outcome.reasons.iter().all(|reason| reason.law != name) {
+                outcome.reasons.push(Reason {
+                    law: name.to_owned(),
+                    at_s: outcome.sim_seconds,
+                    message,
+                    cause: Vec::new(),
+                });
+            }
+        }
         for (law, message) in outcome.caveats.caveats_preventing_a_pass() {
             outcome.reasons.push(Reason { law: law.to_owned(), at_s: 0.0, message, cause: Vec::new() });
         }

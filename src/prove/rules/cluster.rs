@@ -83,7 +83,7 @@ rules! {
         fix: "raise the cloud account's instance quota, or add fewer nodes at a time",
         source: "rollproof guide scenarios, \"Completion\"",
         signal: Violation(|_, reason| reason.law == laws::COMPLETION && LaunchFailure::Quota.is_in(&reason.message)),
-        remedy: Fix::Cluster(|index| index.cloud_quota_remedy()),
+        remedy: Fix::Cluster(|index| index.fewer_nodes_remedy()),
     }
     UpgradeStopped "upgrade-stopped" Blocks {
         explanation: "The upgrade tool cannot continue.",
@@ -101,8 +101,8 @@ rules! {
         remedy: Fix::Cluster(|index| index.late_upgrade_remedy()),
     }
     OtherInvariant "invariant" Violation {
-        explanation: "The scenario's objective requires this invariant.",
-        fix: "change the upgrade plan, or allow this in [objective]",
+        explanation: "The scenario requires this invariant.",
+        fix: "change the upgrade plan, or relax the invariant",
         source: "rollproof guide scenarios, \"Invariants\"",
     }
 }

@@ -6,6 +6,7 @@ mod availability;
 mod cluster;
 mod containers;
 mod drains;
+mod limits;
 mod network;
 pub(super) mod operators;
 mod preflight;
@@ -23,6 +24,7 @@ use crate::sim::outcome::Reason;
 use crate::world::behaviour::preflight::{PreflightRule, Trigger};
 use crate::world::ids::AppId;
 use crate::world::spec::ReplicatedApp;
+pub(super) use limits::cause_of_breach;
 use rule::{Fix, Help, Hit, Signal};
 
 pub(super) static TABLE: &[&[Rule]] = &[
@@ -33,6 +35,7 @@ pub(super) static TABLE: &[&[Rule]] = &[
     containers::RULES,
     operators::RULES,
     cluster::RULES,
+    limits::RULES,
     preflight::RULES,
 ];
 

@@ -347,6 +347,7 @@ pub(crate) fn catch_run_failure<R>(
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(Ok(found)) => Ok(found),
         Ok(Err(RunError::Stopped { .. })) => Err(SearchFailure::Stopped),
+        Ok(Err(RunError::NeverHealthy(cause))) if cause.is_of_invariant() => Err(broken(cause.why, false)),
         Ok(Err(error)) => Err(broken(error.to_string(), matches!(error, RunError::NeverHealthy(_)))),
         Err(panic) => Err(broken(panic_message(&*panic).unwrap_or("panic without a message").to_owned(), false)),
     }

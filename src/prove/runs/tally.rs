@@ -10,10 +10,12 @@ use crate::fault::FaultSpec;
 use crate::observe::laws;
 use crate::prove::assess::classify::{HarmClassifier, ViolationsAndNoUpgradeHarm};
 use crate::prove::assess::cost::{FaultTimeAtRisk, NoUpgradeHarm, to_nanos};
+use crate::prove::assess::risk::format_fault_as_toml;
 use crate::prove::assess::violations::{Violation, ViolationGroupingKey, Violations};
 use crate::prove::runs::sweep::{HistogramSample, SeedHistograms};
 use crate::scenario::stress::Stress;
 use crate::sim::outcome::Verdict;
+use crate::sim::result::invariants::Margins;
 use crate::sim::{Outcome, RunError};
 use crate::world::spec::Spec;
 
@@ -139,6 +141,7 @@ pub struct RunSummary {
     stopped_early: bool,
     sweep_point: HistogramSample,
     violations: Vec<Violation>,
+    margins: Margins,
 }
 
 impl RunSummary {
@@ -168,6 +171,7 @@ impl RunSummary {
             stopped_early: false,
             sweep_point: HistogramSample::of(outcome),
             violations: Vec::new(),
+            margins: margins_with(outcome, faults, spec),
         }
     }
 
@@ -183,6 +187,7 @@ impl RunSummary {
             classifier.classify(&mut outcome, faults, stop)?;
         let specs = faults.iter().map(|(fault, _)| *fault).collect_vec();
         let mut seen = RunSummary { violations, ..RunSummary::of(&outcome, &specs, spec) };
+        seen.margins = seen.margins.under(classifier.stress);
         seen.baseline_comparison = cost.as_ref().map(|cost| FaultTimeAtRisk {
             exposed: cost.exposed,
             lasts: cost.lasts,
@@ -204,6 +209,7 @@ impl RunSummary {
         for violation in &mut self.violations {
             violation.example.stress = stress;
         }
+        self.margins = self.margins.under(stress);
         self
     }
 
@@ -263,6 +269,7 @@ impl RunAggregator {
             tally.update_example_run(&witness);
         }
         self.violations.add_run(seen.violations);
+        self.violations.margins.add(&seen.margins);
         self.digest.update(seen.digest.as_bytes());
     }
 
@@ -312,6 +319,17 @@ impl RunAggregator {
         self.tally.digest = self.digest.finalize().to_hex()[..32].to_owned();
         self.tally
     }
+}
+
+/// The margins of a run, with the faults that repeat it.
+fn margins_with(outcome: &Outcome, faults: &[&FaultSpec], spec: &Spec) -> Margins {
+    let mut margins = outcome.stated.margins.clone();
+    if !margins.is_empty() {
+        let tables =
+            faults.iter().map(|fault| format!("{{ {} }}", format_fault_as_toml(&fault.keys(spec)))).collect_vec();
+        margins.0.values_mut().for_each(|margin| margin.faults.clone_from(&tables));
+    }
+    margins
 }
 
 fn is_zero(count: &u64) -> bool {

@@ -7,6 +7,7 @@ use crate::prove::assess::risk::{HarmMetric, Risk};
 use crate::scenario::stress::Stress;
 use crate::scenario::{ObjectName, Severity};
 use crate::sim::findings::Finding;
+use crate::sim::result::invariants::Breach;
 
 /// What can be harmed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,13 +44,18 @@ pub(in crate::prove) struct Key {
 
 impl Key {
     pub(in crate::prove) fn of_finding(finding: &Finding) -> Key {
-        let row = match finding.workload.is_some() || finding.is_preflight() {
+        let row = match finding.has_object() {
             true => Row::Object(finding.object.clone()),
             false => Row::of_invariant(&finding.invariant),
         };
         // `Finding::accepted` is also set for a warning that the user has not accepted.
         let is_open_warning = finding.severity == Severity::Warning && finding.is_tolerated;
-        Key { row, name: finding.id.clone(), is_accepted: finding.accepted && !is_open_warning }
+        let claim = finding.breach.as_ref().map(|breach| format!("{}:{}", finding.severity.name(), breach.claim.key()));
+        Key {
+            row,
+            name: claim.unwrap_or_else(|| finding.id.clone()),
+            is_accepted: finding.accepted && !is_open_warning,
+        }
     }
 
     pub(in crate::prove) fn of_flaw(flaw: &Risk) -> Key {
@@ -110,6 +116,10 @@ pub(in crate::prove) struct Harm {
     pub(super) needs: Stress,
     /// The duration of the harm in each measured run or, under faults, in the worst run. In seconds.
     sizes: Vec<f64>,
+    /// Whether the harm violates an invariant that the user states.
+    pub(in crate::prove) is_stated: bool,
+    /// How far the worst measured run was beyond such a limit.
+    pub(in crate::prove) excess: Option<u32>,
 }
 
 impl Harm {
@@ -131,11 +141,13 @@ impl Harm {
             mildest: case,
             needs: case.stress,
             sizes: Vec::new(),
+            is_stated: finding.breach.is_some(),
+            excess: None,
         }
     }
 
-    pub(super) fn with_size(self, seconds: f64) -> Harm {
-        Harm { sizes: vec![seconds], ..self }
+    pub(super) fn with_size(self, finding: &Finding) -> Harm {
+        Harm { sizes: vec![finding.size_s], excess: finding.breach.as_ref().and_then(Breach::excess), ..self }
     }
 
     /// `is_accepted` says that the flaw is within the risk budget.
@@ -178,6 +190,8 @@ impl Harm {
             mildest: Case { stress: risk.example.stress, seed: risk.example.seed },
             needs: risk.example.stress,
             sizes: vec![risk.worst.harm_s],
+            is_stated: risk.example.reading.is_some(),
+            excess: risk.example.excess(),
         }
     }
 
@@ -197,6 +211,7 @@ impl Harm {
         self.violates_pdb |= other.violates_pdb;
         self.affects.extend(other.affects);
         self.sizes.extend(other.sizes);
+        self.excess = self.excess.max(other.excess);
     }
 
     /// Whether the harm is certain and clients notice it, so that it refutes the plan unless it is accepted.

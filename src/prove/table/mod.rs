@@ -21,6 +21,7 @@ use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::scenario::{Gap, Scenario, Severity};
 use crate::sim::caveats::Assumption;
 use crate::sim::findings::Finding;
+use crate::sim::result::invariants::{InvariantResult, Margins};
 
 /// Sizes are measured on the cases up to this seed. These include every case with unfavorable conditions, so those have
 /// the same weight however many more cases a search can afford.
@@ -99,6 +100,8 @@ pub(crate) struct Table {
     /// A warning for each assumption whose worse value fails or cannot be simulated.
     pub(super) sensitive_assumptions: Vec<String>,
     pub(super) totals: Totals,
+    /// The worst that any run did to each invariant that the user states.
+    pub(super) margins: Margins,
     /// `None` until [`Table::describe_input`] is called, which only a comparison with a baseline needs.
     pub(super) input: Option<Input>,
     /// The columns in which a case completed the upgrade, if only once its blockers were removed.
@@ -120,6 +123,7 @@ impl Table {
             gaps: scenario.gaps.clone(),
             sensitive_assumptions: Vec::new(),
             totals: Totals::default(),
+            margins: Margins::default(),
             input: None,
             completed: VecSet::new(),
             has_unexplained_failure: false,
@@ -170,6 +174,7 @@ impl Table {
     pub(super) fn add_sample(&mut self, sample: Sample) {
         self.add_runs(sample.column, 1);
         self.totals.cases += 1;
+        self.margins.add(&sample.margins);
         if let Some(reason) = &sample.cut_short {
             self.leave_untested(sample.column, reason);
         }
@@ -270,6 +275,13 @@ impl Table {
     fn has_completed(&self) -> bool {
         let mut simulated = self.columns.iter().filter(|(_, coverage)| !matches!(coverage, Coverage::NotApplicable(_)));
         simulated.all(|(column, _)| !matches!(column, Column::Cases(_)) || self.completed.contains(column))
+    }
+
+    /// The result of each invariant of `scenario`, into which `overrides` turn the user's input.
+    pub(super) fn invariants(&self, scenario: &Scenario, overrides: &[String]) -> Vec<InvariantResult> {
+        let is_blocked = self.harms().any(|harm| harm.severity == Severity::Blocks && !harm.key.is_accepted);
+        let has_gap = self.gaps.iter().any(|gap| !gap.accepted);
+        self.margins.results(scenario, overrides, !is_blocked && !has_gap && self.untested().next().is_none())
     }
 
     /// The quoted findings, worst first, each with the number of runs that showed it.

@@ -6,6 +6,7 @@ use crate::scenario::Severity;
 use crate::scenario::stress::Stress;
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, UpgradeResult, Verdict};
+use crate::sim::result::invariants::Margins;
 use crate::world::ids::AppId;
 
 /// Names a run. Milder conditions sort first, so that a finding is shown with no more of them than it needs.
@@ -27,6 +28,7 @@ pub(in crate::prove) struct Sample {
     pub(super) is_unexplained: bool,
     pub(super) etcd_tolerance: Option<i64>,
     pub(super) exposed_s: f64,
+    pub(super) margins: Margins,
 }
 
 impl Sample {
@@ -43,7 +45,7 @@ impl Sample {
         for finding in &outcome.findings {
             let harm = Harm::of_finding(finding, column, case);
             if keys.insert(harm.key.clone()) {
-                harms.push(if is_measured { harm.with_size(finding.size_s) } else { harm });
+                harms.push(if is_measured { harm.with_size(finding) } else { harm });
             }
         }
         Sample {
@@ -55,6 +57,7 @@ impl Sample {
             is_unexplained: outcome.verdict == Verdict::Refuted && outcome.findings.iter().all(|it| it.accepted),
             etcd_tolerance: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             exposed_s: outcome.requests.exposed_s,
+            margins: outcome.stated.margins.clone().under(case.stress),
         }
     }
 }

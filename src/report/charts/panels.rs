@@ -10,7 +10,7 @@ use crate::report::history::series::{ApiHealth, Interval, LostRequestBatch, Read
 use crate::world::messages::LossCause;
 
 /// Minimum width of a mark in pixels, so that even the shortest event is visible.
-const MIN_EVENT_MARK_WIDTH_PX: i32 = 2;
+pub(super) const MIN_EVENT_MARK_WIDTH_PX: i32 = 2;
 const HISTOGRAM_BIN_WIDTH_PX: i32 = 4;
 
 /// Maps simulated time to x coordinates.
@@ -46,7 +46,7 @@ impl TimeAxis {
     }
 
     /// Splits a step function into time intervals, each with its value.
-    fn intervals<T: Copy>(&self, steps: &StepSeries<T>) -> Vec<((f64, f64), T)> {
+    pub(super) fn intervals<T: Copy>(&self, steps: &StepSeries<T>) -> Vec<((f64, f64), T)> {
         let ends = steps.iter().skip(1).map(|&(at, _)| at).chain([self.end_secs]);
         steps.iter().zip(ends).map(|(&(at, value), end)| ((at, end), value)).collect_vec()
     }

@@ -14,7 +14,7 @@ use super::canvas::{
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{self, GREEN, GRID_LINE_COLOR, ORANGE, PANEL_COLOR, TEXT_COLOR, VERMILLION, WHITE};
 use super::panels::{self, PanelArea, RequestSeries, TimeAxis};
-use super::{fault_marks, rows};
+use super::{fault_marks, limit_panel, rows};
 use crate::base::{Collect, DynSort, Version};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, clock_with_hours, counted, format_count};
@@ -25,6 +25,7 @@ use crate::report::history::series::{self, LostRequestBatch, ReadyPodSeries};
 use crate::report::sections::phase_timeline::upgrade_phase_legend_label;
 use crate::sim::Outcome;
 use crate::sim::outcome::{Requests, Verdict};
+use crate::sim::result::invariants::Series;
 use crate::world::messages::{LossCause, StepPhase};
 
 const CHART_HEIGHT_PX: i32 = 800;
@@ -38,6 +39,10 @@ const MAX_WORKLOAD_PANELS: usize = 3;
 /// The maximum number of node pool panels. If there are more pools, the smallest share the last panel.
 const MAX_NODE_POOL_PANELS: usize = 3;
 
+/// The most invariants that get a panel.
+const MAX_LIMIT_PANELS: usize = 6;
+const LIMIT_PANEL_HEIGHT_PX: i32 = 60;
+
 /// Renders the timeline as SVG.
 ///
 /// # Errors
@@ -46,7 +51,7 @@ pub fn svg(outcome: &Outcome, trace: &Trace) -> Result<String, DrawError> {
     draw_timeline(outcome, trace).svg()
 }
 
-/// Renders the timeline as a PNG of 1200 by 800 pixels.
+/// Renders the timeline as a PNG of 1200 by 800 pixels, or taller if the scenario states invariants.
 ///
 /// # Errors
 /// Fails only because of a bug: the fonts and the output are in memory.
@@ -63,6 +68,21 @@ struct TimelineData<'a> {
     losses: Vec<LostRequestBatch>,
     at_risk_intervals: Vec<(f64, f64)>,
     clients: Vec<ApiClientSeries>,
+    limits: Vec<&'a Series>,
+}
+
+impl TimelineData<'_> {
+    fn limits_height(&self) -> i32 {
+        self.limits.len() as i32 * (LIMIT_PANEL_HEIGHT_PX + PANEL_GAP_PX)
+    }
+}
+
+/// The limits that get a panel, violated ones first.
+fn plotted_limits(outcome: &Outcome) -> Vec<&Series> {
+    let mut limits = outcome.backdrop.series.iter().collect_vec();
+    limits.dyn_sort_by_key(|series| !series.is_violated);
+    limits.truncate(MAX_LIMIT_PANELS);
+    limits
 }
 
 fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
@@ -78,14 +98,16 @@ fn draw_timeline(outcome: &Outcome, trace: &Trace) -> Canvas {
         losses: series::lost_request_batches(trace),
         at_risk_intervals: series::risk_intervals(trace),
         clients: api_clients::api_client_series(trace),
+        limits: plotted_limits(outcome),
         lanes,
     };
-    let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
+    let height = CHART_HEIGHT_PX + data.limits_height();
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, height);
     draw_heading(&mut canvas, outcome, trace);
     let legend = legend_rows(&data);
     // Draw the legend on a throwaway canvas first to get its height, so that it can be aligned with the bottom edge.
     let legend_height = legend::draw_legend(&mut Canvas::new(0, 0), CONTENT_LEFT_PX, 0, &legend);
-    let bottom = CHART_HEIGHT_PX - 14 - legend_height;
+    let bottom = height - 14 - legend_height;
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, bottom, &legend);
     draw_panels(&mut canvas, &axis, bottom - 50, &data);
     canvas
@@ -131,7 +153,7 @@ fn draw_panels(canvas: &mut Canvas, axis: &TimeAxis, bottom: i32, data: &Timelin
     let height_for_nodes = |(shown, left_out): &(Vec<&ReadyPodSeries>, String)| {
         let apps = shown.len() as i32 * (workload_height(shown.len()) + PANEL_GAP_PX) + note(left_out);
         let gaps = if clients_height > 0 { 4 * PANEL_GAP_PX } else { 3 * PANEL_GAP_PX };
-        bottom - first - (etcd_height + 26 + clients_height + apps + losses_height + gaps)
+        bottom - first - (etcd_height + 26 + clients_height + apps + losses_height + gaps + data.limits_height())
     };
     let mut apps = worst_workloads(&data.apps, &outcome.requests, MAX_WORKLOAD_PANELS);
     if !rows_fit(&data.lanes, height_for_nodes(&apps)) {
@@ -152,13 +174,17 @@ fn draw_panels(canvas: &mut Canvas, axis: &TimeAxis, bottom: i32, data: &Timelin
         area
     };
     let lanes = next(rows);
+    let limits = data.limits.iter().map(|_| next(LIMIT_PANEL_HEIGHT_PX)).collect_vec();
     let (etcd_area, api_area, clients_area) = (next(etcd_height), next(26), next(clients_height));
     let apps = shown.iter().map(|_| next(workload_height)).collect_vec();
     let note = next(note);
     let losses_area = next(losses_height);
     let all = PanelArea { top: first, height: losses_area.bottom() - first };
-    draw_timeline_grid(canvas, axis, all, &[&[etcd_area, api_area][..], &apps, &[losses_area]].concat());
+    draw_timeline_grid(canvas, axis, all, &[&[etcd_area, api_area][..], &limits, &apps, &[losses_area]].concat());
     draw_node_rows(canvas, axis, lanes, data);
+    for (area, series) in limits.into_iter().zip(&data.limits) {
+        limit_panel::draw(canvas, axis, area, series);
+    }
     if outcome.etcd.is_some() {
         panels::draw_etcd(canvas, axis, etcd_area, &series::etcd_failure_tolerance(trace));
     }

@@ -12,10 +12,12 @@ use crate::report::figures::reformat_timestamp;
 use crate::report::rows::{Row, Rows, Standing};
 use crate::report::safe::escaped;
 use crate::report::sections::hints::suggested_next_steps;
+use crate::report::sections::invariants;
 use crate::sim::Outcome;
 use crate::sim::findings::ObjectName;
 use crate::sim::outcome::Verdict;
 use crate::sim::result::gate::{Gate, GateFinding, GateResult};
+use crate::sim::result::invariants::InvariantResult;
 
 pub static FORMAT: Format = Format {
     name: "junit",
@@ -34,13 +36,14 @@ fn render_junit_xml(run_or_proof: RenderedResult<'_>, origin: ResultOrigin<'_>) 
     if gate.is_some() {
         cases.iter_mut().for_each(skip_if_failed);
     }
+    let rows = run_or_proof.rows();
+    cases.extend(run_or_proof.invariants().iter().map(|result| invariant_case(name, result, &rows)));
     let mut suite = TestSuite::new(name.as_str());
     suite.add_test_cases(cases);
     suite.add_property(("scenario", &*escaped(origin.path)));
     suite.add_property(("reproduce", &*escaped(origin.command)));
     let mut report = Report::new("rollproof");
     report.add_test_suite(suite);
-    let rows = run_or_proof.rows();
     let safe = match run_or_proof {
         RenderedResult::Run(outcome, _) => outcome.safe_workloads.as_slice(),
         RenderedResult::Proof(_) => &[],
@@ -105,9 +108,10 @@ fn row_status(row: &Row<'_>) -> TestCaseStatus {
 fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
     let class = format!("{}.seed-{}", outcome.scenario.name, outcome.seed);
     let mut case_names = laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec();
+    let is_other = |name: &&str| laws::find(name).is_none() && outcome.invariants.iter().all(|it| it.name != *name);
     // Besides one JUnit test case per built-in invariant, add one for each other cause of failure, such as a simulation
     // limit.
-    case_names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(|law| laws::find(law).is_none()));
+    case_names.extend(outcome.reasons.iter().map(|reason| reason.law.as_str()).filter(is_other));
     case_names.dedup();
     let case = |name: &str| {
         let broken = outcome.reasons.iter().filter(|reason| reason.law == name).collect_vec();
@@ -117,6 +121,22 @@ fn junit_cases_for_run(outcome: &Outcome) -> Vec<TestCase> {
         test_case(&class, name, case_status(&messages.join("; "), &causes.join("\n\n")))
     };
     case_names.into_iter().map(case).collect_vec()
+}
+
+/// The case of an invariant that the user states. It is skipped if its violation may pass, or if it was not fully tested.
+fn invariant_case(scenario: &str, result: &InvariantResult, rows: &Rows<'_>) -> TestCase {
+    let summary = invariants::describe(result);
+    let mut status = match rows.iter().find(|row| row.rule == result.name && row.standing == Standing::Fails) {
+        Some(row) => row_status(row),
+        None if result.holds && result.complete => TestCaseStatus::success(),
+        None => TestCaseStatus::skipped(),
+    };
+    status.set_message(summary.as_str());
+    let mut case = test_case(&format!("{scenario}.invariants"), &result.name, status);
+    case.set_system_out(
+        [summary].into_iter().chain(result.replay.iter().map(ToString::to_string)).collect_vec().join("\n"),
+    );
+    case
 }
 
 fn junit_cases_for_proof(proof: &Proof) -> Vec<TestCase> {

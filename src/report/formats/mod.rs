@@ -17,6 +17,7 @@ use crate::observe::trace::Trace;
 use crate::prove::Proof;
 use crate::sim::Outcome;
 use crate::sim::result::gate::Gate;
+use crate::sim::result::invariants::InvariantResult;
 
 /// The result to render: a single simulation run, or a proof (a search over seeds and faults).
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +29,13 @@ pub enum RenderedResult<'a> {
 }
 
 impl<'a> RenderedResult<'a> {
+    fn invariants(self) -> &'a [InvariantResult] {
+        match self {
+            RenderedResult::Run(outcome, _) => &outcome.invariants,
+            RenderedResult::Proof(proof) => &proof.invariants,
+        }
+    }
+
     fn rows(self) -> Rows<'a> {
         match self {
             RenderedResult::Run(outcome, _) => Rows::of_run(outcome),

@@ -4,6 +4,7 @@
 use crate::base::{Collect, VecMap};
 use crate::observe::laws::ETCD_QUORUM;
 use crate::report::figures::{counted, format_count, listed};
+use crate::report::finding::violated_invariants;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::columns;
 use crate::sim::Outcome;
@@ -46,7 +47,7 @@ pub(crate) enum ListKind {
 /// no workload has a finding that refutes the upgrade.
 pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
     let mut worst: VecMap<&str, Severity> = VecMap::new();
-    for finding in outcome.findings.iter().rev().filter(|finding| !finding.accepted) {
+    for finding in outcome.findings.iter().rev().filter(|finding| !finding.accepted && finding.breach.is_none()) {
         worst.extend(finding.workload.as_deref().map(|workload| (workload, finding.severity)));
     }
     worst.iter().next()?;
@@ -62,6 +63,7 @@ pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
         format!("{subject} {}", if number == 1 { one } else { many })
     };
     let counts = parts.into_iter().filter(|(number, ..)| *number > 0).enumerate().map(part).collect_vec().join(", ");
+    let counts = [counts].into_iter().chain(violated_invariants(outcome)).collect_vec().join("; ");
     let loses_quorum = outcome.reasons.iter().any(|reason| reason.law == ETCD_QUORUM);
     Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
 }

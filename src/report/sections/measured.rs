@@ -8,11 +8,12 @@ use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::UpgradeResult;
-use crate::sim::result::measured::{Measured, PlaneLows};
+use crate::sim::result::measured::Measured;
 use crate::sim::result::status::{Workload, WorkloadStatus};
 use crate::strategy::descriptor::StrategyEvidence;
 
-/// Prints the figures of the run that the report describes, and the control plane's worst. `condition` comes first.
+/// Prints the figures of the run that the report describes, and those in which another run is worse.
+/// `condition` comes first.
 pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Caveats, condition: &str) {
     let is_assumed = |kind: AssumedValueKind| caveats.assumptions.iter().any(|it| it.id == kind.id());
     let upgrade = upgrade(measured, is_assumed(AssumedValueKind::NodeCount));
@@ -21,8 +22,11 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
         0 => "no requests sent".to_owned(),
         sent => format!("{} of {} lost{rates}", format_count(measured.lost), counted(sent, "request")),
     };
-    let plane = control_plane(measured.lows);
+    let plane = control_plane(measured);
     page.paragraph("  ", &format!("{condition}seed {}: {upgrade}; {requests}; {plane}", measured.seed));
+    for line in worse_figures(measured) {
+        page.paragraph("  ", &line);
+    }
 }
 
 fn upgrade(measured: &Measured, is_count_assumed: bool) -> String {
@@ -37,13 +41,30 @@ fn upgrade(measured: &Measured, is_count_assumed: bool) -> String {
     }
 }
 
-fn control_plane(lows: PlaneLows) -> String {
-    let api = format!("longest API outage {}", format_duration(lows.api_outage_s));
-    match lows.etcd_tolerance {
-        None => api,
-        Some(..0) => format!("{api}; etcd lost quorum"),
-        Some(tolerance) => format!("{api}; lowest etcd failure tolerance {tolerance}"),
-    }
+fn control_plane(measured: &Measured) -> String {
+    let bound = if measured.is_cut_short && measured.api_gap_s > 0.0 { "at least " } else { "" };
+    let api = format!("longest API outage {bound}{}", format_duration(measured.api_gap_s));
+    [api].into_iter().chain(measured.etcd_margin.map(etcd)).collect_vec().join("; ")
+}
+
+fn etcd(margin: i64) -> String {
+    if margin < 0 { "etcd lost quorum".to_owned() } else { format!("lowest etcd failure tolerance {margin}") }
+}
+
+/// The figures of the control plane in which another run is worse, each with its replay.
+fn worse_figures(measured: &Measured) -> Vec<String> {
+    /// An API outage that is longer by less than this many seconds is not worth a line. An estimate.
+    const NOTABLE_GAP_S: f64 = 1.0;
+    let worst = &measured.worst;
+    let is_longer = worst.api_gap_s >= measured.api_gap_s + NOTABLE_GAP_S;
+    let api = is_longer.then(|| format!("API outage {}", format_duration(worst.api_gap_s)));
+    let margin = worst.etcd_margin.filter(|_| worst.etcd_margin < measured.etcd_margin).map(etcd);
+    let figures = [api.zip(worst.replays.api_gap_s.as_ref()), margin.zip(worst.replays.etcd_margin.as_ref())];
+    figures
+        .into_iter()
+        .flatten()
+        .map(|(text, run)| format!("worst of all runs: {text} ({})", run.options()))
+        .collect_vec()
 }
 
 /// Prints, in a full report, the strategy's evidence and one line for each workload.

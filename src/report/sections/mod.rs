@@ -8,6 +8,7 @@ pub(super) mod end_state;
 pub(super) mod finding_list;
 mod gaps;
 pub(super) mod hints;
+pub(super) mod invariants;
 pub(super) mod losses;
 pub(super) mod measured;
 pub(super) mod phase_timeline;

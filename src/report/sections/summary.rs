@@ -58,7 +58,7 @@ struct Group<'a>(Vec<&'a Finding>);
 pub(super) fn print(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
     let mut listed = VecSet::new();
     let mut open = findings.iter().copied().filter(|it| !it.accepted).collect_vec();
-    open.retain(|it| it.workload.is_none() || listed.insert(&it.object));
+    open.retain(|it| it.workload.is_none() || it.breach.is_some() || listed.insert(&it.object));
     let mut groups = Group::by_cause(&open);
     groups.dyn_sort_by_key(|group| Rank::of(group.first()));
     for (index, group) in groups.iter().enumerate() {
@@ -80,9 +80,10 @@ impl<'a> Group<'a> {
         let mut places = VecMap::new();
         for finding in findings {
             let alone = (finding.workload.is_none() && !finding.is_preflight()).then_some(groups.len());
+            let stated = finding.breach.as_ref().map(|breach| &breach.claim.name);
             let rank = Rank::of(finding);
             let severity = (rank < Rank::Scalable).then_some(finding.severity);
-            let place = *places.entry((finding.cause, rank, severity, alone)).or_insert(groups.len());
+            let place = *places.entry((finding.cause, rank, severity, alone, stated)).or_insert(groups.len());
             match groups.get_mut(place) {
                 Some(group) => group.0.push(finding),
                 None => groups.push(Group(vec![finding])),

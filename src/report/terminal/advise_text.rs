@@ -12,7 +12,7 @@ use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::Weight;
 use crate::report::safe;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
-use crate::report::sections::{caveats, measured};
+use crate::report::sections::{caveats, invariants, measured};
 use crate::sim::findings::ObjectName;
 use crate::sim::outcome::{LIMIT, Verdict};
 
@@ -117,6 +117,7 @@ fn print_fixed_verdict(page: &mut Page, advice: &Advice) {
     if let Some(figures) = &advice.measured {
         measured::print_figures(page, figures, &advice.caveats, "");
     }
+    invariants::print(page, &advice.invariants);
     if advice.slow_start.seeds > 0 && advice.after.failing == 0 && (page.is_full() || advice.slow_start.failing > 0) {
         page.paragraph("  if pods take up to 60 s to start: ", &failed_seeds_text(&advice.slow_start));
     }

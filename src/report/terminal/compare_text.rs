@@ -74,9 +74,9 @@ fn print_findings(page: &mut Page, comparison: &Comparison) {
     let mut variants: VecMap<_, (&Finding, Vec<&str>)> = VecMap::new();
     for row in &comparison.rows {
         for finding in &row.findings {
-            // Every tool that stops has the same id, but its own error.
-            let error =
-                Some(&finding.problem).filter(|_| finding.invariant == laws::COMPLETION && finding.workload.is_none());
+            // Every tool that stops has the same id, but its own error. So has every variant's value of a measure.
+            let is_stop = finding.invariant == laws::COMPLETION && finding.workload.is_none();
+            let error = Some(&finding.problem).filter(|_| is_stop || finding.breach.is_some());
             let key = (finding.accepted, finding.severity, &finding.id, &finding.object, error);
             let (_, labels) = variants.entry(key).or_insert((finding, Vec::new()));
             labels.push(&row.label);

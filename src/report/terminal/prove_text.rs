@@ -14,7 +14,7 @@ use crate::report::layout::page::{ColorRole, Page, verdict_tone_and_label};
 use crate::report::layout::parts::Weight;
 use crate::report::rows::Rows;
 use crate::report::sections::finding_list::{self, FindingListOptions};
-use crate::report::sections::{caveats, measured, risk_text};
+use crate::report::sections::{caveats, invariants, measured, risk_text};
 use crate::sim::outcome::PREFLIGHT;
 use crate::sim::outcome::Verdict;
 
@@ -132,6 +132,7 @@ fn print_proof_verdict(page: &mut Page, proof: &Proof) {
     if let Some(figures) = &proof.measured {
         measured::print_figures(page, figures, &proof.caveats, "no fault, ");
     }
+    invariants::print(page, &proof.invariants);
 }
 
 fn describe_scope(proof: &Proof) -> String {

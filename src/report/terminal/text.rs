@@ -13,7 +13,7 @@ use crate::report::rows::Rows;
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
 use crate::report::sections::{
-    caveats, end_state, hints, losses, measured, phase_timeline, reasons, runs, synthetic_probes, versions,
+    caveats, end_state, hints, invariants, losses, measured, phase_timeline, reasons, runs, synthetic_probes, versions,
 };
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
@@ -132,6 +132,7 @@ fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) 
     let (name, versions) = (outcome.title(), version_change_suffix(outcome, trace));
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
     measured::print_figures(page, &Measured::of(outcome), &outcome.caveats, "");
+    invariants::print(page, &outcome.invariants);
     // A limit on all requests can hide the outage of a quiet workload.
     let share = |it: &Share| it.lost as f64 / it.sent.max(1) as f64;
     let worst = outcome.requests.by_app.iter().max_by(|(_, one), (_, other)| share(one).total_cmp(&share(other)));

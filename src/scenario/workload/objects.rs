@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::base::{Collect, VecSet};
 use crate::config::{Diagnostic, Item, code};
+use crate::observe::own::location_key;
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
@@ -75,10 +76,13 @@ impl Scenario {
         self
     }
 
-    /// Returns the `FILE:LINE` at which each workload is defined, by workload name.
+    /// Returns the `FILE:LINE` at which each workload is defined, by workload name. An entry of `[invariant]` is
+    /// listed as `invariant.NAME`.
     pub fn locations(&self) -> BTreeMap<String, String> {
         let apps = self.spec.apps.entries();
-        apps.filter_map(|(id, app)| Some((app.name.clone(), self.workload_source_location(id)?))).collect_plain()
+        let workloads = apps.filter_map(|(id, app)| Some((app.name.clone(), self.workload_source_location(id)?)));
+        let invariants = self.invariant_names().filter_map(|it| Some((location_key(it), self.invariant_location(it)?)));
+        workloads.chain(invariants).collect_plain()
     }
 
     pub(crate) fn workload_object_name(&self, app: AppId) -> &ObjectName {

@@ -1,7 +1,7 @@
 //! What reports show beside the result of a run.
 #![cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only reports read it"))]
 
-use super::measured::PlaneLows;
+use super::invariants::Series;
 use crate::base::{Collect, IdVec, VecMap};
 use crate::scenario::Scenario;
 use crate::scenario::inputs::Inputs;
@@ -12,8 +12,8 @@ use crate::world::ids::{NodeId, PoolId, ZoneId};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Backdrop {
     pub(crate) inputs: Option<Box<Inputs>>,
-    /// The control plane's worst figures in all runs, if the run stands for a search.
-    pub(crate) lows: Option<PlaneLows>,
+    /// The course of each limit that the scenario states.
+    pub(crate) series: Vec<Series>,
     nodes: IdVec<NodeId, Site>,
     pools: IdVec<PoolId, String>,
     /// The names that the input gives to zones.
@@ -36,7 +36,7 @@ impl PartialEq for Backdrop {
 
 impl Backdrop {
     pub(in crate::sim) fn new(scenario: &Scenario, world: &World) -> Backdrop {
-        let (nodes, stated) = (world.cloud().instances(), scenario.zones_by_node_name());
+        let nodes = world.cloud().instances();
         let sites = nodes.iter().map(|it| Site {
             pool: it.pool,
             zone: it.zone,
@@ -44,13 +44,10 @@ impl Backdrop {
         });
         Backdrop {
             inputs: Some(Box::new(scenario.inputs())),
-            lows: None,
+            series: Vec::new(),
             nodes: sites.collect(),
             pools: scenario.spec.pools.iter().map(|pool| pool.name.clone()).collect(),
-            zones: nodes
-                .iter()
-                .filter_map(|it| Some((it.zone, (*stated.get(it.label.as_str())?).to_owned())))
-                .collect_map(),
+            zones: (0..).map(ZoneId).zip(scenario.ext.layout.zone_names.iter().cloned()).collect_map(),
         }
     }
 

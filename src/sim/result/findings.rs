@@ -3,11 +3,13 @@
 use serde::Serialize;
 
 use super::commands::RunbookLine;
+use super::invariants::Breach;
 use super::outcome::PREFLIGHT;
 pub use super::replay::Replay;
 use super::scene::Scene;
 use crate::base::Collect;
 use crate::base::words::counted;
+use crate::observe::own::Target;
 use crate::scenario::stress::Stress;
 pub use crate::scenario::{ObjectName, Severity};
 
@@ -105,6 +107,9 @@ pub struct Finding {
     /// Whether the workload can safely get another replica.
     #[serde(skip)]
     pub(crate) can_scale: bool,
+    /// Set if the finding is about an invariant that the user states.
+    #[serde(skip)]
+    pub(crate) breach: Option<Breach>,
 }
 
 /// A value that the import had to guess.
@@ -157,7 +162,7 @@ impl PartialEq for Finding {
         equal!(
             id severity invariant object workload runbook problem cause explanation details fix fix_status
             fix_overrides affects seconds size_s lost at_s chain after_unblocking accepted is_tolerated runs_affected
-            violates_pdb replay runs needs is_testable guesses can_scale
+            violates_pdb replay runs needs is_testable guesses can_scale breach
         )
     }
 }
@@ -165,10 +170,16 @@ impl PartialEq for Finding {
 impl Finding {
     /// The object and its problem in one line.
     pub fn title(&self) -> String {
-        match self.workload.is_some() || self.is_preflight() {
+        match self.has_object() {
             true => format!("{}: {}", self.object, self.headline()),
             false => format!("Cluster: {}", self.problem),
         }
+    }
+
+    /// Whether the finding is about one object, and not about the whole cluster.
+    pub(crate) fn has_object(&self) -> bool {
+        let has_target = self.breach.as_ref().is_some_and(|breach| breach.claim.target != Target::Cluster);
+        self.workload.is_some() || self.is_preflight() || has_target
     }
 
     /// The problem, and the guesses that it depends on.

@@ -1,30 +1,10 @@
 //! The figures that a report states under its verdict.
 
-use super::outcome::{Outcome, UpgradeResult};
+use super::outcome::{LIMIT, Outcome, UpgradeResult};
+use super::worst::Worst;
 
-/// The worst figures of the control plane over one or more runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct PlaneLows {
-    /// The fewest further member failures that etcd could tolerate. `None` if a provider runs it.
-    pub(crate) etcd_tolerance: Option<i64>,
-    /// The longest API outage, in seconds.
-    pub(crate) api_outage_s: f64,
-}
-
-impl PlaneLows {
-    pub(crate) fn of(outcome: &Outcome) -> PlaneLows {
-        let etcd_tolerance = outcome.etcd.as_ref().map(|etcd| etcd.min_margin);
-        PlaneLows { etcd_tolerance, api_outage_s: outcome.api.longest_gap_s }
-    }
-
-    pub(crate) fn add(&mut self, other: PlaneLows) {
-        self.etcd_tolerance = self.etcd_tolerance.into_iter().chain(other.etcd_tolerance).min();
-        self.api_outage_s = self.api_outage_s.max(other.api_outage_s);
-    }
-}
-
-/// What the run that a report describes has measured, and the control plane's worst figures in all runs.
-#[derive(Clone, Copy, Debug, PartialEq)]
+/// What the run that a report describes has measured, and the worst figures of all runs.
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Measured {
     pub(crate) seed: u64,
     pub(crate) result: UpgradeResult,
@@ -32,7 +12,13 @@ pub(crate) struct Measured {
     pub(crate) upgraded_nodes: u64,
     pub(crate) sent: u64,
     pub(crate) lost: u64,
-    pub(crate) lows: PlaneLows,
+    /// The longest API outage of that run, in seconds.
+    pub(crate) api_gap_s: f64,
+    /// Its lowest etcd failure tolerance. `None` if a provider runs etcd.
+    pub(crate) etcd_margin: Option<i64>,
+    /// Whether a fault still did harm when the run reached a limit, or the upgrade was still running.
+    pub(crate) is_cut_short: bool,
+    pub(crate) worst: Worst,
 }
 
 impl Measured {
@@ -44,7 +30,10 @@ impl Measured {
             upgraded_nodes: outcome.upgrade.upgraded_nodes,
             sent: outcome.requests.sent,
             lost: outcome.requests.lost,
-            lows: outcome.backdrop.lows.unwrap_or_else(|| PlaneLows::of(outcome)),
+            api_gap_s: outcome.api.longest_gap_s,
+            etcd_margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
+            is_cut_short: !outcome.upgrade.is_idle && outcome.reasons.iter().any(|reason| reason.law == LIMIT),
+            worst: outcome.worst.clone(),
         }
     }
 }

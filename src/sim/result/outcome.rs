@@ -8,14 +8,17 @@ use serde::Serialize;
 use super::caveats::{ASSUMPTION, Caveats, GAP};
 use super::commands::{CommandResult, RunbookFailureCause};
 use super::findings::{Finding, ObjectName};
+use super::invariants::{InvariantResult, Stated};
 use super::workloads::{ProblemsByWorkload, RunClientImpact};
+use super::worst::Worst;
+use crate::base::Collect;
 use crate::strategy::descriptor::StrategyEvidence;
 use crate::world::messages::LossCause;
 
 /// The result of one simulated upgrade, or of a search for its worst case.
 ///
-/// The verdict, findings and safe workloads of a search cover all of its runs. Its other figures describe the run that
-/// `seed` and `overrides` name.
+/// The verdict, findings, workloads, `invariants` and `worst` of a search cover all of its runs. Its other figures
+/// describe the run that `seed` and `overrides` name.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -79,6 +82,14 @@ pub struct Outcome {
     pub safe_workloads: Vec<ObjectName>,
     /// The result of each workload.
     pub workloads: Vec<super::status::Workload>,
+    /// The result of each invariant that the scenario or the program states, ordered by name.
+    #[serde(default)]
+    pub invariants: Vec<InvariantResult>,
+    #[serde(skip)]
+    pub(crate) stated: Stated,
+    /// The worst figures of all runs.
+    #[serde(default)]
+    pub worst: Worst,
     /// The safe workloads that only timing protects, because no PodDisruptionBudget does.
     #[serde(skip)]
     pub(crate) unprotected: Vec<ObjectName>,
@@ -134,6 +145,20 @@ pub struct Outcome {
     pub sim_seconds: f64,
     /// Hash of all trace events of the run, as 32 hexadecimal digits.
     pub digest: String,
+}
+
+impl Outcome {
+    /// The figures of this run of which a search keeps the worst, without replays.
+    pub(crate) fn lows(&self) -> Worst {
+        let changes = self.applications.iter().map(|(name, figures)| (name.clone(), figures.leader_changes));
+        Worst {
+            min_ready: self.pods.min_ready.clone(),
+            leader_changes: changes.collect_plain(),
+            api_gap_s: self.api.longest_gap_s,
+            etcd_margin: self.etcd.as_ref().map(|etcd| etcd.min_margin),
+            ..Worst::default()
+        }
+    }
 }
 
 /// The harm of a run that its verdict leaves out, because the scenario accepts it.

@@ -49,6 +49,15 @@ pub(super) const RWO_VOLUME_CONFLICT_MESSAGE: &str =
     "the pods share one ReadWriteOnce volume, which is attached to another node";
 
 impl UnschedulableAtStart {
+    /// Carries the error of a custom invariant. `RunError` is exhaustive, and has no other variant for bad input.
+    pub(crate) fn of_invariant(why: &str) -> UnschedulableAtStart {
+        UnschedulableAtStart { app: String::new(), placed: 0, replicas: 0, why: why.to_owned() }
+    }
+
+    pub(crate) const fn is_of_invariant(&self) -> bool {
+        self.app.is_empty()
+    }
+
     /// Suggests a fix for pods that cannot be scheduled before the upgrade. `message` is this error's text, because
     /// callers may have kept only the text.
     pub fn fix_for(message: &str) -> &'static str {

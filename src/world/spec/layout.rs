@@ -22,6 +22,8 @@ pub(crate) enum NodeOrder {
 /// Individual nodes, scheduling constraints and the initial state of a cluster.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ClusterLayout {
+    /// The names that the input gives to zones, in the order of their ids.
+    pub(crate) zone_names: Vec<String>,
     pub(crate) control_plane: NodeGroupLayout,
     /// The nodes of each node pool, indexed by pool. Empty by default, when nodes differ only by pool and zone.
     pub(crate) pools: Vec<NodeGroupLayout>,

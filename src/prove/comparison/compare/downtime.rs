@@ -1,7 +1,5 @@
 //! Measures all the harm that single faults do during a variant's upgrade, including what they would do without it.
 
-use std::sync::Arc;
-
 use crate::base::{Collect, Span, Time};
 use crate::fault::{FaultEntry, Trigger};
 use crate::prove::placement::TargetedFault;
@@ -60,8 +58,6 @@ impl Trial {
         let start: Span = scenario.strategy.values.find(START.key).unwrap_or_default();
         let fault = self.fault.when(Trigger::At(Time::ZERO + start + self.delay));
         let mut scenario = scenario.clone();
-        // Otherwise a faster upgrade would end the run, and the count, before the fault does.
-        Arc::make_mut(&mut scenario.spec).tail += fault.lasting.unwrap_or_default();
         scenario.faults.push(fault);
         scenario
     }

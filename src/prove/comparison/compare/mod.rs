@@ -201,7 +201,9 @@ pub fn compare_risks(
     let stop = runner.stop_flag();
     let mut rows: Vec<VariantResult> =
         runner.map_parallel(&inputs, |runs| runs.summarize(stop)).into_iter().collect::<Result<_, _>>()?;
-    rows.iter_mut().zip(findings).for_each(|(row, found)| found.add_to(row));
+    for ((row, found), variant) in rows.iter_mut().zip(findings).zip(variants) {
+        found.add_to(row, &variant.plan);
+    }
     if let Some(options) = risk {
         for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.passes_on_every_seed()) {
             row.risk = risk::measure_single_fault_risk(variant, row, options, &runner)?;

@@ -58,6 +58,8 @@ pub struct VariantResult {
     pub findings: Vec<crate::sim::findings::Finding>,
     /// The result of each workload in that `run`.
     pub workloads: Vec<crate::sim::result::status::Workload>,
+    /// The result of each stated invariant in that `run`.
+    pub invariants: Vec<crate::sim::result::invariants::InvariantResult>,
     /// The number of seeds on which the variant met the scenario's limits and invariants.
     pub holds: u64,
     /// The number of seeds on which this upgrade variant violates the scenario's limits or invariants.
@@ -231,6 +233,7 @@ impl VariantRuns<'_> {
             no_return_s: no_return.map(nanos_to_seconds).filter(|_| !is_managed),
             findings: Vec::new(),
             workloads: Vec::new(),
+            invariants: Vec::new(),
             risk: None,
             final_state: self.first_incomplete_state(stop)?,
             sweep,

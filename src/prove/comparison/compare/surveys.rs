@@ -6,10 +6,12 @@ use crate::prove::policy::Policy;
 use crate::prove::review::AssumptionReview;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::prove::survey::{Request, Survey};
-use crate::scenario::Gap;
 use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::{Gap, Scenario};
 use crate::sim::findings::Finding;
+use crate::sim::result::invariants::{InvariantResult, Standing};
 use crate::sim::result::status::Workload;
+use crate::sim::result::worst::Worst;
 use crate::world::spec::PoolSpec;
 
 pub(super) struct Surveyed {
@@ -24,6 +26,8 @@ pub(super) struct Surveyed {
 pub(super) struct VariantFindings {
     pub(super) findings: Vec<Finding>,
     pub(super) workloads: Vec<Workload>,
+    invariants: Vec<InvariantResult>,
+    worst: Worst,
     pub(super) gaps: Vec<Gap>,
     /// The lowest seed that does not hold.
     pub(super) first_failure: Option<u64>,
@@ -41,6 +45,8 @@ impl Surveyed {
             findings.push(VariantFindings {
                 findings: survey.findings_without_replays(),
                 workloads: survey.table.workloads(),
+                invariants: survey.invariants_without_replays(),
+                worst: survey.shown.outcome.worst.clone(),
                 gaps: survey.table.gaps.clone(),
                 first_failure: survey.failures.first,
                 cases_per_assumption: survey.cases_per_assumption(&Policy::of(&variant.plan)),
@@ -55,17 +61,28 @@ impl Surveyed {
             let survey = Survey::under(review.clone(), &variant.plan, Request::new(runner.stop_flag()), runner)?;
             found.first_failure = survey.failures.first.or(found.first_failure);
         }
-        for variant in &mut variants {
+        for (variant, found) in variants.iter_mut().zip(&findings) {
             variant.plan = review.scenario_to_simulate(&variant.plan).into_owned();
+            if found.invariants.iter().all(|result| result.standing != Standing::Unreached) {
+                variant.plan = variant.plan.for_search().into_owned();
+            }
         }
         Ok(Surveyed { variants, review, findings })
     }
 }
 
 impl VariantFindings {
-    pub(super) fn add_to(&self, row: &mut VariantResult) {
+    pub(super) fn add_to(&self, row: &mut VariantResult, scenario: &Scenario) {
         row.findings.clone_from(&self.findings);
         row.workloads.clone_from(&self.workloads);
+        row.invariants.clone_from(&self.invariants);
+        for app in scenario.spec.apps.iter().filter(|app| app.replicas > 0) {
+            let Some(ready) = self.worst.min_ready.get(&app.name) else { continue };
+            let share = *ready as f64 / f64::from(app.replicas);
+            if row.min_ready.as_ref().is_none_or(|(_, least)| share < *least) {
+                row.min_ready = Some((app.name.clone(), share));
+            }
+        }
     }
 }
 

@@ -48,6 +48,7 @@ pub(in crate::scenario) fn compile_cluster_layout(
         let mut groups = parsed_layout.node_groups().map(compile_group).collect_vec().into_iter();
         layout.control_plane = groups.next().unwrap_or_default();
         layout.pools = groups.collect_vec();
+        layout.zone_names = compiler.zones.iter().map(ToString::to_string).collect_vec();
         layout.apps = compiler.compile_workload_layouts(&parsed_layout.apps);
     }
     layout.control_plane.hidden_from_scheduler = parsed_layout.hides_control_plane;

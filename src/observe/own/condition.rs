@@ -1,0 +1,254 @@
+//! Invariants that a program states as closures.
+
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use super::lookups::{Lookups, Watch};
+use super::state::ClusterState;
+use crate::base::words::clock;
+use crate::base::{Collect, Time, VecSet};
+use crate::observe::ObservedEvent;
+use crate::observe::figures::Occurrence;
+use crate::observe::laws::InvariantViolation;
+
+/// When a condition must be true.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum When {
+    Always,
+    AtEnd,
+    Eventually,
+    Sometimes,
+    /// `Sometimes` within a search, which judges it over all runs.
+    InSomeRun,
+}
+
+/// A custom invariant: a name, a condition on the [`ClusterState`], and when the condition must be true.
+///
+/// The condition is evaluated at the start and after every change, and must depend only on the cluster state. See the
+/// [guide](crate::guide::invariants).
+///
+/// ```
+/// use rollproof::{App, Invariant, Pool, Scenario, Verdict};
+///
+/// let scenario = Scenario::builder("team")
+///     .version("1.35.4", "1.36.2")
+///     .pool(Pool::new("workers", 2))
+///     .app(App::new("web").replicas(2))
+///     .strategy("kubeadm")
+///     .invariant(Invariant::always("web keeps both pods", |state| state.workload("web").ready() >= 2))
+///     .build()?;
+/// let outcome = scenario.run(1)?;
+/// assert_eq!(outcome.verdict, Verdict::Refuted);
+/// assert_eq!(outcome.findings[0].id, "violation:web keeps both pods");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone)]
+pub struct Invariant {
+    name: Arc<str>,
+    pub(crate) when: When,
+    condition: Arc<dyn Fn(&ClusterState<'_>) -> bool + Send + Sync>,
+}
+
+impl fmt::Debug for Invariant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Invariant").field("name", &self.name).field("when", &self.when).finish_non_exhaustive()
+    }
+}
+
+impl Invariant {
+    /// Creates an invariant that must be true at all times. The first violation refutes the plan.
+    pub fn always(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
+        Invariant { name: name.into(), when: When::Always, condition: Arc::new(holds) }
+    }
+    /// Creates an invariant that must be true at the end of each run, once the cluster has had time to recover.
+    pub fn at_end(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
+        Invariant { name: name.into(), when: When::AtEnd, condition: Arc::new(holds) }
+    }
+    /// Creates an invariant that must be true at least once in each run. The start counts too, so use
+    /// [`Invariant::at_end`] to require a recovery.
+    pub fn eventually(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
+        Invariant { name: name.into(), when: When::Eventually, condition: Arc::new(holds) }
+    }
+    /// Creates a condition that at least one run must reach. Otherwise the verdict is undecided.
+    pub fn sometimes(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
+        Invariant { name: name.into(), when: When::Sometimes, condition: Arc::new(holds) }
+    }
+    /// Returns the invariant's name.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+}
+
+/// Tracks custom invariants during a run.
+#[derive(Clone, Debug)]
+pub struct InvariantMonitor {
+    pub(crate) tracked: Vec<Tracked>,
+    lookups: Lookups,
+    /// Why a condition could not be evaluated.
+    pub(crate) error: Option<String>,
+}
+
+/// What a run has shown of one invariant.
+#[derive(Clone, Debug)]
+pub(crate) struct Tracked {
+    pub(crate) invariant: Invariant,
+    /// When it was violated (`always`, `at_end`) or else satisfied.
+    pub(crate) settled: Option<Occurrence>,
+    /// The trace event that settled it.
+    pub(crate) cause: Option<ObservedEvent>,
+    /// What the condition read at that time.
+    values: String,
+    /// The workloads that it asked for in vain.
+    pub(crate) absent: VecSet<String>,
+}
+
+/// The result for a custom invariant that did not pass.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InvariantFailure {
+    /// The invariant was violated.
+    Broken(InvariantViolation),
+    /// The condition of a `sometimes` invariant was never true.
+    NotExercised(InvariantViolation),
+}
+
+impl InvariantMonitor {
+    /// Starts tracking these custom invariants.
+    pub fn new(laws: &[Invariant]) -> InvariantMonitor {
+        InvariantMonitor {
+            tracked: laws.iter().map(Tracked::new).collect_vec(),
+            lookups: Lookups::default(),
+            error: None,
+        }
+    }
+    /// Whether there are no custom invariants.
+    pub fn is_empty(&self) -> bool {
+        self.tracked.is_empty()
+    }
+    /// Evaluates every invariant whose result is not yet decided, except those for the end of the run.
+    pub fn ask(&mut self, truth: &ClusterState<'_>, event: u64) {
+        self.evaluate(truth, event, None, false);
+    }
+    /// Returns the name and result of each invariant that did not pass in a run that ends at `end`.
+    pub fn shown(&self, end: Time) -> impl Iterator<Item = (&str, InvariantFailure)> {
+        self.tracked.iter().filter_map(move |tracked| Some((tracked.invariant.name(), tracked.failure(end)?)))
+    }
+
+    /// Evaluates the undecided invariants for the end of the run, or else the others.
+    pub(crate) fn evaluate(
+        &mut self,
+        state: &ClusterState<'_>,
+        event: u64,
+        cause: Option<ObservedEvent>,
+        is_end: bool,
+    ) {
+        for tracked in &mut self.tracked {
+            let when = tracked.invariant.when;
+            if tracked.settled.is_some() || is_end != (when == When::AtEnd) {
+                continue;
+            }
+            let is_true = call(&tracked.invariant, state, &mut self.lookups);
+            tracked.absent.extend(self.lookups.absent.drain(..));
+            if let Some(unknown) = self.lookups.error.take() {
+                self.error.get_or_insert(format!("invariant `{}`: {unknown}", tracked.invariant.name));
+            }
+            if is_true != matches!(when, When::Always | When::AtEnd) {
+                tracked.settled = Some(Occurrence { at: state.time, event });
+                tracked.cause = cause;
+                tracked.values = self.lookups.describe(state.directory);
+            }
+        }
+    }
+
+    /// What the conditions have read so far.
+    pub(crate) const fn watch(&self) -> &Watch {
+        &self.lookups.watch
+    }
+}
+
+/// Evaluates a condition, and records what it reads.
+fn call(invariant: &Invariant, state: &ClusterState<'_>, lookups: &mut Lookups) -> bool {
+    lookups.values.clear();
+    let shared = Mutex::new(std::mem::take(lookups));
+    let result = catch_unwind(AssertUnwindSafe(|| (invariant.condition)(&state.recording(&shared))));
+    *lookups = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
+    match result {
+        Ok(is_true) => is_true,
+        // An unknown name reads as 0, which can make the condition panic. The name is the better error.
+        Err(_) if lookups.error.is_some() => false,
+        Err(panic) => resume_unwind(panic),
+    }
+}
+
+impl Tracked {
+    fn new(invariant: &Invariant) -> Tracked {
+        Tracked {
+            invariant: invariant.clone(),
+            settled: None,
+            cause: None,
+            values: String::new(),
+            absent: VecSet::new(),
+        }
+    }
+
+    /// `None` if the invariant passed in a run that ends at `end`.
+    pub(crate) fn failure(&self, end: Time) -> Option<InvariantFailure> {
+        let at_end = Occurrence { at: end, event: u64::MAX };
+        let (first, what) = match (self.invariant.when, self.settled) {
+            (When::Always, Some(first)) if first.at == Time::ZERO => (first, "was violated before the upgrade".into()),
+            (When::Always, Some(first)) => (first, format!("was violated at {}", clock(first.at.secs_f64()))),
+            (When::AtEnd, Some(_)) => (at_end, "was violated at the end".into()),
+            (When::Eventually, None) => (at_end, "was never satisfied during the run".into()),
+            (When::Sometimes, None) => (at_end, "was never satisfied, so the run did not exercise it".into()),
+            (When::Always | When::AtEnd, None) | (When::Eventually | When::Sometimes, Some(_)) => return None,
+            (When::InSomeRun, _) => return None,
+        };
+        let separator = if self.values.is_empty() { "" } else { ": " };
+        let message = format!("custom invariant `{}` {what}{separator}{}", self.invariant.name, self.values);
+        Some(match self.invariant.when == When::Sometimes {
+            true => InvariantFailure::NotExercised(InvariantViolation { first, message }),
+            false => InvariantFailure::Broken(InvariantViolation { first, message }),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::Span;
+    use crate::observe::figures::RunStatistics;
+    use crate::world::store::Store;
+    use crate::world::testkit::small_spec;
+
+    #[test]
+    fn a_custom_invariant_fails_at_its_first_violation_or_at_the_end_if_never_met() {
+        let spec = small_spec();
+        let (store, figures) = (Store::new(&spec), RunStatistics::new(3, 1, spec.apps.iter().map(|app| app.replicas)));
+        let after = |at: u64| move |truth: &ClusterState<'_>| truth.time() >= Span::secs(at);
+        let laws = [
+            Invariant::always("young", |truth| truth.time() < Span::secs(2)),
+            Invariant::eventually("old", after(3)),
+            Invariant::eventually("ancient", after(9)),
+            Invariant::sometimes("older", after(9)),
+            Invariant::sometimes("not new", after(1)),
+        ];
+        let mut watched = InvariantMonitor::new(&laws);
+        for at in 0..5 {
+            watched.ask(&ClusterState::new(Time::ZERO + Span::secs(at), &figures, &store, &spec), at);
+        }
+        let breach = |at, event, message: &str| InvariantViolation {
+            first: Occurrence { at: Time::ZERO + Span::secs(at), event },
+            message: message.to_owned(),
+        };
+        let at_end = |message| breach(5, u64::MAX, message);
+        let young = breach(2, 2, "custom invariant `young` was violated at 0:02");
+        let ancient = at_end("custom invariant `ancient` was never satisfied during the run");
+        let older = at_end("custom invariant `older` was never satisfied, so the run did not exercise it");
+        let expected = vec![
+            ("young", InvariantFailure::Broken(young)),
+            ("ancient", InvariantFailure::Broken(ancient)),
+            ("older", InvariantFailure::NotExercised(older)),
+        ];
+        assert_eq!(watched.shown(Time::ZERO + Span::secs(5)).collect::<Vec<_>>(), expected);
+    }
+}

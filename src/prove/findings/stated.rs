@@ -1,0 +1,40 @@
+//! Turns the violations of the invariants that a user states into findings.
+
+use crate::observe::own::Target;
+use crate::observe::trace::Trace;
+use crate::observe::{ObservedEvent, tell};
+use crate::scenario::{ObjectName, Scenario};
+use crate::sim::findings::Finding;
+use crate::sim::result::invariants::Breach;
+
+/// Completes the finding of a breach, which so far is about the cluster. `original` has the invariant's location.
+pub(super) fn describe(finding: Finding, breach: &Breach, original: &Scenario, trace: Option<&Trace>) -> Finding {
+    let claim = &breach.claim;
+    let object = match claim.target {
+        Target::Cluster => finding.object,
+        Target::Workload(app) => original.workload_object_name(app).clone(),
+        Target::Group(_) => ObjectName { kind: "NodePool".to_owned(), namespace: None, name: claim.label.clone() },
+    };
+    let traced = trace.zip(breach.cause);
+    let trigger = traced.map(|(trace, cause)| trigger(trace, &cause));
+    Finding {
+        object,
+        workload: claim.target.workload().map(|app| original.spec.apps[app].name.clone()),
+        location: original.invariant_location(&claim.name).or(finding.location),
+        problem: breach.problem.clone(),
+        details: trigger.into_iter().chain(finding.details).reduce(|text, next| format!("{text} {next}")),
+        chain: traced.map(|(trace, cause)| tell::causal_chain_to(trace, &cause)).unwrap_or_default(),
+        breach: Some(breach.clone()),
+        ..finding
+    }
+}
+
+/// A sentence with the event that broke the invariant, and its root cause.
+fn trigger(trace: &Trace, cause: &ObservedEvent) -> String {
+    let chain = tell::causal_chain_to(trace, cause);
+    let last = tell::fact(&cause.fact, &trace.names);
+    match chain.first().and_then(|line| tell::split_time(line)).filter(|_| chain.len() > 1) {
+        Some((_, root)) => format!("Cause: {root}, and then {last}."),
+        None => format!("Cause: {last}."),
+    }
+}

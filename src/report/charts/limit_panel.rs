@@ -1,0 +1,58 @@
+//! The timeline's panel for an invariant: its measure, drawn against its limit.
+
+use super::canvas::{Align, Canvas};
+use super::palette::{BLUE, VERMILLION};
+use super::panels::{MIN_EVENT_MARK_WIDTH_PX, PanelArea, TimeAxis, draw_panel_labels, draw_tick_label};
+use crate::sim::result::invariants::Series;
+
+/// The height of the caption above the curve.
+const CAPTION_HEIGHT_PX: i32 = 17;
+/// The length of a dash of the limit's line, and of the gap after it.
+const DASH_PX: i32 = 6;
+
+pub(super) fn draw(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, series: &Series) {
+    draw_panel_labels(
+        canvas,
+        axis,
+        area,
+        &series.name,
+        if series.is_violated { "violated" } else { "kept in this run" },
+    );
+    let highest = series.steps.iter().map(|(_, (value, limit))| limit.unwrap_or(0).max(*value)).fold(1, u32::max);
+    let room = i64::from(area.height - CAPTION_HEIGHT_PX - 2);
+    let y = |value: u32| area.bottom() - 2 - (room * i64::from(value) / i64::from(highest)) as i32;
+    let mut curve = Vec::new();
+    let intervals = axis.intervals(&series.steps);
+    for (index, &(interval, (value, limit))) in intervals.iter().enumerate() {
+        let is_judged = !series.is_at_end || index + 1 == intervals.len();
+        if is_judged
+            && limit.is_some_and(|limit| series.side.excess(value, limit) > 0)
+            && let Some((x, width)) = axis.pixel_span(interval, MIN_EVENT_MARK_WIDTH_PX)
+        {
+            canvas.fill(x, area.top, width, area.height, VERMILLION.with_opacity(35));
+        }
+        if let Some((x, width)) = axis.pixel_span(interval, 0) {
+            curve.extend([(x, y(value)), (x + width, y(value))]);
+        }
+    }
+    if curve.len() > 1 {
+        canvas.path(curve, BLUE, 2);
+    }
+    for x in (axis.left..axis.right - DASH_PX).step_by(2 * DASH_PX as usize) {
+        let past = series.steps.partition_point(|(at, _)| axis.x_of_time(*at) <= x);
+        if let Some((_, (_, Some(limit)))) = series.steps[..past].last() {
+            canvas.fill(x, y(*limit) - 1, DASH_PX, 2, VERMILLION);
+        }
+    }
+    canvas.muted_text((axis.left + 4, area.top + CAPTION_HEIGHT_PX / 2), &caption(series), Align::Start);
+    draw_tick_label(canvas, axis, y(highest), &highest.to_string());
+    draw_tick_label(canvas, axis, area.bottom() - 5, "0");
+}
+
+fn caption(series: &Series) -> String {
+    let of = if series.subject.is_empty() { "" } else { " of " };
+    let when = if series.is_at_end { " at the end" } else { "" };
+    let limit = series.steps.last().and_then(|(_, (_, limit))| *limit);
+    let limit = limit.map(|limit| format!("; dashed: {} {limit}{when}", series.side.key())).unwrap_or_default();
+    format!("{}{of}{}{limit}", series.measure.name(), series.subject)
+}

@@ -1,0 +1,84 @@
+//! Decides how long a run goes on after its upgrade has ended.
+
+use super::invariants::view;
+use super::simulation::Simulation;
+use crate::base::{Span, Time};
+use crate::observe::availability;
+use crate::observe::own::{Measure, Target};
+use crate::scenario::Scenario;
+use crate::world::ids::AppId;
+
+/// How far an API outage that never ends is followed beyond `max_api_gap`. Any span above zero would do.
+const BEYOND_API_LIMIT: Span = Span::secs(1);
+
+impl Simulation {
+    /// When to stop a run whose upgrade ended at `upgrade_end`, unless the cluster changes before that.
+    ///
+    /// The tail follows the upgrade and the last fault. A cluster that may still recover gets longer.
+    pub(super) fn stop_time(&self, scenario: &Scenario, upgrade_end: Time) -> Time {
+        let is_harmed = self.is_failing() || !self.is_available();
+        // Waiting for a repair beyond the time limit leaves a run undecided, which only harm justifies.
+        let deadline = if is_harmed { Time::NEVER } else { Time::ZERO + scenario.spec.horizon };
+        let repair = self.faults.last_repair(&self.world, |at| at + scenario.spec.tail <= deadline);
+        let calm_from = upgrade_end.max(repair.unwrap_or(Time::ZERO));
+        let recovery = if !self.is_available() || self.is_scaling() || self.has_open_end() {
+            calm_from + self.stall_timeout
+        } else {
+            repair.filter(|_| is_harmed).map_or(self.statistics.last_ready, |at| at + self.stall_timeout)
+        };
+        let api_verdict = self.api_verdict_time(scenario).unwrap_or(Time::ZERO);
+        recovery.max(calm_from + scenario.spec.tail).max(api_verdict)
+    }
+
+    /// Whether requests to a workload, to the API or to a quorum can fail now.
+    fn is_failing(&self) -> bool {
+        let figures = &self.statistics;
+        let quorums = figures.replicated_apps.0.values().map(|history| history.without_quorum);
+        let mut outages = quorums.chain([figures.api_gone, figures.api_degraded, figures.quorum.broken]);
+        figures.exposed.is_open() || outages.any(|outage| outage.is_true())
+    }
+
+    /// Whether `kubectl scale` has left pods starting or terminating, which can still lose requests.
+    fn is_scaling(&self) -> bool {
+        let spec = self.world.spec();
+        let is_unsettled = |app: AppId| {
+            availability::scaled_by_hand(&self.statistics, spec, app).is_some_and(|(replicas, _)| {
+                let pods = self.world.store().pods_of(app).len();
+                self.statistics.apps[app].healthy != replicas || pods != replicas as usize
+            })
+        };
+        self.actors.runbook().is_some() && spec.apps.ids().any(is_unsettled)
+    }
+
+    /// Whether an invariant is about the end, and pods or nodes may still come or go. No bound is consulted, so that
+    /// the final value does not depend on it.
+    fn has_open_end(&self) -> bool {
+        if !self.monitors.as_ref().is_some_and(|monitors| monitors.awaits_end) {
+            return false;
+        }
+        let view = view(&self.world, &self.statistics);
+        let cluster = Target::Cluster.into();
+        let leftovers = [Measure::UnavailablePods, Measure::UnreadyNodes, Measure::CordonedNodes, Measure::ExtraNodes];
+        leftovers.into_iter().any(|measure| view.read(measure, cluster) > 0)
+            || view.read(Measure::EtcdMembersUp, cluster) < view.total(Measure::EtcdMembersUp, cluster)
+    }
+
+    /// When an API outage that follows a fault, and still lasts, exceeds its limit.
+    fn api_verdict_time(&self, scenario: &Scenario) -> Option<Time> {
+        let (start, _) = self.statistics.api_gaps.last().filter(|(_, end)| end.is_none())?;
+        let limit = scenario.objective.max_api_gap.filter(|_| self.faults.has_struck())?;
+        Some(start.at + limit + BEYOND_API_LIMIT)
+    }
+
+    /// The part of `sent` to which a percentage in `max_lost` refers. It omits the calm time that was simulated only
+    /// to see a fault end, because a longer fault would otherwise allow more losses.
+    pub(super) fn judged_requests(&self, sent: u64) -> u64 {
+        let end = self.world.now();
+        let is_prolonged = self.faults.last_repair(&self.world, |_| true).is_some_and(|at| at > self.faults.closes_at);
+        if !is_prolonged || self.statistics.exposed.is_open() {
+            return sent;
+        }
+        let judged = self.faults.closes_at.max(self.statistics.last_exposed).min(end);
+        (u128::from(sent) * u128::from(judged.nanos()) / u128::from(end.nanos().max(1))) as u64
+    }
+}

@@ -1,0 +1,259 @@
+//! What runs have shown of the invariants that a user states.
+
+use serde::{Deserialize, Serialize};
+
+use super::replay::Replay;
+use crate::base::{Collect, Span, VecMap, VecSet};
+use crate::config::Value;
+use crate::config::printed::printed_value;
+use crate::observe::ObservedEvent;
+use crate::observe::own::{Measure, Scope, Side, Target, Watch, When, claim_key};
+use crate::scenario::Scenario;
+use crate::scenario::stress::Stress;
+
+/// The result of an entry of `[invariant]`, or of a program's [`Invariant`](crate::Invariant), over all runs.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct InvariantResult {
+    /// The invariant's name.
+    pub name: String,
+    /// Whether the runs have tested it, and none has violated it. An accepted violation counts too.
+    pub holds: bool,
+    /// Whether the runs covered the whole upgrade. False if a blocked drain, a gap or an unfinished search could hide
+    /// a worse value.
+    pub complete: bool,
+    /// The name of the measure. Null for a program's condition, like the four fields that follow.
+    pub measure: Option<&'static str>,
+    /// The highest value of any run for a `max`, or the lowest for a `min`. A value that violates its limit comes first.
+    pub worst: Option<u64>,
+    /// The limit that applied to the worst value, as a count.
+    pub limit: Option<u64>,
+    /// The workload or node pool that had the worst value. Null for the whole cluster.
+    pub object: Option<String>,
+    /// The zone that had the worst value, if the limit applies in each.
+    pub zone: Option<String>,
+    /// When the worst value or the violation occurred, in seconds since the start of the run.
+    pub at_s: Option<f64>,
+    /// The command that repeats the run with the worst value or the violation. Null for `advise` and `compare`.
+    #[cfg_attr(feature = "cli", schemars(with = "Option<String>"))]
+    pub replay: Option<Replay>,
+    /// Reasons to doubt that a program's condition tests what was meant, such as an unknown name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+    #[serde(skip)]
+    pub(crate) standing: Standing,
+    /// The worst value and its limit in words. Empty if there is none.
+    #[serde(skip)]
+    pub(crate) summary: String,
+}
+
+/// Of several runs, the greatest counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Standing {
+    /// The run ended before the invariant could be judged.
+    #[default]
+    Untested,
+    /// The condition of `sometimes` was never true.
+    Unreached,
+    Kept,
+    Violated,
+}
+
+/// The worst that some runs did to one invariant. Certificates store it, so it has no wording.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Margin {
+    pub(crate) standing: Standing,
+    pub(crate) extreme: Option<Extreme>,
+    pub(crate) at_ns: Option<u64>,
+    pub(crate) seed: u64,
+    #[serde(default, skip_serializing_if = "Stress::is_none")]
+    pub(crate) stress: Stress,
+    /// The faults that a proof added, each as an inline table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) faults: Vec<String>,
+    /// The workloads that a condition asked for in vain.
+    #[serde(default, skip_serializing_if = "VecSet::is_empty")]
+    pub(crate) absent: VecSet<String>,
+}
+
+/// The worst reading of a limit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Extreme {
+    /// Greater is worse.
+    pub(crate) rank: i64,
+    pub(crate) value: u32,
+    pub(crate) limit: Option<u32>,
+    pub(crate) object: Option<String>,
+    pub(crate) zone: Option<String>,
+}
+
+impl Margin {
+    fn badness(&self) -> (Standing, Option<i64>) {
+        (self.standing, self.extreme.as_ref().map(|extreme| extreme.rank))
+    }
+
+    fn replay(&self, scenario: &Scenario, overrides: &[String]) -> Replay {
+        let mut overrides = [overrides, &self.stress.overrides()].concat();
+        if !self.faults.is_empty() {
+            let own = scenario.table.get("fault").and_then(Value::as_array).into_iter().flatten();
+            let faults = own.map(printed_value).chain(self.faults.iter().cloned()).collect_vec();
+            overrides.push(format!("fault=[{}]", faults.join(", ")));
+            overrides.extend(scenario.bound_overrides(self.faults.len() as u32));
+        }
+        Replay::new(self.seed, &overrides)
+    }
+}
+
+impl Extreme {
+    fn describe(&self, measure: Measure, side: Side) -> String {
+        let object = self.object.as_ref().map(|object| format!(" of {object}")).unwrap_or_default();
+        let zone = self.zone.as_ref().map(|zone| format!(" in {zone}")).unwrap_or_default();
+        let limit = self.limit.map(|limit| format!(" ({} {limit})", side.key())).unwrap_or_default();
+        format!("{}{object}{zone}{limit}", measure.phrase(self.value))
+    }
+}
+
+/// The margin of each invariant, by its name.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Margins(pub(crate) VecMap<String, Margin>);
+
+impl Margins {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Keeps the worse margin, or the earlier of two equal ones.
+    pub(crate) fn insert(&mut self, name: &str, margin: &Margin) {
+        let Some(known) = self.0.get_mut(name) else { return drop(self.0.insert(name.to_owned(), margin.clone())) };
+        if margin.badness() > known.badness() {
+            *known = Margin { absent: std::mem::take(&mut known.absent), ..margin.clone() };
+        }
+        known.absent.extend(margin.absent.iter().cloned());
+    }
+
+    pub(crate) fn add(&mut self, other: &Margins) {
+        other.0.iter().for_each(|(name, margin)| self.insert(name, margin));
+    }
+
+    /// Marks the margins of one run as found under `stress`.
+    pub(crate) fn under(mut self, stress: Stress) -> Margins {
+        self.0.values_mut().for_each(|margin| margin.stress = stress);
+        self
+    }
+
+    /// The `sometimes` invariants that no run has satisfied, each with a sentence that says so.
+    pub(crate) fn unreached(&self) -> impl Iterator<Item = (&str, String)> {
+        let names = self.0.iter().filter(|(_, it)| it.standing == Standing::Unreached).map(|(name, _)| name.as_str());
+        names.map(|name| (name, format!("custom invariant `{name}` was never satisfied, so no run exercised it")))
+    }
+
+    /// `overrides` turn the user's input into `scenario`.
+    pub(crate) fn results(&self, scenario: &Scenario, overrides: &[String], complete: bool) -> Vec<InvariantResult> {
+        let mut results = Vec::new();
+        for (name, margin) in &self.0 {
+            let limit = scenario.invariants.find(name);
+            let extreme = margin.extreme.as_ref();
+            results.push(InvariantResult {
+                name: name.clone(),
+                holds: margin.standing == Standing::Kept,
+                complete,
+                measure: limit.map(|limit| limit.measure.name()),
+                worst: extreme.map(|extreme| extreme.value.into()),
+                limit: extreme.and_then(|extreme| extreme.limit).map(u64::from),
+                object: extreme.and_then(|extreme| extreme.object.clone()),
+                zone: extreme.and_then(|extreme| extreme.zone.clone()),
+                at_s: margin.at_ns.map(|at| Span::nanos(at).as_secs_f64()),
+                replay: Some(margin.replay(scenario, overrides)),
+                warnings: warnings(name, margin, scenario),
+                standing: margin.standing,
+                summary: extreme
+                    .zip(limit)
+                    .map(|(it, limit)| it.describe(limit.measure, limit.side))
+                    .unwrap_or_default(),
+            });
+        }
+        results
+    }
+}
+
+fn warnings(name: &str, margin: &Margin, scenario: &Scenario) -> Vec<String> {
+    let unknown = |absent: &String| scenario.limit_set().directory.find(Scope::Workloads, absent).err();
+    let mut warnings = margin.absent.iter().filter_map(unknown).map(|it| it.to_string()).collect_vec();
+    let is_eventual = scenario.own.laws().iter().any(|it| it.name() == name && it.when == When::Eventually);
+    if is_eventual && margin.at_ns == Some(0) {
+        warnings.push("it was already true before the upgrade; `Invariant::at_end` requires a recovery".to_owned());
+    }
+    warnings
+}
+
+/// An invariant together with one of the objects to which it applies.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Claim {
+    pub(crate) name: String,
+    pub(crate) target: Target,
+    /// The target's name. Empty for the cluster.
+    pub(crate) label: String,
+}
+
+impl Claim {
+    /// `NAME`, or `NAME@OBJECT`, which follows `violation:` in `accept` and in a baseline.
+    pub(crate) fn key(&self) -> String {
+        claim_key(&self.name, &self.label)
+    }
+}
+
+/// The first violation of a claim in a run.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Breach {
+    pub(crate) claim: Claim,
+    /// `None` for a program's condition.
+    pub(crate) measure: Option<Measure>,
+    /// The object's worst value in the run, and its limit.
+    pub(crate) worst: Option<[u32; 2]>,
+    pub(crate) at_s: f64,
+    /// `None` if no event caused it, as when it was there before the upgrade.
+    pub(crate) cause: Option<ObservedEvent>,
+    /// The values and the time, without the object.
+    pub(crate) problem: String,
+    pub(crate) is_accepted: bool,
+}
+
+impl Breach {
+    /// How far the worst value is beyond its limit.
+    pub(crate) fn excess(&self) -> Option<u32> {
+        self.worst.map(|[value, limit]| value.abs_diff(limit))
+    }
+}
+
+/// What one run has shown of the invariants.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Stated {
+    pub(crate) margins: Margins,
+    /// In time order for each invariant.
+    pub(crate) breaches: Vec<Breach>,
+    pub(crate) watch: Watch,
+}
+
+impl Stated {
+    /// The breaches of this invariant that refute the plan.
+    pub(crate) fn open<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a Breach> {
+        self.breaches.iter().filter(move |breach| breach.claim.name == name && !breach.is_accepted)
+    }
+}
+
+/// The course of a limit's measure, for the object that came closest to it.
+#[derive(Clone, Debug)]
+#[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only charts read it"))]
+pub(crate) struct Series {
+    pub(crate) name: String,
+    pub(crate) measure: Measure,
+    /// The object and its zone.
+    pub(crate) subject: String,
+    pub(crate) side: Side,
+    pub(crate) is_at_end: bool,
+    pub(crate) is_violated: bool,
+    /// From each time in seconds on, the value and its limit.
+    pub(crate) steps: Vec<(f64, (u32, Option<u32>))>,
+}

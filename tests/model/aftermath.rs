@@ -1,0 +1,48 @@
+//! A run goes on after its upgrade for as long as a fault does harm.
+
+use rollproof::{Outcome, Verdict};
+
+use crate::common::{assert_contains, load, parse, run};
+
+/// The first of two sites has etcd's majority. kubeadm gives up when it fails.
+fn site_outage(lasting: &str, more: &[&str]) -> Outcome {
+    let text = format!(
+        "schema = 1\nstrategy.name = 'kubeadm'\nnode_pool = [{{ name = 'workers', count = 4, zones = 2 }}]\n\
+         cluster = {{ version = {{ from = '1.35.4', to = '1.36.2' }}, control_plane.zones = 2 }}\n\
+         objective = {{ max_api_gap = '20m', quorum_breaks = 1, completion = 'may-stop-safely' }}\n\
+         fault = [{{ kind = 'zone-outage', target = 'zone-1', at = '50%', lasting = '{lasting}' }}]\n"
+    );
+    run(&parse("sites.toml", &text, more), 1)
+}
+
+#[test]
+fn an_outage_counts_until_its_fault_has_ended() {
+    assert_eq!(site_outage("2m", &[]).verdict, Verdict::Holds);
+    let long = site_outage("30m", &[]);
+    assert!(long.verdict == Verdict::Refuted && long.api.longest_gap_s >= 1800.0, "{:?}", long.api);
+}
+
+#[test]
+fn an_api_outage_that_never_ends_exceeds_its_limit() {
+    assert_eq!(site_outage("never", &[]).verdict, Verdict::Refuted);
+}
+
+#[test]
+fn harm_at_the_time_limit_leaves_the_run_undecided() {
+    let outcome = site_outage("3h", &["limits.horizon=2h", "objective.max_api_gap=any"]);
+    assert_eq!(outcome.verdict, Verdict::Undecided);
+    assert_contains(&outcome.reasons[0].message, "at least");
+}
+
+#[test]
+fn a_harmless_fault_neither_leaves_a_run_undecided_nor_dilutes_its_losses() {
+    let plain = run(&load("no-prestop", &[]), 2);
+    let with = |lasting: &str, factor: f64| {
+        let at = plain.sim_seconds as u64 - 10;
+        let fault = format!("fault=[{{ kind = 'registry-down', at = '{at}s', lasting = '{lasting}' }}]");
+        let percent = factor * 100.0 * plain.requests.lost as f64 / plain.requests.sent as f64;
+        run(&load("no-prestop", &[&fault, &format!("objective.max_lost={percent:.4}%")]), 2).verdict
+    };
+    assert_eq!(with("100h", 2.0), Verdict::Holds);
+    assert_eq!(with("10h", 0.5), Verdict::Refuted);
+}

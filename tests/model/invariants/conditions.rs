@@ -1,0 +1,92 @@
+//! The invariants that a program states as closures.
+
+use rollproof::{ClusterState, Invariant, ProveOptions, Variant, Verdict};
+
+use super::platform;
+use crate::common::assert_contains;
+
+#[test]
+fn an_unknown_name_is_an_error_with_a_suggestion() {
+    let error = |condition: fn(&ClusterState<'_>) -> bool| {
+        let scenario = platform(&["strategy.name=gke-surge"]).with_invariant(Invariant::always("typo", condition));
+        assert!(scenario.search_runs(2).is_err());
+        format!("{:?}", scenario.run(1).unwrap_err())
+    };
+    assert_contains(&error(|state| state.workload("kafak").ready() <= 5), "did you mean `data/kafka`");
+    assert_contains(&error(|state| 10 / state.workload("kafak").desired() > 0), "did you mean `data/kafka`");
+    assert_contains(&error(|state| state.cordoned_nodes() == 0 || state.pool("worker").extra() < 9), "`workers`");
+    assert_contains(&error(|state| state.workload("web").ready_in("zone-9") < 9), "matches no zone");
+    assert_contains(&error(|state| state.workload("web").leader_changes() == 0), "it has no leader");
+    assert_contains(&error(|state| state.etcd_leader_changes() < 9), "a provider runs the control plane");
+}
+
+#[test]
+fn an_accessor_that_returns_none_takes_report_ids_and_warns_of_other_names() {
+    let search = |name: &'static str| {
+        let one_down = move |state: &ClusterState<'_>| state.ready(name) >= state.wanted(name).map(|pods| pods - 1);
+        platform(&[]).with_invariant(Invariant::always("one down", one_down)).search_runs(4).unwrap()
+    };
+    assert_eq!(search("StatefulSet data/kafka").verdict, Verdict::Refuted);
+    assert_contains(&search("kafak").invariants[0].warnings[0], "`kafak` matches no workload");
+}
+
+#[test]
+fn a_violation_tells_the_time_the_values_and_the_chain() {
+    let four_ready = Invariant::always("four brokers", |state| state.workload("kafka").ready() >= 4);
+    let text = platform(&[]).with_invariant(four_ready).search_runs(4).unwrap().ensure_holds().unwrap_err().to_string();
+    for part in ["was violated at ", "data/kafka had 3 Ready pods", "drain of workers-", "was evicted", "--seed"] {
+        assert_contains(&text, part);
+    }
+    assert_eq!(text.matches("four brokers").count(), 1, "{text}");
+}
+
+#[test]
+fn only_at_end_requires_a_recovery() {
+    let stalled = platform(&["app.web.pdb.max_unavailable=0"]);
+    let uncordoned = |state: &ClusterState<'_>| state.cordoned_nodes() == 0;
+    let early = stalled.clone().with_invariant(Invariant::eventually("back", uncordoned)).run(1).unwrap();
+    assert_contains(&early.invariants[0].warnings[0], "before the upgrade");
+    assert!(!stalled.with_invariant(Invariant::at_end("back", uncordoned)).run(1).unwrap().invariants[0].holds);
+    platform(&[]).with_invariant(Invariant::at_end("back", uncordoned)).run(1).unwrap().ensure_holds().unwrap();
+}
+
+#[test]
+fn one_run_of_any_search_satisfies_sometimes() {
+    for (ready, verdict) in [(3, Verdict::Holds), (0, Verdict::Undecided)] {
+        let reached = Invariant::sometimes("reached", move |state| state.workload("kafka").ready() == ready);
+        let scenario = platform(&["strategy.name=gke-surge"]).with_invariant(reached);
+        assert_eq!(scenario.run(1).unwrap().verdict, Verdict::Undecided);
+        assert_eq!(scenario.search_runs(4).unwrap().verdict, verdict);
+        let proof = scenario.prove(&ProveOptions { faults: 0, bound: 0.5, ..ProveOptions::default() }).unwrap();
+        assert_eq!((proof.verdict, proof.undecided.is_empty()), (verdict, verdict == Verdict::Holds));
+        let compared = scenario.compare(&[Variant { name: "only".to_owned(), plan: scenario.clone() }], 3, 0.95);
+        assert_eq!(compared.unwrap().rows[0].holds == 3, verdict == Verdict::Holds);
+    }
+}
+
+#[test]
+fn pods_nodes_and_leaders_agree_with_the_measures() {
+    let invariants = [
+        Invariant::always("cordons", |state| {
+            let pool = state.pool("workers");
+            pool.nodes().filter(|node| node.is_cordoned() && node.pool() == "workers").count()
+                == pool.cordoned() as usize
+        }),
+        Invariant::always("pods", |state| {
+            state
+                .workloads()
+                .all(|workload| workload.pods().filter(|pod| pod.is_ready()).count() == workload.ready() as usize)
+        }),
+        Invariant::at_end("upgraded", |state| {
+            state.all_nodes().all(|node| node.is_ready() && node.version().minor == 36)
+        }),
+        Invariant::at_end("placed", |state| state.all_pods().filter(|pod| pod.node().is_some()).count() == 11),
+        Invariant::at_end("led", |state| {
+            state.workload("db").leader().is_some_and(|pod| pod.workload().id() == "data/db")
+        }),
+        Invariant::at_end("etcd", |state| state.etcd_leader().is_some_and(|node| node.pool() == "control-plane")),
+        Invariant::sometimes("terminating", |state| state.all_pods().any(|pod| pod.is_terminating())),
+    ];
+    let scenario = invariants.into_iter().fold(platform(&[]), rollproof::Scenario::with_invariant);
+    scenario.run(1).unwrap().ensure_holds().unwrap();
+}

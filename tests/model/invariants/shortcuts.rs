@@ -1,0 +1,53 @@
+//! The shortcuts of a proof skip no fault that violates an invariant.
+
+use rollproof::prove::{InjectionCoverage, SearchOptions, prove_within};
+use rollproof::{App, Invariant, Pool, Proof, Scenario, ScenarioBuilder, Verdict};
+
+use super::one_fault;
+use crate::common::{exec_options, scaled};
+
+/// Enough equal workloads for a search with classes.
+fn fleet(strategy: &str, workloads: usize, replicas: u32) -> ScenarioBuilder {
+    let cluster =
+        Scenario::builder("fleet").version("1.35.4", "1.36.2").pool(Pool::new("workers", 4)).strategy(strategy);
+    let sizes = ["node_pool.workers.cpu=64000", "node_pool.workers.memory=256000", "node_pool.workers.zones=2"];
+    let cluster = sizes.into_iter().fold(cluster, ScenarioBuilder::set);
+    let apps = (0..workloads).map(|number| App::new(&format!("a{number:02}")).replicas(replicas).max_unavailable(1));
+    apps.fold(cluster, ScenarioBuilder::app)
+}
+
+fn prove(scenario: &Scenario, kind: &str, reach: InjectionCoverage) -> Proof {
+    let options = SearchOptions { reach, ..SearchOptions::default() };
+    prove_within(scenario, &one_fault(kind), options, &mut exec_options(0)).expect("the proof runs")
+}
+
+#[test]
+fn a_proof_injects_faults_into_the_workload_that_a_condition_reads() {
+    let three_ready = Invariant::always("three are ready", |state| state.workload("a17").ready() >= 3);
+    let scenario = fleet("gke-surge", 30, 4).invariant(three_ready).build().unwrap();
+    let proof = prove(&scenario, "pod-delete", InjectionCoverage::Classes);
+    assert!(proof.levels[1].reduced && proof.levels[0].verdict == Some(Verdict::Holds));
+    assert_eq!(proof.verdict, Verdict::Refuted);
+}
+
+/// Equal worst values mean equal verdicts for every limit.
+#[test]
+fn a_search_with_classes_finds_the_worst_values_of_an_exhaustive_one() {
+    let kinds = ["node-power-off", "pod-delete", "zone-outage", "pod-crash", "node-link-cut"];
+    for set in 0..scaled(1, 30) {
+        let strategy = ["gke-surge", "kubeadm", "aks-rolling"][set % 3];
+        let of = format!("of = 'a{:02}'", (set * 7 + 5) % 20);
+        let limits = [
+            format!("invariant.down={{ measure = 'unavailable-pods', {of}, max = 'any' }}"),
+            format!("invariant.zonal={{ measure = 'ready-pods', {of}, per = 'zone', min = 'any' }}"),
+            "invariant.unready={ measure = 'unready-nodes', max = 'any' }".to_owned(),
+        ];
+        let fleet = fleet(strategy, 24 + set % 4, 4 + set as u32 % 2);
+        let scenario = limits.iter().fold(fleet, |fleet, limit| fleet.set(limit)).build().unwrap();
+        let kind = kinds[set % kinds.len()];
+        let [narrow, whole] =
+            [InjectionCoverage::Classes, InjectionCoverage::Every].map(|it| prove(&scenario, kind, it));
+        let worst = |proof: &Proof| Vec::from_iter(proof.invariants.iter().map(|result| result.worst));
+        assert_eq!((narrow.verdict, worst(&narrow)), (whole.verdict, worst(&whole)), "set {set}");
+    }
+}

@@ -1,0 +1,68 @@
+//! Ordinary properties, each stated in TOML and in Rust. Both fail on a planted flaw, and pass without it.
+
+use rollproof::{ClusterState, Invariant, ProveOptions, Scenario, Verdict};
+
+use super::platform;
+
+/// `flawed` and `sound` are overrides of the platform.
+#[track_caller]
+fn check(limit: &str, condition: fn(&ClusterState<'_>) -> bool, flawed: &[&str], sound: &[&str]) {
+    let stated = format!("invariant.wish={{ {limit} }}");
+    for (overrides, expected) in [(flawed, &["violation:wish"][..]), (sound, &[])] {
+        let in_toml = platform(&[overrides, &[&stated]].concat());
+        let in_rust = platform(overrides).with_invariant(Invariant::always("wish", condition));
+        for scenario in [in_toml, in_rust] {
+            let outcome = scenario.search_runs(8).expect("the search runs");
+            let ids: Vec<_> = outcome.findings.iter().map(|finding| &finding.id).collect();
+            assert_eq!(ids, expected, "{:?}", outcome.ensure_holds());
+            assert_eq!(outcome.verdict == Verdict::Holds, expected.is_empty());
+        }
+    }
+}
+
+#[test]
+fn never_two_brokers_down() {
+    let limit = "measure = 'unavailable-pods', of = 'data/kafka', max = 1";
+    check(limit, |state| state.workload("data/kafka").unavailable() <= 1, &[], &["app.kafka.pdb.max_unavailable=1"]);
+}
+
+#[test]
+fn a_ready_pod_in_each_zone() {
+    let in_each_zone = |state: &ClusterState<'_>| {
+        let web = state.workload("shop/web");
+        web.zones().all(|zone| web.ready_in(zone) >= 1)
+    };
+    let spread = "app.web.spread=zones";
+    let limit = "measure = 'ready-pods', of = 'shop/*', per = 'zone', min = 1";
+    check(limit, in_each_zone, &[spread], &[spread, "app.web.replicas=6"]);
+}
+
+#[test]
+fn at_most_two_nodes_are_cordoned() {
+    let limit = "measure = 'cordoned-nodes', max = 2";
+    check(limit, |state| state.cordoned_nodes() <= 2, &["strategy.name=gke-blue-green"], &["strategy.name=gke-surge"]);
+}
+
+#[test]
+fn etcd_changes_its_leader_at_most_three_times() {
+    let limit = "measure = 'etcd-leader-changes', max = 3";
+    check(limit, |state| state.etcd_leader_changes() <= 3, &["cluster.control_plane.replicas=7"], &[]);
+}
+
+#[test]
+fn the_primary_moves_at_most_three_times() {
+    let limit = "measure = 'leader-changes', of = 'data/db', max = 3";
+    let in_place = ["app.db.replicas=5"];
+    check(limit, |state| state.workload("db").leader_changes() <= 3, &in_place, &["strategy.name=gke-blue-green"]);
+}
+
+#[test]
+fn a_counterexample_is_a_regression_test() {
+    let flawed = platform(&["invariant.one-down={ measure = 'unavailable-pods', of = 'kafka', max = 1 }"]);
+    let proof = flawed.prove(&ProveOptions { faults: 0, bound: 0.5, ..ProveOptions::default() }).unwrap();
+    let found = proof.counterexample.unwrap();
+    let saved = Scenario::from_toml(&found.scenario).unwrap();
+    assert_eq!(saved.run(found.seed).unwrap().findings[0].id, "violation:one-down");
+    let fixed = saved.to_builder().set("app.kafka.pdb.max_unavailable=1").build().unwrap();
+    fixed.run(found.seed).unwrap().ensure_holds().unwrap();
+}
