@@ -168,14 +168,19 @@ pub mod results {
 pub mod extend {
     pub use crate::base::{Name, Span, Time, Version};
     pub use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
-    pub use crate::engine::Draw;
+    pub use crate::engine::{Dist, Draw};
     pub use crate::fault::{FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget};
     pub use crate::scenario::Extensions;
-    pub use crate::strategy::{Actor, Orders, StrategyEntry, TargetVersionUse, WaitReason, Wakeups, machinery};
+    pub use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings};
+    pub use crate::strategy::turn::{ActorTurn, CommandIds};
+    pub use crate::strategy::{Actor, Orders, Poll, StrategyEntry, TargetVersionUse, WaitReason, Wakeups, machinery};
+    pub use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId};
     pub use crate::world::messages::command::{Command, CommandResponse};
     pub use crate::world::messages::disturbance::Disturbance;
-    pub use crate::world::messages::reported::ReportedState;
+    pub use crate::world::messages::fact::{StepPhase, UpgradeUnit};
+    pub use crate::world::messages::reported::{Instance, ReportedState, WatchedState};
     pub use crate::world::purpose::Purpose;
+    pub use crate::world::store::{ApiError, NodeObject, NodeReady, PodObject};
 
     // Names from earlier releases.
     #[cfg_attr(not(rollproof_internals), doc(hidden))]

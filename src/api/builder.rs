@@ -91,9 +91,14 @@ impl ScenarioBuilder {
         self
     }
     /// Adds a custom invariant that every run is checked against. See [`Invariant`] for an example.
-    pub fn law(mut self, law: Invariant) -> ScenarioBuilder {
-        self.custom_definitions = self.custom_definitions.law(law);
+    pub fn invariant(mut self, invariant: Invariant) -> ScenarioBuilder {
+        self.custom_definitions = self.custom_definitions.invariant(invariant);
         self
+    }
+    /// The name of [`invariant`](Self::invariant) in earlier releases.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub fn law(self, law: Invariant) -> ScenarioBuilder {
+        self.invariant(law)
     }
     /// Adds a fault to inject.
     pub fn fault(mut self, fault: Fault) -> ScenarioBuilder {

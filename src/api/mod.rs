@@ -6,9 +6,7 @@
 //! The `proptest` feature adds generators for whole scenarios, and the `check!` macro for property tests.
 //!
 //! ```
-//! use rollproof::api::{App, Fault, Pool, Traffic};
-//! use rollproof::scenario::Scenario;
-//! use rollproof::sim::outcome::Verdict;
+//! use rollproof::{App, Fault, Pool, Scenario, Traffic, Verdict};
 //!
 //! let plan = Scenario::builder("team")
 //!     .version("1.14.10", "1.15.7")

@@ -30,9 +30,15 @@ impl Scenario {
     ///
     /// The invariant exists only in the calling program. Scenario files written for a counterexample or a proof
     /// certificate do not include it.
-    pub fn with_law(mut self, law: Invariant) -> Scenario {
-        self.own = self.own.law(law);
+    pub fn with_invariant(mut self, invariant: Invariant) -> Scenario {
+        self.own = self.own.invariant(invariant);
         self
+    }
+
+    /// The name of [`with_invariant`](Self::with_invariant) in earlier releases.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub fn with_law(self, law: Invariant) -> Scenario {
+        self.with_invariant(law)
     }
 
     /// Looks for the worst case without faults, as `rollproof run` does, using all CPU cores.

@@ -6,8 +6,7 @@ use crate::config::{Table, Value};
 /// A pool of identical nodes: `[[node_pool]]` in TOML.
 ///
 /// ```
-/// use rollproof::api::Pool;
-/// use rollproof::scenario::Scenario;
+/// use rollproof::{Pool, Scenario};
 ///
 /// let plan = Scenario::builder("zones")
 ///     .version("1.14.10", "1.15.7")
@@ -44,8 +43,7 @@ impl Pool {
 /// A group of clients that send requests to a workload: `[app.NAME.traffic.GROUP]` in TOML.
 ///
 /// ```
-/// use rollproof::api::{App, Pool, Traffic};
-/// use rollproof::scenario::Scenario;
+/// use rollproof::{App, Pool, Scenario, Traffic};
 ///
 /// let pooled = Traffic::new("pooled").from("pool:clients").connections("kept-alive").rps(50);
 /// let plan = Scenario::builder("users")
@@ -90,8 +88,7 @@ impl Traffic {
 /// A workload and its clients: `[app.NAME]` in TOML.
 ///
 /// ```
-/// use rollproof::api::{App, Pool};
-/// use rollproof::scenario::Scenario;
+/// use rollproof::{App, Pool, Scenario};
 ///
 /// // Two pods, one of which may be away; each sleeps before SIGTERM, and then finishes what it has begun.
 /// let web = App::new("web")
@@ -182,8 +179,7 @@ impl App {
 /// A fault to inject: `[[fault]]` in TOML.
 ///
 /// ```
-/// use rollproof::api::{Fault, Pool};
-/// use rollproof::scenario::Scenario;
+/// use rollproof::{Fault, Pool, Scenario};
 ///
 /// let plan = Scenario::builder("faults")
 ///     .version("1.14.10", "1.15.7")

@@ -25,7 +25,7 @@ pub struct CatalogEntry {
     pub details: &'static str,
     /// The settings of this strategy, fault kind or other item, in the order in which the manual lists them.
     pub settings: &'static [Setting],
-    /// Citations for the modelled behaviour: documentation, source files or issues.
+    /// Citations for the modelled behaviour: documentation, source files or issues. A custom entry may have none.
     pub sources: &'static [&'static str],
 }
 
@@ -42,7 +42,7 @@ pub struct Setting {
     pub default: &'static str,
     /// The unit of a plain number, such as `nodes`. Empty if the value includes its own unit.
     pub unit: &'static str,
-    /// The citation for the default value.
+    /// The citation for the default value. It may be empty in a custom entry.
     pub source: &'static str,
 }
 
@@ -237,6 +237,18 @@ impl CatalogEntry {
     /// Validates this declaration of settings and returns its problems: invalid defaults, malformed keys or names,
     /// duplicate keys, and missing sources or descriptions. Each catalog's tests check that the list is empty.
     pub fn mistakes(&'static self) -> Vec<String> {
+        let mut mistakes = self.errors();
+        if self.sources.is_empty() {
+            mistakes.push(format!("`{}` lacks its sources", self.name));
+        }
+        for setting in self.settings.iter().filter(|setting| setting.source.is_empty()) {
+            mistakes.push(format!("`{}.{}`: the setting lacks a source", self.name, setting.key));
+        }
+        mistakes
+    }
+
+    /// The [mistakes](Self::mistakes) other than missing sources, which only built-in entries must cite.
+    pub(crate) fn errors(&'static self) -> Vec<String> {
         let mut mistakes = Vec::new();
         let snake = |key: &str| {
             !key.is_empty() && key.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_')
@@ -245,8 +257,8 @@ impl CatalogEntry {
         if !self.name.split('.').all(quantity::is_label) {
             mistakes.push(format!("`{}` is not a valid name", self.name));
         }
-        if self.about.is_empty() || self.sources.is_empty() {
-            mistakes.push(format!("`{}` lacks a description or its sources", self.name));
+        if self.about.is_empty() {
+            mistakes.push(format!("`{}` lacks a description", self.name));
         }
         for (index, setting) in self.settings.iter().enumerate() {
             let mut wrong = |what: &str| mistakes.push(format!("`{}.{}`: {what}", self.name, setting.key));
@@ -256,8 +268,8 @@ impl CatalogEntry {
             if self.settings[..index].iter().any(|other| other.key == setting.key) {
                 wrong("the setting is declared twice");
             }
-            if setting.about.is_empty() || setting.source.is_empty() {
-                wrong("the setting lacks a description or a source");
+            if setting.about.is_empty() {
+                wrong("the setting lacks a description");
             }
             let (table, problems) = setting.default_as_toml_table();
             let mut reader = Reader::new(&table, &problems);

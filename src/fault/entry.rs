@@ -10,12 +10,11 @@ use crate::world::messages::Disturbance;
 /// A program can add a custom kind to a scenario and use it in proofs like a built-in one:
 ///
 /// ```
-/// use rollproof::api::{App, Fault, Pool};
-/// use rollproof::base::Span;
-/// use rollproof::config::CatalogEntry;
-/// use rollproof::fault::{FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget};
-/// use rollproof::scenario::Scenario;
-/// use rollproof::world::disturbance::Disturbance;
+/// use rollproof::extend::{
+///     CatalogEntry, Disturbance, FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget,
+///     Span,
+/// };
+/// use rollproof::{App, Fault, Pool, Scenario};
 ///
 /// static CABLE: FaultEntry = FaultEntry {
 ///     entry: &CatalogEntry {

@@ -5,9 +5,9 @@
 //! validating the resulting TOML is left to the `scenario` module.
 //!
 //! ```
-//! use rollproof::import::{Files, Options, import};
+//! use rollproof::import::{InputFiles, Options, import};
 //!
-//! let files = Files::of_text("web.yaml", "
+//! let files = InputFiles::of_text("web.yaml", "
 //! apiVersion: apps/v1
 //! kind: Deployment
 //! metadata: {name: web}
@@ -20,7 +20,7 @@
 //! ")?;
 //! let imported = import(&files, &Options::default())?;
 //! assert!(imported.scenario.contains("replicas = 3  # read web.yaml:6"));
-//! # Ok::<(), rollproof::import::Unusable>(())
+//! # Ok::<(), rollproof::import::UnusableInput>(())
 //! ```
 
 mod apps;

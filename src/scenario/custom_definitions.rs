@@ -12,11 +12,10 @@ use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 /// A scenario file that names one can be loaded only by a program that defines it, not by the `rollproof` command.
 ///
 /// ```
-/// use rollproof::api::{Extensions, Invariant};
-/// use rollproof::scenario::Scenario;
-/// use rollproof::sim::outcome::Verdict;
+/// use rollproof::extend::Extensions;
+/// use rollproof::{Invariant, Scenario, Verdict};
 ///
-/// let extensions = Extensions::new().law(Invariant::always("all of etcd is up", |state| state.etcd_margin() >= 1));
+/// let extensions = Extensions::new().invariant(Invariant::always("all of etcd is up", |state| state.etcd_margin() >= 1));
 /// let scenario = Scenario::from_toml_with(
 ///     r#"
 ///     schema = 1
@@ -43,9 +42,14 @@ impl Extensions {
         Extensions::default()
     }
     /// Adds a custom invariant that is always checked, whichever invariants the scenario's pass criteria list.
-    pub fn law(mut self, law: Invariant) -> Extensions {
-        self.invariants.push(law);
+    pub fn invariant(mut self, invariant: Invariant) -> Extensions {
+        self.invariants.push(invariant);
         self
+    }
+    /// The name of [`invariant`](Self::invariant) in earlier releases.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub fn law(self, law: Invariant) -> Extensions {
+        self.invariant(law)
     }
     /// Adds a strategy that `[strategy]` can name.
     pub fn strategy(mut self, entry: &'static StrategyEntry) -> Extensions {
@@ -58,8 +62,13 @@ impl Extensions {
         self
     }
     /// The custom invariants.
-    pub fn laws(&self) -> &[Invariant] {
+    pub fn invariants(&self) -> &[Invariant] {
         &self.invariants
+    }
+    /// The name of [`invariants`](Self::invariants) in earlier releases.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub fn laws(&self) -> &[Invariant] {
+        self.invariants()
     }
     /// The names of the custom strategies and fault kinds.
     pub fn names(&self) -> impl Iterator<Item = &'static str> {
@@ -103,10 +112,10 @@ impl Extensions {
             }
         }
         for entry in self.custom_catalog_entries() {
-            for mistake in entry.mistakes() {
+            for mistake in entry.errors() {
                 report(
                     format!("custom strategy or fault kind `{}` is invalid: {mistake}", entry.name),
-                    "fix the `Entry` that defines the custom strategy or fault kind in your Rust code",
+                    "fix the `CatalogEntry` that defines the custom strategy or fault kind in your Rust code",
                 );
             }
         }

@@ -15,19 +15,13 @@ use crate::world::messages::{CommandResponse, ReportedState};
 /// its commands and collects its wake-up conditions, and [`Drain`] drains as kubectl does:
 ///
 /// ```
-/// use rollproof::api::{App, Pool};
-/// use rollproof::base::{Span, Time};
-/// use rollproof::config::CatalogEntry;
-/// use rollproof::scenario::Scenario;
-/// use rollproof::sim::outcome::{UpgradeResult, Verdict};
-/// use rollproof::strategy::drain::{Drain, DrainSettings};
-/// use rollproof::strategy::turn::{ActorTurn, CommandIds};
-/// use rollproof::strategy::{Actor, Orders, Poll, StrategyEntry, TargetVersionUse, Wakeups};
-/// use rollproof::world::command::{Command, CommandResponse};
-/// use rollproof::world::fact::{StepPhase, UpgradeUnit};
-/// use rollproof::world::ids::NodeId;
-/// use rollproof::world::reported::{ReportedState, WatchedState};
-/// use rollproof::world::store::NodeReady;
+/// use rollproof::extend::{
+///     Actor, ActorTurn, CatalogEntry, Command, CommandIds, CommandResponse, Drain, DrainSettings, NodeId, NodeReady,
+///     Orders, Poll, ReportedState, Span, StepPhase, StrategyEntry, TargetVersionUse, Time, UpgradeUnit, Wakeups,
+///     WatchedState,
+/// };
+/// use rollproof::results::UpgradeResult;
+/// use rollproof::{App, Pool, Scenario, Verdict};
 ///
 /// static REBOOTS: StrategyEntry = StrategyEntry {
 ///     entry: &CatalogEntry {
@@ -35,7 +29,7 @@ use crate::world::messages::{CommandResponse, ReportedState};
 ///         about: "Empties worker after worker and reboots it.",
 ///         details: "",
 ///         settings: &[],
-///         sources: &["the team's runbook"],
+///         sources: &[],
 ///     },
 ///     build: |_| Box::new(Reboots::default()),
 ///     target: TargetVersionUse::Ignored,

@@ -10,14 +10,11 @@ use crate::config::{CatalogEntry, SettingValues};
 /// [`machinery`](super::machinery):
 ///
 /// ```
-/// use rollproof::api::{App, Pool};
-/// use rollproof::base::Span;
-/// use rollproof::config::{CatalogEntry, Setting, SettingKind};
-/// use rollproof::scenario::Scenario;
-/// use rollproof::sim::outcome::UpgradeResult;
-/// use rollproof::strategy::machinery::parts::{drain_within, node_ready, replaced_masters};
-/// use rollproof::strategy::machinery::{Amount, Groups, Plan, PlanExecutor, Stage, Step, Transition};
-/// use rollproof::strategy::{StrategyEntry, TargetVersionUse};
+/// use rollproof::extend::machinery::parts::{drain_within, node_ready, replaced_masters};
+/// use rollproof::extend::machinery::{Amount, Groups, Plan, PlanExecutor, Stage, Step, Transition};
+/// use rollproof::extend::{CatalogEntry, Setting, SettingKind, Span, StrategyEntry, TargetVersionUse};
+/// use rollproof::results::UpgradeResult;
+/// use rollproof::{App, Pool, Scenario};
 ///
 /// static TWO_BY_TWO: StrategyEntry = StrategyEntry {
 ///     entry: &CatalogEntry {

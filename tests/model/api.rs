@@ -122,13 +122,7 @@ fn proof_checks_custom_invariants() {
 }
 
 static NO_OP_STRATEGY: StrategyEntry = StrategyEntry {
-    entry: &CatalogEntry {
-        name: "hands-off",
-        about: "Waits, and is done.",
-        details: "",
-        settings: &[],
-        sources: &["this test"],
-    },
+    entry: &CatalogEntry { name: "hands-off", about: "Waits, and is done.", details: "", settings: &[], sources: &[] },
     build: |_| Box::new(PlanExecutor::new(Plan::of(Span::mins(5), Vec::new()))),
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
@@ -198,7 +192,7 @@ fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
 #[test]
 fn invalid_custom_strategy_entry_is_a_scenario_error() {
     static STRATEGY_WITH_DUPLICATE_NAME: StrategyEntry = StrategyEntry {
-        entry: &CatalogEntry { name: "kops", about: "Not kops.", details: "", settings: &[], sources: &[] },
+        entry: &CatalogEntry { name: "kops", about: "", details: "", settings: &[], sources: &[] },
         ..NO_OP_STRATEGY
     };
     let said = base_builder().own_strategy(&STRATEGY_WITH_DUPLICATE_NAME).build().expect_err("two errors").to_string();

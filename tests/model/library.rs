@@ -36,7 +36,7 @@ fn a_failed_test_of_manifests_names_the_file_the_object_and_the_fix() {
 
 #[test]
 fn an_undecided_run_fails_a_test_too() {
-    let scenario = load("book-ch18", &[]).with_law(Invariant::sometimes("never", |_| false));
+    let scenario = load("book-ch18", &[]).with_invariant(Invariant::sometimes("never", |_| false));
     let error = scenario.run(1).expect("the simulation runs").ensure_holds().expect_err("the condition never occurs");
     assert!(error.verdict() == Verdict::Undecided && error.to_string().contains("never"), "{error}");
 }
@@ -102,7 +102,8 @@ fn a_certificate_verifies_until_it_is_changed() {
 
 #[test]
 fn a_certificate_with_a_custom_invariant_needs_that_invariant() {
-    let scenario = load("book-ch18", &[]).with_law(Invariant::always("etcd has quorum", |it| it.etcd_margin() >= 0));
+    let scenario =
+        load("book-ch18", &[]).with_invariant(Invariant::always("etcd has quorum", |it| it.etcd_margin() >= 0));
     let file = CertificateFile::new(
         &scenario,
         &quick_prove_options(),
@@ -143,7 +144,7 @@ fn a_baseline_accepts_known_failures_and_reports_new_ones() {
 #[test]
 fn an_invariant_sees_ready_nodes_and_the_steps_in_progress() {
     let holds = |invariant| {
-        load("book-ch18", &[]).with_law(invariant).run(1).expect("the simulation runs").ensure_holds().is_ok()
+        load("book-ch18", &[]).with_invariant(invariant).run(1).expect("the simulation runs").ensure_holds().is_ok()
     };
     assert!(holds(Invariant::always("ready", |it| (1..=it.nodes()).contains(&it.ready_nodes()))));
     assert!(holds(Invariant::eventually("a node is not ready", |it| it.ready_nodes() < it.nodes())));
@@ -177,7 +178,7 @@ mod variations {
         let unchanged = web_scenario()
             .to_builder()
             .set("app.web.pre_stop=10s")
-            .law(invariant())
+            .invariant(invariant())
             .build()
             .expect("the scenario is valid");
         let is_broken = |outcome: rollproof::Outcome| outcome.reasons.iter().any(|it| it.law == "two pods are ready");
@@ -194,6 +195,6 @@ mod variations {
             Scenario::from_file(found.file.as_ref().expect("the file is written")).expect("the scenario is valid");
         assert_eq!(replayed.faults.len(), 1, "{found}");
         assert!(found.case.toml().contains("max_unavailable = 1"), "the PodDisruptionBudget is kept: {found}");
-        assert!(is_broken(replayed.with_law(invariant()).run(found.case.seed).expect("the simulation runs")));
+        assert!(is_broken(replayed.with_invariant(invariant()).run(found.case.seed).expect("the simulation runs")));
     }
 }

@@ -22,7 +22,7 @@ pub fn shop(workers: u32, replicas: u32) -> ScenarioBuilder {
 
 /// A custom invariant: `shop` always has at least this many Ready pods.
 pub fn keeps(pods: u32) -> Invariant {
-    Invariant::always("the shop keeps its pods", move |truth| truth.ready("shop") >= Some(pods))
+    Invariant::always("the shop keeps its pods", move |state| state.ready("shop") >= Some(pods))
 }
 
 /// A custom strategy that replaces the control-plane nodes one at a time, then `workers_at_once` workers at a time.

@@ -8,9 +8,9 @@ use rollproof::{Fault, Verdict};
 #[test]
 fn two_replicas_keep_one_pod_ready_but_not_both() {
     let plan = shop(3, 2).build().expect("the scenario is valid");
-    let holds = plan.clone().with_law(keeps(1)).run(1).expect("the scenario runs");
+    let holds = plan.clone().with_invariant(keeps(1)).run(1).expect("the scenario runs");
     assert_eq!(holds.verdict, Verdict::Holds, "{:?}", holds.reasons);
-    let refuted = plan.with_law(keeps(2)).run(1).expect("the scenario runs");
+    let refuted = plan.with_invariant(keeps(2)).run(1).expect("the scenario runs");
     assert_eq!(refuted.verdict, Verdict::Refuted);
     assert_eq!(refuted.reasons[0].law, "the shop keeps its pods");
 }
@@ -19,7 +19,7 @@ fn two_replicas_keep_one_pod_ready_but_not_both() {
 fn custom_strategy_keeps_two_pods_only_with_one_worker_at_a_time() {
     let roll = |at_once: u32| {
         let plan = shop(4, 3).own_strategy(&ROLL).set(&format!("strategy.workers_at_once={at_once}"));
-        plan.set("app.shop.pdb.max_unavailable=2").law(keeps(2)).build().expect("the scenario is valid")
+        plan.set("app.shop.pdb.max_unavailable=2").invariant(keeps(2)).build().expect("the scenario is valid")
     };
     assert_eq!(roll(1).run(1).expect("the scenario runs").verdict, Verdict::Holds);
     assert_eq!(roll(2).run(1).expect("the scenario runs").verdict, Verdict::Refuted);
