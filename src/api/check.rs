@@ -9,6 +9,7 @@ use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestError, Test
 
 use super::cases::Case;
 use super::minimize::minimize_case;
+use crate::base::debug_as_display;
 
 /// Checks a property against generated scenarios. The search is deterministic: it generates the same cases on any
 /// machine.
@@ -34,7 +35,7 @@ pub struct Search {
 }
 
 /// The reason that a property test did not pass.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, thiserror::Error)]
 pub enum PropertyTestError {
     /// A generated case violates the property.
     #[error(transparent)]
@@ -43,6 +44,8 @@ pub enum PropertyTestError {
     #[error("could not generate enough test cases: {0}")]
     Undrawn(String),
 }
+
+debug_as_display!(PropertyTestError);
 
 impl PropertyTestError {
     /// Returns the failing case, if there is one.
@@ -55,7 +58,7 @@ impl PropertyTestError {
 }
 
 /// A test case that violates the property, after shrinking.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct FailingCase {
     /// The property's name.
     pub name: String,
@@ -68,6 +71,8 @@ pub struct FailingCase {
     /// The path of the saved scenario file, or the reason that it could not be written.
     pub file: Result<PathBuf, String>,
 }
+
+debug_as_display!(FailingCase);
 
 impl FailingCase {
     /// Returns the `rollproof run` command that reproduces the failure.

@@ -1,10 +1,9 @@
 //! Reads a scenario from Kubernetes manifests or from a scenario file.
 
-use std::fmt;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use crate::base::Collect;
+use crate::base::{Collect, debug_as_display};
 use crate::config::{Diagnostic, InputLocation};
 use crate::import::{self, Imported, Input, Message};
 use crate::{ImportOptions, Scenario, ScenarioError, scenario};
@@ -21,12 +20,7 @@ pub enum ImportError {
     Scenario(#[from] ScenarioError),
 }
 
-/// The same as `Display`, because a test that returns an error prints its `Debug` form.
-impl fmt::Debug for ImportError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")
-    }
-}
+debug_as_display!(ImportError);
 
 impl Scenario {
     /// Imports manifests from files and directories, as `rollproof run PATH...` does.

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use crate::base::debug_as_display;
 use crate::prove::compare::{RiskOptions, compare_risks};
 use crate::prove::decision::{self, Terms, Waive};
 use crate::prove::policy::Policy;
@@ -13,7 +14,7 @@ use crate::sim::findings::Replay;
 use crate::{Advice, AdviseOptions, Comparison, Invariant, Outcome, Proof, ProveOptions, RunError, Scenario, Variant};
 
 /// The error from `search`, `prove`, `compare`, `verify` or `advise` when it cannot produce a result.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum SearchError {
     /// The arguments are invalid: for example too many faults, zero seeds or a confidence of 1.
@@ -23,6 +24,8 @@ pub enum SearchError {
     #[error(transparent)]
     Failed(#[from] SearchFailure),
 }
+
+debug_as_display!(SearchError);
 
 impl Scenario {
     /// Adds a custom invariant, which is checked regardless of the scenario's pass criteria. See [`Invariant`] for an

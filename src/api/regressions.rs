@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
-use crate::base::Collect;
+use crate::base::{Collect, debug_as_display};
 use crate::config::escaped;
 use crate::prove::baseline::{AcceptedResult, Baseline, baseline_key};
 use crate::prove::decision::snapshot::Snapshot;
@@ -26,7 +26,7 @@ pub struct BaselineCheck {
 }
 
 /// The reason that a baseline (a file of accepted proof results) cannot be used.
-#[derive(Debug, thiserror::Error)]
+#[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum BaselineError {
     /// The text is not a valid baseline (a JSON file of accepted proof results).
@@ -39,6 +39,8 @@ pub enum BaselineError {
     #[error("the baseline was recorded with different proof options: {}", .0.join("; "))]
     OtherOptions(Vec<String>),
 }
+
+debug_as_display!(BaselineError);
 
 impl BaselineFile {
     /// Parses a baseline file of this or an earlier release.

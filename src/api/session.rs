@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, debug_as_display};
 use crate::scenario::{Scenario, ScenarioError};
 use crate::sim::outcome::Upgrade;
 use crate::sim::runbook::{Checkpoint, ClusterStatus, CommandResult, simulate_runbook_commands};
@@ -61,7 +61,7 @@ pub struct SessionReply {
 }
 
 /// The reason that a simulated shell session rejected the entered commands. The session is left unchanged.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum SessionError {
     /// The input has a command that cannot be simulated.
@@ -80,6 +80,8 @@ pub enum SessionError {
     #[error("{0}")]
     Run(#[from] RunError),
 }
+
+debug_as_display!(SessionError);
 
 /// The result of simulating a script of upgrade commands. The simulation stops as soon as the last command returns or
 /// hangs, without waiting for the cluster to settle.

@@ -2,6 +2,7 @@
 
 mod collect;
 mod copy_on_write;
+mod error;
 pub mod id;
 pub(crate) mod id_set;
 pub mod name;
@@ -19,6 +20,7 @@ pub(crate) mod words;
 
 pub(crate) use collect::Collect;
 pub(crate) use copy_on_write::CopyOnWrite;
+pub(crate) use error::debug_as_display;
 pub use id::{Id, IdVec};
 pub(crate) use id_set::IdSet;
 pub use name::Name;

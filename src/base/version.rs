@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use crate::base::debug_as_display;
+
 /// A version such as `1.14.10`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version {
@@ -33,9 +35,11 @@ impl fmt::Display for Version {
 }
 
 /// The error returned when a string cannot be parsed as a version. Holds the rejected string.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{0}` is not a valid version; use two or three numbers, such as \"1.34\" or \"1.14.10\"")]
 pub struct ParseVersionError(pub String);
+
+debug_as_display!(ParseVersionError);
 
 impl FromStr for Version {
     type Err = ParseVersionError;

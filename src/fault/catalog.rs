@@ -3,6 +3,7 @@
 pub use super::entry::{FaultDuration, FaultEntry, FaultSet};
 use super::target::FaultTarget;
 use super::{api, cloud, etcd, kubelet, leader_elected, node, pods, services, upgrade_tool};
+use crate::base::debug_as_display;
 use crate::config::nearest;
 use crate::world::spec::{ClusterLayout, Spec};
 
@@ -91,7 +92,7 @@ pub static CATALOG: &[&FaultEntry] = &[
 ];
 
 /// The error for an unknown fault kind name.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown fault kind `{name}`")]
 pub struct UnknownFault {
     /// The name that was not found.
@@ -99,6 +100,8 @@ pub struct UnknownFault {
     /// The most similar known name, as a suggestion.
     pub nearest: Option<&'static str>,
 }
+
+debug_as_display!(UnknownFault, nearest);
 
 /// Looks up a built-in fault kind by name.
 ///

@@ -1,6 +1,6 @@
 //! Parses measurement files in JSON Lines format, reporting every invalid line with its location.
 
-use crate::base::Collect;
+use crate::base::{Collect, debug_as_display};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -59,8 +59,10 @@ impl MeasurementError {
 }
 
 /// All errors found in the measurement files. The `rollproof` command exits with code 2 on these errors.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct MeasurementErrors(pub Vec<MeasurementError>);
+
+debug_as_display!(MeasurementErrors);
 
 impl fmt::Display for MeasurementErrors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

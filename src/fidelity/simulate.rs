@@ -13,7 +13,7 @@ use super::public::{self, PUBLIC, PublishedCase, PublishedCaseError};
 use super::report::PublishedResult;
 use super::row::Metrics;
 use super::{ExperimentConfig, pair_samples};
-use crate::base::{Collect, VecSet};
+use crate::base::{Collect, VecSet, debug_as_display};
 use crate::scenario::{self, Scenario};
 use crate::sim::{self, RunOptions};
 
@@ -34,7 +34,7 @@ pub struct FidelityOptions<'w> {
 }
 
 /// The reason that the comparison with measurements could not be completed.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 pub enum FidelityError {
     /// An experiment's parameters give an invalid scenario, or a cluster that never becomes healthy.
     #[error("{place}: cannot build a valid scenario from these experiment parameters:\n{why}")]
@@ -63,6 +63,8 @@ pub enum FidelityError {
     #[error("interrupted before all simulation runs finished")]
     Stopped,
 }
+
+debug_as_display!(FidelityError);
 
 /// Creates a pool of `jobs` threads, or of one per CPU core if `jobs` is 0.
 pub(super) fn thread_pool(jobs: usize) -> Result<rayon::ThreadPool, FidelityError> {

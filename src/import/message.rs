@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, VecMap, debug_as_display};
 use crate::config::{DiagnosticRecord, Diagnostics, Sources, escaped, records};
 
 /// The error and warning codes of an import. Codes are stable and are never reused for another meaning.
@@ -114,11 +114,13 @@ pub(super) fn merge_locations(messages: Vec<Message>) -> Vec<Message> {
 }
 
 /// The error for input that cannot be converted into a scenario. Its `Display` output lists every problem.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct UnusableInput {
     /// Errors and warnings, in the order of the files.
     pub messages: Vec<Message>,
 }
+
+debug_as_display!(UnusableInput);
 
 impl UnusableInput {
     /// Converts the errors found in one of the user's TOML files into an import error.

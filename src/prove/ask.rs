@@ -1,6 +1,6 @@
 //! The options of a proof (a search over seeds and faults).
 
-use crate::base::Collect;
+use crate::base::{Collect, debug_as_display};
 use crate::config::nearest;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
@@ -88,7 +88,7 @@ impl ProveOptions {
 }
 
 /// The error for an unknown fault kind or fault set.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown fault kind or fault set `{name}`")]
 pub struct UnknownFaultKind {
     /// The fault kind or fault set name that was not recognized.
@@ -97,8 +97,10 @@ pub struct UnknownFaultKind {
     pub nearest: Option<&'static str>,
 }
 
+debug_as_display!(UnknownFaultKind, nearest);
+
 /// The error for an unknown invariant.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown invariant `{name}`")]
 pub struct UnknownInvariant {
     /// The invariant name that was not recognized.
@@ -106,6 +108,8 @@ pub struct UnknownInvariant {
     /// The most similar known name, if any.
     pub nearest: Option<&'static str>,
 }
+
+debug_as_display!(UnknownInvariant, nearest);
 
 /// Resolves names of fault kinds and fault sets to fault kinds.
 ///

@@ -13,7 +13,7 @@ use super::settings::{key_hints, presets};
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::{fault, strategy};
 use super::{Extensions, Limits, assumed, runbook, wrong_file_type};
-use crate::base::{Collect, IdVec, Ratio, Span, VecMap};
+use crate::base::{Collect, IdVec, Ratio, Span, VecMap, debug_as_display};
 use crate::config::{
     Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Key, Origin, Override, Severity, SourceId, Sources,
     Table, Value, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
@@ -222,11 +222,13 @@ impl fmt::Display for Warnings {
 
 /// All validation errors of a scenario. `Display` prints each error with its location, and `{:#}` wraps long messages
 /// for a terminal. The `rollproof` command exits with code 2 on these errors.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct ScenarioError {
     sources: Sources,
     problems: Diagnostics,
 }
+
+debug_as_display!(ScenarioError);
 
 impl ScenarioError {
     /// The source texts that the error locations refer to.

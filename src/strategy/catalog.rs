@@ -13,7 +13,7 @@ use super::self_hosted::{
     cluster_api, k0s_autopilot, kops, kubeadm, kubeone, kubespray, kured, microk8s, openshift_mco, rancher,
     system_upgrade_controller, talos,
 };
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, debug_as_display};
 use crate::config::{SettingValues, nearest};
 
 /// All built-in upgrade strategies, in the order in which the documentation lists them.
@@ -185,7 +185,7 @@ pub(crate) fn can_mix(cluster: &str, pool: &str) -> bool {
 }
 
 /// The error returned when no strategy has the requested name.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown strategy `{name}`")]
 pub struct UnknownStrategy {
     /// The strategy name that was not found.
@@ -193,6 +193,8 @@ pub struct UnknownStrategy {
     /// The most similar known name, if one is close.
     pub nearest: Option<&'static str>,
 }
+
+debug_as_display!(UnknownStrategy, nearest);
 
 /// Looks up a built-in strategy by name.
 ///

@@ -1,9 +1,9 @@
 //! Rejects, before a run starts, version changes that no strategy may make.
 
-use crate::base::Version;
+use crate::base::{Version, debug_as_display};
 
 /// A version change that is not allowed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum VersionSkewError {
     /// The upgrade skips a minor version of the control plane.
     #[error(
@@ -39,6 +39,8 @@ pub enum VersionSkewError {
         to: Version,
     },
 }
+
+debug_as_display!(VersionSkewError);
 
 impl VersionSkewError {
     /// Returns advice on how to fix the scenario.

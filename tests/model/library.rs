@@ -152,6 +152,21 @@ fn an_invariant_sees_ready_nodes_and_the_steps_in_progress() {
     assert!(!holds(Invariant::always("a step always runs", |it| it.steps_under_way() > 0)));
 }
 
+#[test]
+fn an_error_that_a_test_returns_prints_its_message() {
+    let errors: [Box<dyn std::error::Error>; 4] = [
+        Scenario::from_toml("schema = 'one'").unwrap_err().into(),
+        web_scenario().search_runs(0).unwrap_err().into(),
+        BaselineFile::from_json("{").unwrap_err().into(),
+        rollproof::SessionError::Incomplete.into(),
+    ];
+    for error in errors {
+        assert_eq!(format!("{error:?}"), error.to_string());
+    }
+    let unknown = rollproof::fault_kinds(&["pod-delte".into()]).unwrap_err();
+    assert!(format!("{unknown:?}").ends_with("`pod-delte`; did you mean `pod-delete`?"), "{unknown:?}");
+}
+
 #[cfg(feature = "proptest")]
 mod variations {
     use proptest::strategy::{Strategy, ValueTree};

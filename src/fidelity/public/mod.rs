@@ -20,7 +20,7 @@ mod trace_search;
 
 use std::sync::atomic::AtomicBool;
 
-use crate::base::Collect;
+use crate::base::{Collect, debug_as_display};
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::sim::{self, FinishedRun, RunError, RunOptions};
 
@@ -99,7 +99,7 @@ pub struct PublishedComparison {
 }
 
 /// The reason that the scenario for a published report could not be simulated.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, thiserror::Error)]
 pub enum PublishedCaseError {
     /// The scenario for the published incident or measurement is invalid.
     #[error("{0}")]
@@ -108,6 +108,8 @@ pub enum PublishedCaseError {
     #[error("{0}")]
     Internal(#[from] RunError),
 }
+
+debug_as_display!(PublishedCaseError);
 
 impl PublishedCase {
     /// Loads the scenario with a variant's overrides.

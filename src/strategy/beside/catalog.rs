@@ -2,6 +2,7 @@
 
 pub use super::entry::BackgroundActorEntry;
 use super::{cluster_autoscaler, descheduler, machine_health_check, node_repair, out_of_service, spot};
+use crate::base::debug_as_display;
 use crate::config::nearest;
 
 /// All background controllers, such as autoscalers, in the order in which the documentation lists them.
@@ -19,7 +20,7 @@ pub static CATALOG: &[&BackgroundActorEntry] = &[
 ];
 
 /// The error returned when no background controller (`[[actor]]` in a scenario) has the requested name.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown actor `{name}`")]
 pub struct UnknownActor {
     /// The background controller name that was not found.
@@ -27,6 +28,8 @@ pub struct UnknownActor {
     /// The most similar known name, if one is close.
     pub nearest: Option<&'static str>,
 }
+
+debug_as_display!(UnknownActor, nearest);
 
 /// Looks up a background controller, such as an autoscaler, by name.
 ///
