@@ -1,6 +1,7 @@
 //! Builds a scenario in Rust code instead of TOML.
 
 use super::parts::{App, Fault, Pool};
+use crate::base::Collect;
 use crate::config::Table;
 use crate::config::printed::document;
 use crate::fault::FaultEntry;
@@ -75,7 +76,8 @@ impl ScenarioBuilder {
         self.root.ensure_table("app").set(&app.name.clone(), app.into_table());
         self
     }
-    /// Selects the upgrade strategy by name. `rollproof list strategies` lists the names.
+    /// Selects the upgrade strategy as `--strategy` does: by a name from `rollproof list strategies`, or by a short
+    /// name such as `eks`.
     pub fn strategy(mut self, name: &str) -> ScenarioBuilder {
         self.strategy = Some(name.to_owned());
         self
@@ -122,15 +124,17 @@ impl ScenarioBuilder {
     /// assert!(wrong.expect_err("no such strategy").to_string().contains("kopps"));
     /// ```
     pub fn build(mut self) -> Result<Scenario, ScenarioError> {
+        let own = &self.custom_definitions;
+        let mut strategy = self.strategy.as_deref().map(|name| own.resolve_strategy(name));
         // If the TOML has no `[strategy]` table yet, create one with the selected strategy's name. If it has one, the
         // parser replaces that strategy as `--strategy` does, and keeps the settings that both strategies have.
         if self.root.get("strategy").is_none()
-            && let Some(name) = self.strategy.take()
+            && let Some(name) = strategy.take()
         {
-            self.root.ensure_table("strategy").set("name", &name);
+            self.root.ensure_table("strategy").set("name", name);
         }
-        let changes = (&self.overrides[..], self.strategy.as_deref());
-        let built = scenario::parse_with("built.toml", &document(&self.root), changes, &self.custom_definitions)?;
+        let overrides = self.overrides.iter().map(|change| own.resolve_override(change)).collect_vec();
+        let built = scenario::parse_with("built.toml", &document(&self.root), (&overrides, strategy), own)?;
         // Clear the scenario's source locations, because its TOML was generated and is in no file that a user could
         // open.
         Ok(built.with_locations([]))

@@ -41,7 +41,7 @@ impl Case {
     /// # Errors
     /// Returns every problem in the modified scenario.
     pub fn with(&self, changes: &[&str]) -> Result<Case, ScenarioError> {
-        let changes = changes.iter().map(|change| (*change).to_owned()).collect_vec();
+        let changes = changes.iter().map(|change| self.scenario.own.resolve_override(change)).collect_vec();
         let scenario = scenario::parse_with("case.toml", &self.toml(), (&changes, None), &self.scenario.own)?;
         Ok(Case { scenario, seed: self.seed })
     }

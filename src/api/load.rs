@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use crate::base::{Collect, debug_as_display};
 use crate::config::{Diagnostic, InputLocation};
 use crate::import::{self, Imported, Input, Message};
+use crate::scenario::Extensions;
 use crate::{ImportOptions, Scenario, ScenarioError, scenario};
 
 /// The error from importing Kubernetes manifests as a scenario. Its message lists every problem with its location.
@@ -42,6 +43,8 @@ impl Scenario {
     pub fn from_manifests(paths: &[impl AsRef<Path>], options: &ImportOptions) -> Result<Scenario, ImportError> {
         let input =
             Input { paths: paths.iter().map(|path| path.as_ref().to_owned()).collect_vec(), ..Input::default() };
+        let strategy = options.strategy.as_deref().map(|name| Extensions::new().resolve_strategy(name).to_owned());
+        let options = &ImportOptions { strategy, ..options.clone() };
         let imported = import::import(&input.read(&mut std::io::empty(), &AtomicBool::new(false))?, options)?;
         let mut scenario = Scenario::from_import(&imported, &[], None)?;
         scenario.warnings.extend(imported.warnings().map(import_warning));

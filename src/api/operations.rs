@@ -193,10 +193,12 @@ impl Scenario {
         waive: Option<Waive<'_>>,
         exec_options: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchError> {
-        match options.mistake() {
-            Some(mistake) => Err(SearchError::Mistaken(mistake)),
-            None => Ok(prove::prove_screened(self, options, search_mode, screening, waive, exec_options)?),
+        if let Some(mistake) = options.mistake() {
+            return Err(SearchError::Mistaken(mistake));
         }
+        // Only the `Debug` form has the suggestion.
+        let options = options.resolved(&self.own).map_err(|unknown| SearchError::Mistaken(format!("{unknown:?}")))?;
+        Ok(prove::prove_screened(self, &options, search_mode, screening, waive, exec_options)?)
     }
 
     /// Runs each variant of this scenario on seeds 1 to `seeds` and ranks the variants. `confidence` is the level of

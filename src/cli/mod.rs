@@ -2,7 +2,6 @@
 //!
 //! Results go to stdout through `Terminal`, and everything else to stderr. `Exit` lists the exit codes.
 
-mod aliases;
 mod args;
 mod commands;
 mod environment;

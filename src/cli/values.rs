@@ -12,7 +12,7 @@ use rollproof::report::compare_formats::{self, ComparisonFormat};
 use rollproof::report::formats::{self, Format};
 use rollproof::strategy::catalog;
 
-use super::aliases;
+use crate::scenario::aliases;
 
 /// Maximum N in `--shard K/N`. `rollproof prove` never has enough batches of runs to keep this many processes busy.
 const MAX_SHARD_COUNT: u32 = 10_000;

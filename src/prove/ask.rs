@@ -4,7 +4,7 @@ use crate::base::{Collect, debug_as_display};
 use crate::config::nearest;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
-use crate::scenario::Extensions;
+use crate::scenario::{Extensions, aliases};
 
 /// The options of a proof (a search over seeds and faults): fault kinds, invariants and the statistical target.
 #[derive(Clone, Debug)]
@@ -13,7 +13,8 @@ pub struct ProveOptions {
     pub faults: u32,
     /// The fault kinds to inject, such as `pod-crash`, in the order in which the simulator defines them.
     pub kinds: Vec<&'static FaultEntry>,
-    /// The invariants to check. `None` selects those of the scenario.
+    /// The built-in invariants to check, named as for `--invariants`. `None` selects those of the scenario. Custom
+    /// invariants are always checked, and an unknown name is an error.
     pub laws: Option<Vec<&'static str>>,
     /// The maximum number of seeds for each number of faults.
     pub seeds: u64,
@@ -80,6 +81,18 @@ impl ProveOptions {
             .then(|| format!("--confidence must be greater than 0 and less than 1, but is {}", self.confidence))
     }
 
+    /// A copy in which aliases of invariants are replaced by their names.
+    pub(crate) fn resolved(&self, own: &Extensions) -> Result<ProveOptions, UnknownInvariant> {
+        let mut options = self.clone();
+        for name in options.laws.iter_mut().flatten() {
+            let is_custom = own.invariants().iter().any(|invariant| invariant.name() == *name);
+            if !is_custom {
+                *name = builtin_invariant(name)?;
+            }
+        }
+        Ok(options)
+    }
+
     /// A copy of these options for a helper search, such as one that tests a fix. It injects one fault per run, skips
     /// the static checks and ignores `faults_per_hour`.
     pub(super) fn for_helper_search(&self) -> ProveOptions {
@@ -136,17 +149,18 @@ pub fn kinds_with(names: &[String], own: &Extensions) -> Result<Vec<&'static Fau
     Ok(own.all_faults().filter(asked).collect_vec())
 }
 
-/// Resolves names of built-in invariants.
+/// Resolves names and aliases of built-in invariants.
 ///
 /// # Errors
 /// Returns the first unknown name.
 pub fn laws(names: &[String]) -> Result<Vec<&'static str>, UnknownInvariant> {
-    let known = || laws::CATALOG.iter().map(laws::BuiltinInvariant::name);
-    let law = |name: &String| {
-        let found = laws::find(name).map(laws::BuiltinInvariant::name);
-        found.ok_or_else(|| UnknownInvariant { name: name.clone(), nearest: nearest(name, known()) })
-    };
-    names.iter().map(law).collect()
+    names.iter().map(|name| builtin_invariant(name)).collect()
+}
+
+fn builtin_invariant(name: &str) -> Result<&'static str, UnknownInvariant> {
+    let known = laws::CATALOG.iter().map(laws::BuiltinInvariant::name).collect_vec();
+    let found = aliases::resolve(name, &known);
+    found.ok_or_else(|| UnknownInvariant { name: name.to_owned(), nearest: nearest(name, known.iter().copied()) })
 }
 
 // Names from earlier releases.

@@ -1,5 +1,6 @@
 //! Custom strategies, fault kinds and invariants that a program using the library adds to the built-in ones.
 
+use super::aliases;
 use crate::base::{Collect, DynSort};
 use crate::config::{CatalogEntry, Diagnostic, Diagnostics, InputLocation, code, nearest};
 use crate::fault::{self, FaultEntry, UnknownFault};
@@ -85,6 +86,18 @@ impl Extensions {
     }
     pub(crate) fn all_faults(&self) -> impl Iterator<Item = &'static FaultEntry> {
         fault::CATALOG.iter().chain(&self.faults).copied()
+    }
+    /// The strategy that `term` names or is an alias of. An unknown term is returned unchanged.
+    pub(crate) fn resolve_strategy<'t>(&self, term: &'t str) -> &'t str {
+        let names = self.all_strategies().map(|strategy| strategy.entry.name).collect_vec();
+        aliases::resolve(term, &names).unwrap_or(term)
+    }
+    /// Replaces the aliases in `PATH=VALUE`, unless they could hide the name or a setting of a custom strategy.
+    pub(crate) fn resolve_override(&self, change: &str) -> String {
+        if !self.strategies.is_empty() && change.starts_with("strategy.") {
+            return change.to_owned();
+        }
+        aliases::resolve_key_path(change)
     }
     pub(super) fn find_strategy(&self, name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
         let names = || self.all_strategies().map(|strategy| strategy.entry.name);

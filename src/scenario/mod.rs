@@ -6,6 +6,7 @@
 
 mod accepted;
 mod added_workloads;
+pub(crate) mod aliases;
 pub(crate) mod assumed;
 mod blockers;
 mod checks;

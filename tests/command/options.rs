@@ -451,7 +451,8 @@ fn every_alias_resolves_to_its_own_existing_name() {
         source.split_once(start).unwrap().1.lines().skip(1).take_while(|line| *line != "];")
     };
     let strategies = rows_of(include_str!("../../src/strategy/catalog.rs"), "SHORT_NAMES: &[");
-    let rows: Vec<&str> = rows_of(include_str!("../../src/cli/aliases.rs"), "ALIASES: &[").chain(strategies).collect();
+    let rows: Vec<&str> =
+        rows_of(include_str!("../../src/scenario/aliases.rs"), "ALIASES: &[").chain(strategies).collect();
     assert!(rows.len() > 25, "{rows:?}");
     let dir = WorkingDir::new();
     for row in rows {

@@ -198,3 +198,15 @@ fn invalid_custom_strategy_entry_is_a_scenario_error() {
     let said = base_builder().own_strategy(&STRATEGY_WITH_DUPLICATE_NAME).build().expect_err("two errors").to_string();
     assert!(said.contains("two strategies are named `kops`") && said.contains("lacks a description"), "{said}");
 }
+
+#[test]
+fn an_alias_does_not_hide_a_custom_strategy() {
+    static DRAIN: StrategyEntry = StrategyEntry {
+        entry: &CatalogEntry { name: "drain", about: "Ours.", details: "", settings: &[], sources: &[] },
+        ..NO_OP_STRATEGY
+    };
+    let builder = base_builder().own_strategy(&DRAIN);
+    for builder in [builder.clone(), builder.set("strategy.name=drain")] {
+        assert_eq!(builder.build().unwrap().strategy.name(), "drain");
+    }
+}

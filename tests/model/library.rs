@@ -167,6 +167,33 @@ fn an_error_that_a_test_returns_prints_its_message() {
     assert!(format!("{unknown:?}").ends_with("`pod-delte`; did you mean `pod-delete`?"), "{unknown:?}");
 }
 
+#[test]
+fn a_proof_rejects_an_unknown_invariant_and_takes_an_alias_or_a_custom_one() {
+    let scenario = load("no-prestop", &[]).with_invariant(Invariant::always("mine", |_| true));
+    let only = |name| ProveOptions { laws: Some(vec![name]), ..quick_prove_options() };
+    let error = scenario.prove(&only("no-los")).unwrap_err();
+    assert_eq!(error.to_string(), "unknown invariant `no-los`; did you mean `no-loss`?");
+    assert!(scenario.prove(&only("mine")).is_ok());
+
+    let options = only("time-at-risk");
+    let proof = scenario.prove(&options).unwrap();
+    assert_eq!(proof.verdict, Verdict::Refuted);
+    let certificate = CertificateFile::new(&scenario, &options, &proof);
+    assert!(certificate.verify_with(&scenario.own).unwrap().is_valid());
+}
+
+#[test]
+fn the_builder_and_the_import_take_the_aliases_of_the_command() {
+    let builder = web_scenario().to_builder();
+    let by_alias = builder.clone().strategy("EKS").set("workload.web.preStop=10s").build().unwrap();
+    let by_name = builder.strategy("eks-managed").set("app.web.pre_stop=10s").build().unwrap();
+    assert_eq!(by_alias.hash, by_name.hash);
+
+    let options = ImportOptions { strategy: Some("gke".into()), ..Default::default() };
+    let imported = Scenario::from_manifests(&[WEB_MANIFEST_PATH], &options).unwrap();
+    assert_eq!(imported.strategy.name(), "gke-surge");
+}
+
 #[cfg(feature = "proptest")]
 mod variations {
     use proptest::strategy::{Strategy, ValueTree};

@@ -15,7 +15,8 @@ use clap::{Parser, Subcommand, ValueEnum};
 use rollproof::import::Selector;
 use rollproof::sim::MODEL_VERSION;
 
-use super::{aliases, values};
+use super::values;
+use crate::scenario::aliases;
 pub(crate) use lab::{LabAction, LabArgs, LabStartSubcommandArgs};
 pub(crate) use manifests::ManifestInputArgs;
 pub(crate) use measure::MeasureArgs;

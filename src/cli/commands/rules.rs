@@ -5,7 +5,7 @@ use rollproof::prove::rules::{self, Rule};
 use rollproof::report::safe::wrapped;
 use serde_json::{Value, json};
 
-use crate::cli::aliases::normalize_cli_name;
+use crate::scenario::aliases::normalize_cli_name;
 
 /// Selects a rule in `show` even if a scenario or an invariant has the same name.
 pub(super) const PREFIX: &str = "rule/";

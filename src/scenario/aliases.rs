@@ -1,4 +1,4 @@
-//! Common Kubernetes terms that the command line accepts in place of rollproof's own names.
+//! Common Kubernetes terms that the command line and the library accept in place of rollproof's own names.
 //!
 //! An alias is resolved as soon as it is read, so results, certificates and baselines contain only the real names.
 
@@ -65,14 +65,15 @@ const KEY_ALIASES: &[(&[&str], &str, &[&str])] = &[
     (&["limits"], "horizon", &["time_limit"]),
 ];
 
-pub(super) fn list_category_aliases(name: &str) -> impl Iterator<Item = &'static str> {
+#[cfg(feature = "cli")]
+pub(crate) fn list_category_aliases(name: &str) -> impl Iterator<Item = &'static str> {
     let rows = CLI_NAME_ALIASES.iter().filter(move |(scope, real, _)| *scope == List && *real == name);
     rows.flat_map(|(_, _, aliases)| aliases.iter().copied())
 }
 
 /// Finds the entry of `names` that `term` spells or is an alias of, ignoring case, hyphens, underscores and spaces. A
 /// real name wins over an alias, so an alias never hides a user's own scenario.
-pub(super) fn resolve<'n>(term: &str, names: &[&'n str]) -> Option<&'n str> {
+pub(crate) fn resolve<'n>(term: &str, names: &[&'n str]) -> Option<&'n str> {
     let wanted = normalize_cli_name(term);
     let matches = |name: &&str| normalize_cli_name(name) == wanted;
     let exact = |real: &str| names.iter().copied().find(|name| *name == real);
@@ -82,7 +83,7 @@ pub(super) fn resolve<'n>(term: &str, names: &[&'n str]) -> Option<&'n str> {
 }
 
 /// Replaces the aliases in the path of `PATH` or `PATH=VALUE`, as in `workload.web.preStop=10s`.
-pub(super) fn resolve_key_path(argument: &str) -> String {
+pub(crate) fn resolve_key_path(argument: &str) -> String {
     let (path, value) = argument.split_at(argument.find('=').unwrap_or(argument.len()));
     let mut is_quoted = false;
     let is_separator = |c: char| {
@@ -111,7 +112,7 @@ fn resolve_strategies(list: &str) -> String {
     names.collect_vec().join(",")
 }
 
-pub(super) fn normalize_cli_name(term: &str) -> String {
+pub(crate) fn normalize_cli_name(term: &str) -> String {
     term.replace(['-', '_', ' '], "").to_lowercase()
 }
 
