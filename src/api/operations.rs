@@ -47,7 +47,8 @@ impl Scenario {
     /// Looks for the worst case without faults, as `rollproof run` does, using all CPU cores.
     ///
     /// It makes as many runs as fit into about a second, and at least three. Where the scenario does not say where pods
-    /// run or how long they take to start, some runs put replicas on the same node and start pods slowly.
+    /// run, some runs put replicas on the same node. Some also start imported workloads slowly. A built or hand-written
+    /// workload starts slowly only with `cluster.slow_start = true`.
     ///
     /// ```
     /// use rollproof::{Scenario, Verdict};

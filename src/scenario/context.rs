@@ -24,6 +24,8 @@ pub(super) struct ReadContext<'a> {
     /// The strategy name from `[strategy]`, stored here because the node pools are read before that table.
     pub(super) strategy: Option<String>,
     pub(super) is_kops: bool,
+    /// Whether `cluster.slow_start` applies to workloads that state no `start_up`.
+    pub(super) slows_defaults: bool,
     /// The default graceful node shutdown period, which depends on the tool that created the cluster.
     pub(super) shutdown_grace: Span,
     /// Descriptions of the defaults, such as the load balancer type, that were chosen to match the cluster's cloud

@@ -292,6 +292,7 @@ impl<'a> ReadContext<'a> {
             cloud: ManagedKubernetesCloud::from_scenario_toml(root),
             strategy: cloud::strategy_name(root).map(str::to_owned),
             is_kops: cloud::uses_kops_strategy(root),
+            slows_defaults: false,
             shutdown_grace: Span::ZERO,
             presets: VecSet::new(),
         }

@@ -11,13 +11,16 @@ use super::Scenario;
 use super::assumed::AssumedValueKind;
 use crate::base::{Collect, Span, VecSet};
 use crate::config::printed::printed_value;
-use crate::config::{Key, Reader, Value};
+use crate::config::{Item, Key, Reader, Value};
 use crate::engine::Dist;
 use crate::scenario::settings::key::{Shape, keys, names, optional};
+use crate::scenario::workload::app_records::START_UP;
 use crate::world::ids::AppId;
 use crate::world::spec::{NodeOrder, OperatorPdbPolicy, SLOW_START_UP, slowest};
 
 pub(crate) const SLOW_START_KEY: &str = SLOW_START.name;
+/// The value of `cluster.slow_start` for [`SlowStart::Search`].
+const SEARCH: &str = "search";
 const PACKED: &str = "packed";
 /// The values of `cluster.placement`, and whether each packs the replicas.
 const PLACEMENTS: [(&str, bool); 2] = [("scheduler", false), (PACKED, true)];
@@ -37,10 +40,11 @@ keys! { pub(super) static STRESS_KEYS = [
 fn slow_start_schema() -> Json {
     let about = format!(
         "Whether pods that no PodDisruptionBudget keeps available start slowly: in {SLOW_START_UP} if their start-up \
-         time is assumed, and otherwise {BUSY_NODE_DELAY} late if their `object` has a namespace. A probe that would \
-         restart them limits this. If this is not set, one seed uses false, and a search tries both."
+         time is assumed or not stated, and otherwise {BUSY_NODE_DELAY} late if they have clients and their `object` \
+         has a namespace. A probe that would restart them limits this. `{SEARCH}` is like true, but treats the default \
+         `start_up` as stated. If this is not set, one seed uses false, and a search also tries `{SEARCH}`."
     );
-    json!({ "type": "boolean", "description": about })
+    json!({ "enum": [true, false, SEARCH], "description": about })
 }
 
 fn busy_proxy_schema() -> Json {
@@ -90,11 +94,21 @@ pub(crate) struct Stress {
     /// Node pools and workers are upgraded in reverse order, where the tool does not fix it.
     #[serde(default)]
     pub(crate) reverse_order: bool,
+    /// `slow_start` spares a workload that `cluster.slow_start = true` would slow, so a replay needs
+    /// [`SlowStart::Search`]. It is never set without `slow_start`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) spares_defaults: bool,
 }
 
 impl Stress {
-    pub(crate) const NONE: Stress =
-        Stress { slow_start: false, packed: false, busy_proxy: false, reverse_order: false, shuffle_order: false };
+    pub(crate) const NONE: Stress = Stress {
+        slow_start: false,
+        packed: false,
+        busy_proxy: false,
+        reverse_order: false,
+        shuffle_order: false,
+        spares_defaults: false,
+    };
     pub(crate) const SHUFFLED: Stress = Stress { reverse_order: true, shuffle_order: true, ..Stress::NONE };
 
     pub(crate) fn is_none(&self) -> bool {
@@ -103,8 +117,10 @@ impl Stress {
 
     /// The conditions that both have.
     pub(crate) const fn and(self, other: Stress) -> Stress {
+        let slow_start = self.slow_start && other.slow_start;
         Stress {
-            slow_start: self.slow_start && other.slow_start,
+            slow_start,
+            spares_defaults: slow_start && (self.spares_defaults || other.spares_defaults),
             packed: self.packed && other.packed,
             busy_proxy: self.busy_proxy && other.busy_proxy,
             reverse_order: self.reverse_order && other.reverse_order,
@@ -141,9 +157,13 @@ impl Stress {
         }
     }
 
+    const fn slow_start_mode(self) -> SlowStart {
+        if self.spares_defaults { SlowStart::Search } else { SlowStart::On }
+    }
+
     fn entries(self) -> impl Iterator<Item = (&'static str, Value)> {
         let packed = self.packed.then(|| (PLACEMENT.name, PACKED.into()));
-        let slow = self.slow_start.then(|| (SLOW_START.name, true.into()));
+        let slow = self.slow_start.then(|| (SLOW_START.name, self.slow_start_mode().value()));
         let busy = self.busy_proxy.then(|| (BUSY_PROXY.name, true.into()));
         let order_key = if self.shuffle_order { SHUFFLE_ORDER.name } else { REVERSE_ORDER.name };
         let order = self.reverse_order.then(|| (order_key, true.into()));
@@ -151,11 +171,38 @@ impl Stress {
     }
 }
 
+/// The values of `cluster.slow_start`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SlowStart {
+    Off,
+    /// Slows the workloads that a search slows.
+    Search,
+    /// Also slows the unprotected workloads that state no `start_up`.
+    On,
+}
+
+impl SlowStart {
+    fn read(item: &Item<'_>) -> Option<SlowStart> {
+        if item.is_keyword(SEARCH) {
+            return Some(SlowStart::Search);
+        }
+        Some(if item.bool()? { SlowStart::On } else { SlowStart::Off })
+    }
+
+    fn value(self) -> Value {
+        match self {
+            SlowStart::Off => false.into(),
+            SlowStart::Search => SEARCH.into(),
+            SlowStart::On => true.into(),
+        }
+    }
+}
+
 /// The keys as a scenario states them. `None` leaves one open.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StatedStress {
     packed: Option<bool>,
-    slow_start: Option<bool>,
+    slow_start: Option<SlowStart>,
     busy_proxy: Option<bool>,
     reverse_order: Option<bool>,
     shuffle_order: Option<bool>,
@@ -165,23 +212,29 @@ impl StatedStress {
     pub(super) fn read(cluster: &mut Reader<'_>) -> StatedStress {
         StatedStress {
             packed: cluster.get(PLACEMENT).choice(&PLACEMENTS),
-            slow_start: cluster.get(SLOW_START).bool(),
+            slow_start: SlowStart::read(&cluster.get(SLOW_START)),
             busy_proxy: cluster.get(BUSY_PROXY).bool(),
             reverse_order: cluster.get(REVERSE_ORDER).bool(),
             shuffle_order: cluster.get(SHUFFLE_ORDER).bool(),
         }
     }
 
+    /// Whether leaving out a workload's `start_up` differs from stating its default.
+    pub(super) fn slows_defaults(self) -> bool {
+        self.slow_start == Some(SlowStart::On)
+    }
+
     pub(super) fn toml_lines(self) -> impl Iterator<Item = String> {
         let placement = PLACEMENTS.iter().find(|(_, packed)| Some(*packed) == self.packed);
         let placement = placement.map(|(name, _)| format!("{} = \"{name}\"", PLACEMENT.name));
+        let slow_start = self.slow_start.map(|mode| format!("{} = {}", SLOW_START.name, printed_value(&mode.value())));
         let flags = [
-            (SLOW_START.name, self.slow_start),
             (BUSY_PROXY.name, self.busy_proxy),
             (REVERSE_ORDER.name, self.reverse_order),
             (SHUFFLE_ORDER.name, self.shuffle_order),
         ];
-        placement.into_iter().chain(flags.into_iter().filter_map(|(key, flag)| Some(format!("{key} = {}", flag?))))
+        let flags = flags.into_iter().filter_map(|(key, flag)| Some(format!("{key} = {}", flag?)));
+        placement.into_iter().chain(slow_start).chain(flags)
     }
 }
 
@@ -190,9 +243,11 @@ impl Scenario {
     pub(crate) fn open_stress(&self) -> Stress {
         let is_order_stated = self.stress.reverse_order.is_some() || self.stress.shuffle_order == Some(true);
         let is_order_open = !is_order_stated && self.may_depend_on_order();
+        let slow_start = self.stress.slow_start.is_none() && !self.slow_starters().is_empty();
         Stress {
             packed: self.stress.packed.is_none() && self.spec.apps.ids().any(|app| self.can_pack(app)),
-            slow_start: self.stress.slow_start.is_none() && !self.slow_starters().is_empty(),
+            slow_start,
+            spares_defaults: slow_start && !self.default_starters().is_empty(),
             busy_proxy: self.stress.busy_proxy.is_none() && self.spec.groups.iter().any(|it| self.stops_soon(it.app)),
             reverse_order: is_order_open,
             shuffle_order: is_order_open && self.stress.shuffle_order.is_none(),
@@ -223,7 +278,7 @@ impl Scenario {
         scenario.stress.packed = scenario.stress.packed.or(stress.packed.then_some(true));
         scenario.apply_placement();
         if stress.slow_start && scenario.stress.slow_start.is_none() {
-            scenario.stress.slow_start = Some(true);
+            scenario.stress.slow_start = Some(stress.slow_start_mode());
             scenario.apply_slow_start();
         }
         scenario.stress.busy_proxy = scenario.stress.busy_proxy.or(stress.busy_proxy.then_some(true));
@@ -257,11 +312,14 @@ impl Scenario {
     }
 
     fn apply_slow_start(&mut self) {
-        let assumed = self.assumed_start_ups();
+        let mut unknown = self.assumed_start_ups();
+        if self.stress.slows_defaults() {
+            unknown.extend(self.default_starters());
+        }
         for app in self.slowed() {
             let spec = &mut Arc::make_mut(&mut self.spec).apps[app];
             let usual = slowest(&spec.start_up);
-            let least = if assumed.contains(&app) { SLOW_START_UP } else { Span::ZERO };
+            let least = if unknown.contains(&app) { SLOW_START_UP } else { Span::ZERO };
             spec.start_up = Dist::Fixed(spec.within_probe_limit(least.max(usual + BUSY_NODE_DELAY)).max(usual));
         }
     }
@@ -287,7 +345,14 @@ impl Scenario {
 
     /// The workloads that start slowly because of `cluster.slow_start`.
     pub(crate) fn slowed(&self) -> Vec<AppId> {
-        if self.stress.slow_start == Some(true) { self.slow_starters() } else { Vec::new() }
+        match self.stress.slow_start {
+            None | Some(SlowStart::Off) => Vec::new(),
+            Some(SlowStart::Search) => self.slow_starters(),
+            Some(SlowStart::On) => {
+                let apps = self.slow_starters().into_iter().chain(self.default_starters()).collect_set();
+                apps.into_iter().collect_vec()
+            }
+        }
     }
 
     pub(crate) fn can_pack(&self, app: AppId) -> bool {
@@ -318,6 +383,17 @@ impl Scenario {
         let assumed = self.assumed.iter().filter(|assumed| assumed.topic == AssumedValueKind::StartUp);
         let names = assumed.flat_map(|assumed| &assumed.applies_to).collect_set();
         self.spec.apps.ids().filter(|app| names.contains(&self.spec.apps[*app].name)).collect_set()
+    }
+
+    /// The [unprotected](Self::unprotected) workloads whose start-up time is neither stated nor assumed.
+    fn default_starters(&self) -> Vec<AppId> {
+        let tables = self.table.child_table("app").into_iter().flat_map(|apps| &apps.entries);
+        let unstated = tables.filter(|(_, app)| app.as_table().is_some_and(|keys| keys.get(START_UP.key).is_none()));
+        let names = unstated.map(|(key, _)| &key.name).collect_set();
+        let assumed = self.assumed_start_ups();
+        let mut apps = self.unprotected();
+        apps.retain(|app| names.contains(&self.spec.apps[*app].name) && !assumed.contains(app));
+        apps
     }
 
     /// The [unprotected](Self::unprotected) workloads whose start-up time is assumed, or that have clients and come

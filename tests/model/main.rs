@@ -58,6 +58,7 @@ mod sanity;
 mod scheduling;
 mod services;
 mod shipped;
+mod slow_start;
 mod strategies;
 mod sweep;
 mod terraform;

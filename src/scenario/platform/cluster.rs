@@ -78,6 +78,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     let quota = cloud.optional(pool_records::QUOTA);
     let allows_pending = cluster.flag(cluster_keys::ALLOW_PENDING_PODS);
     let stress = StatedStress::read(&mut cluster);
+    ctx.slows_defaults = stress.slows_defaults();
     let pending = allows_pending.then(|| format!("{} = true", cluster_keys::ALLOW_PENDING_PODS.name));
     let lines = pending.into_iter().chain(stress.toml_lines()).collect_vec();
     if !lines.is_empty() {

@@ -104,7 +104,7 @@ fn read_workload_table<'a>(
 ) -> ParsedWorkload<'a> {
     let header = format!("app.{}", printed_key(&key.name));
     let fields = TableValues::read(&WORKLOAD_TABLE, &mut reader);
-    ctx.resolved_toml.write_table(&format!("[{header}]"), &fields.to_toml_lines());
+    write_resolved(ctx, &header, &fields);
     let pods = ParsedPodPlacement::read(&mut reader);
     ctx.resolved_toml.write_lines(&pods.toml_lines);
     let role = super::role::read_workload_role(ctx, &mut reader);
@@ -162,6 +162,15 @@ fn read_workload_table<'a>(
         place: key.place,
         hpa_metrics_provider: metrics,
     }
+}
+
+/// Writes a workload's own keys. Omits the default `start_up` if stating it would turn off `cluster.slow_start`.
+fn write_resolved(ctx: &mut ReadContext<'_>, header: &str, fields: &TableValues) {
+    let mut lines = fields.to_toml_lines();
+    if ctx.slows_defaults && fields.location_if_set(keys::START_UP.key).is_none() {
+        lines.retain(|line| line.split(' ').next() != Some(keys::START_UP.key));
+    }
+    ctx.resolved_toml.write_table(&format!("[{header}]"), &lines);
 }
 
 /// Resolves the node pools in a workload's `pool` key, sorted so that their written order does not matter.
