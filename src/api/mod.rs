@@ -28,8 +28,6 @@ pub mod cases;
 #[cfg(feature = "proptest")]
 mod check;
 mod load;
-#[cfg(feature = "proptest")]
-mod minimize;
 mod operations;
 mod parts;
 mod regressions;

@@ -16,7 +16,7 @@ use super::{Extensions, Limits, assumed, runbook, wrong_file_type};
 use crate::base::{Collect, IdVec, Ratio, Span, VecMap, debug_as_display};
 use crate::config::{
     Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Key, Origin, Override, Severity, SourceId, Sources,
-    Table, Value, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
+    Table, Value, code, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
 };
 use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
@@ -226,6 +226,9 @@ impl fmt::Display for Warnings {
 pub struct ScenarioError {
     sources: Sources,
     problems: Diagnostics,
+    /// Whether one of the problems is an unknown strategy or fault kind.
+    #[cfg_attr(not(feature = "proptest"), allow(dead_code))]
+    pub(crate) has_unknown_kind: bool,
 }
 
 debug_as_display!(ScenarioError);
@@ -248,6 +251,7 @@ impl ScenarioError {
         ScenarioError {
             problems: wrong_file_type::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems),
             sources,
+            has_unknown_kind: false,
         }
     }
 
@@ -257,8 +261,18 @@ impl ScenarioError {
         problems.drop_followers(root);
         problems.retain(|problem| problem.severity == Severity::Error);
         problems.reword(key_hints::add_kubernetes_key_hint);
-        ScenarioError::new(sources, problems)
+        let has_unknown_kind = has_unknown_kind(root, &problems);
+        ScenarioError { has_unknown_kind, ..ScenarioError::new(sources, problems) }
     }
+}
+
+/// Whether a problem rejects the name of a strategy or the kind of a fault.
+fn has_unknown_kind(root: &Table, problems: &Diagnostics) -> bool {
+    let upgraded = root.tables_in_array("node_pool").chain([root]);
+    let strategies = upgraded.filter_map(|table| table.child_table("strategy")?.get("name"));
+    let faults = root.tables_in_array("fault").filter_map(|fault| fault.get("kind"));
+    let places = strategies.chain(faults).map(|name| name.place).collect_vec();
+    problems.sorted().iter().any(|problem| problem.code == code::UNKNOWN_CHOICE && places.contains(&problem.place))
 }
 
 impl fmt::Display for ScenarioError {
@@ -427,7 +441,7 @@ pub(super) fn build_validated(
     custom_catalog: &Extensions,
 ) -> Result<Scenario, ScenarioError> {
     if super::checks::has_too_many_workloads(&root, &problems) {
-        return Err(ScenarioError { sources, problems });
+        return Err(ScenarioError { sources, problems, has_unknown_kind: false });
     }
     assumed::drop_overridden(&mut root, Some(file));
     custom_catalog.check_definitions(&problems);
@@ -447,7 +461,7 @@ pub(super) fn build_validated(
 pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scenario, ScenarioError> {
     let (sources, problems) = (Sources::new(), Diagnostics::new());
     if super::checks::has_too_many_workloads(&root, &problems) {
-        return Err(ScenarioError { sources, problems });
+        return Err(ScenarioError { sources, problems, has_unknown_kind: false });
     }
     presets::expand_preset_shorthands(&mut root);
     assumed::drop_overridden(&mut root, None);
@@ -455,7 +469,7 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
     let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, None, &problems);
     runbook::load_runbook(&mut parsed_parts, own, None, &problems);
     if problems.has_errors() {
-        return Err(ScenarioError { sources, problems });
+        return Err(ScenarioError { sources, problems, has_unknown_kind: false });
     }
     Ok(build_scenario(parsed_parts, root, own, Warnings { sources, problems: problems.sorted() }))
 }

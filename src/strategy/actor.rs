@@ -9,9 +9,11 @@ pub use super::wait::{Poll, SubtaskWakeups, WaitReason, Wakeups};
 use crate::base::Span;
 use crate::world::messages::{CommandResponse, ReportedState};
 
-/// An upgrade tool, operator or controller that acts on the cluster from outside. Its state must be cloneable.
+/// An upgrade tool or other automation that acts on the cluster from outside. Its state must be cloneable.
 ///
-/// You can implement your own. This example drains and reboots the workers one at a time. [`ActorTurn`] assigns IDs to
+/// Your own actor can run only as the upgrade strategy, so it cannot model an operator beside another tool.
+///
+/// This example drains and reboots the workers one at a time. [`ActorTurn`] assigns IDs to
 /// its commands and collects its wake-up conditions, and [`Drain`] drains as kubectl does:
 ///
 /// ```

@@ -50,6 +50,8 @@ mod pool_strategies;
 mod probes;
 mod progress;
 mod properties;
+#[cfg(feature = "proptest")]
+mod property_tests;
 mod public_case_catalog;
 mod public_cases;
 mod risks;

@@ -3,6 +3,8 @@
 //!
 //! Every generated or shrunk case goes through the normal scenario parser, so it is always valid.
 
+pub(super) mod valid;
+
 use std::fmt;
 
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
@@ -11,6 +13,7 @@ use proptest::strategy::{BoxedStrategy, Union};
 use super::ScenarioBuilder;
 use super::parts::{App, Fault, Pool, Traffic};
 use crate::base::Collect;
+use crate::scenario::stress::Stress;
 use crate::scenario::{self, Scenario, ScenarioError, document};
 use crate::sim::{Outcome, RunError};
 
@@ -205,8 +208,14 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
     }
 }
 
-/// Generates test cases from these builders. Builders that give an invalid scenario are discarded, both when generating
-/// and when shrinking.
+/// Generates test cases from these builders.
+///
+/// Each case has a seed, and may have the conditions that [`Scenario::search`] would try for its scenario: packed
+/// replicas, slow starts, a busy kube-proxy or another order of the nodes. They are keys of `[cluster]`, so a saved
+/// case has them, and a builder that sets such a key keeps its value. They shrink towards none.
+///
+/// An unknown strategy or fault kind fails the test. Other invalid scenarios are discarded, and a
+/// [`Search`](crate::Search) prints how many and why.
 ///
 /// ```
 /// use proptest::strategy::Strategy;
@@ -223,8 +232,19 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
 /// # Ok::<(), rollproof::results::PropertyTestError>(())
 /// ```
 pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> BoxedStrategy<Case> {
-    let built = |(builder, seed): (ScenarioBuilder, u64)| Some(Case { scenario: builder.build().ok()?, seed });
-    (builders, seeds()).prop_filter_map("the test case generator produced an invalid scenario", built).boxed()
+    valid::ValidCases((builders, seeds(), conditions()).boxed()).boxed()
+}
+
+/// Generates the unfavorable conditions of a search, in any combination.
+fn conditions() -> impl Strategy<Value = Stress> {
+    let reversed = Stress { reverse_order: true, ..Stress::NONE };
+    let orders = prop_oneof![Just(Stress::NONE), Just(reversed), Just(Stress::SHUFFLED)];
+    (orders, any::<[bool; 3]>()).prop_map(|(order, [busy_proxy, slow_start, packed])| Stress {
+        busy_proxy,
+        slow_start,
+        packed,
+        ..order
+    })
 }
 
 /// Like `cases`, but with up to `most` injected faults. The list of faults shrinks towards empty.

@@ -1,0 +1,261 @@
+//! Property testing of scenarios: generates cases until one fails, shrinks it, and writes it to a replayable file.
+
+mod minimize;
+mod panics;
+mod runner;
+mod saved;
+
+use std::fmt;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+use proptest::prelude::Strategy;
+use proptest::test_runner::TestCaseError;
+
+use self::runner::{Failure, Property, Runner, Stop};
+use self::saved::Origin;
+use super::cases::Case;
+use crate::base::debug_as_display;
+use crate::config::escape::shell_quote;
+
+const DEFAULT_CASES: u32 = 256;
+
+/// Checks a property against generated scenarios. The search is deterministic: it generates the same cases on any
+/// machine.
+///
+/// ```
+/// use proptest::test_runner::TestCaseError;
+/// use rollproof::{Search, cases::cases};
+///
+/// let search = Search::new("nobody-loses").cases(100).folder(std::env::temp_dir()).fewest_keys();
+/// let result = search.find(&cases(), |case| match case.run()?.requests.lost {
+///     0 => Ok(()),
+///     lost => Err(TestCaseError::fail(format!("{lost} requests are lost"))),
+/// });
+/// let found = result.expect_err("some plan loses requests").found().expect("a case was drawn");
+/// assert!(found.command().starts_with("rollproof run "), "{found}");
+/// ```
+#[derive(Clone, Debug)]
+pub struct Search {
+    name: String,
+    case_count: u32,
+    folder: PathBuf,
+    removes_unneeded_keys: bool,
+    replays_failures: bool,
+}
+
+/// The reason that a property test did not pass.
+#[derive(Clone, thiserror::Error)]
+pub enum PropertyTestError {
+    /// A generated case violates the property.
+    #[error(transparent)]
+    Fails(Box<FailingCase>),
+    /// The generator names an unknown strategy or fault kind, or too many cases were rejected. Holds the reason.
+    #[error("could not generate enough test cases: {0}")]
+    Undrawn(String),
+}
+
+debug_as_display!(PropertyTestError);
+
+impl PropertyTestError {
+    /// Returns the failing case, if there is one.
+    pub fn found(self) -> Option<Box<FailingCase>> {
+        match self {
+            PropertyTestError::Fails(found) => Some(found),
+            PropertyTestError::Undrawn(_) => None,
+        }
+    }
+}
+
+/// A test case that violates the property, after shrinking.
+#[derive(Clone)]
+pub struct FailingCase {
+    /// The property's name.
+    pub name: String,
+    /// The shrunk scenario and seed.
+    pub case: Case,
+    /// The message with which the property fails or panics on `case`.
+    pub why: String,
+    /// The number of cases generated, up to and including the first failing one.
+    pub drawn: u32,
+    /// The path of the saved scenario file, or the reason that it could not be written.
+    pub file: Result<PathBuf, String>,
+}
+
+debug_as_display!(FailingCase);
+
+impl FailingCase {
+    /// Returns the `rollproof run` command that reproduces the failure.
+    pub fn command(&self) -> String {
+        let file = self.file.as_ref().map_or("SCENARIO".to_owned(), |file| shell_quote(&file.to_string_lossy()));
+        format!("rollproof run {file} --seed {}", self.case.seed)
+    }
+}
+
+impl std::error::Error for FailingCase {}
+
+impl fmt::Display for FailingCase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "property {} failed on test case {}: {}", self.name, self.drawn, self.why)?;
+        if let Err(why) = &self.file {
+            writeln!(f, "could not write the failing scenario to a file: {why}")?;
+        }
+        if !self.case.scenario.own.invariants().is_empty() {
+            writeln!(f, "note: the file lacks the Rust invariants; add them with `Scenario::with_invariant`")?;
+        }
+        if self.case.scenario.own.names().next().is_some() {
+            writeln!(f, "note: only `Scenario::from_toml_with` can load a custom strategy or fault kind")?;
+        }
+        writeln!(f, "reproduce: {}\n\n{}", self.command(), self.case.toml())
+    }
+}
+
+impl Search {
+    /// Creates a search of 256 cases. `name` names the property and is the file stem of any counterexample.
+    pub fn new(name: &str) -> Search {
+        Search {
+            name: name.to_owned(),
+            case_count: DEFAULT_CASES,
+            folder: std::env::temp_dir(),
+            removes_unneeded_keys: false,
+            replays_failures: false,
+        }
+    }
+    /// The search of `check!`. Its name includes the test's modules, so that tests of the same name do not share files.
+    #[doc(hidden)]
+    pub fn for_test(module_path: &str, function: &str) -> Search {
+        let parts: Vec<&str> = module_path.split("::").skip(1).chain([function]).collect();
+        Search::new(&parts.join(".")).replay_failures()
+    }
+    /// Sets the number of cases to test.
+    pub fn cases(self, cases: u32) -> Search {
+        Search { case_count: cases, ..self }
+    }
+    /// Sets the directory for counterexample files. The default is the system's temporary directory.
+    pub fn folder(self, folder: impl AsRef<Path>) -> Search {
+        Search { folder: folder.as_ref().to_owned(), ..self }
+    }
+    /// First tests the failures that earlier searches saved in the folder's `NAME.seeds`, as `check!` does.
+    ///
+    /// They are generated again, so they have the generator's custom invariants and strategies, and pass once its
+    /// scenario is fixed. They are tested in addition to the number of [`cases`](Self::cases).
+    pub fn replay_failures(self) -> Search {
+        Search { replays_failures: true, ..self }
+    }
+    /// Minimizes a counterexample further by removing keys, including those that the generator always sets.
+    ///
+    /// A key is removed only if the run keeps its violated invariants and the causes of its findings, and the property
+    /// fails with the same message apart from numbers. Imported scenarios keep all their keys.
+    pub fn fewest_keys(self) -> Search {
+        Search { removes_unneeded_keys: true, ..self }
+    }
+
+    /// Tests the property on generated cases and, if all pass, returns how many were generated. A panic of the
+    /// property is a failure. If invalid scenarios were discarded, a warning on standard error says how many and why.
+    ///
+    /// # Errors
+    /// Returns the first failing case, shrunk and written to a file. Also fails if the generator or the property
+    /// rejects too many cases, or if the generator names an unknown strategy or fault kind.
+    pub fn find(
+        &self,
+        cases: &impl Strategy<Value = Case>,
+        property: impl Fn(&Case) -> Result<(), TestCaseError>,
+    ) -> Result<u32, PropertyTestError> {
+        let property = Property(&property);
+        let saved = if self.replays_failures { self.saved_failures() } else { Vec::new() };
+        let mut runner = Runner::new(cases, property, self.case_count);
+        let failure = match runner.run(&saved) {
+            Ok(()) => None,
+            Err(Stop::Failed(failure)) => Some(*failure),
+            Err(Stop::Aborted(mut why)) => {
+                if !runner.discards.is_empty() {
+                    why += &format!("\n{}", runner.discards);
+                }
+                return Err(PropertyTestError::Undrawn(why));
+            }
+        };
+        if !runner.discards.is_empty() {
+            self.warn(&runner.discards.to_string());
+        }
+        let Some(mut failure) = failure else { return Ok(runner.drawn) };
+        if self.removes_unneeded_keys {
+            minimize::remove_keys(&mut failure, property);
+        }
+        let file = self.save(&failure);
+        let Failure { case, why, .. } = failure;
+        let failing_case = FailingCase { name: self.name.clone(), case, why, drawn: runner.drawn, file };
+        Err(PropertyTestError::Fails(Box::new(failing_case)))
+    }
+
+    fn seeds_file(&self) -> PathBuf {
+        self.folder.join(format!("{}.seeds", self.name))
+    }
+
+    fn saved_failures(&self) -> Vec<Origin> {
+        let mut origins = Vec::new();
+        for entry in saved::read(&self.seeds_file()) {
+            match entry {
+                Ok(origin) => origins.push(origin),
+                Err(why) => self.warn(&format!("cannot replay a saved failure: {why}")),
+            }
+        }
+        origins
+    }
+
+    fn save(&self, failure: &Failure) -> Result<PathBuf, String> {
+        let file = self.folder.join(format!("{}.toml", self.name));
+        let head = format!(
+            "# Property {} fails on this scenario. Reproduce it with `rollproof run` and --seed {}.\n\n",
+            self.name, failure.case.seed
+        );
+        saved::write(&file, &(head + &failure.case.toml()))?;
+        if let Err(why) = saved::add(&self.seeds_file(), &failure.origin) {
+            self.warn(&format!("cannot save its failure for a replay: {why}"));
+        }
+        Ok(file)
+    }
+
+    /// Unlike the output of `eprintln!`, this is also shown for a test that passes.
+    fn warn(&self, message: &str) {
+        let _ = writeln!(std::io::stderr(), "warning: property {} {message}", self.name);
+    }
+}
+
+/// Defines a test that checks a property against generated cases.
+///
+/// The body fails through `?`, `return Err(...)`, proptest's `prop_assert!` or a panic. The failing case shrinks within
+/// the generator, and the test prints its failure, the path of its scenario and the command that replays it. Later runs
+/// of the test [try saved failures first](crate::Search::replay_failures).
+///
+/// ```
+/// use rollproof::{cases, results::UpgradeResult};
+///
+/// rollproof::check! {
+///     fn no_plan_comes_to_its_horizon(case in cases::cases()) {
+///         let outcome = case.run()?;
+///         proptest::prop_assert_ne!(outcome.upgrade.result, UpgradeResult::Horizon);
+///     }
+/// }
+/// # fn main() {}
+/// ```
+#[macro_export]
+macro_rules! check {
+    ($(#[$meta:meta])* fn $name:ident($case:ident in $cases:expr) $body:block) => {
+        $(#[$meta])*
+        #[test]
+        fn $name() {
+            let search = $crate::Search::for_test(module_path!(), stringify!($name));
+            let search = match option_env!("CARGO_TARGET_TMPDIR") {
+                Some(folder) => search.folder(folder),
+                None => search,
+            };
+            let searched = search.find(&$cases, |$case| {
+                $body
+                Ok(())
+            });
+            if let Err(error) = searched {
+                panic!("{error}");
+            }
+        }
+    };
+}

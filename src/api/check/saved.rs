@@ -1,0 +1,97 @@
+//! The files of a failed property.
+//!
+//! A failure is replayed by generating it again, not from its scenario file. It thus has the generator's custom
+//! invariants and strategies, and any fix that the user has made since.
+
+use std::io::ErrorKind;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{fmt, fs};
+
+use crate::base::Collect;
+
+const HEADER: &str =
+    "# Failures of a rollproof property, newest first: the generator's seed and the shrinking steps.\n";
+const SIMPLIFY: char = 's';
+const COMPLICATE: char = 'c';
+
+/// The seed of proptest's ChaCha generator.
+pub(super) type Seed = [u8; 32];
+
+/// A step of proptest's shrinking.
+#[derive(Clone, Copy)]
+pub(super) enum Step {
+    Simplify,
+    Complicate,
+}
+
+/// How to get one case from a generator.
+#[derive(Clone)]
+pub(super) struct Origin {
+    pub(super) seed: Seed,
+    pub(super) steps: Vec<Step>,
+}
+
+impl Origin {
+    pub(super) const fn unshrunk(seed: Seed) -> Origin {
+        Origin { seed, steps: Vec::new() }
+    }
+
+    fn parse(line: &str) -> Option<Origin> {
+        let (hex, letters) = line.split_once(':')?;
+        let seed = blake3::Hash::from_hex(hex).ok()?;
+        let steps = letters.chars().map(|letter| match letter {
+            SIMPLIFY => Some(Step::Simplify),
+            COMPLICATE => Some(Step::Complicate),
+            _ => None,
+        });
+        Some(Origin { seed: seed.into(), steps: steps.collect::<Option<_>>()? })
+    }
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let letters = self.steps.iter().map(|step| match step {
+            Step::Simplify => SIMPLIFY,
+            Step::Complicate => COMPLICATE,
+        });
+        write!(f, "{}:{}", blake3::Hash::from(self.seed), letters.collect::<String>())
+    }
+}
+
+/// Reads the saved failures. A missing file has none, and a line that cannot be used gives an error in its place.
+pub(super) fn read(file: &Path) -> Vec<Result<Origin, String>> {
+    let text = match fs::read_to_string(file) {
+        Ok(text) => text,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Vec::new(),
+        Err(error) => return vec![Err(format!("{}: {error}", file.display()))],
+    };
+    let lines = text.lines().map(str::trim).zip(1_usize..);
+    let entries = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#'));
+    entries
+        .map(|(line, number)| Origin::parse(line).ok_or_else(|| format!("{}:{number} is damaged", file.display())))
+        .collect_vec()
+}
+
+/// Saves a failure, in place of an earlier one with the same seed.
+pub(super) fn add(file: &Path, origin: &Origin) -> Result<(), String> {
+    let mut text = format!("{HEADER}{origin}\n");
+    for earlier in read(file).iter().flatten().filter(|earlier| earlier.seed != origin.seed) {
+        text += &format!("{earlier}\n");
+    }
+    write(file, &text)
+}
+
+/// Replaces `file` atomically, and creates its directory if necessary.
+pub(super) fn write(file: &Path, text: &str) -> Result<(), String> {
+    static WRITES: AtomicU64 = AtomicU64::new(0);
+    let number = WRITES.fetch_add(1, Ordering::Relaxed);
+    let partial = file.with_file_name(format!(".rollproof-{}-{number}.tmp", std::process::id()));
+    let created = file.parent().map_or(Ok(()), fs::create_dir_all);
+    let written = created.and_then(|()| fs::write(&partial, text));
+    if let Err(error) = written.and_then(|()| fs::rename(&partial, file)) {
+        let _ = fs::remove_file(&partial);
+        return Err(format!("{}: {error}", file.display()));
+    }
+    Ok(())
+}

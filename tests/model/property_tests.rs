@@ -1,0 +1,298 @@
+//! Tests `Search` and `check!`: generated cases, shrinking, panics and saved failures.
+
+use std::cell::RefCell;
+use std::process::Command;
+
+use proptest::prelude::*;
+use proptest::test_runner::TestCaseResult;
+use rollproof::cases::{Case, cases_of};
+use rollproof::results::{FailingCase, UpgradeResult};
+use rollproof::{App, Fault, Invariant, Pool, Scenario, ScenarioBuilder, Search, Traffic};
+use tempfile::TempDir;
+
+use crate::{CABLE, ROLL};
+
+type Property = fn(&Case) -> TestCaseResult;
+
+fn web(replicas: u32) -> ScenarioBuilder {
+    let users = Traffic::new("users").from("pool:clients").rps(20);
+    let web = App::new("web").replicas(replicas).pre_stop("10s").readiness("2s", 2).on_sigterm("drain");
+    Scenario::builder("team")
+        .version("1.35.4", "1.36.2")
+        .pool(Pool::new("workers", 2))
+        .pool(Pool::new("clients", 1).for_clients())
+        .app(web.max_unavailable(1).traffic(users))
+        .strategy("gke-surge")
+}
+
+fn at_least(pods: u32) -> Invariant {
+    Invariant::always("enough pods", move |state| state.ready("web") >= Some(pods))
+}
+
+fn replicas(case: &Case) -> u32 {
+    case.scenario.spec.apps.iter().map(|app| app.replicas).sum()
+}
+
+fn search() -> (TempDir, Search) {
+    let folder = TempDir::new().expect("a temporary directory");
+    let search = Search::new("test").cases(20).folder(folder.path());
+    (folder, search)
+}
+
+fn failure(search: &Search, cases: &impl Strategy<Value = Case>, property: Property) -> Box<FailingCase> {
+    let error = search.find(cases, property).expect_err("the property fails");
+    error.clone().found().unwrap_or_else(|| panic!("{error}"))
+}
+
+fn saved_case(found: &FailingCase) -> Case {
+    let file = found.file.as_ref().expect("the case is saved");
+    let text = std::fs::read_to_string(file).expect("the file exists");
+    let scenario = Scenario::from_toml_with(&text, &found.case.scenario.own).expect("the file is valid");
+    // Like the generated scenario, the rebuilt one has no file for its findings to point at.
+    Case { scenario: scenario.to_builder().build().expect("the file is valid"), seed: found.case.seed }
+}
+
+fn holds(case: &Case) -> TestCaseResult {
+    Ok(case.run()?.ensure_holds()?)
+}
+
+fn has_few_replicas(case: &Case) -> TestCaseResult {
+    assert!(replicas(case) < 7, "{} replicas", replicas(case));
+    Ok(())
+}
+
+/// Each flaw with a property that it breaks, and text that the failure must contain.
+fn failing_properties() -> [(ScenarioBuilder, Property, &'static str); 20] {
+    let no_hook = web(2).set("app.web.pre_stop=0s");
+    let blocked = web(2).set("app.web.pdb={min_available=2}");
+    let fault = |kind| Fault::new(kind).target("host-of:web-0").at("30s");
+    [
+        (blocked.clone(), holds, "budget"),
+        (no_hook.clone(), holds, "preStop"),
+        (web(1).set("app.web.start_up=30s"), holds, "replica"),
+        (web(2).strategy("masters-parallel"), holds, "etcd-quorum"),
+        (web(2).set("objective.max_duration=1m"), holds, "duration"),
+        (web(2).set("limits.horizon=2m"), holds, "UNDECIDED"),
+        (web(2).strategy("in-place-no-drain"), holds, "no-loss"),
+        (web(2).fault(fault("node-power-off")), holds, "no-loss"),
+        (web(2).own_fault(&CABLE).fault(fault("pulled-cable")), holds, "no-loss"),
+        (web(2).own_strategy(&ROLL).invariant(at_least(2)), holds, "enough pods"),
+        (web(3).set("app.web.pdb.max_unavailable=2").invariant(at_least(2)), holds, "enough pods"),
+        (web(2).invariant(Invariant::eventually("grows", |state| state.ready("web") > Some(5))), holds, "grows"),
+        (web(2).invariant(Invariant::always("panics", |_| panic!("in a condition"))), holds, "in a condition"),
+        (no_hook.clone(), |case| Ok(case.scenario.search_runs(1)?.ensure_holds()?), "preStop"),
+        (web(2), |case| Ok(case.with(&["app.web.grace=soon"]).map(drop)?), "soon"),
+        (web(7), has_few_replicas, "7 replicas"),
+        (web(2), |case| Err(TestCaseError::fail(format!("took {} s", case.run()?.upgrade.seconds))), "took"),
+        (web(2), keeps_two_pods, "min_ready"),
+        (no_hook, loses_nothing, "left == right"),
+        (blocked.strategy("kubeadm"), completes, "Completed"),
+    ]
+}
+
+fn keeps_two_pods(case: &Case) -> TestCaseResult {
+    prop_assert!(case.run()?.pods.min_ready["web"] >= 2);
+    Ok(())
+}
+
+fn loses_nothing(case: &Case) -> TestCaseResult {
+    assert_eq!(case.run()?.requests.lost, 0);
+    Ok(())
+}
+
+fn completes(case: &Case) -> TestCaseResult {
+    prop_assert_eq!(case.run()?.upgrade.result, UpgradeResult::Completed);
+    Ok(())
+}
+
+/// The message with which `property` fails, without the help of a search.
+fn message(property: Property, case: &Case) -> String {
+    match std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| property(case))) {
+        Ok(Err(TestCaseError::Fail(why))) => why.to_string(),
+        Ok(result) => panic!("{result:?} for {case:?}"),
+        Err(payload) => match payload.downcast_ref::<&str>() {
+            Some(text) => (*text).to_owned(),
+            None => *payload.downcast().expect("the panic has a message"),
+        },
+    }
+}
+
+fn causes(case: &Case) -> Vec<&'static str> {
+    let run = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| case.run().ok()));
+    let Ok(Some(outcome)) = run else { return Vec::new() };
+    outcome.findings.iter().map(|finding| finding.cause).collect()
+}
+
+#[test]
+fn the_saved_case_fails_for_the_reason_that_was_printed() {
+    let (_folder, search) = search();
+    for (builder, property, expected) in failing_properties() {
+        let sizes = (2..5_u32).prop_map(move |count| builder.clone().set(&format!("node_pool.workers.count={count}")));
+        let shrunk = failure(&search, &cases_of(sizes), property);
+        assert_replays(&shrunk, property, expected);
+        assert!(shrunk.case.toml().contains("on_sigterm"), "the generator always sets it: {shrunk}");
+
+        let minimal = failure(&search.clone().fewest_keys(), &Just(shrunk.case.clone()), property);
+        assert_replays(&minimal, property, expected);
+        assert_eq!(causes(&minimal.case), causes(&shrunk.case), "{minimal}");
+        assert!(minimal.case.toml().len() < shrunk.case.toml().len(), "{minimal}");
+    }
+}
+
+fn assert_replays(found: &FailingCase, property: Property, expected: &str) {
+    let again = message(property, &saved_case(found));
+    assert!(again.contains(expected), "no `{expected}` in {again}");
+    assert!(found.why.ends_with(&again), "{found}\nbut the saved case gives: {again}");
+    let printed = format!("{found:?}");
+    assert!(printed.contains(&found.why) && printed.contains(&found.command()), "{printed}");
+}
+
+#[test]
+fn fewest_keys_keeps_the_replicas_that_a_condition_counts() {
+    let (_folder, search) = search();
+    let search = search.fewest_keys();
+    let by_invariant = failure(&search, &cases_of(Just(web(2).invariant(at_least(2)))), holds);
+    let by_figure = failure(&search, &cases_of(Just(web(2))), keeps_two_pods);
+    for found in [by_invariant, by_figure] {
+        assert_eq!(replicas(&found.case), 2, "{found}");
+    }
+}
+
+fn tested_replicas(search: &Search, cases: &impl Strategy<Value = Case>) -> Vec<u32> {
+    let tested = RefCell::new(Vec::new());
+    let result = search.find(cases, |case| {
+        tested.borrow_mut().push(replicas(case));
+        Ok(())
+    });
+    result.expect("the property holds");
+    tested.into_inner()
+}
+
+#[test]
+fn a_saved_failure_is_tested_first_on_request_and_passes_after_a_fix() {
+    let (folder, search) = search();
+    let builders = (1..20_u32).prop_map(|pods| web(pods).own_strategy(&ROLL).invariant(at_least(1)));
+    let cases = cases_of(builders.clone());
+    let new_cases = tested_replicas(&search, &cases);
+    let first = failure(&search, &cases, has_few_replicas);
+    assert_eq!(tested_replicas(&search, &cases), new_cases);
+
+    let search = search.replay_failures();
+    let tested = tested_replicas(&search, &cases);
+    assert_eq!(tested[..2], [7, new_cases[first.drawn as usize - 1]]);
+    assert_eq!(tested[2..], new_cases);
+
+    let again = failure(&search.clone().cases(0), &cases, has_few_replicas);
+    assert_eq!(again.case.toml(), first.case.toml());
+    assert_eq!(again.case.scenario.own.invariants().len(), 1);
+
+    let fixed = cases_of(builders.prop_map(|builder| builder.set("app.web.replicas=2")));
+    assert_eq!(search.find(&fixed, has_few_replicas).unwrap(), 22);
+    search.find(&cases_of(Just(web(2))), has_few_replicas).expect("the saved steps need not fit the generator");
+
+    std::fs::write(folder.path().join("test.seeds"), "damaged\n").unwrap();
+    assert_eq!(tested_replicas(&search, &cases), new_cases);
+}
+
+#[test]
+fn a_failure_that_cannot_be_saved_is_reported_and_leaves_no_file() {
+    let (folder, search) = search();
+    std::fs::create_dir(folder.path().join("test.toml")).unwrap();
+    let found = failure(&search, &cases_of(Just(web(7))), has_few_replicas);
+    assert!(found.to_string().contains("could not write"), "{found}");
+    assert_eq!(folder.path().read_dir().unwrap().count(), 1);
+}
+
+#[test]
+fn an_unknown_strategy_or_fault_kind_fails_the_search() {
+    let mistakes = [
+        (web(2).strategy("kubeadn"), "kubeadm"),
+        (web(2).set("strategy.name=kubeadn"), "kubeadm"),
+        (web(2).build().unwrap().to_builder().strategy("kubeadn"), "kubeadm"),
+        (web(2).set("node_pool.workers.strategy.name=gke-surg"), "gke-surge"),
+        (web(2).fault(Fault::new("pod-delte").target("web-0").at("1m")), "pod-delete"),
+    ];
+    for (mistake, meant) in mistakes {
+        let cases = cases_of(prop_oneof![Just(web(2)), Just(mistake)]);
+        let error = Search::new("unknown").find(&cases, |_| Ok(())).unwrap_err();
+        assert!(format!("{error:?}").contains(&format!("did you mean `{meant}`?")), "{error}");
+    }
+}
+
+#[test]
+fn a_search_that_tests_nothing_says_why() {
+    let invalid = cases_of(Just(web(2).set("app.web.grace=soon")));
+    let error = Search::new("invalid").find(&invalid, |_| Ok(())).unwrap_err().to_string();
+    assert!(error.contains("discarded 2,000 invalid scenarios") && error.contains("soon"), "{error}");
+
+    let valid = Just(Case { scenario: web(2).build().unwrap(), seed: 1 });
+    let error = Search::new("rejected").find(&valid, |_| Err(TestCaseError::reject("too small"))).unwrap_err();
+    assert!(error.to_string().contains("too small"), "{error}");
+}
+
+#[test]
+fn cases_draw_the_conditions_that_the_scenario_leaves_open() {
+    let imported = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &Default::default()).unwrap();
+    let open = imported.to_builder().pool(Pool::new("more", 1)).set("app.web.pdb=none").set("app.web.pre_stop=1s");
+    let cases = cases_of(Just(open));
+    let (_folder, search) = search();
+    let conditions = ["\"packed\"", "slow_start", "busy_proxy", "reverse_order", "shuffle_order"];
+    for condition in conditions {
+        let result = search.find(&cases, |case| {
+            prop_assert!(!case.toml().contains(condition));
+            Ok(())
+        });
+        let found = result.expect_err(condition).found().unwrap();
+        let saved = saved_case(&found);
+        assert_eq!(conditions.iter().filter(|key| saved.toml().contains(**key)).count(), 1, "{found}");
+        assert_eq!(saved.run().unwrap().digest, found.case.run().unwrap().digest);
+    }
+}
+
+#[test]
+fn cases_find_a_flaw_of_packed_replicas_unless_the_placement_is_stated() {
+    let (_folder, search) = search();
+    let loose = web(2).set("app.web.pdb=none").set("node_pool.workers.count=6").invariant(at_least(1));
+    let found = failure(&search, &cases_of(Just(loose.clone())), holds);
+    assert!(found.case.toml().contains("packed"), "{found}");
+    search.cases(5).find(&cases_of(Just(loose.set("cluster.placement=scheduler"))), holds).unwrap();
+}
+
+rollproof::check! {
+    #[should_panic(expected = "7 replicas")]
+    fn a_panic_shrinks(case in cases_of((1..20_u32).prop_map(web))) {
+        static OTHER_THREAD: std::sync::Once = std::sync::Once::new();
+        OTHER_THREAD.call_once(|| drop(std::thread::spawn(|| panic!("on another thread")).join()));
+        has_few_replicas(case)?;
+    }
+}
+
+#[test]
+fn a_missing_fault_target_is_discarded() {
+    let faults = (0..3).prop_map(|node| Fault::new("node-power-off").target(&format!("workers-{}", node + 1)).at("1m"));
+    let cases = cases_of(faults.prop_map(|fault| web(2).fault(fault)));
+    assert_eq!(Search::new("targets").cases(10).find(&cases, |_| Ok(())).unwrap(), 10);
+}
+
+/// Runs a test of this module in its own process, and returns its standard error.
+fn stderr_of(test: &str, flags: &[&str]) -> String {
+    let mut command = Command::new(std::env::current_exe().expect("the test program has a path"));
+    command.args(["--exact", &format!("property_tests::{test}")]).args(flags);
+    let output = command.output().expect("the test program starts");
+    String::from_utf8_lossy(&output.stderr).into_owned()
+}
+
+#[test]
+fn check_prints_one_failure_and_the_panics_of_other_threads() {
+    let printed = stderr_of("a_panic_shrinks", &["--nocapture"]);
+    assert_eq!(printed.matches(" replicas\n").count(), 1, "{printed}");
+    for expected in ["on another thread", ": panicked at tests", "property_tests.a_panic_shrinks.toml", "pre_stop"] {
+        assert!(printed.contains(expected), "{printed}");
+    }
+}
+
+#[test]
+fn a_test_that_passes_says_what_it_discarded() {
+    let printed = stderr_of("a_missing_fault_target_is_discarded", &[]);
+    assert!(printed.contains("property targets discarded") && printed.contains("workers-3"), "{printed}");
+}
