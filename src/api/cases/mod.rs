@@ -8,7 +8,8 @@ pub(super) mod valid;
 use std::fmt;
 
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
-use proptest::strategy::{BoxedStrategy, Union};
+use proptest::strategy::{BoxedStrategy, NewTree, Union};
+use proptest::test_runner::TestRunner;
 
 use super::ScenarioBuilder;
 use super::parts::{App, Fault, Pool, Traffic};
@@ -232,7 +233,22 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
 /// # Ok::<(), rollproof::results::PropertyTestError>(())
 /// ```
 pub fn cases_of(builders: impl Strategy<Value = ScenarioBuilder> + 'static) -> BoxedStrategy<Case> {
-    valid::ValidCases((builders, seeds(), conditions()).boxed()).boxed()
+    valid::ValidCases((builders, seeds(), Forked(conditions())).boxed()).boxed()
+}
+
+/// Generates values from a random stream of their own, so that they do not change which scenarios a test gets.
+#[derive(Debug)]
+struct Forked<S>(S);
+
+impl<S: Strategy> Strategy for Forked<S> {
+    type Tree = S::Tree;
+    type Value = S::Value;
+
+    fn new_tree(&self, runner: &mut TestRunner) -> NewTree<Self> {
+        let mut fork = runner.clone();
+        *fork.rng() = fork.new_rng();
+        self.0.new_tree(&mut fork)
+    }
 }
 
 /// Generates the unfavorable conditions of a search, in any combination.
