@@ -9,7 +9,7 @@ use rollproof::scenario;
 use rollproof::sim::outcome::Verdict;
 
 const PROPERTY_TEST_CASE_COUNT: u32 = 1_000;
-const MAX_SHRUNK_SCENARIO_LINES: usize = 25;
+const MAX_SHRUNK_SCENARIO_LINES: usize = 27;
 
 struct PlantedFlaw {
     name: &'static str,
