@@ -14,13 +14,13 @@ use crate::config::printed::printed_value;
 use crate::config::{Item, Key, Reader, Value};
 use crate::engine::Dist;
 use crate::scenario::settings::key::{Shape, keys, names, optional};
-use crate::scenario::workload::app_records::START_UP;
 use crate::world::ids::AppId;
 use crate::world::spec::{NodeOrder, OperatorPdbPolicy, SLOW_START_UP, slowest};
 
 pub(crate) const SLOW_START_KEY: &str = SLOW_START.name;
 /// The value of `cluster.slow_start` for [`SlowStart::Search`].
 const SEARCH: &str = "search";
+const START_UP_KEY: &str = "start_up";
 const PACKED: &str = "packed";
 /// The values of `cluster.placement`, and whether each packs the replicas.
 const PLACEMENTS: [(&str, bool); 2] = [("scheduler", false), (PACKED, true)];
@@ -388,7 +388,7 @@ impl Scenario {
     /// The [unprotected](Self::unprotected) workloads whose start-up time is neither stated nor assumed.
     fn default_starters(&self) -> Vec<AppId> {
         let tables = self.table.child_table("app").into_iter().flat_map(|apps| &apps.entries);
-        let unstated = tables.filter(|(_, app)| app.as_table().is_some_and(|keys| keys.get(START_UP.key).is_none()));
+        let unstated = tables.filter(|(_, app)| app.as_table().is_some_and(|keys| keys.get(START_UP_KEY).is_none()));
         let names = unstated.map(|(key, _)| &key.name).collect_set();
         let assumed = self.assumed_start_ups();
         let mut apps = self.unprotected();
