@@ -1,12 +1,12 @@
 //! Reads a scenario from Kubernetes manifests or from a scenario file.
 
-use std::fmt;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use crate::base::Collect;
+use crate::base::{Collect, debug_as_display};
 use crate::config::{Diagnostic, InputLocation};
 use crate::import::{self, Imported, Input, Message};
+use crate::scenario::Extensions;
 use crate::{ImportOptions, Scenario, ScenarioError, scenario};
 
 /// The error from importing Kubernetes manifests as a scenario. Its message lists every problem with its location.
@@ -21,12 +21,7 @@ pub enum ImportError {
     Scenario(#[from] ScenarioError),
 }
 
-/// The same as `Display`, because a test that returns an error prints its `Debug` form.
-impl fmt::Debug for ImportError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")
-    }
-}
+debug_as_display!(ImportError);
 
 impl Scenario {
     /// Imports manifests from files and directories, as `rollproof run PATH...` does.
@@ -48,6 +43,8 @@ impl Scenario {
     pub fn from_manifests(paths: &[impl AsRef<Path>], options: &ImportOptions) -> Result<Scenario, ImportError> {
         let input =
             Input { paths: paths.iter().map(|path| path.as_ref().to_owned()).collect_vec(), ..Input::default() };
+        let strategy = options.strategy.as_deref().map(|name| Extensions::new().resolve_strategy(name).to_owned());
+        let options = &ImportOptions { strategy, ..options.clone() };
         let imported = import::import(&input.read(&mut std::io::empty(), &AtomicBool::new(false))?, options)?;
         let mut scenario = Scenario::from_import(&imported, &[], None)?;
         scenario.warnings.extend(imported.warnings().map(import_warning));

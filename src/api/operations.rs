@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use crate::base::debug_as_display;
 use crate::prove::compare::{RiskOptions, compare_risks};
 use crate::prove::decision::{self, Terms, Waive};
 use crate::prove::policy::Policy;
@@ -13,7 +14,7 @@ use crate::sim::findings::Replay;
 use crate::{Advice, AdviseOptions, Comparison, Invariant, Outcome, Proof, ProveOptions, RunError, Scenario, Variant};
 
 /// The error from `search`, `prove`, `compare`, `verify` or `advise` when it cannot produce a result.
-#[derive(Clone, Debug, thiserror::Error)]
+#[derive(Clone, thiserror::Error)]
 #[non_exhaustive]
 pub enum SearchError {
     /// The arguments are invalid: for example too many faults, zero seeds or a confidence of 1.
@@ -24,21 +25,30 @@ pub enum SearchError {
     Failed(#[from] SearchFailure),
 }
 
+debug_as_display!(SearchError);
+
 impl Scenario {
     /// Adds a custom invariant, which is checked regardless of the scenario's pass criteria. See [`Invariant`] for an
     /// example.
     ///
     /// The invariant exists only in the calling program. Scenario files written for a counterexample or a proof
     /// certificate do not include it.
-    pub fn with_law(mut self, law: Invariant) -> Scenario {
-        self.own = self.own.law(law);
+    pub fn with_invariant(mut self, invariant: Invariant) -> Scenario {
+        self.own = self.own.invariant(invariant);
         self
+    }
+
+    /// The name of [`with_invariant`](Self::with_invariant) in earlier releases.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub fn with_law(self, law: Invariant) -> Scenario {
+        self.with_invariant(law)
     }
 
     /// Looks for the worst case without faults, as `rollproof run` does, using all CPU cores.
     ///
     /// It makes as many runs as fit into about a second, and at least three. Where the scenario does not say where pods
-    /// run or how long they take to start, some runs put replicas on the same node and start pods slowly.
+    /// run, some runs put replicas on the same node. Some also start imported workloads slowly. A built or hand-written
+    /// workload starts slowly only with `cluster.slow_start = true`.
     ///
     /// ```
     /// use rollproof::{Scenario, Verdict};
@@ -184,10 +194,12 @@ impl Scenario {
         waive: Option<Waive<'_>>,
         exec_options: &mut ExecOptions<'_>,
     ) -> Result<Proof, SearchError> {
-        match options.mistake() {
-            Some(mistake) => Err(SearchError::Mistaken(mistake)),
-            None => Ok(prove::prove_screened(self, options, search_mode, screening, waive, exec_options)?),
+        if let Some(mistake) = options.mistake() {
+            return Err(SearchError::Mistaken(mistake));
         }
+        // Only the `Debug` form has the suggestion.
+        let options = options.resolved(&self.own).map_err(|unknown| SearchError::Mistaken(format!("{unknown:?}")))?;
+        Ok(prove::prove_screened(self, &options, search_mode, screening, waive, exec_options)?)
     }
 
     /// Runs each variant of this scenario on seeds 1 to `seeds` and ranks the variants. `confidence` is the level of

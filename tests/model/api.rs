@@ -122,13 +122,7 @@ fn proof_checks_custom_invariants() {
 }
 
 static NO_OP_STRATEGY: StrategyEntry = StrategyEntry {
-    entry: &CatalogEntry {
-        name: "hands-off",
-        about: "Waits, and is done.",
-        details: "",
-        settings: &[],
-        sources: &["this test"],
-    },
+    entry: &CatalogEntry { name: "hands-off", about: "Waits, and is done.", details: "", settings: &[], sources: &[] },
     build: |_| Box::new(PlanExecutor::new(Plan::of(Span::mins(5), Vec::new()))),
     target: TargetVersionUse::Ignored,
     hides_etcd: false,
@@ -198,9 +192,21 @@ fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
 #[test]
 fn invalid_custom_strategy_entry_is_a_scenario_error() {
     static STRATEGY_WITH_DUPLICATE_NAME: StrategyEntry = StrategyEntry {
-        entry: &CatalogEntry { name: "kops", about: "Not kops.", details: "", settings: &[], sources: &[] },
+        entry: &CatalogEntry { name: "kops", about: "", details: "", settings: &[], sources: &[] },
         ..NO_OP_STRATEGY
     };
     let said = base_builder().own_strategy(&STRATEGY_WITH_DUPLICATE_NAME).build().expect_err("two errors").to_string();
     assert!(said.contains("two strategies are named `kops`") && said.contains("lacks a description"), "{said}");
+}
+
+#[test]
+fn an_alias_does_not_hide_a_custom_strategy() {
+    static DRAIN: StrategyEntry = StrategyEntry {
+        entry: &CatalogEntry { name: "drain", about: "Ours.", details: "", settings: &[], sources: &[] },
+        ..NO_OP_STRATEGY
+    };
+    let builder = base_builder().own_strategy(&DRAIN);
+    for builder in [builder.clone(), builder.set("strategy.name=drain")] {
+        assert_eq!(builder.build().unwrap().strategy.name(), "drain");
+    }
 }

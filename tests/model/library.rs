@@ -36,7 +36,7 @@ fn a_failed_test_of_manifests_names_the_file_the_object_and_the_fix() {
 
 #[test]
 fn an_undecided_run_fails_a_test_too() {
-    let scenario = load("book-ch18", &[]).with_law(Invariant::sometimes("never", |_| false));
+    let scenario = load("book-ch18", &[]).with_invariant(Invariant::sometimes("never", |_| false));
     let error = scenario.run(1).expect("the simulation runs").ensure_holds().expect_err("the condition never occurs");
     assert!(error.verdict() == Verdict::Undecided && error.to_string().contains("never"), "{error}");
 }
@@ -102,7 +102,8 @@ fn a_certificate_verifies_until_it_is_changed() {
 
 #[test]
 fn a_certificate_with_a_custom_invariant_needs_that_invariant() {
-    let scenario = load("book-ch18", &[]).with_law(Invariant::always("etcd has quorum", |it| it.etcd_margin() >= 0));
+    let scenario =
+        load("book-ch18", &[]).with_invariant(Invariant::always("etcd has quorum", |it| it.etcd_margin() >= 0));
     let file = CertificateFile::new(
         &scenario,
         &quick_prove_options(),
@@ -143,12 +144,54 @@ fn a_baseline_accepts_known_failures_and_reports_new_ones() {
 #[test]
 fn an_invariant_sees_ready_nodes_and_the_steps_in_progress() {
     let holds = |invariant| {
-        load("book-ch18", &[]).with_law(invariant).run(1).expect("the simulation runs").ensure_holds().is_ok()
+        load("book-ch18", &[]).with_invariant(invariant).run(1).expect("the simulation runs").ensure_holds().is_ok()
     };
     assert!(holds(Invariant::always("ready", |it| (1..=it.nodes()).contains(&it.ready_nodes()))));
     assert!(holds(Invariant::eventually("a node is not ready", |it| it.ready_nodes() < it.nodes())));
     assert!(holds(Invariant::eventually("a step runs", |it| it.steps_under_way() > 0)));
     assert!(!holds(Invariant::always("a step always runs", |it| it.steps_under_way() > 0)));
+}
+
+#[test]
+fn an_error_that_a_test_returns_prints_its_message() {
+    let errors: [Box<dyn std::error::Error>; 4] = [
+        Scenario::from_toml("schema = 'one'").unwrap_err().into(),
+        web_scenario().search_runs(0).unwrap_err().into(),
+        BaselineFile::from_json("{").unwrap_err().into(),
+        rollproof::SessionError::Incomplete.into(),
+    ];
+    for error in errors {
+        assert_eq!(format!("{error:?}"), error.to_string());
+    }
+    let unknown = rollproof::fault_kinds(&["pod-delte".into()]).unwrap_err();
+    assert!(format!("{unknown:?}").ends_with("`pod-delte`; did you mean `pod-delete`?"), "{unknown:?}");
+}
+
+#[test]
+fn a_proof_rejects_an_unknown_invariant_and_takes_an_alias_or_a_custom_one() {
+    let scenario = load("no-prestop", &[]).with_invariant(Invariant::always("mine", |_| true));
+    let only = |name| ProveOptions { laws: Some(vec![name]), ..quick_prove_options() };
+    let error = scenario.prove(&only("no-los")).unwrap_err();
+    assert_eq!(error.to_string(), "unknown invariant `no-los`; did you mean `no-loss`?");
+    assert!(scenario.prove(&only("mine")).is_ok());
+
+    let options = only("time-at-risk");
+    let proof = scenario.prove(&options).unwrap();
+    assert_eq!(proof.verdict, Verdict::Refuted);
+    let certificate = CertificateFile::new(&scenario, &options, &proof);
+    assert!(certificate.verify_with(&scenario.own).unwrap().is_valid());
+}
+
+#[test]
+fn the_builder_and_the_import_take_the_aliases_of_the_command() {
+    let builder = web_scenario().to_builder();
+    let by_alias = builder.clone().strategy("EKS").set("workload.web.preStop=10s").build().unwrap();
+    let by_name = builder.strategy("eks-managed").set("app.web.pre_stop=10s").build().unwrap();
+    assert_eq!(by_alias.hash, by_name.hash);
+
+    let options = ImportOptions { strategy: Some("gke".into()), ..Default::default() };
+    let imported = Scenario::from_manifests(&[WEB_MANIFEST_PATH], &options).unwrap();
+    assert_eq!(imported.strategy.name(), "gke-surge");
 }
 
 #[cfg(feature = "proptest")]
@@ -177,7 +220,7 @@ mod variations {
         let unchanged = web_scenario()
             .to_builder()
             .set("app.web.pre_stop=10s")
-            .law(invariant())
+            .invariant(invariant())
             .build()
             .expect("the scenario is valid");
         let is_broken = |outcome: rollproof::Outcome| outcome.reasons.iter().any(|it| it.law == "two pods are ready");
@@ -194,6 +237,6 @@ mod variations {
             Scenario::from_file(found.file.as_ref().expect("the file is written")).expect("the scenario is valid");
         assert_eq!(replayed.faults.len(), 1, "{found}");
         assert!(found.case.toml().contains("max_unavailable = 1"), "the PodDisruptionBudget is kept: {found}");
-        assert!(is_broken(replayed.with_law(invariant()).run(found.case.seed).expect("the simulation runs")));
+        assert!(is_broken(replayed.with_invariant(invariant()).run(found.case.seed).expect("the simulation runs")));
     }
 }

@@ -52,6 +52,8 @@ mod pool_strategies;
 mod probes;
 mod progress;
 mod properties;
+#[cfg(feature = "proptest")]
+mod property_tests;
 mod public_case_catalog;
 mod public_cases;
 mod risks;
@@ -60,6 +62,7 @@ mod sanity;
 mod scheduling;
 mod services;
 mod shipped;
+mod slow_start;
 mod strategies;
 mod sweep;
 mod terraform;
