@@ -31,11 +31,20 @@ pub(crate) use vec_map::VecMap;
 pub(crate) use vec_set::VecSet;
 pub use version::Version;
 
-/// Returns the number of cases for a property test whose default is `default_cases`. Setting `PROPTEST_CASES` above
-/// proptest's default of 256 scales every test proportionally, so one environment variable configures a soak test.
+/// Returns `default_cases` times `CASE_FACTOR`, which `.ci/soak` sets. `PROPTEST_CASES` cannot scale the tests, because
+/// `proptest!` gives that number to every test, however slow its cases are.
 #[cfg(test)]
 pub(crate) fn scaled_proptest_case_count(default_cases: u32) -> u32 {
-    default_cases.saturating_mul((proptest::test_runner::Config::default().cases / 256).max(1))
+    let factor = std::env::var("CASE_FACTOR").map_or(1, |factor| factor.parse().expect("CASE_FACTOR is a number"));
+    default_cases.saturating_mul(factor)
+}
+
+/// proptest's default configuration, with a [scaled](scaled_proptest_case_count) number of cases.
+#[cfg(test)]
+pub(crate) fn scaled_proptest_config() -> proptest::test_runner::Config {
+    let mut config = proptest::test_runner::Config::default();
+    config.cases = scaled_proptest_case_count(config.cases);
+    config
 }
 
 // Names from earlier releases.
