@@ -15,6 +15,7 @@ from .cluster import Cluster
 from .control_plane import ClusterError, ControlPlane, Json
 from .drain import Roll
 from .generator import generate
+from .model import model_version
 from .objects import workload_of
 
 #: Rolls that must agree if every replacement pod became Ready at once, so that no PDB came close to blocking.
@@ -103,6 +104,7 @@ def _record_case(cluster: Cluster, recording: Recording, seed: int, min_rolls: i
         dump = install.dump(kubelets)
         case = {
             "seed": seed,
+            "model_version": model_version(),
             "dump": f"dumps/{seed:03}.json.gz",
             "tags": plan.tags,
             "workload_tags": {workload.key: workload.tags for workload in plan.workloads},

@@ -14,11 +14,16 @@ const SEEDS: std::ops::RangeInclusive<u64> = 1..=21;
 const SEARCH_RUNS: u64 = 20;
 /// The scenarios' `objective.max_api_gap`, in seconds.
 const MAX_GAP: f64 = 2.0;
+/// The smallest samples that are scored.
+const MIN_UPGRADES: usize = 12;
+const MIN_HELD_OUT: usize = 4;
+const MIN_OUTAGES: usize = 2;
 
 #[derive(Deserialize)]
 struct Upgrade {
     about: String,
-    /// Whether it was recorded after the model was last changed.
+    model_version: u32,
+    /// Whether it was recorded only after that version of the model was complete.
     held_out: bool,
     scenario: String,
     runbook: String,
@@ -81,13 +86,6 @@ fn simulated_order(scenario: &Scenario, component: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_recording_has_twelve_upgrades_of_which_four_are_held_out() {
-    let upgrades = recorded();
-    assert!(upgrades.len() >= 12);
-    assert!(upgrades.iter().filter(|upgrade| upgrade.held_out).count() >= 4);
-}
-
-#[test]
 fn no_upgrade_that_really_loses_quorum_or_the_api_holds() {
     for upgrade in recorded() {
         if upgrade.longest_gap() > MAX_GAP || !upgrade.real.quorum_lost.is_empty() {
@@ -106,9 +104,7 @@ fn upgrades_complete_or_stop_as_the_real_ones_did() {
     }
 }
 
-#[test]
-fn api_outages_are_predicted_within_a_factor_of_two() {
-    let mut upgrades = recorded();
+fn assert_outages_are_predicted(mut upgrades: Vec<Upgrade>) {
     upgrades.retain(|upgrade| upgrade.longest_gap() > MAX_GAP);
     let mut far = Vec::new();
     for upgrade in &upgrades {
@@ -117,7 +113,25 @@ fn api_outages_are_predicted_within_a_factor_of_two() {
             far.push((&upgrade.about, factor));
         }
     }
-    assert!(upgrades.len() >= 4 && far.len() * 5 <= upgrades.len(), "{far:?} of {} outages", upgrades.len());
+    assert!(upgrades.len() >= MIN_OUTAGES && far.len() * 5 <= upgrades.len(), "{far:?} of {} outages", upgrades.len());
+}
+
+#[test]
+fn api_outages_are_predicted_within_a_factor_of_two() {
+    let mut upgrades = recorded();
+    assert!(upgrades.len() >= MIN_UPGRADES);
+    upgrades.retain(|upgrade| !upgrade.held_out);
+    assert_outages_are_predicted(upgrades);
+}
+
+#[test]
+fn held_out_api_outages_are_predicted_within_a_factor_of_two() {
+    let mut upgrades = recorded();
+    let newest = upgrades.iter().map(|upgrade| upgrade.model_version).max().expect("an upgrade");
+    upgrades.retain(|upgrade| upgrade.held_out);
+    assert!(upgrades.len() >= MIN_HELD_OUT);
+    assert!(upgrades.iter().any(|it| it.model_version == newest), "model {newest} has no held-out upgrade");
+    assert_outages_are_predicted(upgrades);
 }
 
 #[test]

@@ -13,6 +13,9 @@ const SEEDS: std::ops::RangeInclusive<u64> = 1..=9;
 const SEARCH_RUNS: u64 = 40;
 /// Smaller losses are mostly chance, so their size is not compared.
 const LARGE_LOSS: u64 = 20;
+/// The smallest sample that is scored.
+const MIN_WORKLOADS: usize = 60;
+const MIN_LARGE_LOSSES: usize = 15;
 
 #[derive(Deserialize)]
 struct Workload {
@@ -22,7 +25,8 @@ struct Workload {
     /// The overrides that give the real nodes, placement and pace.
     set: Vec<String>,
     lost: u64,
-    /// Whether it was recorded after the model was last changed.
+    model_version: u32,
+    /// Whether it was recorded only after that version of the model was complete.
     #[serde(default)]
     held_out: bool,
 }
@@ -50,11 +54,9 @@ fn recorded(file: &str) -> Vec<Workload> {
         .collect()
 }
 
-#[test]
-fn true_facts_predict_the_real_losses() {
-    let workloads = recorded("workloads.jsonl");
+fn assert_losses_are_predicted(workloads: &[Workload]) {
     let (mut wrong, mut far) = (Vec::new(), Vec::new());
-    for workload @ Workload { name, lost, .. } in &workloads {
+    for workload @ Workload { name, lost, .. } in workloads {
         let scenario = workload.scenario(true);
         let verdict = scenario.search_runs(SEARCH_RUNS).unwrap().verdict;
         assert!(*lost == 0 || verdict != Verdict::Holds, "{name} holds, but really lost {lost} requests");
@@ -67,15 +69,31 @@ fn true_facts_predict_the_real_losses() {
         }
     }
     let large = workloads.iter().filter(|workload| workload.lost > LARGE_LOSS).count();
-    assert!(workloads.len() >= 120 && large >= 30, "{} workloads, {large} large losses", workloads.len());
+    assert!(
+        workloads.len() >= MIN_WORKLOADS && large >= MIN_LARGE_LOSSES,
+        "{} workloads, {large} large losses",
+        workloads.len()
+    );
     assert!(wrong.len() * 10 <= workloads.len(), "more than 10% of the verdicts are wrong: {wrong:?}");
     assert!(far.len() * 5 <= large, "more than 20% of {large} losses are off by a factor of two: {far:?}");
 }
 
 #[test]
-fn a_third_of_the_recording_is_held_out() {
-    let workloads = recorded("workloads.jsonl");
-    assert!(workloads.iter().filter(|workload| workload.held_out).count() * 3 >= workloads.len());
+fn true_facts_predict_the_losses_that_the_model_was_fitted_to() {
+    let mut workloads = recorded("workloads.jsonl");
+    workloads.retain(|workload| !workload.held_out);
+    assert_losses_are_predicted(&workloads);
+}
+
+#[test]
+fn true_facts_predict_the_losses_of_the_held_out_third() {
+    let mut workloads = recorded("workloads.jsonl");
+    let total = workloads.len();
+    let newest = workloads.iter().map(|workload| workload.model_version).max().expect("a workload");
+    workloads.retain(|workload| workload.held_out);
+    assert!(workloads.len() * 3 >= total, "only {} of {total} workloads are held out", workloads.len());
+    assert!(workloads.iter().any(|it| it.model_version == newest), "model {newest} has no held-out workload");
+    assert_losses_are_predicted(&workloads);
 }
 
 #[test]

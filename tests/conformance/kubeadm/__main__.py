@@ -14,6 +14,7 @@ from pathlib import Path
 from .. import lines, sandbox
 from ..__main__ import build_binary, seed_list
 from ..control_plane import ClusterError
+from ..model import model_version
 from .generator import generate
 from .install import install
 from .scoring import REPEATS, disputed_seeds, score
@@ -30,7 +31,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--tools", type=Path, required=True, help=argparse.SUPPRESS)
     add("--kubeadm", action="store_true", help=argparse.SUPPRESS)
     add("--seeds", type=seed_list, help="one upgrade for each, such as 7,20-22 (default: 1; all with --score-only)")
-    add("--held-out", action="store_true", help="mark the upgrades as recorded after the last change to the model")
+    add("--held-out", action="store_true", help="mark the upgrades as recorded after this model version was complete")
     add("--binary", type=Path, help="the rollproof binary (default: build it with cargo)")
     add("--recording", type=Path, metavar="DIR", help="add the upgrades to the recording here")
     add("--logs", type=Path, metavar="DIR", help="keep the logs of each upgrade here")
@@ -67,6 +68,7 @@ def record(arguments: argparse.Namespace, seeds: list[int], path: Path) -> bool:
             complete = False
             continue
         case = {"seed": seed, "about": upgrade.describe(), "held_out": arguments.held_out}
+        case["model_version"] = model_version()
         inputs = {"scenario": upgrade.scenario(), "runbook": upgrade.runbook()}
         lines.write(path, [*lines.read(path), case | inputs | {"real": real}])
     return complete

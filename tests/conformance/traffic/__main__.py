@@ -13,6 +13,7 @@ from pathlib import Path
 from .. import lines, sandbox
 from ..__main__ import build_binary, seed_list
 from ..control_plane import ClusterError, Json
+from ..model import model_version
 from . import images, recording, upgrade
 from .generator import generate
 from .patches import patched_cases
@@ -38,7 +39,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--traffic", action="store_true", help=argparse.SUPPRESS)
     add("--seeds", type=seed_list, help="one upgrade for each, such as 7,20-22 (default: 1; none with --patched)")
     add("--workloads", type=positive, default=DEFAULT_WORKLOADS, metavar="N", help="per seed (default: %(default)s)")
-    add("--held-out", action="store_true", help="mark the workloads as recorded after the last change to the model")
+    add("--held-out", action="store_true", help="mark the workloads as recorded after this model version was complete")
     add("--patched", type=positive, metavar="N", help="also run N refuted workloads with rollproof's patches")
     add("--binary", type=Path, help="the rollproof binary (default: build it with cargo)")
     add("--recording", type=Path, metavar="DIR", help="keep the recording here; a seed replaces its earlier records")
@@ -68,6 +69,7 @@ def valid_records(cases: list[Json], results: list[Json]) -> list[Json]:
         if lost := result.pop("lost_at_rest"):
             print(f"{case['name']} is left out: it lost {lost} requests before the first drain")
         else:
+            result["model_version"] = model_version()
             records.append(case | result | {"set": recording.overrides(case["name"], result["pace"])})
     return records
 
