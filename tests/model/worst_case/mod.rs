@@ -88,14 +88,17 @@ fn advice_against_a_fault_agrees_with_a_proof_of_the_same_scope() {
     (options.seeds, options.faults) = (4, 1);
     let is_small = |set: &ManifestSet| set.workloads.len() == 1 && set.strategy.starts_with(['e', 'g']);
     let sets = (0..).map(ManifestSet::generate).filter(is_small).take(sets(9).count() / 9);
+    let mut fixed = 0;
     for (index, mut set) in sets.enumerate() {
         // The cost of a proof grows with the steps of the upgrade, and each fix for a fault needs another proof.
         set.strategy = scaled("gke-surge", set.strategy);
         let advice = set.scenario(scaled(&["app.*.replicas=3"], &[])).advise(&options).expect("advice");
         let scope = ProveOptions { seeds: options.seeds, bound: 0.8, ..Default::default() };
         let proof = parse("advised.toml", &advice.document, &[]).prove(&scope).expect("a proof");
-        assert!(!advice.holds() || proof.verdict == Verdict::Holds, "set {index}:\n{}", set.yaml());
+        assert_eq!(advice.verdict, proof.verdict, "set {index} with {}:\n{}", set.strategy, set.yaml());
+        fixed += usize::from(advice.holds() && !advice.changes.is_empty());
     }
+    assert!(fixed > 0, "no advice made its set hold");
 }
 
 #[test]
