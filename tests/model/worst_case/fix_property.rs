@@ -8,12 +8,23 @@ use super::{search, sets};
 
 /// The strategies that do nothing, or that need steps of their own.
 const INCOMPLETE: [&str; 3] = ["none", "plan", "runbook"];
+/// The runs of the longer searches of an unfixed input. The second is only made if the first lacks the finding.
+const LONGER_SEARCHES: [u64; 2] = [2_000, 20_000];
 
 /// The sets with one more hazard each. The strategies take turns.
 fn hazardous_sets() -> impl Iterator<Item = (u64, ManifestSet)> {
     let names = CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| !INCOMPLETE.contains(name));
     let count = names.clone().count() as u64;
     sets(count).zip(names.cycle()).map(|((index, set), strategy)| (index, set.with_hazard(index, strategy)))
+}
+
+/// Whether a longer search shows `finding` without the fix too. A fix moves the timings, and with them the seeds on
+/// which a rare race is lost.
+fn is_latent(finding: &Finding, unfixed: &Scenario, longer_searches: &[u64]) -> bool {
+    longer_searches.iter().any(|&runs| {
+        let outcome = unfixed.search_runs(runs).expect("the search ends");
+        outcome.findings.iter().any(|known| known.id == finding.id)
+    })
 }
 
 /// The findings of `after` that show that the fix of `fixed` has failed.
@@ -27,11 +38,12 @@ fn failures(fixed: &Finding, before: &[Finding], after: Vec<Finding>) -> Vec<Fin
 }
 
 /// Applies each fix that `examine` reports, and examines the result in the same way.
-fn assert_fixes_work(step: usize, examine: impl Fn(&Scenario) -> (Vec<Finding>, Vec<String>)) {
+fn assert_fixes_work(step: usize, longer_searches: &[u64], examine: impl Fn(&Scenario) -> (Vec<Finding>, Vec<String>)) {
     let (mut applied, mut tested) = (0, 0);
     let mut broken = Vec::new();
     for (index, set) in hazardous_sets().step_by(step) {
-        let (before, guesses) = examine(&set.scenario(&[]));
+        let unfixed = set.scenario(&[]);
+        let (before, guesses) = examine(&unfixed);
         for finding in before.iter().filter(|finding| !finding.fix_overrides.is_empty()) {
             let is_tested = finding.fix_status == FixStatus::Tested;
             let grows = finding.fix_overrides.iter().any(|it| it.contains("replicas=") || it.contains(".count="));
@@ -39,6 +51,10 @@ fn assert_fixes_work(step: usize, examine: impl Fn(&Scenario) -> (Vec<Finding>, 
             let overrides: Vec<_> = guesses.iter().chain(&finding.fix_overrides).map(String::as_str).collect();
             let (after, _) = examine(&set.scenario(&overrides));
             for failure in failures(finding, &before, after) {
+                if failure.id != finding.id && is_latent(&failure, &unfixed, longer_searches) {
+                    eprintln!("set {index} also has {} without the fix of {}", failure.id, finding.id);
+                    continue;
+                }
                 let (fix, harm) = (&finding.fix, failure.description());
                 broken
                     .push(format!("set {index}, {}: {} with {fix}: {}: {harm}", set.strategy, finding.id, failure.id));
@@ -55,12 +71,12 @@ fn assert_fixes_work(step: usize, examine: impl Fn(&Scenario) -> (Vec<Finding>, 
 fn a_fix_of_a_search_removes_its_finding_and_adds_none_as_severe() {
     // A search costs hundreds of runs, so the default covers every twelfth strategy.
     let step = if std::env::var_os("MANIFEST_SETS").is_some() { 1 } else { 12 };
-    assert_fixes_work(step, |scenario| (search(scenario).findings, Vec::new()));
+    assert_fixes_work(step, &LONGER_SEARCHES, |scenario| (search(scenario).findings, Vec::new()));
 }
 
 #[test]
 fn a_fix_of_one_run_removes_its_finding_and_adds_none_as_severe() {
-    assert_fixes_work(1, |scenario| {
+    assert_fixes_work(1, &[], |scenario| {
         let outcome = scenario.run(1).expect("a run");
         (outcome.findings, outcome.overrides)
     });
