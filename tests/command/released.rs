@@ -10,6 +10,14 @@ fn fixture_path(name: &str) -> PathBuf {
     repository_root().join("tests/released").join(name)
 }
 
+fn with_gate_files(names: &[&str]) -> TestDir {
+    let home = TestDir::new();
+    for name in names {
+        std::fs::copy(fixture_path("gate").join(name), home.join(name)).expect("the fixture is copied");
+    }
+    home
+}
+
 #[test]
 fn certificate_from_an_older_simulator_version_is_verified_by_repeating_the_proof() {
     let home = TestDir::new();
@@ -43,11 +51,14 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("worst-case.json", 19, "no-pre-stop-repaired holds"),
         ("quick-static-pods.json", 20, "no-pre-stop-repaired holds"),
         ("fast-requests.json", 21, "no-pre-stop-repaired holds"),
+        ("early-end.json", 26, "no-pre-stop-repaired holds"),
+        ("pod-crash.json", 26, "imported is refuted"),
     ] {
-        home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
-            .assert_code(0)
-            .assert_says(verdict)
-            .assert_says(&format!("model version {model}, so the proof was repeated with version "));
+        let output = home.run_args(&["verify", &fixture_path(file).to_string_lossy()]);
+        let output = output.assert_code(0).assert_says(verdict);
+        if model.to_string() != rollproof::MODEL_VERSION {
+            output.assert_says(&format!("model version {model}, so the proof was repeated with version "));
+        }
     }
 }
 
@@ -131,10 +142,7 @@ fn a_baseline_saved_before_the_eks_timing_changed_still_accepts_its_scenario() {
 
 #[test]
 fn baselines_that_store_ids_pass_on_their_input_and_with_a_sound_namesake() {
-    let home = TestDir::new();
-    for name in ["base.yaml", "safe.yaml", "pair.yaml", "findings.json", "flaws.json"] {
-        std::fs::copy(fixture_path("gate").join(name), home.join(name)).expect("the fixture is copied");
-    }
+    let home = with_gate_files(&["base.yaml", "safe.yaml", "pair.yaml", "findings.json", "flaws.json"]);
     let run = "run base.yaml safe.yaml --no-out --baseline findings.json";
     let prove = "prove pair.yaml --kinds pod-crash --bound 0.5 --baseline flaws.json";
     home.write("namesake.yaml", Server { namespace: "admin", ..Server::sound("pair") }.yaml());
@@ -146,4 +154,27 @@ fn baselines_that_store_ids_pass_on_their_input_and_with_a_sound_namesake() {
     home.write("pair.yaml", pair.replace("replicas: 2", "replicas: 3"));
     home.write("namesake.yaml", Server { namespace: "admin", ..Server::pair("pair") }.yaml());
     home.run(&format!("{prove} namesake.yaml --to 1.34")).assert_code(1).assert_says("(Deployment admin/pair)");
+}
+
+#[test]
+fn a_baseline_with_sizes_and_gaps_passes_until_a_harm_grows_or_a_gap_is_new() {
+    let home = with_gate_files(&["base.yaml", "orphan.yaml", "sizes.json"]);
+    let input = "base.yaml orphan.yaml --to 1.34 --set objective.max_duration=20m";
+    let run = format!("run {input} --seeds 4 --no-out --baseline sizes.json");
+    home.run(&run).assert_code(0).assert_says("3 findings are in the baseline and 1 gap is in the baseline");
+    for (change, finding) in
+        [("app.admin.start_up=10m", "outage:default/admin"), ("node_pool.workers.count=90", "violation:duration")]
+    {
+        home.run(&format!("{run} --set {change}")).assert_code(1).assert_says(&format!("WORSE {finding}"));
+    }
+    home.write("orphan.yaml", home.read("orphan.yaml").replace("name: orphan", "name: other"));
+    home.run(&run).assert_code(3).assert_says("GATE UNDECIDED");
+}
+
+#[test]
+fn a_baseline_with_the_size_of_a_flaw_passes_until_the_flaw_grows() {
+    let home = with_gate_files(&["pair.yaml", "flaw-sizes.json"]);
+    let prove = "prove pair.yaml --to 1.34 --kinds pod-crash --bound 0.5 --baseline flaw-sizes.json";
+    home.run(prove).assert_code(0).assert_says("GATE PASSES: the plan is refuted");
+    home.run(&format!("{prove} --set app.pair.start_up=3m")).assert_code(1).assert_says("WORSE total-outage/pair");
 }
