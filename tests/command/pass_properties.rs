@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use rayon::prelude::*;
 use serde_json::Value as Json;
 
 use crate::common::servers::{SPREAD, Server, manifests, shared_pdb};
@@ -158,14 +159,14 @@ fn key(finding: &Json) -> Key {
 }
 
 /// Checks as many sets as the environment variable `count` says, or else `default`. Each keeps its first `servers`.
-fn check_sets(count: &str, default: u64, servers: usize, violations: impl Fn(&Set) -> Vec<String>) {
+fn check_sets(count: &str, default: u64, servers: usize, violations: impl Fn(&Set) -> Vec<String> + Sync) {
     let count = std::env::var(count).map_or(default, |count| count.parse().expect("a number"));
-    let mut all = Vec::new();
-    for mut set in (0..count).map(Set::generate) {
+    let found = (0..count).into_par_iter().map(Set::generate).flat_map_iter(|mut set| {
         set.servers.truncate(servers);
         let context = format!("set {} ({} {})", set.number, set.strategy, set.gate);
-        all.extend(violations(&set).into_iter().map(|violation| format!("{context}: {violation}")));
-    }
+        violations(&set).into_iter().map(move |violation| format!("{context}: {violation}"))
+    });
+    let all: Vec<String> = found.collect();
     assert!(all.is_empty(), "{}", all.join("\n"));
 }
 

@@ -1,5 +1,6 @@
 //! Runs many seeds of the main shipped scenarios, for `.ci/soak sweeps`.
 
+use rayon::prelude::*;
 use rollproof::sim::outcome::Verdict;
 
 use crate::common::{load, run};
@@ -25,13 +26,13 @@ fn no_seed_fails_a_self_check_or_violates_an_invariant_of_a_safe_scenario() {
     let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(1_000);
     for (name, holds) in SCENARIOS_AND_WHETHER_THEY_MUST_PASS {
         let scenario = load(name, &[]);
-        for seed in 1..=seeds {
+        (1..=seeds).into_par_iter().for_each(|seed| {
             // `run` panics if a self-check fails.
             let outcome = run(&scenario, seed);
             if *holds {
                 assert_eq!(outcome.verdict, Verdict::Holds, "{name}, seed {seed}: {:?}", outcome.reasons);
             }
-        }
+        });
         println!("{name}: {seeds} seeds");
     }
 }
