@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::base::Collect;
+use crate::base::debug_as_display;
 use crate::config::escaped;
 use crate::sim::result::invariants::InvariantResult;
 use crate::sim::result::status::Workload;
@@ -30,12 +31,7 @@ impl fmt::Display for VerdictError {
     }
 }
 
-/// The same as `Display`, because a test that returns an error prints its `Debug` form.
-impl fmt::Debug for VerdictError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")
-    }
-}
+debug_as_display!(VerdictError);
 
 impl Outcome {
     /// The result of the workload with this id, such as `Deployment shop/web`. The kind may be left out unless two

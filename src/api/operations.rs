@@ -34,7 +34,7 @@ impl Scenario {
     /// The invariant exists only in the calling program. Scenario files written for a counterexample or a proof
     /// certificate do not include it.
     pub fn with_invariant(mut self, invariant: Invariant) -> Scenario {
-        self.own = self.own.invariant(invariant);
+        self.add_invariant(invariant);
         self
     }
 

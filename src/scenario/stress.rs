@@ -13,6 +13,7 @@ use crate::base::{Collect, Span, VecSet};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Key, Reader, Value};
 use crate::engine::Dist;
+use crate::observe::own::Invariant;
 use crate::scenario::settings::key::{Shape, keys, names, optional};
 use crate::world::ids::AppId;
 use crate::world::spec::{NodeOrder, OperatorPdbPolicy, SLOW_START_UP, slowest};
@@ -311,12 +312,25 @@ impl Scenario {
         }
     }
 
+    /// Adds a program's invariant, and slows the workloads that `cluster.slow_start` now covers too.
+    pub(crate) fn add_invariant(&mut self, invariant: Invariant) {
+        let already = self.slowed().into_iter().collect_set();
+        self.own = self.own.clone().invariant(invariant);
+        let mut apps = self.slowed();
+        apps.retain(|app| !already.contains(app));
+        self.slow_down(apps);
+    }
+
     fn apply_slow_start(&mut self) {
+        self.slow_down(self.slowed());
+    }
+
+    fn slow_down(&mut self, apps: Vec<AppId>) {
         let mut unknown = self.assumed_start_ups();
         if self.stress.slows_defaults() {
             unknown.extend(self.default_starters());
         }
-        for app in self.slowed() {
+        for app in apps {
             let spec = &mut Arc::make_mut(&mut self.spec).apps[app];
             let usual = slowest(&spec.start_up);
             let least = if unknown.contains(&app) { SLOW_START_UP } else { Span::ZERO };
@@ -379,28 +393,37 @@ impl Scenario {
         spec.apps.ids().filter(is_exposed).collect_vec()
     }
 
+    /// The [unprotected](Self::unprotected) workloads, and those that an invariant watches while drains may evict
+    /// several of their pods. A fast start-up may be all that keeps such an invariant.
+    fn start_sensitive(&self) -> Vec<AppId> {
+        let (spec, watch) = (&self.spec, self.watch());
+        let loose = spec.budgets.iter().filter(|budget| spec.evictions_allowed(budget) > 1);
+        let watched = loose.flat_map(|budget| budget.apps.iter().copied()).filter(|app| watch.contains(*app));
+        watched.chain(self.unprotected()).collect_set().into_iter().collect_vec()
+    }
+
     fn assumed_start_ups(&self) -> VecSet<AppId> {
         let assumed = self.assumed.iter().filter(|assumed| assumed.topic == AssumedValueKind::StartUp);
         let names = assumed.flat_map(|assumed| &assumed.applies_to).collect_set();
         self.spec.apps.ids().filter(|app| names.contains(&self.spec.apps[*app].name)).collect_set()
     }
 
-    /// The [unprotected](Self::unprotected) workloads whose start-up time is neither stated nor assumed.
+    /// The [sensitive](Self::start_sensitive) workloads whose start-up time is neither stated nor assumed.
     fn default_starters(&self) -> Vec<AppId> {
         let tables = self.table.child_table("app").into_iter().flat_map(|apps| &apps.entries);
         let unstated = tables.filter(|(_, app)| app.as_table().is_some_and(|keys| keys.get(START_UP_KEY).is_none()));
         let names = unstated.map(|(key, _)| &key.name).collect_set();
         let assumed = self.assumed_start_ups();
-        let mut apps = self.unprotected();
+        let mut apps = self.start_sensitive();
         apps.retain(|app| names.contains(&self.spec.apps[*app].name) && !assumed.contains(app));
         apps
     }
 
-    /// The [unprotected](Self::unprotected) workloads whose start-up time is assumed, or that have clients and come
+    /// The [sensitive](Self::start_sensitive) workloads whose start-up time is assumed, or that have clients and come
     /// from manifests, which do not say how fast a node starts pods.
     fn slow_starters(&self) -> Vec<AppId> {
         let (assumed, served) = (self.assumed_start_ups(), self.spec.groups.iter().map(|it| it.app).collect_set());
         let is_imported = |app: &AppId| served.contains(app) && self.workload_object_name(*app).namespace.is_some();
-        self.unprotected().into_iter().filter(|app| assumed.contains(app) || is_imported(app)).collect_vec()
+        self.start_sensitive().into_iter().filter(|app| assumed.contains(app) || is_imported(app)).collect_vec()
     }
 }

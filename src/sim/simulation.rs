@@ -1,7 +1,6 @@
 //! The event loop: dispatches events in order to the cluster model or to the upgrade tool and other external agents,
 //! and passes the resulting trace events to the observers.
 
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -10,6 +9,7 @@ use super::faults::FaultInjector;
 use super::invariants::Monitors;
 use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
+use crate::base::debug_as_display;
 use crate::base::{IdVec, IntOrPercent, Name, Ratio, Span, Time};
 use crate::engine::Dist;
 use crate::observe::ObservedEvent;
@@ -93,12 +93,7 @@ fn describe_unusable(cause: &UnschedulableAtStart) -> String {
     if cause.is_of_invariant() { cause.why.clone() } else { format!("the cluster never became healthy: {cause}") }
 }
 
-/// The same as `Display`, because a test that returns an error prints its `Debug` form.
-impl fmt::Debug for RunError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self}")
-    }
-}
+debug_as_display!(RunError);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SimulationLimitReached {

@@ -9,6 +9,9 @@ use crate::sim::outcome::*;
 
 fn empty_outcome() -> Outcome {
     Outcome {
+        invariants: Vec::new(),
+        stated: Default::default(),
+        worst: Default::default(),
         schema: 1,
         scenario: ScenarioId { name: String::new(), hash: String::new() },
         input_title: None,

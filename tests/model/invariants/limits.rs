@@ -146,3 +146,15 @@ fn no_fix_that_violates_an_invariant_is_called_tested() {
     let advice = scenario.advise(&options).unwrap();
     assert!(advice.verdict == Verdict::Refuted && advice.invariants[0].holds, "{:?}", advice.changes);
 }
+
+#[test]
+fn a_search_does_not_let_an_assumed_start_up_keep_an_invariant() {
+    let quick = [
+        "app={ kafka = { replicas = 6, start_up = '1s', pdb = { max_unavailable = 4 } } }",
+        "cluster.placement=scheduler",
+        "invariant.few={ measure = 'unavailable-pods', of = 'kafka', max = 6 }",
+    ];
+    let assumed = "assumed=[{ topic = 'start-up', value = '1s', applies_to = ['kafka'] }]";
+    let worst = |overrides: &[&str]| search(overrides).invariants[0].worst;
+    assert!(worst(&[&quick[..], &[assumed]].concat()) > worst(&quick));
+}
