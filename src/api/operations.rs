@@ -198,7 +198,7 @@ impl Scenario {
             return Err(SearchError::Mistaken(mistake));
         }
         // Only the `Debug` form has the suggestion.
-        let options = options.resolved(&self.own).map_err(|unknown| SearchError::Mistaken(format!("{unknown:?}")))?;
+        let options = options.resolved(self).map_err(|unknown| SearchError::Mistaken(format!("{unknown:?}")))?;
         Ok(prove::prove_screened(self, &options, search_mode, screening, waive, exec_options)?)
     }
 

@@ -4,7 +4,7 @@ use crate::base::{Collect, debug_as_display};
 use crate::config::nearest;
 use crate::fault::{FaultEntry, FaultSet};
 use crate::observe::laws;
-use crate::scenario::{Extensions, aliases};
+use crate::scenario::{Extensions, Scenario, aliases};
 
 /// The options of a proof (a search over seeds and faults): fault kinds, invariants and the statistical target.
 #[derive(Clone, Debug)]
@@ -82,11 +82,10 @@ impl ProveOptions {
     }
 
     /// A copy in which aliases of invariants are replaced by their names.
-    pub(crate) fn resolved(&self, own: &Extensions) -> Result<ProveOptions, UnknownInvariant> {
+    pub(crate) fn resolved(&self, scenario: &Scenario) -> Result<ProveOptions, UnknownInvariant> {
         let mut options = self.clone();
         for name in options.laws.iter_mut().flatten() {
-            let is_custom = own.invariants().iter().any(|invariant| invariant.name() == *name);
-            if !is_custom {
+            if !scenario.states_invariant(name) {
                 *name = builtin_invariant(name)?;
             }
         }

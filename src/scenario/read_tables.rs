@@ -237,9 +237,7 @@ pub(super) fn read_scenario_tables(
     let limits = objective::read_limits_table(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration);
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
     let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
-    let hosting = ctx.resolve_hosting(&mut cluster, &mut strategy);
-    cluster.etcd.add_pool(&ctx, &cluster.control_plane, &mut pools);
-    let plane = ctx.extend_plane(&mut cluster, &strategy);
+    let (hosting, plane) = ctx.resolve_plane(&mut cluster, &mut strategy, &mut pools);
     let mut spec = Spec { budgets, groups, webhooks, ..base_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     let controller_limits = cluster.control_plane_options.controller_limits;
@@ -324,6 +322,18 @@ impl<'a> ReadContext<'a> {
         let mut layout = layout::compile_cluster_layout(parsed, spec, self.problems);
         layout.etcd_pool = cluster.etcd.external.map(|_| PoolId::from_index(pools.len() - 1));
         layout
+    }
+
+    /// Settles who runs the control plane and how, and adds the pool of an external etcd.
+    fn resolve_plane(
+        &self,
+        cluster: &mut cluster::ParsedCluster,
+        strategy: &mut SelectedStrategy,
+        pools: &mut Vec<pool::ParsedPool>,
+    ) -> (ControlPlaneHosting, PlaneExtension) {
+        let hosting = self.resolve_hosting(cluster, strategy);
+        cluster.etcd.add_pool(self, &cluster.control_plane, pools);
+        (hosting, self.extend_plane(cluster, strategy))
     }
 
     /// Applies the defaults of the control plane that depend on the tool that set it up.

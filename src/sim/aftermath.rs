@@ -27,7 +27,18 @@ impl Simulation {
             repair.filter(|_| is_harmed).map_or(self.statistics.last_ready, |at| at + self.stall_timeout)
         };
         let api_verdict = self.api_verdict_time(scenario).unwrap_or(Time::ZERO);
-        recovery.max(calm_from + scenario.spec.tail).max(api_verdict)
+        recovery.max(calm_from + scenario.spec.tail).max(api_verdict).max(self.reaction_time())
+    }
+
+    /// Until when the cluster's reaction to the last injection or repair is followed, even if no harm shows yet. A
+    /// stated invariant may count what Kubernetes does much later, such as evictions from a lost node.
+    fn reaction_time(&self) -> Time {
+        if !self.faults.has_struck() {
+            return Time::ZERO;
+        }
+        let spec = self.world.spec();
+        let delay = if self.monitors.is_some() { self.stall_timeout } else { spec.tail };
+        (self.faults.last_activity_at() + delay).min(Time::ZERO + spec.horizon)
     }
 
     /// Whether requests to a workload, to the API or to a quorum can fail now.
@@ -74,7 +85,8 @@ impl Simulation {
     /// to see a fault end, because a longer fault would otherwise allow more losses.
     pub(super) fn judged_requests(&self, sent: u64) -> u64 {
         let end = self.world.now();
-        let is_prolonged = self.faults.last_repair(&self.world, |_| true).is_some_and(|at| at > self.faults.closes_at);
+        let repair = self.faults.last_repair(&self.world, |_| true).unwrap_or(Time::ZERO);
+        let is_prolonged = repair.max(self.reaction_time()) > self.faults.closes_at;
         if !is_prolonged || self.statistics.exposed.is_open() {
             return sent;
         }

@@ -167,8 +167,8 @@ fn take_accepted(
 
 /// Adds the results of the invariants that the user states, and their courses if the run was traced.
 fn add_invariants(outcome: &mut Outcome, judge: &Judge<'_>, is_traced: bool) {
-    let is_complete = outcome.verdict == Verdict::Holds
-        || judge.has_settled && outcome.upgrade.result == UpgradeResult::Completed && !outcome.upgrade.is_idle;
+    let is_complete = outcome.upgrade.result == UpgradeResult::Completed
+        && (outcome.verdict == Verdict::Holds || judge.has_settled && !outcome.upgrade.is_idle);
     outcome.invariants = outcome.stated.margins.results(judge.scenario, &[], is_complete);
     if is_traced {
         outcome.backdrop.series = judge.series();

@@ -43,8 +43,13 @@ impl Monitors {
     #[inline(never)]
     pub(super) fn observe(&mut self, event: &ObservedEvent, world: &World, statistics: &RunStatistics) {
         self.limits.observe(event, view(world, statistics));
+    }
+
+    /// Evaluates the conditions after all facts of one simulation event, of which `first` counts as the cause. Before
+    /// that, the statistics lag behind the store, so a condition that reads both would see them disagree.
+    pub(super) fn observe_state(&mut self, first: ObservedEvent, world: &World, statistics: &RunStatistics) {
         if !self.conditions.is_empty() {
-            self.evaluate(Some(*event), false, world, statistics);
+            self.evaluate(Some(first), false, world, statistics);
         }
     }
 

@@ -31,7 +31,7 @@ fn a_violation_reaches_the_report_junit_and_the_timeline() {
     let report = project.run("run k8s --seeds 4 --write junit --out out").assert_code(1);
     let report = report.assert_says("invariant one-down is violated").assert_has("rollproof-facts.toml:7");
     report.assert_says("flat holds: at worst 1 extra node (max 1)");
-    let folder = first_subdirectory(&project.join("out"));
+    let folder = first_subdirectory(&project.join("out/imported"));
     let junit = junit_parser::from_reader(project.read(folder.join("junit.xml")).as_bytes()).unwrap();
     let cases = junit.suites[0].cases.iter().filter(|case| case.name.contains(".invariants"));
     let cases: Vec<_> = cases.map(|case| (case.original_name.as_str(), case.status.is_success())).collect();
@@ -43,13 +43,15 @@ fn a_violation_reaches_the_report_junit_and_the_timeline() {
 fn a_mistake_is_reported_at_its_line_of_the_facts_file() {
     let project = project(1);
     project.write("k8s/rollproof-facts.toml", FACTS.replace("default/*", "shop/*").replace("extra-", "xtra-"));
-    let output = project.run("run k8s").assert_error(2, "`shop/*` matches no workload");
+    let output = project.run("run k8s").assert_error(2, "the input has default/web");
     output.assert_stderr_has("rollproof-facts.toml:7").assert_stderr_has("rollproof-facts.toml:8");
 }
 
 #[test]
 fn a_variant_that_violates_an_invariant_does_not_win() {
-    let compared = project(1).run("compare k8s --seeds 3 --vary strategy.max_surge=1,3 -o json").json();
+    let compared = project(1)
+        .run("compare k8s --seeds 3 --set node_pool.workers.zones=1 --vary strategy.max_surge=1,3 -o json")
+        .json();
     assert_contains(compared["winner"].as_str().unwrap(), "max_surge=1");
     assert_eq!(compared["rows"][1]["invariants"][0]["holds"], false);
 }
@@ -62,7 +64,7 @@ fn a_baseline_knows_each_object_and_how_far_it_missed_the_limit() {
     project.run(gate).assert_code(0);
     project.run(&format!("{gate} --set app.web.pdb.max_unavailable=3")).assert_code(1).assert_says("and now by 2");
     project.write("k8s/api.yaml", workload("api", 2));
-    project.run(gate).assert_code(1).assert_has("default/api");
+    project.run(gate).assert_code(1).assert_says("violation:one-down: default/api:");
 }
 
 #[test]
@@ -70,7 +72,7 @@ fn shards_and_certificates_keep_the_margins() {
     let project = project(1);
     let whole = project.run(&format!("{PROVE} --out whole -o json")).assert_code(0).json();
     assert_eq!(whole["invariants"][1]["worst"], 2);
-    let certificate = first_subdirectory(&project.join("whole")).join("certificate.json");
+    let certificate = first_subdirectory(&project.join("whole/imported")).join("certificate.json");
     project.run_args(&["verify", certificate.to_str().unwrap()]).assert_code(0);
     for shard in 1..=2 {
         project.run(&format!("{PROVE} --shard {shard}/2 --out shards/{shard}")).assert_code(0);

@@ -122,6 +122,10 @@ fn judge_harms(table: &Table, policy: &Policy, terms: &Terms, baseline: Option<&
                 weight = weight.min(DEFAULT_FAIL_ON);
             }
         }
+        // The id of a stated invariant does not tell its objects apart.
+        if let Some(object) = finding.object.as_ref().filter(|_| harm.is_stated && harm.origin == Origin::Run) {
+            finding.detail = format!("{}: {}", object.qualified(), finding.detail);
+        }
         finding.fails = finding.status.counts() && weight <= terms.fail_on;
         findings.push(finding);
     }

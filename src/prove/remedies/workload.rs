@@ -191,7 +191,8 @@ impl ScenarioIndex<'_> {
     /// Tries one eviction at a time, and then another replica.
     pub(crate) fn pod_limit_remedy(&self, app: AppId) -> Remedy {
         if self.app(app).is_daemon() {
-            return self.fewer_nodes_remedy().in_words("upgrade fewer nodes at a time");
+            let words = "upgrade fewer nodes at a time, or allow one missing pod for each node that joins or restarts";
+            return self.fewer_nodes_remedy().in_words(words);
         }
         let tighter = match *self.pdbs(app) {
             _ if self.has_operator_pdb(app) || self.app(app).replicas < 2 => Vec::new(),

@@ -3,6 +3,7 @@
 use super::rule::{Fix, RootCause, rules};
 use crate::observe::own::{Limit, Measure};
 use crate::sim::result::invariants::Breach;
+use crate::world::fact::Fact;
 
 const GUIDE: &str = "rollproof guide invariants";
 
@@ -24,9 +25,14 @@ rules! {
         fix: "cordon all old nodes before the first drain, upgrade the leader's node last, or raise the limit",
         source: GUIDE,
     }
+    ScaledLimit "scaled-limit" Violation {
+        explanation: "A scale-up raises the desired pods at once, and they count as unavailable until they are Ready.",
+        fix: "state the invariant as a number of ready-pods, which a scale-up does not lower",
+        source: GUIDE,
+    }
     UnmetLimit "unmet-limit" Violation {
         explanation: "The cluster violates the invariant even before the upgrade.",
-        fix: "correct the invariant, or the replicas, spread constraints or nodes that it is about",
+        fix: "add replicas or nodes, require the spread with DoNotSchedule, or correct the invariant",
         source: GUIDE,
     }
 }
@@ -34,10 +40,10 @@ rules! {
 /// The rule that explains a breach. `limit` is `None` for a program's condition.
 pub(in crate::prove) fn cause_of_breach(breach: &Breach, limit: Option<&Limit>) -> RootCause {
     let Some(limit) = limit.filter(|limit| !limit.is_at_end) else { return RootCause::OtherInvariant };
-    if breach.cause.is_none() {
-        return RootCause::UnmetLimit;
-    }
+    let Some(cause) = breach.cause else { return RootCause::UnmetLimit };
+    let is_scaled = matches!(cause.fact, Fact::AppScaled { .. });
     match limit.measure {
+        Measure::ReadyPods | Measure::UnavailablePods if is_scaled => RootCause::ScaledLimit,
         Measure::ReadyPods | Measure::UnavailablePods => RootCause::PodLimit,
         Measure::CordonedNodes | Measure::UnreadyNodes | Measure::ExtraNodes => RootCause::NodeLimit,
         Measure::PodMoves | Measure::LeaderChanges | Measure::EtcdLeaderChanges => RootCause::ChangeLimit,

@@ -50,12 +50,7 @@ impl Key {
         };
         // `Finding::accepted` is also set for a warning that the user has not accepted.
         let is_open_warning = finding.severity == Severity::Warning && finding.is_tolerated;
-        let claim = finding.breach.as_ref().map(|breach| format!("{}:{}", finding.severity.name(), breach.claim.key()));
-        Key {
-            row,
-            name: claim.unwrap_or_else(|| finding.id.clone()),
-            is_accepted: finding.accepted && !is_open_warning,
-        }
+        Key { row, name: finding.key(), is_accepted: finding.accepted && !is_open_warning }
     }
 
     pub(in crate::prove) fn of_flaw(flaw: &Risk) -> Key {

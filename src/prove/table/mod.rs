@@ -281,7 +281,8 @@ impl Table {
     pub(super) fn invariants(&self, scenario: &Scenario, overrides: &[String]) -> Vec<InvariantResult> {
         let is_blocked = self.harms().any(|harm| harm.severity == Severity::Blocks && !harm.key.is_accepted);
         let has_gap = self.gaps.iter().any(|gap| !gap.accepted);
-        self.margins.results(scenario, overrides, !is_blocked && !has_gap && self.untested().next().is_none())
+        let is_covered = self.has_completed() && self.untested().next().is_none();
+        self.margins.results(scenario, overrides, is_covered && !is_blocked && !has_gap)
     }
 
     /// The quoted findings, worst first, each with the number of runs that showed it.

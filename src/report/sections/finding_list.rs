@@ -130,7 +130,7 @@ pub(super) fn print_finding(page: &mut Page, finding: &Finding, listing: Finding
     let title = title + &lost_suffix(finding, listing);
     page.title(tone, label, &title, finding.location.as_deref());
     if finding.accepted && !finding.is_tolerated {
-        let note = format!("Accepted as {}, so it does not affect the verdict.", finding.id);
+        let note = format!("Accepted as {}, so it does not affect the verdict.", finding.key());
         let note = finding.affected().into_iter().fold(note, |note, affected| format!("{note} {affected}"));
         page.paragraph(INDENT, &note);
         return print_occurrence(page, &[finding], finding.share());

@@ -168,6 +168,14 @@ impl PartialEq for Finding {
 }
 
 impl Finding {
+    /// The id, and for a stated invariant also the object, as in `violation:NAME@OBJECT`.
+    pub(crate) fn key(&self) -> String {
+        match &self.breach {
+            Some(breach) => format!("{}:{}", self.severity.name(), breach.claim.key()),
+            None => self.id.clone(),
+        }
+    }
+
     /// The object and its problem in one line.
     pub fn title(&self) -> String {
         match self.has_object() {

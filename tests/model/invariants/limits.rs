@@ -150,11 +150,45 @@ fn no_fix_that_violates_an_invariant_is_called_tested() {
 #[test]
 fn a_search_does_not_let_an_assumed_start_up_keep_an_invariant() {
     let quick = [
-        "app={ kafka = { replicas = 6, start_up = '1s', pdb = { max_unavailable = 4 } } }",
+        "app={ kafka = { replicas = 6, start_up = '1s', readiness.period = '1s', pdb = { max_unavailable = 4 } } }",
         "cluster.placement=scheduler",
         "invariant.few={ measure = 'unavailable-pods', of = 'kafka', max = 6 }",
     ];
-    let assumed = "assumed=[{ topic = 'start-up', value = '1s', applies_to = ['kafka'] }]";
+    let assumed = "assumed.start-up=[{ start_up = '1s', of = ['kafka'] }]";
     let worst = |overrides: &[&str]| search(overrides).invariants[0].worst;
     assert!(worst(&[&quick[..], &[assumed]].concat()) > worst(&quick));
+}
+
+#[test]
+fn an_upgrade_that_may_stop_safely_does_not_complete_a_pass() {
+    let scenario = platform(&[
+        "invariant.calm={ measure = 'leader-changes', of = 'db', max = 1 }",
+        "strategy.name=eks-managed",
+        "app.db.pdb.max_unavailable=0",
+        "objective.completion=may-stop-safely",
+    ]);
+    assert!(!run(&scenario, 1).invariants[0].complete);
+    assert!(!scenario.search_runs(3).unwrap().invariants[0].complete);
+}
+
+#[test]
+fn a_late_fault_counts_although_kubernetes_notices_it_only_after_the_tail() {
+    let scenario = platform(&[
+        "invariant.back={ measure = 'unready-nodes', max = 0, when = 'at-end' }",
+        "strategy.name=gke-surge",
+        "fault=[{ kind = 'node-power-off', target = 'workers-1', at = '100%', offset = '30s', lasting = 'never' }]",
+    ]);
+    assert_eq!(run(&scenario, 1).invariants[0].worst, Some(1));
+}
+
+#[test]
+fn a_scale_up_is_not_blamed_on_the_disruption_budget() {
+    let outcome = search(&[
+        "strategy.name=gke-surge",
+        "app.web.cpu=200",
+        "app.web.hpa={ min = 3, max = 8, target_cpu = '80%', cpu_time = '100ms' }",
+        "app.web.traffic.u={ from = 'pool:workers', rps = 2, steps = [{ at = '5m', rps = 12 }] }",
+        "invariant.down={ measure = 'unavailable-pods', of = 'web', max = 1 }",
+    ]);
+    assert_eq!(outcome.findings.iter().find(|it| it.id == "violation:down").unwrap().cause, "scaled-limit");
 }

@@ -8,8 +8,8 @@ use proptest::sample::select;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use rollproof::observe::trace::Trace;
+use rollproof::world::fact::Fact;
 use rollproof::world::ids::{NodeId, PodId};
-use rollproof::world::messages::Fact;
 use rollproof::world::store::NodeReady;
 use rollproof::{Invariant, Scenario, Verdict};
 

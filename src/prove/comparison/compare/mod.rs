@@ -217,9 +217,8 @@ pub fn compare_risks(
     let digest = digest_of_runs(&rows);
     let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
     let caveats = catch_enumerated_failure(|| review.caveats(scenario, trial, monitor))?;
-    let versions = |it: &Scenario| (it.spec.control_plane.from, it.spec.control_plane.to);
     Ok(Comparison {
-        versions: Some(versions(scenario)).filter(|first| variants.iter().all(|it| versions(&it.plan) == *first)),
+        versions: common_versions(scenario, variants),
         caveats: Caveats { gaps: best.map_or(&base.gaps, |index| &findings[index].gaps).clone(), ..caveats },
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
@@ -245,6 +244,12 @@ pub fn compare_risks(
         command: Vec::new(),
         about: base.about.clone(),
     })
+}
+
+/// The versions before and after the upgrade, if all variants have those of `scenario`.
+fn common_versions(scenario: &Scenario, variants: &[Variant]) -> Option<(Version, Version)> {
+    let versions = |it: &Scenario| (it.spec.control_plane.from, it.spec.control_plane.to);
+    Some(versions(scenario)).filter(|first| variants.iter().all(|it| versions(&it.plan) == *first))
 }
 
 fn digest_of_runs(rows: &[VariantResult]) -> String {
