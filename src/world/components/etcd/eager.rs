@@ -106,7 +106,10 @@ impl Etcd {
             if stream.match_index_at(ctx.now) < index {
                 return;
             }
-            stream.eager_mode_match_index = stream.eager_mode_match_index.max(index);
+            // Acknowledgements that arrive together count together, even if the first entry removes the leader.
+            let batch = stream.acks.iter().filter(|ack| ack.arrives_at == ctx.now);
+            let highest = batch.map(|ack| ack.index).fold(index, LogIndex::max);
+            stream.eager_mode_match_index = stream.eager_mode_match_index.max(highest);
             stream.last_response_at = stream.last_response_at.max(ctx.now);
         }
         let mut matched = [0; super::MEMBERS_MAX as usize];

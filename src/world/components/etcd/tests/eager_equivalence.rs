@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 
-use super::script::{EtcdActionScript, any_etcd_test_config, any_fault_script, any_membership_script};
+use super::script::{EtcdActionScript, MemberAction, any_etcd_test_config, any_fault_script, any_membership_script};
 use super::*;
 
 /// Runs a sequence of etcd faults, writes and membership changes. Returns the notifications and trace events that etcd
@@ -38,6 +38,17 @@ proptest! {
     ) {
         assert_fast_and_full_simulation_match(setup, seed, &script)?;
     }
+}
+
+#[test]
+fn both_modes_agree_on_a_write_that_is_acknowledged_with_the_removal_of_the_leader() -> Result<(), TestCaseError> {
+    /// Member 1 leads, and both acknowledgements of a follower reach it at the same time.
+    const SEED: u64 = 6_103_574_781_453_218_934;
+    let mut setup = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE);
+    setup.network_delay = Dist::Uniform { low: Span::micros(200), high: Span::millis(4) };
+    setup.fsync_time = Dist::Uniform { low: Span::millis(1), high: Span::millis(25) };
+    let script = vec![(1, 1, MemberAction::Remove), (1, 0, MemberAction::Write)];
+    assert_fast_and_full_simulation_match(setup, SEED, &script)
 }
 
 fn assert_fast_and_full_simulation_match(
