@@ -244,6 +244,18 @@ fn the_last_member_cannot_be_removed() {
     assert_eq!(harness.change_membership(MemberChange::Remove(MasterId(0)), 1), Err(MemberRefusal::NotEnoughStarted));
 }
 
+/// Whether every voter missed the commit of a removal, and needs the removed member's vote. Real etcd is then stuck
+/// too. Source: etcd `raft/doc.go`, "Implementation notes", on removing a member from a two-member cluster.
+fn needs_removed_voter(etcd: &Etcd) -> bool {
+    let members = 0..etcd.members.len();
+    let mut voters = members.clone().filter(|member| etcd.standing(MasterId(*member as u32)) == VOTER_MEMBERSHIP);
+    voters.all(|voter| {
+        let known = etcd.membership_known_to(voter);
+        let remaining = members.clone().filter(|other| known.is_voter(*other) && !etcd.members[*other].removed);
+        remaining.count() < etcd.quorum_size(voter)
+    })
+}
+
 proptest! {
     #![proptest_config(ProptestConfig {
         cases: scaled_proptest_case_count(300), failure_persistence: None, ..ProptestConfig::default()
@@ -264,8 +276,9 @@ proptest! {
             }
         }
         harness.run_for(Span::secs(30));
+        let can_recover = !needs_removed_voter(&harness.etcd);
         for member in 0..harness.etcd.members.len() as u32 {
-            if harness.etcd.standing(MasterId(member)) == VOTER_MEMBERSHIP {
+            if can_recover && harness.etcd.standing(MasterId(member)) == VOTER_MEMBERSHIP {
                 prop_assert!(harness.etcd.serves(MasterId(member)), "{member} does not serve: {:?}", harness.etcd);
             }
         }
