@@ -93,7 +93,11 @@ fn advice_against_a_fault_agrees_with_a_proof_of_the_same_scope() {
         // The cost of a proof grows with the steps of the upgrade, and each fix for a fault needs another proof.
         set.strategy = scaled("gke-surge", set.strategy);
         let advice = set.scenario(scaled(&["app.*.replicas=3"], &[])).advise(&options).expect("advice");
-        let scope = ProveOptions { seeds: options.seeds, bound: 0.8, ..Default::default() };
+        // `advise` proves with the default options, so a smaller proof can miss the flaw that refutes its advice.
+        let scope = match advice.holds() {
+            true => ProveOptions { seeds: options.seeds, bound: 0.8, ..Default::default() },
+            false => ProveOptions::default(),
+        };
         let proof = parse("advised.toml", &advice.document, &[]).prove(&scope).expect("a proof");
         assert_eq!(advice.verdict, proof.verdict, "set {index} with {}:\n{}", set.strategy, set.yaml());
         fixed += usize::from(advice.holds() && !advice.changes.is_empty());
