@@ -63,7 +63,8 @@ impl Etcd {
         let state = &self.members[to];
         let follows =
             state.role == RaftRole::Follower && state.leader == Some(from as u8) && state.hard_state.term == term;
-        let wired = state.is_running() && self.has_network_path(from, to);
+        // Like its log entries, the last heartbeat of a former leader arrives even if a link fails afterwards.
+        let wired = state.is_running() && (self.has_network_path(from, to) || state.orphaned_in == Some(term));
         let unheard =
             self.members[from].leader_state.as_ref().is_some_and(|leading| !leading.streams[to].delivers_heartbeats());
         if !follows || !wired || unheard {

@@ -109,6 +109,8 @@ pub(super) struct Member {
     /// When the election timer was last reset. Not updated for each heartbeat; `Etcd::close_replication_stream` brings
     /// it up to date when heartbeats stop.
     pub(super) election_timer_reset_at: Time,
+    /// In eager mode, the last term whose leader stopped while it could reach this member.
+    pub(super) orphaned_in: Option<Term>,
     pub(super) fast_forwarded_ticks: u32,
     /// When this newly started member advanced its election timer to shorten its first timeout. A timer reset at or
     /// after this time cancels the advance.
@@ -152,6 +154,7 @@ impl Member {
             leader_commit_index: 1,
             leader: Some(leader as u8),
             election_timer_reset_at: now,
+            orphaned_in: None,
             fast_forward_handled: true,
             started_at: now,
             ..Member::not_yet_joined(tick_offset)
@@ -183,6 +186,7 @@ impl Member {
             role: RaftRole::Follower,
             leader: None,
             election_timer_reset_at: Time::ZERO,
+            orphaned_in: None,
             fast_forwarded_ticks: 0,
             fast_forwarded_at: Time::ZERO,
             election_timeout_ticks: 0,

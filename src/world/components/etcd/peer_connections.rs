@@ -180,6 +180,9 @@ impl Etcd {
                 leading.streams[follower].last_response_at = active;
             }
         }
+        if self.simulates_every_tick && close_reason == LeaderGone {
+            self.members[follower].orphaned_in = Some(self.members[follower].hard_state.term);
+        }
         let sent = self.members[leader].log.received_index(now);
         let log = &mut self.members[follower].log;
         match close_reason {

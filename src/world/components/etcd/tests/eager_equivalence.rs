@@ -51,6 +51,19 @@ fn both_modes_agree_on_a_write_that_is_acknowledged_with_the_removal_of_the_lead
     assert_fast_and_full_simulation_match(setup, SEED, &script)
 }
 
+#[test]
+fn both_modes_deliver_the_last_heartbeat_of_a_leader_whose_link_then_fails() -> Result<(), TestCaseError> {
+    let mut setup = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE);
+    setup.network_delay = Dist::Uniform { low: Span::millis(3), high: Span::millis(4) };
+    for member in 0..3 {
+        for pause in (1..100).step_by(2).map(Span::millis) {
+            let script = vec![(pause.as_nanos(), member, MemberAction::Kill), (1, member, MemberAction::Disconnect)];
+            assert_fast_and_full_simulation_match(setup, 1, &script)?;
+        }
+    }
+    Ok(())
+}
+
 fn assert_fast_and_full_simulation_match(
     setup: HarnessConfig,
     seed: u64,
