@@ -91,14 +91,47 @@ impl Survey {
         request: Request<'_>,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<Survey, SearchFailure> {
-        let stated = Survey::under(AssumptionReview::default(), scenario, request, runner)?;
+        let mut stated = Survey::under(AssumptionReview::default(), scenario, request, runner)?;
         let mut favorable: Option<Survey> = None;
         // Each pass replaces another guess, and there are only two: the capacity and the load balancer.
         while let Some(review) = favorable.as_ref().unwrap_or(&stated).blame(request, runner)? {
             favorable = Some(Survey::under(review, scenario, request, runner)?);
         }
-        // More nodes also hide harm by luck, so they must remove all of it.
-        Ok(favorable.filter(|survey| !survey.table.has_harm_without_faults()).unwrap_or(stated))
+        let rejected = match favorable {
+            // More nodes also hide harm by luck, so they must remove all of it.
+            Some(survey) if !survey.table.has_harm_without_faults() => return Ok(survey),
+            Some(survey) => survey.review,
+            None => stated.review_of_replays(request, runner)?,
+        };
+        stated.table.pins = rejected.pins(scenario);
+        Ok(stated)
+    }
+
+    /// The guesses that the replay of a finding would replace, because it judges them by its own seed.
+    fn review_of_replays(
+        &self,
+        request: Request<'_>,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<AssumptionReview, SearchFailure> {
+        let mut review = AssumptionReview::default();
+        // Harm that every run has was part of the shown run, where no guess was to blame.
+        let is_universal = self.table.harms().any(|harm| harm.is_real() && harm.total_hits() == self.totals.runs);
+        if is_universal || !review::guesses_infrastructure(&self.scenario) {
+            return Ok(review);
+        }
+        let monitor = ProgressAndCancellation::of_run(request.options, runner.exec_options().progress);
+        let mut seeds = self.table.findings().into_iter().filter_map(|it| Some(it.replay?.seed)).collect_set();
+        if !self.table.has_accepted_harm() {
+            seeds.remove(&self.shown.outcome.seed);
+        }
+        for seed in seeds {
+            let scenario = self.scenario.stressed(Cases::stress_of(&self.scenario, seed));
+            catch_run_failure(seed, Vec::new, || {
+                let run = sim::run(&scenario, seed, request.options)?;
+                review.blame(&scenario, &run, &VecSet::new(), monitor)
+            })?;
+        }
+        Ok(review)
     }
 
     /// Surveys the scenario with the guesses that `review` has replaced.

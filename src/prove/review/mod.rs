@@ -148,6 +148,10 @@ pub(super) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, 
     Concluded { run, table }
 }
 
+pub(super) fn guesses_infrastructure(scenario: &Scenario) -> bool {
+    scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_GUESSES.contains(&assumed.topic))
+}
+
 /// The workloads whose clients lost requests in the run, or could have.
 pub(super) fn workloads_at_risk(outcome: &Outcome) -> VecSet<String> {
     let at_risk = outcome.requests.by_app.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0);
@@ -290,8 +294,17 @@ impl AssumptionReview {
 
     /// The `--set` arguments that turn the user's scenario into `effective`, from [`Self::scenario_to_simulate`].
     pub(super) fn overrides(&self, effective: &Scenario) -> Vec<String> {
+        self.values_in(effective, variants::favorable_keys)
+    }
+
+    /// The `--set` arguments that state the blamed guesses as they are, so that no run replaces them.
+    pub(super) fn pins(&self, original: &Scenario) -> Vec<String> {
+        self.values_in(original, AssumedValueKind::scenario_keys)
+    }
+
+    fn values_in(&self, scenario: &Scenario, keys_of: fn(AssumedValueKind) -> &'static [&'static str]) -> Vec<String> {
         let sets = |it: &FailureCausedByGuessedSettings| {
-            variants::favorable_overrides(effective, &it.guessed_settings, &it.failing_run.changed_objects)
+            variants::infrastructure_overrides(scenario, &it.guessed_settings, &it.failing_run.changed_objects, keys_of)
         };
         self.blamed.iter().flat_map(sets).collect_vec()
     }

@@ -198,22 +198,28 @@ pub(super) fn with_favorable_values(
     })
 }
 
-/// The `--set` arguments for what [`with_favorable_values`] changed in these objects of `favorable`.
-pub(super) fn favorable_overrides(
-    favorable: &Scenario,
+/// The keys that [`with_favorable_values`] changes.
+pub(super) fn favorable_keys(topic: AssumedValueKind) -> &'static [&'static str] {
+    if topic == AssumedValueKind::LoadBalancer { &["on_down", "draining"] } else { topic.scenario_keys() }
+}
+
+/// The `--set` arguments that state the values which these pools and load balancers have in `scenario`.
+pub(super) fn infrastructure_overrides(
+    scenario: &Scenario,
     topics: &[AssumedValueKind],
     changed: &VecSet<String>,
+    keys_of: fn(AssumedValueKind) -> &'static [&'static str],
 ) -> Vec<String> {
-    let (mut root, mut sets) = (favorable.table.clone(), Vec::new());
+    let (mut root, mut sets) = (scenario.table.clone(), Vec::new());
     for &topic in topics {
         for (name, table) in topic.subject_tables(&mut root) {
             let key = printed_key(&name);
-            let (path, keys) = match topic == AssumedValueKind::LoadBalancer {
-                true => (format!("app.{key}.load_balancer"), &["on_down", "draining"][..]),
-                false => (format!("node_pool.{key}"), topic.scenario_keys()),
+            let path = match topic == AssumedValueKind::LoadBalancer {
+                true => format!("app.{key}.load_balancer"),
+                false => format!("node_pool.{key}"),
             };
             let set = |key: &&str| Some(format!("{path}.{key}={}", printed_value(table.get(key)?).trim_matches('"')));
-            sets.extend(keys.iter().filter(|_| changed.contains(&name)).filter_map(set));
+            sets.extend(keys_of(topic).iter().filter(|_| changed.contains(&name)).filter_map(set));
         }
     }
     sets

@@ -102,6 +102,8 @@ pub(crate) struct Table {
     pub(super) totals: Totals,
     /// The worst that any run did to each invariant that the user states.
     pub(super) margins: Margins,
+    /// The `--set` arguments without which a replay would replace a guess that the search kept.
+    pub(super) pins: Vec<String>,
     /// `None` until [`Table::describe_input`] is called, which only a comparison with a baseline needs.
     pub(super) input: Option<Input>,
     /// The columns in which a case completed the upgrade, if only once its blockers were removed.
@@ -124,6 +126,7 @@ impl Table {
             sensitive_assumptions: Vec::new(),
             totals: Totals::default(),
             margins: Margins::default(),
+            pins: Vec::new(),
             input: None,
             completed: VecSet::new(),
             has_unexplained_failure: false,
@@ -282,7 +285,7 @@ impl Table {
         let is_blocked = self.harms().any(|harm| harm.severity == Severity::Blocks && !harm.key.is_accepted);
         let has_gap = self.gaps.iter().any(|gap| !gap.accepted);
         let is_covered = self.has_completed() && self.untested().next().is_none();
-        self.margins.results(scenario, overrides, is_covered && !is_blocked && !has_gap)
+        self.margins.results(scenario, &[&self.pins, overrides].concat(), is_covered && !is_blocked && !has_gap)
     }
 
     /// The quoted findings, worst first, each with the number of runs that showed it.
@@ -293,6 +296,9 @@ impl Table {
             finding.runs = self.runs_for(harm);
             finding.runs_affected = Some(harm.total_hits());
             finding.needs = finding.needs.and(harm.known_needs());
+            if let Some(replay) = &mut finding.replay {
+                replay.overrides = self.pins.iter().chain(&*replay.overrides).cloned().collect();
+            }
         }
         findings.dyn_sort_by_key(finding_sort_key);
         findings

@@ -39,14 +39,7 @@ fn generated_verdicts_replay_and_survive_more_seeds_and_other_names() {
         let holds = outcome.verdict == Verdict::Holds;
         assert!(holds || set.class != Class::Sound, "set {index}: {:?}\n{}", outcome.ensure_holds(), set.yaml());
         assert_eq!(holds, outcome.findings.is_empty(), "set {index}");
-        for finding in &outcome.findings {
-            let again = scenario.replay(finding.replay.as_ref().expect("a run is named")).expect("the run repeats");
-            let is_same = |other: &rollproof::Finding| (&other.id, other.seconds) == (&finding.id, finding.seconds);
-            assert!(
-                again.verdict == Verdict::Refuted && again.findings.iter().any(is_same),
-                "set {index}: {finding:?}"
-            );
-        }
+        assert_replays(&scenario, &outcome, &format!("set {index}"));
         let simulated = set.scenario(&outcome.overrides.iter().map(String::as_str).collect::<Vec<_>>());
         let fails_later = holds && sweep(&simulated, FURTHER_SEEDS, 0).expect("threads start").holds < 200;
         let depends_on_name = search(&set.renamed().scenario(&[])).verdict != outcome.verdict;
@@ -58,6 +51,23 @@ fn generated_verdicts_replay_and_survive_more_seeds_and_other_names() {
         holding > 0 && unstable.len() * 100 <= holding,
         "{holding} sets hold, but these are unstable: {unstable:?}"
     );
+}
+
+fn assert_replays(scenario: &Scenario, outcome: &rollproof::Outcome, context: &str) {
+    for finding in &outcome.findings {
+        let again = scenario.replay(finding.replay.as_ref().expect("a run is named")).expect("the run repeats");
+        let is_same = |other: &rollproof::Finding| (&other.id, other.seconds) == (&finding.id, finding.seconds);
+        assert!(again.verdict == Verdict::Refuted && again.findings.iter().any(is_same), "{context}: {finding:?}");
+    }
+}
+
+#[test]
+fn a_replay_keeps_the_guessed_capacity_that_the_search_kept() {
+    // More nodes let the first seeds of this set pass, but not all.
+    let scenario = ManifestSet::generate(23).scenario(&[]);
+    let outcome = search(&scenario);
+    assert_eq!(outcome.verdict, Verdict::Refuted);
+    assert_replays(&scenario, &outcome, "set 23");
 }
 
 /// Asserts that `run` holds, and that `prove` finds no violation without faults.
