@@ -14,7 +14,8 @@ const BEYOND_API_LIMIT: Span = Span::secs(1);
 impl Simulation {
     /// When to stop a run whose upgrade ended at `upgrade_end`, unless the cluster changes before that.
     ///
-    /// The tail follows the upgrade and the last fault. A cluster that may still recover gets longer.
+    /// The tail follows the upgrade and the last fault. A cluster that may still recover gets longer. Clients have no
+    /// say in this, so that adding one does not change what the cluster does.
     pub(super) fn stop_time(&self, scenario: &Scenario, upgrade_end: Time) -> Time {
         let is_harmed = self.is_failing() || !self.is_available();
         // Waiting for a repair beyond the time limit leaves a run undecided, which only harm justifies.
@@ -31,22 +32,29 @@ impl Simulation {
     }
 
     /// Until when the cluster's reaction to the last injection or repair is followed, even if no harm shows yet. A
-    /// stated invariant may count what Kubernetes does much later, such as evictions from a lost node.
+    /// stated invariant may count what Kubernetes does much later about a permanent fault, such as evicting pods.
     fn reaction_time(&self) -> Time {
         if !self.faults.has_struck() {
             return Time::ZERO;
         }
         let spec = self.world.spec();
-        let delay = if self.monitors.is_some() { self.stall_timeout } else { spec.tail };
+        let delay = if self.monitors.is_some() && self.faults.has_permanent() { self.stall_timeout } else { spec.tail };
         (self.faults.last_activity_at() + delay).min(Time::ZERO + spec.horizon)
     }
 
-    /// Whether requests to a workload, to the API or to a quorum can fail now.
+    /// Whether requests to the API or to a quorum can fail now.
     fn is_failing(&self) -> bool {
         let figures = &self.statistics;
         let quorums = figures.replicated_apps.0.values().map(|history| history.without_quorum);
         let mut outages = quorums.chain([figures.api_gone, figures.api_degraded, figures.quorum.broken]);
-        figures.exposed.is_open() || outages.any(|outage| outage.is_true())
+        outages.any(|outage| outage.is_true())
+    }
+
+    /// Whether a fault lasts beyond `end`, and has put clients at risk since the upgrade ended.
+    pub(super) fn has_harm_after(&self, end: Time) -> bool {
+        let is_active = self.faults.last_repair(&self.world, |_| true).is_some_and(|at| at > end);
+        let was_exposed = self.statistics.last_exposed + self.world.spec().tail > self.faults.closes_at;
+        is_active && (was_exposed || self.statistics.exposed.is_open())
     }
 
     /// Whether `kubectl scale` has left pods starting or terminating, which can still lose requests.

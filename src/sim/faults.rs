@@ -273,6 +273,10 @@ impl FaultInjector {
         self.first_injection_and_count.iter().any(Option::is_some)
     }
 
+    pub(super) fn has_permanent(&self) -> bool {
+        self.states.contains(&FaultState::Injected(None))
+    }
+
     /// The time of the last repair. One that is still due counts if its fault can have an effect and `is_awaited`.
     pub(super) fn last_repair(&self, world: &World, is_awaited: impl Fn(Time) -> bool) -> Option<Time> {
         let due =

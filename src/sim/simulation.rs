@@ -256,9 +256,10 @@ impl Simulation {
             if next > end.min(horizon) || next == Time::NEVER {
                 let last = ending.as_ref().map_or(end, |(at, _)| self.stop_time(scenario, *at));
                 if next > last.min(horizon) || next == Time::NEVER {
+                    // Nothing would change before `last`, so the state is final even at the time limit.
+                    let is_final = next > last && !self.has_harm_after(last);
                     let (ending, limit) = match ending {
-                        // Nothing would change before `last`, so the state is final even at the time limit.
-                        Some((_, ending)) if next > last || observes_until_limit(scenario) => {
+                        Some((_, ending)) if is_final || observes_until_limit(scenario) => {
                             (ending, SimulationLimitReached::None)
                         }
                         Some((_, ending)) => (ending, SimulationLimitReached::SimulatedTime),

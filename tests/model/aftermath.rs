@@ -46,3 +46,10 @@ fn a_harmless_fault_neither_leaves_a_run_undecided_nor_dilutes_its_losses() {
     assert_eq!(with("100h", 2.0), Verdict::Holds);
     assert_eq!(with("10h", 0.5), Verdict::Refuted);
 }
+
+#[test]
+fn clients_at_risk_beyond_the_time_limit_leave_the_run_undecided() {
+    let fault = "fault=[{ kind = 'node-flapping', target = 'host-of:web-0', at = '100%', lasting = '100h' }]";
+    let overrides = [fault, "objective.max_lost=any", "objective.max_exposed=1h"];
+    assert_eq!(run(&load("no-prestop", &overrides), 1).verdict, Verdict::Undecided);
+}
