@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::base::{Collect, VecMap, debug_as_display};
+use crate::base::{Collect, VecMap};
 use crate::config::{DiagnosticRecord, Diagnostics, Sources, escaped, records};
 
 /// The error and warning codes of an import. Codes are stable and are never reused for another meaning.
@@ -120,7 +120,12 @@ pub struct UnusableInput {
     pub messages: Vec<Message>,
 }
 
-debug_as_display!(UnusableInput);
+/// The first message may be a warning, so a heading says what failed.
+impl fmt::Debug for UnusableInput {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "UnusableInput:\n{self}")
+    }
+}
 
 impl UnusableInput {
     /// Converts the errors found in one of the user's TOML files into an import error.

@@ -96,6 +96,14 @@ impl ExampleDir {
         Ok(stdout.into_owned())
     }
 
+    /// Calls each test function of the block, as pytest would.
+    fn run_python_tests(&self, block: &CodeBlock<'_>) -> Result<(), String> {
+        let calls = block.lines.iter().filter_map(|line| line.strip_prefix("def ")?.strip_suffix(':'));
+        let lines: Vec<_> = block.lines.iter().copied().chain(calls).collect();
+        self.0.write("example.py", lines.join("\n"));
+        self.run("python3 example.py", 0).map(drop)
+    }
+
     /// Runs the lines of a shell block and returns their combined stdout.
     fn run_block(&self, block: &CodeBlock<'_>) -> Result<String, String> {
         let mut stdout = String::new();
@@ -160,6 +168,7 @@ fn run_examples(text: &str) -> Result<String, String> {
                 }
                 ci_commands_in(&block).into_iter().try_for_each(|command| workspace.run_ci_command(command))?;
             }
+            "python" => workspace.run_python_tests(&block)?,
             // Rust blocks run as doctests. JSON and Dockerfile blocks contain no rollproof command.
             "rust" | "rust,test_harness" | "json" | "dockerfile" => {}
             other => return Err(format!("this test does not know how to check a `{other}` block")),

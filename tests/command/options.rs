@@ -237,7 +237,7 @@ fn option_aliases_give_the_same_output_as_the_original_names() {
         ("show preStop", "show no-prestop"),
         ("show control-plane", "show five-masters"),
         ("show kOps", "show kops"),
-        ("guide invariants", "guide objective"),
+        ("guide laws", "guide objective"),
     ] {
         assert_eq!(workspace.stdout(alias, &[]), workspace.stdout(released, &[]), "{alias}");
     }

@@ -54,7 +54,7 @@ pub(super) fn examine(
     let mut finished = sim::run(scenario, seed, options)?;
     // No rule knows the cause of a violated invariant, so only its chain of events explains it.
     if !options.trace && !finished.outcome.stated.breaches.is_empty() && finished.outcome.events <= TRACE_EVENT_LIMIT {
-        finished = sim::run(scenario, seed, RunOptions { trace: true, ..options })?;
+        finished.trace = sim::run(scenario, seed, RunOptions { trace: true, ..options })?.trace;
     }
     let examination = add_findings(&mut finished, scenario, original, options)?;
     finished.trace = finished.trace.filter(|_| options.trace);

@@ -142,6 +142,7 @@ fn documented_type_of_setting(schema: &Value) -> String {
         Some("array") => format!("list of {}", documented_type_of_setting(&schema["items"])),
         Some("object") => "table".to_owned(),
         Some(other) => other.to_owned(),
+        None if schema["type"] == serde_json::json!(["string", "array"]) => "string or list of string".to_owned(),
         None if alternatives.is_empty() => "table".to_owned(),
         None => alternatives.iter().map(documented_type_of_setting).collect::<Vec<_>>().join(" or "),
     }

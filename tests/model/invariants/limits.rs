@@ -149,14 +149,12 @@ fn no_fix_that_violates_an_invariant_is_called_tested() {
 
 #[test]
 fn a_search_does_not_let_an_assumed_start_up_keep_an_invariant() {
-    let quick = [
-        "app={ kafka = { replicas = 6, start_up = '1s', readiness.period = '1s', pdb = { max_unavailable = 4 } } }",
-        "cluster.placement=scheduler",
-        "invariant.few={ measure = 'unavailable-pods', of = 'kafka', max = 6 }",
-    ];
-    let assumed = "assumed.start-up=[{ start_up = '1s', of = ['kafka'] }]";
-    let worst = |overrides: &[&str]| search(overrides).invariants[0].worst;
-    assert!(worst(&[&quick[..], &[assumed]].concat()) > worst(&quick));
+    let quick = PLATFORM.replace("replicas = 5", "replicas = 6\nstart_up = '1s'\nreadiness.period = '1s'");
+    let assumed = format!("{quick}[assumed]\nstart-up = [{{ start_up = '1s', of = ['kafka'] }}]");
+    let overrides =
+        [ONE_DOWN, "app.kafka.kind=Deployment", "app.kafka.pdb.max_unavailable=4", "cluster.placement=scheduler"];
+    let worst = |text: &str| parse("platform.toml", text, &overrides).search_runs(4).unwrap().invariants[0].worst;
+    assert!(worst(&assumed) > worst(&quick));
 }
 
 #[test]

@@ -33,6 +33,8 @@ object = "StatefulSet data/db"
 kind = "StatefulSet"
 replicas = 3
 spread = "one-per-host"
+start_up = "40s"
+readiness.period = "2s"
 pdb = { max_unavailable = 1 }
 replication = { leader = true, quorum = "majority", switchover = "on-stop" }
 "#;

@@ -21,7 +21,7 @@ const STRATEGIES: [&str; 10] = [
     "kops-1.15",
     "kubespray",
     "cluster-api",
-    "talos",
+    "talos-os",
     "gke-surge",
     "gke-blue-green",
     "eks-managed",

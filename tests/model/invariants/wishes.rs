@@ -44,16 +44,16 @@ fn at_most_two_nodes_are_cordoned() {
 }
 
 #[test]
-fn etcd_changes_its_leader_at_most_three_times() {
-    let limit = "measure = 'etcd-leader-changes', max = 3";
-    check(limit, |state| state.etcd_leader_changes() <= 3, &["cluster.control_plane.replicas=7"], &[]);
+fn etcd_changes_its_leader_at_most_twice() {
+    let limit = "measure = 'etcd-leader-changes', max = 2";
+    check(limit, |state| state.etcd_leader_changes() <= 2, &[], &["strategy.name=cluster-api"]);
 }
 
 #[test]
 fn the_primary_moves_at_most_three_times() {
     let limit = "measure = 'leader-changes', of = 'data/db', max = 3";
-    let in_place = ["app.db.replicas=5"];
-    check(limit, |state| state.workload("db").leader_changes() <= 3, &in_place, &["strategy.name=gke-blue-green"]);
+    let flawed = ["strategy.name=eks-managed"];
+    check(limit, |state| state.workload("db").leader_changes() <= 3, &flawed, &["strategy.name=gke-blue-green"]);
 }
 
 #[test]
