@@ -12,6 +12,7 @@ use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, tell};
 use crate::scenario::Scenario;
 use crate::world::cluster::World;
+use crate::world::fact::Fact;
 
 /// The monitors of a run whose scenario states invariants.
 #[derive(Clone, Debug)]
@@ -23,7 +24,7 @@ pub(super) struct Monitors {
 }
 
 pub(super) fn view<'a>(world: &'a World, statistics: &'a RunStatistics) -> View<'a> {
-    View { statistics, store: world.store(), spec: world.spec(), instances: world.cloud().instances() }
+    View { statistics, store: world.store(), spec: world.spec(), instances: world.cloud().instances(), pending: &[] }
 }
 
 impl Monitors {
@@ -41,8 +42,14 @@ impl Monitors {
     }
 
     #[inline(never)]
-    pub(super) fn observe(&mut self, event: &ObservedEvent, world: &World, statistics: &RunStatistics) {
-        self.limits.observe(event, view(world, statistics));
+    pub(super) fn observe(
+        &mut self,
+        event: &ObservedEvent,
+        pending: &[Fact],
+        world: &World,
+        statistics: &RunStatistics,
+    ) {
+        self.limits.observe(event, View { pending, ..view(world, statistics) });
     }
 
     /// Evaluates the conditions after all facts of one simulation event, of which `first` counts as the cause. Before

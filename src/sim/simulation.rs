@@ -394,7 +394,7 @@ impl Simulation {
         let mut facts = std::mem::take(&mut self.world.effects().facts);
         let mut raft = false;
         let is_recorded = self.recorder.is_some() && !record::is_omitted_sync(&facts, &self.world);
-        for fact in &facts {
+        for (index, fact) in facts.iter().enumerate() {
             let observed = ObservedEvent { at: now, event, fact: *fact };
             self.digest.hear(&observed, &StableNamesForTraceHash { world: &self.world, hashes: &self.name_hashes });
             self.invariants.hear(&observed, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
@@ -405,7 +405,7 @@ impl Simulation {
                 harms.observe(&observed, state);
             }
             if let Some(monitors) = &mut self.monitors {
-                monitors.observe(&observed, &self.world, &self.statistics);
+                monitors.observe(&observed, &facts[index + 1..], &self.world, &self.statistics);
             }
             self.faults.on_trace_event(&observed, &mut self.world);
             raft |= matches!(fact, Fact::MemberLeads { .. } | Fact::MemberStarted { .. } | Fact::MemberStopped { .. });

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use super::directory::Directory;
-use super::measure::{Measure, Scope, Subject, View};
+use super::measure::{Measure, Scope, Subject, View, changed_node, changed_pod};
 use crate::base::{IdVec, IntOrPercent, Ratio, Time};
 use crate::observe::ObservedEvent;
 use crate::world::ids::AppId;
@@ -157,7 +157,7 @@ impl LimitSet {
         let of = |app| self.on_workload.get(app).map_or(&[][..], Vec::as_slice);
         if let Fact::PodCreated { pod } = fact {
             [of(view.store.pods().app(pod)), &self.on_any_workload]
-        } else if let Fact::PodReady { pod, .. } | Fact::PodDeleting { pod } | Fact::PodGone { pod } = fact {
+        } else if let Some(pod) = changed_pod(&fact) {
             [of(view.store.pods().app(pod)), &[]]
         } else if let Fact::AppScaled { app, .. } | Fact::AppLeaderIs { app, .. } = fact {
             [of(app), &[]]
@@ -172,15 +172,7 @@ impl LimitSet {
 }
 
 const fn changes_nodes(fact: Fact) -> bool {
-    matches!(
-        fact,
-        Fact::MachineLaunched { .. }
-            | Fact::MachineStopping { .. }
-            | Fact::NodeRegistered { .. }
-            | Fact::NodeReadyIs { .. }
-            | Fact::NodeCordoned { .. }
-            | Fact::NodeDeleted { .. }
-    )
+    changed_node(&fact).is_some() || matches!(fact, Fact::MachineLaunched { .. } | Fact::MachineStopping { .. })
 }
 
 /// The value that a gauge has from some event on.

@@ -1,10 +1,11 @@
 //! The numbers that an invariant can limit. Each is defined here once, for files, programs and reports.
 
 use crate::base::words::counted;
-use crate::base::{IdSet, IdVec};
+use crate::base::{Collect, IdSet, IdVec};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::RunStatistics;
-use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
+use crate::world::fact::Fact;
+use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::instance::Instance;
 use crate::world::spec::{Spec, SpecExtension};
 use crate::world::store::{NodeObject, NodeReady, PodObject, Store};
@@ -187,6 +188,9 @@ pub(crate) struct View<'a> {
     pub(crate) store: &'a Store,
     pub(crate) spec: &'a Spec,
     pub(crate) instances: &'a IdVec<NodeId, Instance>,
+    /// The later facts of the current event. The store already has their changes, but a watcher gets the writes of one
+    /// commit in turn, so the states between them count.
+    pub(crate) pending: &'a [Fact],
 }
 
 impl<'a> View<'a> {
@@ -245,7 +249,9 @@ impl<'a> View<'a> {
 
     /// The node of each Ready pod.
     fn ready_hosts(self, app: AppId) -> impl Iterator<Item = NodeId> {
-        let pods = self.store.pods_of(app).iter().map(move |pod| self.store.pods().now(*pod));
+        let (stored, pending) = (self.store.pods(), self.pending.iter().filter_map(changed_pod).collect_set());
+        let seen = move |pod: &PodId| if pending.contains(pod) { stored.before(*pod) } else { Some(stored.now(*pod)) };
+        let pods = self.store.pods_of(app).iter().filter_map(seen);
         pods.filter(|pod| pod.is_healthy()).filter_map(|pod| pod.node)
     }
 
@@ -289,7 +295,9 @@ impl<'a> View<'a> {
     fn count_nodes(self, subject: Subject, matches: fn(&NodeObject) -> bool) -> u32 {
         let instances = self.instances.entries();
         let own = instances.filter(|(_, it)| subject.target.includes(it.pool, self.spec) && subject.covers(it.zone));
-        own.map(|(node, _)| self.store.nodes().now(node)).filter(|node| node.exists && matches(node)).count() as u32
+        let (stored, pending) = (self.store.nodes(), self.pending.iter().filter_map(changed_node).collect_set());
+        let seen = |node| if pending.contains(&node) { stored.before(node) } else { Some(stored.now(node)) };
+        own.filter_map(|(node, _)| seen(node)).filter(|node| node.exists && matches(node)).count() as u32
     }
 
     fn extra_nodes(self, group: Option<PoolId>) -> u32 {
@@ -297,4 +305,22 @@ impl<'a> View<'a> {
         let running = self.instances.iter().filter(|instance| instance.running && instance.pool == group).count();
         (running as u32).saturating_sub(initial)
     }
+}
+
+/// The pod whose health the fact changes.
+pub(super) const fn changed_pod(fact: &Fact) -> Option<PodId> {
+    let (Fact::PodReady { pod, .. } | Fact::PodDeleting { pod } | Fact::PodGone { pod }) = *fact else { return None };
+    Some(pod)
+}
+
+/// The Node object that the fact changes.
+pub(super) const fn changed_node(fact: &Fact) -> Option<NodeId> {
+    let (Fact::NodeRegistered { node, .. }
+    | Fact::NodeReadyIs { node, .. }
+    | Fact::NodeCordoned { node, .. }
+    | Fact::NodeDeleted { node }) = *fact
+    else {
+        return None;
+    };
+    Some(node)
 }

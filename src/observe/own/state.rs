@@ -32,7 +32,7 @@ impl<'a> ClusterState<'a> {
     /// [`Self::wanted`].
     #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub const fn new(at: Time, figures: &'a RunStatistics, store: &'a Store, spec: &'a Spec) -> ClusterState<'a> {
-        let view = View { statistics: figures, store, spec, instances: &NO_INSTANCES };
+        let view = View { statistics: figures, store, spec, instances: &NO_INSTANCES, pending: &[] };
         ClusterState::of_run(at, view, &NO_NAMES, None)
     }
 

@@ -73,6 +73,10 @@ impl<I: Id, T: Clone> VersionedObjects<I, T> {
     pub fn since(&self, id: I) -> Revision {
         Revision(self.current[id].written_revision.into())
     }
+    /// The object's previous value, if it is still kept.
+    pub(crate) fn before(&self, id: I) -> Option<&T> {
+        self.at(id, Revision(self.since(id).0.saturating_sub(1)))
+    }
     /// The object's value as of revision `cursor`, or `None` if it did not exist yet or that version is no longer kept.
     #[inline]
     pub fn at(&self, id: I, cursor: Revision) -> Option<&T> {
