@@ -230,7 +230,8 @@ impl fmt::Display for Warnings {
 #[derive(Clone)]
 pub struct ScenarioError {
     sources: Sources,
-    problems: Diagnostics,
+    /// Boxed to keep a `Result` small.
+    problems: Box<Diagnostics>,
     /// Whether one of the problems is an unknown strategy or fault kind.
     #[cfg_attr(not(feature = "proptest"), allow(dead_code))]
     pub(crate) has_unknown_kind: bool,
@@ -254,7 +255,7 @@ impl ScenarioError {
 
     pub(super) fn new(sources: Sources, problems: Diagnostics) -> ScenarioError {
         ScenarioError {
-            problems: wrong_file_type::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems),
+            problems: wrong_file_type::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems).into(),
             sources,
             has_unknown_kind: false,
         }
@@ -448,7 +449,7 @@ pub(super) fn build_validated(
     custom_catalog: &Extensions,
 ) -> Result<Scenario, ScenarioError> {
     if super::checks::has_too_many_workloads(&root, &problems) {
-        return Err(ScenarioError { sources, problems, has_unknown_kind: false });
+        return Err(ScenarioError { sources, problems: problems.into(), has_unknown_kind: false });
     }
     assumed::drop_overridden(&mut root, Some(file));
     custom_catalog.check_definitions(&problems);
@@ -468,7 +469,7 @@ pub(super) fn build_validated(
 pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scenario, ScenarioError> {
     let (sources, problems) = (Sources::new(), Diagnostics::new());
     if super::checks::has_too_many_workloads(&root, &problems) {
-        return Err(ScenarioError { sources, problems, has_unknown_kind: false });
+        return Err(ScenarioError { sources, problems: problems.into(), has_unknown_kind: false });
     }
     presets::expand_preset_shorthands(&mut root);
     assumed::drop_overridden(&mut root, None);
@@ -476,7 +477,7 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
     let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, None, &problems);
     runbook::load_runbook(&mut parsed_parts, own, None, &problems);
     if problems.has_errors() {
-        return Err(ScenarioError { sources, problems, has_unknown_kind: false });
+        return Err(ScenarioError { sources, problems: problems.into(), has_unknown_kind: false });
     }
     Ok(build_scenario(parsed_parts, root, own, Warnings { sources, problems: problems.sorted() }))
 }

@@ -58,7 +58,7 @@ fn assert_losses_are_predicted(workloads: &[Workload]) {
     let (mut wrong, mut far) = (Vec::new(), Vec::new());
     for workload @ Workload { name, lost, .. } in workloads {
         let scenario = workload.scenario(true);
-        let verdict = scenario.search_runs(SEARCH_RUNS).unwrap().verdict;
+        let verdict = scenario.search_runs(SEARCH_RUNS).expect("the search runs").verdict;
         assert!(*lost == 0 || verdict != Verdict::Holds, "{name} holds, but really lost {lost} requests");
         wrong.extend((verdict != if *lost > 0 { Verdict::Refuted } else { Verdict::Holds }).then_some(name));
         if *lost > LARGE_LOSS {

@@ -58,8 +58,9 @@ pub(in crate::prove) fn test_fixes(
     let left = confirmed.normal_start.problems;
     let known = findings.iter().map(|finding| (subject(finding), finding.severity)).collect_set();
     let is_side_effect = |problem: &&DiagnosedProblem| {
+        let is_of_blocker = problem.subject.is_stated() && state.is_unfixed_drain_blocker(&problem.subject);
         !matches!(problem.subject, AffectedObject::Preflight(_))
-            && !(problem.subject.is_stated() && state.is_unfixed_drain_blocker(&problem.subject))
+            && !is_of_blocker
             && !known.contains(&(problem.subject.clone(), problem.severity))
             && state.steps.iter().all(|step| step.subject != problem.subject)
     };
