@@ -3,8 +3,6 @@
 use rollproof::prove::compare::{RiskOptions, compare_risks};
 use rollproof::prove::ranking::NoWinner;
 use rollproof::prove::{Proof, ask, prove};
-use rollproof::report::prove_text;
-use rollproof::report::text::Style;
 use rollproof::scenario::grid::Grid;
 use rollproof::{ProveOptions, Scenario, Variant, Verdict};
 
@@ -154,8 +152,12 @@ fn a_risk_budget_accepts_a_flaw_only_if_its_chance_was_measured_in_the_order_tha
     assert!(stated.verdict == Verdict::Holds && stated.risks.budget.expect("a budget").accepted);
 }
 
+#[cfg(feature = "cli")]
 #[test]
 fn a_risk_budget_that_accepts_a_flaw_names_the_order_that_it_did_not_measure() {
+    use rollproof::report::prove_text;
+    use rollproof::report::text::Style;
+
     let keys =
         ["app.zk.replicas=2", "app.zk.pods=['a', 'b']", "app.zk.pdb.max_unavailable=1", "objective.max_chance=0.5"];
     let proof = proof_with_lost_nodes(&keys);
