@@ -21,6 +21,8 @@ use crate::world::messages::LossCause;
 /// describe the run that `seed` and `overrides` name.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+// A result of model 26 or earlier lacks both keys.
+#[cfg_attr(feature = "cli", schemars(extend("dependentRequired" = { "invariants": ["worst"], "worst": ["invariants"] })))]
 #[non_exhaustive]
 pub struct Outcome {
     /// Version of this JSON format.
