@@ -69,10 +69,14 @@ impl Simulation {
         self.actors.runbook().is_some() && spec.apps.ids().any(is_unsettled)
     }
 
+    fn awaits_end(&self) -> bool {
+        self.monitors.as_ref().is_some_and(|monitors| monitors.awaits_end)
+    }
+
     /// Whether an invariant is about the end, and pods or nodes may still come or go. No bound is consulted, so that
     /// the final value does not depend on it.
     fn has_open_end(&self) -> bool {
-        if !self.monitors.as_ref().is_some_and(|monitors| monitors.awaits_end) {
+        if !self.awaits_end() {
             return false;
         }
         let view = view(&self.world, &self.statistics);
@@ -90,11 +94,11 @@ impl Simulation {
     }
 
     /// The part of `sent` to which a percentage in `max_lost` refers. It omits the calm time that was simulated only
-    /// to see a fault end, because a longer fault would otherwise allow more losses.
+    /// to see a fault end or to judge an invariant, because a longer wait would otherwise allow more losses.
     pub(super) fn judged_requests(&self, sent: u64) -> u64 {
         let end = self.world.now();
         let repair = self.faults.last_repair(&self.world, |_| true).unwrap_or(Time::ZERO);
-        let is_prolonged = repair.max(self.reaction_time()) > self.faults.closes_at;
+        let is_prolonged = self.awaits_end() || repair.max(self.reaction_time()) > self.faults.closes_at;
         if !is_prolonged || self.statistics.exposed.is_open() {
             return sent;
         }

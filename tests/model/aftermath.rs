@@ -53,3 +53,16 @@ fn clients_at_risk_beyond_the_time_limit_leave_the_run_undecided() {
     let overrides = [fault, "objective.max_lost=any", "objective.max_exposed=1h"];
     assert_eq!(run(&load("no-prestop", &overrides), 1).verdict, Verdict::Undecided);
 }
+
+#[test]
+fn waiting_for_an_invariant_at_the_end_does_not_dilute_losses() {
+    let slow = "app.slow={ replicas = 8, cpu = 10, memory = 10, start_up = '8m', readiness.period = '5s' }";
+    let base = ["strategy={ name = 'kubeadm' }", slow, "app.slow.pdb.max_unavailable=1"];
+    let plain = run(&load("no-prestop", &base), 2);
+    let percent = 100.0 * plain.requests.lost as f64 / plain.requests.sent as f64;
+    let just_below = format!("objective.max_lost={:.4}%", 0.97 * percent);
+    let at_end = "invariant.end={ measure = 'unready-nodes', max = 0, when = 'at-end' }";
+    let waited = run(&load("no-prestop", &[&base[..], &[&just_below, at_end]].concat()), 2);
+    assert!(waited.requests.sent * 100 > plain.requests.sent * 105);
+    assert_eq!(waited.verdict, Verdict::Refuted);
+}
