@@ -30,14 +30,14 @@ pub(super) fn view<'a>(world: &'a World, statistics: &'a RunStatistics) -> View<
 impl Monitors {
     /// Starts with the state before the upgrade.
     pub(super) fn new(scenario: &Scenario, world: &World, statistics: &RunStatistics, trace: bool) -> Monitors {
-        let conditions = scenario.own.laws();
+        let conditions = scenario.own.invariants();
         let mut monitors = Monitors {
             limits: LimitMonitor::new(scenario.limit_set(), view(world, statistics), trace),
             conditions: InvariantMonitor::new(conditions),
             awaits_end: scenario.invariants.limits.iter().any(|limit| limit.is_at_end)
                 || conditions.iter().any(|condition| condition.when == When::AtEnd),
         };
-        monitors.evaluate(None, false, world, statistics);
+        monitors.evaluate(None, false, world, view(world, statistics));
         monitors
     }
 
@@ -49,24 +49,20 @@ impl Monitors {
         world: &World,
         statistics: &RunStatistics,
     ) {
-        self.limits.observe(event, View { pending, ..view(world, statistics) });
-    }
-
-    /// Evaluates the conditions after all facts of one simulation event, of which `first` counts as the cause. Before
-    /// that, the statistics lag behind the store, so a condition that reads both would see them disagree.
-    pub(super) fn observe_state(&mut self, first: ObservedEvent, world: &World, statistics: &RunStatistics) {
+        let view = View { pending, ..view(world, statistics) };
+        self.limits.observe(event, view);
         if !self.conditions.is_empty() {
-            self.evaluate(Some(first), false, world, statistics);
+            self.evaluate(Some(*event), false, world, view);
         }
     }
 
     pub(super) fn observe_end(&mut self, world: &World, statistics: &RunStatistics) {
-        self.evaluate(None, true, world, statistics);
+        self.evaluate(None, true, world, view(world, statistics));
     }
 
-    fn evaluate(&mut self, cause: Option<ObservedEvent>, is_end: bool, world: &World, statistics: &RunStatistics) {
+    fn evaluate(&mut self, cause: Option<ObservedEvent>, is_end: bool, world: &World, view: View<'_>) {
         let leader = world.etcd().leader().and_then(|(member, _)| world.etcd_host(member));
-        let state = ClusterState::of_run(world.now(), view(world, statistics), &self.limits.set().directory, leader);
+        let state = ClusterState::of_run(world.now(), view, &self.limits.set().directory, leader);
         self.conditions.evaluate(&state, cause.map_or(u64::MAX, |cause| cause.event), cause, is_end);
     }
 

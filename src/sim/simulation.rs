@@ -413,11 +413,6 @@ impl Simulation {
                 recorder.record_trace_event(observed, &self.world);
             }
         }
-        if let Some(monitors) = &mut self.monitors
-            && let Some(&fact) = facts.first()
-        {
-            monitors.observe_state(ObservedEvent { at: now, event, fact }, &self.world, &self.statistics);
-        }
         self.world.log_events(&facts);
         facts.clear();
         if self.world.effects().facts.is_empty() {

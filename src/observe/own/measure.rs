@@ -1,7 +1,7 @@
 //! The numbers that an invariant can limit. Each is defined here once, for files, programs and reports.
 
 use crate::base::words::counted;
-use crate::base::{Collect, IdSet, IdVec};
+use crate::base::{IdSet, IdVec};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::RunStatistics;
 use crate::world::fact::Fact;
@@ -242,16 +242,34 @@ impl<'a> View<'a> {
     }
 
     fn daemon_nodes(self, app: AppId) -> impl Iterator<Item = NodeId> {
-        let nodes =
-            self.instances.ids().filter(move |node| self.is_real(*node) && self.store.nodes().now(*node).exists);
+        let nodes = self.instances.ids().filter(move |node| self.is_real(*node) && self.node(*node).exists);
         nodes.filter(move |node| self.store.node_allows_workload(self.spec, app, *node, self.instances[*node].pool))
+    }
+
+    /// A pod without its [pending](Self::pending) change.
+    pub(super) fn pod(self, id: PodId) -> PodObject {
+        let is_pending = self.pending.iter().any(|fact| changed_pod(fact) == Some(id));
+        let earlier = if is_pending { self.store.pods().before(id) } else { None };
+        earlier.unwrap_or_else(|| self.store.pods().now(id))
+    }
+
+    /// A node without its [pending](Self::pending) change.
+    pub(super) fn node(self, id: NodeId) -> &'a NodeObject {
+        let is_pending = self.pending.iter().any(|fact| changed_node(fact) == Some(id));
+        let earlier = if is_pending { self.store.nodes().before(id) } else { None };
+        earlier.unwrap_or_else(|| self.store.nodes().now(id))
+    }
+
+    /// A workload's pods, including those whose removal is pending.
+    pub(super) fn pods_of(self, app: AppId) -> impl Iterator<Item = PodId> + use<'a> {
+        let removed = self.pending.iter().filter(|fact| matches!(fact, Fact::PodGone { .. })).filter_map(changed_pod);
+        let own = removed.filter(move |pod| self.store.pods().app(*pod) == app);
+        self.store.pods_of(app).iter().copied().chain(own)
     }
 
     /// The node of each Ready pod.
     fn ready_hosts(self, app: AppId) -> impl Iterator<Item = NodeId> {
-        let (stored, pending) = (self.store.pods(), self.pending.iter().filter_map(changed_pod).collect_set());
-        let seen = move |pod: &PodId| if pending.contains(pod) { stored.before(*pod) } else { Some(stored.now(*pod)) };
-        let pods = self.store.pods_of(app).iter().filter_map(seen);
+        let pods = self.pods_of(app).map(move |pod| self.pod(pod));
         pods.filter(|pod| pod.is_healthy()).filter_map(|pod| pod.node)
     }
 
@@ -295,9 +313,7 @@ impl<'a> View<'a> {
     fn count_nodes(self, subject: Subject, matches: fn(&NodeObject) -> bool) -> u32 {
         let instances = self.instances.entries();
         let own = instances.filter(|(_, it)| subject.target.includes(it.pool, self.spec) && subject.covers(it.zone));
-        let (stored, pending) = (self.store.nodes(), self.pending.iter().filter_map(changed_node).collect_set());
-        let seen = |node| if pending.contains(&node) { stored.before(node) } else { Some(stored.now(node)) };
-        own.filter_map(|(node, _)| seen(node)).filter(|node| node.exists && matches(node)).count() as u32
+        own.map(|(node, _)| self.node(node)).filter(|node| node.exists && matches(node)).count() as u32
     }
 
     fn extra_nodes(self, group: Option<PoolId>) -> u32 {

@@ -223,7 +223,7 @@ impl<'a> ClusterState<'a> {
     fn registered(&self) -> impl Iterator<Item = NodeState<'a>> + use<'a> {
         self.note(|lookups| lookups.watch.iterates = true);
         let cluster = *self;
-        let ids = self.view.instances.ids().filter(move |id| cluster.view.store.nodes().now(*id).exists);
+        let ids = self.view.instances.ids().filter(move |id| cluster.view.node(*id).exists);
         ids.map(move |id| NodeState { cluster, id })
     }
 }
@@ -292,9 +292,9 @@ impl<'a> WorkloadState<'a> {
     pub fn pods(&self) -> impl Iterator<Item = PodState<'a>> + use<'a> {
         let cluster = self.cluster;
         cluster.note(|lookups| lookups.watch.iterates = true);
-        let ids = self.watched().into_iter().flat_map(move |app| cluster.view.store.pods_of(app));
-        let own = ids.filter(move |id| cluster.view.has_pod(cluster.view.store.pods().now(**id)));
-        own.map(move |&id| PodState { cluster, id })
+        let ids = self.watched().into_iter().flat_map(move |app| cluster.view.pods_of(app));
+        let own = ids.filter(move |id| cluster.view.has_pod(cluster.view.pod(*id)));
+        own.map(move |id| PodState { cluster, id })
     }
 
     fn watched(&self) -> Option<AppId> {
@@ -361,18 +361,18 @@ impl<'a> PodState<'a> {
 
     /// `None` until the pod is scheduled.
     pub fn node(&self) -> Option<NodeState<'a>> {
-        let id = self.cluster.view.store.pods().now(self.id).node?;
+        let id = self.cluster.view.pod(self.id).node?;
         self.cluster.view.instances.get(id).map(|_| NodeState { cluster: self.cluster, id })
     }
 
     /// Whether the pod is Ready and not terminating.
     pub fn is_ready(&self) -> bool {
-        self.cluster.view.store.pods().now(self.id).is_healthy()
+        self.cluster.view.pod(self.id).is_healthy()
     }
 
     /// Whether the pod's deletion has been requested.
     pub fn is_terminating(&self) -> bool {
-        !self.cluster.view.store.pods().now(self.id).is_live()
+        !self.cluster.view.pod(self.id).is_live()
     }
 }
 
@@ -401,18 +401,18 @@ impl<'a> NodeState<'a> {
 
     /// The version that its kubelet reports.
     pub fn version(&self) -> Version {
-        self.cluster.view.store.nodes().now(self.id).version
+        self.cluster.view.node(self.id).version
     }
 
     /// Whether the node is registered and Ready.
     pub fn is_ready(&self) -> bool {
-        let node = self.cluster.view.store.nodes().now(self.id);
+        let node = self.cluster.view.node(self.id);
         node.exists && node.ready == NodeReady::True
     }
 
     /// `spec.unschedulable`.
     pub fn is_cordoned(&self) -> bool {
-        self.cluster.view.store.nodes().now(self.id).unschedulable
+        self.cluster.view.node(self.id).unschedulable
     }
 
     fn instance(&self) -> &'a Instance {

@@ -90,3 +90,20 @@ fn pods_nodes_and_leaders_agree_with_the_measures() {
     let scenario = invariants.into_iter().fold(platform(&[]), rollproof::Scenario::with_invariant);
     scenario.run(1).unwrap().ensure_holds().unwrap();
 }
+
+#[test]
+fn a_condition_sees_the_states_between_the_writes_of_one_commit() {
+    // With this seed, all eight nodes are unready only within one commit.
+    const SEED: u64 = 80;
+    let scenario = platform(&[
+        "strategy.name=gke-blue-green",
+        "fault=[{ kind = 'pod-crash', target = 'db-0', at = '30%' }]",
+        "node_pool.workers.count=8",
+        "app.kafka.replicas=2",
+        "app.kafka.pdb.max_unavailable=1",
+        "invariant.limit-7={ measure = 'unready-nodes', max = 7 }",
+    ]);
+    let condition = Invariant::always("condition", |state| state.all_nodes().filter(|it| !it.is_ready()).count() <= 7);
+    let outcome = scenario.with_invariant(condition).run(SEED).unwrap();
+    assert_eq!([outcome.invariants[0].holds, outcome.invariants[1].holds], [false, false]);
+}
