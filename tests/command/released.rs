@@ -54,11 +54,10 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("early-end.json", 26, "no-pre-stop-repaired holds"),
         ("pod-crash.json", 26, "imported is refuted"),
     ] {
-        let output = home.run_args(&["verify", &fixture_path(file).to_string_lossy()]);
-        let output = output.assert_code(0).assert_says(verdict);
-        if model.to_string() != rollproof::MODEL_VERSION {
-            output.assert_says(&format!("model version {model}, so the proof was repeated with version "));
-        }
+        home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
+            .assert_code(0)
+            .assert_says(verdict)
+            .assert_says(&format!("model version {model}, so the proof was repeated with version "));
     }
 }
 

@@ -33,7 +33,8 @@ fn a_proof_injects_faults_into_the_workload_that_a_condition_reads() {
 /// Equal worst values mean equal verdicts for every limit.
 #[test]
 fn a_search_with_classes_finds_the_worst_values_of_an_exhaustive_one() {
-    let kinds = ["node-power-off", "pod-delete", "zone-outage", "pod-crash", "node-link-cut"];
+    // At this size, no fault of a node or a zone is skipped.
+    let kinds = ["pod-delete", "pod-crash"];
     for set in 0..scaled(1, 30) {
         let strategy = ["gke-surge", "kubeadm", "aks-rolling"][set % 3];
         let of = format!("of = 'a{:02}'", (set * 7 + 5) % 20);
@@ -47,6 +48,9 @@ fn a_search_with_classes_finds_the_worst_values_of_an_exhaustive_one() {
         let kind = kinds[set % kinds.len()];
         let [narrow, whole] =
             [InjectionCoverage::Classes, InjectionCoverage::Every].map(|it| prove(&scenario, kind, it));
+        let runs = [&narrow, &whole].map(|proof| proof.levels[1].runs);
+        eprintln!("set {set}: {runs:?} runs");
+        assert!(runs[0] < runs[1], "set {set} is too small for the shortcuts");
         let worst = |proof: &Proof| Vec::from_iter(proof.invariants.iter().map(|result| result.worst));
         assert_eq!((narrow.verdict, worst(&narrow)), (whole.verdict, worst(&whole)), "set {set}");
     }
