@@ -239,7 +239,7 @@ impl Refusal {
 /// What can follow `violation:` to accept an invariant that the user states, for all its objects or for one.
 pub(super) fn stated_invariants(set: &LimitSet, own: &Extensions) -> VecSet<String> {
     let limits = set.limits.iter().map(|limit| limit.name.clone());
-    let conditions = own.laws().iter().map(|it| it.name().to_owned()).filter(|name| laws::find(name).is_none());
+    let conditions = own.invariants().iter().map(|it| it.name().to_owned()).filter(|name| laws::find(name).is_none());
     limits.chain(set.claim_keys()).chain(conditions).collect_set()
 }
 

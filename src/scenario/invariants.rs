@@ -15,7 +15,7 @@ impl Scenario {
     /// The names of the limits and of the program's conditions.
     pub(crate) fn invariant_names(&self) -> impl Iterator<Item = &str> {
         let limits = self.invariants.limits.iter().map(|limit| limit.name.as_str());
-        limits.chain(self.own.laws().iter().map(Invariant::name))
+        limits.chain(self.own.invariants().iter().map(Invariant::name))
     }
 
     pub(crate) fn states_invariants(&self) -> bool {
@@ -37,7 +37,7 @@ impl Scenario {
     /// What the invariants may depend on. Only a run shows what a condition really reads.
     pub(crate) fn watch(&self) -> Watch {
         let mut watch = Watch::default();
-        watch.has_all_workloads = !self.own.laws().is_empty();
+        watch.has_all_workloads = !self.own.invariants().is_empty();
         watch.add_limits(&self.invariants);
         watch
     }
@@ -45,7 +45,7 @@ impl Scenario {
     /// The scenario for the runs of a search, none of which has to satisfy a `sometimes` invariant by itself.
     pub(crate) fn for_search(&self) -> Cow<'_, Scenario> {
         let mut scenario = Cow::Borrowed(self);
-        if self.own.laws().iter().any(|invariant| invariant.when == When::Sometimes) {
+        if self.own.invariants().iter().any(|invariant| invariant.when == When::Sometimes) {
             scenario.to_mut().own.pool_sometimes();
         }
         scenario

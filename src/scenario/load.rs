@@ -254,11 +254,12 @@ impl ScenarioError {
     }
 
     pub(super) fn new(sources: Sources, problems: Diagnostics) -> ScenarioError {
-        ScenarioError {
-            problems: wrong_file_type::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems).into(),
-            sources,
-            has_unknown_kind: false,
-        }
+        let problems = wrong_file_type::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems);
+        ScenarioError::verbatim(sources, problems)
+    }
+
+    fn verbatim(sources: Sources, problems: Diagnostics) -> ScenarioError {
+        ScenarioError { sources, problems: problems.into(), has_unknown_kind: false }
     }
 
     /// Keeps only the original errors, dropping follow-on errors and warnings, and adds hints for Kubernetes field
@@ -449,7 +450,7 @@ pub(super) fn build_validated(
     custom_catalog: &Extensions,
 ) -> Result<Scenario, ScenarioError> {
     if super::checks::has_too_many_workloads(&root, &problems) {
-        return Err(ScenarioError { sources, problems: problems.into(), has_unknown_kind: false });
+        return Err(ScenarioError::verbatim(sources, problems));
     }
     assumed::drop_overridden(&mut root, Some(file));
     custom_catalog.check_definitions(&problems);
@@ -469,7 +470,7 @@ pub(super) fn build_validated(
 pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scenario, ScenarioError> {
     let (sources, problems) = (Sources::new(), Diagnostics::new());
     if super::checks::has_too_many_workloads(&root, &problems) {
-        return Err(ScenarioError { sources, problems: problems.into(), has_unknown_kind: false });
+        return Err(ScenarioError::verbatim(sources, problems));
     }
     presets::expand_preset_shorthands(&mut root);
     assumed::drop_overridden(&mut root, None);
@@ -477,7 +478,7 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
     let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, None, &problems);
     runbook::load_runbook(&mut parsed_parts, own, None, &problems);
     if problems.has_errors() {
-        return Err(ScenarioError { sources, problems: problems.into(), has_unknown_kind: false });
+        return Err(ScenarioError::verbatim(sources, problems));
     }
     Ok(build_scenario(parsed_parts, root, own, Warnings { sources, problems: problems.sorted() }))
 }

@@ -14,7 +14,7 @@ use crate::config::escaped;
 use crate::scenario::stress::Stress;
 use crate::{ScenarioBuilder, ScenarioError};
 
-/// The number of consecutive invalid scenarios after which a generator is taken to have no valid ones.
+/// The number of consecutive invalid scenarios after which a generator is taken to have no valid ones. An estimate.
 const MAX_ATTEMPTS: u32 = 2_000;
 const MAX_PRINTED_REASONS: usize = 5;
 

@@ -118,7 +118,7 @@ impl Parser<'_> {
             "a built-in check"
         } else if self.directory.has_workload(self.name) {
             "a workload"
-        } else if ctx.custom_catalog.laws().iter().any(|other| other.name() == self.name) {
+        } else if ctx.custom_catalog.invariants().iter().any(|other| other.name() == self.name) {
             "an invariant of the program"
         } else if is_label(&self.name.replace('_', "-").to_ascii_lowercase()) {
             return;

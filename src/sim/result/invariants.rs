@@ -181,7 +181,7 @@ impl Margins {
 fn warnings(name: &str, margin: &Margin, scenario: &Scenario) -> Vec<String> {
     let unknown = |absent: &String| scenario.limit_set().directory.find(Scope::Workloads, absent).err();
     let mut warnings = margin.absent.iter().filter_map(unknown).map(|it| it.to_string()).collect_vec();
-    let is_eventual = scenario.own.laws().iter().any(|it| it.name() == name && it.when == When::Eventually);
+    let is_eventual = scenario.own.invariants().iter().any(|it| it.name() == name && it.when == When::Eventually);
     if is_eventual && margin.at_ns == Some(0) {
         warnings.push("it was already true before the upgrade; `Invariant::at_end` requires a recovery".to_owned());
     }
