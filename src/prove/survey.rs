@@ -104,6 +104,9 @@ impl Survey {
             None => stated.review_of_replays(request, runner)?,
         };
         stated.table.pins = rejected.pins(scenario);
+        for replay in stated.shown.outcome.worst.replays.iter_mut() {
+            stated.table.pin(replay);
+        }
         Ok(stated)
     }
 

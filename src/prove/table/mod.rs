@@ -20,7 +20,7 @@ use super::runs::cases::Condition;
 use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::scenario::{Gap, Scenario, Severity};
 use crate::sim::caveats::Assumption;
-use crate::sim::findings::Finding;
+use crate::sim::findings::{Finding, Replay};
 use crate::sim::result::invariants::{InvariantResult, Margins};
 
 /// Sizes are measured on the cases up to this seed. These include every case with unfavorable conditions, so those have
@@ -288,6 +288,11 @@ impl Table {
         self.margins.results(scenario, &[&self.pins, overrides].concat(), is_covered && !is_blocked && !has_gap)
     }
 
+    /// Makes a replay keep the guesses of the search.
+    pub(super) fn pin(&self, replay: &mut Replay) {
+        replay.overrides = self.pins.iter().chain(&*replay.overrides).cloned().collect();
+    }
+
     /// The quoted findings, worst first, each with the number of runs that showed it.
     pub(super) fn findings(&self) -> Vec<Finding> {
         let mut findings = self.examples.clone();
@@ -297,7 +302,7 @@ impl Table {
             finding.runs_affected = Some(harm.total_hits());
             finding.needs = finding.needs.and(harm.known_needs());
             if let Some(replay) = &mut finding.replay {
-                replay.overrides = self.pins.iter().chain(&*replay.overrides).cloned().collect();
+                self.pin(replay);
             }
         }
         findings.dyn_sort_by_key(finding_sort_key);

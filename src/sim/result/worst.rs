@@ -69,7 +69,6 @@ impl Worst {
 }
 
 impl WorstReplays {
-    #[cfg(feature = "cli")]
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Replay> {
         let by_workload = self.min_ready.values_mut().chain(self.leader_changes.values_mut());
         by_workload.chain(&mut self.api_gap_s).chain(&mut self.etcd_margin)
