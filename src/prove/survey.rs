@@ -16,7 +16,7 @@ use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, non
 use super::runs::seeds::SeedResults;
 use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
 use super::table::{Case, Column, Key, MEASURED_CASES, Sample, Table};
-use crate::base::{Collect, VecSet};
+use crate::base::{Collect, VecMap, VecSet};
 use crate::scenario::Scenario;
 use crate::scenario::stress::Stress;
 use crate::sim::caveats::Caveats;
@@ -155,8 +155,10 @@ impl Survey {
             Extent::AtLeast(least) => cases::affordable(original, events).max(least),
             Extent::Exactly(count) => count,
         };
-        runs.add_remaining(&mut tally, count, request.is_timed, runner)?;
-        let Tally { mut table, totals, failures, worst } = tally;
+        // The few runs of a large, flawed cluster are mostly all quoted, and keeping one costs less than repeating it.
+        let keeps_runs = count <= MIN_CASES && first.outcome.verdict == Verdict::Refuted;
+        runs.add_remaining(&mut tally, count, request, keeps_runs, runner)?;
+        let Tally { mut table, totals, failures, worst, kept } = tally;
         let mut shown = match failures.mildest_refuted.or(failures.mildest_undecided) {
             Some(case) if case.seed != ENUMERATED_SEED => {
                 drop(first);
@@ -165,7 +167,7 @@ impl Survey {
             Some(_) | None => first,
         };
         shown.outcome.worst = worst;
-        runs.quote(&mut table, &mut shown.outcome, request.options)?;
+        runs.quote(&mut table, &mut shown.outcome, kept, request.options)?;
         table.add_ambiguities(&Policy::of(original));
         Ok(Survey { table, shown, review, scenario, events, totals: totals.finish(), failures })
     }
@@ -271,13 +273,18 @@ struct Summary {
     lows: Worst,
     replay: Replay,
     affected: VecSet<String>,
+    kept: Option<Box<FinishedRun>>,
 }
+
+/// The runs that were simulated in full, by seed.
+type Kept = VecMap<u64, Box<FinishedRun>>;
 
 struct Tally {
     table: Table,
     totals: RunAggregator,
     failures: Failures,
     worst: Worst,
+    kept: Kept,
 }
 
 impl Tally {
@@ -287,12 +294,14 @@ impl Tally {
             totals: RunAggregator::default(),
             failures: Failures::default(),
             worst: Worst::default(),
+            kept: Kept::new(),
         }
     }
 
     fn add(&mut self, run: Summary) {
         self.table.add_sample(run.sample);
         self.totals.add(run.totals);
+        self.kept.extend(run.kept.map(|kept| (run.case.seed, kept)));
         self.worst.add(run.lows, &run.replay);
         let failures = &mut self.failures;
         failures.figures.add_seeds(run.figures);
@@ -322,15 +331,17 @@ impl Runs<'_> {
         &self,
         tally: &mut Tally,
         count: u64,
-        is_timed: bool,
+        request: Request<'_>,
+        keeps_runs: bool,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<(), SearchFailure> {
         let stop = runner.stop_flag();
         let over = runner.is_out_of_time_callback();
         runner.report_progress(cases::PROGRESS, 1, count);
         for seeds in (ENUMERATED_SEED + 1..=count).collect_vec().chunks(BATCH) {
-            let results = runner.map_parallel(seeds, |seed| match is_timed && over() {
+            let results = runner.map_parallel(seeds, |seed| match request.is_timed && over() {
                 true => Err(SearchFailure::Over),
+                false if keeps_runs => none_if_unhealthy(self.keep(*seed, request.options.trace, stop)),
                 false => none_if_unhealthy(self.in_brief(*seed, stop)),
             });
             for (seed, result) in seeds.iter().zip(results) {
@@ -356,6 +367,13 @@ impl Runs<'_> {
         })
     }
 
+    fn keep(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<Summary, SearchFailure> {
+        let options = RunOptions { trace, ..RunOptions::cancellable(stop) };
+        let (finished, examination) = self.in_full(seed, options)?;
+        let summary = self.summarize(&finished.outcome, examination);
+        Ok(Summary { kept: Some(Box::new(finished)), ..summary })
+    }
+
     fn summarize(&self, outcome: &Outcome, examination: Examination) -> Summary {
         let seed = outcome.seed;
         let case = Case { stress: self.cases.stress(seed), seed };
@@ -369,6 +387,7 @@ impl Runs<'_> {
             lows: outcome.lows(),
             replay: Replay::new(seed, &self.overrides_of(seed)),
             affected: review::workloads_at_risk(outcome),
+            kept: None,
         }
     }
 
@@ -391,7 +410,13 @@ impl Runs<'_> {
     }
 
     /// Moves the findings of `shown` into the table, and quotes the mildest run of each other finding.
-    fn quote(&self, table: &mut Table, shown: &mut Outcome, options: RunOptions<'_>) -> Result<(), SearchFailure> {
+    fn quote(
+        &self,
+        table: &mut Table,
+        shown: &mut Outcome,
+        mut kept: Kept,
+        options: RunOptions<'_>,
+    ) -> Result<(), SearchFailure> {
         let quoted = shown.findings.iter().map(Key::of_finding).collect_set();
         let mut missing = VecSet::new();
         let mut cases = VecSet::new();
@@ -404,7 +429,10 @@ impl Runs<'_> {
         }
         shown.findings.drain(..).for_each(|finding| table.quote(finding));
         for case in cases {
-            let (mut run, _) = self.in_full(case.seed, options)?;
+            let mut run = match kept.remove(&case.seed) {
+                Some(run) => *run,
+                None => self.in_full(case.seed, options)?.0,
+            };
             let mut findings = std::mem::take(&mut run.outcome.findings);
             findings.retain(|finding| missing.remove(&Key::of_finding(finding)));
             scene::attach(&mut findings, run.outcome, run.trace);

@@ -68,6 +68,8 @@ fn a_replay_keeps_the_guessed_capacity_that_the_search_kept() {
     let outcome = search(&scenario);
     assert_eq!(outcome.verdict, Verdict::Refuted);
     assert_replays(&scenario, &outcome, "set 23");
+    let count = outcome.findings[0].replay.as_ref().unwrap().overrides.iter().find(|it| it.contains("count"));
+    assert!(outcome.worst.replays.api_gap_s.as_ref().unwrap().overrides.contains(count.unwrap()));
 }
 
 /// Asserts that `run` holds, and that `prove` finds no violation without faults.
