@@ -31,27 +31,36 @@ fn a_proof_injects_faults_into_the_workload_that_a_condition_reads() {
 }
 
 /// Equal worst values mean equal verdicts for every limit.
+fn assert_agreement(set: usize, fleet: ScenarioBuilder, kind: &str) {
+    let of = format!("of = 'a{:02}'", (set * 7 + 5) % 13);
+    let limits = [
+        format!("invariant.down={{ measure = 'unavailable-pods', {of}, max = 'any' }}"),
+        format!("invariant.zonal={{ measure = 'ready-pods', {of}, per = 'zone', min = 'any' }}"),
+        "invariant.unready={ measure = 'unready-nodes', max = 'any' }".to_owned(),
+    ];
+    let scenario = limits.iter().fold(fleet, |fleet, limit| fleet.set(limit)).build().unwrap();
+    let [narrow, whole] = [InjectionCoverage::Classes, InjectionCoverage::Every].map(|it| prove(&scenario, kind, it));
+    let runs = [&narrow, &whole].map(|proof| proof.levels[1].runs);
+    let worst = |proof: &Proof| Vec::from_iter(proof.invariants.iter().map(|result| result.worst));
+    eprintln!("{kind}, set {set}: {runs:?} runs, worst values {:?}", worst(&whole));
+    assert!(runs[0] * 4 < runs[1] * 3, "set {set} is too small for the shortcuts");
+    assert_eq!((narrow.verdict, worst(&narrow)), (whole.verdict, worst(&whole)), "set {set}");
+}
+
 #[test]
 fn a_search_with_classes_finds_the_worst_values_of_an_exhaustive_one() {
-    // At this size, no fault of a node or a zone is skipped.
-    let kinds = ["pod-delete", "pod-crash"];
+    // Just enough pods for classes, because the cost of the exhaustive search grows with their cube.
+    let sizes = [(19, 4), (16, 5), (14, 6), (25, 3), (37, 2)];
     for set in 0..scaled(1, 30) {
         let strategy = ["gke-surge", "kubeadm", "aks-rolling"][set % 3];
-        let of = format!("of = 'a{:02}'", (set * 7 + 5) % 20);
-        let limits = [
-            format!("invariant.down={{ measure = 'unavailable-pods', {of}, max = 'any' }}"),
-            format!("invariant.zonal={{ measure = 'ready-pods', {of}, per = 'zone', min = 'any' }}"),
-            "invariant.unready={ measure = 'unready-nodes', max = 'any' }".to_owned(),
-        ];
-        let fleet = fleet(strategy, 24 + set % 4, 4 + set as u32 % 2);
-        let scenario = limits.iter().fold(fleet, |fleet, limit| fleet.set(limit)).build().unwrap();
-        let kind = kinds[set % kinds.len()];
-        let [narrow, whole] =
-            [InjectionCoverage::Classes, InjectionCoverage::Every].map(|it| prove(&scenario, kind, it));
-        let runs = [&narrow, &whole].map(|proof| proof.levels[1].runs);
-        eprintln!("set {set}: {runs:?} runs");
-        assert!(runs[0] < runs[1], "set {set} is too small for the shortcuts");
-        let worst = |proof: &Proof| Vec::from_iter(proof.invariants.iter().map(|result| result.worst));
-        assert_eq!((narrow.verdict, worst(&narrow)), (whole.verdict, worst(&whole)), "set {set}");
+        let (workloads, replicas) = sizes[set % sizes.len()];
+        let kind = ["pod-delete", "pod-crash"][set % 2];
+        assert_agreement(set, fleet(strategy, workloads, replicas), kind);
     }
+}
+
+#[test]
+#[ignore = "node faults are skipped only in a search that takes minutes; `.ci/soak thorough` runs it"]
+fn a_share_of_the_node_faults_finds_the_worst_values_of_all() {
+    assert_agreement(0, fleet("gke-surge", 64, 4).set("node_pool.workers.count=12"), "node-crash");
 }
