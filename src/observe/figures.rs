@@ -123,9 +123,9 @@ pub struct RunStatistics {
     pub api_gone: ConditionTimer,
     /// The start of each API outage, and its end if it is over.
     pub api_gaps: Vec<(Occurrence, Option<Time>)>,
-    /// The first time that only some of the API servers in rotation responded.
+    /// The first time that the API was degraded.
     pub first_degraded: Option<Occurrence>,
-    /// Time during which only some of the API servers in rotation responded.
+    /// Time during which only some of the API servers in rotation responded, or etcd was out of space.
     pub api_degraded: ConditionTimer,
     /// Number of failed API requests from cluster components and upgrade tools. Regular rejections by a working API
     /// server, such as conflicts and refused evictions, do not count.
@@ -161,6 +161,9 @@ pub struct RunStatistics {
     /// When the last period at risk of dropping requests ended.
     pub(crate) last_exposed: Time,
     pub(crate) etcd_members_up: u32,
+    /// Whether an API server in rotation does not respond.
+    has_silent_server: bool,
+    is_read_only: bool,
     pub(crate) replicated_apps: ReplicatedAppHistories,
     pub(crate) failovers: ControlPlaneFailovers,
     /// Injected faults and the pod failures that followed them.
@@ -231,6 +234,8 @@ impl RunStatistics {
             last_progress: Time::ZERO,
             last_ready: Time::ZERO,
             last_exposed: Time::ZERO,
+            has_silent_server: false,
+            is_read_only: false,
             etcd_members_up: voters,
             replicated_apps: ReplicatedAppHistories::default(),
             failovers: ControlPlaneFailovers::default(),
@@ -357,7 +362,18 @@ impl RunStatistics {
     fn on_api_health(&mut self, answering: u32, in_rotation: u32, occurrence: Occurrence) {
         self.api_gone.set(answering == 0, occurrence.at);
         self.record_api_outage(answering == 0, occurrence);
-        let degraded = answering > 0 && answering < in_rotation;
+        self.has_silent_server = answering < in_rotation;
+        self.update_degraded(occurrence);
+    }
+
+    /// Records whether etcd rejects writes for lack of space. The API servers still respond.
+    pub(crate) fn set_read_only(&mut self, is_read_only: bool, occurrence: Occurrence) {
+        self.is_read_only = is_read_only;
+        self.update_degraded(occurrence);
+    }
+
+    fn update_degraded(&mut self, occurrence: Occurrence) {
+        let degraded = !self.api_gone.is_true() && (self.has_silent_server || self.is_read_only);
         self.api_degraded.set(degraded, occurrence.at);
         self.first_degraded = self.first_degraded.or(degraded.then_some(occurrence));
     }

@@ -53,8 +53,22 @@ impl Simulation {
     /// Whether a fault lasts beyond `end`, and has put clients at risk since the upgrade ended.
     pub(super) fn has_harm_after(&self, end: Time) -> bool {
         let is_active = self.faults.last_repair(&self.world, |_| true).is_some_and(|at| at > end);
-        let was_exposed = self.statistics.last_exposed + self.world.spec().tail > self.faults.closes_at;
-        is_active && (was_exposed || self.statistics.exposed.is_open())
+        is_active && (self.was_exposed_late() || self.statistics.exposed.is_open())
+    }
+
+    fn was_exposed_late(&self) -> bool {
+        self.statistics.last_exposed + self.world.spec().tail > self.faults.closes_at
+    }
+
+    /// Whether a permanent fault still uses up what the objective allows, so that a longer run could exceed it.
+    pub(super) fn has_endless_harm(&self, scenario: &Scenario) -> bool {
+        if !self.faults.has_permanent() {
+            return false;
+        }
+        let recurs = self.was_exposed_late() && self.faults.flaps_forever(&self.world);
+        let is_exposed = recurs || self.statistics.exposed.is_open();
+        let is_degraded = self.statistics.api_degraded.is_true();
+        is_exposed && has_error_budget(scenario) || is_degraded && scenario.objective.max_api_degraded.is_some()
     }
 
     /// Whether `kubectl scale` has left pods starting or terminating, which can still lose requests.
@@ -105,4 +119,12 @@ impl Simulation {
         let judged = self.faults.closes_at.max(self.statistics.last_exposed).min(end);
         (u128::from(sent) * u128::from(judged.nanos()) / u128::from(end.nanos().max(1))) as u64
     }
+}
+
+/// Whether the objective allows some harm to clients, but not any amount.
+fn has_error_budget(scenario: &Scenario) -> bool {
+    scenario.objective.max_exposed > Some(Span::ZERO)
+        || scenario.objective.max_lost > Some(0)
+        || scenario.max_lost_share.get().is_some()
+        || !scenario.time_at_risk_limits().is_empty()
 }

@@ -11,7 +11,7 @@ use super::result::invariants::Stated;
 use super::result::outcome::*;
 use super::result::workloads::ProblemsByWorkload;
 use super::result::worst::Worst;
-use super::simulation::{Simulation, SimulationLimitReached};
+use super::simulation::{Simulation, SimulationLimitReached, observes_until_limit};
 use super::{end_state, evidence, preflight};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
@@ -55,6 +55,9 @@ pub(super) fn build_outcome(
     let preflight = preflight::judge(scenario, run, ending, &mut reasons);
     let mut open = judge.iter().flat_map(Judge::open_questions).collect_vec();
     open.extend(unfinished_reasons(scenario, run, ending, limit, upgrade.is_idle));
+    if reasons.is_empty() && open.is_empty() {
+        open.extend(endless_harm_reason(scenario, run));
+    }
     let verdict = conclude(&mut reasons, open);
     let figures = outcome_with_figures(scenario, run, verdict, upgrade, requests);
     let backdrop = trace.map(|_| Backdrop::new(scenario, &run.world)).unwrap_or_default();
@@ -312,6 +315,17 @@ fn simulation_limit_reason(
     };
     let (law, at_s, message) = (LIMIT.to_owned(), run.world.now().secs_f64(), format!("{message}{waits}"));
     Some(Reason { law, at_s, message, cause: Vec::new() })
+}
+
+fn endless_harm_reason(scenario: &Scenario, run: &Simulation) -> Option<Reason> {
+    // A proof measures its faults against control runs, which have the scenario's permanent faults too.
+    if scenario.injected_faults > 0 || observes_until_limit(scenario) || !run.has_endless_harm(scenario) {
+        return None;
+    }
+    let message = "a fault that never ends still does harm, so the harm is at least what this run shows; set its \
+                   `lasting` to the time that a repair takes";
+    let at_s = run.world.now().secs_f64();
+    Some(Reason { law: LIMIT.to_owned(), at_s, message: message.to_owned(), cause: Vec::new() })
 }
 
 /// Explains that an upgrade which touched no node has tested nothing.

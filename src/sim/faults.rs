@@ -15,7 +15,8 @@ use crate::fault::{FaultActions, FaultSpec, FaultTarget, FaultTargetKind, Resolv
 use crate::observe::ObservedEvent;
 use crate::scenario::{RUNBOOK_TRIGGER, Scenario};
 use crate::world::cluster::World;
-use crate::world::ids::{FaultId, MasterId};
+use crate::world::components::cloud::CloudDisturbance;
+use crate::world::ids::{FaultId, MasterId, NodeId};
 use crate::world::messages::{Disturbance, Event, Fact, UpgradeUnit};
 use crate::world::purpose::Purpose;
 use crate::world::store::Component;
@@ -40,6 +41,7 @@ pub(super) struct FaultInjector {
     last_activity_at: Time,
     /// The repairs that are still due, each with its time.
     due_repairs: Vec<(FaultId, Time, Disturbance)>,
+    endless_flaps: Vec<NodeId>,
     last_repaired_at: Option<Time>,
     /// The end of the upgrade's tail. No fault recurs after it, so that a run can wait for all its faults to end.
     pub(super) closes_at: Time,
@@ -105,6 +107,7 @@ impl FaultInjector {
             scheduled_count: 0,
             last_activity_at: Time::ZERO,
             due_repairs: Vec::new(),
+            endless_flaps: Vec::new(),
             last_repaired_at: None,
             closes_at: Time::NEVER,
             scripted_changes: Vec::new(),
@@ -277,6 +280,11 @@ impl FaultInjector {
         self.states.contains(&FaultState::Injected(None))
     }
 
+    /// Whether a node's link keeps going down and up, and is never repaired.
+    pub(super) fn flaps_forever(&self, world: &World) -> bool {
+        self.endless_flaps.iter().any(|node| !world.is_fault_inert(Disturbance::MendFlap(*node), world))
+    }
+
     /// The time of the last repair. One that is still due counts if its fault can have an effect and `is_awaited`.
     pub(super) fn last_repair(&self, world: &World, is_awaited: impl Fn(Time) -> bool) -> Option<Time> {
         let due =
@@ -354,7 +362,11 @@ impl FaultInjector {
             // The fault has no repair event. If the cluster recovers from it unaided, as from a crashed process, it is
             // over and may recur. Otherwise it is permanent and never recurs.
             None if !lasts => self.finish_fault(fault.index(), world),
-            None => {}
+            None => {
+                if let Disturbance::Cloud(CloudDisturbance::Flap { node, .. }) = disturbance {
+                    self.endless_flaps.push(node);
+                }
+            }
         }
         Some(disturbance)
     }

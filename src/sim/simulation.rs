@@ -14,7 +14,7 @@ use crate::base::{IdVec, IntOrPercent, Name, Ratio, Span, Time};
 use crate::engine::Dist;
 use crate::observe::ObservedEvent;
 use crate::observe::digest::{Digest, StableNames};
-use crate::observe::figures::{PdbDemand, RunStatistics};
+use crate::observe::figures::{Occurrence, PdbDemand, RunStatistics};
 use crate::observe::harm::{RunState, WorkloadImpactTracker};
 use crate::observe::identities::StatefulIdentities;
 use crate::observe::invariants::{SelfCheckFailure, SelfChecks};
@@ -23,8 +23,9 @@ use crate::scenario::Scenario;
 use crate::strategy::none::NONE;
 use crate::world::cluster::begin::UnschedulableAtStart;
 use crate::world::cluster::{ExternalEvent, World};
+use crate::world::components::api::ApiDisturbance;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
-use crate::world::messages::Fact;
+use crate::world::messages::{Disturbance, Fact};
 use crate::world::spec::{AppSpec, ClientGroupSpec, MachineSpec, NodeGroupSpec, PdbRule, PdbSpec, Spec};
 
 /// More events than this at one simulated instant indicate an infinite loop in the model.
@@ -329,7 +330,7 @@ impl Simulation {
         self.event_count += 1;
         self.check_zero_time_loop(popped.at)?;
         if let Some(outside) = self.world.step(popped) {
-            self.handle_external(outside);
+            self.handle_external(outside, seq);
         }
         if self.world.has_unseen_changes() {
             let changes = self.world.take_changes();
@@ -344,7 +345,7 @@ impl Simulation {
     }
 
     #[inline(never)]
-    fn handle_external(&mut self, event: ExternalEvent) {
+    fn handle_external(&mut self, event: ExternalEvent, seq: u64) {
         match event {
             ExternalEvent::Alarm { actor, alarm } => self.actors.on_timer(actor, alarm, &mut self.world),
             ExternalEvent::Answer { actor, order, result } => {
@@ -352,13 +353,20 @@ impl Simulation {
             }
             ExternalEvent::Strike(fault) => {
                 let happens = self.faults.inject_fault(fault, &mut self.world);
-                self.actors.apply_tool_fault(happens, &self.statistics, &mut self.world);
+                self.on_disturbance(happens, seq);
             }
             ExternalEvent::Repair(fault) => {
                 let repairs = self.faults.repair_fault(fault, &mut self.world);
-                self.actors.apply_tool_fault(repairs, &self.statistics, &mut self.world);
+                self.on_disturbance(repairs, seq);
             }
         }
+    }
+
+    fn on_disturbance(&mut self, disturbance: Option<Disturbance>, event: u64) {
+        if let Some(Disturbance::Api(ApiDisturbance::EtcdFull { full })) = disturbance {
+            self.statistics.set_read_only(full, Occurrence { at: self.world.now(), event });
+        }
+        self.actors.apply_tool_fault(disturbance, &self.statistics, &mut self.world);
     }
 
     /// Counts an event, and fails if too many have had the same time.
@@ -460,7 +468,7 @@ impl Simulation {
 }
 
 /// Whether the time limit is the duration that the scenario asks for, and so cuts nothing short.
-fn observes_until_limit(scenario: &Scenario) -> bool {
+pub(super) fn observes_until_limit(scenario: &Scenario) -> bool {
     std::ptr::eq(scenario.strategy.entry, &NONE)
 }
 

@@ -66,3 +66,27 @@ fn waiting_for_an_invariant_at_the_end_does_not_dilute_losses() {
     assert!(waited.requests.sent * 100 > plain.requests.sent * 105);
     assert_eq!(waited.verdict, Verdict::Refuted);
 }
+
+#[test]
+fn a_permanent_fault_that_keeps_using_up_a_limit_does_not_hold() {
+    let verdict = |kind: &str, limit: &str| {
+        let fault = format!("fault=[{{ kind = '{kind}', target = 'host-of:web-0', at = '100%', lasting = 'never' }}]");
+        let limit = format!("objective.max_exposed={limit}");
+        run(&load("no-prestop", &[&fault, "objective.max_lost=any", &limit]), 1).verdict
+    };
+    assert_eq!(verdict("node-flapping", "1h"), Verdict::Undecided);
+    assert_eq!(verdict("node-flapping", "any"), Verdict::Holds);
+    assert_eq!(verdict("node-link-cut", "1h"), Verdict::Holds);
+}
+
+#[test]
+fn an_api_that_rejects_writes_is_degraded() {
+    let verdict = |lasting: &str| {
+        let fault = format!("fault=[{{ kind = 'etcd-no-space', at = '100%', lasting = '{lasting}' }}]");
+        let objective = "objective={ max_lost = 'any', max_api_degraded = '1h', completion = 'may-stop-safely' }";
+        run(&load("no-prestop", &[&fault, objective]), 1).verdict
+    };
+    assert_eq!(verdict("1m"), Verdict::Holds);
+    assert_eq!(verdict("2h"), Verdict::Refuted);
+    assert_ne!(verdict("never"), Verdict::Holds);
+}
