@@ -38,7 +38,8 @@ fn assert_agreement(set: usize, fleet: ScenarioBuilder, kind: &str) {
         format!("invariant.zonal={{ measure = 'ready-pods', {of}, per = 'zone', min = 'any' }}"),
         "invariant.unready={ measure = 'unready-nodes', max = 'any' }".to_owned(),
     ];
-    let scenario = limits.iter().fold(fleet, |fleet, limit| fleet.set(limit)).build().unwrap();
+    let fleet = limits.iter().fold(fleet, |fleet, limit| fleet.set(limit));
+    let scenario = fleet.build().expect("the limits are valid");
     let [narrow, whole] = [InjectionCoverage::Classes, InjectionCoverage::Every].map(|it| prove(&scenario, kind, it));
     let runs = [&narrow, &whole].map(|proof| proof.levels[1].runs);
     let worst = |proof: &Proof| Vec::from_iter(proof.invariants.iter().map(|result| result.worst));
