@@ -27,6 +27,7 @@ pub fn finding(outcome: &Outcome) -> String {
     match outcome.upgrade.result {
         UpgradeResult::Completed if outcome.upgrade.is_idle => parts.push("no node was upgraded".to_owned()),
         UpgradeResult::Completed => {}
+        UpgradeResult::Failed if outcome.upgrade.rolled_back => parts.push("the upgrade was rolled back".to_owned()),
         UpgradeResult::Failed => parts.push("the upgrade failed".to_owned()),
         UpgradeResult::Stalled => parts.push("the upgrade stalled".to_owned()),
         UpgradeResult::Horizon => parts.push("the upgrade did not finish within the simulation limits".to_owned()),

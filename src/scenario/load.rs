@@ -22,6 +22,7 @@ use crate::fault::FaultSpec;
 use crate::observe::laws::Objective;
 use crate::observe::own::{LimitSet, location_key};
 use crate::strategy::delivery::Rollout;
+use crate::strategy::machinery::Reverting;
 use crate::strategy::managed::WorkerOnlyUpgradeWrapper;
 use crate::strategy::per_pool::PoolStrategy;
 use crate::strategy::rebalancing::ZoneRebalancer;
@@ -73,6 +74,8 @@ pub struct Scenario {
     pub(super) control_plane_hosting: ControlPlaneHosting,
     /// The simulated controller that drains and terminates nodes when a node group rebalances itself across zones.
     pub(crate) rebalancing: ZoneRebalancer,
+    /// Read it through [`Scenario::obeyed_rollback`].
+    pub(crate) rollback: Option<super::upgrade::rollback::RollbackSpec>,
     fault_percent_triggers: Vec<(usize, Ratio)>,
     /// The time limit for the upgrade without faults, from `objective.max_duration`.
     pub(crate) max_duration: Option<Span>,
@@ -152,6 +155,12 @@ impl Scenario {
     /// Builds the simulation of the tool that upgrades the cluster, such as kOps. It honours each node pool's own
     /// `strategy` table.
     pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
+        let tool = self.build_forward_tool();
+        let Some(rollback) = self.obeyed_rollback() else { return tool };
+        Box::new(Reverting::new(tool, rollback.at, self.strategy.start()))
+    }
+
+    fn build_forward_tool(&self) -> Box<dyn Actor> {
         let pools = Some(self.pool_strategies()).filter(|pools| !pools.is_empty());
         let per_pool = pools.and_then(|pools| self.strategy.descriptor().build(&self.strategy.values, pools));
         let tool =
@@ -515,6 +524,7 @@ fn build_scenario(
         strategy: parsed_parts.strategy,
         pool_strategies: parsed_parts.pool_strategies,
         runbook: parsed_parts.runbook,
+        rollback: parsed_parts.rollback,
         rollouts: parsed_parts.rollouts,
         beside: parsed_parts.concurrent_actors,
         faults: parsed_parts.faults.specs,
@@ -541,6 +551,9 @@ fn build_scenario(
         strict: parsed_parts.verdict_settings.assumptions_prevent_pass,
         resolved_toml: parsed_parts.resolved_toml,
     };
+    if let Some(rollback) = scenario.obeyed_rollback() {
+        Arc::make_mut(&mut scenario.ext).new_node_errors = rollback.error_rate;
+    }
     scenario.apply_stress();
     scenario
 }

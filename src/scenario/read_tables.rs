@@ -19,13 +19,14 @@ use super::stress::StatedStress;
 use super::upgrade::actors::{self, BackgroundActor};
 use super::upgrade::fault::Targets;
 use super::upgrade::pool_strategy::PoolStrategies;
+use super::upgrade::rollback::{RollbackSpec, read_rollback};
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{etcd_versions, fault, intermediate_versions, invariant, objective, probe, strategy};
 use super::workload::parsed::ParsedWorkload;
 use super::workload::workload_limit::collect_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
-use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
+use crate::base::{Collect, Id, IdVec, Ratio, Span, VecMap, VecSet};
 use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, Table, Value, code, matches_wildcard};
 use crate::observe::own::LimitSet;
@@ -59,6 +60,7 @@ pub(super) struct ParsedScenarioTables {
     pub(super) pool_strategies: Option<PoolStrategies>,
     pub(super) control_plane_hosting: ControlPlaneHosting,
     pub(super) rebalancing: ZoneRebalancer,
+    pub(super) rollback: Option<RollbackSpec>,
     pub(super) rollouts: Vec<Rollout>,
     pub(super) concurrent_actors: Vec<BackgroundActor>,
     pub(super) faults: fault::ParsedFaults,
@@ -232,6 +234,7 @@ pub(super) fn read_scenario_tables(
     let mut apps = app::read_workloads(&mut ctx, &reader.get(keys::APP), &pools, &cluster.control_plane);
     let budgets = pdb::read_all_pdbs(&mut ctx, &reader.get(keys::BUDGET), &apps);
     let mut strategy = strategy::read_strategy_table(&mut ctx, &reader.get(keys::STRATEGY), &pools);
+    let rollback = read_rollback(&mut ctx, &reader.get(keys::ROLLBACK));
     let rollouts = rollout::read_rollouts(&mut ctx, &reader.get(keys::ROLLOUT), &mut apps);
     let objectives = objective::read_objectives(&mut ctx, &reader.get(keys::OBJECTIVE));
     let limits = objective::read_limits_table(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration);
@@ -246,7 +249,9 @@ pub(super) fn read_scenario_tables(
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
     let extensions = apps.iter().map(|app| app.ext.clone()).collect();
-    let mut ext = SpecExtension { layout, plane, controller_limits, operators, network, apps: extensions };
+    let new_node_errors = Ratio::ZERO;
+    let mut ext =
+        SpecExtension { layout, plane, controller_limits, operators, network, new_node_errors, apps: extensions };
     check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, hosting), problems);
     let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
@@ -274,6 +279,7 @@ pub(super) fn read_scenario_tables(
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         runbook,
+        rollback,
         rollouts,
         concurrent_actors,
         faults,

@@ -11,6 +11,7 @@ use super::settings::json_schema::{closed_object_schema, json_schema_properties,
 use super::upgrade::invariant::INVARIANT_KEYS;
 use super::upgrade::objective::{OBJECTIVE_TABLE, SIMULATION_LIMITS_TABLE};
 use super::upgrade::probe::SYNTHETIC_PROBE_TABLE;
+use super::upgrade::rollback::ROLLBACK_KEYS;
 use super::workload::app_records::{self, WORKLOAD_TABLE};
 use super::workload::pdb::BUDGET_TABLE;
 use super::workload::webhook::WEBHOOK_TABLE;
@@ -42,6 +43,8 @@ keys! { pub(super) static ROOT_KEYS = [
     SUBNET = optional("subnet", Shape::Rows(SUBNET_KEYS))
         .about("IP address ranges of nodes and pods. A node cannot be launched if one of its subnets is full."),
     STRATEGY = required("strategy", Shape::Schema(strategy_schema)),
+    ROLLBACK = optional("rollback", Shape::Keys(ROLLBACK_KEYS))
+        .about("The operator aborts the upgrade, and returns the workers to their old version."),
     ROLLOUT = optional("rollout", Shape::List(&Shape::Schema(rollout_schema))),
     WEBHOOK = optional("webhook", Shape::Tables(&WEBHOOK_TABLE)),
     ACTOR = optional("actor", Shape::List(&Shape::Schema(actor_table_json_schema))),

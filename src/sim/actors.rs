@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::pool_times::PdbWaits;
 use super::result::outcome::HowPdbsBlockedUpgrade;
 use super::{end_state, pre_upgrade_problems};
 use crate::base::{Collect, DynSort, Id, Time};
@@ -18,7 +19,7 @@ use crate::world::cluster::World;
 use crate::world::components::api::WebhookRejection;
 use crate::world::ids::{ActorId, AppId, ClientId, PodId, WebhookId};
 use crate::world::messages::{
-    ApiResult, CommandResponse, Disturbance, Event, Fact, LossCause, StaticPod, VisibleChanges,
+    ApiResult, CommandResponse, Disturbance, Event, Fact, LossCause, StaticPod, StepPhase, UpgradeUnit, VisibleChanges,
 };
 use crate::world::store::ApiError;
 
@@ -66,6 +67,19 @@ pub(super) struct ToolAndControllerRunners {
     /// The actor that rebalances node groups across zones. It joins `runners` only once rebalancing removes a node,
     /// which most runs never do.
     zone_rebalancer: Option<ZoneRebalancer>,
+    /// Whether the scenario has a `[rollback]` that has not begun yet.
+    awaits_rollback: bool,
+    pub(super) rollback: Option<RollbackStart>,
+    /// `None` if the run needs no times by node pool.
+    pub(super) pdb_waits: Option<PdbWaits>,
+}
+
+/// The state of the cluster when the operator begins to roll back.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RollbackStart {
+    pub(super) at: Time,
+    pub(super) new_nodes: u64,
+    pub(super) lost_requests: u64,
 }
 
 impl ToolAndControllerRunners {
@@ -73,6 +87,8 @@ impl ToolAndControllerRunners {
         let mut actors = Self {
             must_reach_target_version: end_state::must_reach_target(scenario),
             zone_rebalancer: Some(scenario.rebalancing.clone()),
+            awaits_rollback: scenario.obeyed_rollback().is_some(),
+            pdb_waits: Some(PdbWaits::default()),
             ..Self::default()
         };
         actors.add_actor(scenario.build_upgrade_tool(), None, world);
@@ -305,6 +321,9 @@ impl ToolAndControllerRunners {
         if runner.result.is_some() || runner.is_crashed {
             return;
         }
+        if let Some(waits) = self.pdb_waits.as_mut().filter(|_| actor_index == 0) {
+            waits.count(&runner.wait_reasons, world);
+        }
         let orders = &mut self.command_buffer;
         let api = world.reported(runner.client, &mut self.static_pods);
         runner.wait = runner.actor.act(&world.view(api, &self.static_pods), answers, orders);
@@ -323,6 +342,8 @@ impl ToolAndControllerRunners {
         if !orders.remarks.is_empty() {
             runner.log_messages.extend(orders.remarks.drain(..).map(|remark| (world.now(), remark)));
         }
+        let turns_back =
+            self.awaits_rollback && orders.phases.contains(&(UpgradeUnit::Cluster, StepPhase::Rollback, true));
         let facts = &mut world.effects().facts;
         for (unit, phase, begins) in orders.phases.drain(..) {
             facts.push(if begins {
@@ -351,6 +372,16 @@ impl ToolAndControllerRunners {
             (runner.result, runner.ended_at) = (Some(ended), Some(world.now()));
         }
         self.reset_wakeup_timer(actor_index, world);
+        if turns_back {
+            self.begin_rollback(world);
+        }
+    }
+
+    fn begin_rollback(&mut self, world: &mut World) {
+        self.awaits_rollback = false;
+        let new_nodes = world.withdraw_node_image();
+        let lost_requests = world.traffic().ledgers().iter().map(|ledger| ledger.lost_in_all()).sum();
+        self.rollback = Some(RollbackStart { at: world.now(), new_nodes, lost_requests });
     }
 }
 

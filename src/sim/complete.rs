@@ -1,8 +1,8 @@
 //! Runs a simulation to its end and returns its outcome.
 
-use super::evaluate;
 use super::result::outcome::Outcome;
 use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
+use super::{evaluate, pool_times};
 use crate::base::{Collect, Time};
 use crate::observe::laws::UpgradeEnding;
 use crate::observe::trace::Trace;
@@ -70,6 +70,7 @@ impl Simulation {
         self.impact_tracker =
             self.impact_tracker.filter(|_| detail_level == OutcomeDetailLevel::Findings || self.accepts_findings);
         self.world.disable_latency_recording();
+        self.actors.pdb_waits = None;
         self
     }
 
@@ -93,6 +94,10 @@ impl Simulation {
         let mut outcome = evaluate::build_outcome(scenario, &self, ending, limit, trace.as_ref());
         if self.totals_only {
             return Ok(FinishedRun { outcome, trace });
+        }
+        if let Some(waits) = &self.actors.pdb_waits {
+            let end = self.statistics.last_progress;
+            outcome.upgrade.pools = pool_times::measure(&self.statistics.steps, waits, end, &self.world);
         }
         // A large cluster has many upgrade steps. To limit peak memory, keep only the node names, joined into one
         // string, and free the cluster model before building the list of steps.

@@ -12,7 +12,7 @@ use super::result::outcome::*;
 use super::result::workloads::ProblemsByWorkload;
 use super::result::worst::Worst;
 use super::simulation::{Simulation, SimulationLimitReached, observes_until_limit};
-use super::{end_state, evidence, preflight};
+use super::{end_state, evidence, preflight, rollback};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
@@ -55,6 +55,7 @@ pub(super) fn build_outcome(
     let preflight = preflight::judge(scenario, run, ending, &mut reasons);
     let mut open = judge.iter().flat_map(Judge::open_questions).collect_vec();
     open.extend(unfinished_reasons(scenario, run, ending, limit, upgrade.is_idle));
+    open.extend(rollback::open_question(scenario, run));
     if reasons.is_empty() && open.is_empty() {
         open.extend(endless_harm_reason(scenario, run));
     }
@@ -111,6 +112,7 @@ fn outcome_with_figures(
         caveats: Caveats::default(),
         next: Vec::new(),
         next_command: Vec::new(),
+        rollback: rollback::figures(run, &upgrade, &requests),
         upgrade,
         requests,
         etcd: (!scenario.spec.control_plane.managed).then(|| collect_etcd_statistics(run, now)),
@@ -486,11 +488,13 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
         rolled_back: rollback.is_some(),
         rollback_s: rollback.map(Span::as_secs_f64),
         maintenance_windows: window.and_then(|window| end_state::maintenance_windows_used(&run.statistics, window)),
+        pools: Vec::new(),
         steps: Vec::new(),
         remarks: remarks.collect_vec(),
         commands: runbook.map(command_results).unwrap_or_default(),
         missed_target: is_behind.then_some(scenario.spec.control_plane.to),
         is_idle,
+        skips_rollback: rollback::open_question(scenario, run).is_some(),
         pdb_block,
         runbook_stop: runbook.and_then(RunbookFailureCause::from_runbook),
     }

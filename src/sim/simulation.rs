@@ -183,10 +183,7 @@ impl Simulation {
     pub fn new(scenario: &Scenario, seed: u64, trace: bool) -> Result<Simulation, RunError> {
         let spec = Arc::clone(&scenario.spec);
         let mut world = World::new_steady_state_cluster(Arc::clone(&spec), Arc::clone(&scenario.ext), seed)?;
-        if scenario.strategy.rolls_node_image(&spec.control_plane) {
-            let keeps_plane = spec.control_plane.managed || scenario.strategy.descriptor().keeps_control_plane_nodes;
-            world.publish_node_image(!keeps_plane);
-        }
+        publish_node_image(scenario, &mut world);
         let actors = ToolAndControllerRunners::new(scenario, &mut world);
         let faults = FaultInjector::new(scenario, &mut world);
         let mut figures = RunStatistics::new(
@@ -464,6 +461,17 @@ impl Simulation {
             }
         }
         Ok(())
+    }
+}
+
+/// Tells old nodes from new ones by their image, if their version does not suffice.
+fn publish_node_image(scenario: &Scenario, world: &mut World) {
+    let plane = &scenario.spec.control_plane;
+    if scenario.strategy.rolls_node_image(plane) {
+        let keeps_plane = plane.managed || scenario.strategy.descriptor().keeps_control_plane_nodes;
+        world.publish_node_image(!keeps_plane);
+    } else if scenario.obeyed_rollback().is_some() {
+        world.publish_node_image(false);
     }
 }
 

@@ -53,7 +53,6 @@ pub(crate) struct Descriptor {
     /// Whether the strategy can share a cluster with the other strategies of its managed service.
     pub(crate) mixes: bool,
     /// `None` if no source was found.
-    #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only reports read it"))]
     pub(crate) rollback: Option<&'static RollbackNote>,
 }
 

@@ -9,7 +9,7 @@ use super::managed_provider::ManagedProvider;
 use super::providers::eks_managed::{CONTROL_PLANE_TIMEOUT, EKS_MANAGED};
 use super::runbook::RunbookRun;
 use crate::base::Span;
-use crate::world::messages::{CommandResponse, ReportedState};
+use crate::world::messages::{CommandResponse, Course, ReportedState};
 
 impl ManagedProvider {
     /// Returns the upgrade plan's stage for the control plane, the same as in the provider's built-in strategies.
@@ -57,6 +57,9 @@ impl WorkerOnlyUpgradeWrapper {
 
 impl Actor for WorkerOnlyUpgradeWrapper {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
+        if let Some(tool) = self.pending_worker_upgrade.take_if(|_| seen.course == Course::Back) {
+            self.sequence.switch_to(tool, orders);
+        }
         if self.pending_worker_upgrade.is_some() {
             let wait = self.sequence.run_current_actor(seen, answers, orders);
             let Some(tool) = self.pending_worker_upgrade.take_if(|_| matches!(orders.ended, Some(Ok(())))) else {

@@ -6,7 +6,7 @@ use super::wait::{Poll, SubtaskWakeups, WaitReason, Wakeups};
 use crate::base::{Name, Span, Time};
 use crate::engine::Dist;
 use crate::world::messages::{
-    Command, CommandResponse, ReportedState, StepPhase, TargetVersions, UpgradeUnit, WatchedState,
+    Command, CommandResponse, Course, ReportedState, StepPhase, TargetVersions, UpgradeUnit, WatchedState,
 };
 use crate::world::purpose::Purpose;
 use crate::world::store::ApiError;
@@ -17,6 +17,8 @@ pub struct CommandIds {
     next_id: u32,
     /// Number of shell commands run so far, so that each draws a new random startup delay.
     shell_commands_run: u64,
+    /// Number of workers whose upgrade the tool has started.
+    workers_begun: u32,
 }
 
 /// The inputs and outputs of one call to an upgrade tool or controller (`Actor::act`).
@@ -56,6 +58,20 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
         self.command_ids.next_id += 1;
         self.orders.give(number, command);
         number
+    }
+    /// How many more workers the operator lets the tool start.
+    pub(super) fn workers_left(&self) -> usize {
+        match self.seen.course {
+            Course::UpTo(limit) => limit.saturating_sub(self.command_ids.workers_begun) as usize,
+            Course::Forward | Course::Back => usize::MAX,
+        }
+    }
+    pub(super) fn count_worker(&mut self) {
+        self.command_ids.workers_begun += 1;
+    }
+    /// Whether the tool is returning the workers to the old image.
+    pub(super) fn goes_back(&self) -> bool {
+        self.seen.course == Course::Back
     }
     /// Draws the startup delay of the operator's next shell command from the distribution `time`.
     pub fn command_time(&mut self, time: Dist) -> Span {

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use super::cost::{NoUpgradeHarm, to_nanos};
 use super::outage;
 use super::unavoidable::FailoverReplay;
-use crate::base::{Collect, Span, Time, VecMap, Version};
+use crate::base::{Collect, Ratio, Span, Time, VecMap, Version};
 use crate::fault::{FaultSpec, FaultTarget, Trigger};
 use crate::prove::placement::TargetedFault;
 use crate::scenario::{Scenario, SelectedStrategy};
@@ -308,6 +308,8 @@ impl ClusterWithoutUpgrade {
         let spec = Arc::make_mut(&mut scenario.spec);
         (spec.control_plane.from, spec.control_plane.to) = (version, version);
         scenario.strategy = SelectedStrategy::plain(&NONE);
+        scenario.rollback = None;
+        Arc::make_mut(&mut scenario.ext).new_node_errors = Ratio::ZERO;
         scenario.rollouts.clear();
         scenario.faults.clear();
         scenario.invariants = Arc::default();

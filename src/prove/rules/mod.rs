@@ -10,6 +10,7 @@ mod limits;
 mod network;
 pub(super) mod operators;
 mod preflight;
+mod rollback;
 mod rule;
 mod traffic;
 
@@ -30,6 +31,7 @@ use rule::{Fix, Help, Hit, Signal};
 pub(super) static TABLE: &[&[Rule]] = &[
     drains::RULES,
     availability::RULES,
+    rollback::RULES,
     traffic::RULES,
     network::RULES,
     containers::RULES,

@@ -1,9 +1,11 @@
 //! What a verdict has measured, and the result of each workload.
 
 use super::finding_list::severity_label;
+use super::pool_times;
 use crate::base::{Collect, DynSort};
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::report::layout::page::{ColorRole, Page};
+use crate::report::layout::parts::{Form, Weight};
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
@@ -24,6 +26,17 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
     };
     let plane = control_plane(measured);
     page.paragraph("  ", &format!("{condition}seed {}: {upgrade}; {requests}; {plane}", measured.seed));
+    if measured.skips_rollback {
+        page.paragraph("  rollback: ", "not tested");
+    } else if let Some(rollback) = &measured.rollback {
+        page.paragraph("  rollback: ", &pool_times::describe_rollback(rollback));
+    } else if let Some(times) = pool_times::sentence(&measured.pools).filter(|_| !page.is_full()) {
+        page.part(Weight::Note, |page, form| {
+            if form == Form::Long {
+                page.paragraph("  time by pool: ", &times);
+            }
+        });
+    }
     for line in worse_figures(measured) {
         page.paragraph("  ", &line);
     }
@@ -34,6 +47,10 @@ fn upgrade(measured: &Measured, is_count_assumed: bool) -> String {
     let nodes = counted(measured.upgraded_nodes, noun);
     let time = rough_duration(measured.seconds);
     match measured.result {
+        UpgradeResult::Completed if measured.rollback.is_some() => format!("there and back in {time}"),
+        UpgradeResult::Failed if measured.rollback_s.is_some() => {
+            format!("ended after {time}, rolled back in {}", format_duration(measured.rollback_s.unwrap_or_default()))
+        }
         UpgradeResult::Completed => format!("{nodes} upgraded in {time}"),
         UpgradeResult::Failed => format!("failed after {time}, {nodes} upgraded"),
         UpgradeResult::Stalled => format!("stalled after {time}, {nodes} upgraded"),

@@ -13,7 +13,8 @@ use crate::report::rows::Rows;
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
 use crate::report::sections::{
-    caveats, end_state, hints, invariants, losses, measured, phase_timeline, reasons, runs, synthetic_probes, versions,
+    caveats, end_state, hints, invariants, losses, measured, phase_timeline, pool_times, reasons, runs,
+    synthetic_probes, versions,
 };
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
@@ -104,6 +105,7 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
     losses::print_requests_section(page, outcome);
     print_upgrade(page, outcome);
     end_state::print_capacity(page, outcome);
+    pool_times::print_chart(page, &outcome.upgrade.pools);
     end_state::print_final_state(page, outcome);
     if let Some(trace) = trace {
         versions::print_versions_section(page, outcome, trace);
@@ -191,6 +193,7 @@ fn print_upgrade(page: &mut Page, outcome: &Outcome) {
     let upgrade = &outcome.upgrade;
     let time = format_duration(upgrade.seconds);
     let summary = match upgrade.result {
+        UpgradeResult::Completed if outcome.rollback.is_some() => format!("canceled and undone in {time}"),
         UpgradeResult::Completed => format!("completed in {time}"),
         UpgradeResult::Failed => format!("failed after {time}"),
         UpgradeResult::Stalled => format!("stalled after {time}: no further progress is possible"),

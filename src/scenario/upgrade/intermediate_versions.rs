@@ -88,13 +88,18 @@ impl IntermediateVersions {
             (VersionSkewError::SkippedMinor { from, .. }, Some(_)) => {
                 format!("add a {}.{} version to `hops`, or set `hops = \"each-minor\"`", from.major, from.minor + 1)
             }
-            _ => refusal.help(),
+            (VersionSkewError::Downgrade { .. }, _) if ctx.cloud.is_some() => MANAGED_DOWNGRADE_HELP.to_owned(),
+            (VersionSkewError::SkippedMinor { .. }, None)
+            | (VersionSkewError::Downgrade { .. } | VersionSkewError::OtherMajor { .. }, _) => refusal.help(),
         };
         let place = self.place.unwrap_or(target_location);
         ctx.problems.report(Diagnostic::error(code::VALUE, refusal.to_string(), place).help(help));
         hops
     }
 }
+
+const MANAGED_DOWNGRADE_HELP: &str = "only the provider can roll a managed control plane back, which is not simulated. \
+    For the workers' way back, give the versions of the upgrade and add --set rollback.at=100%";
 
 /// Pairs each intermediate Kubernetes version with its etcd version, clamped between the initial and final etcd
 /// versions so that etcd is never downgraded.

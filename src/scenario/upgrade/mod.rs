@@ -9,4 +9,5 @@ pub(super) mod invariant;
 pub(super) mod objective;
 pub(super) mod pool_strategy;
 pub(super) mod probe;
+pub(super) mod rollback;
 pub(super) mod strategy;

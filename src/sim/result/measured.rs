@@ -1,6 +1,8 @@
 //! The figures that a report states under its verdict.
 
 use super::outcome::{LIMIT, Outcome, UpgradeResult};
+use super::pools::PoolTime;
+use super::rollback::RollbackFigures;
 use super::worst::Worst;
 
 /// What the run that a report describes has measured, and the worst figures of all runs.
@@ -10,6 +12,11 @@ pub(crate) struct Measured {
     pub(crate) result: UpgradeResult,
     pub(crate) seconds: f64,
     pub(crate) upgraded_nodes: u64,
+    pub(crate) pools: Vec<PoolTime>,
+    pub(crate) rollback: Option<RollbackFigures>,
+    pub(crate) skips_rollback: bool,
+    /// The duration of any rollback that finished, including one that the tool made by itself.
+    pub(crate) rollback_s: Option<f64>,
     pub(crate) sent: u64,
     pub(crate) lost: u64,
     /// The longest API outage of that run, in seconds.
@@ -23,16 +30,21 @@ pub(crate) struct Measured {
 
 impl Measured {
     pub(crate) fn of(outcome: &Outcome) -> Measured {
+        let limits = outcome.reasons.iter().filter(|reason| reason.law == LIMIT).count();
         Measured {
             seed: outcome.seed,
             result: outcome.upgrade.result,
             seconds: outcome.upgrade.seconds,
             upgraded_nodes: outcome.upgrade.upgraded_nodes,
+            pools: outcome.upgrade.pools.clone(),
+            rollback: outcome.rollback,
+            skips_rollback: outcome.upgrade.skips_rollback,
+            rollback_s: outcome.upgrade.rollback_s,
             sent: outcome.requests.sent,
             lost: outcome.requests.lost,
             api_gap_s: outcome.api.longest_gap_s,
             etcd_margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
-            is_cut_short: !outcome.upgrade.is_idle && outcome.reasons.iter().any(|reason| reason.law == LIMIT),
+            is_cut_short: !outcome.upgrade.is_idle && limits > usize::from(outcome.upgrade.skips_rollback),
             worst: outcome.worst.clone(),
         }
     }

@@ -111,6 +111,9 @@ pub struct Outcome {
     pub next_command: Vec<String>,
     /// Result, duration and phases of the upgrade.
     pub upgrade: Upgrade,
+    /// The result of the scenario's `[rollback]`. Omitted if no such rollback began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<super::rollback::RollbackFigures>,
     /// Statistics for client requests to workloads.
     pub requests: Requests,
     /// etcd quorum and leadership statistics. Null if a managed control plane hides etcd.
@@ -268,7 +271,7 @@ pub const DURATION: &str = "duration";
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum UpgradeResult {
-    /// All nodes in the upgrade plan reached the target version.
+    /// All nodes in the upgrade plan reached the target version. With `[rollback]`, all workers have the old one again.
     Completed,
     /// The upgrade tool exited with an error, or left nodes of an upgraded node pool below the target version.
     Failed,
@@ -300,6 +303,9 @@ pub struct Upgrade {
     pub rollback_s: Option<f64>,
     /// Number of maintenance windows in which the upgrade tool worked. Null if the upgrade has no maintenance window.
     pub maintenance_windows: Option<u64>,
+    /// The elapsed time of the control plane and of each node pool, in the order of their starts.
+    #[serde(default)]
+    pub pools: Vec<super::pools::PoolTime>,
     /// The phases of every node and node group, in order of start time.
     pub steps: Vec<Step>,
     /// Messages that the upgrade tool would have printed, such as retries and non-fatal errors.
@@ -313,6 +319,9 @@ pub struct Upgrade {
     /// Whether a tool that should upgrade nodes finished without touching one. A [`LIMIT`] reason says what to do.
     #[serde(skip)]
     pub(crate) is_idle: bool,
+    /// Whether the scenario asks for a rollback that the run has not tested. A [`LIMIT`] reason says why.
+    #[serde(skip)]
+    pub(crate) skips_rollback: bool,
     #[serde(skip)]
     pub(crate) pdb_block: Option<HowPdbsBlockedUpgrade>,
     #[serde(skip)]

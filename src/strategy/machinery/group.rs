@@ -19,6 +19,7 @@ use super::plan::*;
 use super::rollback_steps;
 use super::select::{NodesToUpgrade, select_nodes_to_upgrade, surplus_instance_count};
 use crate::base::{Collect, Time};
+use crate::strategy::rollback::{CANCELED, REJECTED};
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{NodeId, ZoneId};
 use crate::world::messages::{Command, StepPhase};
@@ -38,7 +39,7 @@ pub(super) struct NodeGroupUpgrade {
     nodes_to_upgrade: Vec<NodeId>,
     initial_size: usize,
     pending_nodes: VecDeque<NodeId>,
-    /// Why the node group is rolling back. Empty if it is not.
+    /// Why the node group is rolling back. Empty if it is not, or if it only removes the surge nodes of an earlier run.
     rollback_reason: String,
     /// Nodes that the tool upgraded or removed from etcd before it was interrupted, each with the step to resume at.
     partly_upgraded: Vec<(NodeId, usize)>,
@@ -138,27 +139,38 @@ impl NodeGroupUpgrade {
             |step: &FinalStep| matches!(step, FinalStep::RemoveExtras(_) | FinalStep::ShrinkGroup(_));
         let has_surge_to_remove = !own.is_empty() && stage.finish.iter().any(removes_surge_nodes);
         (!nodes.is_empty() || has_surge_to_remove).then(|| NodeGroupUpgrade {
-            group,
-            options: ToolOptions::DEFAULT,
             surplus_instances,
             initial_size: group_size.saturating_sub(own.len()),
+            partly_upgraded,
+            waiting_since: plan_start,
+            leftover_surge_nodes: own,
+            ..NodeGroupUpgrade::of(group, nodes)
+        })
+    }
+
+    fn of(group: UpgradeGroup, nodes: Vec<NodeId>) -> NodeGroupUpgrade {
+        NodeGroupUpgrade {
+            group,
+            options: ToolOptions::DEFAULT,
+            surplus_instances: 0,
+            initial_size: nodes.len(),
             pending_nodes: nodes.iter().copied().collect(),
             rollback_reason: String::new(),
             nodes_to_upgrade: nodes,
-            partly_upgraded,
+            partly_upgraded: Vec::new(),
             running_node_upgrades: Vec::new(),
             start_time: None,
             zone: None,
-            waiting_since: plan_start,
+            waiting_since: Time::ZERO,
             surge_nodes: Vec::new(),
             lacks_surge_capacity: false,
-            leftover_surge_nodes: own,
+            leftover_surge_nodes: Vec::new(),
             claimed_slots: Vec::new(),
             provisioned: None,
             quarantined_nodes: 0,
             old_nodes_deleted: false,
             state: Begin,
-        })
+        }
     }
 
     /// Sets when the cluster upgrade began. Some tools count a node's upgrade timeout from then, not from the node's
@@ -249,7 +261,7 @@ impl NodeGroupUpgrade {
     /// Returns the steps that each node runs now: those of its upgrade, of a surge node's removal or of a rollback.
     fn current_node_steps<'s>(&self, stage: &'s Stage) -> Cow<'s, [Step]> {
         if let RollbackRemoveNewNodes = self.state {
-            return rollback_steps::removal_steps(self.group, stage).into();
+            return self.removal_steps(stage).into();
         }
         if let FinalDrain(_) = self.state {
             return self.options.final_drain.map(Step::Drain).into_iter().collect();
@@ -262,8 +274,8 @@ impl NodeGroupUpgrade {
     }
 
     fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<NodeGroupState> {
-        if self.manual_rollback_time(stage).is_some_and(|at| turn.now() >= at) {
-            return Some(self.cancel_and_roll_back("the operator canceled the upgrade", turn));
+        if self.manual_rollback_time(stage, turn).is_some_and(|at| turn.now() >= at) {
+            return Some(self.cancel_and_roll_back(CANCELED, turn));
         }
         match &mut self.state {
             Begin => Some(self.begin_group_upgrade(stage, turn)),
@@ -283,11 +295,7 @@ impl NodeGroupUpgrade {
             &mut StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
             &mut FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
                 turn.end(self.group.unit(), StepPhase::Soak);
-                if rolls_back {
-                    self.start_rollback("the operator found a problem during the soak period", turn)
-                } else {
-                    StartFinishStep(step_index + 1)
-                }
+                if rolls_back { self.start_rollback(REJECTED, turn) } else { StartFinishStep(step_index + 1) }
             }),
             &mut PostUpgradeCheck(index, check) => self.run_post_upgrade_check(index, check, stage, turn),
             &mut RemovingSurgeNodes(index) => self.remove_surge_nodes(index, stage, turn),
@@ -304,12 +312,6 @@ impl NodeGroupUpgrade {
             RollbackRemoveNewNodes => self.roll_back_next_node(turn),
             Finished(_) => None,
         }
-    }
-
-    /// Returns when the operator will cancel this group's upgrade, if that is configured and still possible.
-    fn manual_rollback_time(&self, stage: &Stage) -> Option<Time> {
-        let after = stage.rollback.after.filter(|_| !self.old_nodes_deleted)?;
-        self.start_time.filter(|_| self.state.is_upgrading()).map(|began| began + after)
     }
 
     fn run_pre_upgrade_check(
@@ -393,6 +395,9 @@ impl NodeGroupUpgrade {
             return Some(next_state);
         }
         let finished_count = before - self.running_node_upgrades.len();
+        if turn.workers_left() == 0 && self.is_idle() {
+            return None;
+        }
         if self.pending_nodes.is_empty() && self.running_node_upgrades.is_empty() {
             self.restore_size(turn);
             return Some(StartFinishStep(0));
@@ -412,7 +417,7 @@ impl NodeGroupUpgrade {
         let waited = stage.limit.is_some_and(|limit| limit.waited) && self.start_time.is_none();
         let since = if waited { self.waiting_since } else { turn.now() };
         let running_count = self.running_node_upgrades.len();
-        for _ in 0..startable_count {
+        for _ in 0..startable_count.min(turn.workers_left()) {
             let next = self.next_pending_node_index(stage, turn).and_then(|next| self.pending_nodes.remove(next));
             let Some(node) = next else { break };
             let step_index = self.partly_upgraded.iter().find(|(other, _)| *other == node).map_or(0, |(_, at)| *at);
@@ -423,6 +428,9 @@ impl NodeGroupUpgrade {
             self.running_node_upgrades.push(upgrade);
             self.zone = Some(turn.seen.instance(node).zone);
             self.start_time.get_or_insert(turn.now());
+            if self.group != UpgradeGroup::Masters {
+                turn.count_worker();
+            }
         }
         (self.running_node_upgrades.len() > running_count).then_some(Rolling)
     }
@@ -474,6 +482,7 @@ impl NodeGroupUpgrade {
     ) -> NodeGroupState {
         match stage.finish.get(step_index) {
             None => Finished(Ok(())),
+            Some(FinalStep::Soak { .. }) if turn.goes_back() => StartFinishStep(step_index + 1),
             Some(FinalStep::Soak { span, rollback_after }) => {
                 turn.begin(self.group.unit(), StepPhase::Soak);
                 let (until, rolls_back) = match rollback_after {
@@ -537,28 +546,8 @@ impl NodeGroupUpgrade {
         Some(RemovingSurgeNodes(step_index))
     }
 
-    /// Reports an error that ends the group's upgrade and returns the next state: rollback or abort.
-    fn fail_group(
-        &mut self,
-        class: ErrorClass,
-        text: String,
-        stage: &Stage,
-        turn: &mut ActorTurn<'_, '_>,
-    ) -> NodeGroupState {
-        let text = format!("node group {}: {text}", self.group.name(turn.seen));
-        turn.remark(text.clone());
-        match stage.on_error.of(class) {
-            ErrorAction::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
-            action => {
-                self.pending_nodes.clear();
-                let stops_plan = action != ErrorAction::StopGroup;
-                Abort(GroupUpgradeAbortReason { message: text, stops_plan })
-            }
-        }
-    }
-
     pub(super) fn register_wakeups(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) {
-        if let Some(at) = self.manual_rollback_time(stage) {
+        if let Some(at) = self.manual_rollback_time(stage, turn) {
             turn.until(at);
         }
         self.watch_pending_pods(turn);

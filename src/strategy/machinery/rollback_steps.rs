@@ -3,7 +3,7 @@
 use super::arrival::UpgradeGroup;
 use super::condition::Condition;
 use super::parts::{SCRIPT_POLL, WATCH_POLL, launch_then_remove_steps};
-use super::plan::{ErrorAction, Gate, OnError, Stage, Step, Transition};
+use super::plan::{ErrorAction, FinalStep, Gate, OnError, Stage, Step, Transition};
 use super::select::just_terminated_instances;
 use crate::base::{Collect, Span};
 use crate::strategy::turn::ActorTurn;
@@ -35,12 +35,22 @@ pub(super) fn restore_commands(old_nodes: &[NodeId], new_nodes: &[NodeId], turn:
 /// Reverts the control-plane template to the old version and returns the already upgraded nodes, which must be replaced
 /// again.
 pub(super) fn revert_control_plane(turn: &mut ActorTurn<'_, '_>) -> Vec<NodeId> {
-    let (goal, leaving) = (turn.seen.goal, just_terminated_instances(turn));
+    let (goal, leaving) = (turn.seen.goal, just_terminated_instances(turn.orders));
     turn.give(Command::SetTemplate { pool: None, version: goal.before });
     let stays = |node: NodeId| leaving.binary_search(&node).is_err();
     let machines = UpgradeGroup::Masters.machines(turn.seen);
     let new = machines.filter(|(node, machine)| machine.version == goal.plane && stays(*node));
     new.map(|(node, _)| node).collect_vec()
+}
+
+/// Returns the steps that remove a surge node of a canceled upgrade. A rolling tool empties it as it empties any node.
+pub(super) fn surplus_steps(group: UpgradeGroup, stage: &Stage) -> Vec<Step> {
+    if stage.finish.contains(&FinalStep::RetireOld) {
+        return removal_steps(group, stage);
+    }
+    let emptying = stage.steps.iter().take_while(|step| !matches!(step, Step::Transition(_)));
+    let emptying = emptying.filter(|step| !matches!(step, Step::Surge { .. } | Step::Gate(_)));
+    emptying.cloned().chain([Step::Transition(Transition::Retire)]).collect_vec()
 }
 
 /// Returns the steps that remove a new node during a rollback. A worker is drained and terminated. A control-plane node

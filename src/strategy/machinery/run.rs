@@ -169,12 +169,16 @@ impl PlanExecutor {
                 return;
             }
             self.state = PlanState::RunningStages;
-            self.leftover_surge_nodes = leftover_surge_nodes(turn);
+            match turn.goes_back() {
+                true => self.turn_back(&config, turn),
+                false => self.leftover_surge_nodes = leftover_surge_nodes(turn),
+            }
             if let Err(unknown) = self.begin_stage(plan, turn) {
                 return self.finish(Err(unknown), turn);
             }
         }
-        let closed_until = plan.window.and_then(|window| window.next_opening_if_closed(turn.now()));
+        let window = plan.window.filter(|_| !turn.goes_back());
+        let closed_until = window.and_then(|window| window.next_opening_if_closed(turn.now()));
         let finishes = plan.window.is_some_and(|window| window.finishes);
         while self.state == PlanState::RunningStages
             && self.advance_current_stage(&config, closed_until.is_none(), turn)
@@ -199,6 +203,18 @@ impl PlanExecutor {
         }
     }
 
+    /// Skips to the stage of the workers, and first removes the surge nodes of the canceled upgrade.
+    fn turn_back(&mut self, config: &PlanRunConfig, turn: &mut ActorTurn<'_, '_>) {
+        let Some(stage) = config.plan.stages.last() else { return };
+        self.stage = config.plan.stages.len() - 1;
+        let pools = &turn.seen.spec.pools;
+        for pool in pools.ids().filter(|pool| pools[*pool].upgrade) {
+            let (_, options) = config.effective_stage(stage, UpgradeGroup::Workers(pool));
+            let group = NodeGroupUpgrade::shrinking(pool, turn);
+            self.running_groups.extend(group.map(|group| group.with_options(options)));
+        }
+    }
+
     /// Advances the upgrade plan's current stage. Returns true if calling again may make more progress: a node group's
     /// upgrade or a new stage started, or a group failed while others are still rolling back.
     fn advance_current_stage(
@@ -209,8 +225,7 @@ impl PlanExecutor {
     ) -> bool {
         let plan = &config.plan;
         let Some(stage) = plan.stages.get(self.stage) else {
-            let failed = (!self.errors.is_empty()).then(|| self.errors.join("; "));
-            self.finish(failed.map_or(Ok(()), Err), turn);
+            self.finish_with_errors(turn);
             return false;
         };
         let finishes = plan.window.is_some_and(|window| window.finishes);
@@ -232,7 +247,14 @@ impl PlanExecutor {
         if stops {
             return self.fail_after_rollbacks(rolled_back, turn);
         }
-        if turn.now() < self.first_group_start_at {
+        if turn.workers_left() == 0 {
+            if self.running_groups.iter().all(NodeGroupUpgrade::is_idle) {
+                self.finish_with_errors(turn);
+            }
+            return false;
+        }
+        let is_shrinking = turn.goes_back() && self.running_groups.iter().any(NodeGroupUpgrade::is_rolling_back);
+        if is_shrinking || turn.now() < self.first_group_start_at {
             return false;
         }
         if let Some(rollout) = &mut self.rollout {
@@ -295,6 +317,12 @@ impl PlanExecutor {
             stage.rollout.as_ref().map(|rollout| RunningWorkloadRolloutRestart::new(rollout, turn.seen)).transpose()?;
         self.pending_groups = groups_of_stage(stage, turn.seen)?;
         Ok(())
+    }
+
+    /// Ends the plan, which fails if any node group has.
+    fn finish_with_errors(&mut self, turn: &mut ActorTurn<'_, '_>) {
+        let failed = (!self.errors.is_empty()).then(|| self.errors.join("; "));
+        self.finish(failed.map_or(Ok(()), Err), turn);
     }
 
     fn finish(&mut self, result: Result<(), String>, turn: &mut ActorTurn<'_, '_>) {

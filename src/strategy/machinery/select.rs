@@ -5,8 +5,9 @@ use super::arrival::{UpgradeGroup, awaiting_replacement};
 use super::order::sort_for_upgrade;
 use super::plan::{NodeSelection, Stage, Step};
 use crate::base::{Collect, Time};
+use crate::strategy::actor::Orders;
 use crate::strategy::turn::ActorTurn;
-use crate::world::ids::NodeId;
+use crate::world::ids::{NodeId, PoolId, ZoneId};
 use crate::world::messages::{Command, Instance, ReportedState};
 
 /// The nodes to upgrade, in order. `partly_upgraded` holds the nodes that an interrupted upgrade left half done (still
@@ -25,7 +26,7 @@ pub(super) fn select_nodes_to_upgrade(
     plan_start: Time,
     turn: &ActorTurn<'_, '_>,
 ) -> NodesToUpgrade {
-    let (seen, terminated) = (turn.seen, just_terminated_instances(turn));
+    let (seen, terminated) = (turn.seen, just_terminated_instances(turn.orders));
     let machines = group.machines(seen).filter(|(node, _)| terminated.binary_search(node).is_err()).collect_vec();
     let is_upgraded = |node: NodeId, machine: &Instance| match stage.select {
         // All nodes are replaced or restarted whatever their version, so a node counts as done if its Node object was
@@ -56,11 +57,11 @@ pub(super) fn select_nodes_to_upgrade(
 }
 
 /// Returns the instances that the tool has just terminated but that are still reported as running, sorted by ID.
-pub(super) fn just_terminated_instances(turn: &ActorTurn<'_, '_>) -> Vec<NodeId> {
+pub(super) fn just_terminated_instances(orders: &Orders) -> Vec<NodeId> {
     let away = |command: &Command| {
         if let Command::Retire(node) | Command::Terminate(node) = command { Some(*node) } else { None }
     };
-    let mut away = turn.orders.commands.iter().filter_map(|(_, command)| away(command)).collect_vec();
+    let mut away = orders.commands.iter().filter_map(|(_, command)| away(command)).collect_vec();
     away.sort_unstable();
     away
 }
@@ -108,4 +109,26 @@ pub(super) fn leftover_surge_nodes(turn: &ActorTurn<'_, '_>) -> Vec<NodeId> {
     };
     let pools = seen.spec.pools.ids().filter(|pool| seen.spec.pools[*pool].upgrade).map(UpgradeGroup::Workers);
     std::iter::once(UpgradeGroup::Masters).chain(pools).flat_map(of_group).collect_vec()
+}
+
+/// Returns the workers with the new image that a canceled upgrade has added to a node pool: the newest in each zone
+/// that has more nodes than at first.
+pub(super) fn surplus_new_nodes(pool: PoolId, seen: &ReportedState<'_>) -> Vec<NodeId> {
+    let all = || seen.instances().filter(|(_, machine)| machine.pool == Some(pool));
+    let zone = |node: NodeId| seen.instance(node).zone;
+    let members = all().filter(|(_, machine)| machine.running && !machine.detached).map(|(node, _)| node).collect_vec();
+    let coming = awaiting_replacement(Some(pool), seen);
+    let mut zones: Vec<ZoneId> = members.iter().copied().chain(coming).map(zone).collect_vec();
+    let size = seen.spec.pools[pool].count as usize;
+    let surplus = zones.len().saturating_sub(size);
+    for (_, initial) in all().take(size) {
+        take_one(&mut zones, initial.zone);
+    }
+    let new = members.into_iter().rev().filter(|node| !seen.old_images.contains(*node));
+    new.filter(|node| take_one(&mut zones, zone(*node))).take(surplus).collect_vec()
+}
+
+/// Removes one occurrence of `zone`, and returns whether there was one.
+fn take_one(zones: &mut Vec<ZoneId>, zone: ZoneId) -> bool {
+    zones.iter().position(|other| *other == zone).map(|at| zones.swap_remove(at)).is_some()
 }

@@ -11,8 +11,8 @@ use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
 use crate::world::ids::{ActorId, ClientId, NodeId};
 use crate::world::messages::{
-    ApiResult, Command, ControlPlaneProcess, Event, Fact, MemberChange, ReplyPolicy, ReplyTo, ReportedState, Request,
-    Signal, StaticPod, TargetVersions,
+    ApiResult, Command, ControlPlaneProcess, Course, Event, Fact, MemberChange, ReplyPolicy, ReplyTo, ReportedState,
+    Request, Signal, StaticPod, TargetVersions,
 };
 use crate::world::store::{ApiError, Change};
 use crate::world::tables::{ClientKind, EventLog};
@@ -73,6 +73,7 @@ impl World {
             rebalanced_out: self.cloud.removed_by_rebalancing(),
             old_images: self.cloud.old_images(),
             workers_only: false,
+            course: Course::Forward,
             api_lb_target_mask: self.api.balanced(),
             random_source: &self.random_source,
             traffic: Some(&self.traffic),
@@ -91,6 +92,22 @@ impl World {
             groups.insert(None);
         }
         self.cloud.outdate_images(groups);
+    }
+
+    /// Restores the old image in the launch templates of the pools to upgrade, and brings the ledgers up to date.
+    /// Returns the number of running workers that have the new image.
+    pub(crate) fn withdraw_node_image(&mut self) -> u64 {
+        let pools = self.spec.pools.ids().filter(|pool| self.spec.pools[*pool].upgrade).collect_vec();
+        self.cloud.revert_templates(&pools, self.spec.control_plane.from);
+        self.traffic.count_all_requests(&mut ctx!(self));
+        self.cloud.instances().ids().filter(|node| self.has_new_image(*node)).count() as u64
+    }
+
+    /// Whether a running worker has the image of [`World::publish_node_image`].
+    pub(super) fn has_new_image(&self, node: NodeId) -> bool {
+        let instance = &self.cloud.instances()[node];
+        let is_covered = instance.pool.is_some_and(|pool| self.spec.pools[pool].upgrade);
+        instance.running && is_covered && !self.cloud.old_images().contains(node)
     }
 
     /// Starts to keep the events that `kubectl get events` shows.

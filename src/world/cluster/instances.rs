@@ -14,7 +14,11 @@ impl World {
             CloudNotice::Launches(node, zone) => self.launch_replacement(node, zone),
             CloudNotice::Grows(pool, slot, zone) => self.launch_surge_node(pool, slot, zone),
             CloudNotice::GrowsMasters(slot, zone) => self.launch_control_plane_node(slot, zone),
-            CloudNotice::MachineUp(node) => self.on_instance_booted(node),
+            CloudNotice::MachineUp(node) => {
+                let is_new = self.has_new_image(node);
+                self.traffic.set_node_image(node, is_new);
+                self.on_instance_booted(node);
+            }
             CloudNotice::ShutsDown(node) => self.kubelets.shuts_down(node, &mut ctx!(self)),
             CloudNotice::MachineStops(node) => self.on_instance_shutdown(node),
             CloudNotice::MachineOff(node) => {

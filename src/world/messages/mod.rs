@@ -18,5 +18,5 @@ pub(crate) use event::Event;
 pub(crate) use fact::{Fact, LaunchFailure, LossCause, RolloutStage, StepPhase, UpgradeUnit};
 pub(crate) use membership::{MemberChange, MemberRefusal, Membership};
 pub(crate) use reported::{
-    Instance, MemberList, RefusedLaunch, ReportedState, StaticPod, TargetVersions, VisibleChanges, WatchedState,
+    Course, Instance, MemberList, RefusedLaunch, ReportedState, StaticPod, TargetVersions, VisibleChanges, WatchedState,
 };

@@ -79,6 +79,16 @@ impl TargetVersions {
     }
 }
 
+/// How far the operator lets an upgrade tool go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Course {
+    Forward,
+    /// The tool upgrades this many workers, and then ends without cleaning up.
+    UpTo(u32),
+    /// The tool returns the workers to the old image. It skips maintenance windows and the final soak.
+    Back,
+}
+
 /// The cluster state that a polling tool or controller is waiting to see change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WatchedState {
@@ -166,6 +176,7 @@ pub struct ReportedState<'a> {
     pub(crate) old_images: &'a OldImages,
     /// Whether the upgrade tool must leave the control plane to its cloud provider.
     pub(crate) workers_only: bool,
+    pub(crate) course: Course,
     /// Bitmask of the API load balancer's targets, indexed by `MasterId`.
     pub(crate) api_lb_target_mask: u64,
     pub(crate) random_source: &'a Draws,
@@ -186,10 +197,11 @@ impl<'a> ReportedState<'a> {
     pub fn target(&self, pool: Option<PoolId>) -> Version {
         if pool.is_some() { self.goal.nodes } else { self.goal.plane }
     }
-    /// Whether an instance has both its target version and the current node image.
+    /// Whether an instance has both its target version and the wanted node image.
     pub(crate) fn is_upgraded(&self, node: NodeId) -> bool {
         let instance = self.instance(node);
-        instance.version == self.target(instance.pool) && !self.old_images.contains(node)
+        let wants_old = self.course == Course::Back && instance.pool.is_some();
+        instance.version == self.target(instance.pool) && self.old_images.contains(node) == wants_old
     }
     /// All instances ever launched, in launch order. Check `running` to exclude terminated ones.
     pub fn instances(&self) -> impl Iterator<Item = (NodeId, &'a Instance)> + use<'a> {

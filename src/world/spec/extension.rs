@@ -5,7 +5,7 @@ use super::{
     ClusterLayout, Container, ControllerLimits, Lameduck, NetworkSpec, OperatorManagedAppsSpec, PlaneExtension,
     PodSpec, Process, Spec,
 };
-use crate::base::{IdVec, Span};
+use crate::base::{IdVec, Ratio, Span};
 use crate::world::ids::AppId;
 
 /// From this many nodes on, a run follows only some of the kube-proxies and load balancer targets. An estimate of the
@@ -19,6 +19,8 @@ pub(crate) struct SpecExtension {
     pub(crate) controller_limits: ControllerLimits,
     pub(crate) operators: OperatorManagedAppsSpec,
     pub(crate) network: NetworkSpec,
+    /// The share of requests that pods on nodes with the new image fail.
+    pub(crate) new_node_errors: Ratio,
     /// Empty if a program built the `Spec` itself, so read it through [`SpecExtension::app`].
     pub(crate) apps: IdVec<AppId, AppExtension>,
 }

@@ -275,6 +275,19 @@ impl Traffic {
         self.recompute_outcomes_on(Some(node), &groups, ctx);
     }
 
+    /// Records which image a node has booted. No pod serves on it yet.
+    pub(crate) fn set_node_image(&mut self, node: NodeId, is_new: bool) {
+        if self.backends.new_node_errors > 0.0 {
+            self.backends.new_nodes.set_membership(node, is_new);
+        }
+    }
+
+    /// Brings [`Traffic::ledgers`] up to now.
+    pub(crate) fn count_all_requests(&mut self, ctx: &mut Ctx<'_>) {
+        let groups = Vec::from_iter(self.groups.ids());
+        self.count_requests(&groups, ctx);
+    }
+
     /// Returns the request totals of each group of clients, up to the last change that affected it. Latency and the
     /// time at risk of losing requests are filled in by [`Traffic::finish`].
     pub fn ledgers(&self) -> &IdVec<GroupId, RequestTotals> {

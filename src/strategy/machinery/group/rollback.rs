@@ -1,15 +1,49 @@
 //! Rollback of a node group's upgrade: returns the old nodes to service and removes the new ones.
 
 use super::{GroupUpgradeAbortReason, NodeGroupState, NodeGroupUpgrade};
-use crate::base::Collect;
+use crate::base::{Collect, Time};
 use crate::strategy::machinery::arrival::UpgradeGroup;
 use crate::strategy::machinery::command_batch::NodeApiRequestBatch;
 use crate::strategy::machinery::node_upgrade::NodeUpgrade;
+use crate::strategy::machinery::plan::{ErrorAction, ErrorClass, Stage, Step};
 use crate::strategy::machinery::rollback_steps;
+use crate::strategy::machinery::select::surplus_new_nodes;
 use crate::strategy::turn::ActorTurn;
-use crate::world::messages::StepPhase;
+use crate::world::ids::PoolId;
+use crate::world::messages::{Command, StepPhase};
 
 impl NodeGroupUpgrade {
+    /// Starts to remove the new nodes that a canceled upgrade has added to a pool. `None` if there are none.
+    pub(in crate::strategy::machinery) fn shrinking(pool: PoolId, turn: &mut ActorTurn<'_, '_>) -> Option<Self> {
+        let nodes = surplus_new_nodes(pool, turn.seen);
+        nodes.first()?;
+        let group = UpgradeGroup::Workers(pool);
+        turn.begin(group.unit(), StepPhase::Rollback);
+        let cordons = NodeApiRequestBatch::for_nodes(&nodes, Command::Cordon, turn);
+        Some(NodeGroupUpgrade {
+            state: NodeGroupState::RollbackUncordon(cordons),
+            ..NodeGroupUpgrade::of(group, nodes)
+        })
+    }
+
+    /// Whether no node is being upgraded or rolled back.
+    pub(in crate::strategy::machinery) fn is_idle(&self) -> bool {
+        self.running_node_upgrades.is_empty() && !self.is_rolling_back()
+    }
+
+    /// Returns when the operator will cancel this group's upgrade, if that is configured and still possible.
+    pub(super) fn manual_rollback_time(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<Time> {
+        let after = stage.rollback.after.filter(|_| !self.old_nodes_deleted && !turn.goes_back())?;
+        self.start_time.filter(|_| self.state.is_upgrading()).map(|began| began + after)
+    }
+
+    pub(super) fn removal_steps(&self, stage: &Stage) -> Vec<Step> {
+        match self.rollback_reason.is_empty() {
+            true => rollback_steps::surplus_steps(self.group, stage),
+            false => rollback_steps::removal_steps(self.group, stage),
+        }
+    }
+
     pub(in crate::strategy::machinery) fn is_rolling_back(&self) -> bool {
         matches!(self.state, NodeGroupState::RollbackUncordon(_) | NodeGroupState::RollbackRemoveNewNodes)
     }
@@ -25,6 +59,26 @@ impl NodeGroupUpgrade {
             !self.old_nodes_deleted && self.nodes_to_upgrade.iter().all(|node| turn.seen.instance(*node).running);
         if self.state.is_upgrading() && has_old_nodes && !self.surge_nodes.is_empty() {
             self.state = self.cancel_and_roll_back("another node group was rolled back", turn);
+        }
+    }
+
+    /// Reports an error that ends the group's upgrade and returns the next state: rollback or abort.
+    pub(super) fn fail_group(
+        &mut self,
+        class: ErrorClass,
+        text: String,
+        stage: &Stage,
+        turn: &mut ActorTurn<'_, '_>,
+    ) -> NodeGroupState {
+        let text = format!("node group {}: {text}", self.group.name(turn.seen));
+        turn.remark(text.clone());
+        match stage.on_error.of(class) {
+            ErrorAction::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
+            action => {
+                self.pending_nodes.clear();
+                let stops_plan = action != ErrorAction::StopGroup;
+                NodeGroupState::Abort(GroupUpgradeAbortReason { message: text, stops_plan })
+            }
         }
     }
 
@@ -64,6 +118,9 @@ impl NodeGroupUpgrade {
         }
         let Some(node) = self.pending_nodes.pop_front() else {
             turn.end(self.group.unit(), StepPhase::Rollback);
+            if self.rollback_reason.is_empty() {
+                return Some(NodeGroupState::Finished(Ok(())));
+            }
             let text = format!("node group {} was rolled back: {}", self.group.name(turn.seen), self.rollback_reason);
             return Some(NodeGroupState::Finished(Err(GroupUpgradeAbortReason { message: text, stops_plan: true })));
         };

@@ -76,7 +76,7 @@ impl NodeGroupUpgrade {
     pub(super) fn restore_size(&mut self, turn: &mut ActorTurn<'_, '_>) {
         let Some(pool) = self.shrunken_pool(turn) else { return };
         let seen = turn.seen;
-        let terminated = just_terminated_instances(turn);
+        let terminated = just_terminated_instances(turn.orders);
         let staying = self.group.machines(seen).filter(|(node, _)| !terminated.contains(node));
         let mut taken = staying.map(|(node, _)| seen.slot_in_zone_of(node)).collect_vec();
         let zones = self.group.zones(seen);

@@ -189,8 +189,9 @@ impl InstanceGroupUpdate {
         if settings.cloudonly {
             return StartNextInstance;
         }
-        let validation = ValidationLoop::start_before_group_update(settings, self.key, self.timeline_unit(), turn);
-        ValidateBefore(validation)
+        // After interrupting kOps, an operator waits for the cluster to validate, which old releases do not.
+        let start = if turn.goes_back() { ValidationLoop::start } else { ValidationLoop::start_before_group_update };
+        ValidateBefore(start(settings, self.key, self.timeline_unit(), turn))
     }
 
     /// Starts adding a PreferNoSchedule taint to the uncordoned nodes to replace, if this kOps release does so.
@@ -238,10 +239,12 @@ impl InstanceGroupUpdate {
     }
 
     fn start_next_instance_update(&mut self, turn: &mut ActorTurn<'_, '_>) -> GroupUpdateState {
-        let Some(machine) = self.instances_to_replace.get(self.started_count).cloned() else {
-            return WaitForRemaining;
-        };
+        let next = self.instances_to_replace.get(self.started_count).filter(|_| turn.workers_left() > 0);
+        let Some(machine) = next.cloned() else { return WaitForRemaining };
         self.started_count += 1;
+        if !self.is_control_plane() {
+            turn.count_worker();
+        }
         if let Some(place) = self.soft_tainted_nodes.iter().position(|node| *node == machine.node) {
             turn.end(UpgradeUnit::Node(machine.node), StepPhase::Premarked);
             self.soft_tainted_nodes.remove(place);

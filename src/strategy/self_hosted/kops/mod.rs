@@ -60,6 +60,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         build_with_pools(values, pools, KopsReleaseBehavior::SINCE_KOPS_1_32)
     })),
     settle_defaults: settings::settle_defaults,
+    rollback: Some(&crate::strategy::rollback::KOPS),
     ..Descriptor::new(&KOPS)
 };
 

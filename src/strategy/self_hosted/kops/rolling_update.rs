@@ -189,6 +189,9 @@ impl RollingUpdate {
         if let Err(error) = result {
             self.on_group_failed(&group, &error, turn);
         }
+        if turn.workers_left() == 0 {
+            self.remaining_groups.clear();
+        }
         true
     }
 

@@ -79,6 +79,9 @@ impl Cloud {
 
     pub(super) fn inherit_image_defect(&mut self, node: NodeId) {
         let pool = self.instances[node].pool;
+        if self.old_images.is_reverted(pool) {
+            return;
+        }
         let flaw = self.health.image_defects.iter().find(|(other, _)| *other == pool).map(|(_, flaw)| *flaw);
         self.health.instance_defects.extend(flaw.map(|flaw| (node, flaw)));
     }

@@ -184,10 +184,21 @@ impl Cloud {
 
     /// Sets the version of future instances of a node pool, or of the control plane if `pool` is `None`.
     pub fn set_template(&mut self, pool: Option<PoolId>, version: Version) {
+        if self.old_images.is_reverted(pool) {
+            return;
+        }
         self.old_images.update_template(pool);
         match pool {
             Some(pool) => self.pool_templates[pool] = version,
             None => self.control_plane_template = version,
+        }
+    }
+
+    /// Gives future instances of these node pools the old image, which has `version`.
+    pub(crate) fn revert_templates(&mut self, pools: &[PoolId], version: Version) {
+        self.old_images.revert(pools);
+        for pool in pools {
+            self.pool_templates[*pool] = version;
         }
     }
 

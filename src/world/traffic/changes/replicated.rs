@@ -37,7 +37,12 @@ impl Backends {
     pub(crate) fn error_response_fraction(&self, pod: PodId) -> f64 {
         let profile = self.serving_behaviour_of(pod);
         let rejects = self.availability.get(&profile.app).is_some_and(|access| access.pod_rejects_requests(pod));
-        if rejects || self.degraded.contains(pod) { 1.0 } else { profile.error_fraction }
+        if rejects || self.degraded.contains(pod) {
+            return 1.0;
+        }
+        let is_on_new_node = self.pods[pod].node().is_some_and(|node| self.new_nodes.contains(node));
+        let of_node = if is_on_new_node { self.new_node_errors } else { 0.0 };
+        profile.error_fraction + (1.0 - profile.error_fraction) * of_node
     }
 
     /// The pods of a workload among which clients fail over by themselves. `None` if they use its Service.

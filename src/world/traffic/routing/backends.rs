@@ -32,9 +32,12 @@ pub(crate) struct Backends {
     pub(crate) dns_down: bool,
     /// The workloads that serve cluster DNS, if none of their pods currently answers. Empty while DNS works.
     pub(crate) stopped_dns: Vec<AppId>,
-    /// Whether any pod may answer with an error: its template is faulty, it belongs to a replicated application, or it
-    /// has been degraded.
+    /// Whether any pod may answer with an error: its template is faulty, it belongs to a replicated application, it
+    /// has been degraded, or new nodes are faulty.
     pub(crate) may_return_errors: bool,
+    /// The share of requests that pods on `new_nodes` fail.
+    pub(crate) new_node_errors: f64,
+    pub(crate) new_nodes: IdSet<NodeId>,
     /// The pods that answer every request with an error, because a needed container is down.
     pub(crate) degraded: IdSet<PodId>,
     /// The workloads whose Service has `internalTrafficPolicy: Local`.
@@ -192,6 +195,8 @@ impl Backends {
         for app in ctx.spec.apps.ids().filter(|app| ctx.store.ext().app(*app).is_node_local) {
             backends.node_local_apps.set_membership(app, true);
         }
+        backends.new_node_errors = ctx.store.ext().new_node_errors.as_f64();
+        backends.may_return_errors = backends.new_node_errors > 0.0;
         backends.add_new_nodes(ctx);
         backends
     }

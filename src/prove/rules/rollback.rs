@@ -1,0 +1,25 @@
+//! Rules for scenarios that roll an upgrade back.
+
+use super::rule::Signal::{Failure, Violation};
+use super::rule::rules;
+use crate::base::Ratio;
+use crate::observe::harm::RequestFailureSymptom::ServerError;
+use crate::observe::laws;
+use crate::strategy::rollback;
+
+const MANUAL: &str = "rollproof guide scenarios, \"Rollback\"";
+
+rules! {
+    FaultyNodes "faulty-nodes" Errors {
+        explanation: "Pods on new nodes fail some of their requests, as `rollback.error_rate` states.",
+        fix: "roll back sooner, use a strategy that keeps the old nodes, or allow the loss with objective.max_lost",
+        source: MANUAL,
+        signal: Failure(|index, _, symptom| symptom == ServerError && index.scenario.ext.new_node_errors > Ratio::ZERO),
+    }
+    RolledBack "rolled-back" Blocks {
+        explanation: "The strategy's settings ask for this rollback, so the upgrade does not complete.",
+        fix: "to judge the way back, replace `cancel_after` or `rollback_after` with --set rollback.at=50%",
+        source: MANUAL,
+        signal: Violation(|_, reason| reason.law == laws::COMPLETION && rollback::was_requested(&reason.message)),
+    }
+}

@@ -1,0 +1,59 @@
+//! Where the time of an upgrade went.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+
+/// The elapsed time of one node pool's upgrade. Node pools that are upgraded together overlap.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct PoolTime {
+    /// Name of the node pool. Null for the control plane.
+    pub pool: Option<String>,
+    /// Start of its first phase, in seconds since the start of the run.
+    pub start_s: f64,
+    /// Time in which the tool worked on it, in seconds.
+    pub seconds: f64,
+    /// That time by phase, in seconds. Phases that run at once share the time equally.
+    pub phases: BTreeMap<String, f64>,
+    /// Time in which one of its drains waited for a workload's PodDisruptionBudget, by workload and in seconds.
+    pub pdb_waits: BTreeMap<String, f64>,
+}
+
+impl PoolTime {
+    /// The name of the node pool, or `control plane`.
+    pub(crate) fn name(&self) -> &str {
+        self.pool.as_deref().unwrap_or("control plane")
+    }
+
+    /// What took the most time, with its seconds: a workload's PodDisruptionBudget, or else a phase.
+    pub(crate) fn main_wait(&self) -> Option<(String, f64)> {
+        let phase = longest(&self.phases)?;
+        let other_phases = self.phases.iter().filter(|(name, _)| *name != "draining").map(|(_, seconds)| *seconds);
+        let rival = other_phases.fold(0.0, f64::max);
+        Some(match longest(&self.pdb_waits).filter(|(_, seconds)| *seconds > rival) {
+            Some((workload, seconds)) => (format!("waiting for the PDB of {workload}"), seconds),
+            None => (activity(phase.0).to_owned(), phase.1),
+        })
+    }
+}
+
+fn longest(times: &BTreeMap<String, f64>) -> Option<(&str, f64)> {
+    let longest = times.iter().max_by(|one, other| one.1.total_cmp(other.1));
+    longest.map(|(name, seconds)| (name.as_str(), *seconds))
+}
+
+/// A phase's name as it follows a duration.
+fn activity(phase: &str) -> &str {
+    match phase {
+        "surge-wait" | "booting" | "joining" => "waiting for nodes",
+        "detaching" => "waiting after drains",
+        "transition" => "replacing or restarting",
+        "gate" => "in health checks",
+        "soak" => "in soak periods",
+        "premarked" | "cordoned" => "preparing nodes",
+        "rollback" => "rolling back",
+        other => other,
+    }
+}
