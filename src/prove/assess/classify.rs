@@ -108,6 +108,10 @@ impl HarmClassifier {
         }
     }
 
+    pub(crate) const fn controls(&self) -> &NoUpgradeBaselineSimulator {
+        &self.no_upgrade_runs
+    }
+
     /// Marks the violations as found under `stress`, which the scenario must already have.
     pub(crate) fn under(self, stress: Stress) -> HarmClassifier {
         HarmClassifier { stress, ..self }

@@ -10,6 +10,7 @@ pub mod objective;
 pub mod outage;
 mod provider;
 pub mod risk;
+pub(crate) mod standing;
 mod unavoidable;
 pub(super) mod violations;
 pub mod weighing;

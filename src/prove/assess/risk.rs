@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 
 pub use super::budget::Budget;
+pub use super::standing::StandingRisk;
 pub use super::violations::HarmMetric;
 use super::violations::{
     FaultKeys, HarmAvoidability, HarmVsFaultTimePlotPoint, ViolatingRun, ViolationGroup, ViolationGroupingKey,
@@ -178,6 +179,9 @@ pub struct Risks {
     pub residual_total: Option<Chance>,
     /// The chance per upgrade that a single fault causes a flaw or a residual risk. `None` if it was not measured.
     pub total_chance: Option<Chance>,
+    /// What one fault violates even without an upgrade. The verdict and the other chances leave it out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub standing_risks: Vec<StandingRisk>,
     /// The result of `--max-chance`. Omitted without it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub budget: Option<Budget>,
@@ -382,6 +386,10 @@ impl Risks {
         }
         (self.flaw_total, self.residual_total) = (self.chance(&self.flaw_windows), self.chance(&self.residual_windows));
         self.total_chance = self.chance(&[&self.flaw_windows[..], &self.residual_windows].concat());
+        for index in 0..self.standing_risks.len() {
+            let StandingRisk { kind, window_s, .. } = self.standing_risks[index];
+            self.standing_risks[index].chance = -libm::expm1(-window_s * self.faults_per_second(kind));
+        }
     }
 
     /// How often a fault of this kind hits one target, per second.

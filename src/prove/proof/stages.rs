@@ -1,6 +1,8 @@
 //! Runs the stages of a search: runs without faults, with one fault, with two faults and with random faults. Settings
 //! that were guessed because the manifests omit them are not varied here.
 
+mod standing_risks;
+
 use std::sync::atomic::AtomicBool;
 
 use super::config::{FaultAnalysisDepth, FaultSearchConfig};
@@ -135,7 +137,10 @@ pub(in crate::prove) fn search_for_violation(
     }
     // A shard runs only part of the search, so the counterexample is built later, when the shards are merged.
     let needs_counterexample = mode.options.part.is_none() && mode.depth >= FaultAnalysisDepth::Counterexample;
-    let risks = search.fault_risks();
+    let mut risks = search.fault_risks();
+    if mode.covers_run && mode.options.part.is_none() {
+        search.add_standing_risks(&mut risks)?;
+    }
     let counterexample =
         if needs_counterexample && !risks.are_accepted() { search.first_counterexample()? } else { None };
     let mut proof = search.into_proof(notes, risks, counterexample);

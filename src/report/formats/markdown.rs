@@ -265,7 +265,8 @@ fn proof_risk_markdown_lines(proof: &Proof) -> Vec<String> {
     for level in &proof.levels {
         lines.push(item(&risk_text::fault_count_label(level.faults), &risk_text::fault_count_result_summary(level)));
     }
-    lines.extend(risk_text::total_chance(proof).map(|text| item("Total chance per upgrade", &text)));
+    lines.extend(risk_text::total_chance(proof).map(|text| item(risk_text::total_label(proof), &text)));
+    lines.extend(risk_text::standing_risks(proof).map(|text| item("Even without an upgrade", &text)));
     lines.extend(risk_text::skipped_faults_note(proof).map(|note| item("Scope", &note)));
     for (label, risks) in [("Flaw", &proof.risks.merged_flaws()), ("Residual risk", &proof.risks.residual_risks)] {
         for risk in risks {

@@ -4,7 +4,7 @@ use super::charts::risk_plot;
 use super::figures::{counted, format_count, listed};
 use super::html::{self, Document, assumptions, definitions, inputs, note, paragraph, prose, section};
 use super::replay::Player;
-use super::rows::{Row, Rows};
+use super::rows::{Row, Rows, Standing};
 use super::safe::escape_html;
 use super::sections::risk_text;
 use crate::base::Collect;
@@ -17,6 +17,7 @@ use crate::prove::risk::{Chance, FlawFix, Risk};
 use crate::scenario::{self, Scenario};
 use crate::sim::findings::Finding;
 use crate::sim::outcome::PREFLIGHT;
+use crate::sim::result::gate::{Gate, GateResult};
 use crate::sim::{self, RunOptions};
 
 const CSS: &str = include_str!("page.css");
@@ -36,6 +37,7 @@ pub(super) fn render(proof: &Proof, command: &str) -> Option<String> {
     let player = replay(proof, scenario.as_ref());
     let residual = "Residual risks: harm that the plan does not cause";
     let main = [
+        section("gate", "Gate", &proof.gate.as_ref().map(gate).unwrap_or_default()),
         section("levels", "Result by number of faults", &levels(proof)),
         section("findings", "Findings without faults", &findings(&Rows::of_proof(proof))),
         section("flaws", "Flaws: harm that the plan can avoid", &risks(&proof.risks.merged_flaws())),
@@ -64,6 +66,16 @@ pub(super) fn render(proof: &Proof, command: &str) -> Option<String> {
     Some(document.render())
 }
 
+fn gate(gate: &Gate) -> String {
+    let result = match gate.result {
+        GateResult::Passes => "passes",
+        GateResult::Fails => "fails",
+        GateResult::Undecided => "is undecided",
+    };
+    let failures = gate.failures().map(|failure| note(&failure.line()));
+    paragraph(&format!("The gate {result}: {}.", gate.reason)) + &failures.collect::<String>()
+}
+
 fn levels(proof: &Proof) -> String {
     let row = |level: &FaultCountVerdict| {
         format!(
@@ -79,14 +91,16 @@ fn levels(proof: &Proof) -> String {
         let chance = risk_text::format_chance(chance?);
         Some(paragraph(&format!("Chance per upgrade that one fault triggers {harm}: {chance}.")))
     };
-    let overall = risk_text::total_chance(proof).map(|text| paragraph(&format!("Total chance per upgrade: {text}.")));
+    let label = risk_text::total_label(proof);
+    let overall = risk_text::total_chance(proof).map(|text| paragraph(&format!("{label}: {text}.")));
+    let standing = risk_text::standing_risks(proof).map(|text| paragraph(&format!("Even without an upgrade: {text}")));
     let notes = risk_text::skipped_faults_note(proof).into_iter();
     let notes = notes.chain(risk_text::fault_rate_footnote(proof));
     format!(
         "<table>\n{}</table>\n{}{}{}",
         proof.levels.iter().map(row).collect::<String>(),
         proof.undecided.iter().map(|why| paragraph(&format!("Undecided: {why}"))).collect::<String>(),
-        overall.into_iter().chain(totals.into_iter().filter_map(total)).collect::<String>(),
+        standing.into_iter().chain(overall).chain(totals.into_iter().filter_map(total)).collect::<String>(),
         notes.map(|text| note(&text)).collect::<String>(),
     )
 }
@@ -106,7 +120,7 @@ fn finding_row(row: &Row<'_>, finding: &Finding) -> String {
     let name = if has_name { finding.object.qualified() } else { finding.object.kind.clone() };
     format!(
         "<tr><td>{}</td><td><b>{}</b><div class=\"soft\">{}</div></td><td>{}</td><td>{}</td><td>{}</td></tr>\n",
-        if finding.accepted { "accepted" } else { finding.severity.name() },
+        if row.standing == Standing::Accepted { "accepted" } else { finding.severity.name() },
         escape_html(&name),
         html::path(row.location.unwrap_or_default()),
         prose(&row.problem),

@@ -1,6 +1,7 @@
 //! Text for a proof's verdict at each number of faults, and for its flaws and residual risks.
 
 use crate::base::Collect;
+use crate::base::words::abbreviated_list;
 use crate::prove::Proof;
 use crate::prove::levels::FaultCountVerdict;
 use crate::prove::risk::{Chance, FailureRate, FlawFix, HarmMetric, Risk, TriggeringFault};
@@ -51,8 +52,27 @@ pub(crate) fn print_levels(page: &mut Page, proof: &Proof) {
     if proof.ignores_requests {
         page.paragraph("  ", "requests are not judged under faults; set objective.faults.1.max_lost to judge them");
     }
-    total_chance(proof).iter().for_each(|text| page.paragraph("  ", &format!("total chance per upgrade: {text}")));
+    if let Some(text) = total_chance(proof) {
+        page.paragraph("  ", &format!("{}: {text}", total_label(proof).to_lowercase()));
+    }
+    standing_risks(proof).iter().for_each(|text| page.paragraph("  even without an upgrade: ", text));
     skipped_faults_note(proof).iter().for_each(|note| page.paragraph("  ", note));
+}
+
+/// The name of [`total_chance`], which leaves out the standing risks.
+pub(crate) fn total_label(proof: &Proof) -> &'static str {
+    if proof.risks.standing_risks.is_empty() { "Total chance per upgrade" } else { "Chance that the upgrade adds" }
+}
+
+/// Each invariant that a fault violates even without an upgrade, and the chance of that while the upgrade lasts.
+pub(crate) fn standing_risks(proof: &Proof) -> Option<String> {
+    let mut parts = Vec::new();
+    for risks in proof.risks.standing_risks.chunk_by(|one, next| one.invariant == next.invariant) {
+        let kinds = abbreviated_list(&risks.iter().map(|risk| risk.kind).collect_vec(), 1, "other kind");
+        let chance = 1.0 - risks.iter().map(|risk| 1.0 - risk.chance).product::<f64>();
+        parts.push(format!("{kinds} can violate {} ({})", risks[0].invariant, format_odds(chance)));
+    }
+    (!parts.is_empty()).then(|| format!("{}. The verdict leaves that out.", parts.join("; ")))
 }
 
 /// The chance per upgrade of all flaws and residual risks, and how the risk budget judged it. `None` if not measured.
