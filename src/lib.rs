@@ -135,10 +135,12 @@ pub mod results {
     pub use crate::prove::advise::{AdvisedChange, Fix, RemainingProblem, SeedResults, SingleFaultResults};
     pub use crate::prove::baseline::{AcceptedResult, Baseline};
     pub use crate::prove::certificate::Certificate;
-    pub use crate::prove::compare::{FinalState, MetricSpread, PairedComparison, SettingDifference, VariantResult};
+    pub use crate::prove::compare::{
+        FinalState, MetricSpread, PairedComparison, SettingDifference, VariantResult, VariantRollback,
+    };
     pub use crate::prove::counterexample::Counterexample;
     pub use crate::prove::report::{ProofStage, Scope};
-    pub use crate::prove::risk::{Risk, Risks};
+    pub use crate::prove::risk::{Risk, Risks, StandingRisk};
     pub use crate::prove::tally::RunTotals;
     pub use crate::scenario::{Gap, ObjectName, Severity, Warnings};
     pub use crate::sim::caveats::{Assumption, Caveats, Coverage};
@@ -148,6 +150,8 @@ pub mod results {
         Requests, RestoreFigures, ScenarioId, Share, Step, Upgrade, UpgradeResult,
     };
     pub use crate::sim::result::invariants::InvariantResult;
+    pub use crate::sim::result::pools::PoolTime;
+    pub use crate::sim::result::rollback::RollbackFigures;
     pub use crate::sim::result::status::{Workload, WorkloadStatus};
     pub use crate::sim::result::worst::{Worst, WorstReplays};
     pub use crate::sim::runbook::{ClusterStatus, CommandResult, EtcdStatus, RunbookLine};

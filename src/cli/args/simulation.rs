@@ -355,7 +355,7 @@ pub(crate) struct CompareArgs {
     #[arg(value_parser = values::parse_key_path)]
     pub(crate) vary: Vec<String>,
 
-    /// Number of random seeds; every variant runs with the same seeds
+    /// Number of random seeds; every variant runs with the same seeds, after the search of a default `run`
     #[arg(long, default_value_t = 200, env = "ROLLPROOF_SEEDS", value_name = "N")]
     #[arg(help_heading = COMPARISON_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
@@ -365,6 +365,11 @@ pub(crate) struct CompareArgs {
     #[arg(long, default_value_t = 0.95, value_name = "P", value_parser = values::parse_fraction)]
     #[arg(help_heading = COMPARISON_HELP_HEADING)]
     pub(crate) confidence: f64,
+
+    /// Exit 1 if any variant has a finding of this severity or a worse one. From worst to mildest: blocks, outage,
+    /// errors, violation, warning
+    #[arg(long, value_name = "SEVERITY", value_parser = parse_severity, help_heading = VERDICT_HELP_HEADING)]
+    pub(crate) fail_on: Option<Severity>,
 
     /// With 1, also prove each variant with one injected fault, and rank the variants by the chance of extra harm
     #[arg(long, default_value_t = 0, value_name = "K", help_heading = FAULT_HELP_HEADING)]

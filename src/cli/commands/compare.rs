@@ -3,6 +3,8 @@
 use crate::base::{Collect, VecSet};
 use rollproof::prove::ExecOptions;
 use rollproof::prove::compare::{Comparison, RiskOptions, Variant, run_shard};
+use rollproof::prove::decision::Terms;
+use rollproof::prove::decision::variants::decide_each;
 use rollproof::prove::drawn::RunMetrics;
 use rollproof::prove::risk::FailureRate;
 use rollproof::report::heat_map::HeatMap;
@@ -69,6 +71,10 @@ pub(crate) fn run_compare_command(
     })?;
     comparison.settings.clone_from(&flags.input.overrides);
     comparison.command = rerun_command(flags);
+    name_replays(&mut comparison);
+    if let Some(fail_on) = flags.fail_on {
+        judge(&mut comparison, &Terms { fail_on, ..Terms::NONE });
+    }
     let written = journal.ensure_writes_succeeded().and(folder).and_then(|folder| {
         write_compare_reports(&folder, &comparison, flags)?;
         index::update_results_index(&flags.out)?;
@@ -78,7 +84,29 @@ pub(crate) fn run_compare_command(
     });
     let page = |on: &Terminal| compare_text::screen(&comparison, on.color_and_width(), on.detail());
     result::print_result(args, terminal, &comparison, page, written)?;
-    Ok(comparison.verdict().into())
+    result::conclude(args, terminal, comparison.verdict(), comparison.gate.as_ref())
+}
+
+fn judge(comparison: &mut Comparison, terms: &Terms) {
+    let variants = comparison.rows.iter().map(|row| (row.label.as_str(), &row.policy, &row.table));
+    let (gate, results) = decide_each(&variants.collect_vec(), terms);
+    for (row, result) in comparison.rows.iter_mut().zip(results) {
+        row.gate = Some(result);
+    }
+    comparison.gate = Some(gate);
+}
+
+/// Makes each replay name its variant's file in the result directory.
+fn name_replays(comparison: &mut Comparison) {
+    for (rank, row) in comparison.rows.iter_mut().enumerate() {
+        if let Some(replay) = &mut row.replay {
+            replay.input = [format!("{COMPARED_SCENARIOS_SUBDIR_NAME}/{}", variant_file(rank, &row.label))].into();
+        }
+    }
+}
+
+fn variant_file(rank: usize, label: &str) -> String {
+    format!("{:02}-{}.toml", rank + 1, scenario_slug(label))
 }
 
 /// The options for ranking variants by their risk under one injected fault, or `None` without `--faults 1`.
@@ -139,6 +167,7 @@ fn rerun_command(flags: &CompareArgs) -> Vec<String> {
         option("--mtbf", flags.mtbf.map(|mtbf| mtbf.to_string()).unwrap_or_default());
         option("--bound", flags.bound.map(|bound| bound.to_string()).unwrap_or_default());
     }
+    option("--fail-on", flags.fail_on.map(|severity| severity.name().to_owned()).unwrap_or_default());
     option("--write", flags.write.iter().map(|format| format.name).collect_vec().join(","));
     words
 }
@@ -231,7 +260,7 @@ fn write_compare_reports(folder: &OutputDir, comparison: &Comparison, flags: &Co
     }
     let variants = OutputDir::create_subdir(folder.path(), COMPARED_SCENARIOS_SUBDIR_NAME)?;
     for (index, row) in comparison.rows.iter().enumerate() {
-        variants.write(&format!("{:02}-{}.toml", index + 1, scenario_slug(&row.label)), row.document.as_bytes())?;
+        variants.write(&variant_file(index, &row.label), row.document.as_bytes())?;
     }
     for format in &flags.write {
         folder.write(format.file, (format.render)(comparison)?.as_bytes())?;

@@ -17,6 +17,7 @@ use crate::prove::assess::cost::to_nanos;
 use crate::prove::assess::risk::Chance;
 use crate::prove::probability;
 use crate::prove::runs::drawn::RunMetrics;
+use crate::sim::outcome::Verdict;
 use crate::statistics::{holm, paired};
 
 /// A metric in which the compared variants can differ.
@@ -42,10 +43,12 @@ pub enum ComparedMetric {
     ApiOutage,
     /// Whether faults cause clearly more downtime than in another variant.
     FaultDowntime,
+    /// The time from the start of a rollback until all workers run the old version, in seconds.
+    RollbackTime,
 }
 
 /// The most important metric comes first.
-const RANKING_METRICS: [ComparedMetric; 8] = [
+const RANKING_METRICS: [ComparedMetric; 9] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,
     ComparedMetric::Exposure,
@@ -53,11 +56,12 @@ const RANKING_METRICS: [ComparedMetric; 8] = [
     ComparedMetric::FaultDowntime,
     ComparedMetric::FlawChance,
     ComparedMetric::ResidualChance,
+    ComparedMetric::RollbackTime,
     ComparedMetric::Length,
 ];
 /// If a variant ties with the top-ranked one, a significant difference in any of these metrics is still reported.
-const REPORTED_ON_TIE: [ComparedMetric; 3] =
-    [ComparedMetric::Exposure, ComparedMetric::Length, ComparedMetric::ExtraNodeHours];
+const REPORTED_ON_TIE: [ComparedMetric; 4] =
+    [ComparedMetric::Exposure, ComparedMetric::RollbackTime, ComparedMetric::Length, ComparedMetric::ExtraNodeHours];
 /// A downtime is clearly longer than another if it exceeds this multiple of it, plus a margin. An estimate.
 const CLEAR_FACTOR: f64 = 2.0;
 /// The margin for the longest API outage, in seconds. An estimate: an etcd election is shorter.
@@ -116,6 +120,10 @@ pub enum NoWinner {
     RiskNotMeasured,
     /// Another variant is clearly more available than the top-ranked one.
     LessAvailable,
+    /// The comparison asks for a rollback, which the top-ranked variant does not make.
+    RollbackIgnored,
+    /// The top-ranked variant meets a percentage in `max_lost` only because it takes longer, and so sees more requests.
+    DilutedLoss,
 }
 
 #[derive(Default)]
@@ -147,6 +155,7 @@ impl ComparedMetric {
             Self::Completed => Success(|row, run| run.is_completed() && !row.skips_upgrade),
             Self::Exposure => Amount(|run| Some(run.exposed)),
             Self::Length => Amount(|run| run.duration),
+            Self::RollbackTime => Amount(|run| run.rollback.map(|way| way.nanos)),
             Self::ExtraNodeHours => Amount(|run| run.ending.is_final().then(|| to_nanos(run.extra_node_hours()))),
             Self::FlawChance => HarmProbability(|risk| risk.flaw_total),
             Self::ResidualChance => HarmProbability(|risk| risk.residual_total),
@@ -158,10 +167,14 @@ impl ComparedMetric {
     fn compare_rows(self, one: &VariantResult, other: &VariantResult) -> Ordering {
         let by = |figure: fn(&VariantResult) -> f64| figure(one).total_cmp(&figure(other));
         match self {
-            ComparedMetric::Refuted => other.holds.cmp(&one.holds),
+            ComparedMetric::Refuted => other.holds.cmp(&one.holds).then(is_refuted(one).cmp(&is_refuted(other))),
             ComparedMetric::Completed => other.upgraded_seeds().cmp(&one.upgraded_seeds()),
             ComparedMetric::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
             ComparedMetric::Length => by(|row| row.seconds.median),
+            ComparedMetric::RollbackTime => match one.rollback.zip(other.rollback) {
+                Some((one, other)) => one.seconds.median.total_cmp(&other.seconds.median),
+                None => other.rollback.is_some().cmp(&one.rollback.is_some()),
+            },
             ComparedMetric::ExtraNodeHours => by(|row| row.extra_node_hours),
             ComparedMetric::FlawChance => by(|row| harm_probability_sort_key(row, |risk| risk.flaw_total)),
             ComparedMetric::ResidualChance => by(|row| harm_probability_sort_key(row, |risk| risk.residual_total)),
@@ -210,6 +223,20 @@ fn difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2
     [second_low - first_high, second_high - first_low]
 }
 
+fn is_refuted(row: &VariantResult) -> bool {
+    row.verdict == Verdict::Refuted
+}
+
+/// The variant that meets its `objective.max_duration`, and all else, with the fewest extra nodes.
+pub(in crate::prove) fn smallest_fit(rows: &[VariantResult]) -> Option<&VariantResult> {
+    let fits = |row: &&VariantResult| {
+        let is_sound = row.could_win() && row.shortfalls.is_empty() && !row.has_flaws();
+        let is_diluted = rows.iter().any(|other| row.needs_more_traffic_than(other));
+        row.max_duration_s.is_some() && row.upgraded_seeds() == row.runs.len() as u64 && is_sound && !is_diluted
+    };
+    rows.iter().filter(fits).min_by_key(|row| row.peak_extra_nodes)
+}
+
 fn deciding_rank_criterion(one: &VariantResult, other: &VariantResult) -> Option<ComparedMetric> {
     RANKING_METRICS.into_iter().find(|figure| figure.compare_rows(one, other).is_ne())
 }
@@ -235,8 +262,10 @@ pub(in crate::prove) fn rank_variants(
     let lacks_risk = |row: &VariantResult| row.passes_on_every_seed() && row.risk.is_none();
     let obstacles = [
         (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
+        (NoWinner::RollbackIgnored, first.ignores_rollback),
         (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
-        (NoWinner::ObjectivesNotMet, !first.passes_on_every_seed()),
+        (NoWinner::ObjectivesNotMet, !first.could_win()),
+        (NoWinner::DilutedLoss, rows.iter().any(|other| first.needs_more_traffic_than(other))),
         (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
         (NoWinner::RiskNotMeasured, first.has_understated_risk()),
         (NoWinner::LessAvailable, !first.shortfalls.is_empty()),
@@ -254,12 +283,12 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
         PerRunMetricAccessor::Amount(_) | PerRunMetricAccessor::HarmProbability(_) => Vec::new(),
     };
     let p_by_criterion = RANKING_METRICS.map(|figure| (figure, p_values_of(figure)));
-    let is_refuted: fn(&VariantResult, &RunMetrics) -> bool = |_, run| run.refuted;
+    let fails: fn(&VariantResult, &RunMetrics) -> bool = |_, run| run.refuted;
     let mut ranking = TopVariantComparison::default();
-    for ((index, other), p) in rows[1..].iter().enumerate().zip(pairwise_mcnemar_p_values(rows, is_refuted)) {
+    for ((index, other), p) in rows[1..].iter().enumerate().zip(pairwise_mcnemar_p_values(rows, fails)) {
         let difference = |figure: ComparedMetric| figure.difference(first, other, confidence);
         let is_significant = |lead: &Difference| {
-            if lead.figure == ComparedMetric::Refuted && first.passes_on_every_seed() && other.refuted > 0 {
+            if lead.figure == ComparedMetric::Refuted && first.passes_on_every_seed() && is_refuted(other) {
                 return true;
             }
             let p = p_by_criterion.iter().find(|(figure, _)| *figure == lead.figure).and_then(|(_, p)| p.get(index));
@@ -282,7 +311,7 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
         ranking.pairs.push(PairedComparison {
             first: first.name.clone(),
             second: other.name.clone(),
-            only: discordant_seeds(first, other, is_refuted),
+            only: discordant_seeds(first, other, fails),
             p,
             exposed_s: difference(ComparedMetric::Exposure).interval,
             seconds: difference(ComparedMetric::Length).interval,
@@ -298,9 +327,9 @@ fn mark_shortfalls(
     margin: f64,
     downtime: fn(&VariantResult) -> Option<f64>,
 ) {
-    let could_win =
-        |row: &&VariantResult| row.passes_on_every_seed() && row.upgraded_seeds() > 0 && row.faults_missed.is_empty();
-    let Some(least) = rows.iter().filter(could_win).filter_map(downtime).min_by(f64::total_cmp) else { return };
+    let Some(least) = rows.iter().filter(|row| row.could_win()).filter_map(downtime).min_by(f64::total_cmp) else {
+        return;
+    };
     for row in rows {
         if downtime(row).is_some_and(|own| own > least * CLEAR_FACTOR + margin) {
             row.shortfalls.push(metric);

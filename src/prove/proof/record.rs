@@ -14,7 +14,7 @@ pub(super) const fn column(faults: u32) -> Column {
 }
 
 /// Records how far the search got with each number of faults.
-pub(super) fn add_coverage(table: &mut Table, proof: &Proof) {
+pub(in crate::prove) fn add_coverage(table: &mut Table, proof: &Proof) {
     for faults in 0..=proof.scope.faults {
         let stages = proof.stages.iter().filter(|stage| stage.faults == faults).collect_vec();
         for stage in &stages {
@@ -52,7 +52,7 @@ fn why_untested(proof: &Proof, faults: u32, stages: &[&ProofStage]) -> Option<St
 }
 
 /// Records the flaws, the residual risks and the margins of the invariants.
-pub(super) fn add_risks(table: &mut Table, proof: &Proof) {
+pub(in crate::prove) fn add_risks(table: &mut Table, proof: &Proof) {
     proof.violations.values().for_each(|batch| table.margins.add(&batch.margins));
     let risks = &proof.risks;
     for flaw in &risks.flaws {

@@ -10,6 +10,7 @@ use crate::prove::assess::cost::to_nanos;
 use crate::scenario::stress::Stress;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
+use crate::sim::result::rollback::RollbackFigures;
 
 /// How an upgrade ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -94,6 +95,25 @@ pub struct RunMetrics {
     /// The conditions of the run, if the seed fails only with them.
     #[serde(default, skip_serializing_if = "Stress::is_none")]
     pub(in crate::prove) stress: Stress,
+    #[serde(default)]
+    pub(in crate::prove) sent: u64,
+    /// `None` unless the scenario's rollback finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::prove) rollback: Option<WayBack>,
+}
+
+/// [`RollbackFigures`] in integers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::prove) struct WayBack {
+    pub(in crate::prove) nanos: u64,
+    pub(in crate::prove) nodes: u64,
+    pub(in crate::prove) lost: u64,
+}
+
+impl WayBack {
+    fn of(figures: RollbackFigures) -> Option<WayBack> {
+        Some(WayBack { nanos: to_nanos(figures.seconds?), nodes: figures.nodes, lost: figures.lost })
+    }
 }
 
 pub(crate) fn nanos_to_seconds(nanos: u64) -> f64 {
@@ -135,6 +155,8 @@ impl RunMetrics {
             digest: outcome.digest.clone(),
             point: HistogramSample::of(outcome),
             stress: Stress::NONE,
+            sent: outcome.requests.sent,
+            rollback: outcome.rollback.and_then(WayBack::of),
         }
     }
 

@@ -29,6 +29,7 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
     let table_section = |id: &str, table: MetricTable| {
         (!table.columns.is_empty()).then(|| section(id, table.title, &table_html(comparison, &table)))
     };
+    body.extend(table_section("way-back", content::rollback_table(comparison)));
     body.extend(table_section("risks", content::risk_table(comparison)));
     body.push(section("rollback", "How each variant rolls back", &rollbacks_html(&stated)));
     let clients = stated.first().map(inputs::client_note).unwrap_or_default();

@@ -22,6 +22,7 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     blocks.push(markdown_table(comparison, "Ranking", &content::wide_table(comparison)));
     let table_section =
         |table: MetricTable| (!table.columns.is_empty()).then(|| markdown_table(comparison, table.title, &table));
+    blocks.extend(table_section(content::rollback_table(comparison)));
     blocks.extend(table_section(content::risk_table(comparison)));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
     if HeatMap::can_draw_comparison(comparison) {

@@ -6,8 +6,8 @@ use crate::prove::compare::{Comparison, FinalState, PairedComparison, VariantRes
 use crate::prove::drawn::RunEnding;
 use crate::prove::risk::Chance;
 use crate::report::figures::{counted, format_count, format_duration, reformat_timestamp, short_length};
-use crate::report::sections::{caveats, risk_text};
-use crate::sim::outcome::NodeCount;
+use crate::report::sections::{caveats, pool_times, risk_text};
+use crate::sim::outcome::{NodeCount, Verdict};
 
 const NOT_OBSERVABLE_CELL_TEXT: &str = "n/o";
 
@@ -16,6 +16,7 @@ const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 /// Why the ranking of an undecided comparison could change.
 pub(crate) fn why_undecided(comparison: &Comparison) -> &'static str {
     match comparison.is_cut_short() {
+        true if comparison.rows.iter().any(|row| row.ignores_rollback) => "a variant's tool cannot make the rollback",
         true => "a variant reached a simulation limit or upgraded no node; `rollproof run` says which",
         false => "the unsimulated input or assumed values below could change the ranking",
     }
@@ -40,12 +41,9 @@ impl VariantStatus {
         let row = &comparison.rows[index];
         if index == 0 && comparison.winner.is_some() {
             VariantStatus::Winner
-        } else if row.refuted > 0 || row.has_flaws() {
+        } else if row.verdict == Verdict::Refuted || row.has_flaws() {
             VariantStatus::Unsafe
-        } else if !row.passes_on_every_seed()
-            || row.upgraded_seeds() < comparison.seeds
-            || !row.faults_missed.is_empty()
-        {
+        } else if !row.could_win() || row.upgraded_seeds() < comparison.seeds {
             VariantStatus::Inconclusive
         } else {
             VariantStatus::Safe
@@ -59,9 +57,10 @@ impl VariantStatus {
             VariantStatus::Safe if !row.shortfalls.is_empty() => "less available",
             VariantStatus::Safe => "safe",
             VariantStatus::Unsafe if row.violations.keys().eq([crate::sim::outcome::DURATION]) => "too slow",
-            VariantStatus::Unsafe if row.refuted == 0 => "unsafe with one fault",
+            VariantStatus::Unsafe if row.verdict != Verdict::Refuted => "unsafe with one fault",
             VariantStatus::Unsafe => "unsafe",
             VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
+            VariantStatus::Inconclusive if row.ignores_rollback => "no rollback",
             VariantStatus::Inconclusive if row.skips_upgrade => "no upgrade",
             VariantStatus::Inconclusive => most_common_failure(row).map_or("undecided", RunEnding::name),
         }
@@ -167,6 +166,21 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     ];
     let note = "Requests and times are medians. Only a completed upgrade has a duration.";
     build_metric_table("Request loss and duration", note, columns)
+}
+
+/// The table of the way back. It has no columns unless a variant made the scenario's rollback.
+pub(crate) fn rollback_table(comparison: &Comparison) -> MetricTable {
+    let labels = MetricColumnLabels::new;
+    let rows = &comparison.rows;
+    let time = labels("time back", "Time back", "lasts until all workers run the old version again");
+    let nodes = labels("new nodes", "Nodes changed", "counts the workers that had the new image");
+    let lost = labels("lost on the way", "Lost on the way", "");
+    let columns = vec![
+        time.column_if_not_empty(rows, |row| Some(short_length(row.rollback?.seconds.median))),
+        nodes.column_if_not_empty(rows, |row| Some(format_count(row.rollback?.nodes.median as u64))),
+        lost.column_if_not_empty(rows, |row| Some(format_count(row.rollback?.lost.median as u64))),
+    ];
+    build_metric_table("Rollback", "These are medians. A variant's duration covers both ways.", columns)
 }
 
 /// The table of flaws and residual risks. It has no columns unless that harm was measured.
@@ -304,10 +318,11 @@ impl MetricTable {
 pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
     format!(
         "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \
-         then completed upgrades, then time at risk of dropping requests, then API outage, {}then duration.",
+         then completed upgrades, then time at risk of dropping requests, then API outage, {}{}then duration.",
         counted(comparison.seeds, "seed"),
         comparison.model_version,
-        comparison.failure_rate.map_or("", |_| "then downtime and the chances of harm under one fault, ")
+        comparison.failure_rate.map_or("", |_| "then downtime and the chances of harm under one fault, "),
+        if comparison.rows.iter().any(|row| row.rollback.is_some()) { "then the time back, " } else { "" }
     )
 }
 
@@ -318,7 +333,14 @@ pub(crate) fn comparison_setup_notes(comparison: &Comparison) -> Vec<(&'static s
     let shared = comparison.shared_infrastructure.iter().map(|note| ("Shared", note.clone()));
     let kinds = (!comparison.fault_kinds.is_empty()).then(|| ("Faults", comparison.fault_kinds.join(", ")));
     let warnings = variant_warnings(comparison).into_iter().map(|warning| ("Warning", warning));
-    settings.chain(kinds).chain(shared).chain(warnings).collect_vec()
+    let search = search_note(comparison).map(|note| ("Search", note));
+    settings.chain(search).chain(kinds).chain(shared).chain(warnings).collect_vec()
+}
+
+/// Says that the variants had more runs than the comparison has seeds, if they had.
+pub(crate) fn search_note(comparison: &Comparison) -> Option<String> {
+    let runs = comparison.rows.iter().map(|row| row.search_runs).max().filter(|runs| *runs > comparison.seeds)?;
+    Some(format!("each verdict also covers the search of `rollproof run`, with up to {}", counted(runs, "run")))
 }
 
 /// The warnings about the variants' scenarios. One that applies to only some variants names them.
@@ -347,6 +369,9 @@ pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'stati
 pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<String> {
     let mut lines = row.mechanism.iter().map(|line| reformat_timestamp(line)).collect_vec();
     lines.extend(row.findings.iter().map(|finding| format!("{}: {}", finding.label(), finding.title())));
+    lines.extend(row.replay.iter().map(|replay| format!("replay, in the result directory: {replay}")));
+    lines.extend(row.assumptions.iter().filter_map(|it| Some(format!("assumed: {}", it.consequence.as_ref()?))));
+    lines.extend(pool_times::sentence(&row.pools).map(|times| format!("time by pool: {times}")));
     for (fault, missed) in &row.faults_missed {
         lines.push(format!("fault missed on {missed} of {}: {fault}", counted(seeds, "seed")));
     }

@@ -5,11 +5,12 @@ use crate::prove::compare::{Comparison, DifferenceKind, VariantResult, VariantRi
 use crate::prove::drawn::RunEnding;
 use crate::prove::ranking::ComparedMetric::{
     ApiOutage, Completed, Exposure, ExtraNodeHours, FaultDowntime, FlawChance, Length, Refuted, ResidualChance,
+    RollbackTime,
 };
 use crate::prove::ranking::{ComparedMetric, Difference, NoWinner, Tie};
 use crate::prove::risk::Chance;
 use crate::report::figures::{counted, format_count, listed, short_length};
-use crate::report::sections::risk_text;
+use crate::report::sections::{pool_times, risk_text};
 
 /// The maximum number of variants that one sentence or list names. The remaining variants are only counted.
 const MAX_VARIANTS_LISTED_BY_NAME: usize = 4;
@@ -29,9 +30,14 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(NoWinner::ObjectivesNotMet) => "no variant meets the objectives on every seed".to_owned(),
         Some(NoWinner::RiskNotMeasured) => "the risk of a variant could not be measured".to_owned(),
         Some(NoWinner::LessAvailable) => "no variant is the most available in every respect".to_owned(),
+        Some(NoWinner::RollbackIgnored) => "the top-ranked variant does not roll back".to_owned(),
+        Some(NoWinner::DilutedLoss) => "the top-ranked variant meets max_lost only by taking longer".to_owned(),
         Some(NoWinner::Tie) => format!("{} are statistically tied", comparison.ties.len() + 1),
     };
-    format!("no winner among {all} variants: {reason}")
+    match comparison.smallest_fit.as_ref().filter(|_| comparison.no_winner == Some(NoWinner::Tie)) {
+        Some(fit) => format!("{fit} fits with the fewest extra nodes; the first {reason}"),
+        None => format!("no winner among {all} variants: {reason}"),
+    }
 }
 
 /// The sentences that explain why the best variant wins, or why there is no winner.
@@ -40,6 +46,8 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
     let subject =
         if comparison.winner.is_some() { "It".to_owned() } else { format!("{} ranks first. It", first.label) };
     let mut sentences = vec![format!("{subject} {}.", variant_result_phrase(first, comparison.seeds))];
+    sentences.extend(first.rollback.map(|way| format!("Its way back takes {}.", short_length(way.seconds.median))));
+    sentences.extend(dilution_note(comparison, first));
     sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
         Some(chance) => {
             format!("With one fault it still has {}.", format_flaws(risk, chance))
@@ -68,8 +76,45 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         let remedy = if lead.chance_interval.is_some() { "A lower --bound" } else { "More seeds" };
         sentences.push(format!("{remedy} may separate them."));
     }
-    sentences.extend(cheaper_variant_note(comparison, first));
+    sentences.extend(smallest_fit_note(comparison).or_else(|| cheaper_variant_note(comparison, first)));
+    sentences
+        .extend(pool_times::sentence(&first.pools).map(|times| format!("Time by pool in {}: {times}.", first.label)));
     sentences.extend(safer_quorum_note(comparison, first).filter(|_| comparison.failure_rate.is_none()));
+    sentences
+}
+
+fn dilution_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {
+    let faster = comparison.rows.iter().find(|other| first.needs_more_traffic_than(other))?;
+    Some(format!(
+        "But its {} would exceed max_lost in the {} that {} takes. State max_lost as a number to compare them.",
+        counted(first.lost.median as u64, "lost request"),
+        short_length(faster.seconds.median),
+        faster.label
+    ))
+}
+
+fn smallest_fit_note(comparison: &Comparison) -> Option<String> {
+    let row = comparison.rows.iter().find(|row| comparison.smallest_fit.as_ref() == Some(&row.name))?;
+    Some(format!(
+        "{} fits into {} with the fewest extra nodes: it takes {} with {}.",
+        row.label,
+        short_length(row.max_duration_s?),
+        short_length(row.seconds.median),
+        format_count(row.peak_extra_nodes)
+    ))
+}
+
+/// The assumptions that could refute another of the leading variants, but not the first.
+fn rival_assumptions(comparison: &Comparison) -> Vec<String> {
+    let shown = comparison.caveats.assumptions.iter().filter_map(|it| it.consequence.as_ref()).collect_set();
+    let mut sentences = Vec::new();
+    for row in comparison.contenders().skip(1) {
+        let consequences = row.assumptions.iter().filter_map(|it| it.consequence.as_ref());
+        let own = consequences.filter(|text| !shown.contains(text)).map(String::as_str).collect_vec();
+        sentences
+            .extend((!own.is_empty()).then(|| format!("{} rests on an assumption. {}.", row.label, own.join(". "))));
+    }
+    sentences.truncate(MAX_VARIANTS_LISTED_BY_NAME);
     sentences
 }
 
@@ -95,6 +140,12 @@ pub(crate) fn ranking_warnings_listed(comparison: &Comparison, place: &str) -> V
              schedule the fault at a share of the upgrade, such as at = \"50%\"."
         )
     });
+    let forward = names(|row| row.ignores_rollback).map(|names| {
+        format!(
+            "No rollback is simulated in {names}, which cannot win. `rollproof guide scenarios` lists the strategies \
+             that obey --set rollback.at=50%."
+        )
+    });
     let skipped = names(|row| row.skips_upgrade).map(|names| {
         format!("The Kubernetes version stays unchanged with {names}, which ranks as an incomplete upgrade.")
     });
@@ -115,7 +166,8 @@ pub(crate) fn ranking_warnings_listed(comparison: &Comparison, place: &str) -> V
     });
     let partial =
         comparison.fault_invariants.as_ref().map(|laws| format!("The runs with faults check only {}.", listed(laws)));
-    [missed, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten().collect_vec()
+    let warnings = [missed, forward, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten();
+    warnings.chain(rival_assumptions(comparison)).collect_vec()
 }
 
 fn format_on_n_of_m_seeds(matching_seeds: u64, total_seeds: u64) -> String {
@@ -166,9 +218,10 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
     let on_seeds = |matching| format_on_n_of_m_seeds(matching, seeds);
     match lead.figure {
         Refuted if row.refuted > 0 => Some(format!("violates {} {}", violated_objectives(row), on_seeds(row.refuted))),
+        Refuted if row.holds == seeds => Some("is refuted by `rollproof run`".to_owned()),
         Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
-        Exposure | Length | ExtraNodeHours => describe_significant(lead),
+        Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(lead),
         ApiOutage | FaultDowntime => describe_shortfall(row, lead.figure),
         FlawChance => {
             let risk = row.risk.as_ref()?;
@@ -203,11 +256,7 @@ fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Optio
     /// The threshold is an estimate.
     const CHEAPER_VARIANT_MAX_COST_RATIO: f64 = 0.9;
     let is_safe = |row: &&VariantResult| {
-        row.passes_on_every_seed()
-            && row.upgraded_seeds() == comparison.seeds
-            && row.faults_missed.is_empty()
-            && !row.has_flaws()
-            && row.shortfalls.is_empty()
+        row.could_win() && row.upgraded_seeds() == comparison.seeds && !row.has_flaws() && row.shortfalls.is_empty()
     };
     let cheapest =
         comparison.rows.iter().filter(is_safe).min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
@@ -260,6 +309,7 @@ fn describe_insignificant(difference: &Difference) -> String {
         FaultDowntime => "downtime under faults",
         Exposure => "time at risk",
         Length => "duration",
+        RollbackTime => "time back",
         ExtraNodeHours => "extra node-hours",
     };
     match difference.interval.map(|(low, high)| (signed_duration(low), signed_duration(high))) {
@@ -281,6 +331,7 @@ fn describe_significant(difference: &Difference) -> Option<String> {
         ExtraNodeHours if most < MIN_NODE_HOURS => return None,
         Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Length => format!("is {} by {times}", word("slower", "faster")),
+        RollbackTime => format!("is back {times} {}", word("later", "sooner")),
         ExtraNodeHours => format!("uses {hours} {} extra node-hours", word("more", "fewer")),
     })
 }

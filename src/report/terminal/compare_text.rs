@@ -1,5 +1,6 @@
 //! Terminal report of `compare`: the recommendation, tables of metrics, and an explanation for each variant.
 
+use super::gate_text;
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, VecMap};
 use crate::observe::laws;
@@ -32,7 +33,7 @@ pub fn within(comparison: &Comparison, columns: usize, color: bool) -> String {
 
 /// Renders the report as the command prints it.
 pub(crate) fn screen(comparison: &Comparison, style: TerminalStyle, detail: Detail) -> String {
-    print_report(comparison, style, detail).finish_for_screen()
+    gate_text::finish_before(print_report(comparison, style, detail), comparison.gate.as_ref())
 }
 
 fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -> Page {
@@ -40,7 +41,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     let mut page = Page::with_width(columns, style.color).with_detail(detail);
     print_recommendation(&mut page, comparison);
     let main_table = if page.is_full() { content::ranking_metrics_table } else { content::summary_table };
-    let mut tables = vec![main_table(comparison), content::risk_table(comparison)];
+    let mut tables = vec![main_table(comparison), content::rollback_table(comparison), content::risk_table(comparison)];
     if page.is_full() {
         let further = [content::costs_table, content::safety_margins_table, content::same_seed_comparison_table];
         tables.extend(further.map(|table| table(comparison)));
@@ -64,6 +65,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
         page.block(|page| print_findings(page, comparison));
         let warnings = content::variant_warnings(comparison);
         page.block(|page| warnings.iter().for_each(|warning| page.paragraph("  warning: ", warning)));
+        content::search_note(comparison).iter().for_each(|note| page.paragraph("  note: ", note));
         page.next_steps(&[next_step(comparison).to_owned()], &[]);
     }
     page
@@ -110,7 +112,10 @@ fn next_step(comparison: &Comparison) -> &'static str {
         Some(NoWinner::NotCompleted | NoWinner::ObjectivesNotMet) => {
             "Find fixes with `rollproof advise`, and compare again."
         }
-        Some(NoWinner::FaultMissed | NoWinner::RiskNotMeasured) => "Resolve the warning above, and compare again.",
+        Some(NoWinner::DilutedLoss) => "State objective.max_lost as a number, and compare again.",
+        Some(NoWinner::FaultMissed | NoWinner::RiskNotMeasured | NoWinner::RollbackIgnored) => {
+            "Resolve the warning above, and compare again."
+        }
     }
 }
 
@@ -164,7 +169,8 @@ fn print_table(page: &mut Page, comparison: &Comparison, table: &MetricTable, na
     page.heading(&table.title.to_uppercase(), "");
     let headings = table.columns.iter().map(|column| column.short_heading).collect_vec();
     page.styled_line(ColorRole::Dim, &line("", &headings), "");
-    let (refuted, others): (Vec<_>, Vec<_>) = table.rows().partition(|(index, _)| comparison.rows[*index].refuted > 0);
+    let (refuted, others): (Vec<_>, Vec<_>) =
+        table.rows().partition(|(index, _)| comparison.rows[*index].verdict == Verdict::Refuted);
     for (index, cells) in others {
         page.line(&line(&names[index], &cells));
     }

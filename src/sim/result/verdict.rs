@@ -1,4 +1,4 @@
-//! The one rule by which every command and the library reach a verdict.
+//! The verdict of a single run, or of one step of a search. A whole result gets its verdict from `prove::decision`.
 
 use super::caveats::Caveats;
 use super::outcome::Verdict;

@@ -11,13 +11,13 @@ use serde::Serialize;
 pub use self::differences::{DifferenceKind, SettingDifference};
 pub use self::risk::{RiskOptions, VariantRisk};
 use self::row::VariantRuns;
-pub use self::row::{FinalState, MetricSpread, VariantResult};
-use self::surveys::{Surveyed, VariantFindings};
+pub use self::row::{FinalState, MetricSpread, VariantResult, VariantRollback};
+use self::surveys::{Surveyed, VariantSurvey};
 use super::ranking::{self, Difference, NoWinner, Tie};
 use crate::base::{Collect, Version};
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
-use crate::prove::review::{ProgressAndCancellation, Trial};
+use crate::prove::review::{AssumptionReview, ProgressAndCancellation, Trial};
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 use crate::prove::runs::cases::Cases;
 use crate::prove::runs::drawn::RunMetrics;
@@ -25,7 +25,8 @@ use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
-use crate::sim::{self, Evidence, MODEL_VERSION};
+use crate::sim::result::gate::Gate;
+use crate::sim::{self, MODEL_VERSION};
 use crate::strategy::TargetVersionUse;
 
 /// One of the upgrade plans that are compared.
@@ -59,6 +60,12 @@ pub struct Comparison {
     pub winner: Option<String>,
     /// Why the top-ranked variant is not declared the winner. `None` if it is the winner.
     pub no_winner: Option<NoWinner>,
+    /// With `objective.max_duration`, the name of the variant that passes with the fewest extra nodes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub smallest_fit: Option<String>,
+    /// The decision of `--fail-on` on all variants, which then sets the exit code. Omitted without it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) gate: Option<Gate>,
     /// The metric that ranks the second-best upgrade variant behind the best. `None` if all metrics are equal.
     pub lead: Option<Difference>,
     /// The settings that differ between the variants, with their values. Empty if the variants were listed one by one.
@@ -107,15 +114,26 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// `holds` if the ranking can be relied on. `undecided` if it could change because a variant reached a simulation
-    /// limit without a verdict, because some manifest contents were not simulated or, with `--strict`, because a
-    /// setting that the manifests omit was guessed.
+    /// `holds` if the ranking can be relied on. `undecided` if it could change: a run of some variant has no verdict,
+    /// some manifest contents were not simulated, or a variant that wins or ties is itself undecided.
     pub fn verdict(&self) -> Verdict {
-        Evidence { violated: false, incomplete: self.is_cut_short() }.verdict(&self.caveats)
+        let is_open = self.contenders().any(|row| row.verdict == Verdict::Undecided);
+        match is_open || self.is_cut_short() || self.caveats.objection().is_some() {
+            true => Verdict::Undecided,
+            false => Verdict::Holds,
+        }
     }
 
     pub(crate) fn is_cut_short(&self) -> bool {
-        self.rows.iter().any(|row| row.evidence().simulated() == Verdict::Undecided)
+        self.rows.iter().any(VariantResult::is_cut_short)
+    }
+
+    /// The variants that the comparison may recommend: the first, those that tie with it, and the smallest that fits.
+    pub(crate) fn contenders(&self) -> impl Iterator<Item = &VariantResult> {
+        let named = |row: &&VariantResult| {
+            self.smallest_fit.as_ref() == Some(&row.name) || self.ties.iter().any(|tie| tie.name == row.name)
+        };
+        self.rows.iter().take(1).chain(self.rows.iter().skip(1).filter(named))
     }
 }
 
@@ -185,10 +203,11 @@ pub fn compare_risks(
     exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
     let mut runner = BatchRunner::new(exec)?;
-    let Surveyed { variants, review, findings } = &Surveyed::new(variants, &runner)?;
-    let (seeds, all_runs) = simulate_until_run_agrees(variants, findings, seeds, &mut runner)?;
+    let Surveyed { variants, review, surveys } = &Surveyed::new(variants, &runner)?;
+    let (seeds, all_runs) = simulate_until_run_agrees(variants, surveys, seeds, &mut runner)?;
     let fired = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
     let any_upgrades = variants.iter().any(|variant| upgrades_nodes(&variant.plan));
+    let any_rolls_back = variants.iter().any(|variant| variant.plan.strategy.rolls_back());
     let undescribed = Cell::default();
     let runs_of = |(index, (variant, runs))| VariantRuns {
         variant,
@@ -196,30 +215,28 @@ pub fn compare_risks(
         runs: Vec::as_slice(runs),
         faults_fired_in_any_variant: &fired,
         skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == TargetVersionUse::Ignored,
+        any_rolls_back,
     };
     let inputs = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect_vec();
     let stop = runner.stop_flag();
     let mut rows: Vec<VariantResult> =
         runner.map_parallel(&inputs, |runs| runs.summarize(stop)).into_iter().collect::<Result<_, _>>()?;
-    for ((row, found), variant) in rows.iter_mut().zip(findings).zip(variants) {
-        found.add_to(row, &variant.plan);
-    }
-    if let Some(options) = risk {
-        for (row, variant) in rows.iter_mut().zip(variants).filter(|(row, _)| row.passes_on_every_seed()) {
-            row.risk = risk::measure_single_fault_risk(variant, row, options, &runner)?;
+    for ((row, survey), variant) in rows.iter_mut().zip(surveys).zip(variants) {
+        survey.decide(row, &variant.plan, &runner)?;
+        if let Some(options) = risk {
+            risk::add_single_faults(variant, row, options, &runner)?;
         }
     }
     let ranking = ranking::rank_variants(&mut rows, confidence, risk.is_some());
     let best = rows.first().and_then(|row| inputs.iter().position(|it| it.is_same_variant_as(row)));
     let scenario = best.map_or(base, |index| &variants[index].plan);
-    let holds = rows.first().is_some_and(|row| row.evidence().simulated() == Verdict::Holds);
-    let trial = Trial::Cases(best.filter(|_| holds).map_or(0, |index| findings[index].cases_per_assumption));
-    let digest = digest_of_runs(&rows);
-    let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
-    let caveats = catch_enumerated_failure(|| review.caveats(scenario, trial, monitor))?;
+    let caveats = best.map(|index| best_caveats(scenario, &rows[0], &surveys[index], review, &runner)).transpose()?;
     Ok(Comparison {
         versions: common_versions(scenario, variants),
-        caveats: Caveats { gaps: best.map_or(&base.gaps, |index| &findings[index].gaps).clone(), ..caveats },
+        caveats: caveats.unwrap_or_default(),
+        digest: digest_of_runs(&rows),
+        smallest_fit: ranking::smallest_fit(&rows).map(|row| row.name.clone()),
+        gate: None,
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
@@ -240,10 +257,26 @@ pub fn compare_risks(
         ties: ranking.ties,
         differences: differences::unintended_differences(&inputs),
         shared_infrastructure: grid.shared_infrastructure.clone(),
-        digest,
         command: Vec::new(),
         about: base.about.clone(),
     })
+}
+
+/// The caveats of the top-ranked variant. They also name the guesses that were replaced for another variant's sake.
+fn best_caveats(
+    scenario: &Scenario,
+    row: &VariantResult,
+    survey: &VariantSurvey,
+    review: &AssumptionReview,
+    runner: &BatchRunner<'_, '_>,
+) -> Result<Caveats, SearchFailure> {
+    if !review.blames_infrastructure() {
+        return Ok(survey.caveats.clone());
+    }
+    let trial = Trial::Cases(if row.passes_on_every_seed() { survey.cases_per_assumption } else { 0 });
+    let monitor = ProgressAndCancellation::new(Some(runner.stop_flag()), runner.exec_options().progress);
+    let caveats = catch_enumerated_failure(|| review.caveats(scenario, trial, monitor))?;
+    Ok(Caveats { gaps: survey.caveats.gaps.clone(), ..caveats })
 }
 
 /// The versions before and after the upgrade, if all variants have those of `scenario`.
@@ -264,13 +297,13 @@ fn digest_of_runs(rows: &[VariantResult]) -> String {
 /// variants up to the seed that shows it. Returns the number of seeds with the runs.
 fn simulate_until_run_agrees(
     variants: &[Variant],
-    findings: &[VariantFindings],
+    surveys: &[VariantSurvey],
     seeds: u64,
     runner: &mut BatchRunner<'_, '_>,
 ) -> Result<(u64, Vec<Vec<RunMetrics>>), SearchFailure> {
     let mut all_runs = simulate_variants_on_seeds(variants, &Vec::from_iter(1..=seeds), runner)?;
     let mut last = seeds;
-    for (found, _) in findings.iter().zip(&all_runs).filter(|(_, runs)| runs.iter().all(|run| run.holds)) {
+    for (found, _) in surveys.iter().zip(&all_runs).filter(|(_, runs)| runs.iter().all(|run| run.holds)) {
         last = last.max(found.first_failure.unwrap_or(last));
     }
     let more = simulate_variants_on_seeds(variants, &Vec::from_iter(seeds + 1..=last), runner)?;

@@ -8,8 +8,10 @@ use crate::prove::ask::ProveOptions;
 use crate::prove::assess::cost::to_nanos;
 use crate::prove::assess::risk::{Chance, FailureRate, Risk, Risks};
 use crate::prove::proof::config::{FaultAnalysisDepth, FaultSearchConfig};
+use crate::prove::proof::record;
 use crate::prove::proof::stages::search_for_violation;
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailure};
+use crate::prove::table::Column;
 use crate::sim::outcome::Verdict;
 
 /// The options for ranking variants by their risk under one fault.
@@ -53,14 +55,18 @@ impl VariantResult {
     }
 }
 
-/// Measures the probability that one fault does harm during a variant's upgrade. `None` if the variant fails even
-/// without faults, or if the fault search ends without a verdict or without a probability.
-pub(super) fn measure_single_fault_risk(
+/// Adds the harm that one fault does to a variant that passes without faults. Its `risk` stays `None` if the search
+/// ends without a verdict or without a probability.
+pub(super) fn add_single_faults(
     variant: &Variant,
-    row: &VariantResult,
+    row: &mut VariantResult,
     options: &RiskOptions,
     runner: &BatchRunner<'_, '_>,
-) -> Result<Option<VariantRisk>, SearchFailure> {
+) -> Result<(), SearchFailure> {
+    if !row.passes_on_every_seed() {
+        row.table.leave_untested(Column::Faults(1), "no fault was injected, because it does not hold without one");
+        return Ok(());
+    }
     let ExecOptions { jobs, progress, stop, over, .. } = *runner.exec_options();
     let progress = |stage: &str, done, of| progress(&format!("{}: {stage}", variant.name), done, of);
     let mut exec = ExecOptions { jobs, progress: &progress, stop, over, journal: &mut NoJournal };
@@ -68,14 +74,19 @@ pub(super) fn measure_single_fault_risk(
     let mode = FaultSearchConfig::full(FaultAnalysisDepth::VulnerableWindows);
     let mut proof = search_for_violation(&variant.plan, &prove_options, mode, None, &mut exec)?;
     proof.risks.assume(options.failure_rate);
+    record::add_coverage(&mut row.table, &proof);
+    record::add_risks(&mut row.table, &proof);
+    // The search has more seeds than the comparison, and names no finding for one that fails.
+    row.table.has_unexplained_failure |= proof.stages.iter().any(|stage| stage.faults == 0 && stage.tally.refuted > 0);
     let Risks { flaw_total, residual_total, flaws, residual_risks, .. } = proof.risks;
     let has_all_chances =
         flaws.is_empty() == flaw_total.is_none() && residual_risks.is_empty() == residual_total.is_none();
     let is_measured = proof.stages.len() > 1 && proof.verdict != Verdict::Undecided && has_all_chances;
     if !is_measured {
-        return Ok(None);
+        return Ok(());
     }
     let duration = if row.completed > 0 { Span::nanos(to_nanos(row.seconds.median)) } else { Span::ZERO };
     let downtime_s = downtime::total(&variant.plan, &options.proof.kinds, duration, runner)?;
-    Ok(Some(VariantRisk { downtime_s, flaw_total, residual_total, flaws, residual_risks }))
+    row.risk = Some(VariantRisk { downtime_s, flaw_total, residual_total, flaws, residual_risks });
+    Ok(())
 }

@@ -6,18 +6,25 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::{Variant, VariantRisk};
-use crate::base::{Collect, DynSort, Ratio, VecMap, VecSet};
+use crate::base::{Collect, DynSort, Ratio, Span, VecMap, VecSet};
 use crate::prove::explain;
+use crate::prove::policy::Policy;
 use crate::prove::ranking::ComparedMetric;
 use crate::prove::runs::batch::{SearchFailure, run_seed};
 use crate::prove::runs::drawn::{RunEnding, RunMetrics, nanos_to_seconds};
 use crate::prove::runs::sweep::SeedHistograms;
+use crate::prove::table::Table;
 use crate::scenario;
 use crate::scenario::grid::Cell;
 use crate::scenario::stress::Stress;
-use crate::sim::outcome::NodeCount;
-use crate::sim::{Evidence, FinishedRun, Outcome};
+use crate::sim::caveats::Assumption;
+use crate::sim::findings::Replay;
+use crate::sim::outcome::{NodeCount, Verdict};
+use crate::sim::result::gate::GateResult;
+use crate::sim::result::pools::PoolTime;
+use crate::sim::{FinishedRun, Outcome};
 use crate::statistics::quantiles;
+use crate::strategy::rollback;
 
 const P5_QUANTILE: Ratio = Ratio::from_ppm(50_000);
 const MEDIAN_QUANTILE: Ratio = Ratio::from_ppm(500_000);
@@ -34,6 +41,18 @@ pub struct MetricSpread {
     pub low: f64,
     /// The 95th percentile of the metric over all seeds.
     pub high: f64,
+}
+
+/// A variant's way back, over the seeds on which the scenario's `[rollback]` finished.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct VariantRollback {
+    /// The time until all workers run the old version again, in seconds.
+    pub seconds: MetricSpread,
+    /// The workers that had the new image.
+    pub nodes: MetricSpread,
+    /// Requests lost from the start of the rollback on.
+    pub lost: MetricSpread,
 }
 
 /// The results of one variant.
@@ -54,7 +73,19 @@ pub struct VariantResult {
     pub settings: Vec<String>,
     /// Warnings about the variant's scenario.
     pub warnings: Vec<String>,
-    /// The findings, warnings and accepted findings that `rollproof run` reports for the variant.
+    /// The verdict of `rollproof run` on the variant, or a worse one if a further seed does not hold.
+    pub verdict: Verdict,
+    /// The first seed that refutes the variant, or else the first that is undecided.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replay: Option<Replay>,
+    /// Whether the variant passes `--fail-on`. Omitted without it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) gate: Option<GateResult>,
+    /// The number of runs that `rollproof run` makes, however few seeds are compared.
+    pub search_runs: u64,
+    /// The values that were assumed for the variant, each tested as `rollproof run` does.
+    pub assumptions: Vec<Assumption>,
+    /// The findings, warnings and accepted findings behind the verdict.
     pub findings: Vec<crate::sim::findings::Finding>,
     /// The result of each workload in that `run`.
     pub workloads: Vec<crate::sim::result::status::Workload>,
@@ -84,6 +115,17 @@ pub struct VariantResult {
     pub exposed_s: MetricSpread,
     /// Duration of the completed upgrades, in seconds. Infinite, and `null` in JSON, if none completed.
     pub seconds: MetricSpread,
+    /// The variant's `objective.max_duration`, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_duration_s: Option<f64>,
+    /// The elapsed time by node pool, on the first seed that refutes the variant or else on seed 1.
+    pub pools: Vec<PoolTime>,
+    /// `None` unless the scenario's `[rollback]` finished on some seed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<VariantRollback>,
+    /// Whether the variant does not make a rollback that the comparison asks for.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_rollback: bool,
     /// The number of maintenance windows that the upgrade needs at the 95th percentile. The window is the strategy's,
     /// or else `objective.max_duration`. `None` if there is neither, or if no upgrade completed.
     pub maintenance_windows: Option<u64>,
@@ -127,6 +169,14 @@ pub struct VariantResult {
     /// The measures of availability in which another variant is clearly better.
     #[serde(skip)]
     pub(crate) shortfalls: Vec<ComparedMetric>,
+    /// The variant's `max_lost`, if that is a percentage.
+    #[serde(skip)]
+    pub(crate) lost_share: Option<Ratio>,
+    #[serde(skip)]
+    pub(crate) policy: Policy,
+    /// What was established without faults and, if requested, with one.
+    #[serde(skip)]
+    pub(crate) table: Table,
     /// The variant's runs, starting with seed 1.
     #[serde(skip)]
     pub(crate) runs: Vec<RunMetrics>,
@@ -168,8 +218,27 @@ impl VariantResult {
         percentiles(self.runs.iter().map(|run| run.api_gap), nanos_to_seconds).median
     }
 
-    pub(super) fn evidence(&self) -> Evidence {
-        Evidence { violated: self.refuted > 0, incomplete: !self.passes_on_every_seed() }
+    /// Whether a run has no verdict, and none refutes the variant.
+    pub(crate) fn is_cut_short(&self) -> bool {
+        self.refuted == 0 && !self.passes_on_every_seed()
+    }
+
+    /// Whether the variant did what the comparison asks for, and nothing refutes it.
+    pub(crate) fn could_win(&self) -> bool {
+        let is_fair = self.faults_missed.is_empty() && !self.ignores_rollback;
+        is_fair && self.passes_on_every_seed() && self.verdict != Verdict::Refuted && self.upgraded_seeds() > 0
+    }
+
+    /// Whether the variant meets a percentage in `max_lost`, but would not with the fewer requests of `faster`.
+    pub(crate) fn needs_more_traffic_than(&self, faster: &VariantResult) -> bool {
+        let Some(share) = self.lost_share else { return false };
+        let allowed = |row: &VariantResult| row.median(|run| run.sent) * share.as_f64();
+        let is_faster = faster.upgraded_seeds() > 0 && faster.seconds.median < self.seconds.median;
+        is_faster && allowed(faster) < self.lost.median && self.lost.median <= allowed(self)
+    }
+
+    fn median(&self, count: fn(&RunMetrics) -> u64) -> f64 {
+        percentiles(self.runs.iter().map(count), |count| count as f64).median
     }
 
     /// Whether the variant met the scenario's limits and invariants on every seed.
@@ -184,6 +253,8 @@ pub(super) struct VariantRuns<'a> {
     pub(super) runs: &'a [RunMetrics],
     pub(super) faults_fired_in_any_variant: &'a VecSet<&'a str>,
     pub(super) skips_upgrade: bool,
+    /// Whether the settings of any variant's strategy ask for a rollback.
+    pub(super) any_rolls_back: bool,
 }
 
 impl VariantRuns<'_> {
@@ -203,6 +274,8 @@ impl VariantRuns<'_> {
             quantiles::of_integers(&collect_ascending(runs.iter().filter_map(|run| run.no_return)), MEDIAN_QUANTILE);
         let mut sweep = SeedHistograms::default();
         runs.iter().for_each(|run| sweep.add(run.point));
+        let refuted = self.first_seed_where(|run| run.refuted);
+        let described = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
         Ok(VariantResult {
             name: name.clone(),
             label: if self.grid_cell.label.is_empty() { name.clone() } else { self.grid_cell.label.clone() },
@@ -231,6 +304,17 @@ impl VariantRuns<'_> {
             extra_node_hours: mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
             extra_cost: runs.iter().map(RunMetrics::cost_of_extra_node_hours).sum::<Option<f64>>().map(mean),
             no_return_s: no_return.map(nanos_to_seconds).filter(|_| !is_managed),
+            max_duration_s: scenario.max_duration.map(Span::as_secs_f64),
+            rollback: self.rollback(),
+            ignores_rollback: self.ignores_rollback(),
+            lost_share: scenario.max_lost_share.get(),
+            policy: Policy::of(scenario),
+            verdict: Verdict::Undecided,
+            replay: None,
+            gate: None,
+            search_runs: 0,
+            assumptions: Vec::new(),
+            table: Table::new(scenario),
             findings: Vec::new(),
             workloads: Vec::new(),
             invariants: Vec::new(),
@@ -238,13 +322,30 @@ impl VariantRuns<'_> {
             final_state: self.first_incomplete_state(stop)?,
             sweep,
             front: false,
-            mechanism: self.explanation_lines(&by_cause, stop)?,
+            mechanism: self.explanation_lines(&by_cause, refuted, &described),
+            pools: described.outcome.upgrade.pools,
             by_cause,
             document: scenario::document(scenario),
             levels: self.grid_cell.levels.clone(),
             shortfalls: Vec::new(),
             runs: runs.to_vec(),
         })
+    }
+
+    fn rollback(&self) -> Option<VariantRollback> {
+        let ways = || self.runs.iter().filter_map(|run| run.rollback);
+        ways().next()?;
+        Some(VariantRollback {
+            seconds: percentiles(ways().map(|way| way.nanos), nanos_to_seconds),
+            nodes: percentiles(ways().map(|way| way.nodes), |nodes| nodes as f64),
+            lost: percentiles(ways().map(|way| way.lost), |lost| lost as f64),
+        })
+    }
+
+    fn ignores_rollback(&self) -> bool {
+        let mut ignored = self.grid_cell.ignored.iter().filter_map(|path| path.strip_prefix("strategy."));
+        let drops_setting = self.any_rolls_back && ignored.any(|key| rollback::SETTINGS.contains(&key));
+        drops_setting || self.variant.plan.rollback_obstacle().is_some()
     }
 
     /// Counts the seeds on which each scheduled fault did not fire during the upgrade. A fault that fires after the
@@ -314,10 +415,9 @@ impl VariantRuns<'_> {
     fn explanation_lines(
         &self,
         losses_by_cause: &BTreeMap<String, u64>,
-        stop: &AtomicBool,
-    ) -> Result<Vec<String>, SearchFailure> {
-        let refuted = self.first_seed_where(|run| run.refuted);
-        let finished = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
+        refuted: Option<u64>,
+        finished: &FinishedRun,
+    ) -> Vec<String> {
         let mut lines = Vec::new();
         if !losses_by_cause.is_empty() {
             let causes = losses_by_cause.iter().map(|(cause, lost)| (cause.as_str(), *lost as f64)).collect_vec();
@@ -326,14 +426,14 @@ impl VariantRuns<'_> {
         }
         match refuted.zip(finished.outcome.reasons.first()) {
             Some((seed, reason)) => {
-                let mut chain = explain::reason(&finished, reason).into_iter();
+                let mut chain = explain::reason(finished, reason).into_iter();
                 let root_and_last = [chain.next(), chain.next_back()].into_iter().flatten();
                 lines.push(format!("seed {seed}: {}", self.stress(seed).qualify(&reason.message)));
                 lines.extend(root_and_last.map(|line| format!("  {}", line.trim())));
             }
             None => lines.extend(longest_upgrade_phases(&finished.outcome)),
         }
-        Ok(lines)
+        lines
     }
 }
 
@@ -366,8 +466,8 @@ fn format_largest_percentages(mut parts: Vec<(&str, f64)>, max_parts: usize) -> 
 
 fn longest_upgrade_phases(outcome: &Outcome) -> Option<String> {
     let mut phases: VecMap<&str, f64> = VecMap::new();
-    for step in &outcome.upgrade.steps {
-        *phases.entry(&step.phase).or_default() += step.end_s.unwrap_or(step.start_s) - step.start_s;
+    for (phase, seconds) in outcome.upgrade.pools.iter().flat_map(|pool| &pool.phases) {
+        *phases.entry(phase).or_default() += seconds;
     }
     let shares = |phases| format_largest_percentages(Vec::from_iter(phases), MAX_LISTED_UPGRADE_PHASES);
     (!phases.is_empty()).then(|| format!("longest upgrade phases: {}", shares(phases)))

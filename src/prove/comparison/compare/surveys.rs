@@ -1,16 +1,21 @@
-//! What a default `run` finds in each variant.
+//! What a default `run` finds in each variant, and the verdict that follows.
 
 use super::{Variant, VariantResult};
 use crate::base::Collect;
+use crate::prove::decision;
+use crate::prove::findings::examine;
 use crate::prove::policy::Policy;
-use crate::prove::review::AssumptionReview;
-use crate::prove::runs::batch::{BatchRunner, SearchFailure};
+use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
+use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
 use crate::prove::survey::{Request, Survey};
+use crate::prove::table::{Column, Key, Table};
+use crate::scenario::Scenario;
 use crate::scenario::assumed::AssumedValueKind;
-use crate::scenario::{Gap, Scenario};
-use crate::sim::findings::Finding;
+use crate::sim::RunOptions;
+use crate::sim::caveats::Caveats;
+use crate::sim::findings::{Finding, Replay};
+use crate::sim::outcome::Verdict;
 use crate::sim::result::invariants::{InvariantResult, Standing};
-use crate::sim::result::status::Workload;
 use crate::sim::result::worst::Worst;
 use crate::world::spec::PoolSpec;
 
@@ -20,15 +25,15 @@ pub(super) struct Surveyed {
     pub(super) variants: Vec<Variant>,
     pub(super) review: AssumptionReview,
     /// One entry for each variant.
-    pub(super) findings: Vec<VariantFindings>,
+    pub(super) surveys: Vec<VariantSurvey>,
 }
 
-pub(super) struct VariantFindings {
-    pub(super) findings: Vec<Finding>,
-    pub(super) workloads: Vec<Workload>,
+pub(super) struct VariantSurvey {
+    table: Table,
+    pub(super) caveats: Caveats,
     invariants: Vec<InvariantResult>,
     worst: Worst,
-    pub(super) gaps: Vec<Gap>,
+    runs: u64,
     /// The lowest seed that does not hold.
     pub(super) first_failure: Option<u64>,
     pub(super) cases_per_assumption: u64,
@@ -38,44 +43,80 @@ impl Surveyed {
     pub(super) fn new(variants: &[Variant], runner: &BatchRunner<'_, '_>) -> Result<Surveyed, SearchFailure> {
         let mut variants = variants.to_vec();
         state_varied_capacity(&mut variants);
-        let mut findings = Vec::new();
+        let mut surveys = Vec::new();
         let mut blaming = Vec::new();
         for variant in &variants {
-            let survey = Survey::take(&variant.plan, Request::new(runner.stop_flag()), runner)?;
-            findings.push(VariantFindings {
-                findings: survey.findings_without_replays(),
-                workloads: survey.table.workloads(),
-                invariants: survey.invariants_without_replays(),
-                worst: survey.shown.outcome.worst.clone(),
-                gaps: survey.table.gaps.clone(),
-                first_failure: survey.failures.first,
-                cases_per_assumption: survey.cases_per_assumption(&Policy::of(&variant.plan)),
-            });
-            if survey.review.blames_infrastructure() {
-                blaming.push((&variant.plan.hash, survey.review));
+            let (survey, review) = VariantSurvey::take(&variant.plan, runner)?;
+            surveys.push(survey);
+            if review.blames_infrastructure() {
+                blaming.push((&variant.plan.hash, review));
             }
         }
         // The order in which the variants were given must not affect the result.
         let review = blaming.into_iter().min_by_key(|(hash, _)| *hash).map(|(_, review)| review).unwrap_or_default();
-        for (variant, found) in variants.iter_mut().zip(&mut findings).filter(|_| review.blames_infrastructure()) {
+        for (variant, found) in variants.iter_mut().zip(&mut surveys).filter(|_| review.blames_infrastructure()) {
             let survey = Survey::under(review.clone(), &variant.plan, Request::new(runner.stop_flag()), runner)?;
             found.first_failure = survey.failures.first.or(found.first_failure);
         }
-        for (variant, found) in variants.iter_mut().zip(&findings) {
+        for (variant, found) in variants.iter_mut().zip(&surveys) {
             variant.plan = review.scenario_to_simulate(&variant.plan).into_owned();
             if found.invariants.iter().all(|result| result.standing != Standing::Unreached) {
                 variant.plan = variant.plan.for_search().into_owned();
             }
         }
-        Ok(Surveyed { variants, review, findings })
+        Ok(Surveyed { variants, review, surveys })
     }
 }
 
-impl VariantFindings {
-    pub(super) fn add_to(&self, row: &mut VariantResult, scenario: &Scenario) {
-        row.findings.clone_from(&self.findings);
-        row.workloads.clone_from(&self.workloads);
+impl VariantSurvey {
+    /// Also returns the guesses that the survey has replaced.
+    fn take(scenario: &Scenario, runner: &BatchRunner<'_, '_>) -> Result<(Self, AssumptionReview), SearchFailure> {
+        let stop = runner.stop_flag();
+        let mut survey = Survey::take(scenario, Request::new(stop), runner)?;
+        let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
+        let caveats = survey.test_assumptions(scenario, None, monitor)?;
+        let found = VariantSurvey {
+            caveats,
+            invariants: survey.invariants_without_replays(),
+            runs: survey.totals.runs,
+            first_failure: survey.failures.first,
+            cases_per_assumption: survey.cases_per_assumption(&Policy::of(scenario)),
+            worst: survey.shown.outcome.worst,
+            table: survey.table,
+        };
+        Ok((found, survey.review))
+    }
+
+    /// Gives `row` the verdict of this survey and of its own seeds together.
+    pub(super) fn decide(
+        &self,
+        row: &mut VariantResult,
+        scenario: &Scenario,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<(), SearchFailure> {
+        let mut table = self.table.clone();
+        let policy = Policy::of(scenario);
+        let refuted = row.runs.iter().position(|run| run.refuted);
+        if let Some(index) = refuted.or_else(|| row.runs.iter().position(|run| !run.holds)) {
+            let seed = index as u64 + 1;
+            let stress = row.runs[index].stress;
+            row.replay = Some(Replay::new(seed, &stress.overrides()));
+            if !decision::is_refuted(&table, &policy) {
+                add_seed(&mut table, &scenario.stressed(stress), seed, runner)?;
+            }
+        }
+        row.verdict = decision::verdict(&table, &policy);
+        row.findings = table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec();
+        row.workloads = table.workloads();
         row.invariants.clone_from(&self.invariants);
+        row.assumptions.clone_from(&self.caveats.assumptions);
+        row.search_runs = self.runs;
+        row.table = table;
+        self.add_least_ready(row, scenario);
+        Ok(())
+    }
+
+    fn add_least_ready(&self, row: &mut VariantResult, scenario: &Scenario) {
         for app in scenario.spec.apps.iter().filter(|app| app.replicas > 0) {
             let Some(ready) = self.worst.min_ready.get(&app.name) else { continue };
             let share = *ready as f64 / f64::from(app.replicas);
@@ -84,6 +125,29 @@ impl VariantFindings {
             }
         }
     }
+}
+
+/// Enters a run that does not hold into the table.
+fn add_seed(
+    table: &mut Table,
+    scenario: &Scenario,
+    seed: u64,
+    runner: &BatchRunner<'_, '_>,
+) -> Result<(), SearchFailure> {
+    let options = RunOptions::cancellable(runner.stop_flag());
+    let (run, _) = catch_run_failure(seed, Vec::new, || examine(scenario, scenario, seed, options))?;
+    let outcome = run.outcome;
+    if outcome.verdict == Verdict::Refuted {
+        table.has_unexplained_failure |= outcome.findings.iter().all(|finding| finding.accepted);
+    } else if let Some(reason) = outcome.reasons.first() {
+        table.leave_untested(Column::Seeds, &reason.message);
+    }
+    for finding in outcome.findings {
+        if !table.has_harm(&Key::of_finding(&finding)) {
+            table.quote(finding);
+        }
+    }
+    Ok(())
 }
 
 /// Treats a node count or size that differs between the variants as stated in all of them, so that none is enlarged.
