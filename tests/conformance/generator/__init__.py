@@ -56,6 +56,8 @@ def generate(seed: int) -> Plan:
         if seed % PERMANENT_BLOCK_PERIOD and policies.has_permanent_block(plan):
             continue
         if any(w.replicas > 1 and theme | {"pdb"} <= {*w.tags, *plan.tags} for w in plan.workloads):
+            # A generator of its own leaves the rest of each seed's cluster as it is.
+            placement.add_taints_policies(Random(f"taints-policy-{seed}"), plan)
             return plan
 
 

@@ -69,6 +69,13 @@ def separate_replicas(rng: Random, plan: Plan, workload: Workload, nodes: list[J
     return limit
 
 
+def add_taints_policies(rng: Random, plan: Plan) -> None:
+    """Let half of the hard spread constraints disregard tainted nodes, which includes cordoned ones."""
+    for workload in plan.workloads:
+        if "spread-hard" in workload.tags and workload.tags.draw(rng, "honors-taints", 0.5):
+            workload.pod["topologySpreadConstraints"][0]["nodeTaintsPolicy"] = "Honor"
+
+
 def relate_to_earlier(rng: Random, plan: Plan, workload: Workload) -> None:
     """Sometimes add affinity or anti-affinity to a workload that is installed earlier."""
     if not plan.workloads:
