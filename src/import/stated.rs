@@ -280,7 +280,7 @@ impl NodePool {
                 false => self.add_taint(taint),
             }
         }
-        facts.price.iter().for_each(|price| gaps.add_line(&table, &mut self.lines, price.clone()));
+        facts.lines.iter().for_each(|line| gaps.add_line(&table, &mut self.lines, line.clone()));
     }
 
     fn set_new_label(&mut self, key: &str, value: &str) {

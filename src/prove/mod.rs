@@ -12,8 +12,8 @@
 //! a verdict or an exit code.
 //!
 //! Each of these uses only those before it: `assess` (the harm in one run), `runs` (batches of runs), `explore` and
-//! `minimize` (choosing and reducing runs), `table`, `decision`, `review`, `survey`, `proof`, and then `certificate`,
-//! `comparison` and `advise`.
+//! `minimize` (choosing and reducing runs), `table`, `decision`, `estimates`, `review`, `survey`, `proof`, and then
+//! `certificate`, `comparison` and `advise`.
 
 pub mod advise;
 pub mod ask;
@@ -23,6 +23,7 @@ pub mod checks;
 mod comparison;
 pub(crate) mod decision;
 mod edit;
+mod estimates;
 pub mod explain;
 mod explore;
 mod findings;

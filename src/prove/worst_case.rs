@@ -1,9 +1,11 @@
-//! What `rollproof run` does without `--seed`: a [survey](super::survey), and tests of its fixes and assumptions.
+//! What `rollproof run` does without `--seed`: a [survey](super::survey), and tests of its fixes, assumptions and
+//! estimates.
 
 use super::advise::test_fixes;
 use super::decision::Waive;
+use super::estimates::{self, Runs};
 use super::review::{Concluded, ProgressAndCancellation};
-use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
+use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 pub(crate) use super::survey::Extent;
 use super::survey::{Request, Survey};
 use crate::scenario::Scenario;
@@ -29,5 +31,10 @@ pub(crate) fn search(
     test_fixes(&mut findings, &survey.scenario, survey.events, &runner)?;
     let monitor = ProgressAndCancellation::of_run(options, runner.exec_options().progress);
     let caveats = survey.test_assumptions(scenario, waive, monitor)?;
-    Ok(survey.conclude(findings, caveats))
+    let simulated = survey.scenario.clone();
+    let mut concluded = survey.conclude(findings, caveats);
+    let outcome = &mut concluded.run.outcome;
+    let runs = Runs::Cases(outcome.runs);
+    catch_enumerated_failure(|| estimates::review(&simulated, outcome, runs, options))?;
+    Ok(concluded)
 }

@@ -10,6 +10,14 @@ use crate::world::messages::Fact;
 
 /// Summarizes the run's result, such as `no requests lost` or `41 of 1,204,331 requests lost`.
 pub fn finding(outcome: &Outcome) -> String {
+    let summary = summary(outcome);
+    match outcome.caveats.decisive_conditions(None) {
+        Some(conditions) => format!("{summary}; max_duration is met by an estimate, and missed {conditions}"),
+        None => summary,
+    }
+}
+
+fn summary(outcome: &Outcome) -> String {
     let is_conclusive = outcome.verdict == Verdict::Undecided && outcome.reasons.iter().all(Reason::is_caveat);
     if let Some(objection) = outcome.caveats.objection().filter(|_| is_conclusive) {
         return objection;
@@ -31,7 +39,7 @@ pub fn finding(outcome: &Outcome) -> String {
         UpgradeResult::Stalled => parts.push("the upgrade stalled".to_owned()),
         UpgradeResult::Horizon => parts.push("the upgrade did not finish within the simulation limits".to_owned()),
     }
-    parts.extend(outcome.reasons.iter().filter(|reason| reason.law == DURATION).map(|reason| reason.message.clone()));
+    parts.extend(missed_window(outcome));
     if let Some(etcd) = outcome.etcd.as_ref().filter(|etcd| etcd.quorum_breaks > 0) {
         parts.push(format!("etcd lost quorum for {}", format_duration(etcd.quorum_lost_s)));
     }
@@ -68,6 +76,16 @@ pub fn finding(outcome: &Outcome) -> String {
         }
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{notes_suffix}"),
     }
+}
+
+/// Says that the upgrade took too long, and whether an estimate decides that.
+fn missed_window(outcome: &Outcome) -> Option<String> {
+    let reason = outcome.reasons.iter().find(|reason| reason.law == DURATION)?;
+    let finding = outcome.findings.iter().find(|finding| finding.invariant == DURATION);
+    Some(match finding.and_then(|finding| finding.estimate.as_ref()) {
+        Some(clause) => format!("{}; {clause}", reason.message),
+        None => reason.message.clone(),
+    })
 }
 
 /// Names or counts the stated invariants that refute the plan.
@@ -108,7 +126,7 @@ pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
         UpgradeResult::Completed => format!("in {time}"),
         UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon => format!("for {time}"),
     };
-    format!("{}: {}{versions} {time}: {}", outcome.title(), outcome.strategy, finding(outcome))
+    format!("{}: {}{versions} {time}: {}", outcome.title(), outcome.strategy, summary(outcome))
 }
 
 /// The oldest and the newest Kubernetes version that any node ran.

@@ -126,13 +126,15 @@ fn remove_other_blockers(spec: &mut Spec, ext: &mut SpecExtension, apps: &VecSet
     }
 }
 
-/// Removes what makes a tool refuse to evict a workload's pods: emptyDir data, no controller, and annotations.
+/// Removes what makes a tool refuse to evict a workload's pods: emptyDir data, no controller, and annotations. Nor does
+/// it wait for a pod that returns to a drained node.
 fn remove_refusals(spec: &mut Spec, ext: &mut SpecExtension, app: AppId) {
     spec.apps[app].local_data = false;
     spec.apps[app].keeper = PodController::Controller;
     if let Some(pods) = ext.layout.apps.get_mut(app.index()) {
         pods.do_not_disrupt = None;
         pods.safe_to_evict = None;
+        pods.keeps_node_occupied = false;
     }
 }
 

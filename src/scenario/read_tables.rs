@@ -321,6 +321,8 @@ impl<'a> ReadContext<'a> {
         };
         let mut layout = layout::compile_cluster_layout(parsed, spec, self.problems);
         layout.etcd_pool = cluster.etcd.external.map(|_| PoolId::from_index(pools.len() - 1));
+        layout.paces = pools.iter().map(|pool| pool.pace).collect();
+        layout.awaits_empty_nodes = pool::awaits_empty_nodes(self, pools);
         layout
     }
 

@@ -8,9 +8,10 @@ use super::result::workloads::{
     ConntrackDnsDelayDuration, ObservedWorkloadProblems, ProblemsByWorkload, WorkloadStateAtRunEnd,
 };
 use super::simulation::{Simulation, SimulationLimitReached};
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, Time};
 use crate::observe::availability;
 use crate::observe::covered::IntervalUnion;
+use crate::observe::failovers::ControlPlaneFailoverKind;
 use crate::observe::harm::{RequestFailureSymptom, WorkloadImpact};
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::{Scenario, Severity};
@@ -58,6 +59,7 @@ pub(super) fn collect_workload_problems(
     }
     for (app, evidence) in all.iter_mut() {
         evidence.scaled_to = availability::scaled_by_hand(&run.statistics, spec, *app).map(|(replicas, _)| replicas);
+        evidence.leaderless = failover_behind(run, *app, evidence);
         evidence.is_failed_job = is_failed_job(world, *app);
         evidence.pending_reason = pod_pending_reason(world, *app).filter(|_| !evidence.is_failed_job);
         evidence.is_over_quota = describe_exceeded_quota(world, *app).is_some();
@@ -130,6 +132,7 @@ fn record_final_states(run: &Simulation, problems: &mut ProblemsByWorkload) {
         problems.entry(app).or_default().at_stop = WorkloadStateAtRunEnd {
             awaits_drain: store.pods_of(app).iter().any(awaits_drain),
             tool_awaits_annotation,
+            is_on_cordoned_node: store.pods_of(app).iter().any(|pod| occupies_cordoned_node(world, *pod)),
             has_unready_pod: store.pods_of(app).iter().any(|pod| !store.pods().now(*pod).ready),
             ..WorkloadStateAtRunEnd::default()
         };
@@ -142,6 +145,24 @@ fn record_final_states(run: &Simulation, problems: &mut ProblemsByWorkload) {
     for refusing in world.api().refusing() {
         problems.entry(spec.webhooks[refusing.webhook].app).or_default().at_stop.webhook_rejects_writes = true;
     }
+}
+
+fn occupies_cordoned_node(world: &World, pod: PodId) -> bool {
+    let store = world.store();
+    let object = store.pods().now(pod);
+    let is_replacement = object.is_live() && object.created > Time::ZERO;
+    let is_cordoned = object.node.is_some_and(|node| store.nodes().now(node).unschedulable);
+    is_replacement && is_cordoned && store.layout().returns_to_drained_node(object.app)
+}
+
+/// The duration of the kube-controller-manager failover during which a deleted pod first stopped too early.
+fn failover_behind(run: &Simulation, app: AppId, evidence: &ObservedWorkloadProblems) -> Option<Span> {
+    let (_, stop) = evidence.symptoms.iter().find(|(it, _)| *it == RequestFailureSymptom::DeletedPodStopped)?;
+    let pre_stop = run.world.spec().apps[app].pre_stop;
+    let failovers = run.statistics.failovers.completed.iter();
+    let mut failovers = failovers.filter(|it| it.kind == ControlPlaneFailoverKind::LeaderFailover);
+    let failover = failovers.find(|it| it.from <= stop.at && stop.at <= it.to + pre_stop)?;
+    Some(failover.to.since(failover.from))
 }
 
 fn pod_pending_reason(world: &World, app: AppId) -> Option<String> {

@@ -21,6 +21,15 @@ pub(crate) struct Descriptor {
     pub(crate) evidence: StrategyEvidence,
     /// Whether the strategy is known to replace nodes or wipe their disks.
     pub(crate) replaces_nodes: bool,
+    /// Whether a strategy that keeps its nodes reboots them.
+    pub(crate) reboots_nodes: bool,
+    /// Whether a drain fails if a pod that tolerates the cordon is scheduled on the node meanwhile.
+    pub(crate) awaits_empty_node: bool,
+    /// The duration setting whose default is the low end of a published range.
+    pub(crate) estimate: Option<SettingEstimate>,
+    /// The defaults of `api_server` in a control plane of several nodes, as keys and TOML values. If there are any, the
+    /// API load balancer also checks /readyz.
+    pub(crate) graceful_api_server: &'static [(&'static str, &'static str)],
     /// Whether a strategy that replaces workers upgrades its control-plane nodes in place.
     pub(crate) keeps_control_plane_nodes: bool,
     /// Whether the new nodes form a second node pool, which needs another name.
@@ -65,6 +74,10 @@ impl Descriptor {
             platform: Platform::Own,
             evidence: StrategyEvidence::Documentation,
             replaces_nodes: true,
+            reboots_nodes: false,
+            awaits_empty_node: false,
+            estimate: None,
+            graceful_api_server: &[],
             keeps_control_plane_nodes: false,
             renames_pools: false,
             skips_blocked_pods: false,
@@ -88,6 +101,16 @@ impl Descriptor {
     pub(crate) fn name(&self) -> &'static str {
         self.strategy.entry.name
     }
+}
+
+/// The high end of the range of a strategy's duration setting.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SettingEstimate {
+    pub(crate) key: &'static str,
+    /// The value, as TOML.
+    pub(crate) slow: &'static str,
+    /// That value as a clause that follows "if".
+    pub(crate) phrase: &'static str,
 }
 
 /// What the model of an upgrade strategy rests on, weakest first.

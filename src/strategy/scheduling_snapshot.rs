@@ -4,7 +4,9 @@
 use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::ReportedState;
-use crate::world::spec::{ClusterView, NodeCapacity, NodeLocation, SchedulingRuleFilter, Spec, WorkloadPodsOnNode};
+use crate::world::spec::{
+    ClusterView, NodeCapacity, NodeLocation, SchedulingRuleFilter, Spec, StateTaints, WorkloadPodsOnNode,
+};
 use crate::world::store::{NodeReady, PodObject};
 
 /// The free capacity and the pods of one existing or upcoming node.
@@ -27,6 +29,8 @@ pub(super) struct NodeFreeCapacity {
 #[derive(Clone, Debug)]
 pub(super) struct SchedulingSnapshot {
     pub(super) nodes: Vec<NodeFreeCapacity>,
+    /// Whether a pod fits only where it also gets its preferred spreading.
+    requires_preferences: bool,
 }
 
 type NodeFilter<'a> = &'a dyn Fn(&NodeFreeCapacity) -> bool;
@@ -121,6 +125,9 @@ impl ClusterView for &SchedulingSnapshot {
     fn node_location(&self, host: usize) -> NodeLocation {
         self.nodes[host].node_pool_and_zone()
     }
+    fn state_taints(&self, host: usize) -> StateTaints {
+        StateTaints { cordoned: !self.nodes[host].schedulable, not_ready: false }
+    }
     fn pod_count(&self, app: AppId, host: usize) -> WorkloadPodsOnNode {
         let live = self.nodes[host].pod_count(app);
         WorkloadPodsOnNode { total: live, non_terminating: live }
@@ -140,7 +147,7 @@ impl SchedulingSnapshot {
             }
             rooms.push(room);
         }
-        SchedulingSnapshot { nodes: rooms }
+        SchedulingSnapshot { nodes: rooms, requires_preferences: false }
     }
 
     pub(super) fn add_upcoming_node(&mut self, pool: PoolId, zone: ZoneId, cluster_view: &ReportedState<'_>) {
@@ -161,6 +168,21 @@ impl SchedulingSnapshot {
     pub(super) fn try_move_pod(&mut self, pod: PodId, cluster_view: &ReportedState<'_>) -> bool {
         let app = cluster_view.store().pods().app(pod);
         self.try_place(app, &|room| room.reaches_volume(pod, cluster_view), cluster_view)
+    }
+
+    /// Like [`Self::try_move_pod`], as Karpenter decides it. A pod gives up its preferred spreading only if a
+    /// replacement for the node `leaving` would not satisfy it either.
+    pub(super) fn try_move_preferring(&mut self, pod: PodId, leaving: NodeId, seen: &ReportedState<'_>) -> bool {
+        let store = seen.store();
+        if store.layout().workload_layout(store.pods().app(pod)).preferences.is_empty() {
+            return self.try_move_pod(pod, seen);
+        }
+        let old = seen.instance(leaving);
+        self.requires_preferences = true;
+        let is_placed = self.try_move_pod(pod, seen);
+        let wants_node = !is_placed && old.pool.is_some_and(|pool| self.fits_new_node(pod, pool, old.zone, seen));
+        self.requires_preferences = false;
+        is_placed || !wants_node && self.try_move_pod(pod, seen)
     }
 
     fn try_place(&mut self, app: AppId, is_candidate: NodeFilter<'_>, cluster_view: &ReportedState<'_>) -> bool {
@@ -202,7 +224,11 @@ impl SchedulingSnapshot {
         cluster_view: &ReportedState<'_>,
     ) -> Option<usize> {
         let (spec, layout) = (cluster_view.spec, cluster_view.store().layout());
-        let (asked, rules) = (&spec.apps[app], layout.pod_rules(spec, app));
+        let asked = &spec.apps[app];
+        let rules = match self.requires_preferences {
+            true => layout.preferred_rules(spec, app),
+            false => layout.pod_rules(spec, app),
+        };
         let others = SchedulingRuleFilter::new(spec, layout, app, &rules, self);
         self.hosts().find(|host| {
             let room = &self.nodes[*host];

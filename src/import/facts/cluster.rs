@@ -11,6 +11,7 @@ use crate::import::syntax::tree::Location;
 use crate::strategy::catalog;
 use crate::strategy::descriptor::{Descriptor, Platform};
 use crate::strategy::entry::ManagedProvider;
+use crate::world::spec::{NODE_TIME_RANGE, STOP_DELAY_RANGE};
 
 /// The name of the node pool that the import adds for simulated clients.
 pub(in crate::import) const CLIENT_POOL: &str = "clients";
@@ -111,7 +112,8 @@ pub(in crate::import) struct PoolFacts {
     pub(in crate::import) max_pods: Option<Stated<u32>>,
     pub(in crate::import) labels: Vec<Stated<(String, String)>>,
     pub(in crate::import) taints: Vec<Stated<Taint>>,
-    pub(in crate::import) price: Option<TomlLine>,
+    /// The keys that a scenario's `[[node_pool]]` takes as they are.
+    pub(in crate::import) lines: Vec<TomlLine>,
     pub(in crate::import) strategy: StrategyFacts,
 }
 
@@ -279,7 +281,7 @@ impl FactsParser<'_> {
         let taint = |item: &Item<'_>| {
             self.stated(item, |item| item.string()?.parse().map_or_else(|why: String| item.report_invalid(&why), Some))
         };
-        let price = reader.optional("price_per_hour").f64_in_range(0.0..=MAX_PRICE);
+        let lines = self.parse_pool_lines(&mut reader);
         let pool = PoolFacts {
             name: Stated { value: key.name.clone(), location: self.location(key.place) },
             count: self.count(&mut reader, "count", MAX_NODES),
@@ -290,11 +292,21 @@ impl FactsParser<'_> {
             max_pods: self.count(&mut reader, "max_pods", MAX_PODS),
             labels: reader.optional("labels").entries().iter().filter_map(label).collect_vec(),
             taints: reader.optional("taints").items().iter().filter_map(taint).collect_vec(),
-            price: price.and_then(|_| self.line(&mut reader, "price_per_hour")),
+            lines,
             strategy: self.parse_strategy(&reader.optional("strategy"), strategy, |tool| tool.pool_keys.to_vec()),
         };
         reader.finish();
         Some(pool)
+    }
+
+    fn parse_pool_lines(&self, reader: &mut Reader<'_>) -> Vec<TomlLine> {
+        let price = reader.optional("price_per_hour").f64_in_range(0.0..=MAX_PRICE);
+        let mut lines = Vec::from_iter(price.and_then(|_| self.line(reader, "price_per_hour")));
+        for (key, (least, most)) in [("node_time", NODE_TIME_RANGE), ("stop_delay", STOP_DELAY_RANGE)] {
+            let item = reader.optional(key);
+            lines.extend(item.span_within(least..=most).and_then(|_| self.to_line(key, &item)));
+        }
+        lines
     }
 
     fn parse_machine_type(&self, item: &Item<'_>) -> Option<String> {

@@ -13,14 +13,12 @@ use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::syntax::tree::YamlRef;
+use crate::world::behaviour::NODE_TAINTS_POLICY_MINOR;
 
 /// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
 const UNHEALTHY_EVICTION_MINOR: u16 = 27;
 /// The first minor version that enables `topologySpreadConstraints` by default. Source: KEP-895.
 const TOPOLOGY_SPREAD_MINOR: u16 = 18;
-/// The first minor version that enables `nodeTaintsPolicy` by default. Source: kubernetes.io, Pod Topology Spread
-/// Constraints.
-const NODE_TAINTS_POLICY_MINOR: u16 = 26;
 /// The first minor version that enables `matchLabelKeys` in topology spread constraints by default. Source:
 /// kubernetes.io, Pod Topology Spread Constraints.
 const SPREAD_LABEL_KEYS_MINOR: u16 = 27;

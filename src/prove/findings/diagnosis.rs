@@ -263,6 +263,7 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
         drain.as_ref().filter(|drain| spec.local_data && !drain.delete_emptydir_data).map(|_| RootCause::EmptyDir),
         (at_stop.tool_awaits_annotation && is_annotated).then_some(RootCause::DoNotDisrupt),
         at_stop.is_held_by_pdb.then(waiting),
+        at_stop.is_on_cordoned_node.then_some(RootCause::ToleratesCordon),
     ];
     causes.into_iter().flatten().next()
 }

@@ -1,10 +1,12 @@
 //! Finds the values that a finding or its fix depends on, and that the input does not give.
 
 use super::DiagnosedProblem;
+use super::wording::{FORCED_DETACH_TIMEOUT, unserved_period};
+use crate::observe::harm::PodStartupStage;
 use crate::prove::remedies::ScenarioIndex;
 use crate::prove::rules::RootCause;
 use crate::scenario::WorkloadRole;
-use crate::scenario::assumed::{AssumedValueKind, GuessedSettingValues};
+use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind, GuessedSettingValues};
 use crate::sim::findings::Guess;
 use crate::world::ids::AppId;
 use crate::world::spec::PodController;
@@ -14,6 +16,8 @@ const OF_ONE_REPLICA: [RootCause; 3] =
     [RootCause::SingleReplica, RootCause::PdbAllowsNoEviction, RootCause::WebhookDown];
 /// The causes that depend on the number, size and zones of the nodes.
 const OF_CAPACITY: [RootCause; 2] = [RootCause::Unschedulable, RootCause::PdbAwaitsPending];
+/// The causes that depend on how long a restarted member takes to catch up.
+const OF_CATCH_UP: [RootCause; 2] = [RootCause::ReadyBeforeInSync, RootCause::OperatorPdbWaits];
 
 /// Each guess behind the problem, with a sentence that explains it.
 pub(super) fn find(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Vec<(Guess, String)> {
@@ -33,6 +37,15 @@ pub(super) fn find(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
         let text = "The input has no Nodes, so their number, size and zones are assumed; state them in the facts file.";
         guesses.push((Guess::Nodes, text.to_owned()));
     }
+    let catch_up = AssumedValueKind::Replication(AssumedReplicationValueKind::CatchUpTime);
+    if has_cause(&OF_CATCH_UP) && entry(index, app, catch_up).is_some() {
+        let key = format!("app.{}.replication.catch_up", index.app(app).name);
+        guesses.push((Guess::CatchUp, format!("State the real catch-up time with --set {key}=TIME.")));
+    }
+    if awaits_forced_detach(index, app, problem) {
+        let text = "The node is assumed to stop at once; if it runs on for a while, state its pool's `stop_delay`.";
+        guesses.push((Guess::StopDelay, text.to_owned()));
+    }
     guesses.extend(port(index, app, problem).map(|text| (Guess::Port, text)));
     guesses.extend(role(index, app, problem).map(|text| (Guess::Role, text)));
     guesses
@@ -41,6 +54,17 @@ pub(super) fn find(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
 fn entry<'a>(index: &ScenarioIndex<'a>, app: AppId, topic: AssumedValueKind) -> Option<&'a GuessedSettingValues> {
     let name = &index.app(app).name;
     index.scenario.assumed.iter().find(|it| it.topic == topic && it.applies_to.contains(name))
+}
+
+/// Whether a drained node stopped before it released the volume, and the scenario does not say how soon nodes stop.
+fn awaits_forced_detach(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> bool {
+    let scenario = index.scenario;
+    let wait = unserved_period(problem).and_then(|down| down.slowest_startup_stage());
+    let is_forced =
+        wait.is_some_and(|(stage, time)| stage == PodStartupStage::VolumesAndImage && time >= FORCED_DETACH_TIMEOUT);
+    let is_attached = index.app(app).volume.is_some_and(|volume| !volume.on_node);
+    let is_stated = scenario.ext.layout.paces.iter().any(|pace| pace.stop_delay.is_some());
+    is_forced && is_attached && !is_stated && scenario.faults.is_empty() && !index.shares_volume(app)
 }
 
 /// Says so if the failed requests come from clients that the import assumed without a Service.

@@ -100,7 +100,12 @@ pub(super) fn add_findings(
             blockers.held.contains(&app)
                 && (index.has_operator_pdb(app) || !index.pdbs(app).is_empty() && unblocked.pdbs(app).is_empty())
         };
-        problems.retain(|problem| !problem.subject.target().is_some_and(lost_pdb));
+        // Nor does a lost quorum, to which the pods of such a workload count.
+        let lost_member_pdb = |problem: &DiagnosedProblem| {
+            let application = problem.subject.target().and_then(|app| index.replicated_application(app));
+            problem.evidence.quorum_loss.is_some() && application.is_some_and(|it| it.workloads().any(lost_pdb))
+        };
+        problems.retain(|problem| !problem.subject.target().is_some_and(lost_pdb) && !lost_member_pdb(problem));
         is_blocked = blockers.extend(&problems);
         problems.retain(|problem| !report.reported.contains(&topic(problem)));
         for name in problems.iter().filter_map(|problem| Some(&problem.breach.as_ref()?.claim.name)) {
@@ -144,7 +149,8 @@ struct Blockers {
 impl Blockers {
     /// Adds the unaccepted blockers among `problems`, and returns whether any was new.
     fn extend(&mut self, problems: &[DiagnosedProblem]) -> bool {
-        const REFUSALS: [RootCause; 3] = [RootCause::EmptyDir, RootCause::BarePod, RootCause::DoNotDisrupt];
+        const REFUSALS: [RootCause; 4] =
+            [RootCause::EmptyDir, RootCause::BarePod, RootCause::DoNotDisrupt, RootCause::ToleratesCordon];
         let mut is_new = false;
         for problem in problems.iter().filter(|problem| !problem.accepted) {
             let is_refusal = problem.causes.iter().all(|cause| REFUSALS.contains(cause));

@@ -51,6 +51,7 @@ pub(super) fn describe(
         at_s: None,
         chain: Vec::new(),
         scene: None,
+        estimate: None,
         breach: None,
         after_unblocking: false,
         accepted: diagnosed.accepted,

@@ -18,7 +18,7 @@ use crate::world::spec::ClientPlacement;
 
 /// How long the attach-detach controller waits for a volume to be unmounted before it detaches it anyway.
 /// Source: kubernetes `pkg/controller/volume/attachdetach`, `ReconcilerMaxWaitForUnmountDuration`.
-const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
+pub(super) const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
 
 /// Builds the user-facing report (`Finding`) of a problem. `original_scenario` is the unmodified input, which supplies
 /// the file and line of each workload. Without a `trace`, a workload's chain of causes is left empty.
@@ -60,7 +60,6 @@ fn build_finding(
         None => index.remedy_for_causes(problem.subject.target(), &problem.causes),
     };
     let details = app.map_or_else(|| describe_subnet_usage(index, problem), |app| problem_details(index, app, problem));
-    let fault = problem.fault.as_ref().map(|it| format!("It follows the injected fault {it}."));
     let guesses = app.map(|app| super::guesses::find(index, app, problem)).unwrap_or_default();
     let guessed = guesses.iter().map(|(_, sentence)| Some(sentence.clone()));
     Finding {
@@ -77,7 +76,7 @@ fn build_finding(
         },
         cause: rule.id(),
         explanation: rule.explanation,
-        details: sentences([fault, details].into_iter().chain(guessed)),
+        details: sentences([describe_fault(problem), details].into_iter().chain(guessed)),
         fix: remedy.summary(),
         fix_status: FixStatus::Untested,
         fix_overrides: remedy.derived.iter().map(SettingChange::to_cli_override).collect_vec(),
@@ -92,6 +91,7 @@ fn build_finding(
             (None, reason) => reason.map(|reason| reason.cause.clone()).unwrap_or_default(),
         },
         scene: None,
+        estimate: None,
         breach: None,
         after_unblocking: false,
         accepted: problem.accepted,
@@ -104,6 +104,10 @@ fn build_finding(
         guesses: guesses.iter().map(|(guess, _)| *guess).collect_vec(),
         can_scale: app.is_some_and(|app| !index.cannot_spare_a_pod(app)),
     }
+}
+
+fn describe_fault(problem: &DiagnosedProblem) -> Option<String> {
+    problem.fault.as_ref().map(|it| format!("It follows the injected fault {it}."))
 }
 
 /// How long an outage or the time at risk lasted. Zero for other problems.
@@ -132,7 +136,7 @@ fn violated_invariant(problem: &DiagnosedProblem) -> &str {
 
 /// Returns the period in which the workload had no Ready pod, if the problem is an outage for lack of Ready pods or
 /// healthy load balancer targets.
-fn unserved_period(problem: &DiagnosedProblem) -> Option<&WorkloadDowntime> {
+pub(super) fn unserved_period(problem: &DiagnosedProblem) -> Option<&WorkloadDowntime> {
     let evidence = &problem.evidence;
     let lacked_pods = evidence.ready_pods_if_unavailable.is_some()
         || evidence
@@ -221,7 +225,12 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
     let is_reported = index.scenario.preflight.iter().any(|it| it.rule == DataLoss && it.app == Some(app));
     let erased = (is_store && !is_reported && spec.local_data && spec.volume.is_none())
         .then(|| "A pod's data is lost when it is evicted, because it is only in an emptyDir volume.".to_owned());
-    sentences([erased, details])
+    let leaderless = problem.evidence.leaderless.filter(|_| problem.causes.contains(&RootCause::ShortPreStop));
+    let leaderless = leaderless.map(|time| {
+        let time = format_duration(time.as_secs_f64());
+        format!("The endpoints were not updated, because kube-controller-manager had no leader for {time}.")
+    });
+    sentences([erased, details, leaderless])
 }
 
 fn sentences(parts: impl IntoIterator<Item = Option<String>>) -> Option<String> {

@@ -149,6 +149,12 @@ pub(crate) const TOPOLOGY_SPREAD_SETTING: TunableSetting = TunableSetting {
     cost: "a pod stays Pending if no suitable node has capacity",
     manifest_field: "spec.template.spec.topologySpreadConstraints",
 };
+pub(crate) const TAINTS_POLICY_SETTING: TunableSetting = TunableSetting {
+    key: "node_taints_policy",
+    effect: "keeps a cordoned node from counting as an empty topology domain",
+    cost: "the pods can be spread unevenly after a drain",
+    manifest_field: "spec.template.spec.topologySpreadConstraints[].nodeTaintsPolicy",
+};
 pub(crate) const NATIVE_SIDECAR_SETTING: TunableSetting = TunableSetting {
     key: "sidecar.native",
     effect: "stops the proxy only after the application container has exited",

@@ -166,6 +166,7 @@ impl ScenarioIndex<'_> {
         }
         Remedy::default()
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
+            .with_alternative(self.taints_policy_change(app))
             .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 

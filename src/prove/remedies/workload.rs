@@ -6,6 +6,7 @@ use super::containers::SHUTDOWN_RANGE_S;
 use super::{BARE_POD_FIX, Remedy, ScenarioIndex, gaps};
 use crate::base::{Collect, Span};
 use crate::scenario::WorkloadRole;
+use crate::world::behaviour::NODE_TAINTS_POLICY_MINOR;
 use crate::world::ids::AppId;
 use crate::world::spec::{
     ContainerRole, ExternalPolicy, OnDown, OnSigterm, PdbSpec, PodController, ServiceBalancerSpec, Spread,
@@ -257,6 +258,16 @@ impl ScenarioIndex<'_> {
         (!is_spread && !spec.is_daemon()).then(|| {
             self.workload_setting_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"hosts\"", "spreading across nodes")
         })
+    }
+
+    /// Lets a spread constraint disregard the node that is being drained.
+    pub(super) fn taints_policy_change(&self, app: AppId) -> Option<SettingChange> {
+        let spec = self.app(app);
+        let counts_cordoned = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_)) && !spec.spread_honours_taints;
+        let has_field = self.scenario.spec.control_plane.from.at_least(1, NODE_TAINTS_POLICY_MINOR);
+        let summary = "nodeTaintsPolicy: Honor in the topology spread constraint";
+        (counts_cordoned && has_field)
+            .then(|| self.workload_setting_change(app, change::TAINTS_POLICY_SETTING, "\"Honor\"", summary))
     }
 
     /// How many seconds a terminating pod must keep serving until its load balancer and kube-proxy stop routing to it.

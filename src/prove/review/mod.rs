@@ -16,6 +16,7 @@ use std::borrow::Cow;
 use std::sync::atomic::AtomicBool;
 
 use super::decision;
+use super::estimates::{self, Runs};
 use super::findings::{Examination, examine};
 use super::policy::Policy;
 use super::runs::cases::{Cases, Condition};
@@ -104,7 +105,9 @@ pub(crate) fn run_seed(
     let holds = run.outcome.verdict == Verdict::Holds;
     let caveats = review.caveats(&effective, if holds { Trial::Seed(seed) } else { Trial::Cases(0) }, monitor)?;
     table.add_assumptions(&caveats.assumptions, u64::from(holds));
-    Ok(conclude(run, table, &effective, caveats))
+    let mut concluded = conclude(run, table, &effective, caveats);
+    estimates::review(&effective, &mut concluded.run.outcome, Runs::Seed(seed), run_options)?;
+    Ok(concluded)
 }
 
 fn table_of_one(scenario: &Scenario, outcome: &Outcome, examination: Examination) -> Table {
@@ -350,6 +353,7 @@ impl AssumptionReview {
             unused: scenario.unused.clone(),
             failed_commands: Vec::new(),
             assumptions,
+            estimates: Vec::new(),
             coverage: Coverage {
                 workloads: scenario.spec.apps.iter().count(),
                 with_clients: scenario.served_workloads().len(),

@@ -83,6 +83,11 @@ rules! {
         fix: "remove the annotation for the upgrade, or move the pods by hand",
         source: "karpenter pkg/utils/pod/scheduling.go; GKE documentation, \"Extend the run time of Autopilot Pods\"",
     }
+    ToleratesCordon "tolerates-cordon" Blocks {
+        explanation: "A pod that tolerates the cordon can return to the drained node, which EKS needs to be empty.",
+        fix: "remove any toleration that matches node.kubernetes.io/unschedulable, such as one without a key",
+        source: "EKS user guide, \"Understand each phase of node updates\", PodEvictionFailure",
+    }
     WebhookDown "webhook-down" Blocks {
         explanation: "An admission webhook with failurePolicy: Fail has no backend, so API writes fail.",
         fix: availability::KEEP_A_POD,

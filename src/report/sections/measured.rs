@@ -34,6 +34,7 @@ fn upgrade(measured: &Measured, is_count_assumed: bool) -> String {
     let nodes = counted(measured.upgraded_nodes, noun);
     let time = rough_duration(measured.seconds);
     match measured.result {
+        UpgradeResult::Completed if measured.is_estimate => format!("{nodes} upgraded in an estimated {time}"),
         UpgradeResult::Completed => format!("{nodes} upgraded in {time}"),
         UpgradeResult::Failed => format!("failed after {time}, {nodes} upgraded"),
         UpgradeResult::Stalled => format!("stalled after {time}, {nodes} upgraded"),

@@ -137,8 +137,8 @@ fn read_control_plane(
     let stated = reader.get(cluster_keys::LOAD_BALANCER);
     let default = default_balancer(ctx).filter(|_| stated.value().is_none() && from != to);
     let balancer = ctx.read_preset(header, &stated, cluster_keys::LOAD_BALANCER, default);
-    let [server, controllers] =
-        [cluster_keys::API_SERVER, cluster_keys::CONTROLLERS].map(|key| ctx.read_table(header, &reader.get(key), key));
+    let server = read_api_server(ctx, header, &reader.get(cluster_keys::API_SERVER), own.get(keys::REPLICAS));
+    let controllers = ctx.read_table(header, &reader.get(cluster_keys::CONTROLLERS), cluster_keys::CONTROLLERS);
     let [machines, groups] =
         [pool_records::MACHINE, pool_records::GROUP].map(|key| ctx.read_preset(header, &reader.get(key), key, None));
     reader.finish();
@@ -172,6 +172,22 @@ fn read_control_plane(
         group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..build_node_group_spec(&groups) },
     };
     (spec, options, own.location_if_set(keys::REPLICAS.key).unwrap_or(item.place()))
+}
+
+/// Reads `api_server`, with the defaults of the tool that sets up the control plane.
+fn read_api_server(ctx: &mut ReadContext<'_>, parent: &str, item: &Item<'_>, replicas: u32) -> TableValues {
+    let key = cluster_keys::API_SERVER;
+    let mut fields = TableValues::read_or_defaults(key.of, item);
+    if let Some(tool) = ctx.strategy.as_deref().and_then(Descriptor::find)
+        && replicas > 1
+        && ctx.cloud.is_none()
+    {
+        for (setting, default) in tool.graceful_api_server {
+            fields.values.set_default(setting, default);
+        }
+    }
+    ctx.resolved_toml.write_table(&format!("[{parent}.{}]", key.name), &fields.to_toml_lines());
+    fields
 }
 
 /// Validates the leader election timings. Source: client-go tools/leaderelection/leaderelection.go, NewLeaderElector.
@@ -213,9 +229,12 @@ fn build_api_server_spec(fields: &TableValues, default_liveness_failures: u32) -
     }
 }
 
-/// The API load balancer of a cluster that kubeadm upgrades in place, if the scenario says nothing about it.
+/// The API load balancer of a cluster that kubeadm or OpenShift upgrades in place, unless the scenario has one.
 fn default_balancer(ctx: &ReadContext<'_>) -> Option<PresetNameAndCitation> {
     let tool = Descriptor::find(ctx.strategy.as_deref()?)?;
+    if !tool.graceful_api_server.is_empty() && ctx.cloud.is_none() {
+        return Some(("haproxy", "rollproof's choice: OpenShift's installation guide requires a /readyz health check"));
+    }
     let is_in_place = !tool.replaces_nodes || tool.keeps_control_plane_nodes;
     let is_kubeadm = tool.uses_kubeadm && is_in_place && !ctx.is_kops && ctx.cloud.is_none();
     is_kubeadm.then_some(("haproxy", "rollproof's choice: kubeadm's guide to high availability uses HAProxy"))

@@ -112,7 +112,7 @@ settings! { pub(super) static API_SERVER_SETTINGS = [
         "shutdown_delay",
         "\"0s\"",
         "How long an API server keeps serving after SIGTERM (--shutdown-delay-duration).",
-        "kubernetes apiserver pkg/server/config.go",
+        "kubernetes apiserver pkg/server/config.go; OpenShift's cluster-kube-apiserver-operator sets 70 s",
     ),
     API_SERVER_LISTEN: Dist = dist_setting(
         "listen",
@@ -130,7 +130,8 @@ settings! { pub(super) static API_SERVER_SETTINGS = [
         "grace",
         "\"30s\"",
         "Termination grace period of kube-apiserver: the maximum time from SIGTERM to SIGKILL.",
-        "kubernetes pkg/apis/core/v1/defaults.go: the default termination grace period, also used for static pods",
+        "kubernetes pkg/apis/core/v1/defaults.go: the default termination grace period, also used for static pods; \
+         OpenShift sets 135 s",
     ),
     API_SERVER_LIVENESS: bool = bool_setting(
         "liveness",
@@ -144,7 +145,8 @@ settings! { pub(super) static API_SERVER_SETTINGS = [
         "\"own\"",
         "etcd members that each API server uses (--etcd-servers). `own`: only the local member; `all`: every member, \
          so the API server keeps working while its local member is down. External etcd implies `all`.",
-        "kubeadm and kOps list only the local etcd member; Kubespray and external etcd setups list all members",
+        "kubeadm and kOps list only the local etcd member; Kubespray, OpenShift and external etcd setups list all \
+         members",
     ),
 ]}
 

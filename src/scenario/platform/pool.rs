@@ -11,7 +11,7 @@ use crate::scenario::upgrade::pool_strategy::{self, ParsedPoolStrategy};
 use crate::strategy::descriptor::Descriptor;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::world::ids::PoolId;
-use crate::world::spec::{HealthCheckKind, MachineSpec, NodeGroupSpec, PoolSpec, ScaleIn};
+use crate::world::spec::{HealthCheckKind, MachineSpec, NodeGroupSpec, PoolPace, PoolSpec, ScaleIn};
 
 pub(crate) struct ParsedPool {
     pub(crate) spec: PoolSpec,
@@ -20,6 +20,7 @@ pub(crate) struct ParsedPool {
     pub(crate) states_zones: bool,
     pub(crate) nodes: ParsedNodeGroup,
     pub(crate) strategy: Option<ParsedPoolStrategy>,
+    pub(crate) pace: PoolPace,
     price: Option<f64>,
     rebalance_drain_timeout: Span,
 }
@@ -69,14 +70,52 @@ pub(crate) fn read_node_pools(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Vec
         nodes.replacement_name = is_renamed.then_some(replacement);
         let size = read_autoscaling_range(ctx, &fields, place);
         places.push(name_item.place());
-        let spec = PoolSpec { size, ..build_pool_spec(name, &fields, &machines, ctx.shutdown_grace, &groups) };
+        let mut spec = PoolSpec { size, ..build_pool_spec(name, &fields, &machines, ctx.shutdown_grace, &groups) };
+        let pace = read_pace(ctx, &fields, &machines, &mut spec.machine);
         let count_location = fields.location_if_set(keys::COUNT.key).unwrap_or(place);
         let rebalance_drain_timeout = groups.fields.get(keys::REBALANCE_DRAIN);
         let price = price.f64_in_range(0.0..=keys::MAX_NODE_PRICE_PER_HOUR);
         let states_zones = fields.location_if_set(keys::ZONES.key).is_some() || nodes.lists_nodes();
-        pools.push(ParsedPool { spec, nodes, strategy, count_location, states_zones, rebalance_drain_timeout, price });
+        pools.push(ParsedPool {
+            spec,
+            nodes,
+            strategy,
+            count_location,
+            states_zones,
+            rebalance_drain_timeout,
+            pace,
+            price,
+        });
     }
     pools
+}
+
+/// Reads `node_time` and `stop_delay`, and applies the former to `machine`.
+fn read_pace(
+    ctx: &ReadContext<'_>,
+    fields: &TableValues,
+    preset: &SelectedPreset,
+    machine: &mut MachineSpec,
+) -> PoolPace {
+    let node_time = fields.stated(keys::NODE_TIME);
+    let boot = preset.fields.location_if_set(keys::BOOT.key);
+    if let Some(time) = node_time {
+        machine.set_replacement_time(time);
+        if let Some(place) = boot {
+            let warning =
+                Diagnostic::warning(code::VALUE, "`machine.boot` is ignored: the pool has a `node_time`", place);
+            ctx.problems.report(warning.help("remove one of the two"));
+        }
+    }
+    PoolPace { node_time, stop_delay: fields.stated(keys::STOP_DELAY), states_boot: boot.is_some() }
+}
+
+/// Whether the tool of an upgraded pool waits for a drained node to be empty.
+pub(crate) fn awaits_empty_nodes(ctx: &ReadContext<'_>, pools: &[ParsedPool]) -> bool {
+    let shared = ctx.strategy.as_deref().and_then(Descriptor::find);
+    let upgraded = pools.iter().filter(|pool| pool.spec.upgrade);
+    let mut tools = upgraded.filter_map(|pool| pool.strategy.as_ref().map(|own| own.tool).or(shared));
+    tools.any(|tool| tool.awaits_empty_node)
 }
 
 /// Builds the simulated controller that drains and terminates nodes when a node group rebalances itself across zones.

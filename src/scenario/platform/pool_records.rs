@@ -13,6 +13,7 @@ use crate::engine::Dist;
 use crate::scenario::settings::key::{Presets, Shape, keys, optional, preset, required};
 use crate::scenario::settings::section::{Optional, SettingPresetCatalog, TomlTableDefinition};
 use crate::scenario::upgrade::pool_strategy::pool_strategy_json_schema;
+use crate::world::spec::{NODE_TIME_RANGE, STOP_DELAY_RANGE};
 
 const KOPS_INSTANCE_CITATION: &str =
     "kops upup/pkg/fi/cloudup/populateinstancegroup_spec.go: t2.medium, two cores and 4 GiB";
@@ -24,7 +25,7 @@ pub(crate) static NODE_POOL_TABLE: TomlTableDefinition = TomlTableDefinition::ne
     NODE_POOL_SETTINGS,
     &[KOPS_INSTANCE_CITATION],
 ))
-.with_optional_keys(&[&MIN_SIZE.setting, &MAX_SIZE.setting])
+.with_optional_keys(&[&MIN_SIZE.setting, &MAX_SIZE.setting, &NODE_TIME.setting, &STOP_DELAY.setting])
 .with_keys(&[NODE_POOL_KEYS, NODE_GROUP_KEYS, MACHINE_KEYS]);
 keys! { pub(super) static NODE_POOL_KEYS = [
     NAME = required("name", Shape::Label),
@@ -273,6 +274,25 @@ pub(super) const SHUTDOWN_GRACE: Optional<Span> = duration_setting(
      (pkg/model/components/kubelet.go; not with the AWS VPC CNI)",
 )
 .disabled_by_default("by-tool");
+
+pub(super) const NODE_TIME: Optional<Span> = setting(
+    "node_time",
+    SettingKind::Duration { min: NODE_TIME_RANGE.0, max: NODE_TIME_RANGE.1 },
+    "\"5m\"",
+    "Your own time to replace one empty node, without any soak. It sets how long a new or rebooted node takes to \
+     become Ready, and an automated tool spends at least this long on each node, plus its drain.",
+    estimate!("the time to replace a node follows from `machine` and from the upgrade tool's own waits"),
+)
+.disabled_by_default("estimated");
+pub(super) const STOP_DELAY: Optional<Span> = setting(
+    "stop_delay",
+    SettingKind::Duration { min: STOP_DELAY_RANGE.0, max: STOP_DELAY_RANGE.1 },
+    "\"0s\"",
+    "How long a node keeps running after the request to terminate or reboot it. If it stops before its kubelet has \
+     reported a volume as unmounted, the volume is detached only after 6 minutes.",
+    estimate!("a node stops at once, which is the worse case; no provider documents this delay"),
+)
+.disabled_by_default("estimated");
 
 pub(super) const MIN_SIZE: Optional<u32> = count_setting(
     "min_size",

@@ -120,7 +120,7 @@ fn read_workload_table<'a>(
     let own_pools = read_eligible_pools(ctx, &fields, &reader.optional(keys::POOL.key), pools);
     let (hpa, metrics) = read_hpa(ctx, &header, &reader.get(keys::HPA), fields.get(keys::CPU));
     let kind = read_workload_kind(&fields);
-    let volume = read_volume(ctx, &header, kind, &reader.get(keys::VOLUME));
+    let volume = read_volume(ctx, &header, kind, &reader.get(keys::VOLUME), &mut ext);
     let pdb = read_pdb(ctx, &reader.get(keys::PDB));
     let rollout = read_rollout(ctx, &header, kind, read_pod_owner(&fields), &reader.get(keys::ROLLOUT));
     let router = read_proxy_settings(ctx, &header, &reader.get(keys::ROUTER), &mut ext);
@@ -242,7 +242,13 @@ fn read_pdb(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<ParsedPdb> {
     Some(parsed)
 }
 
-fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item: &Item<'_>) -> Option<VolumeSpec> {
+fn read_volume(
+    ctx: &mut ReadContext<'_>,
+    header: &str,
+    kind: WorkloadKind,
+    item: &Item<'_>,
+    ext: &mut AppExtension,
+) -> Option<VolumeSpec> {
     let fields = read_inline_table(ctx, item, keys::VOLUME, None)?;
     if matches!(kind, WorkloadKind::DaemonSet { .. }) {
         let message = format!(
@@ -251,6 +257,7 @@ fn read_volume(ctx: &mut ReadContext<'_>, header: &str, kind: WorkloadKind, item
         );
         ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()));
     }
+    ext.has_regional_volume = fields.get(keys::VOLUME_BINDS) == "region";
     let on_node = fields.get(keys::VOLUME_BINDS) == "node";
     Some(VolumeSpec { on_node, attach: fields.get(keys::VOLUME_ATTACH), detach: fields.get(keys::VOLUME_DETACH) })
 }

@@ -371,10 +371,11 @@ pub(crate) static VOLUME_TABLE: TomlTableDefinition = TomlTableDefinition::new(&
 settings! { pub(crate) static VOLUME_SETTINGS = [
     VOLUME_BINDS: &str = setting(
         "binds",
-        SettingKind::Choice(&["zone", "node"]),
+        SettingKind::Choice(&["zone", "node", "region"]),
         "\"zone\"",
         "Node affinity of the volume. `zone`: attaches to one node at a time within its zone; `node`: a local \
-         PersistentVolume, which is lost when its node is replaced or wiped.",
+         PersistentVolume, which is lost when its node is replaced or wiped; `region`: attaches to one node at a \
+         time in any zone.",
         "kubernetes: the node affinity that cloud provisioners set on a PersistentVolume",
     ),
     VOLUME_ATTACH: Dist = dist_setting(

@@ -30,6 +30,9 @@ pub struct Caveats {
     pub failed_commands: Vec<String>,
     /// Values that were assumed because the imported manifests do not specify them.
     pub assumptions: Vec<Assumption>,
+    /// The estimates that decide a finding or `objective.max_duration`. Absent if `run` found none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) estimates: Vec<DecisiveEstimate>,
     /// The number of workloads that are checked for lost requests.
     pub coverage: Coverage,
     /// Whether the verdict is `undecided` when the upgrade passes only if an assumed value is right (`--strict`).
@@ -76,6 +79,18 @@ pub struct Assumption {
     pub fact: Option<String>,
 }
 
+/// An estimate whose range includes a value with another result. The verdict is that of its default value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+pub(crate) struct DecisiveEstimate {
+    /// The scenario key that states the real value, as `--set` takes it.
+    pub(crate) key: String,
+    /// The other value that was simulated, in words. The wording may change between releases.
+    pub(crate) condition: String,
+    /// The id of the finding that this value removes. Null if it makes the upgrade exceed `objective.max_duration`.
+    pub(crate) finding: Option<String>,
+}
+
 impl Assumption {
     /// Returns a warning about a setting that was guessed at import: the guess, what happens with a worse value, and
     /// the option that sets the real value. `None` if a worse value is harmless or was not tested.
@@ -101,6 +116,13 @@ impl Caveats {
     /// The gaps (input that could not be simulated) that the user has not accepted.
     pub fn open_gaps(&self) -> impl Iterator<Item = &Gap> {
         self.gaps.iter().filter(|gap| !gap.accepted)
+    }
+
+    /// The values that remove the finding with this id, or that miss the window, as `if ... (KEY), or if ...`.
+    pub(crate) fn decisive_conditions(&self, finding: Option<&str>) -> Option<String> {
+        let estimates = self.estimates.iter().filter(|it| it.finding.as_deref() == finding);
+        let conditions = estimates.map(|it| format!("if {} ({})", it.condition, it.key));
+        conditions.reduce(|all, next| format!("{all}, or {next}"))
     }
 
     /// Says in a few words why an upgrade without violations still cannot pass: some input could not be simulated or,

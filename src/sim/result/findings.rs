@@ -104,6 +104,10 @@ pub struct Finding {
     /// The values that the finding or its fix depends on, and that the input does not give.
     #[serde(skip)]
     pub(crate) guesses: Vec<Guess>,
+    /// A clause that says which other value of an estimate removes the problem. Equality ignores it, because only `run`
+    /// tests that.
+    #[serde(skip)]
+    pub(crate) estimate: Option<String>,
     /// Whether the workload can safely get another replica.
     #[serde(skip)]
     pub(crate) can_scale: bool,
@@ -118,6 +122,8 @@ pub(crate) enum Guess {
     Replicas,
     Claim,
     Nodes,
+    CatchUp,
+    StopDelay,
     Port,
     Role,
 }
@@ -129,6 +135,8 @@ impl Guess {
             Guess::Replicas => "1 replica",
             Guess::Claim => "a ReadWriteOnce claim",
             Guess::Nodes => "the nodes",
+            Guess::CatchUp => "the catch-up time",
+            Guess::StopDelay => "nodes stop at once",
             Guess::Port => "clients without a Service",
             Guess::Role => "the role",
         }
@@ -155,7 +163,7 @@ impl PartialEq for Finding {
         macro_rules! equal {
             ($($field:ident)*) => {{
                 // The pattern stops compiling if a new field is not listed.
-                let Finding { location: _, scene: _, $($field),* } = self;
+                let Finding { location: _, scene: _, estimate: _, $($field),* } = self;
                 $(*$field == other.$field)&&*
             }};
         }
@@ -180,7 +188,7 @@ impl Finding {
     pub fn title(&self) -> String {
         match self.has_object() {
             true => format!("{}: {}", self.object, self.headline()),
-            false => format!("Cluster: {}", self.problem),
+            false => format!("Cluster: {}", self.headline()),
         }
     }
 
@@ -190,15 +198,14 @@ impl Finding {
         self.workload.is_some() || self.is_preflight() || has_target
     }
 
-    /// The problem, and the guesses that it depends on.
+    /// The problem, and the guesses and estimates that it depends on.
     pub(crate) fn headline(&self) -> String {
         // Only the fix depends on the role.
         let guesses = self.guesses.iter().filter(|guess| **guess != Guess::Role);
         let phrases = guesses.map(|guess| guess.phrase()).collect_vec();
-        match phrases.is_empty() {
-            true => self.problem.clone(),
-            false => format!("{} (assumed: {})", self.problem, phrases.join(", ")),
-        }
+        let assumed = (!phrases.is_empty()).then(|| format!(" (assumed: {})", phrases.join(", ")));
+        let estimate = self.estimate.as_ref().map(|clause| format!("; {clause}"));
+        format!("{}{}{}", self.problem, assumed.unwrap_or_default(), estimate.unwrap_or_default())
     }
 
     /// Whether a pre-flight rule found the problem in the manifests, so that there is no run to replay.

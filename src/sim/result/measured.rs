@@ -2,6 +2,7 @@
 
 use super::outcome::{LIMIT, Outcome, UpgradeResult};
 use super::worst::Worst;
+use crate::strategy::descriptor::StrategyEvidence;
 
 /// What the run that a report describes has measured, and the worst figures of all runs.
 #[derive(Clone, Debug, PartialEq)]
@@ -9,6 +10,8 @@ pub(crate) struct Measured {
     pub(crate) seed: u64,
     pub(crate) result: UpgradeResult,
     pub(crate) seconds: f64,
+    /// Whether the strategy was never timed on a real cluster.
+    pub(crate) is_estimate: bool,
     pub(crate) upgraded_nodes: u64,
     pub(crate) sent: u64,
     pub(crate) lost: u64,
@@ -27,6 +30,7 @@ impl Measured {
             seed: outcome.seed,
             result: outcome.upgrade.result,
             seconds: outcome.upgrade.seconds,
+            is_estimate: outcome.strategy_evidence == StrategyEvidence::Documentation && !outcome.upgrade.is_idle,
             upgraded_nodes: outcome.upgrade.upgraded_nodes,
             sent: outcome.requests.sent,
             lost: outcome.requests.lost,

@@ -22,6 +22,8 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) client_groups_at_risk: Vec<GroupId>,
     pub(crate) downtime: Option<WorkloadDowntime>,
     pub(crate) pdb_violation: Option<ObservedEvent>,
+    /// How long kube-controller-manager had no leader, if that was while a pod stopped that still got requests.
+    pub(crate) leaderless: Option<Span>,
     /// If the workload is a replicated application that lost quorum: its state at the first loss, and its total time
     /// without quorum.
     pub(crate) quorum_loss: Option<(QuorumState, Span)>,
@@ -60,6 +62,8 @@ pub(crate) struct WorkloadStateAtRunEnd {
     /// Whether a `do-not-disrupt` or `safe-to-evict` annotation, not necessarily this workload's, blocks the upgrade.
     pub(crate) tool_awaits_annotation: bool,
     pub(crate) has_unready_pod: bool,
+    /// A replacement pod runs on a cordoned node, which the upgrade tool needs to be empty.
+    pub(crate) is_on_cordoned_node: bool,
     /// An admission webhook that the workload serves rejects API writes.
     pub(crate) webhook_rejects_writes: bool,
     /// An admission webhook that the workload serves has denied an eviction that the upgrade needs.

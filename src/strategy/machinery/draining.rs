@@ -1,18 +1,18 @@
 //! The drain step of a node upgrade, and its handling of the drain timeout.
 
+use super::options::{DrainEnd, ToolOptions};
 use super::plan::{Drain, OnDeadline};
 use crate::base::{Id, Span, Time};
-use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::drain::{self, DrainError, DrainResult, DrainSettings};
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
-use crate::world::ids::{NodeId, VolumeId};
+use crate::world::ids::{NodeId, PodId, VolumeId};
 use crate::world::messages::{Command, ReportedState, WatchedState};
 use crate::world::store::ApiError;
 
 /// Interval at which Karpenter checks whether a drained node's volumes are detached. Source: karpenter
-/// `pkg/controllers/node/termination/controller.go`, `awaitVolumeDetachment`.
-const DETACH_POLL_INTERVAL: Span = Span::secs(1);
+/// `pkg/controllers/node/termination/controller.go`, `awaitVolumeDetachment`. An estimate for other tools.
+const DRAINED_POLL_INTERVAL: Span = Span::secs(1);
 
 #[derive(Clone, Debug)]
 pub(super) struct RunningNodeDrain {
@@ -21,10 +21,10 @@ pub(super) struct RunningNodeDrain {
     is_force_deleting: bool,
     /// Set while the node is being uncordoned after a failed drain: the uncordon command's ID and the failure.
     uncordon_after_failure: Option<(u32, DrainFailure)>,
-    /// Until when the tool waits for the volumes of the evicted pods to detach.
-    detach_deadline: Time,
-    /// The node, once it is drained and only its volumes are awaited.
-    detaching: Option<NodeId>,
+    end: DrainEnd,
+    deadline: Time,
+    /// The node, once its pods are evicted and only `end` is awaited.
+    evicted: Option<NodeId>,
 }
 
 #[derive(Clone, Debug)]
@@ -37,19 +37,15 @@ pub(super) struct DrainFailure {
 
 impl RunningNodeDrain {
     /// Starts to drain a node, without cordoning it.
-    pub(super) fn begin(
-        node: NodeId,
-        drain_config: Drain,
-        annotations: DoNotDisruptAnnotationPolicy,
-        now: Time,
-    ) -> Self {
-        let deadline = drain_config.how.timeout.map_or(Time::NEVER, |timeout| now + timeout);
+    pub(super) fn begin(node: NodeId, drain_config: Drain, options: &ToolOptions, now: Time) -> Self {
+        let drain = drain::Drain::of_cordoned(node, drain_config.how);
         Self {
-            drain: drain::Drain::of_cordoned(node, drain_config.how).honoring_annotations(annotations),
+            drain: drain.honoring_annotations(options.honored_annotations),
             is_force_deleting: false,
             uncordon_after_failure: None,
-            detach_deadline: if annotations.is_karpenter() { deadline } else { now },
-            detaching: None,
+            end: options.drain_end,
+            deadline: drain_config.how.timeout.map_or(Time::NEVER, |timeout| now + timeout),
+            evicted: None,
         }
     }
 
@@ -60,14 +56,35 @@ impl RunningNodeDrain {
         drain_config: Drain,
         turn: &mut ActorTurn<'_, '_>,
     ) -> Option<Result<(), DrainFailure>> {
-        if self.detaching.is_none() {
+        if self.evicted.is_none() {
             if let Err(failure) = self.remove_pods(node, drain_config, turn)? {
                 return Some(Err(failure));
             }
-            self.detaching = Some(node);
+            self.evicted = Some(node);
         }
-        let is_done = turn.now() >= self.detach_deadline || !has_unused_volume(node, turn.seen);
-        is_done.then_some(Ok(()))
+        let Some(obstacle) = self.obstacle(node, turn.seen) else { return Some(Ok(())) };
+        if turn.now() < self.deadline {
+            return None;
+        }
+        if self.end == DrainEnd::Empty && drain_config.on_deadline == OnDeadline::Fail {
+            return Some(Err(DrainFailure { message: obstacle, retry_is_futile: true }));
+        }
+        Some(Ok(()))
+    }
+
+    /// What the tool still waits for after the evictions.
+    fn obstacle(&self, node: NodeId, seen: &ReportedState<'_>) -> Option<String> {
+        let label = &seen.instance(node).label;
+        match self.end {
+            DrainEnd::Evicted => None,
+            DrainEnd::Detached => {
+                has_unused_volume(node, seen).then(|| format!("a volume is still attached to the drained node {label}"))
+            }
+            DrainEnd::Empty => {
+                let pod = seen.store().pod_label(occupant(node, seen)?, seen.spec);
+                Some(format!("the drained node {label} is not empty: pod {pod} tolerates its cordon"))
+            }
+        }
     }
 
     fn remove_pods(
@@ -116,15 +133,23 @@ impl RunningNodeDrain {
     }
 
     pub(super) fn register_wakeups(&self, turn: &mut ActorTurn<'_, '_>) {
-        if let Some(node) = self.detaching {
-            let label = &turn.seen.instance(node).label;
-            turn.blocked(WaitReason::Gate(format!("a volume is still attached to the drained node {label}")));
-            turn.poll(Poll { phase: Time::ZERO, period: DETACH_POLL_INTERVAL }, WatchedState::Anything);
-            turn.until(self.detach_deadline);
+        if let Some(node) = self.evicted {
+            if let Some(obstacle) = self.obstacle(node, turn.seen) {
+                turn.blocked(WaitReason::Gate(obstacle));
+            }
+            turn.poll(Poll { phase: Time::ZERO, period: DRAINED_POLL_INTERVAL }, WatchedState::Anything);
+            turn.until(self.deadline);
         } else if self.uncordon_after_failure.is_none() {
             self.drain.arm(turn);
         }
     }
+}
+
+/// A pod that keeps a drained node from becoming empty.
+fn occupant(node: NodeId, seen: &ReportedState<'_>) -> Option<PodId> {
+    let store = seen.store();
+    let stays = |pod: &PodId| store.layout().workload_layout(store.pods().app(*pod)).keeps_node_occupied;
+    seen.pods_on(node).iter().copied().find(|pod| !seen.is_of_daemon_set(*pod) && stays(pod))
 }
 
 /// Whether a volume is attached to the node although none of its pods uses it.

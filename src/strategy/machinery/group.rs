@@ -230,9 +230,7 @@ impl NodeGroupUpgrade {
         let context = NodeGroupUpgradeContext {
             group: self.group,
             stage,
-            honored_annotations: self.options.honored_annotations,
-            awaits_balancers: self.options.awaits_balancers,
-            runs_kubeadm: self.options.runs_kubeadm,
+            options: &self.options,
             group_drain_timeout_start: self.start_time.filter(|_| self.options.timeout_spans_node_group),
             on_error,
             claimed_slots: &mut self.claimed_slots,

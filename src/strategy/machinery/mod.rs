@@ -39,6 +39,7 @@ pub mod toml;
 pub use arrival::UpgradeGroup;
 pub use condition::Condition;
 pub(super) use node_upgrade::restart_node_processes;
+pub(super) use options::DrainEnd;
 pub use plan::*;
 pub use run::PlanExecutor;
 pub use settings::*;

@@ -1,19 +1,21 @@
 //! The upgrade of a single node: runs the upgrade plan's per-node steps in order.
 
 mod etcd_leader;
+mod pace;
 mod wakeups;
 
 use self::etcd_leader::pick_next_etcd_leader;
+use self::pace::StepTimes;
 use super::arrival::{BootProgress, InstanceRef, NodeSlot, UpgradeGroup};
 use super::condition::{HealthCheckScope, free_ordinal, launched_instance_count};
 use super::draining::RunningNodeDrain;
 use super::health_check::RunningHealthCheck;
 use super::kubeadm::KubeadmUpgrade;
+use super::options::ToolOptions;
 use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
 use super::static_pods::StaticPodUpgrade;
 use crate::base::{Collect, Name, Span, Time};
-use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::Poll;
@@ -41,9 +43,7 @@ impl NodeUpgradeFailure {
 pub(super) struct NodeGroupUpgradeContext<'a> {
     pub(super) group: UpgradeGroup,
     pub(super) stage: &'a Stage,
-    pub(super) honored_annotations: DoNotDisruptAnnotationPolicy,
-    pub(super) awaits_balancers: bool,
-    pub(super) runs_kubeadm: bool,
+    pub(super) options: &'a ToolOptions,
     /// When the group's first node upgrade started. Set only if one timeout covers all drains of the group.
     pub(super) group_drain_timeout_start: Option<Time>,
     pub(super) on_error: &'a OnError,
@@ -74,6 +74,7 @@ pub(super) struct NodeUpgrade {
     /// did.
     is_instance_deleted: bool,
     start_time: Time,
+    step_times: StepTimes,
     current_step: usize,
     step_state: NodeStepState,
     phase: Option<StepPhase>,
@@ -118,6 +119,7 @@ impl NodeUpgrade {
             holds_quorum_guard: false,
             is_instance_deleted: false,
             start_time: started_at,
+            step_times: StepTimes::new(started_at),
             current_step: step_index,
             step_state: NodeStepState::Begin,
             phase: None,
@@ -171,14 +173,18 @@ impl NodeUpgrade {
             if ctx.lockstep_step_index.is_some_and(|at| self.current_step > at) {
                 return;
             }
-            let Some(step) = steps.get(self.current_step) else { return self.finish(Ok(()), turn) };
+            let Some(step) = steps.get(self.current_step) else { return self.finish_at_pace(steps, turn) };
             if self.was_deleted_externally(turn) {
                 self.on_external_deletion(ctx, turn);
                 continue;
             }
             match self.advance_current_step(step, ctx, turn) {
                 None => return,
-                Some(Ok(())) => (self.current_step, self.step_state) = (self.current_step + 1, NodeStepState::Begin),
+                Some(Ok(())) => {
+                    self.step_times.record(step, turn.now());
+                    self.current_step += 1;
+                    self.step_state = NodeStepState::Begin;
+                }
                 Some(Err(failure)) => self.handle_step_failure(failure, ctx, turn),
             }
         }
@@ -282,7 +288,7 @@ impl NodeUpgrade {
                 Some(self.send_phase_command(StepPhase::Detaching, Command::ExcludeFromBalancers(current), turn))
             }
             Step::Include => Some(NodeStepState::AwaitingResponse(turn.give(Command::IncludeInBalancers(current)))),
-            Step::Deregister => self.deregister(current, ctx.awaits_balancers, turn),
+            Step::Deregister => self.deregister(current, ctx.options.awaits_balancers, turn),
             Step::MoveLeader => {
                 let from = turn.seen.instance(current).master?;
                 turn.give(Command::MoveLeader { from, to: pick_next_etcd_leader(from, turn) });
@@ -296,7 +302,7 @@ impl NodeUpgrade {
                 turn.seen.node(current)?;
                 self.enter_phase(Some(StepPhase::Draining), turn);
                 let config = self.cap_drain_timeout(*config, ctx, now);
-                Some(NodeStepState::Drain(RunningNodeDrain::begin(current, config, ctx.honored_annotations, now)))
+                Some(NodeStepState::Drain(RunningNodeDrain::begin(current, config, ctx.options, now)))
             }
             Step::Wait(phase, span) => {
                 self.enter_phase(Some(*phase), turn);
@@ -309,7 +315,7 @@ impl NodeUpgrade {
             Step::Swap(config) => {
                 let master = turn.seen.instance(current).master?;
                 self.enter_phase(Some(StepPhase::Transition), turn);
-                Some(if ctx.runs_kubeadm && !config.processes.is_empty() {
+                Some(if ctx.options.runs_kubeadm && !config.processes.is_empty() {
                     NodeStepState::Kubeadm(KubeadmUpgrade::begin(config, current, master, turn))
                 } else {
                     NodeStepState::UpgradingStaticPods(StaticPodUpgrade::begin(config, master, turn))
@@ -325,23 +331,6 @@ impl NodeUpgrade {
                 Some(NodeStepState::HealthCheck(RunningHealthCheck::begin(&Gate { deadline, ..gate.clone() }, now)))
             }
         }
-    }
-
-    /// Removes a node's etcd member or, if it is the leader, first asks for the leadership to be moved.
-    fn remove_etcd_member(&mut self, node: NodeId, turn: &mut ActorTurn<'_, '_>) -> Option<NodeStepState> {
-        let master = turn.seen.instance(node).master?;
-        turn.seen.members.standing(master)?;
-        self.enter_phase(Some(StepPhase::Detaching), turn);
-        if turn.seen.members.leader == Some(master) {
-            turn.give(Command::MoveLeader { from: master, to: pick_next_etcd_leader(master, turn) });
-            return Some(NodeStepState::Retrying {
-                failed_at: turn.now(),
-                interval: LEADER_POLL_INTERVAL,
-                awaits_cluster_change: false,
-                reason: String::new(),
-            });
-        }
-        Some(NodeStepState::AwaitingResponse(turn.give(Command::RemoveMember(master))))
     }
 
     /// Caps the drain's timeout at the time left for the node's whole upgrade. If one timeout covers all drains of the
@@ -582,10 +571,6 @@ impl NodeUpgrade {
         }
     }
 }
-
-/// Polling interval while waiting for an etcd leadership transfer. Estimate: the real controller reconciles
-/// immediately.
-const LEADER_POLL_INTERVAL: Span = Span::secs(1);
 
 /// Restarts processes of a node at the installed version. Containers keep running.
 pub(in crate::strategy) fn restart_node_processes(

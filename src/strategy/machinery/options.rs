@@ -3,9 +3,20 @@
 use super::plan::Drain;
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 
+/// What a tool waits for once the pods that it has evicted are gone. The drain's timeout also limits this wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::strategy) enum DrainEnd {
+    Evicted,
+    /// Their volumes are detached.
+    Detached,
+    /// No pod that tolerates the cordon has been scheduled on the node since.
+    Empty,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ToolOptions {
     pub(super) honored_annotations: DoNotDisruptAnnotationPolicy,
+    pub(super) drain_end: DrainEnd,
     /// Whether one timeout covers the drains of all the group's nodes, rather than each.
     pub(super) timeout_spans_node_group: bool,
     /// Whether `Step::Deregister` waits until the load balancers have drained a worker's connections.
@@ -23,6 +34,7 @@ pub(super) struct ToolOptions {
 impl ToolOptions {
     pub(super) const DEFAULT: Self = Self {
         honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
+        drain_end: DrainEnd::Evicted,
         timeout_spans_node_group: false,
         awaits_balancers: false,
         runs_kubeadm: false,

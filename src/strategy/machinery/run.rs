@@ -117,6 +117,11 @@ impl PlanExecutor {
         self
     }
 
+    pub(in crate::strategy) fn with_drain_end(mut self, end: super::DrainEnd) -> Self {
+        Arc::make_mut(&mut self.config).options.drain_end = end;
+        self
+    }
+
     /// Makes the drain timeout apply to all nodes of a node group together, rather than to each node.
     pub(in crate::strategy) fn with_group_drain_timeout(mut self) -> Self {
         Arc::make_mut(&mut self.config).options.timeout_spans_node_group = true;

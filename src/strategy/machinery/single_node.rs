@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::arrival::UpgradeGroup;
 use super::node_upgrade::{NodeGroupUpgradeContext, NodeUpgrade};
+use super::options::ToolOptions;
 use super::plan::{Groups, Stage, Step};
 use crate::base::Time;
-use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::NodeId;
 
@@ -32,9 +32,7 @@ impl SingleNodeStepRunner {
         let mut context = NodeGroupUpgradeContext {
             group: pool.map_or(UpgradeGroup::Masters, UpgradeGroup::Workers),
             stage,
-            honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
-            awaits_balancers: false,
-            runs_kubeadm: true,
+            options: &ToolOptions { runs_kubeadm: true, ..ToolOptions::DEFAULT },
             group_drain_timeout_start: None,
             on_error: &stage.on_error,
             claimed_slots: &mut Vec::new(),

@@ -162,7 +162,8 @@ fn quorum_guard_allows_one_control_plane_node_down_despite_max_unavailable() {
         (harness.times_logged("order reboot master"), harness.times_logged("order reboot workers"));
     assert!(masters.windows(2).all(|pair| pair[1] >= pair[0] + Span::secs(70)), "{masters:?}");
     assert_eq!((masters.len(), workers.len()), (3, 3));
-    assert!(workers.iter().all(|at| *at == workers[0]), "workers are upgraded at the same time: {workers:?}");
+    let cordons = harness.times_logged("order cordon workers");
+    assert_eq!(cordons, [cordons[0]; 3], "workers are upgraded at the same time");
 }
 
 #[test]

@@ -85,7 +85,8 @@ static AKS_ROLLING_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          unless `parallel_pools` is set.\n\nEach pool first gets `max_surge` buffer nodes at the new version. If the cloud lacks capacity \
          for all of them, the upgrade fails immediately; for nodes of Kubernetes 1.35 and later it fails only if not \
          even one can be added. AKS then takes the same number of old nodes at a time: it cordons and drains them, \
-         waits for the soak time, reimages them under the same names and uncordons them. Reimaged nodes receive the \
+         waits for their disks to detach and for the soak time, reimages them under the same names and uncordons them. \
+         Reimaged nodes receive the \
          pods of the next nodes, so a pod may be evicted twice. Finally the buffer nodes are cordoned, drained and \
          deleted.\n\nIf a drain times out, `undrainable_node_behavior` applies: Schedule stops the upgrade; Cordon \
          leaves the node cordoned, keeps a buffer node in its place and continues. Nodes that the cluster autoscaler \
@@ -143,10 +144,10 @@ settings! { pub(crate) const fn rolling_settings() = [
     MAX_SURGE: IntOrPercent = setting(
         "max_surge",
         SettingKind::IntOrPercent,
-        "1",
+        "\"10%\"",
         "Number of buffer nodes added to a node pool, and of nodes drained at a time (--max-surge). Use 0 only \
-         together with `max_unavailable`. Newer AKS API versions show \"10%\".",
-        AKS_ROLLING_UPGRADE_CITATION,
+         together with `max_unavailable`. Percentages round up.",
+        "AKS release notes of 2025-03-16: 10% for new and existing clusters from Kubernetes 1.32",
     ),
     MAX_UNAVAILABLE: IntOrPercent = setting(
         "max_unavailable",
@@ -260,7 +261,12 @@ settings! { static AKS_BLUE_GREEN_SETTINGS = [
 ]}
 
 fn rolling_executor(values: &SettingValues) -> PlanExecutor {
-    PlanExecutor::new(aks_rolling_upgrade_plan(values, values.get(PARALLEL_POOLS)))
+    executor(aks_rolling_upgrade_plan(values, values.get(PARALLEL_POOLS)))
+}
+
+/// AKS waits for a node's disks to detach before it reimages the node. Source: AKS release notes of 2024-05-13.
+pub(super) fn executor(rolling_plan: Plan) -> PlanExecutor {
+    PlanExecutor::new(rolling_plan).with_drain_end(DrainEnd::Detached)
 }
 
 /// Builds the plan for an AKS rolling upgrade. Its last stage upgrades the node pools.

@@ -1,6 +1,6 @@
 //! Azure Kubernetes Service upgrades triggered by an auto-upgrade channel during planned maintenance.
 
-use super::aks::{ROLLING, aks_rolling_upgrade_plan, check_rolling, rolling_settings};
+use super::aks::{ROLLING, aks_rolling_upgrade_plan, check_rolling, executor, rolling_settings};
 use crate::base::{Collect, Span};
 use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings};
 use crate::strategy::actor::Window;
@@ -12,7 +12,7 @@ use crate::strategy::machinery::*;
 /// The `aks-auto-upgrade` strategy.
 pub static AKS_AUTO_UPGRADE: StrategyEntry = StrategyEntry {
     entry: &AKS_AUTO_UPGRADE_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(aks_auto_upgrade_plan(values))),
+    build: |values| Box::new(executor(aks_auto_upgrade_plan(values))),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
@@ -21,7 +21,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     strategy: &AKS_AUTO_UPGRADE,
     related: None,
     check: |values, _| [check_rolling(values), vec![check_window(values, WINDOW_LASTS)]].concat(),
-    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_auto_upgrade_plan(values)))),
+    pool_tool: Some(PoolTool::Plan(|values| executor(aks_auto_upgrade_plan(values)))),
     // All but the last, `parallel_pools`.
     pool_keys: ROLLING.pool_keys.split_at(ROLLING.pool_keys.len() - 1).0,
     mixes: false,

@@ -15,7 +15,7 @@ use crate::world::messages::StepPhase;
 /// The `eks-managed` strategy: managed node groups with `updateStrategy: DEFAULT`.
 pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
     entry: &EKS_MANAGED_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(eks_managed_upgrade_plan(values, true))),
+    build: |values| Box::new(executor(values, true)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
@@ -23,6 +23,7 @@ pub static EKS_MANAGED: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Eks,
     related: Some(&EKS_MANAGED_MINIMAL),
+    awaits_empty_node: true,
     roles: &[(Role::Workers, MAX_UNAVAILABLE.key)],
     check: |values, nodes| vec![check_unavailable(values, nodes)],
     pool_keys: &[
@@ -35,7 +36,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         NODE_TIMEOUT.key,
         PARALLEL_POOLS.key,
     ],
-    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(eks_managed_upgrade_plan(values, true)))),
+    pool_tool: Some(PoolTool::Plan(|values| executor(values, true))),
     rollback: Some(&rollback::EKS),
     ..Descriptor::new(&EKS_MANAGED)
 };
@@ -43,7 +44,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
 /// The `eks-managed-minimal` strategy: managed node groups with `updateStrategy: MINIMAL`.
 pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
     entry: &MINIMAL_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(eks_managed_upgrade_plan(values, false))),
+    build: |values| Box::new(executor(values, false)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
@@ -51,7 +52,7 @@ pub static EKS_MANAGED_MINIMAL: StrategyEntry = StrategyEntry {
 pub(crate) static MINIMAL: Descriptor = Descriptor {
     strategy: &EKS_MANAGED_MINIMAL,
     related: None,
-    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(eks_managed_upgrade_plan(values, false)))),
+    pool_tool: Some(PoolTool::Plan(|values| executor(values, false))),
     ..DESCRIPTOR
 };
 
@@ -72,7 +73,8 @@ static EKS_MANAGED_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               number of zones, or by `max_unavailable` if that is larger. Every new node must become Ready, with at \
               least one in each zone. \
               All old nodes are then cordoned. EKS drains `max_unavailable` randomly chosen nodes at a time. If pods \
-              remain after `eviction_limit`, the update fails, or they are deleted if `force` is set. EKS labels the \
+              remain after `eviction_limit`, the update fails, or they are deleted if `force` is set. That \
+              includes a pod that tolerates the cordon and was scheduled on the node during its drain. EKS labels the \
               drained node for exclusion from load balancers, waits a minute for them to deregister it, then \
               terminates it, and the group launches another. The guide mentions no wait for that node, so rollproof \
               drains the next one at once.\n\n\
@@ -184,6 +186,11 @@ settings! { pub(in crate::strategy) static EKS_MANAGED_SETTINGS = [
     ),
     PARALLEL_POOLS: bool = parts::PARALLEL_POOLS_SETTING,
 ]}
+
+/// EKS expects a drained node to be empty. Source: EKS user guide, "Understand each phase of node updates".
+fn executor(values: &SettingValues, adds_surge_nodes: bool) -> PlanExecutor {
+    PlanExecutor::new(eks_managed_upgrade_plan(values, adds_surge_nodes)).with_drain_end(DrainEnd::Empty)
+}
 
 fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> Plan {
     let most = Amount::up(values.get(MAX_UNAVAILABLE));

@@ -165,6 +165,7 @@ pub(in crate::strategy) struct KarpenterDriftSettings {
 impl KarpenterDriftSettings {
     pub(in crate::strategy) fn executor(&self, plan: Plan) -> PlanExecutor {
         let executor = PlanExecutor::new(plan).honoring_annotations(self.honored_annotations());
+        let executor = executor.with_drain_end(DrainEnd::Detached);
         if self.is_static { executor } else { executor.using_spare_room() }
     }
 

@@ -77,4 +77,5 @@ fn karpenter_expiration_tool(values: &SettingValues) -> PlanExecutor {
     let pools = pools.at_once(Amount::up(values.get(OF_ONE_AGE)));
     PlanExecutor::new(Plan::of(values.get(START_DELAY), vec![managed_control_plane(), pools]))
         .honoring_annotations(DoNotDisruptAnnotationPolicy::KarpenterExpiration)
+        .with_drain_end(DrainEnd::Detached)
 }

@@ -21,6 +21,7 @@ pub static KURED: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Any,
     replaces_nodes: false,
+    reboots_nodes: true,
     roles: &[
         (Role::Workers, CONCURRENCY.key),
         (Role::ControlPlane, CONCURRENCY.key),

@@ -34,6 +34,7 @@ pub static TALOS_OS: StrategyEntry = StrategyEntry {
 
 pub(crate) static OS: Descriptor = Descriptor {
     replaces_nodes: false,
+    reboots_nodes: true,
     roles: &[
         (Role::Workers, NODES_AT_ONCE.key),
         (Role::ControlPlane, NODES_AT_ONCE.key),

@@ -149,6 +149,10 @@ pub struct Behaviour {
     pub logarithmic_scale_down: bool,
 }
 
+/// The first minor version that enables `nodeTaintsPolicy` by default. Source: kubernetes.io, Pod Topology Spread
+/// Constraints.
+pub(crate) const NODE_TAINTS_POLICY_MINOR: u16 = 26;
+
 impl Behaviour {
     /// Returns the behaviour of a Kubernetes version.
     ///

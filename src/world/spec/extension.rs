@@ -3,10 +3,10 @@
 
 use super::{
     ClusterLayout, Container, ControllerLimits, Lameduck, NetworkSpec, OperatorManagedAppsSpec, PlaneExtension,
-    PodSpec, Process, Spec,
+    PodSpec, PoolPace, Process, Spec,
 };
 use crate::base::{IdVec, Span};
-use crate::world::ids::AppId;
+use crate::world::ids::{AppId, PoolId};
 
 /// From this many nodes on, a run follows only some of the kube-proxies and load balancer targets. An estimate of the
 /// size at which that saves time.
@@ -33,6 +33,11 @@ impl SpecExtension {
     pub(crate) fn app(&self, app: AppId) -> &AppExtension {
         static PLAIN: AppExtension = AppExtension::PLAIN;
         self.apps.get(app).unwrap_or(&PLAIN)
+    }
+
+    /// What the scenario states about a node pool's pace. `None` is the control plane, for which it states nothing.
+    pub(crate) fn pace(&self, pool: Option<PoolId>) -> PoolPace {
+        pool.and_then(|pool| self.layout.paces.get(pool)).copied().unwrap_or_default()
     }
 
     /// An upper bound on the time that containers other than the application add to any pod's start.
@@ -63,6 +68,8 @@ pub(crate) struct AppExtension {
     pub(crate) publishes_unready: bool,
     /// Whether the Service has `internalTrafficPolicy: Local`.
     pub(crate) is_node_local: bool,
+    /// Whether the pods' volumes can be attached in any zone.
+    pub(crate) has_regional_volume: bool,
 }
 
 impl AppExtension {
@@ -74,6 +81,7 @@ impl AppExtension {
         containers: Vec::new(),
         publishes_unready: false,
         is_node_local: false,
+        has_regional_volume: false,
     };
 
     /// How long the process keeps serving after SIGTERM before it begins to shut down.

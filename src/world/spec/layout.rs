@@ -36,6 +36,10 @@ pub(crate) struct ClusterLayout {
     /// Whether each workload's replicas start on as few nodes as its required constraints allow.
     pub(crate) packed: bool,
     pub(crate) node_order: NodeOrder,
+    /// Empty by default, so read it through [`SpecExtension::pace`](super::SpecExtension::pace).
+    pub(crate) paces: crate::base::IdVec<PoolId, super::PoolPace>,
+    /// Whether one of the cluster's tools fails a drain if a pod that tolerates the cordon returns to the node.
+    pub(crate) awaits_empty_nodes: bool,
     /// The hidden pool whose machines run the members of external etcd, one each. `None` if etcd is stacked.
     pub(crate) etcd_pool: Option<PoolId>,
 }
@@ -143,6 +147,8 @@ pub(crate) struct WorkloadSchedulingProfile {
     pub(crate) eligibility_class: usize,
     /// The pods tolerate `node.kubernetes.io/unschedulable`, so they can be scheduled on a cordoned node.
     pub(crate) tolerates_cordon: bool,
+    /// A tool that waits for an empty node also waits for such a pod. False if the user moves the pods by hand.
+    pub(crate) keeps_node_occupied: bool,
     /// The pods tolerate `node.kubernetes.io/not-ready:NoSchedule`.
     pub(crate) tolerates_not_ready: bool,
     /// The pods tolerate `node.kubernetes.io/unreachable:NoExecute` indefinitely.
@@ -157,6 +163,7 @@ pub(crate) struct WorkloadSchedulingProfile {
     /// For a Job, the number of pod failures that it survives. `None` means no limit.
     pub(crate) backoff_limit: Option<u32>,
     pub(crate) rules: PodSchedulingRules,
+    pub(crate) preferences: Vec<super::SpreadPreference>,
     /// Whether binding a pod of this workload can make a Pending pod schedulable, through affinity or topology spread.
     pub(crate) may_unblock_pending_pods: bool,
     /// The pods that exist at the start: by ordinal for a StatefulSet, otherwise the unhealthy ones first.
@@ -215,6 +222,7 @@ const REGIONAL_ZONES: usize = 3;
 static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingProfile {
     eligibility_class: 0,
     tolerates_cordon: false,
+    keeps_node_occupied: false,
     tolerates_not_ready: false,
     tolerates_unreachable: false,
     tolerates_karpenter: false,
@@ -223,6 +231,7 @@ static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingPro
     safe_to_evict: None,
     backoff_limit: None,
     rules: PodSchedulingRules::NONE,
+    preferences: Vec::new(),
     may_unblock_pending_pods: false,
     pods: Vec::new(),
 };
@@ -230,6 +239,12 @@ static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingPro
 impl ClusterLayout {
     pub(crate) fn workload_layout(&self, app: AppId) -> &WorkloadSchedulingProfile {
         self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED_WORKLOAD)
+    }
+
+    /// Whether a pod that tolerates the cordon is scheduled on the node that its predecessor was evicted from, if it
+    /// fits. The scheduler may or may not choose that node, and the worse case is simulated where it fails the upgrade.
+    pub(crate) fn returns_to_drained_node(&self, app: AppId) -> bool {
+        self.awaits_empty_nodes && self.workload_layout(app).keeps_node_occupied
     }
 
     /// Whether the input leaves open how many of a workload's pods share a node at the start, or whether they are in

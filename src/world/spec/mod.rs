@@ -9,6 +9,7 @@ mod layout;
 mod network;
 pub(crate) mod operator_keys;
 mod operators;
+mod pace;
 mod plane;
 mod pod_rules;
 mod probe;
@@ -28,6 +29,7 @@ pub(crate) use operator_keys::{
     EVICTION_WEBHOOK_SCHEMA, MAX_STORAGE_COUNT, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA,
 };
 pub(crate) use operators::*;
+pub(crate) use pace::*;
 pub(crate) use plane::*;
 pub(crate) use pod_rules::*;
 pub use probe::*;

@@ -44,6 +44,14 @@ pub(crate) struct SpreadConstraint {
     pub(crate) honors_affinity: bool,
 }
 
+/// A preferred anti-affinity term or `ScheduleAnyway` constraint that keeps a workload's own pods apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SpreadPreference {
+    pub(crate) key: TopologyKey,
+    /// `None` for anti-affinity.
+    pub(crate) max_skew: Option<u32>,
+}
+
 /// One workload's host port, topology spread, affinity and anti-affinity rules.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PodSchedulingRules {
@@ -95,6 +103,28 @@ impl ClusterLayout {
         rules
     }
 
+    /// A workload's scheduling rules with its preferences required, which is how Karpenter first tries to place a pod.
+    /// It can always add a host, so the emptiest one has no pod. Source: karpenter
+    /// `pkg/controllers/provisioning/scheduling/topology.go`.
+    pub(crate) fn preferred_rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodSchedulingRules> {
+        let mut rules = self.pod_rules(spec, app);
+        for &SpreadPreference { key, max_skew } in &self.workload_layout(app).preferences {
+            let apps = vec![app];
+            match max_skew {
+                None => rules.to_mut().anti_affinity.push(AffinityTerm { apps, key }),
+                Some(max_skew) => rules.to_mut().spreads.push(SpreadConstraint {
+                    apps,
+                    key,
+                    max_skew,
+                    min_domains: if key == TopologyKey::Host { u32::MAX } else { 1 },
+                    honors_taints: false,
+                    honors_affinity: true,
+                }),
+            }
+        }
+        rules
+    }
+
     /// A node's topology domain for `key`, or `None` if the node lacks the label or `key` is the host name.
     pub(crate) fn topology_domain(&self, key: TopologyKey, location: NodeLocation) -> Option<usize> {
         let domain = match key {
@@ -115,12 +145,20 @@ pub(crate) struct WorkloadPodsOnNode {
     pub(crate) non_terminating: u32,
 }
 
+/// The `NoSchedule` taints that follow from a node's state.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StateTaints {
+    pub(crate) cordoned: bool,
+    pub(crate) not_ready: bool,
+}
+
 /// A view of the nodes and the pods on them.
 pub(crate) trait ClusterView {
     /// The type that identifies a node in this view of the cluster.
     type Host: Copy;
     fn hosts(&self) -> impl Iterator<Item = Self::Host>;
     fn node_location(&self, host: Self::Host) -> NodeLocation;
+    fn state_taints(&self, host: Self::Host) -> StateTaints;
     fn pod_count(&self, app: AppId, host: Self::Host) -> WorkloadPodsOnNode;
 }
 
@@ -209,6 +247,12 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         counts
     }
 
+    fn tolerates_state(&self, app: AppId, host: C::Host) -> bool {
+        let taints = self.cluster_view.state_taints(host);
+        let pods = self.layout.workload_layout(app);
+        (!taints.cordoned || pods.tolerates_cordon) && (!taints.not_ready || pods.tolerates_not_ready)
+    }
+
     fn matching_pods_in_domain(&self, check: &PodsPerTopologyDomainRule<'_>, host: C::Host) -> Option<u32> {
         if check.key == TopologyKey::Host {
             return Some(self.matching_pods_on_node(check, host));
@@ -232,7 +276,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         conflict: SchedulingConflict,
         apps: &'r [AppId],
         key: TopologyKey,
-        is_eligible: impl Fn(NodeLocation) -> bool,
+        is_eligible: impl Fn(C::Host) -> bool,
     ) -> PodsPerTopologyDomainRule<'r> {
         let mut check = PodsPerTopologyDomainRule { conflict, apps, key, counts: Vec::new(), allowed: 0..=0 };
         if key == TopologyKey::Host {
@@ -240,7 +284,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         }
         for host in self.cluster_view.hosts() {
             let site = self.cluster_view.node_location(host);
-            if let Some(domain) = self.layout.topology_domain(key, site).filter(|_| is_eligible(site)) {
+            if let Some(domain) = self.layout.topology_domain(key, site).filter(|_| is_eligible(host)) {
                 let pods = self.matching_pods_on_node(&check, host);
                 check.counts.resize(check.counts.len().max(domain + 1), None);
                 *check.counts[domain].get_or_insert(0) += pods;
@@ -249,9 +293,9 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         check
     }
 
-    /// Builds the per-domain pod limit for a topology spread constraint. Cordoned nodes count as domains. So do tainted
-    /// ones, such as control-plane nodes, unless the constraint honors taints. Source: `podtopologyspread/common.go`,
-    /// `matchNodeInclusionPolicies` and `nodeLabelsMatchSpreadConstraints`.
+    /// Builds the per-domain pod limit for a topology spread constraint. Tainted nodes, such as cordoned
+    /// and control-plane nodes, count as domains unless the constraint honors taints. Source:
+    /// `podtopologyspread/common.go`, `matchNodeInclusionPolicies` and `nodeLabelsMatchSpreadConstraints`.
     fn build_topology_spread_rule(
         &self,
         spec: &Spec,
@@ -260,19 +304,20 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         all_constraints: &[SpreadConstraint],
     ) -> PodsPerTopologyDomainRule<'r> {
         let layout = self.layout;
-        let is_eligible = |site: NodeLocation| {
+        let is_eligible = |host: C::Host| {
+            let site = self.cluster_view.node_location(host);
             let access = layout.node_eligibility(spec, app, site);
             let has_label = |other: &SpreadConstraint| {
                 other.key == TopologyKey::Host || layout.topology_domain(other.key, site).is_some()
             };
             (access.selected || !constraint.honors_affinity && layout.is_visible_to_scheduler(spec, site.pool))
-                && (access.tolerated || !constraint.honors_taints)
+                && (!constraint.honors_taints || access.tolerated && self.tolerates_state(app, host))
                 && all_constraints.iter().all(has_label)
         };
         let (apps, key) = (&constraint.apps, constraint.key);
         let check = self.exclusion_rule(SchedulingConflict::Spread, apps, key, is_eligible);
         let least = if constraint.key == TopologyKey::Host {
-            let hosts = self.cluster_view.hosts().filter(|host| is_eligible(self.cluster_view.node_location(*host)));
+            let hosts = self.cluster_view.hosts().filter(|host| is_eligible(*host));
             global_minimum(hosts.map(|host| self.matching_pods_on_node(&check, host)), constraint.min_domains)
         } else {
             global_minimum(check.counts.iter().flatten().copied(), constraint.min_domains)

@@ -121,7 +121,7 @@ impl Store {
         self.update_pod(pod, |pod| pod.node = Some(node));
         push_grow_slowly(&mut self.pods_by_node[node], pod);
         self.provision_local_volume(pod, node, now);
-        if let Some(volume) = self.volume_of(pod) {
+        if let Some(volume) = self.volume_of(pod).filter(|_| !self.ext.app(object.app).has_regional_volume) {
             let zone = self.zones[node];
             self.volumes[volume].zone.get_or_insert(zone);
         }

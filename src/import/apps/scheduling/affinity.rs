@@ -1,7 +1,7 @@
 //! Imports required pod affinity and anti-affinity, topology spread constraints and shared host ports.
 //!
 //! Label selectors are resolved to the workloads that they match. Simple spreading over hosts or zones is written as
-//! the scenario key `spread`. Preferred rules are approximated by the scheduler's default spreading.
+//! the scenario key `spread`. Preferred rules among a workload's own pods become `preferred_spread`.
 
 use super::constraints::{self, REQUIRED_AFFINITY_PATH, REQUIRED_ANTI_AFFINITY_PATH, hard_spread_constraints};
 use crate::base::{Collect, VecMap, VecSet};
@@ -17,6 +17,10 @@ use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_tabl
 use crate::import::syntax::tree::{Location, YamlRef};
 
 const PREFERRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.preferredDuringSchedulingIgnoredDuringExecution";
+
+/// The environment variable and value with which Karpenter disregards preferred rules. Source: karpenter pull
+/// request 2122.
+const KARPENTER_IGNORES_PREFERENCES: (&str, &str) = ("PREFERENCE_POLICY", "Ignore");
 
 /// The label that the API server puts on every Namespace.
 const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
@@ -37,6 +41,7 @@ struct AffinityResolver<'r, 'a> {
     labels: WorkloadLabelIndex<'a>,
     namespaces: VecMap<&'a str, Labels<'a>>,
     inventory: &'r NodeInventory,
+    ignores_preferences: bool,
 }
 
 /// Sets `spread`, `pod_affinity`, `pod_anti_affinity`, `topology_spread` and `host_ports` of every workload.
@@ -46,7 +51,9 @@ pub(crate) fn import_pod_affinity_rules<'a>(apps: &mut [App<'a>], objects: &[Obj
     for object in objects.iter().filter(|object| object.kind == Kind::Namespace) {
         namespaces.get_mut(object.name).into_iter().for_each(|labels| labels.extend(object.labels()));
     }
-    let resolver = AffinityResolver { apps, labels: WorkloadLabelIndex::new(apps), namespaces, inventory };
+    let ignores_preferences = apps.iter().any(is_karpenter_without_preferences);
+    let labels = WorkloadLabelIndex::new(apps);
+    let resolver = AffinityResolver { apps, labels, namespaces, inventory, ignores_preferences };
     let tables = (0..apps.len()).map(|index| resolver.affinity_settings_table(index)).collect_vec();
     for (app, table) in apps.iter_mut().zip(tables) {
         app.table.lines.extend(table.lines);
@@ -54,6 +61,12 @@ pub(crate) fn import_pod_affinity_rules<'a>(apps: &mut [App<'a>], objects: &[Obj
         app.table.unsimulated_inputs.extend(table.unsimulated_inputs);
     }
     add_shared_host_ports(apps);
+}
+
+fn is_karpenter_without_preferences(app: &App<'_>) -> bool {
+    let (name, value) = KARPENTER_IGNORES_PREFERENCES;
+    let mut variables = app.containers().flat_map(|container| container.items_at("env"));
+    variables.any(|it| it.text_at("name") == Some(name) && it.text_at("value") == Some(value))
 }
 
 impl<'a> AffinityResolver<'_, 'a> {
@@ -65,8 +78,7 @@ impl<'a> AffinityResolver<'_, 'a> {
         let terms =
             |path: &str| app.pod_spec.items_at(path).map(|at| self.resolve_topology_term(app, at)).collect_vec();
         let (mut affinity, mut anti) = (terms(REQUIRED_AFFINITY_PATH), terms(REQUIRED_ANTI_AFFINITY_PATH));
-        let mut spreads =
-            hard_spread_constraints(app.pod_spec).map(|at| self.resolve_topology_term(app, at)).collect_vec();
+        let mut spreads = hard_spread_constraints(app.pod_spec).map(|at| self.resolve_spread(app, at)).collect_vec();
         if let Some(term) = affinity.iter().find(|term| term.matched_workloads.is_empty()) {
             let message =
                 format!("the required pod affinity of {} matches no pod in the input", app.object.display_name());
@@ -102,7 +114,39 @@ impl<'a> AffinityResolver<'_, 'a> {
         self.add_affinity_terms(&mut table, "pod_affinity", &affinity);
         self.add_affinity_terms(&mut table, "pod_anti_affinity", &anti);
         self.add_affinity_terms(&mut table, "topology_spread", &spreads);
+        self.add_preferences(&mut table, workload_index);
         table
+    }
+
+    /// Sets `preferred_spread` to the preferred rules that keep the workload's own pods on different hosts or zones.
+    fn add_preferences(&self, table: &mut ScenarioTable, workload_index: usize) {
+        let app = &self.apps[workload_index];
+        let anti = app.pod_spec.items_at(PREFERRED_ANTI_AFFINITY_PATH).filter_map(|it| it.field("podAffinityTerm"));
+        let anti = anti.map(|at| self.resolve_topology_term(app, at));
+        let soft = app.pod_spec.items_at("topologySpreadConstraints");
+        let soft = soft.filter(|at| !constraints::is_hard_spread_constraint(*at));
+        let mut terms = anti.chain(soft.map(|at| self.resolve_spread(app, at))).collect_vec();
+        terms.retain(|term| term.matched_workloads.contains(&workload_index) && term.replaced_topology_key.is_none());
+        terms.retain(|term| [HOSTNAME_LABEL, ZONE_LABEL].contains(&term.topology_key));
+        let Some(first) = terms.first().filter(|_| !self.ignores_preferences) else { return };
+        let row = |term: &PodAffinityOrSpreadTerm<'_>| {
+            let across = if term.topology_key == HOSTNAME_LABEL { "hosts" } else { "zones" };
+            let mut keys = vec![("across", across.into())];
+            keys.extend(term.yaml.u64_at("maxSkew").map(|skew| ("max_skew", skew.max(1).into())));
+            toml_table(keys)
+        };
+        table.add_from_input("preferred_spread", toml_array(terms.iter().map(row)), first.yaml.location());
+    }
+
+    /// Unlike an affinity term, a spread constraint with an empty selector counts no pod, unless `matchLabelKeys` adds
+    /// to it. Source: kubernetes `podtopologyspread/common.go`.
+    fn resolve_spread(&self, app: &App<'a>, constraint: YamlRef<'a>) -> PodAffinityOrSpreadTerm<'a> {
+        let mut term = self.resolve_topology_term(app, constraint);
+        let selector = constraint.field("labelSelector").map(Selector::from_label_selector);
+        if selector.is_some_and(|it| it.is_empty()) && constraint.items_at("matchLabelKeys").next().is_none() {
+            term.matched_workloads.clear();
+        }
+        term
     }
 
     /// Reports an affinity term or spread constraint as not simulated if the input has no Node labels, and the real

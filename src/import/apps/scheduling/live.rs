@@ -1,9 +1,11 @@
 //! Imports the pods of a live cluster as the initial state: the node of each pod, and whether it is Ready.
 
+use crate::base::words::counted;
 use crate::base::{Collect, DynSort};
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
+use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, toml_array, toml_table};
 use crate::import::syntax::tree::YamlRef;
 
@@ -61,6 +63,7 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     } else {
         // During a rollout there are more pods than replicas. Keep the healthiest pods.
         pods.dyn_sort_by_key(|pod| pod.state);
+        report_surplus_pods(app, &pods);
     }
     if pods.is_empty() && is_live {
         let count = |path: &str| app.object.yaml.u64_at(path).unwrap_or(0) as usize;
@@ -80,6 +83,25 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
         let at = app.pods.first().map(|pod| pod.yaml).or(app.object.yaml.field("status")).unwrap_or(app.object.yaml);
         app.table.add_from_input("pods", toml_array(pods.iter().map(|pod| pod.to_toml())), at.location());
     }
+}
+
+/// Adds a gap if pods that are not Ready are left out of the simulation, because a tool that validates the cluster
+/// would wait for them, and an evicted pod may be replaced by one like them. `pods` has the healthiest first.
+fn report_surplus_pods(app: &mut App<'_>, pods: &[InitialPod<'_>]) {
+    let declared = app.object.yaml.u64_at("spec.replicas").unwrap_or(0) as usize;
+    let surplus = pods.iter().skip(declared.max(app.replicas.value as usize));
+    let unready = surplus.filter(|pod| pod.state != PodState::Ready).count();
+    if unready == 0 {
+        return;
+    }
+    let message = format!(
+        "{} has an unfinished rollout: beyond its replicas it has {} Pending or not Ready, which can block the upgrade",
+        app.object.display_name(),
+        if unready == 1 { "1 pod that is".to_owned() } else { format!("{} that are", counted(unready as u64, "pod")) }
+    );
+    let fix = "finish or undo the rollout, and dump the cluster again";
+    let gap = UnsimulatedInput::for_unsupported_field("rollout", &app.object, message, fix);
+    app.table.unsimulated_inputs.push(gap);
 }
 
 /// Whether the workload is a Deployment whose `status` shows all its replicas as available.

@@ -10,4 +10,5 @@ pub(crate) mod placement;
 pub(crate) mod pod;
 pub(crate) mod quotas;
 pub(crate) mod requests;
+mod volume_affinity;
 pub(crate) mod volumes;

@@ -1,11 +1,12 @@
 //! Persistent volumes, and the nodes to which they restrict a workload's pods.
 
+use super::volume_affinity::{Reach, is_zone_label, reach_of};
 use crate::base::Collect;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::ValueWithOrigin;
 use crate::import::output::tables::toml_table;
+use crate::import::output::{UnsimulatedInput, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 
 const DEFAULT_CLASS_ANNOTATIONS: [&str; 2] =
@@ -19,6 +20,9 @@ const SHARED_FS_PROVISIONERS: [&str; 8] =
     ["efs.csi", "efs-", "filestore", "azure-file", "azurefile", "file.csi.azure", "nfs", "cephfs"];
 /// In-tree volume sources that are zonal even without a node affinity.
 const ZONAL_DISK_VOLUME_SOURCES: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk"];
+/// The StorageClass parameter, and the end of its value, that make an Azure disk zone-redundant. Source: AKS
+/// documentation, concepts-storage.
+const ZONE_REDUNDANT_SKU: (&str, &str) = ("skuName", "_ZRS");
 
 /// Where a pod that mounts a PersistentVolumeClaim can run, from the least to the most restrictive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +32,8 @@ enum VolumePlacement {
     /// The pod can run on any node, once the volume is detached from the previous node.
     AnywhereAfterDetach,
     SameZone,
+    /// The pod can run on only some nodes of the volume's zone, which a scenario cannot express.
+    SomeNodes,
     SameNode,
 }
 
@@ -44,10 +50,10 @@ pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_
             VolumePlacement::SameNode => toml_table([("binds", "node".into())]),
             VolumePlacement::SameZone => toml_table([]),
             VolumePlacement::AnywhereAfterDetach if all_nodes_in_one_zone(lookup) => toml_table([]),
-            VolumePlacement::AnywhereAfterDetach => {
-                let reason = "the time to detach and attach a volume that is not tied to a zone is not simulated";
-                app.table.add_unsupported_field("PersistentVolume", reason, app.object.yaml.location());
-                "none".into()
+            VolumePlacement::AnywhereAfterDetach => toml_table([("binds", "region".into())]),
+            VolumePlacement::SomeNodes => {
+                add_affinity_gap(app);
+                toml_table([])
             }
             VolumePlacement::Anywhere => "none".into(),
         };
@@ -60,6 +66,17 @@ pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_
         let reason = "data in a hostPath volume stays on the old node when the pod is rescheduled";
         app.table.add_unsupported_field("hostPath", reason, at.location());
     }
+}
+
+fn add_affinity_gap(app: &mut App<'_>) {
+    let message = format!(
+        "{} is simulated as fitting any node of its volume's zone, but the PersistentVolume's node affinity allows \
+         only some",
+        app.object.display_name()
+    );
+    let fix = "check that the nodes which can attach the volume have room for the pod during the upgrade";
+    let gap = UnsimulatedInput::for_unsupported_field("PersistentVolume", &app.object, message, fix);
+    app.table.unsimulated_inputs.push(gap.restricting(&app.name));
 }
 
 fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<ValueWithOrigin<VolumePlacement>> {
@@ -84,7 +101,8 @@ fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> ValueWith
     let is_shared = claim.items_at("spec.accessModes").any(is_many);
     let volume_name = claim.text_at("spec.volumeName");
     if let Some(volume) = volume_name.and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name)) {
-        return ValueWithOrigin::from_input(placement_of_bound_volume(&volume, is_shared), volume.yaml.location());
+        let placement = placement_of_bound_volume(&volume, is_shared, lookup);
+        return ValueWithOrigin::from_input(placement, volume.yaml.location());
     }
     let (name, class) = storage_class_of(claim, lookup);
     let provisioner = class.and_then(|class| class.yaml.field("provisioner"));
@@ -93,6 +111,7 @@ fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> ValueWith
         _ if contains_any_substring(text, &NODE_LOCAL_PROVISIONERS) => VolumePlacement::SameNode,
         _ if is_shared => return ValueWithOrigin::from_input(VolumePlacement::Anywhere, claim.location()),
         _ if contains_any_substring(text, &SHARED_FS_PROVISIONERS) => VolumePlacement::Anywhere,
+        _ if class.is_some_and(|class| is_zone_redundant(&class)) => VolumePlacement::AnywhereAfterDetach,
         _ => VolumePlacement::SameZone,
     };
     match provisioner {
@@ -103,6 +122,13 @@ fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> ValueWith
         ),
         None => ValueWithOrigin::assumed(binding, "based on the name of the StorageClass, which is not in the input"),
     }
+}
+
+fn is_zone_redundant(class: &Object<'_>) -> bool {
+    let (parameter, suffix) = ZONE_REDUNDANT_SKU;
+    let sku = class.yaml.entries_at("parameters").find(|(key, _)| key.eq_ignore_ascii_case(parameter));
+    let is_redundant = sku.and_then(|(_, value)| value.text()).is_some_and(|name| name.ends_with(suffix));
+    is_redundant && class.yaml.items_at("allowedTopologies").next().is_none()
 }
 
 /// Returns a PVC's requested StorageClass name, and the StorageClass object (the default one if none is named).
@@ -121,24 +147,20 @@ pub(crate) fn storage_class_of<'c, 'a>(
 
 /// Classifies a bound PersistentVolume. The scheduler follows its node affinity and zone labels, whatever its access
 /// mode.
-fn placement_of_bound_volume(volume: &Object<'_>, is_shared: bool) -> VolumePlacement {
-    let terms = volume.yaml.items_at("spec.nodeAffinity.required.nodeSelectorTerms");
-    let rules = terms.flat_map(|term| term.items_at("matchExpressions").chain(term.items_at("matchFields")));
-    let keys = rules.filter_map(|rule| rule.text_at("key")).collect_vec();
+fn placement_of_bound_volume(volume: &Object<'_>, is_shared: bool, lookup: &ObjectIndex<'_>) -> VolumePlacement {
     let is_source = |source: &str| volume.yaml.field("spec").is_some_and(|spec| spec.field(source).is_some());
-    let is_attached = ["csi", "rbd", "iscsi", "fc"].into_iter().any(is_source)
+    let is_zonal_source = ZONAL_DISK_VOLUME_SOURCES.into_iter().any(is_source);
+    let is_zonal = is_zonal_source || volume.labels().iter().any(|(key, _)| is_zone_label(key));
+    let is_attached = (is_zonal_source || ["csi", "rbd", "iscsi", "fc"].into_iter().any(is_source))
         && !contains_any_substring(volume.yaml.text_at("spec.csi.driver").unwrap_or_default(), &SHARED_FS_PROVISIONERS);
-    if is_source("local") || keys.iter().any(|key| !is_zone_label(key) && !key.ends_with("region")) {
-        VolumePlacement::SameNode
-    } else if keys.iter().any(|key| is_zone_label(key))
-        || volume.labels().iter().any(|(key, _)| is_zone_label(key))
-        || ZONAL_DISK_VOLUME_SOURCES.into_iter().any(is_source)
-    {
-        VolumePlacement::SameZone
-    } else if is_attached && !is_shared {
-        VolumePlacement::AnywhereAfterDetach
-    } else {
-        VolumePlacement::Anywhere
+    match reach_of(volume, lookup) {
+        _ if is_source("local") => VolumePlacement::SameNode,
+        Reach::OneNode => VolumePlacement::SameNode,
+        Reach::SomeNodes => VolumePlacement::SomeNodes,
+        Reach::SomeZones => VolumePlacement::SameZone,
+        Reach::Unrestricted if is_zonal => VolumePlacement::SameZone,
+        Reach::AllZones | Reach::Unrestricted if is_attached && !is_shared => VolumePlacement::AnywhereAfterDetach,
+        Reach::AllZones | Reach::Unrestricted => VolumePlacement::Anywhere,
     }
 }
 
@@ -148,10 +170,6 @@ fn all_nodes_in_one_zone(lookup: &ObjectIndex<'_>) -> bool {
     let zone =
         |node: Object<'_>| node.labels().iter().find(|(key, _)| is_zone_label(key)).map(|(_, zone)| zone.to_string());
     lookup.all_of_kind("Node").map(zone).collect_set().len() == 1
-}
-
-fn is_zone_label(key: &str) -> bool {
-    key.ends_with("/zone")
 }
 
 fn contains_any_substring(text: &str, parts: &[&str]) -> bool {

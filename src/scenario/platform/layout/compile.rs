@@ -280,9 +280,11 @@ impl<'k> LayoutCompiler<'k> {
             self.problems.report(error.help("remove it, or set `kind = \"Job\"`"));
         }
         let tolerates = |key: &str, effect: &str| Taint::new(key, effect).allows_scheduling(&placement.tolerations);
+        let tolerates_cordon = tolerates("node.kubernetes.io/unschedulable", "NoSchedule");
         WorkloadSchedulingProfile {
             eligibility_class: self.classes.binary_search(&node_constraints(placement)).unwrap_or_default(),
-            tolerates_cordon: tolerates("node.kubernetes.io/unschedulable", "NoSchedule"),
+            tolerates_cordon,
+            keeps_node_occupied: tolerates_cordon,
             tolerates_not_ready: tolerates("node.kubernetes.io/not-ready", "NoSchedule"),
             tolerates_unreachable: tolerates("node.kubernetes.io/unreachable", "NoExecute"),
             tolerates_karpenter: tolerates(KARPENTER_TAINT_KEY, "NoSchedule"),
@@ -291,6 +293,7 @@ impl<'k> LayoutCompiler<'k> {
             safe_to_evict: placement.safe_to_evict,
             backoff_limit: placement.backoff_limit.map(|(limit, _)| limit),
             rules,
+            preferences: placement.preferences.clone(),
             may_unblock_pending_pods: false,
             pods: self.compile_initial_pods(id, placement),
         }

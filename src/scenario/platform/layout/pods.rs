@@ -9,7 +9,7 @@ use crate::config::taint::Toleration;
 use crate::config::{InputLocation, Item, Reader, code};
 use crate::scenario::settings::json_schema::object_schema;
 use crate::scenario::settings::key::{Shape, flag, keys, names, optional, required};
-use crate::world::spec::{DoNotDisrupt, PodHealth};
+use crate::world::spec::{DoNotDisrupt, PodHealth, SpreadPreference, TopologyKey};
 
 /// The values of a pod's `state`. `None` is a pod that is not scheduled.
 const POD_STATES_BY_NAME: [(&str, Option<PodHealth>); 4] = [
@@ -21,6 +21,8 @@ const POD_STATES_BY_NAME: [(&str, Option<PodHealth>); 4] = [
 
 /// The values of `node_taints_policy` and `node_affinity_policy`.
 const NODE_INCLUSION_POLICIES: [(&str, bool); 2] = [("Honor", true), ("Ignore", false)];
+
+const PREFERRED_TOPOLOGIES: [(&str, TopologyKey); 2] = [("hosts", TopologyKey::Host), ("zones", TopologyKey::Zone)];
 
 keys! { pub(in crate::scenario) static PLACEMENT_KEYS = [
     PODS = optional("pods", Shape::List(&Shape::Schema(initial_pod_schema))).about(
@@ -57,6 +59,16 @@ keys! { pub(in crate::scenario) static PLACEMENT_KEYS = [
         .about("Required pod anti-affinity: matching pods cannot share the pod's domain."),
     TOPOLOGY_SPREAD = optional("topology_spread", Shape::List(&Shape::Schema(spread_schema)))
         .about("Topology spread constraints with DoNotSchedule."),
+    PREFERRED_SPREAD = optional("preferred_spread", Shape::Rows(PREFERENCE_KEYS)).about(
+        "Preferred anti-affinity and ScheduleAnyway constraints among the workload's own pods. Karpenter launches a \
+         node to satisfy them. The scheduler approximates them by its default spreading.",
+    ),
+]}
+keys! { static PREFERENCE_KEYS = [
+    ACROSS = required("across", Shape::Choice(|| names(&PREFERRED_TOPOLOGIES)))
+        .about("The topology domains over which the pods prefer to be spread."),
+    PREFERRED_SKEW = optional("max_skew", Shape::AtLeast(1))
+        .about("maxSkew of a ScheduleAnyway constraint. Omit it for anti-affinity, which prefers one pod per domain."),
 ]}
 keys! { static TERM_KEYS = [
     APPS = required("apps", Shape::List(&Shape::Text))
@@ -111,6 +123,7 @@ pub(in crate::scenario) struct ParsedPodPlacement {
     pub(super) affinity: Vec<ParsedTopologyTerm>,
     pub(super) anti_affinity: Vec<ParsedTopologyTerm>,
     pub(super) spreads: Vec<ParsedSpreadConstraint>,
+    pub(super) preferences: Vec<SpreadPreference>,
     pub(super) pods: Vec<ParsedInitialPod>,
     pub(super) pods_location: InputLocation,
     /// The placement keys that the scenario sets for this workload, such as `node_selector` and `pods`, as TOML lines.
@@ -158,6 +171,7 @@ impl ParsedPodPlacement {
             affinity: terms(keys.read_and_record(POD_AFFINITY)),
             anti_affinity: terms(keys.read_and_record(POD_ANTI_AFFINITY)),
             spreads: spreads(keys.read_and_record(TOPOLOGY_SPREAD)),
+            preferences: read_preferences(&keys.read_and_record(PREFERRED_SPREAD)),
             pods: pods.items().iter().filter_map(read_initial_pod).collect_vec(),
             pods_location: pods.place(),
             toml_lines: keys.toml_lines,
@@ -171,6 +185,17 @@ impl ParsedPodPlacement {
 
 fn read_do_not_disrupt(item: &Item<'_>) -> Option<DoNotDisrupt> {
     if item.is_string() { item.span().map(DoNotDisrupt::For) } else { item.bool()?.then_some(DoNotDisrupt::Always) }
+}
+
+fn read_preferences(item: &Item<'_>) -> Vec<SpreadPreference> {
+    let mut preferences = Vec::new();
+    for mut reader in item.tables() {
+        let key = reader.get(ACROSS).choice(&PREFERRED_TOPOLOGIES);
+        let max_skew = reader.get(PREFERRED_SKEW).u32(1..=u32::MAX);
+        reader.finish();
+        preferences.extend(key.map(|key| SpreadPreference { key, max_skew }));
+    }
+    preferences
 }
 
 fn read_topology_term(reader: &mut Reader<'_>) -> ParsedTopologyTerm {

@@ -39,9 +39,11 @@ impl NodeGroupUpgrade {
             }
         }
         for pod in moving {
-            snapshot.try_move_pod(pod, seen);
+            if !snapshot.try_move_preferring(pod, node, seen) {
+                snapshot.try_move_pod(pod, seen);
+            }
         }
-        pods_to_reschedule(node, seen).into_iter().all(|pod| snapshot.try_move_pod(pod, seen))
+        pods_to_reschedule(node, seen).into_iter().all(|pod| snapshot.try_move_preferring(pod, node, seen))
     }
 
     /// Launches one of the forgone replacements if a pod needs it.

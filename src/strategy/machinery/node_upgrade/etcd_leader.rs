@@ -1,9 +1,34 @@
 //! The choice of the next etcd leader before a control-plane node is replaced.
 
+use super::{NodeStepState, NodeUpgrade};
+use crate::base::Span;
 use crate::strategy::machinery::arrival::UpgradeGroup;
 use crate::strategy::turn::ActorTurn;
-use crate::world::ids::MasterId;
-use crate::world::messages::{ControlPlaneProcess, Membership};
+use crate::world::ids::{MasterId, NodeId};
+use crate::world::messages::{Command, ControlPlaneProcess, Membership, StepPhase};
+
+/// Polling interval while waiting for an etcd leadership transfer. Estimate: the real controller reconciles
+/// immediately.
+const LEADER_POLL_INTERVAL: Span = Span::secs(1);
+
+impl NodeUpgrade {
+    /// Removes a node's etcd member or, if it is the leader, first asks for the leadership to be moved.
+    pub(super) fn remove_etcd_member(&mut self, node: NodeId, turn: &mut ActorTurn<'_, '_>) -> Option<NodeStepState> {
+        let master = turn.seen.instance(node).master?;
+        turn.seen.members.standing(master)?;
+        self.enter_phase(Some(StepPhase::Detaching), turn);
+        if turn.seen.members.leader == Some(master) {
+            turn.give(Command::MoveLeader { from: master, to: pick_next_etcd_leader(master, turn) });
+            return Some(NodeStepState::Retrying {
+                failed_at: turn.now(),
+                interval: LEADER_POLL_INTERVAL,
+                awaits_cluster_change: false,
+                reason: String::new(),
+            });
+        }
+        Some(NodeStepState::AwaitingResponse(turn.give(Command::RemoveMember(master))))
+    }
+}
 
 /// Picks the next etcd leader: the newest control-plane node at the target version (the old version during a rollback)
 /// whose member is a healthy voter. Source: cluster-api controlplane/kubeadm, `selectMemberForEtcdLeadership`.

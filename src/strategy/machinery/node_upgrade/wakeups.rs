@@ -13,7 +13,10 @@ impl NodeUpgrade {
         ctx: &NodeGroupUpgradeContext<'_>,
         turn: &mut ActorTurn<'_, '_>,
     ) {
-        let (Some(step), None) = (steps.get(self.current_step), &self.result) else { return };
+        if self.result.is_some() {
+            return;
+        }
+        let step = steps.get(self.current_step);
         match &self.step_state {
             NodeStepState::Begin => {}
             NodeStepState::WaitingAtQuorumGuard => turn.blocked(WaitReason::Gate(
@@ -26,13 +29,13 @@ impl NodeUpgrade {
             }
             NodeStepState::Drain(run) => run.register_wakeups(turn),
             NodeStepState::UpgradingStaticPods(run) => {
-                if let Step::Swap(plan) = step {
+                if let Some(Step::Swap(plan)) = step {
                     run.register_wakeups(plan, turn);
                 }
             }
             NodeStepState::Kubeadm(run) => run.register_wakeups(turn),
             NodeStepState::HealthCheck(run) => {
-                if let Step::Gate(gate) | Step::Surge { until: gate, .. } = step {
+                if let Some(step @ (Step::Gate(gate) | Step::Surge { until: gate, .. })) = step {
                     run.register_wakeups(gate, self.health_check_scope(step, ctx), turn);
                 }
             }

@@ -9,7 +9,7 @@ mod rebalance;
 
 use std::collections::BTreeSet;
 
-use crate::base::{Id, IdVec, Name, Version};
+use crate::base::{Id, IdVec, Name, Time, Version};
 use crate::world::ids::{MasterId, NodeId, PoolId, ZoneId};
 use crate::world::messages::{Ctx, Event, Fact, Instance, Notice, RefusedLaunch};
 use crate::world::purpose::Purpose;
@@ -116,8 +116,8 @@ pub struct Cloud {
     launches: InstanceLaunchState,
     health: InstanceFaultState,
     /// Instances in graceful node shutdown. The flag is `None` if the instance is being terminated. For a reboot, it
-    /// says whether the disk will be wiped.
-    shutting_down: Vec<(NodeId, Option<bool>)>,
+    /// says whether the disk will be wiped. The time is the end of the pool's `stop_delay`.
+    shutting_down: Vec<(NodeId, Option<bool>, Time)>,
     rebalancing: ZoneRebalancingState,
 }
 
@@ -361,7 +361,8 @@ impl Cloud {
     /// Begins graceful node shutdown: the kubelet's inhibitor lock delays the shutdown until its pods have stopped or
     /// `shutdown_grace` expires. Source: `pkg/kubelet/nodeshutdown/nodeshutdown_manager_linux.go`.
     fn begin_graceful_shutdown(&mut self, node: NodeId, reboot_wipes_disk: Option<bool>, ctx: &mut Ctx<'_>) {
-        self.shutting_down.push((node, reboot_wipes_disk));
+        let delay = ctx.store.ext().pace(self.instances[node].pool).stop_delay.unwrap_or_default();
+        self.shutting_down.push((node, reboot_wipes_disk, ctx.now + delay));
         let grace = instance_spec(self.instances[node].pool, ctx).shutdown_grace;
         if grace.is_zero() {
             return self.stops(node, ctx);
@@ -372,8 +373,12 @@ impl Cloud {
 
     /// If the instance is waiting for its pods in a graceful node shutdown, ends the wait and continues to shut down.
     pub fn stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        let Some(place) = self.shutting_down.iter().position(|(other, _)| *other == node) else { return };
-        let (_, again) = self.shutting_down.swap_remove(place);
+        let Some(place) = self.shutting_down.iter().position(|(other, ..)| *other == node) else { return };
+        let (_, again, earliest) = self.shutting_down[place];
+        if ctx.now < earliest {
+            return ctx.at(earliest, Event::Cloud(CloudEvent::PodsLate(node)));
+        }
+        self.shutting_down.swap_remove(place);
         let (spec, boot) = (instance_spec(self.instances[node].pool, ctx), self.boot_counts[node]);
         let ordinal = if again.is_some() { u64::from(boot) } else { 0 };
         let lasts = spec.shutdown.sample(&mut ctx.draw(Purpose::Shutdown, self.names[node], ordinal));
@@ -399,7 +404,7 @@ impl Cloud {
 
     /// Records that an instance lost power, which cancels any boot in progress.
     pub fn power_off(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
-        self.shutting_down.retain(|(other, again)| *other != node || again.is_none());
+        self.shutting_down.retain(|(other, again, _)| *other != node || again.is_none());
         self.boot_counts[node] += 1;
         self.health.set_instance_up(node, false);
         self.schedule_health_check(node, ctx);

@@ -7,11 +7,11 @@ use super::cached_node::{CachedNode, NodeInfos, failed_node_filter, insufficient
 use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::Id;
-use crate::world::ids::{AppId, NodeId};
+use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::Ctx;
 use crate::world::spec::{
     ClusterLayout, ClusterView, NodeLocation, PodSchedulingRules, SchedulingConflict, SchedulingRuleFilter, Spec,
-    WorkloadPodsOnNode,
+    StateTaints, WorkloadPodsOnNode,
 };
 
 #[derive(Clone, Copy)]
@@ -28,6 +28,10 @@ impl ClusterView for CacheSnapshot<'_> {
     }
     fn node_location(&self, node: NodeId) -> NodeLocation {
         self.node_infos[node].location
+    }
+    fn state_taints(&self, node: NodeId) -> StateTaints {
+        let cached = &self.cache.nodes[node.index()];
+        StateTaints { cordoned: cached.cordoned, not_ready: cached.tainted }
     }
     #[inline]
     fn pod_count(&self, app: AppId, node: NodeId) -> WorkloadPodsOnNode {
@@ -120,6 +124,24 @@ pub(super) fn feasible_when_empty(
         filters.rejecting_filter_for(*node, &empty).is_none()
     };
     snapshot.hosts().filter(passes_if_empty).collect()
+}
+
+/// A cordoned node that one of the workload's pods has left, and that takes `pod`. See
+/// [`ClusterLayout::returns_to_drained_node`].
+pub(super) fn drained_node_for(pod: PodId, snapshot: CacheSnapshot<'_>, ctx: &Ctx<'_>) -> Option<NodeId> {
+    let pods = ctx.store.pods();
+    let app = pods.app(pod);
+    if !ctx.store.layout().returns_to_drained_node(app) || ctx.spec.apps[app].is_daemon() {
+        return None;
+    }
+    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
+    let filters = PodSchedulingFilters::new(app, VolumeAffinity::for_pod(pod, ctx), &rules, snapshot, ctx);
+    let is_drained = |node: &NodeId| {
+        snapshot.cache.nodes.get(node.index()).is_some_and(|it| it.exists && it.cordoned && !it.tainted)
+    };
+    let own = pods.ids().rev().filter(|other| pods.app(*other) == app).map(|other| pods.now(other));
+    let left = own.filter(|other| !other.is_live()).filter_map(|other| other.node);
+    left.filter(is_drained).find(|node| filters.rejecting_filter(*node).is_none())
 }
 
 /// Checks whether a DaemonSet pod fits on its node. Its node affinity allows only that node, whose cordon and taints it

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::cache::SchedulerCache;
 use super::cached_node::{NodeInfos, failed_node_filter, insufficient_resource};
-use super::filters::{CacheSnapshot, check_daemon_pod_fits, feasible_when_empty};
+use super::filters::{CacheSnapshot, check_daemon_pod_fits, drained_node_for, feasible_when_empty};
 use super::node_picker::NodePicker;
 use super::queue::SchedulingQueue;
 use super::unschedulable::Unschedulable;
@@ -169,6 +169,9 @@ impl Scheduler {
             && feasible_when_empty(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
             && insufficient_resource(&ctx.spec.apps[app], &self.cache.nodes[node.index()], &node_infos[node]).is_none()
         {
+            return Ok(node);
+        }
+        if let Some(node) = drained_node_for(pod, snapshot, ctx) {
             return Ok(node);
         }
         match ctx.store.daemon_node(pod, ctx.spec) {

@@ -1,0 +1,47 @@
+//! A node pool's stated `node_time`, for tools that would otherwise be done with a node sooner.
+
+use super::{NodeStepState, NodeUpgrade};
+use crate::base::{Span, Time};
+use crate::strategy::machinery::plan::{Step, Transition};
+use crate::strategy::turn::ActorTurn;
+use crate::world::messages::StepPhase;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct StepTimes {
+    last_end: Time,
+    /// The duration of the finished steps other than drains.
+    besides_drains: Span,
+}
+
+impl StepTimes {
+    pub(super) const fn new(start: Time) -> StepTimes {
+        StepTimes { last_end: start, besides_drains: Span::ZERO }
+    }
+
+    pub(super) fn record(&mut self, finished: &Step, now: Time) {
+        if !matches!(finished, Step::Drain(_)) {
+            self.besides_drains += now.since(self.last_end);
+        }
+        self.last_end = now;
+    }
+}
+
+impl NodeUpgrade {
+    /// Finishes after the last step, but not before the node has taken its pool's `node_time`.
+    pub(super) fn finish_at_pace(&mut self, steps: &[Step], turn: &mut ActorTurn<'_, '_>) {
+        let pool = turn.seen.instance(self.node).pool;
+        let node_time = turn.seen.store().ext().pace(pool).node_time;
+        let node_time = node_time.filter(|_| !self.forgoes_replacement && steps.iter().any(renews_node));
+        let left = node_time.unwrap_or_default().saturating_sub(self.step_times.besides_drains);
+        let due = self.step_times.last_end + left;
+        if left.is_zero() || turn.now() >= due {
+            return self.finish(Ok(()), turn);
+        }
+        self.enter_phase(Some(StepPhase::Transition), turn);
+        self.step_state = NodeStepState::WaitingUntil(due);
+    }
+}
+
+fn renews_node(step: &Step) -> bool {
+    matches!(step, Step::Transition(how) if *how != Transition::Retire)
+}

@@ -1,0 +1,38 @@
+//! How fast a node pool's nodes are replaced, where the user knows better than the provider's defaults.
+
+use super::MachineSpec;
+use crate::base::Span;
+use crate::engine::Dist;
+
+/// The least and most that `node_time` accepts. An estimate of what is plausible.
+pub(crate) const NODE_TIME_RANGE: (Span, Span) = (Span::secs(10), Span::mins(12 * 60));
+/// The least and most that `stop_delay` accepts. An estimate of what is plausible.
+pub(crate) const STOP_DELAY_RANGE: (Span, Span) = (Span::ZERO, Span::mins(10));
+
+/// What a scenario states about a node pool. `None` leaves a value to rollproof's estimate.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PoolPace {
+    /// The time to replace one empty node.
+    pub(crate) node_time: Option<Span>,
+    /// The time from the request to stop an instance until its processes get SIGTERM.
+    pub(crate) stop_delay: Option<Span>,
+    /// Whether the scenario gives the instances' boot time.
+    pub(crate) states_boot: bool,
+}
+
+impl MachineSpec {
+    /// The mean time from the request to terminate an instance until its replacement is Ready.
+    pub(crate) fn replacement_time(&self) -> Span {
+        [self.shutdown, self.launch, self.boot, self.join].iter().map(Dist::mean).sum()
+    }
+
+    /// Makes a replacement take `time`. The shutdown stays as it is, because it decides what happens to requests.
+    pub(crate) fn set_replacement_time(&mut self, time: Span) {
+        let start = time.saturating_sub(self.shutdown.mean()).max(time / 2);
+        if self.launch.mean() + self.join.mean() > start / 2 {
+            self.launch = Dist::Fixed(start / 4);
+            self.join = Dist::Fixed(start / 4);
+        }
+        self.boot = Dist::Fixed(start.saturating_sub(self.launch.mean() + self.join.mean()));
+    }
+}
