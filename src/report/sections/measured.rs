@@ -51,6 +51,7 @@ fn upgrade(measured: &Measured, is_count_assumed: bool) -> String {
         UpgradeResult::Failed if measured.rollback_s.is_some() => {
             format!("ended after {time}, rolled back in {}", format_duration(measured.rollback_s.unwrap_or_default()))
         }
+        UpgradeResult::Completed if measured.is_estimate => format!("{nodes} upgraded in an estimated {time}"),
         UpgradeResult::Completed => format!("{nodes} upgraded in {time}"),
         UpgradeResult::Failed => format!("failed after {time}, {nodes} upgraded"),
         UpgradeResult::Stalled => format!("stalled after {time}, {nodes} upgraded"),

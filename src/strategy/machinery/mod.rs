@@ -40,6 +40,7 @@ pub mod toml;
 pub use arrival::UpgradeGroup;
 pub use condition::Condition;
 pub(super) use node_upgrade::restart_node_processes;
+pub(super) use options::DrainEnd;
 pub use plan::*;
 pub(crate) use revert::Reverting;
 pub use run::PlanExecutor;
