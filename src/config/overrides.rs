@@ -414,6 +414,15 @@ mod tests {
     }
 
     #[test]
+    fn an_override_with_an_invalid_part_is_rejected_whole() {
+        for argument in ["c=[nan]", "c={ a = [1, inf] }"] {
+            let problems = Diagnostics::new();
+            let change = Override::parse(argument, "--set #1", &mut Sources::new(), &problems);
+            assert!(change.is_none() && problems.has_errors(), "{argument}");
+        }
+    }
+
+    #[test]
     fn value_locations_point_into_the_override_argument() {
         let (mut sources, problems) = (Sources::new(), Diagnostics::new());
         let file = sources.add("plan.toml", TEST_SCENARIO_TOML);

@@ -68,7 +68,20 @@ pub(super) fn parse_value(sources: &Sources, id: SourceId, offset: usize, proble
             .report(Diagnostic::error(code::OVERRIDE, "the argument sets more than one value", value.place).help(help));
         return None;
     }
-    Some(value).filter(|value| value.kind != ValueKind::Invalid)
+    Some(value).filter(is_valid)
+}
+
+fn is_valid(value: &Value) -> bool {
+    match &value.kind {
+        ValueKind::Array(items) => items.iter().all(is_valid),
+        ValueKind::Table(table) => table.entries.iter().all(|(_, value)| is_valid(value)),
+        ValueKind::Invalid => false,
+        ValueKind::String(_)
+        | ValueKind::Integer(_)
+        | ValueKind::Float(_)
+        | ValueKind::Bool(_)
+        | ValueKind::Datetime(_) => true,
+    }
 }
 
 /// Parses one value that the program itself holds as TOML text, such as a setting's default.
