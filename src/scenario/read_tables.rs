@@ -26,7 +26,7 @@ use super::workload::parsed::ParsedWorkload;
 use super::workload::workload_limit::collect_risk_limits;
 use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
-use crate::base::{Collect, Id, IdVec, Ratio, Span, VecMap, VecSet};
+use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
 use crate::config::quantity::{is_label, label_of};
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, Table, Value, code, matches_wildcard};
 use crate::observe::own::LimitSet;
@@ -249,9 +249,7 @@ pub(super) fn read_scenario_tables(
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
     let extensions = apps.iter().map(|app| app.ext.clone()).collect();
-    let new_node_errors = Ratio::ZERO;
-    let mut ext =
-        SpecExtension { layout, plane, controller_limits, operators, network, new_node_errors, apps: extensions };
+    let mut ext = SpecExtension { layout, plane, controller_limits, operators, network, apps: extensions };
     check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, hosting), problems);
     let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);

@@ -120,6 +120,18 @@ fn the_smallest_surge_that_fits_and_the_slowest_pool_are_named() {
 }
 
 #[test]
+fn a_win_that_rests_on_an_estimate_names_it() {
+    // Slow nodes cost a surge one delay for each node, and blue-green only one for each pool.
+    let compare = "compare pools.toml --seeds 6 --set app.store.start_up=1s --strategies gke,gke-blue-green \
+                   --set strategy.node_pool_soak_duration=35m";
+    let report =
+        home().run(compare).assert_says("gke-surge is the best of 2 variants, but gke-blue-green is better if");
+    report.assert_says("node_time");
+    let stated = home().run(&format!("{compare} --set node_pool.*.node_time=3m"));
+    assert!(!stated.text().contains("is better if"), "{}", stated.text());
+}
+
+#[test]
 fn the_times_of_pools_in_turn_add_up_to_the_duration() {
     let upgrade = &home().run("run pools.toml --seed 1 --no-out --set strategy.max_surge=4 -o json").json()["upgrade"];
     let total: f64 = upgrade["pools"].as_array().unwrap().iter().map(|pool| pool["seconds"].as_f64().unwrap()).sum();

@@ -21,7 +21,9 @@ const MIN_NODE_HOURS: f64 = 0.005;
 pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
     let (all, first) = (comparison.rows.len(), comparison.rows.first().map_or("", |row| row.name.as_str()));
     let reason = match comparison.no_winner {
-        None => return format!("{first} is the best of {all} variants"),
+        None => {
+            return format!("{first} is the best of {all} variants{}", upset_clause(comparison).unwrap_or_default());
+        }
         Some(NoWinner::FaultMissed) => "a fault did not fire in the top-ranked variant".to_owned(),
         Some(NoWinner::NotCompleted) if comparison.rows.iter().all(|row| row.upgraded_seeds() == 0) => {
             "no variant completes the upgrade".to_owned()
@@ -38,6 +40,12 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(fit) => format!("{fit} fits with the fewest extra nodes; the first {reason}"),
         None => format!("no winner among {all} variants: {reason}"),
     }
+}
+
+/// Names the first estimate that the win rests on.
+fn upset_clause(comparison: &Comparison) -> Option<String> {
+    let upset = comparison.upsets.first()?;
+    Some(format!(", but {} is better if {} ({})", upset.variant, upset.condition, upset.key))
 }
 
 /// The sentences that explain why the best variant wins, or why there is no winner.

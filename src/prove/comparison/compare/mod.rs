@@ -5,6 +5,7 @@ mod downtime;
 mod risk;
 mod row;
 mod surveys;
+mod upsets;
 
 use serde::Serialize;
 
@@ -14,7 +15,7 @@ use self::row::VariantRuns;
 pub use self::row::{FinalState, MetricSpread, VariantResult, VariantRollback};
 use self::surveys::{Surveyed, VariantSurvey};
 use super::ranking::{self, Difference, NoWinner, Tie};
-use crate::base::{Collect, Version};
+use crate::base::{Collect, VecSet, Version};
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::review::{AssumptionReview, ProgressAndCancellation, Trial};
@@ -60,6 +61,9 @@ pub struct Comparison {
     pub winner: Option<String>,
     /// Why the top-ranked variant is not declared the winner. `None` if it is the winner.
     pub no_winner: Option<NoWinner>,
+    /// The estimates whose other end makes another variant better than the winner.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) upsets: Vec<upsets::Upset>,
     /// With `objective.max_duration`, the name of the variant that passes with the fewest extra nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub smallest_fit: Option<String>,
@@ -206,18 +210,9 @@ pub fn compare_risks(
     let Surveyed { variants, review, surveys } = &Surveyed::new(variants, &runner)?;
     let (seeds, all_runs) = simulate_until_run_agrees(variants, surveys, seeds, &mut runner)?;
     let fired = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
-    let any_upgrades = variants.iter().any(|variant| upgrades_nodes(&variant.plan));
-    let any_rolls_back = variants.iter().any(|variant| variant.plan.strategy.rolls_back());
-    let undescribed = Cell::default();
-    let runs_of = |(index, (variant, runs))| VariantRuns {
-        variant,
-        grid_cell: grid.cells.get(index).unwrap_or(&undescribed),
-        runs: Vec::as_slice(runs),
-        faults_fired_in_any_variant: &fired,
-        skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == TargetVersionUse::Ignored,
-        any_rolls_back,
-    };
-    let inputs = variants.iter().zip(&all_runs).enumerate().map(runs_of).collect_vec();
+    let mut cells = grid.cells.clone();
+    cells.resize_with(variants.len(), Cell::default);
+    let inputs = group_runs(variants, &cells, &all_runs, &fired);
     let stop = runner.stop_flag();
     let mut rows: Vec<VariantResult> =
         runner.map_parallel(&inputs, |runs| runs.summarize(stop)).into_iter().collect::<Result<_, _>>()?;
@@ -231,12 +226,15 @@ pub fn compare_risks(
     let best = rows.first().and_then(|row| inputs.iter().position(|it| it.is_same_variant_as(row)));
     let scenario = best.map_or(base, |index| &variants[index].plan);
     let caveats = best.map(|index| best_caveats(scenario, &rows[0], &surveys[index], review, &runner)).transpose()?;
+    let upsets =
+        if ranking.no_winner.is_none() { upsets::find(&with_variants(&rows, &inputs), &runner)? } else { Vec::new() };
     Ok(Comparison {
         versions: common_versions(scenario, variants),
         caveats: caveats.unwrap_or_default(),
         digest: digest_of_runs(&rows),
         smallest_fit: ranking::smallest_fit(&rows).map(|row| row.name.clone()),
         gate: None,
+        upsets,
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),
         schema: 1,
         scenario: ScenarioId { name: base.name.clone(), hash: base.hash.clone() },
@@ -260,6 +258,34 @@ pub fn compare_risks(
         command: Vec::new(),
         about: base.about.clone(),
     })
+}
+
+/// `fired` are the faults that fired in any variant.
+fn group_runs<'a>(
+    variants: &'a [Variant],
+    cells: &'a [Cell],
+    all_runs: &'a [Vec<RunMetrics>],
+    fired: &'a VecSet<&'a str>,
+) -> Vec<VariantRuns<'a>> {
+    let any_upgrades = variants.iter().any(|variant| upgrades_nodes(&variant.plan));
+    let any_rolls_back = variants.iter().any(|variant| variant.plan.strategy.rolls_back());
+    let mut groups = Vec::new();
+    for ((variant, grid_cell), runs) in variants.iter().zip(cells).zip(all_runs) {
+        groups.push(VariantRuns {
+            variant,
+            grid_cell,
+            runs,
+            faults_fired_in_any_variant: fired,
+            skips_upgrade: any_upgrades && variant.plan.strategy.entry.target == TargetVersionUse::Ignored,
+            any_rolls_back,
+        });
+    }
+    groups
+}
+
+fn with_variants<'a>(rows: &'a [VariantResult], inputs: &[VariantRuns<'a>]) -> Vec<(&'a VariantResult, &'a Variant)> {
+    let variant_of = |row| inputs.iter().find(|input| input.is_same_variant_as(row)).map(|input| input.variant);
+    rows.iter().filter_map(|row| Some((row, variant_of(row)?))).collect_vec()
 }
 
 /// The caveats of the top-ranked variant. They also name the guesses that were replaced for another variant's sake.
