@@ -132,7 +132,9 @@ pub mod results {
     #[cfg(feature = "proptest")]
     pub use crate::api::{FailingCase, PropertyTestError};
     pub use crate::api::{SessionReply, VerificationMethod};
-    pub use crate::prove::advise::{AdvisedChange, Fix, RemainingProblem, SeedResults, SingleFaultResults};
+    pub use crate::prove::advise::{
+        AdvisedChange, Fix, Interval, RangeLimit, RemainingProblem, SeedResults, SettingRange, SingleFaultResults,
+    };
     pub use crate::prove::baseline::{AcceptedResult, Baseline};
     pub use crate::prove::certificate::Certificate;
     pub use crate::prove::compare::{FinalState, MetricSpread, PairedComparison, SettingDifference, VariantResult};

@@ -255,6 +255,12 @@ impl<'a> Item<'a> {
         self.report_malformed(code::UNKNOWN_CHOICE, message, help)
     }
 
+    /// Whether the value is a table with keys, none of which names a distribution.
+    pub(crate) fn is_map(&self) -> bool {
+        let table = self.value.and_then(Value::as_table).filter(|table| !table.entries.is_empty());
+        table.is_some_and(|table| table.names().all(|name| !DISTRIBUTION_TOML_KEYS.contains(&name)))
+    }
+
     /// Reads a distribution of durations: `"40s"`, or a table with one of `fixed = "40s"`, `uniform = ["1s", "2s"]`,
     /// `exponential = { mean = "2s", base = "1s" }` (`base` defaults to `"0s"`) or `lognormal = { median = "30s", p99 =
     /// "60s" }`.

@@ -178,6 +178,17 @@ impl Table {
         self.entries.iter_mut().find(|(key, _)| key.name == name).map(|(_, value)| value)
     }
 
+    /// Calls `visit` with the key path of each value that is not a non-empty table. An array counts as one value.
+    pub(crate) fn visit_leaves<'t>(&'t self, parents: &[&'t Key], visit: &mut impl FnMut(&[&Key], &Value)) {
+        for (key, value) in &self.entries {
+            let keys = [parents, &[key]].concat();
+            match value.as_table().filter(|inner| !inner.entries.is_empty()) {
+                Some(inner) => inner.visit_leaves(&keys, visit),
+                None => visit(&keys, value),
+            }
+        }
+    }
+
     /// Replaces the value of the key `name`, or appends the key.
     pub(crate) fn set(&mut self, name: &str, value: impl Into<Value>) {
         match self.get_mut(name) {

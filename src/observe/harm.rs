@@ -111,11 +111,21 @@ impl WorkloadImpact {
 /// Identifies one way in which requests fail: the sending client group, the pod responsible (if any) and the cause.
 type ClientPodAndFailureCause = (GroupId, Option<PodId>, LossCause);
 
+/// The evictions that a PodDisruptionBudget allowed while it refused that of one pod.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct BudgetProgress {
+    pub(crate) last_eviction: Time,
+    /// Whether one of them was for the drain of another node.
+    pub(crate) is_on_other_node: bool,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WorkloadImpactTracker {
     pub(crate) workloads: BTreeMap<AppId, WorkloadImpact>,
     /// The pods whose eviction was refused and that have not been deleted since, each with the first refusal.
     pub(crate) refused_evictions: BTreeMap<PodId, ObservedEvent>,
+    /// For those of them that waited while their PodDisruptionBudget allowed other evictions, the progress meanwhile.
+    pub(crate) overtaken: BTreeMap<PodId, BudgetProgress>,
     /// The workload and symptom blamed for each kind of request failure, recorded when the failure began. The lost
     /// requests are reported later, when the pod's state may have changed.
     attributed_failures: BTreeMap<ClientPodAndFailureCause, (AppId, RequestFailureSymptom)>,
@@ -155,8 +165,10 @@ impl WorkloadImpactTracker {
             Fact::EvictionRefused { pod, .. } => {
                 self.refused_evictions.entry(pod).or_insert(*trace_event);
             }
+            Fact::Evicted { pod } => self.record_eviction(pod, trace_event.at, state.store),
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => {
                 self.refused_evictions.remove(&pod);
+                self.overtaken.remove(&pod);
                 self.record_disruption(state.store.pods().app(pod), trace_event, state.statistics);
             }
             Fact::PodReady { pod, ready: false } => {
@@ -168,6 +180,19 @@ impl WorkloadImpactTracker {
                     self.record_pod_startup_stage(pod, stage, trace_event, state);
                 }
             }
+        }
+    }
+
+    fn record_eviction(&mut self, evicted: PodId, at: Time, store: &Store) {
+        let pods = store.pods();
+        let app = pods.app(evicted);
+        let shares_budget = |other: AppId| {
+            other == app || store.budgets_of(other).iter().any(|budget| store.budgets_of(app).contains(budget))
+        };
+        for &pod in self.refused_evictions.keys().filter(|pod| **pod != evicted && shares_budget(pods.app(**pod))) {
+            let progress = self.overtaken.entry(pod).or_default();
+            progress.last_eviction = at;
+            progress.is_on_other_node |= pods.now(pod).node != pods.now(evicted).node;
         }
     }
 

@@ -386,6 +386,7 @@ impl PatchTrial {
         if advice.verdict != verdict && !has_other_seeds {
             (advice.verdict, advice.caveats) = (verdict, self.caveats.clone());
             advice.after = self.figures;
+            advice.ranges.clear();
             advice.findings = self.findings.iter().filter(|finding| !finding.accepted).cloned().collect_vec();
             advice.workloads.clone_from(&self.workloads);
             advice.remains = advice.findings.iter().map(RemainingProblem::from_finding).collect_vec();

@@ -9,7 +9,7 @@ use crate::config::{Diagnostic, Item, code, matches_wildcard, nearest};
 use crate::observe::laws::{self, ACCEPTABLE_INVARIANTS};
 use crate::observe::own::LimitSet;
 use crate::world::ids::AppId;
-use crate::world::spec::Spec;
+use crate::world::spec::{CountedWorkloads, Spec};
 
 /// How badly a problem affects the upgrade. Variants are ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -119,6 +119,7 @@ impl AcceptList {
 pub(super) struct Acceptable<'a> {
     pub(super) spec: &'a Spec,
     pub(super) objects: &'a IdVec<AppId, ObjectName>,
+    pub(super) counted: &'a CountedWorkloads,
     /// The ids of gaps and pre-flight problems.
     pub(super) other_ids: VecSet<&'a str>,
     /// From [`stated_invariants`].
@@ -149,13 +150,17 @@ impl Acceptable<'_> {
         list
     }
 
-    /// The workloads by `NAMESPACE/NAME`, by `KIND NAMESPACE/NAME` and by their name in the scenario.
+    /// The workloads by `NAMESPACE/NAME`, by `KIND NAMESPACE/NAME` by their name in the scenario and by their group.
     fn subjects(&self) -> VecMap<String, Vec<AppId>> {
         let mut subjects: VecMap<String, Vec<AppId>> = VecMap::new();
         for (app, object) in self.objects.entries() {
             subjects.entry(object.qualified()).or_default().push(app);
             subjects.entry(object.to_string()).or_default().push(app);
-            subjects.entry(self.spec.apps[app].name.clone()).or_default().push(app);
+            let name = &self.spec.apps[app].name;
+            subjects.entry(name.clone()).or_default().push(app);
+            if let Some(group) = self.counted.group_of(name) {
+                subjects.entry(group.to_owned()).or_default().push(app);
+            }
         }
         subjects
     }
@@ -265,8 +270,14 @@ impl Scenario {
     pub(crate) fn acceptable(&self, ids: &[String]) -> Vec<String> {
         let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
         let invariants = stated_invariants(&self.invariants, &self.own);
-        let acceptable =
-            Acceptable { spec: &self.spec, objects: &self.object_names, other_ids, invariants, is_blocker: &|_| false };
+        let acceptable = Acceptable {
+            spec: &self.spec,
+            objects: &self.object_names,
+            counted: &self.ext.counted,
+            other_ids,
+            invariants,
+            is_blocker: &|_| false,
+        };
         let subjects = acceptable.subjects();
         let mut list = AcceptList::default();
         let is_acceptable = |id: &&String| match Severity::split_finding_id(id) {

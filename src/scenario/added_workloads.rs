@@ -1,5 +1,6 @@
 //! Reports a workload that only an override defines, because its name is usually misspelled.
 
+use super::workload::count;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, SourceId, Table, code, nearest};
 
 /// Where a scenario's own workloads come from.
@@ -15,7 +16,8 @@ pub(super) enum WorkloadSource {
 pub(super) fn report(root: &Table, last_checked: SourceId, source: WorkloadSource, problems: &Diagnostics) {
     let keys = root.child_table("app").into_iter().flat_map(|apps| &apps.entries).map(|(key, _)| key);
     let is_added = |place| matches!(place, InputLocation::At(id, _) if id > last_checked);
-    for key in keys.clone().filter(|key| is_added(key.place)) {
+    let counted = count::find(root);
+    for key in keys.clone().filter(|key| is_added(key.place) && !counted.customized.contains(&key.name)) {
         let known = keys.clone().filter(|key| !is_added(key.place)).map(|key| key.name.as_str());
         let (name, meant) = (&key.name, nearest(&key.name, known));
         let (problem, help) = match source {

@@ -9,6 +9,7 @@ use crate::base::{Collect, Span, VecSet};
 use crate::config::{CatalogEntry, Diagnostics, Item, Reader};
 use crate::observe::own::LimitSet;
 use crate::scenario::settings::key::{Nested, Presets, TableKey};
+use crate::world::spec::CountedWorkloads;
 
 /// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
@@ -18,6 +19,7 @@ pub(super) struct ReadContext<'a> {
     pub(super) problems: &'a Diagnostics,
     /// The strategies, fault kinds and invariants that a user of this library has added to the built-in ones.
     pub(super) custom_catalog: &'a Extensions,
+    pub(super) counted: CountedWorkloads,
     /// Collects a TOML copy of the scenario with all defaults filled in. Each table is appended as it is read.
     pub(super) resolved_toml: ResolvedTomlWriter,
     /// The cloud that hosts the cluster, if the upgrade strategy or `cluster.control_plane.managed` names one.

@@ -11,7 +11,7 @@ use super::context::{ReadContext, SCHEMA};
 use super::gaps::{self, Gap};
 use super::platform::layout::{self, ParsedSchedulingConfig};
 use super::platform::managed::ControlPlaneHosting;
-use super::platform::{cluster, pool};
+use super::platform::{cluster, etcd, pool};
 use super::preflight::{self, PreflightProblem};
 use super::schema::{self as keys};
 use super::settings::resolved_toml::ResolvedTomlWriter;
@@ -23,7 +23,7 @@ use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{etcd_versions, fault, intermediate_versions, invariant, objective, probe, strategy};
 use super::workload::parsed::ParsedWorkload;
 use super::workload::workload_limit::collect_risk_limits;
-use super::workload::{app, network, operators, pdb, rollout, traffic, webhook};
+use super::workload::{app, count, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
 use crate::config::quantity::{is_label, label_of};
@@ -97,7 +97,8 @@ impl InputGapsAndAssumptions {
         let is_blocker = &|app| blockers::always_blocks(spec, drain.as_ref(), app);
         let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
         let invariants = accepted::stated_invariants(&ctx.invariants, ctx.custom_catalog);
-        let list = Acceptable { spec, objects, other_ids, invariants, is_blocker }.read(ctx, &accept.items());
+        let counted = &ext.counted;
+        let list = Acceptable { spec, objects, counted, other_ids, invariants, is_blocker }.read(ctx, &accept.items());
         // Nobody has to move pods that the tool does not wait for, and their deletion is worse than a move.
         if !strategy.descriptor().skips_blocked_pods {
             blockers::unblock_accepted(&list.workloads(Severity::Blocks).collect_set(), drain.as_ref(), spec, ext);
@@ -222,8 +223,14 @@ pub(super) fn read_scenario_tables(
     earlier_runbook: Option<&Runbook>,
     problems: &Diagnostics,
 ) -> ParsedScenarioTables {
-    let root = &*cloud::use_cloud_balancers(root);
-    let mut ctx = ReadContext::new(root, own, problems);
+    let ctx = ReadContext::new(root, own, problems);
+    let expanded = count::expand(root, &ctx.counted, problems);
+    read_expanded(ctx, &cloud::use_cloud_balancers(&expanded), name, earlier_runbook)
+}
+
+/// Reads a scenario that has one table for each workload.
+fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Option<&Runbook>) -> ParsedScenarioTables {
+    let problems = ctx.problems;
     let mut reader = Reader::new(root, problems);
     let (name, description) = ctx.read_header(&mut reader, name);
     let mut verdict_settings = ctx.read_caveats(&mut reader);
@@ -246,7 +253,9 @@ pub(super) fn read_scenario_tables(
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
     let extensions = apps.iter().map(|app| app.ext.clone()).collect();
-    let mut ext = SpecExtension { layout, plane, controller_limits, operators, network, apps: extensions };
+    let counted = ctx.counted.clone();
+    let mut ext = SpecExtension { layout, plane, controller_limits, counted, operators, network, apps: extensions };
+    ext.plane.distant_zones = etcd::resolve_zones(&cluster.distant_zones, &spec, &ext.layout, problems);
     check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, hosting), problems);
     let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
@@ -254,10 +263,11 @@ pub(super) fn read_scenario_tables(
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     ctx.invariants = invariant::read_invariants(&mut ctx, &reader.get(keys::INVARIANT), &spec, &ext, &objects);
     let accept = reader.get(gaps::ACCEPT);
-    let runbook = strategy.parse_runbook(earlier_runbook, (!problems.has_errors()).then_some((&spec, &ext.layout)));
+    let runbook = strategy.parse_runbook(prior, (!problems.has_errors()).then_some((&spec, &ext.layout)));
     verdict_settings.add_etcd_problems(problems, &cluster, &strategy, runbook.as_deref(), &accept);
     let accept_list = verdict_settings.accept(&ctx, &accept, &strategy, &objects, &mut spec, &mut ext);
     reader.finish();
+    count::finish(&mut ctx);
     ParsedScenarioTables {
         pool_strategies: PoolStrategies::from_pools(&pools, &strategy),
         prices: pool::collect_pool_prices(&pools, problems),
@@ -299,6 +309,7 @@ impl<'a> ReadContext<'a> {
             shutdown_grace: Span::ZERO,
             presets: VecSet::new(),
             invariants: LimitSet::default(),
+            counted: count::find(root),
         }
     }
 
@@ -345,7 +356,7 @@ impl<'a> ReadContext<'a> {
         let kubelets_turn_local = is_kubeadm && is_open && !plane.from.at_least(1, LOCAL_KUBELET_MINOR);
         plane.kubelets_balanced |= kubelets_turn_local;
         let packaging = (tool.packaging)(&strategy.values);
-        PlaneExtension { packaging, kubelets_turn_local, zone_network: cluster.zone_network }
+        PlaneExtension { packaging, kubelets_turn_local, zone_network: cluster.zone_network, distant_zones: Vec::new() }
     }
 
     /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the

@@ -1,7 +1,7 @@
 //! Scales a scenario's client traffic, for `--load`.
 
 use super::load::Scenario;
-use crate::base::{Collect, Rate};
+use crate::base::{Collect, Rate, VecSet};
 use crate::config::printed::printed_key;
 use crate::world::spec::{Connections, RateStep};
 
@@ -9,9 +9,13 @@ use crate::world::spec::{Connections, RateStep};
 pub fn scaled_load_overrides(scenario: &Scenario, times: f64) -> Vec<String> {
     let rps = |rate: Rate| rate.as_f64() * times;
     let mut sets = Vec::new();
+    let mut paths = VecSet::new();
     for group in scenario.spec.groups.iter() {
-        let app = &scenario.spec.apps[group.app].name;
+        let app = scenario.table_name(group.app);
         let path = format!("app.{}.traffic.{}", printed_key(app), printed_key(&group.name));
+        if !paths.insert(path.clone()) {
+            continue;
+        }
         match group.connections {
             Connections::Stream { count } => {
                 sets.push(format!("{path}.streams={}", (f64::from(count) * times).ceil() as u32));

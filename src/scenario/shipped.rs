@@ -108,6 +108,7 @@ pub static ALL: &[BuiltinScenario] = files![
     "hops",
     "restore",
     "stuck-pdb",
+    "three-pools",
     "ingress-drained",
     "webhook-deadlock",
     "webhook-leases",

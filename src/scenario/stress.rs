@@ -410,7 +410,8 @@ impl Scenario {
 
     /// The [sensitive](Self::start_sensitive) workloads whose start-up time is neither stated nor assumed.
     fn default_starters(&self) -> Vec<AppId> {
-        let tables = self.table.child_table("app").into_iter().flat_map(|apps| &apps.entries);
+        let root = self.expanded_table();
+        let tables = root.child_table("app").into_iter().flat_map(|apps| &apps.entries);
         let unstated = tables.filter(|(_, app)| app.as_table().is_some_and(|keys| keys.get(START_UP_KEY).is_none()));
         let names = unstated.map(|(key, _)| &key.name).collect_set();
         let assumed = self.assumed_start_ups();

@@ -6,7 +6,7 @@ use super::context::ReadContext;
 use super::upgrade::strategy;
 use crate::base::{Collect, VecMap};
 use crate::config::printed::{printed_key, printed_value};
-use crate::config::{Diagnostic, InputLocation, Item, Key, Override, Table, Value, ValueKind, code};
+use crate::config::{Diagnostic, InputLocation, Item, Override, Table, Value, ValueKind, code};
 
 pub(super) const VARIANT_TABLE_KEY: &str = "variant";
 const MAX_VARIANT_NAME_CHARS: usize = 80;
@@ -76,7 +76,7 @@ fn parse_variant_table(item: &Value) -> Option<VariantTable> {
     let name = table.get("name")?.as_str()?;
     let strategy = table.get("strategy").and_then(strategy_name).map(|(name, place)| (name.to_owned(), place));
     let mut changes = Vec::new();
-    visit_leaf_values(table, &[], &mut |keys, value| {
+    table.visit_leaves(&[], &mut |keys, value| {
         let path = keys.iter().map(|key| key.name.as_str()).collect_vec();
         let selects_strategy = strategy.is_some() && matches!(path[..], ["strategy"] | ["strategy", "name"]);
         if path != ["name"] && !selects_strategy {
@@ -90,20 +90,6 @@ fn parse_variant_table(item: &Value) -> Option<VariantTable> {
         }
     });
     Some(VariantTable { name: name.to_owned(), strategy, changes })
-}
-
-/// Calls `visit` with the key path of each value that is not a non-empty table. An array counts as one value.
-fn visit_leaf_values<'t>(table: &'t Table, parents: &[&'t Key], visit: &mut impl FnMut(&[&Key], &Value)) {
-    for (key, value) in &table.entries {
-        let keys = [parents, &[key]].concat();
-        if let ValueKind::Table(inner) = &value.kind
-            && !inner.entries.is_empty()
-        {
-            visit_leaf_values(inner, &keys, visit);
-        } else {
-            visit(&keys, value);
-        }
-    }
 }
 
 pub(super) fn variant_json_schema() -> Json {

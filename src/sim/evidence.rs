@@ -54,6 +54,10 @@ pub(super) fn collect_workload_problems(
         for (pod, refusal) in &harms.refused_evictions {
             let at_stop = &mut all.entry(world.store().pods().app(*pod)).or_default().at_stop;
             (at_stop.is_held_by_pdb, at_stop.first_refused_eviction) = (true, Some(*refusal));
+            if let Some(progress) = harms.overtaken.get(pod) {
+                at_stop.since_eviction = Some(world.now().since(progress.last_eviction));
+                at_stop.is_queued |= progress.is_on_other_node;
+            }
         }
     }
     for (app, evidence) in all.iter_mut() {

@@ -468,3 +468,10 @@ fn the_fault_tolerant_scenario_always_has_a_spare_pod_and_a_spare_etcd_member() 
             .all(|outcome| !violated_invariants(outcome).contains("etcd-quorum"))
     );
 }
+
+#[test]
+fn three_pools_miss_their_window_at_a_surge_of_one() {
+    for outcome in run_shipped_on_all_seeds("three-pools", &[]) {
+        assert_eq!(violated_invariants(&outcome), BTreeSet::from(["duration"]), "seed {}", outcome.seed);
+    }
+}

@@ -52,6 +52,8 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     let mut advise_options = AdviseOptions::default();
     advise_options.keep.clone_from(&options.keep);
     advise_options.faults = options.faults;
+    // The patched manifests are simulated last, and the ranges must not use up their time.
+    advise_options.ranges = options.time_budget.is_none() || manifests.is_none();
     match options.seeds {
         Some(seeds) => advise_options.seeds = seeds,
         None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),

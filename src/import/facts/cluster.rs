@@ -197,7 +197,11 @@ impl FactsParser<'_> {
         let mut reader = table.table()?;
         let item = reader.optional("zone_network");
         reader.finish();
-        item.span().and_then(|_| self.to_line("timings.zone_network", &item))
+        let is_valid = match item.is_map() {
+            true => item.entries().iter().all(|(_, latency)| latency.span().is_some()),
+            false => item.span().is_some(),
+        };
+        self.to_line("timings.zone_network", &item).filter(|_| is_valid)
     }
 
     fn to_line(&self, path: &str, item: &Item<'_>) -> Option<TomlLine> {

@@ -17,6 +17,8 @@ const MAX_LISTED_NAMES: usize = 5;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Directory {
     workloads: VecMap<String, VecSet<Target>>,
+    /// The workloads of each table that has a `count`.
+    counted: VecMap<String, VecSet<Target>>,
     groups: VecMap<String, VecSet<Target>>,
     /// The name that reports print.
     labels: VecMap<Target, String>,
@@ -52,6 +54,7 @@ impl fmt::Display for UnknownName {
 impl Directory {
     pub(super) const EMPTY: Directory = Directory {
         workloads: VecMap::new(),
+        counted: VecMap::new(),
         groups: VecMap::new(),
         labels: VecMap::new(),
         zone_names: VecMap::new(),
@@ -86,6 +89,10 @@ impl Directory {
         self.labels.insert(target, label);
     }
 
+    pub(crate) fn add_counted(&mut self, app: AppId, group: &str) {
+        self.counted.entry(group.to_owned()).or_default().insert(Target::Workload(app));
+    }
+
     const fn names(&self, scope: Scope) -> (&'static str, &VecMap<String, VecSet<Target>>) {
         match scope {
             Scope::Workloads => ("workload", &self.workloads),
@@ -109,7 +116,7 @@ impl Directory {
     }
 
     pub(crate) fn has_workload(&self, name: &str) -> bool {
-        self.workloads.contains_key(name)
+        self.workloads.contains_key(name) || self.counted.contains_key(name)
     }
 
     /// The one workload or node group with this name.
@@ -130,6 +137,9 @@ impl Directory {
 
     /// Like [`Directory::find`], but `*` stands for any characters. It matches no group that the simulation has added.
     pub(crate) fn select(&self, scope: Scope, pattern: &str, spec: &Spec) -> Result<VecSet<Target>, UnknownName> {
+        if let Some(workloads) = self.counted.get(pattern).filter(|_| scope == Scope::Workloads) {
+            return Ok(workloads.clone());
+        }
         if !pattern.contains('*') {
             return Ok(VecSet::from([self.find(scope, pattern)?]));
         }

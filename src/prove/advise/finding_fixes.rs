@@ -18,6 +18,8 @@ const RUNS_PER_SEED: u64 = 24;
 const RUNS_PER_ROUND: u64 = 2;
 /// The rounds that choose the fixes may cost this many times less than a search for the worst case. An estimate.
 const BUDGET_DIVISOR: u64 = 3;
+/// The search for the pace may cost as much as this many searches for the worst case. An estimate.
+const PACE_SEARCHES: u64 = 2;
 /// The fewest rounds: one for the drain blockers, and one for what they hid.
 const MIN_ROUNDS: usize = 2;
 
@@ -45,6 +47,7 @@ pub(in crate::prove) fn test_fixes(
     let seeds = testable.iter().filter_map(|finding| Some(finding.replay.as_ref()?.seed)).collect_set();
     let mut search = FixSearch::new(scenario, runner, &[], ENUMERATED_SEED);
     search.slows_pods = false;
+    search.pace.allow(PACE_SEARCHES * cases::affordable(scenario, events));
     search.subjects = Some(testable.into_iter().map(subject).collect_set());
     search.seeds = seeds.iter().copied().take(runs.div_ceil(RUNS_PER_SEED) as usize).collect_vec();
     search.rounds = search.rounds.min((runs / RUNS_PER_ROUND) as usize / search.seeds.len().max(1)).max(MIN_ROUNDS);

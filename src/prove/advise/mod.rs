@@ -7,13 +7,16 @@
 mod faults;
 mod finding_fixes;
 mod keep_paths;
+mod pace;
 mod peers;
+mod ranges;
 mod result;
 mod search;
 mod trials;
 
 pub use faults::SingleFaultResults;
 pub(super) use finding_fixes::test_fixes;
+pub use ranges::{Interval, RangeLimit, SettingRange};
 pub use result::{Advice, AdvisedChange, Fix, RemainingProblem};
 
 pub use super::runs::seeds::SeedResults;
@@ -53,11 +56,13 @@ pub struct AdviseOptions {
     /// If above 0, the advised changes must also keep the upgrade safe when one fault, such as a node failure, is
     /// injected.
     pub faults: u32,
+    /// Whether to also find [`Advice::ranges`], which takes several times as long. Ignored if `faults` is above 0.
+    pub ranges: bool,
 }
 
 impl Default for AdviseOptions {
     fn default() -> AdviseOptions {
-        AdviseOptions { seeds: 200, keep: Vec::new(), events: None, faults: 0 }
+        AdviseOptions { seeds: 200, keep: Vec::new(), events: None, faults: 0, ranges: false }
     }
 }
 
@@ -67,6 +72,8 @@ pub const SHORT_RUN: u64 = 150_000;
 /// The maximum number of random seeds on which candidate fixes are first compared. Fewer seeds are used if a run is
 /// slow, which means that it has more than [`SHORT_RUN`] simulation events.
 const MAX_INITIAL_FIX_SEARCH_SEEDS: u64 = 4;
+/// The budget for finding the number of nodes at a time, in events. An estimate of ten seconds of CPU time.
+const PACE_BUDGET: u64 = 15_000_000;
 /// The fewest seeds on which the advised changes are confirmed, however long a run takes.
 const MIN_FIX_CONFIRMATION_SEEDS: u64 = 8;
 /// While the advised changes are confirmed, one in every this many seeds is run a second time with pods that start
@@ -99,6 +106,7 @@ pub fn advise(
     let mut unchanged = search.simulate_original_scenario()?;
     let cost = search.trial_runner.estimated_cpu_cost_per_run();
     search.fixes_similar_workloads = cost > SHORT_RUN;
+    search.pace.allow(PACE_BUDGET / cost);
     let initial_seeds =
         (MAX_INITIAL_FIX_SEARCH_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_FIX_SEARCH_SEEDS).min(options.seeds);
     search.seeds = (1..=initial_seeds.max(1)).collect_vec();
@@ -130,10 +138,14 @@ pub fn advise(
     advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
     advice.original_findings = survey.findings_without_replays();
-    match changed.filter(|_| !state.steps.is_empty()) {
+    let mut advice = match changed.filter(|_| !state.steps.is_empty()) {
         Some(changed) => conclude(advice, Survey::under(survey.review, &changed, request, &runner)?, &changed, &runner),
         None => conclude(advice, survey, scenario, &runner),
+    }?;
+    if options.ranges && options.faults == 0 {
+        search.add_ranges(&state, &mut advice)?;
     }
+    Ok(advice)
 }
 
 /// Adds what the search for fixes has found to a survey of the advised scenario, and gives the advice that verdict.
@@ -245,8 +257,11 @@ impl FixSearch<'_, '_> {
             breaches.find(|it| is_new(&it.claim)).map(|breach| breach.claim.name.clone())
         };
         let is_no_worse = |state: &CandidateFixWithResults| {
-            let is_serious =
-                |subject: &AffectedObject, severity| subject.workload().is_none() || severity == Severity::Blocks;
+            // Missing a window is better than any harm that more nodes at a time do.
+            let is_faster = state.steps.iter().any(|step| step.subject == pace::lateness());
+            let is_serious = |subject: &AffectedObject, severity| {
+                is_faster || subject.workload().is_none() || severity == Severity::Blocks
+            };
             let problems = state.normal_start.problems.values().chain(state.unfixed_drain_blockers.values());
             let mut serious = problems.filter(|problem| is_serious(&problem.subject, problem.severity));
             newly_violated(state).is_none()

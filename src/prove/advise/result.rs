@@ -116,6 +116,13 @@ pub struct Advice {
     pub changes: Vec<AdvisedChange>,
     /// The advised changes, grouped by the problem that they fix.
     pub fixes: Vec<Fix>,
+    /// For the surge and the parallel drains of each node pool, the values that hold with the other changes. Empty
+    /// unless [`AdviseOptions::ranges`](super::AdviseOptions::ranges) is set.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ranges: Vec<super::SettingRange>,
+    /// The scenario keys whose range was not found, because the budget or the time ran out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unsearched: Vec<String>,
     /// The problems that remain after the changes, worst first.
     pub findings: Vec<Finding>,
     /// The findings, warnings and accepted findings that `rollproof run` reports without the changes.
@@ -228,6 +235,8 @@ impl FixSearch<'_, '_> {
             under_faults: Evidence::default(),
             changes,
             fixes,
+            ranges: Vec::new(),
+            unsearched: Vec::new(),
             remains: findings.iter().map(RemainingProblem::from_finding).chain(at_limit).collect_vec(),
             findings: findings.into_iter().filter(|_| after.failing > 0).collect_vec(),
             original_findings: Vec::new(),
@@ -296,7 +305,9 @@ impl FixSearch<'_, '_> {
         let others = others.map(|problem| (&index, problem));
         let describe = |(index, problem): (&ScenarioIndex<'_>, &DiagnosedProblem)| {
             let remedy = index.remedy_for_causes(problem.subject.target(), &problem.causes);
-            let is_kept = remedy.changes().any(|change| self.changes_protected_key(change));
+            let paces = if problem.subject == super::pace::lateness() { index.paces() } else { Vec::new() };
+            let faster = paces.iter().map(|pace| pace.change(pace.nodes)).collect_vec();
+            let is_kept = remedy.changes().chain(&faster).any(|change| self.changes_protected_key(change));
             let finding = seed_independent_finding(index, original_scenario, problem);
             let fix = match self.withdrawal_reasons.get(&problem.subject) {
                 _ if finding.is_preflight() => return finding,

@@ -5,6 +5,7 @@
 
 use std::cell::RefCell;
 
+use super::pace::{PaceTrials, lateness};
 use super::peers::{self, ProblemInferredFromSimilarWorkload};
 use super::trials::{
     CandidateFixRunner, MultiSeedResults, NormalAndSlowPodStartResults, ScenarioFixStep, ScenarioWithSeeds,
@@ -23,8 +24,6 @@ const MAX_FIX_SEARCH_ROUNDS: usize = 12;
 /// The most times that the search resumes because its fixes failed on new seeds.
 const MAX_FIX_SEARCH_RETRIES: usize = 3;
 const MAX_FIX_ATTEMPTS_PER_SETTING: usize = 3;
-/// A tool's concurrency is doubled in each attempt, so this allows 64 nodes at a time.
-const MAX_TOOL_ATTEMPTS: usize = 6;
 /// A fix counts as helpful only if removing it raises the time at risk of dropping requests by more than 50% plus this
 /// margin. The margin is an estimate of the random variation between two similar runs.
 const TIME_AT_RISK_NOISE_MARGIN: Span = Span::millis(100);
@@ -65,7 +64,7 @@ fn is_more_severe(one: Option<&DiagnosedProblem>, other: Option<&DiagnosedProble
 }
 
 /// Whether problem `one` is more severe than `other`, or lasts clearly longer.
-fn is_worse_problem(one: Option<&DiagnosedProblem>, other: Option<&DiagnosedProblem>) -> bool {
+pub(super) fn is_worse_problem(one: Option<&DiagnosedProblem>, other: Option<&DiagnosedProblem>) -> bool {
     let lasts_longer = |(one, other): (&DiagnosedProblem, &DiagnosedProblem)| {
         let risk = other.evidence.time_at_risk;
         one.severity == other.severity && one.evidence.time_at_risk > risk + risk / 2 + TIME_AT_RISK_NOISE_MARGIN
@@ -97,6 +96,7 @@ pub(super) struct FixSearch<'p, 'w> {
     pub(super) seeds: Vec<u64>,
     /// Whether the fixes must also pass the cases of a default `run` that come after the requested seeds.
     pub(super) covers_run: bool,
+    pub(super) pace: PaceTrials,
     cached_results: RefCell<VecMap<CandidateFixCacheKey, NormalAndSlowPodStartResults>>,
     /// Whether a best-practice fix for one workload, such as a preStop hook, also goes to all workloads configured like
     /// it.
@@ -131,6 +131,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             retries: MAX_FIX_SEARCH_RETRIES,
             seeds: vec![seed],
             covers_run: false,
+            pace: PaceTrials::new(),
             cached_results: RefCell::default(),
             fixes_similar_workloads: false,
             similar_workloads: VecMap::new(),
@@ -226,13 +227,41 @@ impl<'p, 'w> FixSearch<'p, 'w> {
                 break;
             }
             self.runner.report_progress("testing fixes, round", round as u64, 0);
-            let Some(next) = self.apply_next_untried_fixes(&state)? else { break };
-            state = next;
+            let next = self.apply_next_untried_fixes(&state)?;
+            let is_last = next.is_none() || round == self.rounds;
+            state = next.unwrap_or(state);
+            // The other fixes change the duration, so the pace comes after them.
+            let faster = if is_last { self.fit_window(&state)? } else { None };
+            let is_done = is_last && faster.is_none();
+            state = faster.unwrap_or(state);
             if !state.problems.values().any(|problem| self.became_severe(problem)) {
                 harmless = state.clone();
             }
+            if is_done {
+                break;
+            }
         }
-        self.prune_steps(harmless)
+        let pruned = self.prune_steps(harmless)?;
+        self.relax_paces(pruned)
+    }
+
+    /// Changes the pace of a late upgrade so that it fits. `None` if it is not late, or that is impossible.
+    fn fit_window(
+        &mut self,
+        state: &CandidateFixWithResults,
+    ) -> Result<Option<CandidateFixWithResults>, SearchFailure> {
+        let Some(late) = state.problems.get(&lateness()) else { return Ok(None) };
+        self.original_problems.entry(lateness()).or_insert_with(|| late.clone());
+        self.speed_up(state)
+    }
+
+    pub(super) fn forget_tried_values(&mut self, path: &str) {
+        self.tried_values.remove(path);
+    }
+
+    /// Whether the search is for this subject, and has not given up on it.
+    pub(super) fn may_fix(&self, subject: &AffectedObject) -> bool {
+        !self.withdrawal_reasons.contains_key(subject) && self.subjects.as_ref().is_none_or(|it| it.contains(subject))
     }
 
     /// Whether the fixes turned a milder problem into a lasting outage, or any other into a blocked upgrade.
@@ -323,15 +352,12 @@ impl<'p, 'w> FixSearch<'p, 'w> {
     /// Returns the first fix in `remedy` that has not been tried yet, leaving out changes to settings that the user has
     /// protected with `--keep`.
     fn next_untried_fix_step(&self, subject: &AffectedObject, remedy: Remedy) -> Option<ScenarioFixStep> {
-        if self.withdrawal_reasons.contains_key(subject)
-            || self.subjects.as_ref().is_some_and(|it| !it.contains(subject))
-        {
+        if !self.may_fix(subject) {
             return None;
         }
         let is_untried = |change: &SettingChange| {
             let values = self.tried_values.get(&change.path());
-            let most = change.tool_key().map_or(MAX_FIX_ATTEMPTS_PER_SETTING, |_| MAX_TOOL_ATTEMPTS);
-            values.is_none_or(|values| values.len() < most && !values.contains(&change.value))
+            values.is_none_or(|values| values.len() < MAX_FIX_ATTEMPTS_PER_SETTING && !values.contains(&change.value))
         };
         let allowed = |changes| self.allowed_changes(changes);
         let standard = Some(allowed(remedy.best_practices)).filter(|changes| changes.iter().any(is_untried));

@@ -44,11 +44,14 @@ pub(super) struct MultiSeedResults {
     /// The failing seeds, each with the workloads or invariants that have a problem. That set is empty for a seed that
     /// only reached a simulation limit.
     pub(super) failing_seeds: Vec<(u64, VecSet<AffectedObject>)>,
+    /// The digest of the last seed's plain run.
+    pub(super) digest: String,
 }
 
 impl MultiSeedResults {
     fn from_run(seed: u64, outcome: &Outcome, index: &ScenarioIndex<'_>) -> MultiSeedResults {
         let mut tried = MultiSeedResults { totals: SeedResults::from_run(outcome), ..MultiSeedResults::default() };
+        tried.digest.clone_from(&outcome.digest);
         tried.add_problems(diagnose_problems(index, outcome).into_iter().filter(|problem| !problem.accepted));
         if outcome.verdict != Verdict::Holds {
             tried.failing_seeds.push((seed, tried.problems.keys().cloned().collect_set()));
@@ -68,6 +71,7 @@ impl MultiSeedResults {
 
     pub(super) fn add_seeds(&mut self, more: MultiSeedResults) {
         self.totals.add_seeds(more.totals);
+        self.digest = more.digest;
         self.failing_seeds.extend(more.failing_seeds);
         self.add_problems(more.problems.into_values());
     }
@@ -122,6 +126,11 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
     /// The [cost](cases::cost) of the longest run so far.
     pub(super) fn estimated_cpu_cost_per_run(&self) -> u64 {
         cases::cost(self.scenario, self.max_events_per_run.get())
+    }
+
+    /// The number of runs of a default `run`, going by the longest run so far.
+    pub(super) fn runs_per_search(&self) -> u64 {
+        cases::affordable(self.scenario, self.max_events_per_run.get())
     }
 
     /// Returns a copy of the scenario with the fixes in `steps` applied, or `None` if they make it invalid.

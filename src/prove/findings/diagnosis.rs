@@ -11,15 +11,18 @@ use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, PREFLIGHT, Reason, UpgradeResult, Verdict};
 use crate::sim::result::invariants::{Breach, Claim};
-use crate::sim::result::workloads::ObservedWorkloadProblems;
+use crate::sim::result::workloads::{ObservedWorkloadProblems, WorkloadStateAtRunEnd};
 use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::AppId;
 use crate::world::messages::Fact;
-use crate::world::spec::{OnDown, OnSigterm, PodController, RolloutKind, Spread};
+use crate::world::spec::{OnDown, OnSigterm, PodController, RolloutKind, Spread, worst_case};
 
 /// The longest time from a fault to its first harm. An estimate: twice the time for which the node lifecycle controller
 /// waits for a silent node.
 const FAULT_HARM_DELAY: Span = Span::secs(100);
+/// The longest time for which a replacement pod waits for its node, its volume and its image. An estimate that covers
+/// a forced detach.
+const REPLACEMENT_DELAY: Span = Span::mins(10);
 /// The causes that only say that a pod or node stopped, so that an injected fault can be the reason.
 const SUDDEN_STOPS: [RootCause; 4] =
     [RootCause::NotEvicted, RootCause::TransitNodeDown, RootCause::EarlyReadiness, RootCause::DaemonSetPod];
@@ -221,6 +224,15 @@ pub(super) fn pending_cause(
     Some(if is_over_quota { RootCause::PdbAwaitsQuota } else { RootCause::PdbAwaitsPending })
 }
 
+/// Whether the PodDisruptionBudget has allowed evictions during the drain, the last so recently that its replacement
+/// may still be starting.
+fn is_replacing(index: &ScenarioIndex<'_>, app: AppId, at_stop: &WorkloadStateAtRunEnd) -> bool {
+    let spec = index.app(app);
+    let probing = spec.readiness.map_or(Span::ZERO, |probe| probe.initial_delay + probe.period);
+    let longest = spec.grace + worst_case(&spec.start_up) + probing + REPLACEMENT_DELAY;
+    at_stop.since_eviction.is_some_and(|waited| waited <= longest)
+}
+
 /// How a workload blocks an upgrade that has stopped, or would block it once the drains reach its nodes.
 fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs_block: bool) -> Option<RootCause> {
     let (spec, at_stop) = (index.app(app), &outcome.problems.get(&app)?.at_stop);
@@ -253,7 +265,8 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
         _ if index.shares_volume(app) => RootCause::SharedVolume,
         Some(_) if spec.spread == Spread::Together => RootCause::AllPodsOnOneNode,
         Some(cause) => cause,
-        None if peers().any(is_unready) => RootCause::PdbAwaitsReady,
+        None if peers().any(is_unready) && !is_replacing(index, app, at_stop) => RootCause::PdbAwaitsReady,
+        None if at_stop.is_queued => RootCause::DrainQueue,
         None => RootCause::DrainTimeout,
     };
     let is_annotated = pods.do_not_disrupt.is_some() || pods.safe_to_evict == Some(false);

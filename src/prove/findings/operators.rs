@@ -11,15 +11,23 @@ use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
-use crate::world::spec::{OperatorPdbPolicy, PodsSelectedByService, worst_case};
+use crate::world::spec::{LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, worst_case};
 
 /// How the operator of a workload blocks an upgrade that has stopped, or would block it at a later node.
 pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> Option<RootCause> {
     let (application, at_stop) = (index.replicated_application(app)?, &outcome.problems.get(&app)?.at_stop);
     let waiting = || {
         let pending = pending_cause(index, outcome, &mut application.workloads());
+        let awaits_cordon = application.leader.as_ref().is_some_and(|it| it.switchover == LeaderSwitchover::OnCordon);
+        let is_healthy = pending.is_none() && !at_stop.has_unready_pod;
         match application.pdb {
             OperatorPdbPolicy::PerNode(_) => RootCause::LastVolumeCopy,
+            OperatorPdbPolicy::ByRole | OperatorPdbPolicy::Leader
+                if awaits_cordon && is_healthy && !index.node_deadline_changes().is_empty() =>
+            {
+                RootCause::LeaderNodeSkipped
+            }
+            OperatorPdbPolicy::UntilInSync if pending.is_none() && at_stop.is_queued => RootCause::DrainQueue,
             OperatorPdbPolicy::None
             | OperatorPdbPolicy::ByRole
             | OperatorPdbPolicy::Leader
@@ -49,6 +57,9 @@ pub(super) fn quorum_loss_cause(
         Some(_) | None if evidence.pdb_violation.is_some() => RootCause::PdbBypassed,
         Some(_) | None if state.members_lagging > 0 && application.pdb != OperatorPdbPolicy::UntilInSync => {
             RootCause::ReadyBeforeInSync
+        }
+        Some(_) | None if application.pdb == OperatorPdbPolicy::UntilInSync && index.lacks_zones(application) => {
+            RootCause::QuorumZones
         }
         Some(_) | None => RootCause::NotEvicted,
     })

@@ -62,5 +62,6 @@ pub(super) fn describe(
         needs: Default::default(),
         guesses: Vec::new(),
         can_scale: false,
+        group: None,
     }
 }

@@ -69,6 +69,7 @@ fn build_finding(
         invariant: violated_invariant(problem).to_owned(),
         object,
         workload: app.map(|app| index.app(app).name.clone()),
+        group: app.and_then(|app| scenario.workload_group(app)),
         location: runbook_location.or_else(|| original_scenario.workload_source_location(app?)),
         runbook: runbook_line.map(|runbook_line| runbook_line.line.clone()),
         problem: match (app, reason) {
@@ -81,7 +82,7 @@ fn build_finding(
         fix: remedy.summary(),
         fix_status: FixStatus::Untested,
         fix_overrides: remedy.derived.iter().map(SettingChange::to_cli_override).collect_vec(),
-        is_testable: remedy.changes().next().is_some(),
+        is_testable: remedy.changes().next().is_some() || rule.cause == RootCause::TooSlow,
         affects: app.map(|app| affected_workloads(index, app, problem)).unwrap_or_default(),
         seconds: harm_duration(problem).as_secs_f64(),
         size_s: 0.0,

@@ -142,6 +142,9 @@ pub fn with_faults(scenario: &Scenario, faults: &[FaultKeys]) -> Table {
     // Remove the `[assumed]` table, so that a replay tries no other values. `cluster.slow_start` depends on it, so
     // write out its effect.
     for app in scenario.slowed().into_iter().map(|app| &scenario.spec.apps[app]) {
+        if scenario.ext.counted.group_of(&app.name).is_some() {
+            table.ensure_table("app").ensure_table(&app.name);
+        }
         if let Some(keys) = table.child_table_mut("app").and_then(|apps| apps.child_table_mut(&app.name)) {
             keys.set("start_up", app.start_up.median().to_string());
         }

@@ -382,6 +382,7 @@ impl<'s> Minimizer<'s> {
             self.try_lower_integer_setting(&[pool, key_path(&["count"])].concat())?;
         }
         for app in edit::child_paths(&self.table, &key_path(&["app"])) {
+            self.try_lower_integer_setting(&[app.clone(), key_path(&["count"])].concat())?;
             self.try_lower_integer_setting(&[app, key_path(&["replicas"])].concat())?;
         }
         // Keep the number of control-plane nodes if the violation is a loss of etcd quorum, which depends on it,

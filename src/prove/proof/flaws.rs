@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 use super::config::{FaultAnalysisDepth, FaultSearchConfig};
 use super::stages::search_for_violation;
 use crate::base::{Collect, VecMap, VecSet};
-use crate::fault::FaultEntry;
+use crate::fault::{self, FaultEntry, FaultTargetKind};
 use crate::observe::harm::WorkloadDowntime;
 use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
@@ -98,6 +98,9 @@ fn problem_explaining_flaw(
     let main = match example.measure {
         HarmMetric::Invariant if has(&[RootCause::EtcdZones]) => None,
         HarmMetric::Invariant if example.invariant == laws::ETCD_QUORUM => Some(RootCause::NoSpareEtcdMember),
+        HarmMetric::Invariant if example.invariant == laws::APP_QUORUM && is_zonal(flaw) => {
+            Some(RootCause::QuorumZones)
+        }
         HarmMetric::Invariant if example.invariant == laws::APP_QUORUM => Some(RootCause::NoSpareAppMember),
         HarmMetric::Invariant => None,
         _ if kubelets_lost_api => Some(RootCause::KubeletsOnFailedApiServer),
@@ -118,6 +121,12 @@ fn problem_explaining_flaw(
         problem.causes = vec![main.unwrap_or(RootCause::SlowRecovery)];
     }
     Some(problem)
+}
+
+/// Whether a fault of the flaw's worst run strikes a whole zone.
+fn is_zonal(flaw: &Risk) -> bool {
+    let mut kinds = flaw.example.faults.iter().flatten().filter(|(key, _)| key == "kind");
+    kinds.any(|(_, name)| fault::find(name.trim_matches('"')).is_ok_and(|kind| kind.aim == FaultTargetKind::Zone))
 }
 
 /// Adds the cause to each flaw, and groups the flaws that have one mechanism and one fix. If `exec` is given, tests

@@ -4,6 +4,7 @@ use super::change::{self, SettingChange};
 use super::tolerance::FAULT_TOLERANT_ETCD_SIZE;
 pub(super) use super::tool::ToolAdjustment;
 use super::{Remedy, ScenarioIndex};
+use crate::sim::findings::ACCEPT_OUTAGE_ADVICE;
 use crate::strategy::kubespray::KUBESPRAY;
 use crate::strategy::runbook::RUNBOOK_STRATEGY;
 use crate::world::ids::AppId;
@@ -24,6 +25,13 @@ impl ScenarioIndex<'_> {
             .in_words(if is_small { words } else { "" })
             .with_best_practice_changes(more_nodes)
             .with_best_practice_changes(self.tool_setting_changes_for(ToolAdjustment::OneControlPlaneNodeAtATime))
+    }
+
+    pub(crate) fn single_plane_remedy(&self) -> Remedy {
+        if self.scenario.spec.control_plane.managed {
+            return Remedy::with_only_manual_steps(format!("use a regional control plane, or {ACCEPT_OUTAGE_ADVICE}"));
+        }
+        self.control_plane_remedy().in_words("")
     }
 
     pub(crate) fn lost_quorum_remedy(&self) -> Remedy {

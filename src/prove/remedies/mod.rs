@@ -10,6 +10,8 @@ mod containers;
 mod gaps;
 mod network;
 mod operators;
+mod pace;
+mod quorum;
 mod scenario_index;
 mod subnet;
 mod tolerance;
@@ -17,6 +19,7 @@ mod tool;
 mod workload;
 
 pub(super) use change::SettingChange;
+pub(super) use pace::Pace;
 pub(super) use scenario_index::ScenarioIndex;
 
 use crate::base::Collect;
@@ -175,10 +178,17 @@ impl ScenarioIndex<'_> {
             .with_best_practice_changes(self.missing_best_practices(app))
     }
 
-    pub(super) fn late_upgrade_remedy(&self) -> Remedy {
-        let changes = [ToolAdjustment::MoreSurge, ToolAdjustment::MoreWorkersAtATime];
-        let changes = changes.into_iter().flat_map(|adjustment| self.tool_setting_changes_for(adjustment));
-        Remedy::default().with_each_as_alternative(changes)
+    /// Slows the workload's own node pools first, so that the others keep their pace.
+    pub(super) fn drain_queue_remedy(&self, app: AppId) -> Remedy {
+        let scenario = self.scenario;
+        let hosts = |pool| scenario.ext.layout.node_group_allows_workload(&scenario.spec, app, Some(pool));
+        let paces = self.paces().into_iter().filter(|pace| pace.pool.is_some()).collect_vec();
+        let has_other_pools = paces.iter().any(|pace| !pace.pool.is_some_and(hosts));
+        let own = paces.iter().filter(|pace| has_other_pools && pace.value > 1 && pace.pool.is_some_and(hosts));
+        Remedy::default()
+            .with_each_as_alternative(own.map(|pace| pace.change(1)))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
     }
 
     pub(super) fn drain_timeout_remedy(&self, app: AppId) -> Remedy {
@@ -198,6 +208,7 @@ impl ScenarioIndex<'_> {
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
             .with_alternative(self.grow_node_pool_change(Some(app)))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
     }
 
     pub(super) fn undrained_node_remedy(&self) -> Remedy {

@@ -64,6 +64,10 @@ impl<'p> ScenarioIndex<'p> {
             .with_alternative([no_pdb])
     }
 
+    pub(crate) fn skipped_leader_remedy(&self) -> Remedy {
+        Remedy::default().with_alternative(self.node_deadline_changes())
+    }
+
     pub(crate) fn waiting_operator_remedy(&self) -> Remedy {
         Remedy::default()
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))

@@ -13,6 +13,8 @@ const DRAIN_MINS: u64 = 60;
 /// The delay after a drain to suggest, in minutes. An estimate: longer than any load balancer preset takes to
 /// deregister a node.
 const DELAY_MINS: u64 = 3;
+/// The setting for a Karpenter NodePool's `terminationGracePeriod`.
+const NODE_DEADLINE_KEY: &str = "termination_grace_period";
 
 /// What a suggested change to the upgrade tool's settings should achieve, such as upgrading one node at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,10 +23,8 @@ pub(super) enum ToolAdjustment {
     OneControlPlaneNodeAtATime,
     /// Add a node before draining one.
     Surge,
-    /// Double the number of nodes that are added at a time.
-    MoreSurge,
-    /// Double the number of workers that are upgraded at a time.
-    MoreWorkersAtATime,
+    /// Limit the life of a Karpenter node after its deletion.
+    NodeDeadline,
     LongerDrainTimeout,
     /// Drain nodes through the Eviction API, so that PodDisruptionBudgets are respected.
     UseEvictionApi,
@@ -38,10 +38,11 @@ impl ToolAdjustment {
     /// Whether a setting with this role can achieve the adjustment.
     fn uses(self, role: Role) -> bool {
         match role {
-            Role::Workers | Role::AllWorkers => matches!(self, Self::OneWorkerAtATime | Self::MoreWorkersAtATime),
+            Role::Workers | Role::AllWorkers => self == Self::OneWorkerAtATime,
             Role::ControlPlane => self == Self::OneControlPlaneNodeAtATime,
-            Role::Surge => matches!(self, Self::Surge | Self::MoreSurge),
-            Role::DrainTimeout | Role::DrainDeadline | Role::DrainRetries(_) => self == Self::LongerDrainTimeout,
+            Role::Surge => self == Self::Surge,
+            Role::DrainTimeout => matches!(self, Self::LongerDrainTimeout | Self::NodeDeadline),
+            Role::DrainDeadline | Role::DrainRetries(_) => self == Self::LongerDrainTimeout,
             Role::Evicts | Role::SkipsEviction => self == Self::UseEvictionApi,
             Role::PostDrainDelay => self == Self::PostDrainDelay,
             Role::EmptyDir => self == Self::EmptyDir,
@@ -55,8 +56,10 @@ impl ToolAdjustment {
             ToolAdjustment::OneWorkerAtATime => ("upgrades one node at a time", slower),
             ToolAdjustment::OneControlPlaneNodeAtATime => ("upgrades one control-plane node at a time", slower),
             ToolAdjustment::Surge => ("adds a node before each drain", "one more node during the upgrade"),
-            ToolAdjustment::MoreSurge => ("replaces more nodes at a time", "more nodes during the upgrade"),
-            ToolAdjustment::MoreWorkersAtATime => ("upgrades more nodes at a time", "less capacity during the upgrade"),
+            ToolAdjustment::NodeDeadline => (
+                "lets Karpenter taint a node on which a PodDisruptionBudget allows no eviction",
+                "after that time, pods are deleted despite PodDisruptionBudgets and do-not-disrupt",
+            ),
             ToolAdjustment::LongerDrainTimeout => ("gives drains more time to wait for PodDisruptionBudgets", slower),
             ToolAdjustment::UseEvictionApi => {
                 ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower)
@@ -99,6 +102,21 @@ impl ScenarioIndex<'_> {
         changes
     }
 
+    /// Sets `terminationGracePeriod` in the Karpenter NodePools that have none.
+    pub(crate) fn node_deadline_changes(&self) -> Vec<SettingChange> {
+        let mut changes = self.tool_setting_changes_for(ToolAdjustment::NodeDeadline);
+        for change in &mut changes {
+            change.summary += " (terminationGracePeriod in the NodePool)";
+        }
+        changes
+    }
+
+    /// Whether a node pool does not take `key` from `[strategy]`.
+    pub(super) fn overrides(&self, pool: PoolId, key: &str) -> bool {
+        let mut own = self.scenario.pool_strategies().iter().filter(|own| own.pool == pool);
+        own.any(|own| own.tool.name() != self.scenario.strategy.name() || own.keys.contains(&key))
+    }
+
     /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
     pub(super) fn exceeds_one_node(&self, key: &str) -> bool {
         self.shared_value(ToolAdjustment::OneWorkerAtATime, Role::Workers, key).is_some()
@@ -132,10 +150,8 @@ impl ScenarioIndex<'_> {
     /// The value to suggest for `key` in `[strategy]`. `None` if it needs no change or applies to no node.
     fn shared_value(&self, adjustment: ToolAdjustment, role: Role, key: &str) -> Option<String> {
         let (spec, strategy, own) = (&self.scenario.spec, &self.scenario.strategy, self.scenario.pool_strategies());
-        let overrides = |pool: PoolId| {
-            own.iter().any(|own| own.pool == pool && (own.tool.name() != strategy.name() || own.keys.contains(&key)))
-        };
-        let pools = spec.pools.entries().filter(|(id, _)| !overrides(*id)).map(|(_, pool)| pool).collect_vec();
+        let pools =
+            spec.pools.entries().filter(|(id, _)| !self.overrides(*id, key)).map(|(_, pool)| pool).collect_vec();
         let drains_control_plane = !spec.control_plane.managed && !matches!(role, Role::Workers | Role::Surge);
         if !own.is_empty() && !drains_control_plane && !pools.iter().any(|pool| pool.upgrade) {
             return None;
@@ -152,13 +168,11 @@ impl ScenarioIndex<'_> {
 /// if a custom strategy has no such setting of a suitable kind.
 fn suggest(values: &SettingValues, adjustment: ToolAdjustment, role: Role, key: &str, nodes: u32) -> Option<String> {
     let (flag, span, amount) = (values.find::<bool>(key), values.find::<Span>(key), values.find::<IntOrPercent>(key));
-    let count = values.find::<u64>(key).map(|count| u32::try_from(count).unwrap_or(u32::MAX));
-    let count = amount.or(count.map(IntOrPercent::Int)).map(|amount| amount.of_rounding_up(nodes));
+    let count = super::pace::amount(values, key).map(|amount| amount.of_rounding_up(nodes));
     let raise = |mins: u64| (span? < Span::mins(mins)).then(|| format!("\"{mins}m\""));
     let one = || "1".to_owned();
-    if matches!(adjustment, ToolAdjustment::MoreSurge | ToolAdjustment::MoreWorkersAtATime) {
-        let count = count.filter(|count| *count < nodes && (*count > 0 || role != Role::AllWorkers))?;
-        return Some((2 * count).clamp(1, nodes).to_string());
+    if adjustment == ToolAdjustment::NodeDeadline {
+        return raise(DRAIN_MINS).filter(|_| key == NODE_DEADLINE_KEY && span == Some(Span::ZERO));
     }
     match role {
         Role::Workers | Role::ControlPlane => (count? > 1).then(one),

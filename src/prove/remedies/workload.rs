@@ -50,7 +50,7 @@ impl ScenarioIndex<'_> {
         value: impl ToString,
         summary: impl Into<String>,
     ) -> SettingChange {
-        setting.change_to(&format!("app.{}", self.app(app).name), value, summary)
+        setting.change_to(&format!("app.{}", self.scenario.table_name(app)), value, summary)
     }
 
     /// Builds a fix that sets a duration of the workload to `seconds`. `display_name` is its name for users, such as
@@ -368,7 +368,7 @@ impl ScenarioIndex<'_> {
 
     /// The preset of the workload's load balancer with pods as targets, if it has nodes as targets and can change that.
     fn pod_target_preset(&self, app: AppId) -> Option<&'static str> {
-        let table = self.scenario.table.child_table("app")?.child_table(&self.app(app).name)?;
+        let table = self.scenario.table.child_table("app")?.child_table(self.scenario.table_name(app))?;
         match table.child_table("load_balancer")?.get("preset")?.as_str()? {
             "nlb" | "nlb-local" => Some("nlb-ip"),
             "alb" => Some("alb-ip"),

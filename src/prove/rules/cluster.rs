@@ -6,7 +6,7 @@ use super::rule::{Fix, Hit, rules};
 use crate::base::Collect;
 use crate::observe::laws;
 use crate::prove::remedies::ScenarioIndex;
-use crate::sim::outcome::DURATION;
+use crate::sim::outcome::{DURATION, Reason};
 use crate::world::behaviour::host::{HostRequirement, host_requirements};
 use crate::world::behaviour::preflight::PreflightRule;
 use crate::world::messages::LaunchFailure;
@@ -15,6 +15,13 @@ use crate::world::spec::HealthCheck;
 const ETCD_FAQ: &str = "etcd documentation, FAQ: \"What is failure tolerance?\"";
 
 rules! {
+    SingleControlPlane "single-control-plane" Outage {
+        explanation: "The cluster has only one control-plane node, so the API stops while that node is upgraded.",
+        fix: "run three control-plane nodes, or plan for the outage and accept the finding",
+        source: ETCD_FAQ,
+        signal: Violation(stops_only_plane_node),
+        remedy: Fix::Cluster(|index| index.single_plane_remedy()),
+    }
     QuorumLost "quorum-lost" Outage {
         explanation: "Without quorum, etcd commits no writes: no pod is scheduled and no endpoint changes.",
         fix: "take down one etcd member at a time, only while the others are healthy, and wait until it has rejoined. \
@@ -98,13 +105,19 @@ rules! {
               objective.max_duration",
         source: "rollproof guide scenarios, \"Completion\"",
         signal: Violation(|_, reason| reason.law == DURATION),
-        remedy: Fix::Cluster(|index| index.late_upgrade_remedy()),
     }
     OtherInvariant "invariant" Violation {
         explanation: "The scenario requires this invariant.",
         fix: "change the upgrade plan, or relax the invariant",
         source: "rollproof guide scenarios, \"Invariants\"",
     }
+}
+
+fn stops_only_plane_node(index: &ScenarioIndex<'_>, reason: &Reason) -> bool {
+    let scenario = index.scenario;
+    let is_of_plane = reason.law == laws::API_PATH || reason.law == laws::ETCD_QUORUM;
+    let is_alone = scenario.spec.control_plane.replicas == 1 && scenario.ext.layout.etcd_pool.is_none();
+    is_of_plane && is_alone && scenario.faults.is_empty()
 }
 
 fn no_spare_member(index: &ScenarioIndex<'_>) -> Vec<Hit> {

@@ -64,6 +64,12 @@ rules! {
         source: "kubectl pkg/drain/drain.go",
         remedy: Fix::Workload(|index, app| index.drain_timeout_remedy(app)),
     }
+    DrainQueue "drain-queue" Blocks {
+        explanation: "Parallel drains queue for one PodDisruptionBudget, and one times out before its turn.",
+        fix: "upgrade fewer nodes at a time in the workload's node pool, or give drains more time",
+        source: "kubectl pkg/drain/drain.go",
+        remedy: Fix::Workload(|index, app| index.drain_queue_remedy(app)),
+    }
     EmptyDir "empty-dir" Blocks {
         explanation: "`kubectl drain` refuses pods with an emptyDir volume.",
         fix: "pass --delete-emptydir-data to `kubectl drain` if the data may be lost",

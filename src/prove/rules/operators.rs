@@ -31,6 +31,12 @@ rules! {
         checks: &[("operator-blocks-drain", Application(drain_block, BLOCKS))],
         remedy: Fix::Application(|index, app, application| index.protected_leader_remedy(app, application)),
     }
+    LeaderNodeSkipped "leader-node-skipped" Blocks {
+        explanation: "Karpenter skips the leader's node because of its PDB, so no taint makes the operator switch over.",
+        fix: "set terminationGracePeriod in the NodePool, or switch over by hand to a member on an upgraded node",
+        source: "karpenter pkg/controllers/disruption/types.go",
+        remedy: Fix::Cluster(|index| index.skipped_leader_remedy()),
+    }
     OperatorPdbClosed "operator-pdb-closed" Blocks {
         explanation: "The operator's PDB allows no eviction, because a role has only one member.",
         fix: "run at least two members of each role, and three of a role that votes",
@@ -81,6 +87,13 @@ rules! {
         explanation: "While a drain moves one member, the quorum cannot tolerate another failure.",
         fix: "run five members, or keep two more copies of the data than a write needs",
         source: QUORUM,
+        remedy: Fix::Application(|index, _, application| index.spare_member_remedy(application)),
+    }
+    QuorumZones "quorum-zones" Outage {
+        explanation: "The application cannot keep its quorum without one of its zones during the upgrade.",
+        fix: "spread the members and the copies of the data over more zones",
+        source: QUORUM,
+        remedy: Fix::Application(|index, _, application| index.quorum_zones_remedy(application)),
     }
 }
 

@@ -30,7 +30,7 @@ pub(in crate::prove) struct Digest {
 
 impl Digest {
     fn new(scenario: &Scenario) -> Digest {
-        let root = &scenario.table;
+        let root = &*scenario.expanded_table();
         let plane = &scenario.spec.control_plane;
         let mut workloads = VecMap::new();
         for (key, own) in root.child_table("app").into_iter().flat_map(|apps| &apps.entries) {

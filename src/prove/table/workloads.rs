@@ -10,6 +10,7 @@ use crate::world::ids::AppId;
 pub(super) struct WorkloadRow {
     pub(super) app: AppId,
     pub(super) object: ObjectName,
+    group: Option<String>,
     has_clients: bool,
     /// Whether it served all requests in each run that completed.
     pub(super) is_clean: bool,
@@ -21,7 +22,8 @@ impl WorkloadRow {
         let mut rows = Vec::new();
         for app in scenario.spec.apps.ids() {
             let object = scenario.workload_object_name(app).clone();
-            rows.push(WorkloadRow { app, object, has_clients: served.contains(&app), is_clean: true });
+            let group = scenario.workload_group(app);
+            rows.push(WorkloadRow { app, object, group, has_clients: served.contains(&app), is_clean: true });
         }
         rows
     }
@@ -48,7 +50,13 @@ impl Table {
             findings.dedup();
             own.extend(indirect.get(&row.object.qualified()).into_iter().flatten());
             let status = self.status(row, &own);
-            workloads.push(Workload { id: row.object.to_string(), object: row.object.clone(), status, findings });
+            workloads.push(Workload {
+                id: row.object.to_string(),
+                object: row.object.clone(),
+                group: row.group.clone(),
+                status,
+                findings,
+            });
         }
         workloads
     }

@@ -24,7 +24,7 @@ pub(super) fn render(outcome: &Outcome) -> String {
 }
 
 fn row(line: &WorkloadLine<'_>) -> String {
-    let object = &line.workload.object;
+    let object = line.object();
     let result = line.result();
     format!(
         "<tr><td><span class=\"severity {result}\">{result}</span></td><td><b>{}</b></td><td>{}</td><td>{}</td></tr>\n",

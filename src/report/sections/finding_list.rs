@@ -1,14 +1,17 @@
 //! Prints the problems (findings) that `run` or `advise` found to a terminal, worst first. In a long list, findings
 //! with the same cause and fix share one entry. A short report has a [summary](super::summary) instead.
 
+use std::borrow::Cow;
+
 use crate::base::{Collect, VecMap};
 use crate::observe::laws::ETCD_QUORUM;
+use crate::prove::rules::RootCause;
 use crate::report::figures::{counted, format_count, listed};
 use crate::report::finding::violated_invariants;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::columns;
 use crate::sim::Outcome;
-use crate::sim::findings::{Finding, Severity};
+use crate::sim::findings::{Finding, ObjectName, Severity};
 use crate::sim::outcome::DURATION;
 
 /// A terminal report with more findings than this (about one screen) groups them by their cause.
@@ -68,8 +71,39 @@ pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
     Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
 }
 
+/// The name under which a report lists `count` equal workloads, of which `first` is one.
+pub(super) fn group_object(first: &ObjectName, group: &str, count: usize) -> ObjectName {
+    ObjectName { name: format!("{group} ({count} workloads)"), ..first.clone() }
+}
+
+/// Replaces the findings that equal workloads share with the worst of them, under the name of their group.
+fn fold_groups<'f>(findings: &[&'f Finding]) -> Vec<Cow<'f, Finding>> {
+    let mut folded: Vec<(Cow<'f, Finding>, usize)> = Vec::new();
+    let mut places = VecMap::new();
+    for &finding in findings {
+        let kind = (finding.severity, finding.cause, finding.accepted);
+        let place = finding.group.as_ref().map(|group| *places.entry((group, kind)).or_insert(folded.len()));
+        match place.and_then(|place| folded.get_mut(place)) {
+            Some((first, count)) => {
+                first.to_mut().lost += finding.lost;
+                *count += 1;
+            }
+            None => folded.push((Cow::Borrowed(finding), 1)),
+        }
+    }
+    for (finding, count) in folded.iter_mut().filter(|(_, count)| *count > 1) {
+        let finding = finding.to_mut();
+        let group = finding.group.clone().unwrap_or_default();
+        finding.id = format!("{}:{group}", finding.severity.name());
+        finding.object = group_object(&finding.object, &group, *count);
+    }
+    folded.into_iter().map(|(finding, _)| finding).collect_vec()
+}
+
 /// Prints the findings, which must be sorted worst first.
 pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
+    let folded = fold_groups(findings);
+    let findings = &folded.iter().map(Cow::as_ref).collect_vec();
     if !page.is_full() {
         return super::summary::print(page, findings, listing);
     }
@@ -175,6 +209,9 @@ pub(super) fn fix_sentence(findings: &[&Finding], listing: FindingListOptions) -
     let accept = match findings {
         [first, ..] if first.is_preflight() && !first.accepted => {
             format!(". If this does not apply: --accept {}", first.id)
+        }
+        [only] if only.cause == RootCause::SingleControlPlane.rule().id() && !only.suggests_accepting() => {
+            format!(". If the API may pause: --accept {}", only.id)
         }
         [first, ..] if !first.suggests_accepting() => String::new(),
         [only] => format!(" with --accept {}", only.id),

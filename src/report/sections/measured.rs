@@ -1,12 +1,12 @@
 //! What a verdict has measured, and the result of each workload.
 
-use super::finding_list::severity_label;
-use crate::base::{Collect, DynSort};
+use super::finding_list::{group_object, severity_label};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::caveats::Caveats;
-use crate::sim::findings::Finding;
+use crate::sim::findings::{Finding, ObjectName};
 use crate::sim::outcome::UpgradeResult;
 use crate::sim::result::measured::Measured;
 use crate::sim::result::status::{Workload, WorkloadStatus};
@@ -83,7 +83,7 @@ pub(crate) fn print_workloads(
     }
     for line in workload_lines(workloads, findings) {
         let tone = line.open().map_or(ColorRole::Dim, |finding| severity_label(finding).0);
-        page.styled_paragraph(tone, &format!("  {:<12}", line.result()), &line.workload.id);
+        page.styled_paragraph(tone, &format!("  {:<12}", line.result()), &line.object().to_string());
     }
 }
 
@@ -91,9 +91,18 @@ pub(crate) fn print_workloads(
 pub(crate) struct WorkloadLine<'a> {
     pub(crate) workload: &'a Workload,
     pub(crate) worst: Option<&'a Finding>,
+    /// The number of equal workloads with this result, for which the line stands.
+    count: usize,
 }
 
 impl WorkloadLine<'_> {
+    pub(crate) fn object(&self) -> ObjectName {
+        match self.workload.group.as_ref().filter(|_| self.count > 1) {
+            Some(group) => group_object(&self.workload.object, group, self.count),
+            None => self.workload.object.clone(),
+        }
+    }
+
     fn open(&self) -> Option<&Finding> {
         self.worst.filter(|finding| !finding.accepted)
     }
@@ -110,8 +119,18 @@ pub(crate) fn workload_lines<'a>(workloads: &'a [Workload], findings: &'a [Findi
     let place = |workload: &Workload| places.get(&workload.object).copied();
     let mut sorted = workloads.iter().collect_vec();
     sorted.dyn_sort_by_key(|it| (status_rank(it.status), place(it).unwrap_or(usize::MAX)));
-    let line = |workload| WorkloadLine { workload, worst: place(workload).map(|place| &findings[place]) };
-    sorted.into_iter().map(line).collect_vec()
+    let mut lines: Vec<WorkloadLine<'a>> = Vec::new();
+    let mut shared = VecMap::new();
+    for workload in sorted {
+        let line = WorkloadLine { workload, worst: place(workload).map(|place| &findings[place]), count: 1 };
+        let group = workload.group.as_ref();
+        let index = group.map(|group| *shared.entry((group, line.result())).or_insert(lines.len()));
+        match index.and_then(|index| lines.get_mut(index)) {
+            Some(first) => first.count += 1,
+            None => lines.push(line),
+        }
+    }
+    lines
 }
 
 const fn status_rank(status: WorkloadStatus) -> u8 {

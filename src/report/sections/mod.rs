@@ -12,6 +12,7 @@ pub(super) mod invariants;
 pub(super) mod losses;
 pub(super) mod measured;
 pub(super) mod phase_timeline;
+pub(super) mod ranges;
 pub(super) mod reasons;
 pub(super) mod risk_text;
 pub(super) mod runs;

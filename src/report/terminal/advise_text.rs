@@ -12,7 +12,7 @@ use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::Weight;
 use crate::report::safe;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
-use crate::report::sections::{caveats, invariants, measured};
+use crate::report::sections::{caveats, invariants, measured, ranges};
 use crate::sim::findings::ObjectName;
 use crate::sim::outcome::{LIMIT, Verdict};
 
@@ -89,6 +89,7 @@ fn print_advice(page: &mut Page, advice: &Advice) {
         }
     }
     print_remaining_problems(page, advice);
+    ranges::print(page, advice);
     print_other_findings(page, advice);
     if page.is_full() {
         print_shutdown_advice(page, &advice.application_changes);

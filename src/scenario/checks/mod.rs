@@ -7,7 +7,7 @@ use super::platform::managed::ControlPlaneHosting;
 use super::platform::pool::ParsedPool;
 use super::upgrade::strategy::SelectedStrategy;
 use super::workload::parsed::ParsedWorkload;
-use super::workload::{apis, app_records as keys};
+use super::workload::{apis, app_records as keys, count};
 use crate::base::{Collect, IntOrPercent, VecSet};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Table, code};
 use crate::strategy::catalog::check_settings;
@@ -75,9 +75,13 @@ fn report_if_over_limit(
 }
 
 /// Reports a scenario with more than [`MAX_APPS`] workloads before any is read, because reading them takes seconds.
+/// A `count` that cannot be expanded is reported too.
 pub(super) fn has_too_many_workloads(root: &Table, problems: &Diagnostics) -> bool {
     let Some(apps) = root.child_table("app") else { return false };
-    let count = apps.entries.len() as u64;
+    if count::has_invalid(root, problems) {
+        return true;
+    }
+    let count = count::total(root);
     let last = apps.entries.last().map_or(InputLocation::Nowhere, |(key, _)| key.place);
     report_if_over_limit("workloads", "MAX_APPS", count, MAX_APPS, last, problems);
     count > MAX_APPS

@@ -8,7 +8,7 @@ use super::pool::{build_machine_spec, build_node_group_spec};
 use super::pool_records::{self};
 use super::{cluster_keys, managed};
 use crate::base::{Collect, Span, Version};
-use crate::config::{Diagnostic, InputLocation, Item, Reader, Table, code};
+use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, Table, code};
 use crate::engine::Dist;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::PresetNameAndCitation;
@@ -26,6 +26,7 @@ pub(crate) struct ParsedCluster {
     pub(crate) etcd: EtcdOptions,
     pub(crate) timings: Timings,
     pub(crate) zone_network: Option<Dist>,
+    pub(crate) distant_zones: Vec<(Key, Dist)>,
     /// The maximum number of instances that the cloud account may run.
     pub(crate) instance_quota: Option<u32>,
     pub(crate) source_locations: ClusterTomlKeyLocations,
@@ -89,6 +90,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
         control_plane,
         etcd: etcd_options,
         zone_network: timings.optional(keys::ZONE_NETWORK),
+        distant_zones: timings.by_zone(keys::ZONE_NETWORK.key).to_vec(),
         control_plane_options: nodes,
         allows_pending_pods: allows_pending,
         stress,

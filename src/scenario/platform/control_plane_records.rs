@@ -383,10 +383,11 @@ pub(super) const ZONE_NETWORK: Optional<Dist> = dist_setting(
     "zone_network",
     "\"1ms\"",
     "One-way network latency between zones, for etcd's members and for the nodes' API requests. Requests to workloads \
-     are not delayed.",
+     are not delayed. A table such as { zone-3 = \"40ms\" } gives each zone its own; the larger one applies to a pair.",
     "rollproof's choice: by default, zones are as close to each other as the nodes within one",
 )
-.disabled_by_default("as-network");
+.disabled_by_default("as-network")
+.or_by_zone();
 pub(super) const PROXY_MIN_SYNC: Optional<Span> = duration_setting(
     "proxy_min_sync",
     "\"1s\"",

@@ -3,12 +3,16 @@
 use super::cluster_keys;
 use super::control_plane_records::{self as keys, ETCD_TABLE, ETCD_VERSION_CITATION};
 use super::pool::{ParsedPool, read_node_pools};
-use crate::base::Version;
-use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, Table, Value, code};
+use crate::base::words::listed;
+use crate::base::{Collect, DynSort, Version};
+use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Key, Reader, Table, Value, code};
+use crate::engine::Dist;
+use crate::observe::own::Directory;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::TableValues;
 use crate::world::behaviour::etcd::of_kubernetes;
-use crate::world::spec::{ControlPlaneSpec, EtcdSpec, slowest};
+use crate::world::ids::ZoneId;
+use crate::world::spec::{ClusterLayout, ControlPlaneSpec, EtcdSpec, Spec, slowest};
 
 /// The name of the hidden pool of external etcd's machines.
 const POOL_NAME: &str = "etcd";
@@ -104,7 +108,9 @@ fn check_election_timeout(spec: &EtcdSpec, fields: &TableValues, table: InputLoc
 
 /// Checks that the election timeout suits the `zone_network` in `timings`.
 pub(super) fn check_distance(spec: &EtcdSpec, timings: &TableValues, problems: &Diagnostics) {
-    let Some(latency) = timings.optional(keys::ZONE_NETWORK) else { return };
+    let by_zone = timings.by_zone(keys::ZONE_NETWORK.key).iter().map(|(_, latency)| *latency);
+    let latencies = by_zone.chain(timings.optional(keys::ZONE_NETWORK));
+    let Some(latency) = latencies.max_by_key(slowest) else { return };
     let place = timings.location_if_set(keys::ZONE_NETWORK.key).unwrap_or(InputLocation::Nowhere);
     let trip = slowest(&latency) * 2;
     let advised = trip * ADVISED_ELECTION_TRIPS;
@@ -118,6 +124,32 @@ pub(super) fn check_distance(spec: &EtcdSpec, timings: &TableValues, problems: &
         return;
     };
     problems.report(problem.help(format!("set `cluster.etcd.election` to at least {advised}")));
+}
+
+/// Resolves the zones that `zone_network` names, and sorts them by their median latency, slowest first.
+pub(crate) fn resolve_zones(
+    stated: &[(Key, Dist)],
+    spec: &Spec,
+    layout: &ClusterLayout,
+    problems: &Diagnostics,
+) -> Vec<(ZoneId, Dist)> {
+    if stated.is_empty() {
+        return Vec::new();
+    }
+    let directory = Directory::new(spec, layout);
+    let mut zones = Vec::new();
+    for (key, latency) in stated {
+        if let Some(zone) = directory.all_zones().find(|zone| directory.zone_name(*zone) == key.name) {
+            zones.push((zone, *latency));
+            continue;
+        }
+        let names = directory.all_zones().map(|zone| directory.zone_name(zone)).collect_vec();
+        let message = format!("`cluster.timings.zone_network`: there is no zone `{}`", key.name);
+        let help = format!("the cluster has {}", listed(&names));
+        problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, key.place).help(help));
+    }
+    zones.dyn_sort_by_key(|(zone, latency)| (std::cmp::Reverse(latency.median()), *zone));
+    zones
 }
 
 impl EtcdOptions {

@@ -78,7 +78,9 @@ impl TomlTableDefinition {
                 let (default, about) = (take("default"), take("description"));
                 let default =
                     if optional.is_unset_by_default { Some(json!(optional.disabling_keyword)) } else { default };
+                let by_zone = json!({ "type": "object", "additionalProperties": inner });
                 let mut choices = vec![json!({ "const": optional.disabling_keyword }), inner];
+                choices.extend(optional.accepts_zones.then_some(by_zone));
                 let percentage = Shape::Pattern(r"^[0-9]+(\.[0-9]+)?%$").schema();
                 choices.extend(optional.accepts_percentage.then_some(percentage));
                 all.insert(key, json!({ "description": about, "default": default, "anyOf": choices }));

@@ -5,10 +5,12 @@ use std::slice;
 use super::key::TableKey;
 use crate::base::{Collect, Ratio};
 use crate::config::constructors::define_table;
+use crate::config::printed::printed_value;
 use crate::config::{
-    CatalogEntry, Diagnostic, Diagnostics, Handle, InputLocation, Item, Reader, Setting, SettingType, SettingValues,
-    Table, code, nearest, resolved,
+    CatalogEntry, Diagnostic, Diagnostics, Handle, InputLocation, Item, Key, Reader, Setting, SettingType,
+    SettingValues, Table, code, nearest, resolved,
 };
+use crate::engine::Dist;
 
 pub(crate) type PresetNameAndCitation = (&'static str, &'static str);
 
@@ -59,6 +61,8 @@ pub(crate) struct OptionalSetting {
     pub(crate) is_unset_by_default: bool,
     /// Whether a percentage such as `"0.1%"` may stand in place of the value.
     pub(crate) accepts_percentage: bool,
+    /// Whether a table with a distribution for each zone may stand in place of the value.
+    pub(crate) accepts_zones: bool,
 }
 
 /// The declaration and handle of an [`OptionalSetting`] whose value is a `T`.
@@ -73,8 +77,13 @@ impl Setting {
     pub(crate) const fn disabled_by_default<T: SettingType>(&'static self, keyword: &'static str) -> Optional<T> {
         let (settings, sources) = (slice::from_ref(self), slice::from_ref(&self.source));
         let entry = define_table("optional-setting", self.about, settings, sources);
-        let setting =
-            OptionalSetting { entry, disabling_keyword: keyword, is_unset_by_default: true, accepts_percentage: false };
+        let setting = OptionalSetting {
+            entry,
+            disabling_keyword: keyword,
+            is_unset_by_default: true,
+            accepts_percentage: false,
+            accepts_zones: false,
+        };
         Optional { key: self.key, setting, handle: Handle::of(self) }
     }
 
@@ -89,6 +98,11 @@ impl Setting {
 impl<T> Optional<T> {
     pub(crate) const fn or_percentage(mut self) -> Self {
         self.setting.accepts_percentage = true;
+        self
+    }
+
+    pub(crate) const fn or_by_zone(mut self) -> Self {
+        self.setting.accepts_zones = true;
         self
     }
 }
@@ -107,12 +121,18 @@ impl OptionalSetting {
     pub(crate) fn read(&'static self, reader: &mut Reader<'_>) -> OptionalSettingValue {
         let item = reader.optional(self.key());
         let location = item.is_given().then(|| item.place());
-        let unset = OptionalSettingValue { definition: self, values: None, percentage: None, location };
+        let unset = OptionalSettingValue { definition: self, values: None, percentage: None, by_zone: None, location };
         if !item.is_given() && self.is_unset_by_default || item.is_keyword(self.disabling_keyword) {
             return unset;
         }
         if self.accepts_percentage && item.is_percentage() {
             return OptionalSettingValue { percentage: item.ratio(), ..unset };
+        }
+        if self.accepts_zones && item.is_map() {
+            let entries = item.entries().into_iter();
+            let zones = entries.filter_map(|(zone, item)| Some((zone.clone(), item.dist()?))).collect_vec();
+            let by_zone = item.value().map(|value| ByZone { toml: printed_value(value), zones });
+            return OptionalSettingValue { by_zone, ..unset };
         }
         OptionalSettingValue { values: Some(crate::config::read(&self.entry, reader)), ..unset }
     }
@@ -124,7 +144,14 @@ pub(crate) struct OptionalSettingValue {
     /// The parsed value, or `None` if a keyword such as `none` turns the setting off, explicitly or by default.
     pub(crate) values: Option<SettingValues>,
     percentage: Option<Ratio>,
+    by_zone: Option<ByZone>,
     location: Option<InputLocation>,
+}
+
+#[derive(Clone, Debug)]
+struct ByZone {
+    toml: String,
+    zones: Vec<(Key, Dist)>,
 }
 
 impl OptionalSettingValue {
@@ -132,6 +159,9 @@ impl OptionalSettingValue {
         let (key, keyword) = (self.definition.key(), self.definition.disabling_keyword);
         if let Some(percentage) = self.percentage {
             return format!("{key} = \"{percentage}\"");
+        }
+        if let Some(by_zone) = &self.by_zone {
+            return format!("{key} = {}", by_zone.toml);
         }
         match (&self.values, self.location) {
             (Some(values), _) => resolved(values).concat(),
@@ -197,6 +227,12 @@ impl TableValues {
     /// The percentage that stands in place of the value of the optional setting `key`.
     pub(crate) fn percentage(&self, key: &str) -> Option<Ratio> {
         self.optionals.iter().find(|field| field.definition.key() == key)?.percentage
+    }
+
+    /// The values for each zone that stand in place of the value of the optional setting `key`.
+    pub(crate) fn by_zone(&self, key: &str) -> &[(Key, Dist)] {
+        let field = self.optionals.iter().find(|field| field.definition.key() == key);
+        field.and_then(|field| field.by_zone.as_ref()).map_or(&[], |by_zone| by_zone.zones.as_slice())
     }
 
     pub(crate) fn location_if_set(&self, key: &str) -> Option<InputLocation> {

@@ -53,6 +53,9 @@ pub(in crate::scenario) fn directory(
     let mut directory = Directory::new(spec, &ext.layout);
     for ((app, own), object) in spec.apps.entries().zip(objects.iter()) {
         directory.add_workload(app, object.qualified(), [own.name.clone(), object.name.clone(), object.to_string()]);
+        if let Some(group) = ext.counted.group_of(&own.name) {
+            directory.add_counted(app, group);
+        }
     }
     directory
 }

@@ -108,6 +108,8 @@ fn read_workload_table<'a>(
     let pods = ParsedPodPlacement::read(&mut reader);
     ctx.resolved_toml.write_lines(&pods.toml_lines);
     let role = super::role::read_workload_role(ctx, &mut reader);
+    // The expansion has removed this key. The lookup lets the reader suggest it for a misspelled one.
+    let _ = reader.get(keys::COUNT);
     let object = ctx.read_and_record(&mut reader, keys::OBJECT);
     let object = super::objects::read_kubernetes_object_ref(ctx, &object);
     let limit = super::workload_limit::read_risk_limit(ctx, &mut reader);

@@ -44,6 +44,10 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
          one pod with the Recreate strategy is a singleton, a webhook's backend is a webhook, a DaemonSet is an \
          add-on, and any other workload is stateless.",
     ),
+    COUNT = optional("count", Shape::AtLeast(1)).about(
+        "Makes the table stand for this many equal workloads, called NAME-1, NAME-2 and so on. A scenario may have \
+         25,000 workloads.",
+    ),
     OBJECT = optional("object", Shape::Text).about(
         "The Kubernetes object that the workload stands for, such as \"Deployment shop/web\". Findings use this name. \
          It does not affect the simulation.",

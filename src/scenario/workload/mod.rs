@@ -4,6 +4,7 @@ pub(super) mod apis;
 pub(super) mod app;
 pub(super) mod app_records;
 pub(super) mod containers;
+pub(super) mod count;
 pub(super) mod network;
 pub(super) mod network_records;
 pub(super) mod objects;

@@ -1,5 +1,6 @@
 //! `app.NAME.object`: the kind, namespace and name of a workload's Kubernetes object, and its manifest's location.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::base::{Collect, VecSet};
-use crate::config::{Diagnostic, Item, code};
+use crate::config::{Diagnostic, Diagnostics, Item, Table, code};
 use crate::observe::own::location_key;
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
@@ -85,6 +86,21 @@ impl Scenario {
         workloads.chain(invariants).collect_plain()
     }
 
+    /// The `NAME` of the table `app.NAME` in which to change a workload. Equal workloads share one.
+    pub(crate) fn table_name(&self, app: AppId) -> &str {
+        self.ext.counted.table_of(&self.spec.apps[app].name)
+    }
+
+    /// The name of the table that a workload shares with equal ones.
+    pub(crate) fn workload_group(&self, app: AppId) -> Option<String> {
+        self.ext.counted.shared_table(&self.spec.apps[app].name).map(str::to_owned)
+    }
+
+    /// [`Scenario::table`], with one table for each workload.
+    pub(crate) fn expanded_table(&self) -> Cow<'_, Table> {
+        super::count::expand(&self.table, &self.ext.counted, &Diagnostics::new())
+    }
+
     pub(crate) fn workload_object_name(&self, app: AppId) -> &ObjectName {
         &self.object_names[app]
     }
@@ -110,6 +126,6 @@ impl Scenario {
         if let Some(locations) = &self.manifest_locations {
             return locations.get(name).cloned();
         }
-        self.warnings.format_file_and_line(self.table.child_table("app")?.entry(name)?.0.place)
+        self.warnings.format_file_and_line(self.table.child_table("app")?.entry(self.table_name(app))?.0.place)
     }
 }

@@ -13,8 +13,8 @@ use crate::scenario::settings::section::{TableValues, TomlTableDefinition, resol
 use crate::world::ids::{AppId, NodeId, WebhookId};
 use crate::world::spec::{
     self, AppLeadershipSpec, ClusterLayout, Connections, CustomResource, EVICTION_WEBHOOK_SCHEMA, EvictionHook,
-    EvictionHookResponse, LeaderSwitchover, OPERATOR_SETTINGS_SCHEMA, OperatorManagedAppsSpec, OperatorPdbPolicy,
-    PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, ReplicatedVolumesSpec, Spec,
+    EvictionHookResponse, FailureDomain, LeaderSwitchover, OPERATOR_SETTINGS_SCHEMA, OperatorManagedAppsSpec,
+    OperatorPdbPolicy, PodsSelectedByService, REPLICATION_SETTINGS_SCHEMA, ReplicatedApp, ReplicatedVolumesSpec, Spec,
     VolumeReplicaDrainPolicy, operator_keys as keys,
 };
 
@@ -207,7 +207,11 @@ impl ParsedDataReplicationSettings<'_> {
             members,
             replication_factor: unless_zero(keys::COPIES),
             min_in_sync: values.get(keys::MIN_IN_SYNC),
-            spreads_over_nodes: values.get(keys::FAILURE_DOMAIN) == "node",
+            failure_domain: match values.get(keys::FAILURE_DOMAIN) {
+                "node" => FailureDomain::Node,
+                "zone" => FailureDomain::Zone,
+                _ => FailureDomain::Pod,
+            },
             catch_up_time: values.get(keys::CATCH_UP),
             leader: values.get(keys::LEADER).then(|| build_app_leadership_spec(values, initial_leader_node)),
             client_retry_period: values.get(keys::CLIENT_RETRY),
@@ -278,6 +282,10 @@ fn replication_conflicts(application: &ReplicatedApp, values: &SettingValues, sp
         ),
         (has_pdb_per_node && !is_daemon, "`operator.pdb = \"per-node\"` is only for a DaemonSet"),
         (values.get(keys::VOLUMES) > 0 && !is_daemon, "`volumes` is only for a DaemonSet"),
+        (
+            is_daemon && application.failure_domain == FailureDomain::Zone,
+            "a DaemonSet's volumes are not placed by zone; remove `failure_domain`, or use a StatefulSet",
+        ),
         (is_daemon && has_member_keys, "a DaemonSet stores volumes, and cannot have `leader`, `quorum` or `with`"),
         (others.any(|app| spec.apps[app].is_daemon()), "`with` and `voters` cannot name a DaemonSet"),
         (

@@ -34,6 +34,9 @@ pub struct Finding {
     pub object: ObjectName,
     /// Name of the workload in the scenario (`app.NAME`). Null for a problem of the whole cluster.
     pub workload: Option<String>,
+    /// The `NAME` of the table `app.NAME` whose `count` creates this workload and equal ones. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
     /// Where to fix the problem, as `FILE:LINE`: the workload's definition, or the line of a runbook. Null if unknown.
     pub location: Option<String>,
     /// The runbook command that stopped the upgrade, or the last disruptive one before the problem began. Absent if the
@@ -160,7 +163,7 @@ impl PartialEq for Finding {
             }};
         }
         equal!(
-            id severity invariant object workload runbook problem cause explanation details fix fix_status
+            id severity invariant object workload group runbook problem cause explanation details fix fix_status
             fix_overrides affects seconds size_s lost at_s chain after_unblocking accepted is_tolerated runs_affected
             violates_pdb replay runs needs is_testable guesses can_scale breach
         )

@@ -13,6 +13,9 @@ pub struct Workload {
     pub id: String,
     /// The parts of `id`.
     pub object: ObjectName,
+    /// The `NAME` of the table `app.NAME` whose `count` creates this workload and equal ones. Absent otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
     /// Whether the upgrade harms the workload.
     pub status: WorkloadStatus,
     /// The ids of its findings, warnings and flaws, accepted ones included, worst first.

@@ -57,6 +57,10 @@ pub(crate) struct WorkloadStateAtRunEnd {
     /// The first refused eviction of a pod that a PodDisruptionBudget protects. May be `None` although a PDB blocks,
     /// because some tools check PDBs without trying to evict.
     pub(crate) first_refused_eviction: Option<ObservedEvent>,
+    /// The time since the PodDisruptionBudget last allowed an eviction, if it did so while it refused another.
+    pub(crate) since_eviction: Option<Span>,
+    /// Whether a drain waited while the drains of other nodes used up the PodDisruptionBudget.
+    pub(crate) is_queued: bool,
     /// Whether a `do-not-disrupt` or `safe-to-evict` annotation, not necessarily this workload's, blocks the upgrade.
     pub(crate) tool_awaits_annotation: bool,
     pub(crate) has_unready_pod: bool,

@@ -2,8 +2,8 @@
 //! one would break programs. New scenario data goes here.
 
 use super::{
-    ClusterLayout, Container, ControllerLimits, Lameduck, NetworkSpec, OperatorManagedAppsSpec, PlaneExtension,
-    PodSpec, Process, Spec,
+    ClusterLayout, Container, ControllerLimits, CountedWorkloads, Lameduck, NetworkSpec, OperatorManagedAppsSpec,
+    PlaneExtension, PodSpec, Process, Spec,
 };
 use crate::base::{IdVec, Span};
 use crate::world::ids::AppId;
@@ -17,6 +17,7 @@ pub(crate) struct SpecExtension {
     pub(crate) layout: ClusterLayout,
     pub(crate) plane: PlaneExtension,
     pub(crate) controller_limits: ControllerLimits,
+    pub(crate) counted: CountedWorkloads,
     pub(crate) operators: OperatorManagedAppsSpec,
     pub(crate) network: NetworkSpec,
     /// Empty if a program built the `Spec` itself, so read it through [`SpecExtension::app`].

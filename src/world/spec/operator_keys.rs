@@ -58,10 +58,10 @@ settings! { pub(crate) static REPLICATION_SETTINGS = [
     ),
     FAILURE_DOMAIN: &str = off_by_default_setting(
         "failure_domain",
-        SettingKind::Choice(&["pod", "node"]),
+        SettingKind::Choice(&["pod", "node", "zone"]),
         "\"pod\"",
         "With `node`, the copies of a piece of data are on different nodes, so the members on one node may stop \
-         together.",
+         together. With `zone`, they are in as many zones as possible, as with Kafka's `broker.rack`.",
     ),
     CATCH_UP: Dist = off_by_default_setting(
         "catch_up",

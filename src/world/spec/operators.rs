@@ -33,8 +33,7 @@ pub(crate) struct ReplicatedApp {
     pub(crate) replication_factor: Option<u32>,
     /// The number of data copies that must be in sync to accept a write. Zero means that there is no such limit.
     pub(crate) min_in_sync: u32,
-    /// Whether the copies of a piece of data are always on different nodes.
-    pub(crate) spreads_over_nodes: bool,
+    pub(crate) failure_domain: FailureDomain,
     /// The time from when a member's process listens until its data is in sync.
     pub(crate) catch_up_time: Dist,
     pub(crate) leader: Option<AppLeadershipSpec>,
@@ -45,6 +44,15 @@ pub(crate) struct ReplicatedApp {
     /// Set for a storage DaemonSet, whose data stays on its nodes instead of moving with its pods.
     pub(crate) node_storage: Option<ReplicatedVolumesSpec>,
     pub(crate) pdb: OperatorPdbPolicy,
+}
+
+/// What the copies of a piece of data are spread over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FailureDomain {
+    Pod,
+    Node,
+    /// As many zones as possible. Source: Streams for Apache Kafka API reference, "Rack schema reference".
+    Zone,
 }
 
 #[derive(Clone, Debug)]

@@ -1,14 +1,29 @@
 //! The settings of the control plane that [`ControlPlaneSpec`](super::ControlPlaneSpec) cannot hold.
 
 use crate::engine::Dist;
+use crate::world::ids::ZoneId;
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct PlaneExtension {
     pub(crate) packaging: Packaging,
     /// Whether a control-plane node's kubelet moves from the load balancer to the local API server when it is upgraded.
     pub(crate) kubelets_turn_local: bool,
     /// One-way delay between zones. `None` means the same as within a zone.
     pub(crate) zone_network: Option<Dist>,
+    /// The zones with a one-way delay of their own to every other zone, slowest first. Replaces `zone_network`.
+    pub(crate) distant_zones: Vec<(ZoneId, Dist)>,
+}
+
+impl PlaneExtension {
+    pub(crate) fn has_distance(&self) -> bool {
+        self.zone_network.is_some() || !self.distant_zones.is_empty()
+    }
+
+    /// The one-way delay between two zones, if it differs from that within a zone.
+    pub(crate) fn latency(&self, one: ZoneId, other: ZoneId) -> Option<&Dist> {
+        let own = self.distant_zones.iter().find(|(zone, _)| [one, other].contains(zone));
+        own.map(|(_, latency)| latency).or(self.zone_network.as_ref()).filter(|_| one != other)
+    }
 }
 
 /// How the control plane's processes run, which decides whether a new kubelet restarts them.

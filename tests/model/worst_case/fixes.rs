@@ -88,7 +88,7 @@ fn a_surge_above_the_cloud_quota_is_lowered() {
     let settings = [versions, "node_pool.workers.count=8", "strategy.max_surge=8", "cluster.cloud.quota=10"];
     let finding = only_finding(&scenario("aks-rolling", &format!("replicas = 2\n{SAFE}"), &settings));
     assert_eq!((finding.cause, finding.fix_status), ("cloud-quota", FixStatus::Tested));
-    assert_eq!(finding.fix_overrides, ["strategy.max_surge=1"]);
+    assert_eq!(finding.fix_overrides, ["strategy.max_surge=2"]);
 }
 
 #[test]

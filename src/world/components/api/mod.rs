@@ -350,16 +350,19 @@ impl Api {
     /// Samples the one-way network delay for the client's current request.
     #[inline]
     fn sample_network_delay(&self, client: ClientId, ctx: &Ctx<'_>) -> Span {
-        let distant = ctx.store.ext().plane.zone_network.as_ref().filter(|_| self.crosses_zones(client, ctx));
+        let distant = self.zone_latency(client, ctx);
         let client = &self.clients[client];
         let mut draw = ctx.draw(Purpose::Network, client.name, u64::from(client.requests_sent));
         distant.unwrap_or(&ctx.spec.timings.network).sample(&mut draw)
     }
 
-    /// Whether the client runs on a node, and is connected to an API server in another zone.
-    fn crosses_zones(&self, client: ClientId, ctx: &Ctx<'_>) -> bool {
-        let ends = self.clients[client].node().zip(self.connected_to(client));
-        ends.is_some_and(|(node, server)| ctx.store.zone(node) != ctx.store.zone(self.servers[server].node))
+    /// The latency of a client that runs on a node, and is connected to an API server in a distant zone.
+    #[inline]
+    fn zone_latency<'c>(&self, client: ClientId, ctx: &'c Ctx<'_>) -> Option<&'c crate::engine::Dist> {
+        let plane = Some(&ctx.store.ext().plane).filter(|plane| plane.has_distance())?;
+        let node = self.clients[client].node()?;
+        let server = self.connected_to(client)?;
+        plane.latency(ctx.store.zone(node), ctx.store.zone(self.servers[server].node))
     }
 
     /// Whether the client is connected to an API server that accepts its requests, but has no etcd to answer them.

@@ -97,7 +97,8 @@ pub(super) struct EtcdSettings {
     fsync_latency: PrecomputedDist,
     busy_fsync_latency: Option<PrecomputedDist>,
     network_latency: PrecomputedDist,
-    zone_latency: Option<PrecomputedDist>,
+    /// Whether some zones are further apart than the nodes within one.
+    has_distance: bool,
     /// The zone of each member.
     zones: [u8; MEMBERS_MAX as usize],
 }
@@ -113,7 +114,7 @@ impl EtcdSettings {
             fsync_latency: spec.fsync.into(),
             busy_fsync_latency: spec.fsync_busy.map(PrecomputedDist::from),
             network_latency: ctx.spec.timings.network.into(),
-            zone_latency: ctx.store.ext().plane.zone_network.map(PrecomputedDist::from),
+            has_distance: ctx.store.ext().plane.has_distance(),
             zones: [0; MEMBERS_MAX as usize],
         }
     }
@@ -123,9 +124,12 @@ impl EtcdSettings {
     }
 
     #[inline]
-    fn latency(&self, from: usize, to: usize) -> &PrecomputedDist {
-        let distant = self.zone_latency.as_ref().filter(|_| self.zones[from] != self.zones[to]);
-        distant.unwrap_or(&self.network_latency)
+    fn latency(&self, ctx: &Ctx<'_>, from: usize, to: usize) -> PrecomputedDist {
+        if !self.has_distance {
+            return self.network_latency;
+        }
+        let [from, to] = [from, to].map(|member| ZoneId(self.zones[member].into()));
+        ctx.store.ext().plane.latency(from, to).map_or(self.network_latency, |latency| (*latency).into())
     }
 
     /// Returns how long a member waits for a write to commit before failing it. Source: etcd `ReqTimeout`.
@@ -155,7 +159,7 @@ impl EtcdSettings {
             return Span::ZERO;
         }
         let mut draw = ctx.draw(Purpose::Network, message_rng_stream_name(from, to, kind), ordinal);
-        self.latency(from, to).sample(&mut draw)
+        self.latency(ctx, from, to).sample(&mut draw)
     }
 
     /// Samples the fsync latency of a write. Uses the `fsync_busy` distribution, if set, while a container runtime is
@@ -203,9 +207,11 @@ impl EtcdSettings {
         };
         let wire = |from, follower, leg| match from == follower {
             true => [Span::ZERO; DELAY_BATCH_SIZE],
-            false => {
-                drawn(self.latency(from, follower), Purpose::Network, message_rng_stream_name(from, follower, leg))
-            }
+            false => drawn(
+                &self.latency(ctx, from, follower),
+                Purpose::Network,
+                message_rng_stream_name(from, follower, leg),
+            ),
         };
         let fsync_name = member_rng_stream_name(follower).part(DiskWriteKind::Entry as u64);
         PresampledRaftReplicationDelays {

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 
 use super::{RandomSampler, UpAndRequiredReplicas, is_pod_reachable};
 use crate::base::{Collect, Span, Time};
-use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
 use crate::world::messages::{Ctx, Fact};
-use crate::world::spec::ReplicatedApp;
+use crate::world::spec::{FailureDomain, ReplicatedApp};
 use crate::world::store::PdbDecision;
 
 /// A database operator creates a PodDisruptionBudget for followers only if the database has at least this many
@@ -24,6 +24,8 @@ pub(super) struct ReplicatedAppMember {
     holds_data: bool,
     is_voter: bool,
     node: Option<NodeId>,
+    /// The zone in which the member first ran. It keeps the copies that it was assigned there, even if it moves.
+    zone: Option<ZoneId>,
     process: Option<MemberProcess>,
 }
 
@@ -41,6 +43,15 @@ impl ReplicatedAppMember {
     /// The member's pod, while its process is up.
     pub(super) fn pod(&self) -> Option<PodId> {
         self.process.map(|process| process.pod)
+    }
+
+    /// The number of the node or zone that the member can share with others.
+    fn domain(&self, kind: FailureDomain) -> Option<u32> {
+        match kind {
+            FailureDomain::Pod => None,
+            FailureDomain::Node => self.node.map(|node| node.0),
+            FailureDomain::Zone => self.zone.map(|zone| zone.0),
+        }
     }
 
     fn is_in_sync(&self) -> bool {
@@ -68,7 +79,8 @@ impl ReplicatedAppMembers {
     pub(super) fn new(application: &ReplicatedApp, ctx: &Ctx<'_>) -> ReplicatedAppMembers {
         let of_workload = |app: AppId| {
             let (holds_data, votes) = (application.members.contains(&app), application.voters.contains(&app));
-            let member = ReplicatedAppMember { app, holds_data, is_voter: votes, node: None, process: None };
+            let member =
+                ReplicatedAppMember { app, holds_data, is_voter: votes, node: None, zone: None, process: None };
             std::iter::repeat_n(member, ctx.spec.apps[app].replicas as usize)
         };
         ReplicatedAppMembers(application.workloads().flat_map(of_workload).collect())
@@ -152,6 +164,7 @@ impl ReplicatedAppMembers {
         let catch_up = if is_behind { sampler.sample_duration(&application.catch_up_time, ctx) } else { Span::ZERO };
         let in_sync_at = (!catch_up.is_zero()).then(|| ctx.now + catch_up);
         self.0[index].node = object.node;
+        self.0[index].zone = self.0[index].zone.or(object.node.map(|node| ctx.store.zone(node)));
         self.0[index].process =
             Some(MemberProcess { pod, in_sync_at, has_been_ready: object.ready, is_stopping: false });
     }
@@ -183,10 +196,19 @@ impl ReplicatedAppMembers {
         stays_up: impl Fn(&ReplicatedAppMember) -> bool,
     ) -> Option<UpAndRequiredReplicas> {
         let holders = || self.0.iter().filter(|member| member.holds_data);
-        let all = failure_domain_count(holders(), application);
-        let unavailable =
-            failure_domain_count(holders().filter(|member| !(member.is_in_sync() && stays_up(member))), application);
-        let copies = application.replication_factor.map_or(all, |copies| copies.min(all));
+        let down = || holders().filter(|member| !(member.is_in_sync() && stays_up(member)));
+        let kind = application.failure_domain;
+        let places = match kind {
+            FailureDomain::Pod | FailureDomain::Node => failure_domain_count(holders(), kind),
+            FailureDomain::Zone => holders().count() as u32,
+        };
+        let copies = application.replication_factor.map_or(places, |copies| copies.min(places));
+        let mut unavailable = failure_domain_count(down(), kind);
+        if kind == FailureDomain::Zone {
+            // Each zone has one copy, and those beyond the number of zones can be anywhere.
+            let zones = failure_domain_count(holders().filter(|member| member.zone.is_some()), kind);
+            unavailable = (unavailable + copies.saturating_sub(zones)).min(down().count() as u32);
+        }
         let needed = application.min_in_sync.min(copies);
         (needed > 0).then_some(UpAndRequiredReplicas { up: copies.saturating_sub(unavailable), needed })
     }
@@ -235,8 +257,8 @@ impl ReplicatedAppMembers {
     }
 
     /// Decides which of the application's pods its PodDisruptionBudget protects from eviction. A pod is protected while
-    /// another member is out of sync or unhealthy. If the application spreads data over nodes, members on the pod's own
-    /// node do not count. Sources: cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook
+    /// another member is out of sync or unhealthy. Members in the pod's own failure domain do not count.
+    /// Sources: cloud-on-k8s `pkg/controller/elasticsearch/pdb`; rook
     /// `design/ceph/ceph-managed-disruptionbudgets.md`.
     pub(super) fn pdb_decisions_by_sync(
         &self,
@@ -250,9 +272,12 @@ impl ReplicatedAppMembers {
             self.0.iter().filter(|member| !(member.is_in_sync() && is_healthy(member))).collect();
         let select = |pod: PodId| {
             let node = ctx.store.pods().now(pod).node;
-            let is_elsewhere = |member: &&ReplicatedAppMember| match application.spreads_over_nodes {
-                true => member.node != node,
-                false => member.pod() != Some(pod),
+            let zone = self.find_by_pod(pod).and_then(|member| member.zone);
+            let zone = zone.or(node.map(|node| ctx.store.zone(node)));
+            let is_elsewhere = |member: &&ReplicatedAppMember| match application.failure_domain {
+                FailureDomain::Pod => member.pod() != Some(pod),
+                FailureDomain::Node => member.node != node,
+                FailureDomain::Zone => member.zone != zone,
             };
             PdbDecision { pod, is_protected: self.len() > 1 && unavailable.iter().any(is_elsewhere) }
         };
@@ -260,18 +285,15 @@ impl ReplicatedAppMembers {
     }
 }
 
-/// The number of failure domains among `members`: their distinct nodes if copies are spread over nodes, otherwise one
-/// per member. A member that has never run counts as its own domain.
-fn failure_domain_count<'m>(
-    members: impl Iterator<Item = &'m ReplicatedAppMember>,
-    application: &ReplicatedApp,
-) -> u32 {
-    let (mut nodes, mut own_domains) = (BTreeSet::new(), 0);
+/// The number of failure domains among `members`. A member that has never run counts as its own domain.
+fn failure_domain_count<'m>(members: impl Iterator<Item = &'m ReplicatedAppMember>, kind: FailureDomain) -> u32 {
+    let mut shared = BTreeSet::new();
+    let mut own_domains = 0;
     for member in members {
-        match member.node.filter(|_| application.spreads_over_nodes) {
-            Some(node) => drop(nodes.insert(node)),
+        match member.domain(kind) {
+            Some(domain) => drop(shared.insert(domain)),
             None => own_domains += 1,
         }
     }
-    nodes.len() as u32 + own_domains
+    shared.len() as u32 + own_domains
 }

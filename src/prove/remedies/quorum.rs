@@ -1,0 +1,93 @@
+//! What a replicated application needs to keep its quorum if a node or a zone fails during a drain.
+
+use super::{Remedy, ScenarioIndex};
+use crate::base::{Collect, VecSet};
+use crate::world::ids::AppId;
+use crate::world::spec::{FailureDomain, ReplicatedApp};
+
+/// The members that are down at once: one that is drained, and one that fails.
+const MEMBERS_DOWN: u32 = 2;
+/// The fewest voters that keep a majority with two of them down.
+const SPARE_VOTERS: u32 = 2 * MEMBERS_DOWN + 1;
+/// The fewest zones of which each can hold a minority of the voters.
+const MIN_VOTER_ZONES: u32 = 3;
+
+/// The fewest evenly spread voters that keep a majority without one zone and one more voter.
+fn voters_for(zones: u32) -> Option<u32> {
+    let keeps_majority = |voters: &u32| voters - voters.div_ceil(zones) - 1 > voters / 2;
+    (zones >= MIN_VOTER_ZONES).then(|| (SPARE_VOTERS..).find(keeps_majority))?
+}
+
+impl ScenarioIndex<'_> {
+    /// The number of zones in which these workloads can run.
+    fn zone_count(&self, apps: &[AppId]) -> u32 {
+        let spec = &self.scenario.spec;
+        let layout = &self.scenario.ext.layout;
+        let mut zones = VecSet::new();
+        for pool in spec.pools.ids() {
+            let nodes = layout.initial_node_locations(spec, Some(pool));
+            let usable = nodes.filter(|node| apps.iter().any(|app| layout.node_allows_workload(spec, *app, *node)));
+            zones.extend(usable.map(|node| node.zone));
+        }
+        zones.len() as u32
+    }
+
+    /// Whether one zone must hold more voters or copies than an application that spreads over zones can do without.
+    pub(crate) fn lacks_zones(&self, application: &ReplicatedApp) -> bool {
+        let lacks_votes = !application.voters.is_empty() && self.zone_count(&application.voters) < MIN_VOTER_ZONES;
+        let lacks_copies = self.zone_count(&application.members) <= application.min_in_sync;
+        application.failure_domain == FailureDomain::Zone && (lacks_votes || lacks_copies)
+    }
+
+    /// Names only what the application lacks.
+    pub(crate) fn spare_member_remedy(&self, application: &ReplicatedApp) -> Remedy {
+        let spec = &self.scenario.spec;
+        let is_short = |tolerated: Option<u32>| tolerated.is_some_and(|members| members < MEMBERS_DOWN);
+        let lacks_voters = is_short(application.tolerated_voter_failures(spec));
+        let words = match (lacks_voters, is_short(application.max_out_of_sync(spec))) {
+            (true, true) => "run five members, and keep two more copies of the data than a write needs",
+            (true, false) => "run five members, so that a majority remains with two of them down",
+            (false, true) => "keep two more copies of the data than a write needs",
+            (false, false) => "run each member on its own node, and let drains wait until all members are in sync",
+        };
+        Remedy::with_only_manual_steps(words)
+    }
+
+    pub(crate) fn quorum_zones_remedy(&self, application: &ReplicatedApp) -> Remedy {
+        let needs = [self.voter_zone_advice(application), self.copy_zone_advice(application)];
+        let needs = needs.into_iter().flatten().collect_vec();
+        match needs.is_empty() {
+            true => Remedy::with_only_manual_steps("spread the members evenly over the zones, and drain one at a time"),
+            false => Remedy::with_only_manual_steps(needs.join("; also ")),
+        }
+    }
+
+    fn voter_zone_advice(&self, application: &ReplicatedApp) -> Option<String> {
+        let voters: u32 = application.voters.iter().map(|app| self.app(*app).replicas).sum();
+        let zones = self.zone_count(&application.voters).max(1);
+        if voters == 0 || voters - voters.div_ceil(zones) > voters / 2 + 1 {
+            return None;
+        }
+        let zones = zones.clamp(MIN_VOTER_ZONES, SPARE_VOTERS);
+        let larger = voters_for(zones).filter(|_| zones < SPARE_VOTERS);
+        let larger = larger.map(|needed| format!(", or {needed} evenly over {zones} zones")).unwrap_or_default();
+        Some(format!(
+            "spread five members over five zones{larger}, so that a majority remains if a zone fails while a member \
+             in another is drained"
+        ))
+    }
+
+    fn copy_zone_advice(&self, application: &ReplicatedApp) -> Option<String> {
+        let needed = application.min_in_sync + MEMBERS_DOWN;
+        let is_by_zone = application.failure_domain == FailureDomain::Zone;
+        let copies = application.data_copy_count(&self.scenario.spec).min(self.zone_count(&application.members));
+        if application.min_in_sync == 0 || is_by_zone && copies >= needed {
+            return None;
+        }
+        let key = if is_by_zone { "" } else { " (replication.failure_domain = \"zone\")" };
+        Some(format!(
+            "keep {needed} copies of the data in {needed} zones{key}, so that writes continue if a zone fails while a \
+             member in another is drained"
+        ))
+    }
+}
