@@ -114,7 +114,7 @@ fn generated(number: usize) -> String {
 /// The values from `least` to `most` that hold in a comparison.
 fn varied(dir: &TestDir, path: &str, least: u64, most: u64) -> Vec<u64> {
     let values: Vec<String> = (least..=most).map(|value| value.to_string()).collect();
-    let compared = dir.run(&format!("compare fixed.toml --vary {path}={} --no-out -o json", values.join(","))).json();
+    let compared = dir.run(&format!("compare fixed.toml --vary {path}={} -o json", values.join(","))).json();
     let mut holding = Vec::new();
     for row in rows(&compared["rows"]).iter().filter(|row| row["verdict"] == "holds") {
         let (_, value) = row["name"].as_str().and_then(|name| name.rsplit_once('=')).expect("the name is KEY=VALUE");
