@@ -114,9 +114,9 @@ fn generated(number: usize) -> String {
 /// The values from `least` to `most` that hold in a comparison.
 fn varied(dir: &TestDir, path: &str, least: u64, most: u64) -> Vec<u64> {
     let values: Vec<String> = (least..=most).map(|value| value.to_string()).collect();
-    let compared = dir.run(&format!("compare fixed.toml --vary {path}={} -o json", values.join(","))).json();
+    let compared = dir.run(&format!("compare fixed.toml --vary {path}={} --seeds 1 -o json", values.join(","))).json();
     let mut holding = Vec::new();
-    for row in rows(&compared["rows"]).iter().filter(|row| row["verdict"] == "holds") {
+    for row in rows(&compared["rows"]).iter().filter(|row| row["refuted"] == 0 && row["holds"] != 0) {
         let (_, value) = row["name"].as_str().and_then(|name| name.rsplit_once('=')).expect("the name is KEY=VALUE");
         holding.push(value.parse().expect("a number"));
     }
@@ -129,7 +129,7 @@ fn each_range_equals_that_of_an_exhaustive_comparison() {
     let mut compared = 0;
     for case in 0..scaled(1, 30) {
         let dir = plan(&generated(case));
-        let advice = dir.run("advise plan.toml --apply fixed.toml -o json").json();
+        let advice = dir.run("advise plan.toml --seeds 1 --apply fixed.toml -o json").json();
         for range in rows(&advice["ranges"]) {
             let path = range["path"].as_str().unwrap();
             let allows_zero = !rows(&range["fails"]).iter().any(|it| it["value"] == 0 && it["cause"] == "setting");
