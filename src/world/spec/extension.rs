@@ -2,8 +2,8 @@
 //! one would break programs. New scenario data goes here.
 
 use super::{
-    ClusterLayout, Container, ControllerLimits, Lameduck, NetworkSpec, OperatorManagedAppsSpec, PlaneExtension,
-    PodSpec, PoolPace, Process, Spec,
+    ClusterLayout, Container, ControllerLimits, CountedWorkloads, Lameduck, NetworkSpec, OperatorManagedAppsSpec,
+    PlaneExtension, PodSpec, PoolPace, Process, Spec,
 };
 use crate::base::{IdVec, Ratio, Span};
 use crate::world::ids::{AppId, PoolId};
@@ -17,6 +17,7 @@ pub(crate) struct SpecExtension {
     pub(crate) layout: ClusterLayout,
     pub(crate) plane: PlaneExtension,
     pub(crate) controller_limits: ControllerLimits,
+    pub(crate) counted: CountedWorkloads,
     pub(crate) operators: OperatorManagedAppsSpec,
     pub(crate) network: NetworkSpec,
     /// The share of requests that pods on nodes with the new image fail.
