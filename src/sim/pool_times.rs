@@ -36,7 +36,7 @@ impl PdbWaits {
         });
         for key in awaited.collect_set() {
             let total = self.totals.entry(key).or_default();
-            *total = *total + elapsed;
+            *total += elapsed;
         }
     }
 }
@@ -91,7 +91,7 @@ fn share_time(steps: &[&StepSpan], end: Time) -> VecMap<&'static str, Span> {
         let total: i64 = active.clone().map(|(_, count)| count).sum();
         for (phase, count) in active {
             let time = times.entry(*phase).or_default();
-            *time = *time + at.since(since) / total as u64 * *count as u64;
+            *time += at.since(since) / total as u64 * *count as u64;
         }
         *running.entry(changed).or_default() += delta;
         since = at;

@@ -8,6 +8,7 @@ use super::search::{CandidateFixWithResults, FixSearch};
 use super::trials::MultiSeedResults;
 use crate::base::{Collect, IntOrPercent, VecMap};
 use crate::prove::findings::describe_problem;
+use crate::prove::policy::Policy;
 use crate::prove::remedies::{Pace, ScenarioIndex};
 use crate::prove::rules::RootCause;
 use crate::prove::runs::batch::SearchFailure;
@@ -142,7 +143,8 @@ impl FixSearch<'_, '_> {
             Verdict::Holds => is_limited || is_cheap && has_nodes,
             // No value holds while a gap or a guess keeps the verdict open, whatever its runs show.
             Verdict::Refuted => {
-                let is_open = state.scenario.strict || scenario.gaps.iter().any(|gap| !gap.accepted);
+                let is_open =
+                    Policy::of(&state.scenario).counts_assumptions() || scenario.gaps.iter().any(|gap| !gap.accepted);
                 !is_open && advice.findings.iter().all(|finding| is_paced(finding.cause))
             }
             Verdict::Undecided => false,

@@ -87,10 +87,7 @@ fn build_finding(
         size_s: 0.0,
         lost: evidence.lost_requests,
         at_s: began.map(|began| began.at.secs_f64()).or(reason.map(|reason| reason.at_s)),
-        chain: match (trace.zip(began), reason) {
-            (Some((trace, began)), _) => describe_chain(trace, began, problem),
-            (None, reason) => reason.map(|reason| reason.cause.clone()).unwrap_or_default(),
-        },
+        chain: chain_of(problem, trace),
         scene: None,
         estimate: None,
         breach: None,
@@ -104,6 +101,13 @@ fn build_finding(
         needs: Default::default(),
         guesses: guesses.iter().map(|(guess, _)| *guess).collect_vec(),
         can_scale: app.is_some_and(|app| !index.cannot_spare_a_pod(app)),
+    }
+}
+
+fn chain_of(problem: &DiagnosedProblem, trace: Option<&Trace>) -> Vec<String> {
+    match trace.zip(problem_start_event(problem)) {
+        Some((trace, began)) => describe_chain(trace, began, problem),
+        None => problem.cluster_violation.as_ref().map(|reason| reason.cause.clone()).unwrap_or_default(),
     }
 }
 

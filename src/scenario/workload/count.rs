@@ -7,6 +7,7 @@ use std::borrow::Cow;
 use super::app_records::{COUNT, OBJECT};
 use crate::base::Collect;
 use crate::config::{Diagnostic, Diagnostics, Key, Override, Table, Value, ValueKind, code};
+use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::presets;
 use crate::world::spec::{CountedWorkloads, MAX_WORKLOADS_PER_SPEC};
@@ -106,6 +107,13 @@ pub(crate) fn expand<'t>(root: &'t Table, counted: &CountedWorkloads, problems: 
     let mut root = root.clone();
     root.ensure_table(APP).entries = entries;
     Cow::Owned(root)
+}
+
+impl Scenario {
+    /// [`Scenario::table`], with one table for each workload.
+    pub(crate) fn expanded_table(&self) -> Cow<'_, Table> {
+        expand(&self.table, &self.ext.counted, &Diagnostics::new())
+    }
 }
 
 /// An `own` value that is not a table is returned as it is, for the reader to report.

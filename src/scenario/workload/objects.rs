@@ -1,6 +1,5 @@
 //! `app.NAME.object`: the kind, namespace and name of a workload's Kubernetes object, and its manifest's location.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -8,7 +7,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::base::{Collect, VecSet};
-use crate::config::{Diagnostic, Diagnostics, Item, Table, code};
+use crate::config::{Diagnostic, Item, code};
 use crate::observe::own::location_key;
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
@@ -94,11 +93,6 @@ impl Scenario {
     /// The name of the table that a workload shares with equal ones.
     pub(crate) fn workload_group(&self, app: AppId) -> Option<String> {
         self.ext.counted.shared_table(&self.spec.apps[app].name).map(str::to_owned)
-    }
-
-    /// [`Scenario::table`], with one table for each workload.
-    pub(crate) fn expanded_table(&self) -> Cow<'_, Table> {
-        super::count::expand(&self.table, &self.ext.counted, &Diagnostics::new())
     }
 
     pub(crate) fn workload_object_name(&self, app: AppId) -> &ObjectName {
