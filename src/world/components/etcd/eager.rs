@@ -79,8 +79,11 @@ impl Etcd {
     pub(super) fn on_heartbeat_response(&mut self, from: usize, to: usize, term: Term, ctx: &mut Ctx<'_>) {
         let wired = self.has_network_path(from, to);
         let leader = &mut self.members[to];
-        if let Some(leading) = leader.leader_state.as_mut().filter(|_| wired && leader.hard_state.term == term) {
-            leading.streams[from].last_response_at = ctx.now;
+        let Some(leading) = &mut leader.leader_state else { return };
+        let stream = &mut leading.streams[from];
+        // Like its acknowledgements, the last answer of a dead follower arrives even if a link fails afterwards.
+        if leader.hard_state.term == term && (wired || stream.follower_died) {
+            stream.last_response_at = ctx.now;
         }
     }
 

@@ -41,6 +41,8 @@ pub(super) struct ReplicationStream {
     /// The highest log index acknowledged through an `Acked` event. Used only by tests that simulate every Raft message
     /// (eager mode).
     pub(super) eager_mode_match_index: LogIndex,
+    /// Whether the stream last closed because the follower died. Only eager mode reads it.
+    pub(super) follower_died: bool,
 }
 
 impl ReplicationStream {
@@ -54,6 +56,7 @@ impl ReplicationStream {
             acks: Vec::new(),
             last_entry_arrives_at: Time::ZERO,
             eager_mode_match_index: 0,
+            follower_died: false,
         }
     }
 

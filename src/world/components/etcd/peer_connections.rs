@@ -172,6 +172,7 @@ impl Etcd {
         if leading.streams[follower].state == ReplicationStreamState::Disconnected {
             return;
         }
+        let replicates = leading.streams[follower].state == ReplicationStreamState::Replicating;
         if leading.streams[follower].delivers_heartbeats() && !self.simulates_every_tick {
             let heard = self.last_leader_contact(leader, follower, close_reason, ctx);
             let active = self.last_response_at(leader, follower, close_reason, ctx);
@@ -183,20 +184,29 @@ impl Etcd {
         if self.simulates_every_tick && close_reason == LeaderGone {
             self.members[follower].orphaned_in = Some(self.members[follower].hard_state.term);
         }
+        // On any other stream, the entries in transit to the follower come from another leader.
+        if replicates {
+            self.drop_entries_in_transit(leader, follower, close_reason, now);
+        }
+        if let Some(leading) = &mut self.members[leader].leader_state {
+            let stream = &mut leading.streams[follower];
+            stream.state = ReplicationStreamState::Disconnected;
+            stream.follower_died = close_reason == FollowerDied;
+            stream.acks.retain(|ack| match close_reason {
+                LinkDown => ack.arrives_at <= now,
+                FollowerDied | FollowerHasNewerTerm | LeaderGone => ack.durable_at <= now,
+            });
+        }
+    }
+
+    /// Removes from the log of `follower` the entries that a closing stream will never deliver.
+    fn drop_entries_in_transit(&mut self, leader: usize, follower: usize, close_reason: StreamCloseReason, now: Time) {
         let sent = self.members[leader].log.received_index(now);
         let log = &mut self.members[follower].log;
         match close_reason {
             LeaderGone => log.truncate(log.last_index().min(sent.max(log.received_index(now)))),
             LinkDown | FollowerHasNewerTerm => log.truncate(log.received_index(now)),
             FollowerDied => {}
-        }
-        if let Some(leading) = &mut self.members[leader].leader_state {
-            let stream = &mut leading.streams[follower];
-            stream.state = ReplicationStreamState::Disconnected;
-            stream.acks.retain(|ack| match close_reason {
-                LinkDown => ack.arrives_at <= now,
-                FollowerDied | FollowerHasNewerTerm | LeaderGone => ack.durable_at <= now,
-            });
         }
     }
 

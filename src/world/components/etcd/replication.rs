@@ -282,6 +282,9 @@ impl Etcd {
             // The membership change altered the quorum, and the new quorum may already have acknowledged later entries.
             self.maybe_commit(leader, match_indices, ctx);
             self.reschedule_leader_timers(leader, ctx);
+        } else if self.membership_known_to(leader) != config {
+            // An earlier leader committed the change, and this one has only now learned of it.
+            self.open_streams_of(leader, ctx);
         }
     }
 

@@ -64,6 +64,22 @@ fn both_modes_deliver_the_last_heartbeat_of_a_leader_whose_link_then_fails() -> 
     Ok(())
 }
 
+#[test]
+fn both_modes_deliver_the_last_answer_of_a_follower_whose_link_then_fails() -> Result<(), TestCaseError> {
+    const SEED: u64 = 1_229_401_418_952_619_741;
+    let zone_delay = Some(Dist::Fixed(Span::millis(45)));
+    let setup = HarnessConfig { zone_delay, ..HarnessConfig::new(2, ETCD_WITH_PRE_VOTE) };
+    let script = vec![
+        (2_254_926, 0, MemberAction::Kill),
+        (281_489_991, 0, MemberAction::Start),
+        (25_148_588, 0, MemberAction::Terminate),
+        (3_102_441_545, 0, MemberAction::Kill),
+        (2, 0, MemberAction::Disconnect),
+        (414_757_062, 0, MemberAction::Kill),
+    ];
+    assert_fast_and_full_simulation_match(setup, SEED, &script)
+}
+
 fn assert_fast_and_full_simulation_match(
     setup: HarnessConfig,
     seed: u64,

@@ -3,7 +3,7 @@
 
 use proptest::prelude::*;
 
-use super::script::{any_etcd_test_config, any_membership_script};
+use super::script::{MemberAction, any_etcd_test_config, any_membership_script};
 use super::*;
 use crate::world::messages::Membership;
 
@@ -242,6 +242,24 @@ fn after_data_loss_the_cluster_starts_only_from_a_snapshot_and_accepts_writes() 
 fn the_last_member_cannot_be_removed() {
     let mut harness = running_cluster(1, ETCD_WITH_PRE_VOTE);
     assert_eq!(harness.change_membership(MemberChange::Remove(MasterId(0)), 1), Err(MemberRefusal::NotEnoughStarted));
+}
+
+#[test]
+fn a_leader_that_learns_of_a_new_member_after_its_election_replicates_to_it() {
+    for seed in 0..40 {
+        let mut harness = HarnessConfig::new(3, ETCD_WITH_PRE_VOTE).build(seed);
+        let leader = harness.leader().0;
+        let (unaware, other) = ((leader + 1) % 3, (leader + 2) % 3);
+        // One member stores the addition, but loses its link before it hears that the addition is committed.
+        let script = vec![
+            (1, leader, MemberAction::Add { learner: false }),
+            (3_800_000, unaware, MemberAction::Disconnect),
+            (4_000_000, other, MemberAction::Kill),
+            (1, leader, MemberAction::Kill),
+        ];
+        harness.run_script(&script);
+        assert!(harness.etcd.serves(MasterId(3)), "seed {seed}: {:?}", harness.etcd.standing(MasterId(3)));
+    }
 }
 
 /// Whether every voter missed the commit of a removal, and needs the removed member's vote. Real etcd is then stuck

@@ -1,7 +1,7 @@
 use crate::world::components::etcd::EtcdNotice;
 use proptest::prelude::*;
 
-use super::script::{any_etcd_test_config, any_fault_script};
+use super::script::{MemberAction, any_etcd_test_config, any_fault_script};
 use super::*;
 use crate::world::components::etcd::{RaftViolation, VoteKind};
 
@@ -29,6 +29,24 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn a_deposed_leader_that_steps_down_leaves_the_entries_of_its_successor_alone() {
+    /// Member 0 reconnects and steps down while the write is on its way from the new leader, member 3.
+    const SEED: u64 = 18_237_795_490_186_209_725;
+    let script = vec![
+        (10_234_357_426, 1, MemberAction::Kill),
+        (6_635_310_495, 1, MemberAction::Start),
+        (2_383_427_722, 0, MemberAction::Terminate),
+        (3_859_284, 0, MemberAction::Disconnect),
+        (10_645_151, 1, MemberAction::Kill),
+        (1_822_235_641, 0, MemberAction::Reconnect),
+        (2_648_241, 3, MemberAction::Write),
+    ];
+    let mut harness = HarnessConfig::new(5, ETCD_WITH_PRE_VOTE).build(SEED);
+    harness.run_script(&script);
+    assert_eq!(harness.write_result(6).map(|(_, result)| result), Some(Ok(())));
 }
 
 #[test]
