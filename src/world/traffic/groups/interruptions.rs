@@ -376,7 +376,9 @@ impl ClientGroup {
                 RequestBatch { from, to, count: lost, expected_count: lost as f64, ..RequestBatch::default() };
             self.on_batch_failed((pod, LossCause::StreamDropped), dropped, ledger, ctx);
             let lasting = ClientGroup::network_delay(ctx).max(Span::nanos(1));
-            self.time_at_risk.add_request_loss_window(ctx.now - lasting, ctx.now);
+            // Subtraction stops at the start of the run, and the window must keep its length there too.
+            let start = ctx.now - lasting;
+            self.time_at_risk.add_request_loss_window(start, start + lasting);
             ctx.note(Fact::Exposed { group: self.id, pod, loss: LossCause::StreamDropped, lasting });
         }
     }

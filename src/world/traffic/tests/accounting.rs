@@ -113,3 +113,12 @@ proptest! {
         prop_assert!(ledger.lost_in_all() == 0 || ledger.expected_lost > 0.0, "{ledger:?}");
     }
 }
+
+#[test]
+fn streams_that_drop_at_the_start_of_a_run_count_as_time_at_risk() {
+    let spec = spec_with_one_group(|_, group| group.connections = Connections::Stream { count: 9 });
+    let mut harness = Harness::new(spec, 1, 3);
+    apply_cluster_action(&mut harness, 0, ClusterAction::Kill(0));
+    let ledger = harness.finish_run_at(5_000);
+    assert!(ledger.lost_in_all() > 0 && !ledger.exposed.is_zero(), "{ledger:?}");
+}
