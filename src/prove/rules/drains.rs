@@ -91,7 +91,7 @@ rules! {
     }
     ToleratesCordon "tolerates-cordon" Blocks {
         explanation: "A pod that tolerates the cordon can return to the drained node, which EKS needs to be empty.",
-        fix: "remove any toleration that matches node.kubernetes.io/unschedulable, such as one without a key",
+        fix: "remove `nodeName`, and any toleration without a key or for node.kubernetes.io/unschedulable",
         source: "EKS user guide, \"Understand each phase of node updates\", PodEvictionFailure",
     }
     WebhookDown "webhook-down" Blocks {

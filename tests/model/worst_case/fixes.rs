@@ -136,7 +136,10 @@ fn a_workload_gets_no_replica_or_pdb_that_a_gap_could_make_harmful() {
         (single.clone() + &pdb(&format!("guard, {owner}"), "minAvailable: 1"), "allows no eviction"),
     ] {
         let scenario = imported(&yaml);
-        let finding = only_finding(&scenario);
+        // A pod with a `nodeName` also returns to its drained node, which is a finding of its own.
+        let mut found = findings(&scenario);
+        found.retain(|it| !(yaml.contains("nodeName") && it.cause == "tolerates-cordon"));
+        let [finding] = found.as_slice() else { panic!("not one finding: {found:#?}") };
         assert_contains(&finding.fix, reason);
         assert!(finding.fix_overrides.is_empty() && finding.fix_status != FixStatus::Tested, "{finding:#?}");
         let mut options = AdviseOptions::default();
