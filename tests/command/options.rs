@@ -433,9 +433,16 @@ fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
             // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare
             // --write` takes different formats from `run --write`. `ROLLPROOF_SEEDS` sizes proofs, and not `run`.
             // `measure --facts` writes the file, so a variable must not select it. `init --from` names a scenario.
-            if [("import", "strict"), ("compare", "write"), ("run", "seeds"), ("measure", "facts"), ("init", "from")]
-                .contains(&(command, &long))
-            {
+            // `ROLLPROOF_FAIL_ON`, set for `run`, must not change the exit code of a job's `compare`.
+            let exempt = [
+                ("import", "strict"),
+                ("compare", "write"),
+                ("run", "seeds"),
+                ("measure", "facts"),
+                ("init", "from"),
+                ("compare", "fail-on"),
+            ];
+            if exempt.contains(&(command, &long)) {
                 continue;
             }
             let variable = format!("ROLLPROOF_{}", long.to_uppercase().replace('-', "_"));

@@ -82,7 +82,7 @@ fn each_variant_has_the_verdict_of_run_and_a_replay_that_fails() {
     let home = home();
     let compared = home.run("compare pools.toml --seeds 2 --vary app.web.pre_stop=10s,0s --out out -o json").json();
     for row in compared["rows"].as_array().unwrap() {
-        let setting = row["settings"][0].as_str().unwrap();
+        let setting = row["settings"].as_array().unwrap().last().unwrap().as_str().unwrap();
         assert_eq!(
             row["verdict"],
             home.run(&format!("run pools.toml --no-out --set {setting} -o json")).json()["verdict"]
@@ -102,13 +102,11 @@ fn the_assumptions_of_a_tied_variant_are_named() {
 
 #[test]
 fn a_percentage_does_not_reward_the_slower_variant() {
-    let compare = "compare pools.toml --seeds 6 --set app.store.start_up=1s --set app.web.replicas=1 \
-                   --vary strategy.max_surge=1,4 -o json --set objective.max_lost";
-    let lost = |row: &serde_json::Value| row["lost"]["high"].as_f64().unwrap();
-    let slow = home().run(&format!("{compare}=any")).json();
-    let slow = slow["rows"].as_array().unwrap().iter().find(|row| row["label"] == "max_surge=1").unwrap();
-    let share = 1.3 * lost(slow) / (100.0 * slow["seconds"]["median"].as_f64().unwrap());
-    let compared = home().run(&format!("{compare}={:.3}%", share * 100.0)).json();
+    // Both variants move the only pod once, and lose a minute of requests.
+    let compare = "compare pools.toml --seeds 6 --strategy gke-blue-green --set app.store.start_up=1s \
+                   --set app.web.replicas=1 --set app.web.start_up=60s --set objective.max_lost=1% \
+                   --vary strategy.node_pool_soak_duration=1m,2h -o json";
+    let compared = home().run(compare).json();
     assert_eq!(compared["no_winner"], "diluted-loss", "{}", compared["rows"][0]["violations"]);
 }
 

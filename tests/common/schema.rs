@@ -84,6 +84,8 @@ fn matches_pattern(pattern: &str, text: &str) -> bool {
             text == "outside" || text.split_once(':').is_some_and(|(_, name)| quantity::is_label(name))
         }
         _ if pattern.starts_with("^[a-z0-9]") => quantity::is_label(text),
+        // The parser of Kubernetes quantities is private.
+        _ if pattern.contains("KMGTPE") => text.trim_end_matches(char::is_alphabetic).parse::<f64>().is_ok(),
         _ if pattern.starts_with("^v?") => text.parse::<Version>().is_ok(),
         _ => panic!("the checker does not know the pattern {pattern}"),
     }

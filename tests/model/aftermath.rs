@@ -72,7 +72,8 @@ fn a_permanent_fault_that_keeps_using_up_a_limit_does_not_hold() {
     let verdict = |kind: &str, limit: &str| {
         let fault = format!("fault=[{{ kind = '{kind}', target = 'host-of:web-0', at = '100%', lasting = 'never' }}]");
         let limit = format!("objective.max_exposed={limit}");
-        run(&load("no-prestop", &[&fault, "objective.max_lost=any", &limit]), 1).verdict
+        let may_stop = "objective.completion=may-stop-safely";
+        run(&load("no-prestop", &[&fault, "objective.max_lost=any", may_stop, &limit]), 1).verdict
     };
     assert_eq!(verdict("node-flapping", "1h"), Verdict::Undecided);
     assert_eq!(verdict("node-flapping", "any"), Verdict::Holds);
