@@ -10,6 +10,7 @@ mod entries;
 pub(crate) mod snapshot;
 #[cfg(test)]
 mod tests;
+#[cfg(feature = "cli")]
 pub(crate) mod variants;
 mod wording;
 
