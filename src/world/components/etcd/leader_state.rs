@@ -41,7 +41,7 @@ pub(super) struct ReplicationStream {
     /// The highest log index acknowledged through an `Acked` event. Used only by tests that simulate every Raft message
     /// (eager mode).
     pub(super) eager_mode_match_index: LogIndex,
-    /// Whether the stream last closed because the follower died. Only eager mode reads it.
+    /// Whether the stream's heartbeats last stopped because the follower died. Only eager mode reads it.
     pub(super) follower_died: bool,
 }
 

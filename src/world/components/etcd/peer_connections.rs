@@ -190,8 +190,10 @@ impl Etcd {
         }
         if let Some(leading) = &mut self.members[leader].leader_state {
             let stream = &mut leading.streams[follower];
+            if stream.delivers_heartbeats() {
+                stream.follower_died = close_reason == FollowerDied;
+            }
             stream.state = ReplicationStreamState::Disconnected;
-            stream.follower_died = close_reason == FollowerDied;
             stream.acks.retain(|ack| match close_reason {
                 LinkDown => ack.arrives_at <= now,
                 FollowerDied | FollowerHasNewerTerm | LeaderGone => ack.durable_at <= now,

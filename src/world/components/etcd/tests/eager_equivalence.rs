@@ -74,8 +74,9 @@ fn both_modes_deliver_the_last_answer_of_a_follower_whose_link_then_fails() -> R
         (281_489_991, 0, MemberAction::Start),
         (25_148_588, 0, MemberAction::Terminate),
         (3_102_441_545, 0, MemberAction::Kill),
-        (2, 0, MemberAction::Disconnect),
-        (414_757_062, 0, MemberAction::Kill),
+        (1, 0, MemberAction::Start),
+        (1, 0, MemberAction::Disconnect),
+        (855_000_000, 0, MemberAction::Kill),
     ];
     assert_fast_and_full_simulation_match(setup, SEED, &script)
 }
