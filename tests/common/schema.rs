@@ -84,9 +84,16 @@ fn matches_pattern(pattern: &str, text: &str) -> bool {
             text == "outside" || text.split_once(':').is_some_and(|(_, name)| quantity::is_label(name))
         }
         _ if pattern.starts_with("^[a-z0-9]") => quantity::is_label(text),
-        // The parser of Kubernetes quantities is private.
-        _ if pattern.contains("KMGTPE") => text.trim_end_matches(char::is_alphabetic).parse::<f64>().is_ok(),
+        _ if pattern.contains("KMGTPE") => is_resource_quantity(text.trim()),
         _ if pattern.starts_with("^v?") => text.parse::<Version>().is_ok(),
         _ => panic!("the checker does not know the pattern {pattern}"),
     }
+}
+
+/// The parser of Kubernetes quantities is private.
+fn is_resource_quantity(text: &str) -> bool {
+    const SUFFIXES: [&str; 15] = ["", "n", "u", "m", "k", "M", "G", "T", "P", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
+    let number = text.trim_end_matches(char::is_alphabetic);
+    let is_number = !number.contains(['+', '-']) && number.parse::<f64>().is_ok();
+    is_number && SUFFIXES.contains(&&text[number.len()..])
 }

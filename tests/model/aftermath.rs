@@ -69,15 +69,17 @@ fn waiting_for_an_invariant_at_the_end_does_not_dilute_losses() {
 
 #[test]
 fn a_permanent_fault_that_keeps_using_up_a_limit_does_not_hold() {
-    let verdict = |kind: &str, limit: &str| {
+    let verdict = |kind: &str, limit: &str, more: &[&str]| {
         let fault = format!("fault=[{{ kind = '{kind}', target = 'host-of:web-0', at = '100%', lasting = 'never' }}]");
         let limit = format!("objective.max_exposed={limit}");
-        let may_stop = "objective.completion=may-stop-safely";
-        run(&load("no-prestop", &[&fault, "objective.max_lost=any", may_stop, &limit]), 1).verdict
+        let overrides = [&[fault.as_str(), "objective.max_lost=any", limit.as_str()][..], more].concat();
+        run(&load("no-prestop", &overrides), 1).verdict
     };
-    assert_eq!(verdict("node-flapping", "1h"), Verdict::Undecided);
-    assert_eq!(verdict("node-flapping", "any"), Verdict::Holds);
-    assert_eq!(verdict("node-link-cut", "1h"), Verdict::Holds);
+    assert_eq!(verdict("node-flapping", "1h", &[]), Verdict::Undecided);
+    assert_eq!(verdict("node-flapping", "any", &[]), Verdict::Holds);
+    // A node that stays cut off fails the last validation of kOps, but its harm to clients ends.
+    assert_eq!(verdict("node-link-cut", "1h", &[]), Verdict::Refuted);
+    assert_eq!(verdict("node-link-cut", "1h", &["objective.completion=may-stop-safely"]), Verdict::Holds);
 }
 
 #[test]

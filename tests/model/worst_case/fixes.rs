@@ -137,8 +137,10 @@ fn a_workload_gets_no_replica_or_pdb_that_a_gap_could_make_harmful() {
     ] {
         let scenario = imported(&yaml);
         // A pod with a `nodeName` also returns to its drained node, which is a finding of its own.
-        let mut found = findings(&scenario);
-        found.retain(|it| !(yaml.contains("nodeName") && it.cause == "tolerates-cordon"));
+        let (returning, found): (Vec<_>, Vec<_>) =
+            findings(&scenario).into_iter().partition(|it| it.cause == "tolerates-cordon");
+        assert_eq!(returning.len(), usize::from(yaml.contains("nodeName")), "{returning:#?}");
+        assert!(returning.iter().all(|it| it.fix.contains("nodeName") && it.fix_overrides.is_empty()));
         let [finding] = found.as_slice() else { panic!("not one finding: {found:#?}") };
         assert_contains(&finding.fix, reason);
         assert!(finding.fix_overrides.is_empty() && finding.fix_status != FixStatus::Tested, "{finding:#?}");

@@ -69,16 +69,19 @@ fn both_modes_deliver_the_last_answer_of_a_follower_whose_link_then_fails() -> R
     const SEED: u64 = 1_229_401_418_952_619_741;
     let zone_delay = Some(Dist::Fixed(Span::millis(45)));
     let setup = HarnessConfig { zone_delay, ..HarnessConfig::new(2, ETCD_WITH_PRE_VOTE) };
-    let script = vec![
+    let death = [
         (2_254_926, 0, MemberAction::Kill),
         (281_489_991, 0, MemberAction::Start),
         (25_148_588, 0, MemberAction::Terminate),
         (3_102_441_545, 0, MemberAction::Kill),
-        (1, 0, MemberAction::Start),
-        (1, 0, MemberAction::Disconnect),
-        (855_000_000, 0, MemberAction::Kill),
     ];
-    assert_fast_and_full_simulation_match(setup, SEED, &script)
+    let stays_down = vec![(2, 0, MemberAction::Disconnect), (414_757_062, 0, MemberAction::Kill)];
+    let restarts =
+        vec![(1, 0, MemberAction::Start), (1, 0, MemberAction::Disconnect), (855_000_000, 0, MemberAction::Kill)];
+    for rest in [stays_down, restarts] {
+        assert_fast_and_full_simulation_match(setup, SEED, &[death.to_vec(), rest].concat())?;
+    }
+    Ok(())
 }
 
 fn assert_fast_and_full_simulation_match(
