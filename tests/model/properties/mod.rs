@@ -164,6 +164,19 @@ fn run_both_if_healthy(one: &RandomScenario, other: &RandomScenario, seed: u64) 
     Some((run(one)?, run(other)?))
 }
 
+/// By how many seconds the time at risk of `client` differs between the two traffic modes: the mean over seeds, and its
+/// standard error. Each mode draws for itself to which pod a pooled connection reopens, so single runs can differ.
+fn mean_difference_at_risk(plan: &RandomScenario, client: &str) -> (f64, f64) {
+    const SEEDS: u64 = 200;
+    let at_risk = |outcome: &Outcome| outcome.requests.by_client[client].exposed_s;
+    let pairs = (0..SEEDS).filter_map(|seed| run_both_if_healthy(plan, &plan.in_per_request_mode(), seed));
+    let differences: Vec<f64> = pairs.map(|(counted, single)| at_risk(&counted) - at_risk(&single)).collect();
+    let count = differences.len() as f64;
+    let mean = differences.iter().sum::<f64>() / count;
+    let variance = differences.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (count - 1.0);
+    (mean, (variance / count).sqrt())
+}
+
 proptest! {
     #![proptest_config(fixed_seed_config())]
 
@@ -258,8 +271,13 @@ proptest! {
         let Some((counted, single)) = pair else { unreachable!("assumed") };
         for (client, share) in &counted.requests.by_client {
             let other = &single.requests.by_client[client];
-            let apart = (share.exposed_s - other.exposed_s).abs();
-            prop_assert!(apart <= 0.05 + counted.requests.exposed_s / 20.0, "{}: {} and {} s", client, share.exposed_s, other.exposed_s);
+            let tolerance = 0.05 + counted.requests.exposed_s / 20.0;
+            if (share.exposed_s - other.exposed_s).abs() <= tolerance {
+                continue;
+            }
+            prop_assert!(plan.has_pooled_connections(client), "{}: {} and {} s", client, share.exposed_s, other.exposed_s);
+            let (mean, error) = mean_difference_at_risk(&plan, client);
+            prop_assert!(mean.abs() <= tolerance + 4.0 * error, "{}: {} ± {} s apart", client, mean, error);
         }
     }
 

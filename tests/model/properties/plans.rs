@@ -495,6 +495,15 @@ impl RandomScenario {
         RandomScenario { forces_per_request_mode: true, ..self.clone() }
     }
 
+    /// Whether the client group with this name in a result, such as `a0/g1`, uses keep-alive connections.
+    pub fn has_pooled_connections(&self, client: &str) -> bool {
+        self.apps.iter().enumerate().any(|(index, app)| {
+            let mut groups = app.client_groups.iter().enumerate();
+            let group = groups.find(|(number, _)| client == format!("a{index}/g{number}"));
+            group.is_some_and(|(_, group)| group.settings.contains(&"connections = \"kept-alive\""))
+        })
+    }
+
     /// The same scenario with a simulated time limit of one hour.
     pub fn with_one_hour_limit(&self) -> RandomScenario {
         RandomScenario { horizon_s: 3600, ..self.clone() }
