@@ -228,9 +228,10 @@ impl Member {
         (at + Span::nanos(1)).next_tick(self.first_tick_at, tick) + tick * u64::from(n.saturating_sub(1))
     }
 
+    /// When the election timer expires. A fast-forward past the timeout makes it expire then, and no earlier.
     pub(super) fn election_deadline(&self, settings: &EtcdSettings) -> Time {
         let ticks = self.election_timeout_ticks.saturating_sub(self.fast_forwarded_ticks).max(1);
-        self.nth_tick_after(self.election_timer_reset_at, ticks, settings.tick_interval)
+        self.nth_tick_after(self.election_timer_reset_at, ticks, settings.tick_interval).max(self.fast_forwarded_at)
     }
 
     /// Returns the number of ticks since the election timer was reset, including fast-forwarded ticks.

@@ -84,6 +84,20 @@ fn both_modes_deliver_the_last_answer_of_a_follower_whose_link_then_fails() -> R
     Ok(())
 }
 
+#[test]
+fn both_modes_agree_on_a_member_that_is_isolated_when_it_fast_forwards() -> Result<(), TestCaseError> {
+    const SEED: u64 = 8_300_115_745_184_881_805;
+    let script = vec![
+        (1, 1, MemberAction::Disconnect),
+        (1, 1, MemberAction::Kill),
+        (1, 1, MemberAction::Start),
+        (1_450_000_000, 1, MemberAction::Reconnect),
+        (1, 1, MemberAction::Disconnect),
+        (49_999_999, 0, MemberAction::Kill),
+    ];
+    assert_fast_and_full_simulation_match(HarnessConfig::new(3, ETCD_WITHOUT_PRE_VOTE), SEED, &script)
+}
+
 fn assert_fast_and_full_simulation_match(
     setup: HarnessConfig,
     seed: u64,
