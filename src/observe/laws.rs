@@ -1,8 +1,8 @@
 //! The invariants ("laws") that a zero-downtime upgrade must satisfy, listed in [`CATALOG`]. A violation refutes the
 //! plan.
 
-use super::availability;
 use super::figures::{Occurrence, RunStatistics};
+use super::{ConditionTimer, availability};
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::config::CatalogEntry;
 use crate::world::ids::AppId;
@@ -167,7 +167,7 @@ pub static CATALOG: &[BuiltinInvariant] = &[
     BuiltinInvariant {
         entry: invariant_catalog_entry(
             APP_QUORUM,
-            "Each replicated application loses quorum at most `quorum_breaks` times.",
+            "Each replicated application loses quorum at most `quorum_breaks` times, and regains it.",
             "The app-quorum invariant applies to workloads with a `replication` table. An application has quorum \
              while a majority of its voters is up and `min_in_sync` copies of all its data are in sync. A member that \
              is Ready but still catching up is not in sync. The invariant is checked even if no client is simulated.",
@@ -328,12 +328,14 @@ pub(crate) fn check_app_quorum(
 ) -> Option<InvariantViolation> {
     let most = objective.quorum_breaks?;
     let checked = evidence.figures.replicated_apps.0.iter().filter(|(app, _)| !is_waived(**app));
-    let broken = checked.filter(|(_, history)| history.without_quorum.figures(evidence.end).2 > most);
+    let is_broken = |outage: ConditionTimer| outage.is_true() || outage.figures(evidence.end).2 > most;
+    let broken = checked.filter(|(_, history)| is_broken(history.without_quorum));
     let broken = broken.filter_map(|(app, history)| Some((*app, history, history.first_quorum_loss?)));
     let (app, history, state) = broken.min_by_key(|(.., state)| state.trace_event.at)?;
     let (lost, _, breaks) = history.without_quorum.figures(evidence.end);
+    let lasts = if breaks <= most { ", and did not regain it" } else { "" };
     let message = format!(
-        "{} lost quorum {} for {:.1} s in total: {} in sync, but {} needed",
+        "{} lost quorum {} for {:.1} s in total{lasts}: {} in sync, but {} needed",
         evidence.spec.apps[app].name,
         format_occurrence_count(breaks),
         lost.as_secs_f64(),

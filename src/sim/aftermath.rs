@@ -22,7 +22,7 @@ impl Simulation {
         let deadline = if is_harmed { Time::NEVER } else { Time::ZERO + scenario.spec.horizon };
         let repair = self.faults.last_repair(&self.world, |at| at + scenario.spec.tail <= deadline);
         let calm_from = upgrade_end.max(repair.unwrap_or(Time::ZERO));
-        let recovery = if !self.is_available() || self.is_scaling() || self.has_open_end() {
+        let recovery = if !self.is_available() || self.is_scaling() || self.has_open_end(scenario) {
             calm_from + self.stall_timeout
         } else {
             repair.filter(|_| is_harmed).map_or(self.statistics.last_ready, |at| at + self.stall_timeout)
@@ -45,9 +45,12 @@ impl Simulation {
     /// Whether requests to the API or to a quorum can fail now.
     fn is_failing(&self) -> bool {
         let figures = &self.statistics;
-        let quorums = figures.replicated_apps.0.values().map(|history| history.without_quorum);
-        let mut outages = quorums.chain([figures.api_gone, figures.api_degraded, figures.quorum.broken]);
-        outages.any(|outage| outage.is_true())
+        let outages = [figures.api_gone, figures.api_degraded, figures.quorum.broken];
+        self.lacks_app_quorum() || outages.iter().any(|outage| outage.is_true())
+    }
+
+    fn lacks_app_quorum(&self) -> bool {
+        self.statistics.replicated_apps.0.values().any(|history| history.without_quorum.is_true())
     }
 
     /// Whether a fault lasts beyond `end`, and has put clients at risk since the upgrade ended.
@@ -87,15 +90,30 @@ impl Simulation {
         self.monitors.as_ref().is_some_and(|monitors| monitors.awaits_end)
     }
 
-    /// Whether an invariant is about the end, and pods or nodes may still come or go. No bound is consulted, so that
-    /// the final value does not depend on it.
-    fn has_open_end(&self) -> bool {
-        if !self.awaits_end() {
+    /// Whether the verdict depends on pods that return late: they lengthen the upgrade, and an invariant may count
+    /// their creation or the nodes and elections that they cause.
+    fn awaits_pods(&self, scenario: &Scenario) -> bool {
+        scenario.max_duration.is_some() || self.monitors.is_some()
+    }
+
+    /// Whether the verdict depends on a quorum, pods or nodes that may still come or go. No bound of an invariant is
+    /// consulted, so that the final value does not depend on it.
+    fn has_open_end(&self, scenario: &Scenario) -> bool {
+        if tolerates_quorum_loss(scenario) && self.lacks_app_quorum() {
+            return true;
+        }
+        if !self.awaits_pods(scenario) {
             return false;
         }
         let view = view(&self.world, &self.statistics);
         let cluster = Target::Cluster.into();
-        let leftovers = [Measure::UnavailablePods, Measure::UnreadyNodes, Measure::CordonedNodes, Measure::ExtraNodes];
+        if view.read(Measure::UnavailablePods, cluster) > 0 {
+            return true;
+        }
+        if !self.awaits_end() {
+            return false;
+        }
+        let leftovers = [Measure::UnreadyNodes, Measure::CordonedNodes, Measure::ExtraNodes];
         leftovers.into_iter().any(|measure| view.read(measure, cluster) > 0)
             || view.read(Measure::EtcdMembersUp, cluster) < view.total(Measure::EtcdMembersUp, cluster)
     }
@@ -108,11 +126,12 @@ impl Simulation {
     }
 
     /// The part of `sent` to which a percentage in `max_lost` refers. It omits the calm time that was simulated only
-    /// to see a fault end or to judge an invariant, because a longer wait would otherwise allow more losses.
-    pub(super) fn judged_requests(&self, sent: u64) -> u64 {
+    /// to see a fault end or the cluster settle, because a longer wait would otherwise allow more losses.
+    pub(super) fn judged_requests(&self, scenario: &Scenario, sent: u64) -> u64 {
         let end = self.world.now();
         let repair = self.faults.last_repair(&self.world, |_| true).unwrap_or(Time::ZERO);
-        let is_prolonged = self.awaits_end() || repair.max(self.reaction_time()) > self.faults.closes_at;
+        let may_wait = self.awaits_pods(scenario) || tolerates_quorum_loss(scenario);
+        let is_prolonged = may_wait || repair.max(self.reaction_time()) > self.faults.closes_at;
         if !is_prolonged || self.statistics.exposed.is_open() {
             return sent;
         }
@@ -127,4 +146,9 @@ fn has_error_budget(scenario: &Scenario) -> bool {
         || scenario.objective.max_lost > Some(0)
         || scenario.max_lost_share.get().is_some()
         || !scenario.time_at_risk_limits().is_empty()
+}
+
+/// Whether the objective allows some losses of quorum, each of which must end.
+fn tolerates_quorum_loss(scenario: &Scenario) -> bool {
+    scenario.objective.quorum_breaks > Some(0)
 }

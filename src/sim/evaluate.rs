@@ -262,7 +262,7 @@ fn violated_invariants(
         etcd_visible: !scenario.spec.control_plane.managed,
         spec: &scenario.spec,
     };
-    let objective = scenario.objective_for(run.judged_requests(requests.sent));
+    let objective = scenario.objective_for(run.judged_requests(scenario, requests.sent));
     let asked = laws::CATALOG.iter().filter(|law| scenario.objective.laws.contains(&law.name()));
     let judge = |law: &laws::BuiltinInvariant| match law.name() {
         laws::APP_QUORUM => laws::check_app_quorum(&evidence, &scenario.objective, |app| {

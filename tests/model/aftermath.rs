@@ -93,3 +93,44 @@ fn an_api_that_rejects_writes_is_degraded() {
     assert_eq!(verdict("2h"), Verdict::Refuted);
     assert_ne!(verdict("never"), Verdict::Holds);
 }
+
+/// One pod fits on each node, so the last ones return minutes after the tool has ended.
+fn tight_database(overrides: &[&str]) -> Outcome {
+    let text = "schema = 1\ncluster.version = { from = '1.34.4', to = '1.35.2' }\n\
+        strategy = { name = 'gke-surge', max_surge = 2 }\nnode_pool = [{ name = 'workers', count = 6, cpu = '3900m' }]\n\
+        [app.db]\nkind = 'StatefulSet'\nreplicas = 6\ncpu = '2500m'\nspread = 'zones'\nvolume = {}\nstart_up = '30s'\n\
+        readiness.period = '5s'\npre_stop = '10s'\non_sigterm = 'drain'\n";
+    run(&parse("tight.toml", text, overrides), 1)
+}
+
+const ZONE_QUORUM: &str = "app.db.replication={ quorum = 'majority', failure_domain = 'zone' }";
+
+#[test]
+fn pods_that_return_after_the_tail_count_against_the_maximum_duration() {
+    let early = tight_database(&[]).upgrade.seconds;
+    let whole = tight_database(&["limits.tail=2h"]).upgrade.seconds;
+    assert!(whole > early + 120.0, "{early} and {whole} s");
+    let limited = tight_database(&[&format!("objective.max_duration={}s", early as u64 + 60)]);
+    assert_eq!((limited.verdict, limited.upgrade.seconds), (Verdict::Refuted, whole));
+}
+
+#[test]
+fn a_tolerated_loss_of_quorum_is_followed_to_its_end() {
+    let lost_for = |tail: &str| {
+        let outcome = tight_database(&[ZONE_QUORUM, "objective.quorum_breaks=1", tail]);
+        assert_eq!(outcome.verdict, Verdict::Holds);
+        outcome.applications["db"].quorum_lost_s
+    };
+    assert_eq!(lost_for("limits.tail=1m"), lost_for("limits.tail=2h"));
+}
+
+#[test]
+fn a_quorum_that_never_returns_is_not_tolerated() {
+    let zones = ["zone-1", "zone-2"]
+        .map(|zone| format!("{{ kind = 'zone-outage', target = '{zone}', at = '100%', lasting = 'never' }}"));
+    let faults = format!("fault=[{}]", zones.join(", "));
+    let objective = "objective={ quorum_breaks = 3, laws = ['app-quorum'] }";
+    let outcome = tight_database(&[ZONE_QUORUM, "app.db.cpu=100m", objective, &faults]);
+    assert_eq!(outcome.verdict, Verdict::Refuted);
+    assert_contains(&outcome.reasons[0].message, "did not regain it");
+}
