@@ -173,7 +173,7 @@ fn mean_difference_at_risk(plan: &RandomScenario, client: &str) -> (f64, f64) {
     let differences: Vec<f64> = pairs.map(|(counted, single)| at_risk(&counted) - at_risk(&single)).collect();
     let count = differences.len() as f64;
     let mean = differences.iter().sum::<f64>() / count;
-    let variance = differences.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (count - 1.0);
+    let variance = differences.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>() / (count - 1.0);
     (mean, (variance / count).sqrt())
 }
 

@@ -129,7 +129,8 @@ fn a_variant_that_passes_a_comparison_also_holds_under_run_and_prove() {
         let variants = ["gke-surge", "kubeadm"].map(variant);
         let comparison = variants[0].plan.compare(&variants, 2, 0.95).expect("a comparison");
         for row in &comparison.rows {
-            if row.holds < comparison.seeds {
+            // The seeds share one infrastructure, which can be larger than the one that `run` guesses for this variant.
+            if row.verdict != Verdict::Holds {
                 failed += 1;
                 continue;
             }
