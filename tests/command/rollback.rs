@@ -194,3 +194,12 @@ fn compare_ranks_the_way_back() {
     let ignored = home.run(&format!("{compare} --set strategy.cancel_after=10s")).assert_code(0).json();
     assert_eq!(ignored["no_winner"], "rollback-ignored");
 }
+
+#[test]
+fn green_nodes_leave_the_load_balancer_before_they_are_removed() {
+    let outside = ["app.web.service=LoadBalancer", "app.web.traffic.users.from=outside"];
+    let back = ["rollback.at=50%", "strategy.respect_pdb=true"];
+    let outcome = simulate("gke-blue-green", &[outside, back].concat());
+    assert_back(&outcome, "gke-blue-green");
+    assert_eq!(outcome.requests.lost, 0);
+}

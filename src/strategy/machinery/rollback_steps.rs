@@ -43,10 +43,11 @@ pub(super) fn revert_control_plane(turn: &mut ActorTurn<'_, '_>) -> Vec<NodeId> 
     new.map(|(node, _)| node).collect_vec()
 }
 
-/// Returns the steps that remove a surge node of a canceled upgrade. A rolling tool empties it as it empties any node.
+/// Returns the steps that remove a surge node of a canceled upgrade. The tool takes it out of service as it does any node.
 pub(super) fn surplus_steps(group: UpgradeGroup, stage: &Stage) -> Vec<Step> {
     if stage.finish.contains(&FinalStep::RetireOld) {
-        return removal_steps(group, stage);
+        let exclusion = stage.steps.iter().filter(|step| matches!(step, Step::Exclude)).cloned();
+        return exclusion.chain(removal_steps(group, stage)).collect_vec();
     }
     let emptying = stage.steps.iter().take_while(|step| !matches!(step, Step::Transition(_)));
     let emptying = emptying.filter(|step| !matches!(step, Step::Surge { .. } | Step::Gate(_)));
