@@ -121,3 +121,17 @@ fn karpenter_needs_a_termination_grace_period_to_move_a_primary() {
     assert_eq!(finding["cause"], "leader-node-skipped");
     assert!(finding["fix"].as_str().unwrap().contains("terminationGracePeriod"), "{finding}");
 }
+
+#[test]
+fn copies_without_a_minimum_in_sync_get_a_warning() {
+    let warnings = |replication: &str| {
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = '1.35.4', to = '1.36.2' }}\nstrategy.name = 'gke-surge'\n\
+             node_pool = [{{ name = 'workers', count = 6 }}]\n\
+             app.db = {{ kind = 'StatefulSet', replicas = 6, replication = {{ {replication} }} }}\n"
+        );
+        crate::common::TestDir::with_files(&[("db.toml", &text)]).run("check db.toml").stderr
+    };
+    assert!(warnings("quorum = 'majority', copies = 3").contains("add `min_in_sync = 2`"));
+    assert!(!warnings("quorum = 'majority', copies = 3, min_in_sync = 2").contains("min_in_sync"));
+}

@@ -162,6 +162,7 @@ pub(crate) fn resolve_operators(
             let message = format!("`{}.replication`: {conflict}", parsed.table_header);
             problems.report(Diagnostic::error(code::VALUE, message, replication.place));
         }
+        warn_of_unused_copies(&application, replication.place, problems);
         let index = operators.applications.len();
         operators.application_index.extend(application.workloads().map(|app| (app, index)));
         operators.applications.push(application);
@@ -255,6 +256,15 @@ fn build_app_leadership_spec(values: &SettingValues, initial_node: Option<NodeId
             _ => PodsSelectedByService::All,
         },
         initial_node,
+    }
+}
+
+fn warn_of_unused_copies(application: &ReplicatedApp, place: InputLocation, problems: &Diagnostics) {
+    let is_unused = application.min_in_sync == 0 && application.node_storage.is_none();
+    if let Some(copies) = application.replication_factor.filter(|_| is_unused) {
+        let message = "`copies` is not checked without `min_in_sync`, and `quorum` counts all members";
+        let help = format!("if a write needs a majority of its copies, add `min_in_sync = {}`", copies / 2 + 1);
+        problems.report(Diagnostic::warning(code::VALUE, message, place).help(help));
     }
 }
 
