@@ -48,7 +48,7 @@ pub(super) fn parse_invariant_name(term: &str) -> Result<String, Infallible> {
 
 /// Like [`parse_invariant_name`], for a strategy.
 pub(super) fn parse_strategy_name(term: &str) -> Result<String, Infallible> {
-    let names = catalog::CATALOG.iter().map(|strategy| strategy.entry.name).collect_vec();
+    let names = catalog::ALL.iter().map(|strategy| strategy.entry.name).collect_vec();
     Ok(aliases::resolve(term, &names).unwrap_or(term).to_owned())
 }
 

@@ -13,7 +13,7 @@ const GROUPS = new Map([
   ["Rancher and K3s", /^(rancher|system-upgrade-controller)$/],
   ["Talos", /^talos-/],
   [OTHER, undefined],
-  ["Your own procedure", /^(by-hand|kubectl-drain|blue-green-manual|canary-pool|plan|runbook)$/],
+  ["Your own procedure", /^(by-hand|kubectl-drain|blue-green-manual|canary-pool|second-cluster|plan|runbook)$/],
   ["No upgrade", /^none$/],
   [UNSAFE, undefined],
 ]);

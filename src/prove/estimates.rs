@@ -80,7 +80,8 @@ fn unmeasured_pools(scenario: &Scenario) -> Vec<PoolId> {
         own.map_or_else(|| scenario.strategy.descriptor(), |own| *own.tool)
     };
     let is_unmeasured = |tool: Descriptor| {
-        tool.evidence == StrategyEvidence::Documentation && (tool.replaces_nodes || tool.reboots_nodes)
+        let stops_nodes = tool.replaces_nodes && !tool.is_calculated || tool.reboots_nodes;
+        tool.evidence == StrategyEvidence::Documentation && stops_nodes
     };
     let upgraded = scenario.spec.pools.entries().filter(|(_, pool)| pool.upgrade && pool.count > 0);
     upgraded.map(|(id, _)| id).filter(|id| is_unmeasured(tool_of(*id))).collect_vec()

@@ -68,7 +68,7 @@ use crate::sim::caveats::Caveats;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
 use crate::sim::result::status::Workload;
-use crate::strategy::CATALOG;
+use crate::strategy::catalog;
 
 /// The changes of an [`Advice`] as Kubernetes patches.
 #[derive(Clone, Debug, Serialize)]
@@ -457,7 +457,7 @@ impl PatchTrial {
 fn manual_change_instruction(change: &AdvisedChange, strategy: &str) -> String {
     let value = change.value.trim_matches('"');
     let setting = |key: &str| {
-        let mut entries = CATALOG.iter().map(|it| it.entry).collect_vec();
+        let mut entries = catalog::ALL.iter().map(|it| it.entry).collect_vec();
         entries.dyn_sort_by_key(|entry| entry.name != strategy);
         let about = |setting: &Setting| format!(" {}", setting.about);
         entries.iter().flat_map(|entry| entry.settings).find(|it| it.key == key).map(about).unwrap_or_default()

@@ -5,7 +5,7 @@ use crate::base::{Collect, Version};
 use crate::observe::laws::API_PATH;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
-use crate::sim::outcome::{DURATION, PREFLIGHT, Reason, UpgradeResult, Verdict};
+use crate::sim::outcome::{DURATION, LIMIT, PREFLIGHT, Reason, UpgradeResult, Verdict};
 use crate::world::messages::Fact;
 
 /// Summarizes the run's result, such as `no requests lost` or `41 of 1,204,331 requests lost`.
@@ -66,6 +66,9 @@ fn summary(outcome: &Outcome) -> String {
     let notes_suffix: String = notes.into_iter().flatten().map(|note| format!("; {note}")).collect();
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
         (Some(_), ..) => parts.join("; "),
+        (None, Some(reason), Verdict::Undecided) if reason.law == LIMIT && !outcome.upgrade.has_hit_limit => {
+            "the run could not test all that the scenario asks".to_owned()
+        }
         (None, Some(reason), Verdict::Refuted | Verdict::Undecided) => {
             format!("the `{}` check did not pass", reason.law)
         }

@@ -89,7 +89,7 @@ impl Extensions {
     }
 
     pub(super) fn all_strategies(&self) -> impl Iterator<Item = &'static StrategyEntry> {
-        strategies::CATALOG.iter().chain(&self.strategies).copied()
+        strategies::ALL.iter().chain(&self.strategies).copied()
     }
     pub(crate) fn all_faults(&self) -> impl Iterator<Item = &'static FaultEntry> {
         fault::CATALOG.iter().chain(&self.faults).copied()

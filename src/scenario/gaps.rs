@@ -14,6 +14,9 @@ use crate::scenario::settings::key::{Shape, keys, optional, required};
 /// The key that lists the input which the import did not use.
 pub(super) const UNUSED_KEY: &str = "unused";
 
+/// Starts the ids of the gaps that only a second cluster has.
+pub(super) const CUTOVER_PREFIX: &str = "cutover:";
+
 /// For the ids that reports print without a colon: those of flaws, residual risks, gate figures and assumptions.
 const NO_ID_HELP: &str = "to accept a workload's flaws, accept its finding, such as outage:shop/redis; for any other \
     flaw or risk, use --max-chance, or --baseline FILE --update-baseline; for an assumption, state the real value";
@@ -135,8 +138,11 @@ fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
 fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids: &VecSet<&str>) -> Option<&'a str> {
     let id = item.string()?;
     let is_finding = Severity::split_finding_id(id).is_some() || Severity::is_finding_pattern(id);
-    // The versions of etcd are read later.
-    if is_finding || known_ids.iter().chain(&etcd_versions::IDS).any(|known| matches_wildcard(id, known)) {
+    // The versions of etcd and the strategy are read later, and a comparison accepts the same ids for all strategies.
+    if is_finding
+        || id.starts_with(CUTOVER_PREFIX)
+        || known_ids.iter().chain(&etcd_versions::IDS).any(|known| matches_wildcard(id, known))
+    {
         return Some(id);
     }
     // An older scenario may accept `operator:NAME` as unsupported input although rollproof now simulates that operator.

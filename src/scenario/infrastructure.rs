@@ -72,16 +72,21 @@ fn set_default_provider(root: &mut Table, strategy_name: &str) {
     }
 }
 
-/// A strategy can imply that kOps created the cluster, or that a cloud provider manages its control plane. This writes
-/// that into the scenario, so that it is not lost when a runbook replaces `old_strategy`. Call it before the
-/// replacement.
-pub(super) fn keep_implied_provider(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
+/// Writes the provider that `old_strategy` implies into the scenario, unless that strategy was only a guess.
+pub(super) fn keep_managed_plane(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
     let is_guess = old_strategy == DEFAULT_IMPORTED_STRATEGY_NAME
         && assumed::is_strategy_assumed(root)
         && !any_pool_lists_its_nodes(root);
     if !is_guess && custom_catalog.find_strategy(old_strategy).is_ok_and(|strategy| strategy.hides_etcd) {
         set_default_provider(root, old_strategy);
     }
+}
+
+/// A strategy can imply that kOps created the cluster, or that a cloud provider manages its control plane. This writes
+/// that into the scenario, so that it is not lost when a runbook replaces `old_strategy`. Call it before the
+/// replacement.
+pub(super) fn keep_implied_provider(root: &mut Table, old_strategy: &str, custom_catalog: &Extensions) {
+    keep_managed_plane(root, old_strategy, custom_catalog);
     let is_kops = old_strategy != RUNBOOK_STRATEGY.entry.name && cloud::uses_kops_strategy(root);
     if let Some(table) = root.child_table_mut("strategy").filter(|_| is_kops) {
         for (key, _) in &mut table.entries {

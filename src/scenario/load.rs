@@ -27,6 +27,7 @@ use crate::strategy::managed::WorkerOnlyUpgradeWrapper;
 use crate::strategy::per_pool::PoolStrategy;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
+use crate::strategy::second_cluster;
 use crate::strategy::{Actor, TargetVersionUse};
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{Spec, SpecExtension};
@@ -155,6 +156,9 @@ impl Scenario {
     /// Builds the simulation of the tool that upgrades the cluster, such as kOps. It honours each node pool's own
     /// `strategy` table.
     pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
+        if let Some(cutover) = self.cutover() {
+            return Box::new(second_cluster::Operator::new(&cutover));
+        }
         let tool = self.build_forward_tool();
         let Some(rollback) = self.obeyed_rollback() else { return tool };
         Box::new(Reverting::new(tool, rollback.at, self.strategy.start()))
@@ -554,6 +558,7 @@ fn build_scenario(
     if let Some(rollback) = scenario.obeyed_rollback() {
         Arc::make_mut(&mut scenario.ext).new_node_errors = rollback.error_rate;
     }
+    scenario.add_cutover_gaps();
     scenario.apply_stress();
     scenario
 }

@@ -13,6 +13,7 @@ mod checks;
 mod cloud;
 mod context;
 mod custom_definitions;
+mod cutover;
 mod gaps;
 pub mod grid;
 mod infrastructure;

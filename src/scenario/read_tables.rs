@@ -401,6 +401,9 @@ impl<'a> ReadContext<'a> {
         if !cluster.source_locations.has_valid_versions {
             return;
         }
+        if strategy.is_calculated() {
+            return intermediate_versions::check_direction(self, plane.from, plane.to, target);
+        }
         if strategy.is_runbook_strategy() {
             strategy.hops.adapt_to_runbook(self, plane.managed);
         }

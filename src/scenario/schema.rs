@@ -20,7 +20,7 @@ use crate::base::Collect;
 use crate::config::CatalogEntry;
 use crate::fault::CATALOG as FAULTS;
 use crate::scenario::settings::key::{Shape, flag, keys, optional, required};
-use crate::strategy::CATALOG as STRATEGIES;
+use crate::strategy::catalog::ALL as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 
 keys! { pub(super) static ROOT_KEYS = [

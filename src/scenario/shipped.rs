@@ -208,6 +208,8 @@ pub static ALL: &[BuiltinScenario] = files![
     "strategies/openshift-mco-worst",
     "strategies/rancher-best",
     "strategies/rancher-worst",
+    "strategies/second-cluster-best",
+    "strategies/second-cluster-worst",
     "strategies/system-upgrade-controller-best",
     "strategies/system-upgrade-controller-worst",
     "strategies/talos-k8s-best",

@@ -22,7 +22,10 @@ impl Simulation {
         let deadline = if is_harmed { Time::NEVER } else { Time::ZERO + scenario.spec.horizon };
         let repair = self.faults.last_repair(&self.world, |at| at + scenario.spec.tail <= deadline);
         let calm_from = upgrade_end.max(repair.unwrap_or(Time::ZERO));
-        let recovery = if !self.is_available() || self.is_scaling() || self.has_open_end(scenario) {
+        let recovery = if self.has_open_end(scenario) {
+            // Pods that start one after another can take longer than any one timeout.
+            calm_from.max(self.statistics.last_progress) + self.stall_timeout
+        } else if !self.is_available() || self.is_scaling() {
             calm_from + self.stall_timeout
         } else {
             repair.filter(|_| is_harmed).map_or(self.statistics.last_ready, |at| at + self.stall_timeout)
@@ -63,10 +66,11 @@ impl Simulation {
         self.statistics.last_exposed + self.world.spec().tail > self.faults.closes_at
     }
 
-    /// Whether a permanent fault still uses up what the objective allows, so that a longer run could exceed it.
+    /// Whether a permanent fault, or an application that stays down, still uses up what the objective allows, so that a
+    /// longer run could exceed it.
     pub(super) fn has_endless_harm(&self, scenario: &Scenario) -> bool {
         if !self.faults.has_permanent() {
-            return false;
+            return self.is_application_down() && self.statistics.exposed.is_open() && has_error_budget(scenario);
         }
         let recurs = self.was_exposed_late() && self.faults.flaps_forever(&self.world);
         let is_exposed = recurs || self.statistics.exposed.is_open();
@@ -90,16 +94,38 @@ impl Simulation {
         self.monitors.as_ref().is_some_and(|monitors| monitors.awaits_end)
     }
 
-    /// Whether the verdict depends on pods that return late: they lengthen the upgrade, and an invariant may count
-    /// their creation or the nodes and elections that they cause.
+    /// Whether the verdict depends on pods that return late.
     fn awaits_pods(&self, scenario: &Scenario) -> bool {
-        scenario.max_duration.is_some() || self.monitors.is_some()
+        scenario.max_duration.is_some() || self.awaits_end()
+    }
+
+    /// Whether the verdict depends on how long a replicated application stays without its quorum or leader.
+    fn awaits_applications(&self, scenario: &Scenario) -> bool {
+        let has_applications = !self.statistics.replicated_apps.0.is_empty();
+        has_applications && (tolerates_quorum_loss(scenario) || has_error_budget(scenario))
+    }
+
+    fn is_application_down(&self) -> bool {
+        self.lacks_app_quorum() || self.lacks_app_leader()
+    }
+
+    fn lacks_app_leader(&self) -> bool {
+        self.statistics.replicated_apps.0.values().any(|history| history.leaderless.is_true())
+    }
+
+    /// Whether an invariant counts an election or the creation of a pod that is still to come.
+    fn has_pending_count(&self, scenario: &Scenario) -> bool {
+        let store = self.world.store();
+        let lacks_pod = |app: AppId| store.pods_of(app).len() < store.deployments().now(app).replicas as usize;
+        let mut replicated = scenario.spec.apps.entries().filter(|(_, app)| !app.is_daemon());
+        is_limited(scenario, Measure::LeaderChanges) && self.lacks_app_leader()
+            || is_limited(scenario, Measure::PodMoves) && replicated.any(|(app, _)| lacks_pod(app))
     }
 
     /// Whether the verdict depends on a quorum, pods or nodes that may still come or go. No bound of an invariant is
     /// consulted, so that the final value does not depend on it.
     fn has_open_end(&self, scenario: &Scenario) -> bool {
-        if tolerates_quorum_loss(scenario) && self.lacks_app_quorum() {
+        if self.awaits_applications(scenario) && self.is_application_down() || self.has_pending_count(scenario) {
             return true;
         }
         if !self.awaits_pods(scenario) {
@@ -130,7 +156,8 @@ impl Simulation {
     pub(super) fn judged_requests(&self, scenario: &Scenario, sent: u64) -> u64 {
         let end = self.world.now();
         let repair = self.faults.last_repair(&self.world, |_| true).unwrap_or(Time::ZERO);
-        let may_wait = self.awaits_pods(scenario) || tolerates_quorum_loss(scenario);
+        let counts = is_limited(scenario, Measure::LeaderChanges) || is_limited(scenario, Measure::PodMoves);
+        let may_wait = self.awaits_pods(scenario) || self.awaits_applications(scenario) || counts;
         let is_prolonged = may_wait || repair.max(self.reaction_time()) > self.faults.closes_at;
         if !is_prolonged || self.statistics.exposed.is_open() {
             return sent;
@@ -141,11 +168,15 @@ impl Simulation {
 }
 
 /// Whether the objective allows some harm to clients, but not any amount.
-fn has_error_budget(scenario: &Scenario) -> bool {
+pub(super) fn has_error_budget(scenario: &Scenario) -> bool {
     scenario.objective.max_exposed > Some(Span::ZERO)
         || scenario.objective.max_lost > Some(0)
         || scenario.max_lost_share.get().is_some()
         || !scenario.time_at_risk_limits().is_empty()
+}
+
+fn is_limited(scenario: &Scenario, measure: Measure) -> bool {
+    scenario.invariants.limits.iter().any(|limit| limit.measure == measure)
 }
 
 /// Whether the objective allows some losses of quorum, each of which must end.

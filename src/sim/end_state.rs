@@ -19,6 +19,7 @@ const SECONDS_PER_HOUR: f64 = 3600.0;
 pub(super) fn must_reach_target(scenario: &Scenario) -> bool {
     let plane = &scenario.spec.control_plane;
     match scenario.strategy.entry.target {
+        TargetVersionUse::Needed if scenario.strategy.is_calculated() => false,
         TargetVersionUse::Needed | TargetVersionUse::Welcome if scenario.obeyed_rollback().is_some() => false,
         TargetVersionUse::Needed => true,
         TargetVersionUse::Welcome => plane.from != plane.to,

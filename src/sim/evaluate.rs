@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::aftermath::has_error_budget;
 use super::evidence::RequestLossesNotAcceptedByUser;
 use super::invariants::Judge;
 use super::result::backdrop::Backdrop;
@@ -21,6 +22,7 @@ use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::scenario::{Scenario, Severity};
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
+use crate::strategy::cutover;
 use crate::strategy::none::NONE;
 use crate::world::ids::{MasterId, ProbeId};
 use crate::world::messages::{Fact, LossCause, UpgradeUnit};
@@ -56,6 +58,7 @@ pub(super) fn build_outcome(
     let mut open = judge.iter().flat_map(Judge::open_questions).collect_vec();
     open.extend(unfinished_reasons(scenario, run, ending, limit, upgrade.is_idle));
     open.extend(rollback::open_question(scenario, run));
+    open.extend(cutover_question(scenario, run));
     if reasons.is_empty() && open.is_empty() {
         open.extend(endless_harm_reason(scenario, run));
     }
@@ -63,6 +66,10 @@ pub(super) fn build_outcome(
     let figures = outcome_with_figures(scenario, run, verdict, upgrade, requests);
     let backdrop = trace.map(|_| Backdrop::new(scenario, &run.world)).unwrap_or_default();
     let mut outcome = Outcome { backdrop, reasons, accepted, problems: workloads, preflight, stated, ..figures };
+    outcome.upgrade.has_hit_limit = limit != SimulationLimitReached::None;
+    if let Some(losses) = &run.cutover {
+        losses.add_figures(scenario, &mut outcome);
+    }
     if let Some(judge) = judge.filter(|_| !run.totals_only) {
         add_invariants(&mut outcome, &judge, trace.is_some());
     }
@@ -324,10 +331,44 @@ fn endless_harm_reason(scenario: &Scenario, run: &Simulation) -> Option<Reason> 
     if scenario.injected_faults > 0 || observes_until_limit(scenario) || !run.has_endless_harm(scenario) {
         return None;
     }
-    let message = "a fault that never ends still does harm, so the harm is at least what this run shows; set its \
-                   `lasting` to the time that a repair takes";
+    let message = if run.faults.has_permanent() {
+        "a fault that never ends still does harm, so the harm is at least what this run shows; set its `lasting` to the \
+         time that a repair takes"
+    } else {
+        "an application still has no quorum or leader, so the harm is at least what this run shows; raise `limits.tail`"
+    };
     let at_s = run.world.now().secs_f64();
     Some(Reason { law: LIMIT.to_owned(), at_s, message: message.to_owned(), cause: Vec::new() })
+}
+
+fn outgrows_quota(run: &Simulation) -> bool {
+    let spec = run.world.spec();
+    let peak = cutover::node_count(spec) + u64::from(run.world.cloud().peak_extra_nodes());
+    spec.quota.is_some_and(|quota| 2 * peak > quota.into())
+}
+
+/// What a calculated cut-over leaves open.
+fn cutover_question(scenario: &Scenario, run: &Simulation) -> Option<Reason> {
+    let cutover = &run.cutover.as_ref()?.cutover;
+    let has_stale_clients = cutover.lag.stale_share > 0.0 && cutover.rollback_at.is_none();
+    let message = if !scenario.faults.is_empty() {
+        "faults are not tested with a second cluster; remove them, or use another strategy"
+    } else if scenario.states_invariants() {
+        "your invariants are not tested with a second cluster; remove them, or use another strategy"
+    } else if outgrows_quota(run) {
+        "the cluster grows during the cut-over, so that both clusters may exceed `cluster.cloud.quota`; raise the quota"
+    } else if has_stale_clients && has_error_budget(scenario) {
+        "stale clients never recover, so the harm is at least what this run shows; restart them before \
+         the old cluster is deleted, and set `strategy.stale_clients` to 0"
+    } else {
+        return None;
+    };
+    Some(Reason {
+        law: LIMIT.to_owned(),
+        at_s: run.world.now().secs_f64(),
+        message: message.to_owned(),
+        cause: Vec::new(),
+    })
 }
 
 /// Explains that an upgrade which touched no node has tested nothing.
@@ -493,7 +534,11 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
         remarks: remarks.collect_vec(),
         commands: runbook.map(command_results).unwrap_or_default(),
         missed_target: is_behind.then_some(scenario.spec.control_plane.to),
+        calculated: scenario.strategy.is_calculated(),
         is_idle,
+        start_s: scenario.strategy.start().as_secs_f64(),
+        max_duration_s: scenario.max_duration.map(Span::as_secs_f64),
+        has_hit_limit: false,
         skips_rollback: rollback::open_question(scenario, run).is_some(),
         pdb_block,
         runbook_stop: runbook.and_then(RunbookFailureCause::from_runbook),

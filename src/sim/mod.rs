@@ -7,6 +7,7 @@
 mod actors;
 mod aftermath;
 mod complete;
+mod cutover;
 mod early_stop;
 mod end_state;
 mod evaluate;

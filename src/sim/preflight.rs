@@ -6,8 +6,11 @@ use crate::base::Collect;
 use crate::observe::laws::UpgradeEnding;
 use crate::scenario::Scenario;
 use crate::scenario::preflight::PreflightProblem;
-use crate::world::behaviour::preflight::Trigger;
+use crate::world::behaviour::preflight::{PreflightRule, Trigger};
 use crate::world::cluster::World;
+
+/// The problems of components that are upgraded from their old version, which a second cluster does not have.
+const NEED_THE_OLD_CLUSTER: [PreflightRule; 2] = [PreflightRule::EtcdVersion, PreflightRule::KubeProxySkew];
 
 /// Returns the problems that the upgrade meets, and adds the failures among them to `reasons`.
 pub(super) fn judge(
@@ -24,17 +27,21 @@ pub(super) fn judge(
 /// Indices into `Scenario::preflight`. An upgrade that stopped early is judged by what it would go on to do.
 fn problems_met(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Vec<usize> {
     let is_unfinished = !matches!(ending, UpgradeEnding::Completed);
+    let is_new_cluster = scenario.strategy.is_calculated();
     let keeps_nodes =
         || !scenario.strategy.entry.replaces_machines() && (is_unfinished || has_upgraded_in_place(&run.world));
     // A drain leaves the pods of a DaemonSet alone.
     let recreates_pods = |app| {
-        run.statistics.apps[app].created > 0 || is_unfinished && !(scenario.spec.apps[app].is_daemon() && keeps_nodes())
+        is_new_cluster
+            || run.statistics.apps[app].created > 0
+            || is_unfinished && !(scenario.spec.apps[app].is_daemon() && keeps_nodes())
     };
     let is_met = |problem: &PreflightProblem| match problem.rule.trigger() {
-        Trigger::Always => true,
+        Trigger::Always => !(is_new_cluster && NEED_THE_OLD_CLUSTER.contains(&problem.rule)),
         Trigger::RecreatesPods => problem.app.is_none_or(recreates_pods),
         Trigger::KeepsNodes => keeps_nodes() || scenario.has_default_strategy(),
         Trigger::ReplacesNodes => !keeps_nodes(),
+        Trigger::CopiesCluster => false,
     };
     scenario.preflight_at_target().filter(|(_, problem)| is_met(problem)).map(|(index, _)| index).collect_vec()
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::actors::{ToolAndControllerRunners, append_blocker_root_causes};
+use super::cutover::CutoverLosses;
 use super::faults::FaultInjector;
 use super::invariants::Monitors;
 use super::pre_upgrade_problems;
@@ -24,7 +25,7 @@ use crate::strategy::none::NONE;
 use crate::world::cluster::begin::UnschedulableAtStart;
 use crate::world::cluster::{ExternalEvent, World};
 use crate::world::components::api::ApiDisturbance;
-use crate::world::ids::{AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
+use crate::world::ids::{ActorId, AppId, GroupId, NodeId, PodId, PoolId, ProbeId};
 use crate::world::messages::{Disturbance, Fact};
 use crate::world::spec::{AppSpec, ClientGroupSpec, MachineSpec, NodeGroupSpec, PdbRule, PdbSpec, Spec};
 
@@ -124,6 +125,8 @@ pub struct Simulation {
     pub(super) accepts_findings: bool,
     /// `None` if the scenario states no invariant.
     pub(super) monitors: Option<Box<Monitors>>,
+    /// `None` unless the strategy builds a second cluster.
+    pub(super) cutover: Option<Box<CutoverLosses>>,
     invariants: SelfChecks,
     pub(super) digest: Digest,
     pub(super) recorder: Option<TraceRecorder>,
@@ -211,6 +214,7 @@ impl Simulation {
             impact_tracker: Some(Box::default()),
             accepts_findings: scenario.accept_list.names_workloads() || !scenario.time_at_risk_limits().is_empty(),
             monitors: None,
+            cutover: CutoverLosses::new(scenario).map(Box::new),
             invariants: SelfChecks::new(&spec),
             digest: Digest::default(),
             recorder: trace.then(TraceRecorder::default),
@@ -223,7 +227,7 @@ impl Simulation {
         // Creating the cluster emitted trace events for its initial state. Pass them to the statistics and the trace.
         let pushed = simulation.world.effects().queue.pushed();
         simulation.notify_observers(NO_EVENT_ID, pushed)?;
-        if scenario.states_invariants() {
+        if scenario.states_invariants() && simulation.cutover.is_none() {
             simulation.monitors =
                 Some(Box::new(Monitors::new(scenario, &simulation.world, &simulation.statistics, trace)));
             simulation.check_names()?;
@@ -344,7 +348,7 @@ impl Simulation {
     #[inline(never)]
     fn handle_external(&mut self, event: ExternalEvent, seq: u64) {
         match event {
-            ExternalEvent::Alarm { actor, alarm } => self.actors.on_timer(actor, alarm, &mut self.world),
+            ExternalEvent::Alarm { actor, alarm } => self.on_alarm(actor, alarm),
             ExternalEvent::Answer { actor, order, result } => {
                 self.actors.on_response(actor, order, result, &mut self.world);
             }
@@ -356,6 +360,16 @@ impl Simulation {
                 let repairs = self.faults.repair_fault(fault, &mut self.world);
                 self.on_disturbance(repairs, seq);
             }
+        }
+    }
+
+    fn on_alarm(&mut self, actor: ActorId, alarm: u32) {
+        self.actors.on_timer(actor, alarm, &mut self.world);
+        if self.actors.upgrade_result().is_some_and(Result::is_err) {
+            self.cutover = None;
+        }
+        if let Some(losses) = &mut self.cutover {
+            losses.report_due(&mut self.world);
         }
     }
 
@@ -442,6 +456,9 @@ impl Simulation {
         let at = if at == Time::NEVER { self.world.now() } else { at };
         let pushed = self.world.effects().queue.pushed();
         self.world.finish(at);
+        if let Some(losses) = &mut self.cutover {
+            losses.close(&mut self.world);
+        }
         self.notify_observers(NO_EVENT_ID, pushed)?;
         self.check_raft_invariants()?;
         if let Some(monitors) = &mut self.monitors {

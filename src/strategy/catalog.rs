@@ -3,7 +3,7 @@
 use super::checks::setting_checks::ToolSettingProblem;
 use super::descriptor::{Descriptor, Platform, Role};
 pub use super::entry::{StrategyEntry, TargetVersionUse};
-use super::manual::{baselines, by_hand, kubectl_drain, none, own_plan, second_pool};
+use super::manual::{baselines, by_hand, kubectl_drain, none, own_plan, second_cluster, second_pool};
 use super::providers::{
     aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,
     karpenter_drift, karpenter_expiration,
@@ -16,8 +16,12 @@ use super::self_hosted::{
 use crate::base::{Collect, DynSort, debug_as_display};
 use crate::config::{SettingValues, nearest};
 
-/// All built-in upgrade strategies, in the order in which the documentation lists them.
-pub static CATALOG: &[&StrategyEntry] = &{
+/// The built-in strategies that upgrade the simulated cluster, in the order in which the documentation lists them.
+/// [`find`] also knows `second-cluster`, which tests neither faults nor invariants.
+pub static CATALOG: &[&StrategyEntry] = ALL.split_at(DESCRIPTORS.len() - 1).0;
+
+/// All built-in strategies.
+pub(crate) static ALL: &[&StrategyEntry] = &{
     let mut all = [&none::NONE; DESCRIPTORS.len()];
     let mut index = 0;
     while index < all.len() {
@@ -69,6 +73,8 @@ const DESCRIPTORS: &[&Descriptor] = &[
     &baselines::ALL_AT_ONCE,
     &baselines::PARALLEL,
     &baselines::DELETING,
+    // Last, because `CATALOG` leaves it out.
+    &second_cluster::DESCRIPTOR,
 ];
 
 /// The other names by which the command line and the facts file accept a strategy.
@@ -203,7 +209,7 @@ debug_as_display!(UnknownStrategy, nearest);
 pub fn find(name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
     Descriptor::find(name).map(|it| it.strategy).ok_or_else(|| UnknownStrategy {
         name: name.to_owned(),
-        nearest: full_name(name).or_else(|| nearest(name, CATALOG.iter().map(|strategy| strategy.entry.name))),
+        nearest: full_name(name).or_else(|| nearest(name, ALL.iter().map(|strategy| strategy.entry.name))),
     })
 }
 
@@ -277,7 +283,7 @@ mod tests {
 
     #[test]
     fn every_strategy_is_valid_and_builds_with_default_settings() {
-        for strategy in CATALOG {
+        for strategy in ALL {
             assert_eq!(strategy.entry.mistakes(), Vec::<String>::new());
             let actor = (strategy.build)(&strategy.entry.defaults());
             assert_eq!(format!("{actor:?}"), format!("{:?}", actor.boxed_clone()));
@@ -286,7 +292,7 @@ mod tests {
 
     #[test]
     fn strategy_names_are_unique_and_can_be_looked_up() {
-        for strategy in CATALOG {
+        for strategy in ALL {
             assert!(std::ptr::eq(find(strategy.entry.name).expect("the strategy is in the catalog"), *strategy));
         }
     }

@@ -21,6 +21,8 @@ pub(crate) struct Descriptor {
     pub(crate) evidence: StrategyEvidence,
     /// Whether the strategy is known to replace nodes or wipe their disks.
     pub(crate) replaces_nodes: bool,
+    /// Whether the strategy builds a second cluster, so that its result is calculated and no node is simulated.
+    pub(crate) is_calculated: bool,
     /// Whether a strategy that keeps its nodes reboots them.
     pub(crate) reboots_nodes: bool,
     /// Whether a drain fails if a pod that tolerates the cordon is scheduled on the node meanwhile.
@@ -73,6 +75,7 @@ impl Descriptor {
             platform: Platform::Own,
             evidence: StrategyEvidence::Documentation,
             replaces_nodes: true,
+            is_calculated: false,
             reboots_nodes: false,
             awaits_empty_node: false,
             estimate: None,

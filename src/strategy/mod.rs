@@ -9,6 +9,7 @@ mod actor_sequence;
 pub mod beside;
 pub mod catalog;
 pub(crate) mod checks;
+pub(crate) mod cutover;
 pub mod delivery;
 pub(crate) mod descriptor;
 pub mod drain;
@@ -35,6 +36,7 @@ mod tests;
 pub mod turn;
 mod wait;
 
+pub(crate) use manual::second_cluster;
 pub use manual::{baselines, by_hand, kubectl_drain, none, own_plan, rollout_restart, second_pool};
 pub use providers::{
     aks, aks_auto_upgrade, eks_auto, eks_managed, eksctl, gardener_mcm, gke_autopilot, gke_blue_green, gke_surge,

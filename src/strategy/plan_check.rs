@@ -48,7 +48,7 @@ impl VersionSkewError {
         match self {
             VersionSkewError::SkippedMinor { from, .. } => format!(
                 "upgrade to {}.{} first, or set `strategy.hops = \"each-minor\"` to upgrade through each minor \
-                 version in turn. rollproof rejects a skipped minor version for every strategy, as the real tools do \
+                 version in turn. rollproof rejects a skipped minor version for every upgrade in place, as the real tools do \
                  (except kOps, which only advises against it)",
                 from.major,
                 from.minor + 1

@@ -122,3 +122,9 @@ pub(super) static SECOND_POOL: RollbackNote = RollbackNote {
            and deletes the new ones.",
     source: "rollproof's definition of this strategy",
 };
+
+pub(super) static SECOND_CLUSTER: RollbackNote = RollbackNote {
+    is_simulated: true,
+    text: "Until the old cluster is deleted, the traffic can return to it as fast as it left.",
+    source: "rollproof's definition of this strategy",
+};

@@ -134,3 +134,40 @@ fn a_quorum_that_never_returns_is_not_tolerated() {
     assert_eq!(outcome.verdict, Verdict::Refuted);
     assert_contains(&outcome.reasons[0].message, "did not regain it");
 }
+
+/// The leader is on the last node that is drained, in some seeds.
+fn slow_failover(overrides: &[&str], seed: u64) -> Outcome {
+    let text = "schema = 1\ncluster.version = { from = '1.34.4', to = '1.35.2' }\nstrategy.name = 'gke-surge'\n\
+        node_pool = [{ name = 'workers', count = 3 }, { name = 'clients', count = 1, upgrade = false, runs_apps = false }]\n\
+        [app.db]\nkind = 'StatefulSet'\nreplicas = 3\nspread = 'hosts'\npre_stop = '10s'\n\
+        replication = { leader = true, failover_time = '3m' }\ntraffic.users = { from = 'pool:clients' }\n";
+    run(&parse("failover.toml", text, overrides), seed)
+}
+
+#[test]
+fn a_failover_that_outlasts_the_tail_counts_in_full() {
+    let budget = "objective.max_lost=100000";
+    let mut cut_short = 0;
+    for seed in 1..=8 {
+        let whole = slow_failover(&[budget, "limits.tail=1h"], seed).requests.exposed_s;
+        assert_eq!(slow_failover(&[budget], seed).requests.exposed_s, whole, "seed {seed}");
+        cut_short += u32::from(slow_failover(&[], seed).requests.exposed_s < whole);
+    }
+    assert!(cut_short > 0, "no seed tests anything");
+}
+
+#[test]
+fn pods_that_start_one_after_another_are_all_awaited() {
+    let slow = ["app.db.cpu=100m", "app.db.volume=none", "app.db.start_up=25m", "objective.max_duration=20h"];
+    let duration = |tail: &str| tight_database(&[&slow[..], &[tail]].concat()).upgrade.seconds;
+    assert_eq!(duration("limits.tail=1m"), duration("limits.tail=8h"));
+}
+
+#[test]
+fn an_election_that_outlasts_the_tail_counts_against_an_invariant() {
+    let limit = "invariant.calm={ measure = 'leader-changes', of = 'db', max = 100 }";
+    for seed in 1..=8 {
+        let changes = |tail: &str| slow_failover(&[limit, tail], seed).invariants[0].worst;
+        assert_eq!(changes("limits.tail=1m"), changes("limits.tail=1h"), "seed {seed}");
+    }
+}

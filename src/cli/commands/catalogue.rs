@@ -87,7 +87,7 @@ fn output_width(args: &Args, terminal: &Terminal) -> usize {
 
 fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
     let category = |kind, name, entries| CategoryListing { kind, name, entries };
-    let strategies = catalog::CATALOG.iter().map(|strategy| ListEntry::from_strategy(strategy, columns));
+    let strategies = catalog::ALL.iter().map(|strategy| ListEntry::from_strategy(strategy, columns));
     let rollouts = delivery::CATALOG.iter().map(|tool| ListEntry::from_catalog_entry(tool.entry, columns));
     let faults = fault::CATALOG.iter().map(|fault| ListEntry::from_catalog_entry(fault.entry, columns));
     let actors = beside::CATALOG.iter().map(|actor| ListEntry::from_catalog_entry(actor.entry, columns));

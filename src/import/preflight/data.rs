@@ -1,4 +1,4 @@
-//! Finds databases and brokers whose data a drain erases.
+//! Finds databases and brokers whose data a drain erases, and the data that a second cluster would lack.
 
 use super::images::Image;
 use super::problem::Problem;
@@ -41,6 +41,16 @@ pub(super) fn check(template: &PodTemplate<'_, '_>) -> Option<Problem> {
         (format!("`{name}` has no persistent volume at {path}, its image's data directory"), false)
     };
     Some(Problem { certain, ..Problem::of_pods(PreflightRule::DataLoss, template, text, FIX) })
+}
+
+/// Finds a claim that leaves no other trace in the scenario, because it does not restrict where pods run.
+pub(super) fn check_claims(template: &PodTemplate<'_, '_>) -> Option<Problem> {
+    let mut mounts = template.spec.items_at("volumes").filter_map(|it| it.field("persistentVolumeClaim"));
+    let claim = mounts.next().or_else(|| template.owner.yaml.items_at("spec.volumeClaimTemplates").next());
+    claim.filter(|_| !template.has_volume)?;
+    let text = "its PersistentVolumeClaim would start empty in a second cluster".to_owned();
+    let fix = "bind the second cluster's claim to the same storage, or copy the data";
+    Some(Problem::of_pods(PreflightRule::SharedClaim, template, text, fix))
 }
 
 /// Finds the Elasticsearch nodes of ECK whose data volume is ephemeral. They are replicated, so the loss is certain

@@ -31,6 +31,7 @@ pub(super) fn check(objects: &[Object<'_>], apps: &[App<'_>], from: Version, fil
     let mut problems = nodes::check(&index);
     for template in &templates {
         problems.extend(data::check(template));
+        problems.extend(data::check_claims(template));
         problems.extend(pod_security::check(template, &index));
         problems.extend(revisions::check(template));
         problems.extend(starts::check(template, &index));

@@ -4,6 +4,7 @@ use crate::base::Collect;
 use crate::import::apps::{App, WorkloadKind, role_evidence};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, is_workload_kind};
+use crate::import::output::tables::LineValue;
 use crate::import::syntax::tree::YamlRef;
 
 pub(super) struct PodTemplate<'r, 'a> {
@@ -17,6 +18,8 @@ pub(super) struct PodTemplate<'r, 'a> {
     pub(super) is_simulated: bool,
     /// False for a bare pod, which nothing creates again.
     pub(super) has_controller: bool,
+    /// Whether the workload has a `volume` in the scenario.
+    pub(super) has_volume: bool,
     /// The container that holds the only copy of a database, and the database's name.
     pub(super) database: Option<(YamlRef<'a>, &'a str)>,
 }
@@ -31,6 +34,7 @@ impl<'r, 'a> PodTemplate<'r, 'a> {
             replicas: app.replicas.value,
             is_simulated: true,
             has_controller: app.workload_kind != WorkloadKind::Pod,
+            has_volume: matches!(app.table.value("volume"), Some(LineValue::Table(_))),
             database: role_evidence::database(app),
         }
     }
@@ -66,6 +70,7 @@ pub(super) fn pod_templates<'r, 'a>(given: &[Object<'a>], apps: &'r [App<'a>]) -
             replicas: 1,
             is_simulated: false,
             has_controller: true,
+            has_volume: false,
             database: None,
         })
     });

@@ -124,6 +124,8 @@ pub enum NoWinner {
     RollbackIgnored,
     /// The top-ranked variant meets a percentage in `max_lost` only because it takes longer, and so sees more requests.
     DilutedLoss,
+    /// The top-ranked variant has a gap that another variant does not have.
+    OwnGap,
 }
 
 #[derive(Default)]
@@ -167,7 +169,10 @@ impl ComparedMetric {
     fn compare_rows(self, one: &VariantResult, other: &VariantResult) -> Ordering {
         let by = |figure: fn(&VariantResult) -> f64| figure(one).total_cmp(&figure(other));
         match self {
-            ComparedMetric::Refuted => other.holds.cmp(&one.holds).then(is_refuted(one).cmp(&is_refuted(other))),
+            ComparedMetric::Refuted => {
+                let doubts = |row: &VariantResult| (is_refuted(row), row.has_own_gap());
+                other.holds.cmp(&one.holds).then(doubts(one).cmp(&doubts(other)))
+            }
             ComparedMetric::Completed => other.upgraded_seeds().cmp(&one.upgraded_seeds()),
             ComparedMetric::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
             ComparedMetric::Length => by(|row| row.seconds.median),
@@ -230,9 +235,8 @@ fn is_refuted(row: &VariantResult) -> bool {
 /// The variant that meets its `objective.max_duration`, and all else, with the fewest extra nodes.
 pub(in crate::prove) fn smallest_fit(rows: &[VariantResult]) -> Option<&VariantResult> {
     let fits = |row: &&VariantResult| {
-        let is_sound = row.could_win() && row.shortfalls.is_empty() && !row.has_flaws();
         let is_diluted = rows.iter().any(|other| row.needs_more_traffic_than(other));
-        row.max_duration_s.is_some() && row.upgraded_seeds() == row.runs.len() as u64 && is_sound && !is_diluted
+        row.max_duration_s.is_some() && row.is_sound() && !is_diluted
     };
     rows.iter().filter(fits).min_by_key(|row| row.peak_extra_nodes)
 }
@@ -247,6 +251,7 @@ pub(in crate::prove) fn rank_variants(
     confidence: f64,
     requires_risk_measurement: bool,
 ) -> TopVariantComparison {
+    mark_own_gaps(rows);
     mark_shortfalls(rows, ComparedMetric::ApiOutage, API_OUTAGE_MARGIN, |row| Some(row.usual_api_gap()));
     mark_shortfalls(rows, ComparedMetric::FaultDowntime, FAULT_DOWNTIME_MARGIN, |row| {
         Some(row.risk.as_ref()?.downtime_s)
@@ -264,6 +269,7 @@ pub(in crate::prove) fn rank_variants(
         (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
         (NoWinner::RollbackIgnored, first.ignores_rollback),
         (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
+        (NoWinner::OwnGap, first.has_own_gap() && !is_refuted(first)),
         (NoWinner::ObjectivesNotMet, !first.could_win()),
         (NoWinner::DilutedLoss, rows.iter().any(|other| first.needs_more_traffic_than(other))),
         (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
@@ -288,7 +294,8 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
     for ((index, other), p) in rows[1..].iter().enumerate().zip(pairwise_mcnemar_p_values(rows, fails)) {
         let difference = |figure: ComparedMetric| figure.difference(first, other, confidence);
         let is_significant = |lead: &Difference| {
-            if lead.figure == ComparedMetric::Refuted && first.passes_on_every_seed() && is_refuted(other) {
+            let cannot_win = is_refuted(other) || other.has_own_gap() || other.ignores_rollback;
+            if lead.figure == ComparedMetric::Refuted && first.passes_on_every_seed() && cannot_win {
                 return true;
             }
             let p = p_by_criterion.iter().find(|(figure, _)| *figure == lead.figure).and_then(|(_, p)| p.get(index));
@@ -318,6 +325,14 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
         });
     }
     ranking
+}
+
+fn mark_own_gaps(rows: &mut [VariantResult]) {
+    let gaps = rows.iter().map(|row| row.open_gaps().map(str::to_owned).collect_set()).collect_vec();
+    for row in rows {
+        let is_own = |id: &String| gaps.iter().any(|other| !other.contains(id));
+        row.own_gaps = row.open_gaps().map(str::to_owned).filter(is_own).collect_vec();
+    }
 }
 
 /// Adds `metric` to the shortfalls of each variant whose `downtime` is clearly longer than that of one that could win.

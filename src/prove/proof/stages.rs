@@ -280,7 +280,7 @@ impl<'a> ProofSearch<'a, '_> {
 
     /// Runs the fault-free upgrade to find when to inject single faults, unless the time budget runs out first.
     fn find_injection_points(&mut self) -> Result<(), SearchFailure> {
-        if self.context.is_none() {
+        if self.context.is_none() && !self.scenario.strategy.is_calculated() {
             let found =
                 SingleFaultSearchContext::from_fault_free_run(self.fault_search_inputs(1, self.targeted_faults));
             self.context = none_if_timed_out(self.runner.fail_if_cancelled(found))?;
@@ -301,6 +301,10 @@ impl<'a> ProofSearch<'a, '_> {
 
     /// Injects one fault per run, at each candidate time of the fault-free upgrade.
     fn inject_single_faults(&mut self) -> Result<(), SearchFailure> {
+        if self.scenario.strategy.is_calculated() {
+            self.no_injection_reason = Some("faults are not tested with a second cluster; use --faults 0");
+            return Ok(());
+        }
         self.find_injection_points()?;
         let Some(context) = &self.context else { return Ok(()) };
         let found = singles::search_single_faults(context, self.mode.options.fail_fast, &mut self.runner)?;

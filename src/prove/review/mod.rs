@@ -8,6 +8,7 @@
 //!   draining instead, and tells the user so. A node pool grows only if neither its count nor its size is stated.
 //! - If the upgrade passes, it tests each kind of assumed setting with a plausible worse value.
 
+mod cutover;
 mod facts;
 mod variants;
 mod wording;
@@ -130,7 +131,8 @@ pub(super) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, 
     let safe = outcome.workloads.iter().filter(|workload| workload.status == WorkloadStatus::Safe);
     outcome.safe_workloads = safe.map(|workload| workload.object.clone()).collect_vec();
     let unprotected = scenario.unprotected().into_iter().map(|app| scenario.workload_object_name(app)).collect_set();
-    outcome.unprotected = outcome.safe_workloads.iter().filter(|it| unprotected.contains(it)).cloned().collect_vec();
+    let evicted = outcome.safe_workloads.iter().filter(|_| !outcome.upgrade.calculated);
+    outcome.unprotected = evicted.filter(|it| unprotected.contains(it)).cloned().collect_vec();
     outcome.caveats =
         Caveats { failed_commands: outcome.upgrade.tolerated_failures(), gaps: table.gaps.clone(), ..caveats };
     if outcome.verdict == Verdict::Undecided {
@@ -348,6 +350,7 @@ impl AssumptionReview {
         for assumption in &mut assumptions {
             assumption.fact = facts::example_toml(scenario, assumption);
         }
+        assumptions.extend(cutover::assumptions(scenario, trial, monitor.run_options)?);
         Ok(Caveats {
             gaps: scenario.gaps.clone(),
             unused: scenario.unused.clone(),

@@ -5,6 +5,7 @@
 mod availability;
 mod cluster;
 mod containers;
+mod cutover;
 mod drains;
 mod limits;
 mod network;
@@ -32,6 +33,7 @@ pub(super) static TABLE: &[&[Rule]] = &[
     drains::RULES,
     availability::RULES,
     rollback::RULES,
+    cutover::RULES,
     traffic::RULES,
     network::RULES,
     containers::RULES,
@@ -67,6 +69,7 @@ fn preflight_hits(index: &ScenarioIndex<'_>, rule: PreflightRule) -> Vec<Option<
         Trigger::Always | Trigger::RecreatesPods => true,
         Trigger::KeepsNodes => !replaces_nodes || index.scenario.has_default_strategy(),
         Trigger::ReplacesNodes => replaces_nodes,
+        Trigger::CopiesCluster => index.scenario.strategy.is_calculated(),
     };
     let problems = index.scenario.preflight_at_target().filter(|(_, it)| applies && it.rule == rule && !it.accepted);
     let hits = problems.map(|(_, it)| {

@@ -4,7 +4,7 @@ use super::rule::Check::Preflight;
 use super::rule::rules;
 use crate::world::behaviour::preflight::PreflightRule::{
     AddonVersion, BackendPort, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew, PendingRevision,
-    PinnedNodeImage, PodSecurity, PodStart, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredRegistry,
+    PinnedNodeImage, PodSecurity, PodStart, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredRegistry, SharedClaim,
 };
 
 rules! {
@@ -13,6 +13,12 @@ rules! {
         fix: "keep the data in a PersistentVolumeClaim",
         source: "Kubernetes documentation, \"Volumes\"",
         checks: &[("data-loss", Preflight(DataLoss))],
+    }
+    SharedClaim "shared-claim" Warning {
+        explanation: "A PersistentVolumeClaim belongs to one cluster, so its copy in a second cluster starts empty.",
+        fix: "bind the second cluster's claim to the same storage, or copy the data",
+        source: "rollproof guide strategies, \"A second cluster\"",
+        checks: &[("shared-claim", Preflight(SharedClaim))],
     }
     PodSecurity "pod-security" Outage {
         explanation: "Pod Security admission checks only new pods, so an evicted pod is not replaced.",

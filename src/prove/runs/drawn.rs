@@ -97,6 +97,11 @@ pub struct RunMetrics {
     pub(in crate::prove) stress: Stress,
     #[serde(default)]
     pub(in crate::prove) sent: u64,
+    #[serde(default)]
+    pub(crate) api_degraded: u64,
+    /// The most times that one replica was replaced.
+    #[serde(default)]
+    pub(crate) most_moves: u64,
     /// `None` unless the scenario's rollback finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(in crate::prove) rollback: Option<WayBack>,
@@ -156,6 +161,8 @@ impl RunMetrics {
             point: HistogramSample::of(outcome),
             stress: Stress::NONE,
             sent: outcome.requests.sent,
+            api_degraded: to_nanos(outcome.api.degraded_s),
+            most_moves: outcome.pods.max_moves_of_one,
             rollback: outcome.rollback.and_then(WayBack::of),
         }
     }

@@ -43,6 +43,7 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
     body.push(section("assumptions", "Assumptions, as tested with the first variant", &assumed));
     body.push(section("method", "Method", &method_section(comparison)));
     body.push(section("variants", "Variants in detail", &variant_details_html(comparison, &own)));
+    body.extend(table_section("disruption", content::disruption_table(comparison)));
     body.extend(table_section("margins", content::safety_margins_table(comparison)));
     body.extend(table_section("paired", content::same_seed_comparison_table(comparison)));
     if !comparison.command.is_empty() {

@@ -40,6 +40,7 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     if !comparison.command.is_empty() {
         blocks.push(format!("## Reproduce\n\n    {}", command::shell_quoted_line(&comparison.command)));
     }
+    blocks.extend(table_section(content::disruption_table(comparison)));
     blocks.extend(table_section(content::safety_margins_table(comparison)));
     blocks.extend(table_section(content::same_seed_comparison_table(comparison)));
     blocks.push("## Variants".to_owned());

@@ -20,13 +20,13 @@ pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption], form: F
     };
     let mut printed = 0;
     let mut others = Vec::new();
-    for kind in Kind::ALL.into_iter().chain(Kind::OPEN) {
-        let decisive = assumptions.iter().filter(|it| it.id == kind.id() && it.consequence.is_some()).collect_vec();
+    for (id, claim) in claims(assumptions) {
+        let decisive = assumptions.iter().filter(|it| it.id == id && it.consequence.is_some()).collect_vec();
         if !decisive.is_empty() && printed < most {
-            page.styled_paragraph(ColorRole::Warning, LABEL, &line(kind, &decisive, page.columns()));
+            page.styled_paragraph(ColorRole::Warning, LABEL, &line(claim, &decisive, page.columns()));
             printed += 1;
         } else if !decisive.is_empty() {
-            others.push(kind.id());
+            others.push(id);
         }
     }
     if !others.is_empty() {
@@ -39,12 +39,23 @@ pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption], form: F
     }
 }
 
-fn line(kind: Kind, decisive: &[&Assumption], room: usize) -> String {
+/// Each id with what the verdict relies on. The assumptions of a strategy state that themselves.
+fn claims(assumptions: &[Assumption]) -> Vec<(&'static str, &str)> {
+    let mut claims = Kind::ALL.into_iter().chain(Kind::OPEN).map(|kind| (kind.id(), claim(kind))).collect_vec();
+    for assumption in assumptions {
+        if claims.iter().all(|(id, _)| *id != assumption.id) {
+            claims.push((assumption.id, &assumption.message));
+        }
+    }
+    claims
+}
+
+fn line(claim: &str, decisive: &[&Assumption], room: usize) -> String {
     if decisive.iter().all(|it| it.flips_verdict.is_none()) {
-        return format!("{}; this could not be tested", claim(kind));
+        return format!("{claim}; this could not be tested");
     }
     let affected = decisive.iter().flat_map(|it| &it.affected).collect_set();
-    let line = |result: &str| format!("{}; if not, {result}", claim(kind));
+    let line = |result: &str| format!("{claim}; if not, {result}");
     let named = affected.first().map(|name| line(&format!("{name} is at risk")));
     match (affected.len(), named.filter(|text| LABEL.len() + columns(text) <= room)) {
         (0, _) => line("the upgrade may fail"),

@@ -17,7 +17,7 @@ const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 pub(crate) fn why_undecided(comparison: &Comparison) -> &'static str {
     match comparison.is_cut_short() {
         true if comparison.rows.iter().any(|row| row.ignores_rollback) => "a variant's tool cannot make the rollback",
-        true => "a variant reached a simulation limit or upgraded no node; `rollproof run` says which",
+        true => "a variant reached a simulation limit, or cannot test the scenario; `rollproof run` says which",
         false => "the unsimulated input or assumed values below could change the ranking",
     }
 }
@@ -61,6 +61,7 @@ impl VariantStatus {
             VariantStatus::Unsafe => "unsafe",
             VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
             VariantStatus::Inconclusive if row.ignores_rollback => "no rollback",
+            VariantStatus::Inconclusive if row.has_own_gap() => "has a gap",
             VariantStatus::Inconclusive if row.skips_upgrade => "no upgrade",
             VariantStatus::Inconclusive => most_common_failure(row).map_or("undecided", RunEnding::name),
         }
@@ -133,17 +134,38 @@ pub(crate) fn format_total(row: &VariantResult, amount: f64) -> String {
     format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
 }
 
-/// The one table of the short report.
-pub(crate) fn summary_table(comparison: &Comparison) -> MetricTable {
+/// The one table of the short report, and further columns for it, the most useful first.
+pub(crate) fn summary_table(comparison: &Comparison) -> (MetricTable, Vec<MetricColumn>) {
     const HEADINGS: [&str; 6] = ["duration", "lost", "at risk", "API gap", "tolerance", "cost"];
     let mut all = wide_table(comparison).columns;
     all.extend(safety_margins_table(comparison).columns);
+    all.extend(disruption_table(comparison).columns);
     let mut take = |heading| Some(all.swap_remove(all.iter().position(|column| column.short_heading == heading)?));
     let mut columns = HEADINGS.map(&mut take).into_iter().collect_vec();
     if columns.last().is_some_and(Option::is_none) {
         columns.push(take("node-hours"));
     }
-    build_metric_table("Results", "", columns)
+    let peak = take("peak nodes").filter(|column| column.cells.iter().any(|cell| cell != "0"));
+    let peak = peak.map(|column| MetricColumn { short_heading: "peak", ..column });
+    let further = [peak, take("degraded"), take("moves (max)")].into_iter().flatten().collect_vec();
+    (build_metric_table("Results", "", columns), further)
+}
+
+/// The table of how often pods move, and for how long the API is degraded.
+pub(crate) fn disruption_table(comparison: &Comparison) -> MetricTable {
+    /// A shorter time is not worth a column. An estimate.
+    const NOTABLE_DEGRADED_S: f64 = 1.0;
+    let labels = MetricColumnLabels::new;
+    let rows = &comparison.rows;
+    let moves = labels("moves (max)", "Moves per pod (most)", "is how often a pod is replaced, on average and at most");
+    let most = |row: &VariantResult| row.runs.iter().map(|run| run.most_moves).max();
+    let degraded = labels("degraded", "API degraded", "is the median time for which some API requests fail");
+    let is_degraded = rows.iter().any(|row| row.usual_api_degraded() >= NOTABLE_DEGRADED_S);
+    let columns = vec![
+        moves.column_if_not_empty(rows, |row| Some(format!("{:.2} ({})", row.moves_per_pod, most(row)?))),
+        degraded.column_if_not_empty(rows, |row| is_degraded.then(|| short_length(row.usual_api_degraded()))),
+    ];
+    build_metric_table("Disruption", "", columns)
 }
 
 /// The table of the metrics that the ranking is based on.
@@ -247,7 +269,6 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
         "is the lowest number of further etcd members that could have failed (negative if quorum was lost)",
     );
     let gap = labels("API gap", "API gap", "is the longest API server outage");
-    let moves = labels("moves/pod", "Moves per pod", "is the number of replacement pods created per pod");
     let ready = labels("min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload");
     let no_return = labels(
         "no return",
@@ -259,7 +280,6 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
         hidden_if_managed(tolerance)
             .column_if_not_empty(rows, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
         gap.column_if_not_empty(rows, |row| row.api_gap_s.map(short_length)),
-        moves.column_if_not_empty(rows, |row| Some(format!("{:.1}", row.moves_per_pod))),
         ready
             .column_if_not_empty(rows, |row| row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))),
         no_return.column_if_not_empty(rows, |row| row.no_return_s.map(short_length)),

@@ -77,7 +77,7 @@ pub(super) fn group_object(first: &ObjectName, group: &str, count: usize) -> Obj
 }
 
 /// Replaces the findings that equal workloads share with the worst of them, under the name of their group.
-fn fold_groups<'f>(findings: &[&'f Finding]) -> Vec<Cow<'f, Finding>> {
+pub(crate) fn fold_groups<'f>(findings: &[&'f Finding]) -> Vec<Cow<'f, Finding>> {
     let mut folded: Vec<(Cow<'f, Finding>, usize)> = Vec::new();
     let mut places = VecMap::new();
     for &finding in findings {

@@ -23,8 +23,11 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
         Verdict::Undecided if outcome.upgrade.is_idle => {
             "Change the upgrade as described above, so that it has work to do."
         }
-        Verdict::Undecided if outcome.reasons.iter().any(|reason| reason.law == LIMIT) => {
+        Verdict::Undecided if outcome.upgrade.has_hit_limit => {
             "Raise the simulation limit named above in [limits], or make the scenario smaller."
+        }
+        Verdict::Undecided if outcome.reasons.iter().any(|reason| reason.law == LIMIT) => {
+            "Change the scenario as described above, or choose another strategy."
         }
         Verdict::Undecided => "Change the scenario so that the invariant named above can be checked.",
         Verdict::Refuted if outcome.reasons.iter().all(|reason| reason.law == PREFLIGHT) => {
@@ -42,6 +45,9 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
         Verdict::Holds if outcome.requests.sent == 0 => {
             "The scenario sends no requests, so this run cannot detect request loss. Add traffic under \
              [app.NAME.traffic.users] with `from` and `rps`."
+        }
+        Verdict::Holds if outcome.upgrade.calculated => {
+            "Check the TTL and the age of connections against your real clients; see `rollproof show second-cluster`."
         }
         Verdict::Holds if assumptions.iter().any(|assumed| assumed.consequence.is_some()) => {
             "Check the assumptions that the verdict depends on, and state the real values; see `rollproof guide facts`."

@@ -26,6 +26,9 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
     };
     let plane = control_plane(measured);
     page.paragraph("  ", &format!("{condition}seed {}: {upgrade}; {requests}; {plane}", measured.seed));
+    if measured.is_calculated {
+        page.paragraph("  second cluster: ", "its losses are calculated, and faults are not tested");
+    }
     if measured.skips_rollback {
         page.paragraph("  rollback: ", "not tested");
     } else if let Some(rollback) = &measured.rollback {

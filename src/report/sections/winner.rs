@@ -1,6 +1,7 @@
 //! The recommendation of a comparison: the winner and why it wins, or why there is none.
 
 use crate::base::Collect;
+use crate::base::words::abbreviated_list;
 use crate::prove::compare::{Comparison, DifferenceKind, VariantResult, VariantRisk};
 use crate::prove::drawn::RunEnding;
 use crate::prove::ranking::ComparedMetric::{
@@ -11,6 +12,8 @@ use crate::prove::ranking::{ComparedMetric, Difference, NoWinner, Tie};
 use crate::prove::risk::Chance;
 use crate::report::figures::{counted, format_count, listed, short_length};
 use crate::report::sections::{pool_times, risk_text};
+use crate::sim::outcome::Verdict;
+use crate::strategy::descriptor::Descriptor;
 
 /// The maximum number of variants that one sentence or list names. The remaining variants are only counted.
 const MAX_VARIANTS_LISTED_BY_NAME: usize = 4;
@@ -34,6 +37,7 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(NoWinner::LessAvailable) => "no variant is the most available in every respect".to_owned(),
         Some(NoWinner::RollbackIgnored) => "the top-ranked variant does not roll back".to_owned(),
         Some(NoWinner::DilutedLoss) => "the top-ranked variant meets max_lost only by taking longer".to_owned(),
+        Some(NoWinner::OwnGap) => "the top-ranked variant has a gap that others do not".to_owned(),
         Some(NoWinner::Tie) => format!("{} are statistically tied", comparison.ties.len() + 1),
     };
     match comparison.smallest_fit.as_ref().filter(|_| comparison.no_winner == Some(NoWinner::Tie)) {
@@ -104,11 +108,11 @@ fn dilution_note(comparison: &Comparison, first: &VariantResult) -> Option<Strin
 fn smallest_fit_note(comparison: &Comparison) -> Option<String> {
     let row = comparison.rows.iter().find(|row| comparison.smallest_fit.as_ref() == Some(&row.name))?;
     Some(format!(
-        "{} fits into {} with the fewest extra nodes: it takes {} with {}.",
+        "{} fits into {} with the fewest extra nodes ({}), in {}.",
         row.label,
         short_length(row.max_duration_s?),
-        short_length(row.seconds.median),
-        format_count(row.peak_extra_nodes)
+        format_count(row.peak_extra_nodes),
+        short_length(row.seconds.median)
     ))
 }
 
@@ -157,6 +161,13 @@ pub(crate) fn ranking_warnings_listed(comparison: &Comparison, place: &str) -> V
     let skipped = names(|row| row.skips_upgrade).map(|names| {
         format!("The Kubernetes version stays unchanged with {names}, which ranks as an incomplete upgrade.")
     });
+    let unjudged = names(|row| !row.own_gaps.is_empty()).map(|names| {
+        let gaps = comparison.rows.iter().flat_map(|row| &row.own_gaps).map(String::as_str).collect_set();
+        let gaps = abbreviated_list(&Vec::from_iter(gaps), MAX_VARIANTS_LISTED_BY_NAME, "more gap");
+        format!("Only {names} cannot judge {gaps}, and so cannot win. `rollproof run` explains a gap.")
+    });
+    let calculated = names(|row| Descriptor::find(&row.strategy).is_some_and(|it| it.is_calculated));
+    let calculated = calculated.map(|names| format!("The figures of {names} are calculated, and not simulated."));
     let of_kind = |kind| comparison.differences.iter().filter(|difference| difference.kind == kind).count() as u64;
     let defaults = (of_kind(DifferenceKind::Default) > 0).then(|| {
         let differing = counted(of_kind(DifferenceKind::Default), "default");
@@ -174,7 +185,8 @@ pub(crate) fn ranking_warnings_listed(comparison: &Comparison, place: &str) -> V
     });
     let partial =
         comparison.fault_invariants.as_ref().map(|laws| format!("The runs with faults check only {}.", listed(laws)));
-    let warnings = [missed, forward, skipped, unmeasured, partial, defaults, ignored].into_iter().flatten();
+    let warnings =
+        [missed, forward, skipped, unjudged, calculated, unmeasured, partial, defaults, ignored].into_iter().flatten();
     warnings.chain(rival_assumptions(comparison)).collect_vec()
 }
 
@@ -226,6 +238,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
     let on_seeds = |matching| format_on_n_of_m_seeds(matching, seeds);
     match lead.figure {
         Refuted if row.refuted > 0 => Some(format!("violates {} {}", violated_objectives(row), on_seeds(row.refuted))),
+        Refuted if row.holds == seeds && row.verdict != Verdict::Refuted => Some("has a gap of its own".to_owned()),
         Refuted if row.holds == seeds => Some("is refuted by `rollproof run`".to_owned()),
         Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
@@ -263,11 +276,8 @@ fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Optio
     /// A scenario counts as cheaper if it needs less than this fraction of the top-ranked scenario's extra node-hours.
     /// The threshold is an estimate.
     const CHEAPER_VARIANT_MAX_COST_RATIO: f64 = 0.9;
-    let is_safe = |row: &&VariantResult| {
-        row.could_win() && row.upgraded_seeds() == comparison.seeds && !row.has_flaws() && row.shortfalls.is_empty()
-    };
-    let cheapest =
-        comparison.rows.iter().filter(is_safe).min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
+    let sound = comparison.rows.iter().filter(|row| row.is_sound());
+    let cheapest = sound.min_by(|a, b| a.extra_node_hours.total_cmp(&b.extra_node_hours))?;
     let is_cheaper =
         cheapest.extra_node_hours + MIN_NODE_HOURS < first.extra_node_hours * CHEAPER_VARIANT_MAX_COST_RATIO;
     (comparison.winner.is_some() && is_cheaper).then(|| {

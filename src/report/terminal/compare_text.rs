@@ -4,7 +4,7 @@ use super::gate_text;
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, VecMap};
 use crate::observe::laws;
-use crate::prove::compare::Comparison;
+use crate::prove::compare::{Comparison, VariantResult};
 use crate::prove::ranking::NoWinner;
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
 use crate::report::layout::page::{ColorRole, Page};
@@ -40,10 +40,16 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     let columns = if style.columns == 0 { DEFAULT_COLUMNS } else { style.columns.max(style.clamped_columns()) };
     let mut page = Page::with_width(columns, style.color).with_detail(detail);
     print_recommendation(&mut page, comparison);
-    let main_table = if page.is_full() { content::ranking_metrics_table } else { content::summary_table };
-    let mut tables = vec![main_table(comparison), content::rollback_table(comparison), content::risk_table(comparison)];
+    let (summary, further) = content::summary_table(comparison);
+    let main_table = if page.is_full() { content::ranking_metrics_table(comparison) } else { summary };
+    let mut tables = vec![main_table, content::rollback_table(comparison), content::risk_table(comparison)];
     if page.is_full() {
-        let further = [content::costs_table, content::safety_margins_table, content::same_seed_comparison_table];
+        let further = [
+            content::costs_table,
+            content::disruption_table,
+            content::safety_margins_table,
+            content::same_seed_comparison_table,
+        ];
         tables.extend(further.map(|table| table(comparison)));
     }
     let metrics_width = tables.iter().map(|table| column_widths(table).iter().sum::<usize>()).max().unwrap_or_default();
@@ -53,6 +59,10 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     if names.iter().any(|name| SPACES_BETWEEN_COLUMNS + safe::columns(name) + metrics_width > columns) {
         names = (1..=names.len()).map(|rank| format!("#{rank}")).collect_vec();
         print_ranking(&mut page, comparison, &names);
+    }
+    if !page.is_full() {
+        let name_width = names.iter().map(|name| safe::columns(name)).max().unwrap_or_default();
+        add_fitting(&mut tables[0], further, columns.saturating_sub(SPACES_BETWEEN_COLUMNS + name_width));
     }
     for table in tables.iter().filter(|table| !table.columns.is_empty()) {
         print_table(&mut page, comparison, table, &names);
@@ -71,11 +81,23 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     page
 }
 
+/// Adds each of `columns` with which the table is at most `room` wide.
+fn add_fitting(table: &mut MetricTable, columns: Vec<MetricColumn>, room: usize) {
+    for column in columns {
+        table.columns.push(column);
+        if column_widths(table).iter().sum::<usize>() > room {
+            table.columns.pop();
+        }
+    }
+}
+
 /// Prints each finding of any variant in one entry, with the variants that have it unless all do.
-fn print_findings(page: &mut Page, comparison: &Comparison) {
+fn print_findings<'c>(page: &mut Page, comparison: &'c Comparison) {
+    let fold = |row: &'c VariantResult| finding_list::fold_groups(&row.findings.iter().collect_vec());
+    let folded = comparison.rows.iter().map(fold).collect_vec();
     let mut variants: VecMap<_, (&Finding, Vec<&str>)> = VecMap::new();
-    for row in &comparison.rows {
-        for finding in &row.findings {
+    for (row, findings) in comparison.rows.iter().zip(&folded) {
+        for finding in findings.iter().map(AsRef::<Finding>::as_ref) {
             // Every tool that stops has the same id, but its own error. So has every variant's value of a measure.
             let is_stop = finding.invariant == laws::COMPLETION && finding.workload.is_none();
             let error = Some(&finding.problem).filter(|_| is_stop || finding.breach.is_some());
@@ -113,7 +135,7 @@ fn next_step(comparison: &Comparison) -> &'static str {
             "Find fixes with `rollproof advise`, and compare again."
         }
         Some(NoWinner::DilutedLoss) => "State objective.max_lost as a number, and compare again.",
-        Some(NoWinner::FaultMissed | NoWinner::RiskNotMeasured | NoWinner::RollbackIgnored) => {
+        Some(NoWinner::FaultMissed | NoWinner::RiskNotMeasured | NoWinner::RollbackIgnored | NoWinner::OwnGap) => {
             "Resolve the warning above, and compare again."
         }
     }

@@ -98,6 +98,12 @@ impl IntermediateVersions {
     }
 }
 
+/// Reports a target that no upgrade reaches, however many minor versions it may skip.
+pub(in crate::scenario) fn check_direction(ctx: &ReadContext<'_>, from: Version, to: Version, target: InputLocation) {
+    let any_steps = IntermediateVersions { path: UpgradePath::EachMinor, ..IntermediateVersions::default() };
+    any_steps.control_plane_versions(ctx, from, to, target);
+}
+
 const MANAGED_DOWNGRADE_HELP: &str = "only the provider can roll a managed control plane back, which is not simulated. \
     For the workers' way back, give the versions of the upgrade and add --set rollback.at=100%";
 

@@ -14,6 +14,7 @@ use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, optional};
 use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition, resolve_name};
+use crate::strategy::second_cluster;
 
 /// Limits on the length of a simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -442,10 +443,16 @@ pub(crate) fn read_limits_table(
     let window = strategy.maintenance_window().filter(|window| window.lasts < window.every);
     let windows = window.map(|window| window.opens + window.every * SIMULATED_WINDOWS);
     let allowed = max_duration.map(|most| most + fields.get(TAIL) + Span::secs(1));
-    let needed = windows.max(allowed).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(MAX_DURATION));
+    let cutover = strategy.is_calculated().then(|| second_cluster::schedule(&strategy.values).longest_duration());
+    let cutover = cutover.map(|duration| duration + fields.get(TAIL));
+    let needed =
+        windows.max(allowed).max(cutover).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(MAX_DURATION));
     if fields.location_if_set(HORIZON.key).is_none() && needed > horizon {
         horizon = needed;
-        let why = "extended to cover the maintenance windows and `objective.max_duration`";
+        let why = match cutover {
+            Some(_) => "extended to cover the cut-over",
+            None => "extended to cover the maintenance windows and `objective.max_duration`",
+        };
         lines.retain(|line| !line.starts_with("horizon "));
         lines.insert(0, format!("horizon = \"{horizon}\"  # default: {why}"));
     }

@@ -66,6 +66,12 @@ impl Scenario {
     /// Why the scenario's rollback is not simulated. `None` if it is, or if there is none.
     pub(crate) fn rollback_obstacle(&self) -> Option<String> {
         self.rollback?;
+        if let Some(cutover) = self.cutover().filter(|cutover| cutover.rollback_at.is_none()) {
+            let retired = cutover.retired_at.since(cutover.start);
+            return Some(format!(
+                "the old cluster is deleted after {retired}; raise `strategy.soak`, or roll back sooner"
+            ));
+        }
         let of_pools = self.pool_strategies().iter().map(|pool| *pool.tool);
         let mut tools = std::iter::once(self.strategy.descriptor()).chain(of_pools);
         if let Some(tool) = tools.find(|tool| tool.rollback.is_none_or(|note| !note.is_simulated)) {

@@ -11,7 +11,7 @@ use crate::config::{
 };
 use crate::scenario::context::{ReadContext, unknown_name_help};
 use crate::scenario::custom_definitions::Extensions;
-use crate::scenario::infrastructure::keep_implied_provider;
+use crate::scenario::infrastructure::{keep_implied_provider, keep_managed_plane};
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::actor::Window;
 use crate::strategy::catalog::{CATALOG, StrategyEntry, check_settings};
@@ -19,7 +19,7 @@ use crate::strategy::descriptor::Descriptor;
 use crate::strategy::machinery::{Plan, PlanExecutor, toml};
 use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY, Runbook};
 use crate::strategy::start::START;
-use crate::strategy::{Actor, MultiVersionUpgrade, own_plan};
+use crate::strategy::{Actor, MultiVersionUpgrade, own_plan, second_cluster};
 use crate::world::messages::TargetVersions;
 use crate::world::spec::{ClusterLayout, ControlPlaneSpec, Spec};
 
@@ -80,6 +80,11 @@ impl SelectedStrategy {
     /// The tool's maintenance window. A runbook has none.
     pub(in crate::scenario) fn maintenance_window(&self) -> Option<Window> {
         if self.is_runbook_strategy() { None } else { self.actor().maintenance_window() }
+    }
+
+    /// Whether the strategy builds a second cluster.
+    pub(crate) fn is_calculated(&self) -> bool {
+        std::ptr::eq(self.entry, second_cluster::DESCRIPTOR.strategy)
     }
 
     pub(crate) fn is_runbook_strategy(&self) -> bool {
@@ -177,6 +182,9 @@ pub(crate) fn replace_scenario_strategy(
     let old = crate::scenario::cloud::strategy_name(root).map(str::to_owned);
     if let Some(old) = old.as_deref().filter(|_| name == RUNBOOK_STRATEGY.entry.name) {
         keep_implied_provider(root, old, custom_catalog);
+    }
+    if let Some(old) = old.as_deref().filter(|_| name == second_cluster::DESCRIPTOR.name()) {
+        keep_managed_plane(root, old, custom_catalog);
     }
     super::pool_strategy::adapt_pools(root, old.as_deref(), name, problems);
     if let (Ok(entry), Some(table)) = (custom_catalog.find_strategy(name), root.child_table_mut("strategy")) {

@@ -12,8 +12,11 @@ pub(crate) struct Measured {
     pub(crate) seed: u64,
     pub(crate) result: UpgradeResult,
     pub(crate) seconds: f64,
+    pub(crate) max_duration_s: Option<f64>,
     /// Whether the strategy was never timed on a real cluster.
     pub(crate) is_estimate: bool,
+    /// Whether the strategy builds a second cluster.
+    pub(crate) is_calculated: bool,
     pub(crate) upgraded_nodes: u64,
     pub(crate) pools: Vec<PoolTime>,
     pub(crate) rollback: Option<RollbackFigures>,
@@ -38,7 +41,9 @@ impl Measured {
             seed: outcome.seed,
             result: outcome.upgrade.result,
             seconds: outcome.upgrade.seconds,
+            max_duration_s: outcome.upgrade.max_duration_s,
             is_estimate: outcome.strategy_evidence == StrategyEvidence::Documentation && !outcome.upgrade.is_idle,
+            is_calculated: outcome.upgrade.calculated,
             upgraded_nodes: outcome.upgrade.upgraded_nodes,
             pools: outcome.upgrade.pools.clone(),
             rollback: outcome.rollback,

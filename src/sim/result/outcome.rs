@@ -260,7 +260,7 @@ impl Reason {
 
 /// The value of [`Reason::law`] for a pre-flight failure.
 pub(crate) const PREFLIGHT: &str = "preflight";
-/// The value of [`Reason::law`] when a simulation limit was reached, or the tool found no node to upgrade.
+/// The value of [`Reason::law`] when a simulation limit was reached, or the run could not test what was asked.
 pub const LIMIT: &str = "limit";
 
 /// The value of [`Reason::law`] when the upgrade took longer than `objective.max_duration`.
@@ -313,6 +313,18 @@ pub struct Upgrade {
     /// The commands of the runbook, in the order in which they ran. Empty for any other strategy.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub commands: Vec<CommandResult>,
+    /// Whether the strategy builds a second cluster, whose lost requests are calculated. Omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub calculated: bool,
+    /// When the tool started, in seconds since the start of the run.
+    #[serde(skip)]
+    pub(crate) start_s: f64,
+    /// `objective.max_duration`, in seconds.
+    #[serde(skip)]
+    pub(crate) max_duration_s: Option<f64>,
+    /// Whether the run reached a limit of `[limits]`.
+    #[serde(skip)]
+    pub(crate) has_hit_limit: bool,
     /// The target version, if the upgrade was meant to reach it and did not complete.
     #[serde(skip)]
     pub(crate) missed_target: Option<crate::base::Version>,

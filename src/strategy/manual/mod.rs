@@ -6,4 +6,5 @@ pub mod kubectl_drain;
 pub mod none;
 pub mod own_plan;
 pub mod rollout_restart;
+pub(crate) mod second_cluster;
 pub mod second_pool;

@@ -18,11 +18,12 @@ pub(crate) enum PreflightRule {
     BackendPort,
     PodStart,
     EtcdVersion,
+    SharedClaim,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 15] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 16] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -38,6 +39,7 @@ impl PreflightRule {
         ("backend-port", Self::BackendPort),
         ("pod-start", Self::PodStart),
         ("etcd-version", Self::EtcdVersion),
+        ("shared-claim", Self::SharedClaim),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -50,6 +52,7 @@ impl PreflightRule {
             Self::PodSecurity | Self::PendingRevision | Self::RetiredRegistry | Self::DataLoss | Self::PodStart => {
                 Trigger::RecreatesPods
             }
+            Self::SharedClaim => Trigger::CopiesCluster,
             Self::NodeRequirements => Trigger::KeepsNodes,
             Self::RetiredNodeImage | Self::PinnedNodeImage => Trigger::ReplacesNodes,
             Self::DroppedNodeLabel | Self::BackendPort | Self::EtcdVersion => Trigger::Always,
@@ -66,6 +69,8 @@ pub(crate) enum Trigger {
     /// It installs the new kubelet on the nodes' present operating system.
     KeepsNodes,
     ReplacesNodes,
+    /// It builds a second cluster. The scenario then has a gap for the problem, so it is no finding of a run.
+    CopiesCluster,
 }
 
 #[cfg(test)]

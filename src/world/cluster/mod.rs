@@ -39,7 +39,7 @@ use crate::world::components::proxy::{Proxies, RuleUsers};
 use crate::world::components::routers::Routers;
 use crate::world::components::scheduler::{SchedulerEvent, Schedulers, Unschedulable};
 use crate::world::components::static_pods::StaticPods;
-use crate::world::ids::{ActorId, AppId, ClientId, FaultId, MasterId, NodeId, PodId};
+use crate::world::ids::{ActorId, AppId, ClientId, FaultId, GroupId, MasterId, NodeId, PodId};
 use crate::world::lease::LeaseEvent;
 use crate::world::messages::{ApiResult, Ctx, Effects, Event, ReplyTo, VisibleChanges};
 use crate::world::spec::Spec;
@@ -47,7 +47,7 @@ use crate::world::store::{Component, Revision, Store};
 use crate::world::tables::{
     ClientKind, EventLog, Heartbeats, LbTargets, Network, ProxyRules, Runtimes, ServingTable, Watches,
 };
-use crate::world::traffic::Traffic;
+use crate::world::traffic::{RequestTotals, Traffic};
 
 /// The current instance and API clients of one control-plane replica.
 #[derive(Clone, Debug)]
@@ -393,6 +393,10 @@ impl World {
         self.now = self.now.max(at);
         self.traffic.finish(&mut ctx!(self));
         self.flush_effects();
+    }
+    /// The totals of a client group, for losses that are calculated after [`World::finish`].
+    pub(crate) fn ledger_mut(&mut self, group: GroupId) -> &mut RequestTotals {
+        self.traffic.ledger_mut(group)
     }
     /// Returns the shared state and output buffers that a component needs to handle an event, for code that extends the
     /// simulation.

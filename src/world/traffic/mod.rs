@@ -294,6 +294,10 @@ impl Traffic {
         &self.ledgers
     }
 
+    pub(crate) fn ledger_mut(&mut self, group: GroupId) -> &mut RequestTotals {
+        &mut self.ledgers[group]
+    }
+
     /// Handles a traffic timer event.
     pub fn step(&mut self, event: TrafficEvent, ctx: &mut Ctx<'_>) {
         match event {

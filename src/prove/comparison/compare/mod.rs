@@ -128,6 +128,18 @@ impl Comparison {
         }
     }
 
+    /// The `objective.max_duration` of all variants, in seconds. `None` if they differ in it.
+    pub(crate) fn max_duration_s(&self) -> Option<f64> {
+        let first = self.rows.first()?.max_duration_s;
+        first.filter(|_| self.rows.iter().all(|row| row.max_duration_s == first))
+    }
+
+    /// The `objective.max_lost` of all variants, if that is one number above zero.
+    pub(crate) fn max_lost(&self) -> Option<u64> {
+        let first = self.rows.first()?.max_lost.filter(|limit| *limit > 0);
+        first.filter(|_| self.rows.iter().all(|row| row.max_lost == first))
+    }
+
     pub(crate) fn is_cut_short(&self) -> bool {
         self.rows.iter().any(VariantResult::is_cut_short)
     }

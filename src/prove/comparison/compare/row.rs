@@ -169,6 +169,12 @@ pub struct VariantResult {
     /// The measures of availability in which another variant is clearly better.
     #[serde(skip)]
     pub(crate) shortfalls: Vec<ComparedMetric>,
+    /// The ids of the variant's open gaps that another variant does not have.
+    #[serde(skip)]
+    pub(crate) own_gaps: Vec<String>,
+    /// The variant's `max_lost`, if that is a number.
+    #[serde(skip)]
+    pub(crate) max_lost: Option<u64>,
     /// The variant's `max_lost`, if that is a percentage.
     #[serde(skip)]
     pub(crate) lost_share: Option<Ratio>,
@@ -218,6 +224,11 @@ impl VariantResult {
         percentiles(self.runs.iter().map(|run| run.api_gap), nanos_to_seconds).median
     }
 
+    /// The median time for which some API requests failed, in seconds.
+    pub(crate) fn usual_api_degraded(&self) -> f64 {
+        percentiles(self.runs.iter().map(|run| run.api_degraded), nanos_to_seconds).median
+    }
+
     /// Whether a run has no verdict, and none refutes the variant.
     pub(crate) fn is_cut_short(&self) -> bool {
         self.refuted == 0 && !self.passes_on_every_seed()
@@ -225,8 +236,26 @@ impl VariantResult {
 
     /// Whether the variant did what the comparison asks for, and nothing refutes it.
     pub(crate) fn could_win(&self) -> bool {
-        let is_fair = self.faults_missed.is_empty() && !self.ignores_rollback;
-        is_fair && self.passes_on_every_seed() && self.verdict != Verdict::Refuted && self.upgraded_seeds() > 0
+        self.is_comparable() && self.passes_on_every_seed() && self.verdict != Verdict::Refuted
+    }
+
+    /// Whether the variant upgrades the cluster, and was tested as fully as the others.
+    pub(crate) fn is_comparable(&self) -> bool {
+        self.faults_missed.is_empty() && !self.ignores_rollback && !self.has_own_gap() && self.upgraded_seeds() > 0
+    }
+
+    /// Whether the variant could win, always completes, and is as available as any other.
+    pub(crate) fn is_sound(&self) -> bool {
+        let completes = self.upgraded_seeds() == self.runs.len() as u64;
+        self.could_win() && completes && self.shortfalls.is_empty() && !self.has_flaws()
+    }
+
+    pub(crate) const fn has_own_gap(&self) -> bool {
+        !self.own_gaps.is_empty()
+    }
+
+    pub(crate) fn open_gaps(&self) -> impl Iterator<Item = &str> {
+        self.table.gaps.iter().filter(|gap| !gap.accepted).map(|gap| gap.id.as_str())
     }
 
     /// Whether the variant meets a percentage in `max_lost`, but would not with the fewer requests of `faster`.
@@ -307,6 +336,7 @@ impl VariantRuns<'_> {
             max_duration_s: scenario.max_duration.map(Span::as_secs_f64),
             rollback: self.rollback(),
             ignores_rollback: self.ignores_rollback(),
+            max_lost: scenario.objective.max_lost.filter(|_| scenario.max_lost_share.get().is_none()),
             lost_share: scenario.max_lost_share.get(),
             policy: Policy::of(scenario),
             verdict: Verdict::Undecided,
@@ -328,6 +358,7 @@ impl VariantRuns<'_> {
             document: scenario::document(scenario),
             levels: self.grid_cell.levels.clone(),
             shortfalls: Vec::new(),
+            own_gaps: Vec::new(),
             runs: runs.to_vec(),
         })
     }

@@ -58,11 +58,10 @@ pub(super) fn find(
 
 /// Whether nothing but its times puts `row` behind `best`.
 fn loses_on_timing(row: &VariantResult, best: &VariantResult) -> bool {
-    let is_fair = row.faults_missed.is_empty() && !row.ignores_rollback && row.upgraded_seeds() > 0;
-    let is_sound = row.violations.keys().all(|name| name == DURATION) && row.shortfalls.is_empty();
+    let is_only_late = row.violations.keys().all(|name| name == DURATION) && row.shortfalls.is_empty();
     let is_behind =
         row.runs.iter().zip(&best.runs).take(MIN_CASES as usize).any(|(own, other)| score(own) > score(other));
-    is_fair && is_sound && is_behind && !row.has_flaws()
+    row.is_comparable() && is_only_late && is_behind && !row.has_flaws()
 }
 
 fn counterpart<'e>(all: &'e [Estimate], estimate: &Estimate) -> Option<&'e Scenario> {
