@@ -23,6 +23,7 @@ mod containers;
 mod control_planes;
 mod cost;
 mod coverage;
+mod cutover_recording;
 mod delivery;
 mod determinism;
 mod end_state;

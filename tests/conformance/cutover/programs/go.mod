@@ -1,0 +1,3 @@
+module cutover
+
+go 1.25
