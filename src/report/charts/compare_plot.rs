@@ -6,6 +6,7 @@
 pub use super::canvas::DrawError;
 use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, text_width};
 use super::legend::{self, LegendEntry, Swatch};
+use super::limit_line;
 use super::palette::{
     AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, Rgba, TEXT_COLOR, VERMILLION, WHITE,
 };
@@ -120,11 +121,16 @@ fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
     let plotted = || comparison.rows.iter().enumerate().filter(|(_, row)| row.completed > 0);
     let is_priced = comparison.rows.iter().all(|row| row.extra_cost.is_some());
     let cost = |row: &VariantResult| row.extra_cost.filter(|_| is_priced).unwrap_or(row.extra_node_hours);
-    let x_axis = duration_axis(plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max));
+    let longest = plotted().map(|(_, row)| row.seconds.high).fold(60.0, f64::max);
+    let limit = comparison.max_duration_s().filter(|limit| limit_line::is_near(*limit, longest));
+    let x_axis = duration_axis(longest.max(limit.unwrap_or_default()));
     let highest_cost = plotted().map(|(_, row)| cost(row)).fold(0.04, f64::max);
     let y_axis = ZeroBasedAxis::new(highest_cost, round_tick_spacings(0.01), (y.1, y.0));
     let cost_title = if is_priced { "Cost of extra nodes (mean)" } else { "Extra node-hours (mean)" };
     draw_axes(&mut canvas, &x_axis, &y_axis, cost_title);
+    if let Some(limit) = limit {
+        limit_line::draw(&mut canvas, x_axis.pixel(limit), y, PLOT_X_RANGE_PX.0, &limit_line::duration_label(limit));
+    }
     let points = plotted()
         .map(|(index, row)| (index, (x_axis.pixel(row.seconds.median), y_axis.pixel(cost(row)))))
         .collect_vec();

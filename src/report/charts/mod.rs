@@ -6,6 +6,7 @@ mod fault_marks;
 pub mod fidelity_plot;
 pub mod heat_map;
 mod legend;
+mod limit_line;
 mod limit_panel;
 pub mod pairs_plot;
 pub(super) mod palette;

@@ -61,8 +61,13 @@ fn draw_pairwise_chart(comparison: &Comparison) -> Canvas {
         x_range_px,
         confidence_interval_of,
     };
-    panel("difference in duration", left, |pair| pair.seconds).draw(&mut canvas, &comparison.pairs, row_height);
-    panel("difference in time at risk", right, |pair| pair.exposed_s).draw(&mut canvas, &comparison.pairs, row_height);
+    let pairs = &comparison.pairs;
+    let has_risk = comparison.rows.iter().any(|row| row.exposed_s.high > 0.0);
+    let edges = if has_risk { left } else { (left.0, right.1) };
+    panel("difference in duration", edges, |pair| pair.seconds).draw(&mut canvas, pairs, row_height);
+    if has_risk {
+        panel("difference in time at risk", right, |pair| pair.exposed_s).draw(&mut canvas, pairs, row_height);
+    }
     for ((pair, lines), row) in comparison.pairs.iter().zip(&names).zip(0..) {
         let padding = (row_height - lines.len() as i32 * TEXT_LINE_HEIGHT_PX) / 2;
         let mut at = (left.0 - 14, PLOT_TOP_MARGIN_PX + row * row_height + padding);

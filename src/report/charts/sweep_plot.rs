@@ -3,6 +3,7 @@
 pub use super::canvas::DrawError;
 use super::canvas::{Align, CHART_WIDTH_PX, CONTENT_LEFT_PX, Canvas, LABEL_FONT_PX, SMALL_FONT_PX, truncate_to};
 use super::legend::{self, LegendEntry, Swatch};
+use super::limit_line;
 use super::palette::{
     AXIS_LINE_COLOR, BLUE, GREEN, GRID_LINE_COLOR, ORANGE, PANEL_COLOR, PURPLE, Rgba, SKY_BLUE, TEXT_COLOR, VERMILLION,
 };
@@ -13,7 +14,14 @@ use crate::prove::sweep::SeedHistograms;
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::statistics::binomial::clopper_pearson;
 
-const CHART_HEIGHT_PX: i32 = 760;
+/// The rows of panels, each with its top and bottom edge.
+const UPPER_ROW_PX: (i32, i32) = (130, 370);
+const LOWER_ROW_PX: (i32, i32) = (450, 690);
+/// The left and right edges of a panel that fills its row, and of two that share it.
+const WHOLE_ROW_PX: (i32, i32) = (84, 1172);
+const LEFT_HALF_PX: (i32, i32) = (84, 580);
+const RIGHT_HALF_PX: (i32, i32) = (676, 1172);
+const BOTTOM_MARGIN_PX: i32 = 70;
 /// Pointwise confidence level of the band around the share of runs that have lost no request.
 const CONFIDENCE_BAND_LEVEL: f64 = 0.95;
 const SERIES_COLORS: [Rgba; 6] = [BLUE, ORANGE, GREEN, VERMILLION, SKY_BLUE, PURPLE];
@@ -32,6 +40,13 @@ struct ChartSeries<'a> {
     color: Rgba,
 }
 
+/// The limits of the objective that all series share.
+#[derive(Clone, Copy)]
+struct Limits {
+    duration_s: Option<f64>,
+    lost: Option<u64>,
+}
+
 /// A chart of how lost requests and upgrade duration are distributed over many seeds.
 pub struct SweepCharts(Canvas);
 
@@ -44,7 +59,8 @@ impl SweepCharts {
             0 => "no fault".to_owned(),
             faults => format!("{} at random times", counted(u64::from(faults), "fault")),
         };
-        Self::draw_from_seed_histograms(proof.title(), sampled.map(|stage| (name(stage), &stage.tally.sweep)))
+        let limits = Limits { duration_s: proof.measured.as_ref().and_then(|it| it.max_duration_s), lost: None };
+        Self::draw_from_seed_histograms(proof.title(), limits, sampled.map(|stage| (name(stage), &stage.tally.sweep)))
     }
     /// Charts the lost requests and upgrade durations of the best-ranked scenarios in a comparison, with one series for
     /// each. The number of available colours limits how many are shown.
@@ -54,15 +70,17 @@ impl SweepCharts {
         // Truncate each legend label to 260 pixels, so that three labels fit in a row.
         let label = |rank: usize, label: &str| truncate_to(&format!("#{rank} {label}"), 260, SMALL_FONT_PX, false);
         let sweeps = comparison.rows.iter().zip(1..).map(|(row, rank)| (label(rank, &row.label), &row.sweep));
-        Self::draw_from_seed_histograms(&name, sweeps)
+        let limits = Limits { duration_s: comparison.max_duration_s(), lost: comparison.max_lost() };
+        Self::draw_from_seed_histograms(&name, limits, sweeps)
     }
     fn draw_from_seed_histograms<'a>(
         scenario_name: &str,
+        limits: Limits,
         named_histograms: impl Iterator<Item = (String, &'a SeedHistograms)>,
     ) -> Option<SweepCharts> {
         let with_runs = named_histograms.filter(|(_, sweep)| sweep.runs() > 0).zip(SERIES_COLORS);
         let lines = with_runs.map(|((name, sweep), color)| ChartSeries { name, sweep, color }).collect_vec();
-        (!lines.is_empty()).then(|| SweepCharts(draw_charts(scenario_name, &lines)))
+        (!lines.is_empty()).then(|| SweepCharts(draw_charts(scenario_name, &lines, limits)))
     }
     /// Renders the charts of lost requests and upgrade durations as one SVG image.
     ///
@@ -98,16 +116,28 @@ impl ChartPanelBounds {
     }
 }
 
-fn draw_charts(scenario: &str, lines: &[ChartSeries<'_>]) -> Canvas {
-    let mut canvas = Canvas::new(CHART_WIDTH_PX, CHART_HEIGHT_PX);
+/// Leaves out the panels of losses if there are none, and that of durations if there are only losses.
+fn draw_charts(scenario: &str, lines: &[ChartSeries<'_>], limits: Limits) -> Canvas {
+    let has_losses = lines.iter().any(|line| line.sweep.losing() > 0);
+    let has_durations = lines.iter().any(|line| !line.sweep.seconds.is_empty());
+    let (_, bottom) = if has_losses { LOWER_ROW_PX } else { UPPER_ROW_PX };
+    let mut canvas = Canvas::new(CHART_WIDTH_PX, bottom + BOTTOM_MARGIN_PX);
     canvas.title(&chart_title(scenario, lines));
     let item = |line: &ChartSeries<'_>| {
         LegendEntry::new(Swatch::Bar, line.color, format!("{} ({})", line.name, counted(line.sweep.runs(), "run")))
     };
     legend::draw_legend(&mut canvas, CONTENT_LEFT_PX, 50, &[("", lines.iter().map(item).collect_vec())]);
-    draw_lost_requests_cdf(&mut canvas, lines);
-    draw_duration_cdf(&mut canvas, lines);
-    draw_survival_curve(&mut canvas, lines);
+    if has_losses {
+        let edges = if has_durations { LEFT_HALF_PX } else { WHOLE_ROW_PX };
+        draw_lost_requests_cdf(&mut canvas, lines, edges, limits.lost);
+    }
+    if has_durations || !has_losses {
+        let edges = if has_losses { RIGHT_HALF_PX } else { WHOLE_ROW_PX };
+        draw_duration_cdf(&mut canvas, lines, edges, limits.duration_s);
+    }
+    if has_losses {
+        draw_survival_curve(&mut canvas, lines);
+    }
     canvas
 }
 
@@ -208,19 +238,24 @@ fn cumulative_run_shares<'a>(
 }
 
 /// Draws the cumulative distribution of lost requests, on a logarithmic axis that starts at zero.
-fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
-    let most = lines.iter().filter_map(|line| line.sweep.lost.keys().next_back()).max().copied().unwrap_or_default();
+fn draw_lost_requests_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>], edges: (i32, i32), limit: Option<u64>) {
+    let losses = lines.iter().filter_map(|line| line.sweep.lost.keys().next_back());
+    let most = losses.chain(&limit).max().copied().unwrap_or_default();
     let decades = (1..).find(|decades| most < 10_u64.saturating_pow(*decades)).unwrap_or(1);
     // Map a count of lost requests to a logarithmic axis that includes zero: 0 maps to 0, 1 to 1, and 10 to 2.
     let axis_position = |lost: f64| if lost < 1.0 { 0.0 } else { 1.0 + libm::log10(lost) };
     let frame =
-        ChartPanelBounds { x_range_px: (84, 580), y_range_px: (130, 370), x_axis_max_value: f64::from(decades) + 1.0 };
+        ChartPanelBounds { x_range_px: edges, y_range_px: UPPER_ROW_PX, x_axis_max_value: f64::from(decades) + 1.0 };
     let label = |power: u32| match power {
         0 => (frame.x_pixel(0.0), "none".to_owned()),
         power => (frame.x_pixel(f64::from(power)), format_count(10_u64.saturating_pow(power - 1))),
     };
     let ticks = (0..=decades + 1).map(label).collect_vec();
     draw_axes(canvas, frame, "share of runs that lost at most this many requests", &ticks);
+    if let Some(limit) = limit {
+        let label = format!("limit: {}", format_count(limit));
+        limit_line::draw(canvas, frame.x_pixel(axis_position(limit as f64)), UPPER_ROW_PX, edges.0, &label);
+    }
     draw_series(canvas, lines, |line| {
         let shares = cumulative_run_shares(line.sweep.lost.iter(), line.sweep.runs());
         step_function_polyline_px(frame, 0.0, shares.map(|(lost, share)| (frame.x_pixel(axis_position(lost)), share)))
@@ -239,11 +274,16 @@ fn time_ticks(frame: ChartPanelBounds) -> Vec<(i32, String)> {
     (0..=5).map(|part| (frame.x_pixel(tick(part)), rough_duration(tick(part)))).collect_vec()
 }
 
-fn draw_duration_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
+fn draw_duration_cdf(canvas: &mut Canvas, lines: &[ChartSeries<'_>], edges: (i32, i32), limit: Option<f64>) {
     let longest = lines.iter().filter_map(|line| line.sweep.seconds.keys().next_back()).max().copied();
-    let x_max = round_time_axis_end(longest.unwrap_or(60) as f64);
-    let frame = ChartPanelBounds { x_range_px: (676, 1172), y_range_px: (130, 370), x_axis_max_value: x_max };
+    let longest = longest.unwrap_or(60) as f64;
+    let limit = limit.filter(|limit| limit_line::is_near(*limit, longest));
+    let x_max = round_time_axis_end(longest.max(limit.unwrap_or_default()));
+    let frame = ChartPanelBounds { x_range_px: edges, y_range_px: UPPER_ROW_PX, x_axis_max_value: x_max };
     draw_axes(canvas, frame, "share of upgrades completed within this time", &time_ticks(frame));
+    if let Some(limit) = limit {
+        limit_line::draw(canvas, frame.x_pixel(limit), UPPER_ROW_PX, edges.0, &limit_line::duration_label(limit));
+    }
     draw_series(canvas, lines, |line| {
         let shares = cumulative_run_shares(line.sweep.seconds.iter(), line.sweep.runs());
         step_function_polyline_px(frame, 0.0, shares.map(|(at, share)| (frame.x_pixel(at), share)))
@@ -255,7 +295,7 @@ fn draw_survival_curve(canvas: &mut Canvas, lines: &[ChartSeries<'_>]) {
     let lasts =
         lines.iter().flat_map(|line| [line.sweep.seconds.keys().next_back(), line.sweep.first_lost.keys().next_back()]);
     let x_max = round_time_axis_end(lasts.flatten().max().copied().unwrap_or(60) as f64);
-    let frame = ChartPanelBounds { x_range_px: (84, 1172), y_range_px: (450, 690), x_axis_max_value: x_max };
+    let frame = ChartPanelBounds { x_range_px: WHOLE_ROW_PX, y_range_px: LOWER_ROW_PX, x_axis_max_value: x_max };
     let title = match lines {
         [_] => "share of runs with no lost requests so far (shaded: pointwise 95% confidence interval)",
         _ => "share of runs with no lost requests so far",

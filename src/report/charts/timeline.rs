@@ -14,7 +14,7 @@ use super::canvas::{
 use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{self, GREEN, GRID_LINE_COLOR, ORANGE, PANEL_COLOR, TEXT_COLOR, VERMILLION, WHITE};
 use super::panels::{self, PanelArea, RequestSeries, TimeAxis};
-use super::{fault_marks, limit_panel, rows};
+use super::{fault_marks, limit_line, limit_panel, rows};
 use crate::base::{Collect, DynSort, Version};
 use crate::observe::trace::Trace;
 use crate::report::figures::{clock, clock_with_hours, counted, format_count};
@@ -145,7 +145,12 @@ fn draw_panels(canvas: &mut Canvas, axis: &TimeAxis, bottom: i32, data: &Timelin
     let TimelineData { outcome, trace, .. } = data;
     let first = CONTENT_TOP_PX + fault_marks::fault_label_row_height_px(&outcome.faults_fired);
     let etcd_height = if outcome.etcd.is_some() { 54 } else { 0 };
-    let losses_height = if data.losses.is_empty() { 56 } else { 84 };
+    let has_requests = outcome.requests.sent > 0 || !data.at_risk_intervals.is_empty();
+    let losses_height = match data.losses.is_empty() {
+        true if has_requests => 56,
+        true => 0,
+        false => 84,
+    };
     let clients_height = data.clients.len() as i32 * panels::API_CLIENT_ROW_HEIGHT_PX;
     let workload_height = |shown: usize| if shown > 2 { 44 } else { 52 };
     let note = |left_out: &str| if left_out.is_empty() { 0 } else { 16 };
@@ -165,8 +170,9 @@ fn draw_panels(canvas: &mut Canvas, axis: &TimeAxis, bottom: i32, data: &Timelin
     let rows = node_rows_height(&data.lanes, height_for_nodes);
     let unused_height = (height_for_nodes - rows).max(0);
     // Give half of the unused height to the workloads' panels, and the other half to the panel of lost requests.
-    let workload_height = workload_height + unused_height / 2 / (shown.len() as i32).max(1);
-    let losses_height = losses_height + unused_height - unused_height / 2;
+    let for_losses = if has_requests { unused_height - unused_height / 2 } else { 0 };
+    let workload_height = workload_height + (unused_height - for_losses) / (shown.len() as i32).max(1);
+    let losses_height = losses_height + for_losses;
     let mut top = first;
     let mut next = |height: i32| {
         let area = PanelArea { top, height };
@@ -196,13 +202,31 @@ fn draw_panels(canvas: &mut Canvas, axis: &TimeAxis, bottom: i32, data: &Timelin
     if !left_out.is_empty() {
         canvas.muted_text((axis.left, note.top + 4), &left_out, Align::Start);
     }
+    if has_requests {
+        draw_requests(canvas, axis, losses_area, data);
+    }
+    fault_marks::draw_fault_markers(canvas, axis, all, &outcome.faults_fired);
+    draw_deadline(canvas, axis, all, outcome);
+}
+
+fn draw_requests(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, data: &TimelineData<'_>) {
     let requests = RequestSeries {
-        rates: &series::request_rates(trace),
+        rates: &series::request_rates(data.trace),
         lost_requests: &data.losses,
         at_risk_intervals: &data.at_risk_intervals,
     };
-    panels::draw_requests(canvas, axis, losses_area, &requests);
-    fault_marks::draw_fault_markers(canvas, axis, all, &outcome.faults_fired);
+    panels::draw_requests(canvas, axis, area, &requests);
+}
+
+/// Marks `objective.max_duration`, if the run lasts until then.
+fn draw_deadline(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, outcome: &Outcome) {
+    let Some(limit) = outcome.upgrade.max_duration_s else { return };
+    let at = outcome.upgrade.start_s + limit;
+    if at <= axis.end_secs {
+        let label = limit_line::duration_label(limit);
+        let top = area.top - limit_line::LABEL_DROP_PX - SMALL_FONT_PX / 2;
+        limit_line::draw(canvas, axis.x_of_time(at), (top, area.bottom()), axis.left, &label);
+    }
 }
 
 /// Selects the workloads that get a panel, by most lost requests and then by lowest share of ready pods. Also returns a

@@ -6,6 +6,7 @@ mod changes;
 mod data;
 mod events;
 mod findings;
+mod overview;
 mod workloads;
 
 use super::charts::timeline;
@@ -40,6 +41,7 @@ pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String>
     let player = Player::new(outcome, trace)?;
     let picture = html::figure(&timeline::svg(outcome, trace).ok()?, "Timeline of the upgrade");
     let main = [
+        overview::render(outcome),
         FINDINGS_HTML.to_owned(),
         section("workloads", "Workloads", &workloads::render(outcome)),
         section("inputs", "Inputs", &outcome.backdrop.inputs.as_deref().map(inputs::render).unwrap_or_default()),

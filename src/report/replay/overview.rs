@@ -1,0 +1,103 @@
+//! The figures that a run's page opens with: duration, cost, and the time of each node pool.
+
+use crate::base::Collect;
+use crate::report::figures::{counted, format_count, format_duration, rough_duration};
+use crate::report::safe::escape_html;
+use crate::report::sections::pool_times;
+use crate::sim::Outcome;
+use crate::sim::outcome::UpgradeResult;
+use crate::sim::result::measured::Measured;
+use crate::sim::result::pools::PoolTime;
+
+/// The most node pools that get a bar.
+const MAX_BARS: usize = 12;
+
+struct Tile {
+    label: &'static str,
+    value: String,
+    note: String,
+}
+
+pub(super) fn render(outcome: &Outcome) -> String {
+    let tiles = [Some(duration(outcome)), Some(cost(outcome)), requests(outcome), rollback(outcome)];
+    let tiles: String = tiles.iter().flatten().map(Tile::html).collect();
+    format!(
+        "<section id=\"overview\" aria-label=\"Overview\">\n<dl class=\"tiles\">\n{tiles}</dl>\n{}</section>\n",
+        pool_table(&outcome.upgrade.pools)
+    )
+}
+
+impl Tile {
+    fn html(&self) -> String {
+        let [value, note] = [&self.value, &self.note].map(|text| escape_html(text));
+        format!("<div><dt>{}</dt><dd><b>{value}</b><span class=\"note\">{note}</span></dd></div>\n", self.label)
+    }
+}
+
+fn duration(outcome: &Outcome) -> Tile {
+    let measured = Measured::of(outcome);
+    let state = match measured.result {
+        UpgradeResult::Completed if measured.is_estimate => "an estimate",
+        UpgradeResult::Completed => "completed",
+        UpgradeResult::Failed => "until it failed",
+        UpgradeResult::Stalled => "until it stalled",
+        UpgradeResult::Horizon => "and still unfinished",
+    };
+    let limit = measured.max_duration_s.map(|seconds| format!("; the limit is {}", rough_duration(seconds)));
+    Tile {
+        label: "Duration",
+        value: rough_duration(measured.seconds),
+        note: format!("{state}{}", limit.unwrap_or_default()),
+    }
+}
+
+fn cost(outcome: &Outcome) -> Tile {
+    let hours = format!("{:.2} node-hours", outcome.cost.extra_node_hours);
+    let peak = format!("up to {}", counted(outcome.peak_extra_nodes, "extra node"));
+    let label = "Extra cost";
+    match outcome.extra_cost {
+        _ if outcome.peak_extra_nodes == 0 => {
+            Tile { label, value: "none".to_owned(), note: "no extra nodes".to_owned() }
+        }
+        Some(cost) => Tile { label, value: format!("{cost:.2}"), note: format!("{hours}, on {peak}") },
+        None => Tile { label, value: hours, note: format!("on {peak}; no pool has a price") },
+    }
+}
+
+fn requests(outcome: &Outcome) -> Option<Tile> {
+    let requests = Some(&outcome.requests).filter(|requests| requests.sent > 0)?;
+    let how = if outcome.upgrade.calculated { ", calculated" } else { "" };
+    let note = format!("of {}{how}; at risk for {}", format_count(requests.sent), format_duration(requests.exposed_s));
+    Some(Tile { label: "Requests lost", value: format_count(requests.lost), note })
+}
+
+fn rollback(outcome: &Outcome) -> Option<Tile> {
+    let rollback = outcome.rollback?;
+    let value = rollback.seconds.map_or_else(|| "unfinished".to_owned(), format_duration);
+    let note = format!("for {}, losing {}", counted(rollback.nodes, "new node"), counted(rollback.lost, "request"));
+    Some(Tile { label: "Time back", value, note })
+}
+
+/// A bar for each node group, on one time axis. Empty if there is none.
+fn pool_table(pools: &[PoolTime]) -> String {
+    let Some(first) = pools.first() else { return String::new() };
+    let end = pools.iter().map(|time| time.start_s + time.seconds).fold(first.start_s + 1.0, f64::max);
+    let percent = |seconds: f64| 100.0 * seconds / (end - first.start_s);
+    let row = |time: &PoolTime| {
+        format!(
+            "<tr><th scope=\"row\">{}</th><td>{}</td><td class=\"track\"><i style=\"margin-left:{:.1}%;width:{:.1}%\">\
+             </i></td><td class=\"soft\">{}</td></tr>\n",
+            escape_html(time.name()),
+            rough_duration(time.seconds),
+            percent(time.start_s - first.start_s),
+            percent(time.seconds),
+            escape_html(&pool_times::wait_phrase(time).unwrap_or_default()),
+        )
+    };
+    let rows = pools.iter().take(MAX_BARS).map(row).collect_vec().concat();
+    let more = match pools.len().saturating_sub(MAX_BARS) {
+        0 => String::new(),
+        more => format!("<p class=\"note\">The JSON result has {}.</p>\n", counted(more as u64, "more node pool")),
+    };
+    format!("<table id=\"pool-times\"><caption>Time by pool</caption>\n{rows}</table>\n{more}")
+}
