@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::aftermath::has_error_budget;
 use super::evidence::RequestLossesNotAcceptedByUser;
 use super::invariants::Judge;
 use super::result::backdrop::Backdrop;
@@ -12,7 +11,8 @@ use super::result::invariants::Stated;
 use super::result::outcome::*;
 use super::result::workloads::ProblemsByWorkload;
 use super::result::worst::Worst;
-use super::simulation::{Simulation, SimulationLimitReached, observes_until_limit};
+use super::simulation::{Simulation, SimulationLimitReached};
+use super::undecided::{cutover_question, endless_harm_reason, unfinished_reasons};
 use super::{end_state, evidence, preflight, rollback};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
@@ -22,7 +22,6 @@ use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::scenario::{Scenario, Severity};
 use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
-use crate::strategy::cutover;
 use crate::strategy::none::NONE;
 use crate::world::ids::{MasterId, ProbeId};
 use crate::world::messages::{Fact, LossCause, UpgradeUnit};
@@ -152,18 +151,6 @@ fn can_judge(invariant: &str, limit: SimulationLimitReached) -> bool {
     invariant != laws::AVAILABILITY || !limit.cuts_run_short()
 }
 
-/// Why the run does not show the whole upgrade.
-fn unfinished_reasons(
-    scenario: &Scenario,
-    run: &Simulation,
-    ending: &UpgradeEnding,
-    limit: SimulationLimitReached,
-    is_idle: bool,
-) -> impl Iterator<Item = Reason> {
-    let idle = is_idle.then(|| idle_upgrade_reason(scenario, run));
-    simulation_limit_reason(scenario, run, ending, limit).into_iter().chain(idle)
-}
-
 /// Moves the violations that the scenario accepts out of `reasons`.
 fn take_accepted(
     scenario: &Scenario,
@@ -287,107 +274,6 @@ fn violated_invariants(
         reasons.extend(lost_request_violations(run, requests, trace));
     }
     reasons
-}
-
-/// The simulation limit (time or events) that the run reached, if any.
-fn simulation_limit_reason(
-    scenario: &Scenario,
-    run: &Simulation,
-    ending: &UpgradeEnding,
-    limit: SimulationLimitReached,
-) -> Option<Reason> {
-    let is_fault_active = run.faults.last_repair(&run.world, |_| true) > Some(run.world.now());
-    let unfinished = match ending {
-        UpgradeEnding::Horizon(_) => "the upgrade finished",
-        UpgradeEnding::Completed | UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) if is_fault_active => {
-            "an injected fault ended, so the harm is at least what this run shows"
-        }
-        UpgradeEnding::Completed | UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) => {
-            "the cluster had settled after the upgrade"
-        }
-    };
-    let message = match limit {
-        SimulationLimitReached::None => return None,
-        SimulationLimitReached::SimulatedTime => format!(
-            "the simulated time limit of {} (limits.horizon) was reached before {unfinished}",
-            scenario.spec.horizon
-        ),
-        SimulationLimitReached::EventCount => {
-            format!("the limit of {} simulation events (limits.events) was reached", scenario.limits.events)
-        }
-    };
-    let waits = match ending {
-        UpgradeEnding::Horizon(why) if !why.is_empty() => format!("; last blocker: {why}"),
-        UpgradeEnding::Horizon(_) | UpgradeEnding::Completed | UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) => {
-            String::new()
-        }
-    };
-    let (law, at_s, message) = (LIMIT.to_owned(), run.world.now().secs_f64(), format!("{message}{waits}"));
-    Some(Reason { law, at_s, message, cause: Vec::new() })
-}
-
-fn endless_harm_reason(scenario: &Scenario, run: &Simulation) -> Option<Reason> {
-    // A proof measures its faults against control runs, which have the scenario's permanent faults too.
-    if scenario.injected_faults > 0 || observes_until_limit(scenario) || !run.has_endless_harm(scenario) {
-        return None;
-    }
-    let message = if run.faults.has_permanent() {
-        "a fault that never ends still does harm, so the harm is at least what this run shows; set its `lasting` to the \
-         time that a repair takes"
-    } else {
-        "an application still has no quorum or leader, so the harm is at least what this run shows; raise `limits.tail`"
-    };
-    let at_s = run.world.now().secs_f64();
-    Some(Reason { law: LIMIT.to_owned(), at_s, message: message.to_owned(), cause: Vec::new() })
-}
-
-fn outgrows_quota(run: &Simulation) -> bool {
-    let spec = run.world.spec();
-    let peak = cutover::node_count(spec) + u64::from(run.world.cloud().peak_extra_nodes());
-    spec.quota.is_some_and(|quota| 2 * peak > quota.into())
-}
-
-/// What a calculated cut-over leaves open.
-fn cutover_question(scenario: &Scenario, run: &Simulation) -> Option<Reason> {
-    let cutover = &run.cutover.as_ref()?.cutover;
-    let has_stale_clients = cutover.lag.stale_share > 0.0 && cutover.rollback_at.is_none();
-    let message = if !scenario.faults.is_empty() {
-        "faults are not tested with a second cluster; remove them, or use another strategy"
-    } else if scenario.states_invariants() {
-        "your invariants are not tested with a second cluster; remove them, or use another strategy"
-    } else if outgrows_quota(run) {
-        "the cluster grows during the cut-over, so that both clusters may exceed `cluster.cloud.quota`; raise the quota"
-    } else if has_stale_clients && has_error_budget(scenario) {
-        "stale clients never recover, so the harm is at least what this run shows; restart them before \
-         the old cluster is deleted, and set `strategy.stale_clients` to 0"
-    } else {
-        return None;
-    };
-    Some(Reason {
-        law: LIMIT.to_owned(),
-        at_s: run.world.now().secs_f64(),
-        message: message.to_owned(),
-        cause: Vec::new(),
-    })
-}
-
-/// Explains that an upgrade which touched no node has tested nothing.
-fn idle_upgrade_reason(scenario: &Scenario, run: &Simulation) -> Reason {
-    let plane = &scenario.spec.control_plane;
-    let has_workers = scenario.spec.pools.iter().any(|pool| pool.upgrade && pool.count > 0);
-    let advice = if plane.from == plane.to && scenario.strategy.plan.is_some() {
-        "choose a newer version with --to, or set `select = \"all\"` on the plan's stages"
-    } else if plane.from == plane.to && has_workers {
-        "choose a newer version with --to, or test reboots at this version with --strategy kured"
-    } else if plane.from == plane.to {
-        "choose a newer version with --to, or include a node pool with `upgrade = true`"
-    } else {
-        "include a node pool with `upgrade = true`, or let the strategy upgrade the control plane"
-    };
-    let name = scenario.strategy.name();
-    let message =
-        format!("strategy `{name}` found no node to upgrade to {}, so nothing was tested; {advice}", plane.to);
-    Reason { law: LIMIT.to_owned(), at_s: run.world.now().secs_f64(), message, cause: Vec::new() }
 }
 
 /// One `Reason` per cause of lost requests, each with the chain of events behind its first loss.

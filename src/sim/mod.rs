@@ -32,6 +32,7 @@ mod state;
 pub mod sweep;
 #[cfg(test)]
 mod tests;
+mod undecided;
 
 pub use complete::{FinishedRun, run};
 pub(crate) use complete::{OutcomeDetailLevel, pre_upgrade_problems, run_with_detail_level};
