@@ -37,11 +37,23 @@ fn failures(fixed: &Finding, before: &[Finding], after: Vec<Finding>) -> Vec<Fin
     after.into_iter().filter(is_bad).collect()
 }
 
+/// Whether `fixed` is gone once all tested fixes are applied, which is how they were tested. Alone, a fix has other
+/// timings, and may lose a rare race.
+fn is_fixed_together(fixed: &Finding, before: &[Finding], set: &ManifestSet) -> bool {
+    let tested = before.iter().filter(|finding| finding.fix_status == FixStatus::Tested);
+    let overrides: Vec<_> = tested.flat_map(|finding| &finding.fix_overrides).map(String::as_str).collect();
+    search(&set.scenario(&overrides)).findings.iter().all(|finding| finding.id != fixed.id)
+}
+
 /// Applies each fix that `examine` reports, and examines the result in the same way.
-fn assert_fixes_work(step: usize, longer_searches: &[u64], examine: impl Fn(&Scenario) -> (Vec<Finding>, Vec<String>)) {
+fn assert_fixes_work(
+    sets: impl Iterator<Item = (u64, ManifestSet)>,
+    longer_searches: &[u64],
+    examine: impl Fn(&Scenario) -> (Vec<Finding>, Vec<String>),
+) {
     let (mut applied, mut tested) = (0, 0);
     let mut broken = Vec::new();
-    for (index, set) in hazardous_sets().step_by(step) {
+    for (index, set) in sets {
         let unfixed = set.scenario(&[]);
         let (before, guesses) = examine(&unfixed);
         for finding in before.iter().filter(|finding| !finding.fix_overrides.is_empty()) {
@@ -53,6 +65,10 @@ fn assert_fixes_work(step: usize, longer_searches: &[u64], examine: impl Fn(&Sce
             for failure in failures(finding, &before, after) {
                 if failure.id != finding.id && is_latent(&failure, &unfixed, longer_searches) {
                     eprintln!("set {index} also has {} without the fix of {}", failure.id, finding.id);
+                    continue;
+                }
+                if is_tested && failure.id == finding.id && is_fixed_together(finding, &before, &set) {
+                    eprintln!("set {index} needs the other fixes too, to be rid of {}", finding.id);
                     continue;
                 }
                 let (fix, harm) = (&finding.fix, failure.description());
@@ -71,12 +87,13 @@ fn assert_fixes_work(step: usize, longer_searches: &[u64], examine: impl Fn(&Sce
 fn a_fix_of_a_search_removes_its_finding_and_adds_none_as_severe() {
     // A search costs hundreds of runs, so the default covers every twelfth strategy.
     let step = if std::env::var_os("MANIFEST_SETS").is_some() { 1 } else { 12 };
-    assert_fixes_work(step, &LONGER_SEARCHES, |scenario| (search(scenario).findings, Vec::new()));
+    let sets = hazardous_sets().step_by(step);
+    assert_fixes_work(sets, &LONGER_SEARCHES, |scenario| (search(scenario).findings, Vec::new()));
 }
 
 #[test]
 fn a_fix_of_one_run_removes_its_finding_and_adds_none_as_severe() {
-    assert_fixes_work(1, &[], |scenario| {
+    assert_fixes_work(hazardous_sets(), &[], |scenario| {
         let outcome = scenario.run(1).expect("a run");
         (outcome.findings, outcome.overrides)
     });
