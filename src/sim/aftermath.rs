@@ -10,6 +10,8 @@ use crate::world::ids::AppId;
 
 /// How far an API outage that never ends is followed beyond `max_api_gap`. Any span above zero would do.
 const BEYOND_API_LIMIT: Span = Span::secs(1);
+/// A missing pod may yet be replaced, on a node that is launched for it.
+const RISE_AS_PODS_RETURN: [Measure; 3] = [Measure::PodMoves, Measure::UnreadyNodes, Measure::ExtraNodes];
 
 impl Simulation {
     /// When to stop a run whose upgrade ended at `upgrade_end`, unless the cluster changes before that.
@@ -96,7 +98,8 @@ impl Simulation {
 
     /// Whether the verdict depends on pods that return late.
     fn awaits_pods(&self, scenario: &Scenario) -> bool {
-        scenario.max_duration.is_some() || self.awaits_end()
+        let counts_returns = RISE_AS_PODS_RETURN.into_iter().any(|measure| is_limited(scenario, measure));
+        scenario.max_duration.is_some() || self.awaits_end() || counts_returns
     }
 
     /// Whether the verdict depends on how long a replicated application stays without its quorum or leader.
@@ -113,13 +116,13 @@ impl Simulation {
         self.statistics.replicated_apps.0.values().any(|history| history.leaderless.is_true())
     }
 
-    /// Whether an invariant counts an election or the creation of a pod that is still to come.
+    /// Whether an invariant counts an election that is still to come, or a node that has yet to register.
     fn has_pending_count(&self, scenario: &Scenario) -> bool {
-        let store = self.world.store();
-        let lacks_pod = |app: AppId| store.pods_of(app).len() < store.deployments().now(app).replicas as usize;
-        let mut replicated = scenario.spec.apps.entries().filter(|(_, app)| !app.is_daemon());
+        let nodes = self.world.store().nodes();
+        let mut instances = self.world.cloud().instances().entries();
         is_limited(scenario, Measure::LeaderChanges) && self.lacks_app_leader()
-            || is_limited(scenario, Measure::PodMoves) && replicated.any(|(app, _)| lacks_pod(app))
+            || is_limited(scenario, Measure::UnreadyNodes)
+                && instances.any(|(node, instance)| instance.running && !nodes.now(node).exists)
     }
 
     /// Whether the verdict depends on a quorum, pods or nodes that may still come or go. No bound of an invariant is
@@ -156,7 +159,7 @@ impl Simulation {
     pub(super) fn judged_requests(&self, scenario: &Scenario, sent: u64) -> u64 {
         let end = self.world.now();
         let repair = self.faults.last_repair(&self.world, |_| true).unwrap_or(Time::ZERO);
-        let counts = is_limited(scenario, Measure::LeaderChanges) || is_limited(scenario, Measure::PodMoves);
+        let counts = is_limited(scenario, Measure::LeaderChanges);
         let may_wait = self.awaits_pods(scenario) || self.awaits_applications(scenario) || counts;
         let is_prolonged = may_wait || repair.max(self.reaction_time()) > self.faults.closes_at;
         if !is_prolonged || self.statistics.exposed.is_open() {

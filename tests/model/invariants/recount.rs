@@ -36,6 +36,10 @@ const FAULTS: [&str; 6] = [
     "{ kind = 'node-power-off', target = 'workers-2', at = '50%', lasting = '8m' }",
     "{ kind = 'zone-outage', target = 'zone-1', at = '70%', lasting = '3m' }",
 ];
+/// The recount follows the cluster for longer than a run does, so it also counts what a run would miss by ending early.
+const LONG_TAIL: &str = "limits.tail=30m";
+/// The invariants for which a run goes on until nothing is left to count.
+const WAITING: [&str; 4] = ["moves", "leaders", "unready", "extra"];
 /// Each invariant's name, its keys without the bound, and the key of the bound.
 const LIMITS: [(&str, &str, &str); 10] = [
     ("ready", "measure = 'ready-pods', of = 'kafka'", "min"),
@@ -178,7 +182,8 @@ fn a_limit_holds_at_the_recounted_worst_value_and_fails_one_stricter() {
     for seed in 1..=scaled(80, 300) {
         let plan = plans().new_tree(&mut runner).unwrap().current();
         let plain = load(&plan);
-        let mut limits: Vec<_> = LIMITS.into_iter().zip(recount(&plain, seed)).collect();
+        let prolonged = load(&[&plan[..], &[LONG_TAIL.to_owned()]].concat());
+        let mut limits: Vec<_> = LIMITS.into_iter().zip(recount(&prolonged, seed)).collect();
         limits.retain(|((name, ..), _)| !name.starts_with("etcd") || !plain.spec.control_plane.managed);
         let without = run(&plain, seed);
         for ((name, keys, side), worst) in limits {
@@ -192,7 +197,12 @@ fn a_limit_holds_at_the_recounted_worst_value_and_fails_one_stricter() {
                 (Some(worst), true),
                 "{name} {seed} {plan:?}"
             );
-            assert_eq!((&kept.digest, &kept.reasons), (&without.digest, &without.reasons));
+            let has_waited = WAITING.contains(&name) && kept.sim_seconds > without.sim_seconds;
+            if has_waited {
+                assert_eq!(kept.verdict, without.verdict, "{name} {seed} {plan:?}");
+            } else {
+                assert_eq!((&kept.digest, &kept.reasons), (&without.digest, &without.reasons));
+            }
             if let Some(broken) = if side == "min" { Some(worst + 1) } else { worst.checked_sub(1) }.map(with) {
                 assert_eq!(
                     (broken.verdict, broken.invariants[0].holds),
