@@ -225,6 +225,7 @@ impl VariantResult {
     }
 
     /// The median time for which some API requests failed, in seconds.
+    #[cfg(feature = "cli")]
     pub(crate) fn usual_api_degraded(&self) -> f64 {
         percentiles(self.runs.iter().map(|run| run.api_degraded), nanos_to_seconds).median
     }
