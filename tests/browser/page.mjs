@@ -41,7 +41,9 @@ await page.screenshot({ path: shots + "/start.png" });
 
 const names = () => page.$$eval("#finding-rows td b", (all) => all.map((one) => one.textContent));
 const worstFirst = await names();
-so("the page opens with the findings", worstFirst.length > 0 && (await page.$eval("#finding-table", (table) => table.getBoundingClientRect().top)) < 400);
+const top = (selector) => page.$eval(selector, (element) => element.getBoundingClientRect().top);
+so("the page opens with the overview", (await top("#overview")) < 400);
+so("the findings start on the first screen", worstFirst.length > 0 && (await top("#finding-table")) < 700);
 await page.click("#finding-head th:nth-child(2) button");
 const byName = [...worstFirst].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
 so("the findings sort by workload", (await names()).join() === byName.join());

@@ -19,6 +19,7 @@ use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::FiredFault;
 
+const OPENING_HTML: &str = include_str!("opening.html");
 const FINDINGS_HTML: &str = include_str!("findings.html");
 const FINDINGS_SCRIPT: &str = include_str!("findings.js");
 const PLAYER_HTML: &str = include_str!("player.html");
@@ -41,6 +42,7 @@ pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String>
     let player = Player::new(outcome, trace)?;
     let picture = html::figure(&timeline::svg(outcome, trace).ok()?, "Timeline of the upgrade");
     let main = [
+        OPENING_HTML.to_owned(),
         overview::render(outcome),
         FINDINGS_HTML.to_owned(),
         section("workloads", "Workloads", &workloads::render(outcome)),
