@@ -63,5 +63,5 @@ fn a_search_with_classes_finds_the_worst_values_of_an_exhaustive_one() {
 #[test]
 #[ignore = "node faults are skipped only in a search that takes minutes; `.ci/soak thorough` runs it"]
 fn a_share_of_the_node_faults_finds_the_worst_values_of_all() {
-    assert_agreement(0, fleet("gke-surge", 64, 4).set("node_pool.workers.count=12"), "node-crash");
+    assert_agreement(0, fleet("gke-surge", 64, 4).set("node_pool.workers.count=12"), "node-power-off");
 }
