@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::context::ReadContext;
-use super::{Extensions, ObjectName, Scenario, gaps};
+use super::{Extensions, ObjectName, Scenario, cutover, gaps};
 use crate::base::{Collect, IdVec, VecMap, VecSet};
 use crate::config::{Diagnostic, Item, code, matches_wildcard, nearest};
 use crate::observe::laws::{self, ACCEPTABLE_INVARIANTS};
@@ -138,6 +138,11 @@ impl Acceptable<'_> {
         let subjects = self.subjects();
         for item in accept {
             let Some(entry) = item.string() else { continue };
+            if cutover::is_gap_pattern(entry) && !self.may_be_cutover_gap(entry) {
+                let message = format!("`{entry}` is not a gap of this input, so accepting it has no effect");
+                let warning = Diagnostic::warning(code::UNKNOWN_CHOICE, message, item.place());
+                ctx.problems.report(warning.help("use the id that the report prints"));
+            }
             let added = match Severity::is_finding_pattern(entry) {
                 true => self.add_pattern(&mut list, entry),
                 false => self.add_id(&mut list, entry, &subjects),
@@ -148,6 +153,12 @@ impl Acceptable<'_> {
             }
         }
         list
+    }
+
+    fn may_be_cutover_gap(&self, pattern: &str) -> bool {
+        let workloads = self.objects.iter().map(ObjectName::qualified).collect_vec();
+        let others = self.other_ids.iter().filter_map(|id| id.split(':').nth(1));
+        cutover::may_match(pattern, workloads.iter().map(String::as_str).chain(others))
     }
 
     /// The workloads by `NAMESPACE/NAME`, by `KIND NAMESPACE/NAME` by their name in the scenario and by their group.

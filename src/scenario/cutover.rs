@@ -2,7 +2,7 @@
 
 use crate::base::Collect;
 use crate::config::{Value, matches_wildcard};
-use crate::scenario::gaps::{ACCEPT, CUTOVER_PREFIX};
+use crate::scenario::gaps::ACCEPT;
 use crate::scenario::{Gap, ObjectName, Scenario};
 use crate::strategy::cutover::{Cutover, is_shifted};
 use crate::strategy::second_cluster;
@@ -10,6 +10,11 @@ use crate::world::behaviour::preflight::PreflightRule;
 use crate::world::ids::AppId;
 use crate::world::spec::WorkloadRole;
 
+/// Starts the ids of the gaps that only a second cluster has.
+const GAP_PREFIX: &str = "cutover:";
+const CLIENTS: &str = "clients";
+const REMOVED_API: &str = "removed-api";
+const SUBNETS: &str = "subnets";
 /// The pre-flight rules that find data which no `volume` describes.
 const DATA_RULES: [PreflightRule; 2] = [PreflightRule::SharedClaim, PreflightRule::DataLoss];
 
@@ -17,7 +22,7 @@ impl Scenario {
     /// The schedule of the cut-over, with its rollback if there can be one. `None` for any other strategy.
     pub(crate) fn cutover(&self) -> Option<Cutover> {
         let forward = self.forward_cutover()?;
-        let back = self.rollback.and_then(|rollback| forward.clone().rolled_back(rollback.at));
+        let back = self.rollback.and_then(|rollback| forward.clone().rolled_back(rollback.at, &self.spec));
         Some(back.unwrap_or(forward))
     }
 
@@ -65,7 +70,7 @@ impl Scenario {
         let message = "all clients run in the cluster's own pods, so no traffic is shifted".to_owned();
         let fix =
             "give the workload that users reach some clients, with `from = \"outside\"` or `from = \"pool:NAME\"`";
-        (!groups.any(is_shifted)).then(|| gap("clients", message, fix))
+        (!groups.any(is_shifted)).then(|| gap(CLIENTS, message, fix))
     }
 
     /// An upgrade in place keeps such objects, but a new cluster does not accept them.
@@ -74,7 +79,7 @@ impl Scenario {
         let problem = problems.find(|problem| problem.rule == PreflightRule::RemovedApi && !problem.accepted);
         let object = problem.map(|problem| &problem.object).or_else(|| self.caller_of_removed_api())?;
         let message = format!("{object} uses a removed API, so it cannot run on the second cluster");
-        Some(gap("removed-api", message, "update each object that has a warning about a removed API"))
+        Some(gap(REMOVED_API, message, "update each object that has a warning about a removed API"))
     }
 
     fn caller_of_removed_api(&self) -> Option<&ObjectName> {
@@ -87,13 +92,24 @@ impl Scenario {
     fn subnet_gap(&self) -> Option<Gap> {
         self.ext.layout.subnets.first()?;
         let message = "the addresses that the second cluster takes from the subnets are not counted".to_owned();
-        Some(gap("subnets", message, "check that the subnets hold both clusters, or give the second one its own"))
+        Some(gap(SUBNETS, message, "check that the subnets hold both clusters, or give the second one its own"))
     }
+}
+
+/// Whether `pattern` is meant for the gaps of a second cluster.
+pub(super) fn is_gap_pattern(pattern: &str) -> bool {
+    pattern.starts_with(GAP_PREFIX)
+}
+
+/// Whether `pattern` matches a gap that a second cluster could have, if `objects` are the qualified names in the input.
+pub(super) fn may_match<'a>(pattern: &str, objects: impl Iterator<Item = &'a str>) -> bool {
+    let mut subjects = objects.chain([CLIENTS, REMOVED_API, SUBNETS]);
+    subjects.any(|subject| matches_wildcard(pattern, &format!("{GAP_PREFIX}{subject}")))
 }
 
 fn gap(subject: &str, message: String, fix: &str) -> Gap {
     Gap {
-        id: format!("{CUTOVER_PREFIX}{subject}"),
+        id: format!("{GAP_PREFIX}{subject}"),
         message,
         fix: fix.to_owned(),
         location: None,

@@ -14,9 +14,6 @@ use crate::scenario::settings::key::{Shape, keys, optional, required};
 /// The key that lists the input which the import did not use.
 pub(super) const UNUSED_KEY: &str = "unused";
 
-/// Starts the ids of the gaps that only a second cluster has.
-pub(super) const CUTOVER_PREFIX: &str = "cutover:";
-
 /// For the ids that reports print without a colon: those of flaws, residual risks, gate figures and assumptions.
 const NO_ID_HELP: &str = "to accept a workload's flaws, accept its finding, such as outage:shop/redis; for any other \
     flaw or risk, use --max-chance, or --baseline FILE --update-baseline; for an assumption, state the real value";
@@ -140,7 +137,7 @@ fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids
     let is_finding = Severity::split_finding_id(id).is_some() || Severity::is_finding_pattern(id);
     // The versions of etcd and the strategy are read later, and a comparison accepts the same ids for all strategies.
     if is_finding
-        || id.starts_with(CUTOVER_PREFIX)
+        || super::cutover::is_gap_pattern(id)
         || known_ids.iter().chain(&etcd_versions::IDS).any(|known| matches_wildcard(id, known))
     {
         return Some(id);

@@ -10,8 +10,8 @@ use crate::world::ids::AppId;
 
 /// How far an API outage that never ends is followed beyond `max_api_gap`. Any span above zero would do.
 const BEYOND_API_LIMIT: Span = Span::secs(1);
-/// A missing pod may yet be replaced, on a node that is launched for it.
-const RISE_AS_PODS_RETURN: [Measure; 3] = [Measure::PodMoves, Measure::UnreadyNodes, Measure::ExtraNodes];
+/// The calm time after an upgrade whose requests count for a percentage in `max_lost`. The default of `limits.tail`.
+const JUDGED_TAIL: Span = Span::secs(60);
 
 impl Simulation {
     /// When to stop a run whose upgrade ended at `upgrade_end`, unless the cluster changes before that.
@@ -96,10 +96,9 @@ impl Simulation {
         self.monitors.as_ref().is_some_and(|monitors| monitors.awaits_end)
     }
 
-    /// Whether the verdict depends on pods that return late.
+    /// Whether the verdict may depend on pods that return late, or on nodes that are launched for them.
     fn awaits_pods(&self, scenario: &Scenario) -> bool {
-        let counts_returns = RISE_AS_PODS_RETURN.into_iter().any(|measure| is_limited(scenario, measure));
-        scenario.max_duration.is_some() || self.awaits_end() || counts_returns
+        scenario.max_duration.is_some() || self.monitors.is_some()
     }
 
     /// Whether the verdict depends on how long a replicated application stays without its quorum or leader.
@@ -116,19 +115,18 @@ impl Simulation {
         self.statistics.replicated_apps.0.values().any(|history| history.leaderless.is_true())
     }
 
-    /// Whether an invariant counts an election that is still to come, or a node that has yet to register.
-    fn has_pending_count(&self, scenario: &Scenario) -> bool {
+    /// Whether an invariant may count an election that is still to come, or a node that has yet to register.
+    fn has_pending_count(&self) -> bool {
         let nodes = self.world.store().nodes();
         let mut instances = self.world.cloud().instances().entries();
-        is_limited(scenario, Measure::LeaderChanges) && self.lacks_app_leader()
-            || is_limited(scenario, Measure::UnreadyNodes)
-                && instances.any(|(node, instance)| instance.running && !nodes.now(node).exists)
+        self.monitors.is_some()
+            && (self.lacks_app_leader() || instances.any(|(node, it)| it.running && !nodes.now(node).exists))
     }
 
     /// Whether the verdict depends on a quorum, pods or nodes that may still come or go. No bound of an invariant is
     /// consulted, so that the final value does not depend on it.
     fn has_open_end(&self, scenario: &Scenario) -> bool {
-        if self.awaits_applications(scenario) && self.is_application_down() || self.has_pending_count(scenario) {
+        if self.awaits_applications(scenario) && self.is_application_down() || self.has_pending_count() {
             return true;
         }
         if !self.awaits_pods(scenario) {
@@ -154,18 +152,18 @@ impl Simulation {
         Some(start.at + limit + BEYOND_API_LIMIT)
     }
 
-    /// The part of `sent` to which a percentage in `max_lost` refers. It omits the calm time that was simulated only
-    /// to see a fault end or the cluster settle, because a longer wait would otherwise allow more losses.
+    /// The part of `sent` to which a percentage in `max_lost` refers. It omits the calm time of a long tail, or of a
+    /// wait for a fault to end or the cluster to settle, because a longer run would otherwise allow more losses.
     pub(super) fn judged_requests(&self, scenario: &Scenario, sent: u64) -> u64 {
         let end = self.world.now();
         let repair = self.faults.last_repair(&self.world, |_| true).unwrap_or(Time::ZERO);
-        let counts = is_limited(scenario, Measure::LeaderChanges);
-        let may_wait = self.awaits_pods(scenario) || self.awaits_applications(scenario) || counts;
+        let surplus = scenario.spec.tail.saturating_sub(JUDGED_TAIL);
+        let may_wait = self.awaits_pods(scenario) || self.awaits_applications(scenario) || !surplus.is_zero();
         let is_prolonged = may_wait || repair.max(self.reaction_time()) > self.faults.closes_at;
         if !is_prolonged || self.statistics.exposed.is_open() {
             return sent;
         }
-        let judged = self.faults.closes_at.max(self.statistics.last_exposed).min(end);
+        let judged = (self.faults.closes_at - surplus).max(self.statistics.last_exposed).min(end);
         (u128::from(sent) * u128::from(judged.nanos()) / u128::from(end.nanos().max(1))) as u64
     }
 }
@@ -176,10 +174,6 @@ pub(super) fn has_error_budget(scenario: &Scenario) -> bool {
         || scenario.objective.max_lost > Some(0)
         || scenario.max_lost_share.get().is_some()
         || !scenario.time_at_risk_limits().is_empty()
-}
-
-fn is_limited(scenario: &Scenario, measure: Measure) -> bool {
-    scenario.invariants.limits.iter().any(|limit| limit.measure == measure)
 }
 
 /// Whether the objective allows some losses of quorum, each of which must end.

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use super::end_state::SECONDS_PER_HOUR;
 use super::result::outcome::{Outcome, UpgradeResult};
 use crate::base::{Collect, Ratio, Span, Time, VecMap};
 use crate::observe::covered::IntervalUnion;
@@ -17,7 +18,6 @@ use crate::world::traffic::RequestTotals;
 
 /// The number of slices in which a period's losses are summed. An estimate that keeps the error below 1%.
 const SLICES: u64 = 200;
-const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// Requests of one client group that fail for one reason.
 #[derive(Clone, Copy, Debug)]
@@ -101,9 +101,8 @@ impl<'a> Clients<'a> {
     /// Requests of the clients that never leave the old cluster, until `end`.
     fn stale_lookups(&self, end: Time) -> Option<Loss> {
         let cutover = self.cutover;
-        let is_lost = cutover.lag.stale_share > 0.0 && cutover.rollback_at.is_none();
         let from = cutover.retired_at - self.latency().max(Span::nanos(1));
-        self.loss(LossCause::BlackHole, from, end, &|_| cutover.lag.stale_share).filter(|_| is_lost)
+        self.loss(LossCause::BlackHole, from, end, &|_| cutover.lag.stale_share).filter(|_| cutover.strands_clients())
     }
 
     /// The connections that are open to the cluster that is deleted. It may not close them, so each loses a request.

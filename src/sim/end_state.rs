@@ -13,7 +13,7 @@ use crate::world::spec::NodeState;
 use crate::world::store::NodeReady;
 
 const MAX_NODE_GROUPS_IN_MESSAGE: usize = 3;
-const SECONDS_PER_HOUR: f64 = 3600.0;
+pub(super) const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// Whether the scenario's strategy is meant to bring the nodes to the target version.
 pub(super) fn must_reach_target(scenario: &Scenario) -> bool {

@@ -79,14 +79,13 @@ fn outgrows_quota(run: &Simulation) -> bool {
 /// What a calculated cut-over leaves open.
 pub(super) fn cutover_question(scenario: &Scenario, run: &Simulation) -> Option<Reason> {
     let cutover = &run.cutover.as_ref()?.cutover;
-    let has_stale_clients = cutover.lag.stale_share > 0.0 && cutover.rollback_at.is_none();
     let message = if !scenario.faults.is_empty() {
         "faults are not tested with a second cluster; remove them, or use another strategy"
     } else if scenario.states_invariants() {
         "your invariants are not tested with a second cluster; remove them, or use another strategy"
     } else if outgrows_quota(run) {
         "the cluster grows during the cut-over, so that both clusters may exceed `cluster.cloud.quota`; raise the quota"
-    } else if has_stale_clients && has_error_budget(scenario) {
+    } else if cutover.strands_clients() && has_error_budget(scenario) {
         "stale clients never recover, so the harm is at least what this run shows; restart them before \
          the old cluster is deleted, and set `strategy.stale_clients` to 0"
     } else {

@@ -25,6 +25,11 @@ impl Lag {
         self.propagation + self.ttl
     }
 
+    /// The time until all connections that ever close have followed a change.
+    fn of_connections(self) -> Span {
+        self.of_lookups() + self.connection_age.unwrap_or_default()
+    }
+
     /// The share of connections that have followed a change after `elapsed`, if each lasts for `age`.
     fn moved(self, elapsed: Span, age: Span) -> f64 {
         if elapsed >= self.of_lookups() + age {
@@ -70,8 +75,9 @@ pub(crate) struct Cutover {
 }
 
 impl Cutover {
-    /// The same cut-over with a rollback. `None` if the old cluster is gone by then.
-    pub(crate) fn rolled_back(mut self, trigger: RollbackTrigger) -> Option<Cutover> {
+    /// The same cut-over with a rollback, which ends when the new cluster has answered its last request. `None` if the
+    /// old cluster is gone by then.
+    pub(crate) fn rolled_back(mut self, trigger: RollbackTrigger, spec: &Spec) -> Option<Cutover> {
         let at = match trigger {
             RollbackTrigger::After(delay) => self.start + delay,
             RollbackTrigger::Share(share) => {
@@ -87,14 +93,19 @@ impl Cutover {
         }
         self.shifts.retain(|shift| shift.at <= at);
         self.rollback_at = Some(at);
-        self.retired_at = at + self.lag.of_lookups() + self.lag.connection_age.unwrap_or_default();
+        let latencies = spec.groups.iter().filter(|group| is_shifted(group)).map(|group| latency(spec, group));
+        self.retired_at = at + self.lag.of_connections() + latencies.max().unwrap_or_default();
         Some(self)
     }
 
-    /// An upper bound on the duration, with any rollback.
+    /// An upper bound on the duration, with any rollback, apart from the requests in flight at its end.
     pub(crate) fn longest_duration(&self) -> Span {
-        let way_back = self.lag.of_lookups() + self.lag.connection_age.unwrap_or_default();
-        self.retired_at.max(self.settled_at()).since(self.start) + way_back
+        self.retired_at.max(self.settled_at()).since(self.start) + self.lag.of_connections()
+    }
+
+    /// Whether some clients still use the old cluster's address after it is deleted, and for ever.
+    pub(crate) fn strands_clients(&self) -> bool {
+        self.lag.stale_share > 0.0 && self.rollback_at.is_none()
     }
 
     /// The highest weight that the new cluster gets.

@@ -420,3 +420,15 @@ fn comparison_with_one_fault_prefers_a_slower_scenario_that_survives_the_fault()
         Some(NoWinner::RiskNotMeasured)
     );
 }
+
+#[test]
+fn a_wildcard_that_replaces_a_setting_says_so() {
+    let arguments = "compare no-prestop --seeds 1 --set app.web.replicas=6 --vary app.*.replicas=2,3";
+    TestDir::new().run(arguments).assert_says("replaces `app.web.replicas` from --set");
+}
+
+#[test]
+fn a_short_comparison_shows_the_columns_that_do_not_fit_beside_the_others() {
+    let arguments = "compare book-ch18 --strategies kops,kubeadm,cluster-api --seeds 1";
+    TestDir::new().run(arguments).assert_stdout_has("moves (max)");
+}

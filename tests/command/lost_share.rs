@@ -22,6 +22,15 @@ fn the_limit_is_a_share_of_the_requests_sent() {
 }
 
 #[test]
+fn a_long_tail_does_not_dilute_a_percentage() {
+    for tail in ["limits.tail=1m", "limits.tail=3h"] {
+        let verdict = |limit| run(&load("no-prestop", &[tail, limit]), 2).verdict;
+        assert_eq!(verdict("objective.max_lost=0.003%"), Verdict::Refuted, "{tail}");
+        assert_eq!(verdict("objective.max_lost=0.1%"), Verdict::Holds, "{tail}");
+    }
+}
+
+#[test]
 fn the_resolved_scenario_and_the_facts_file_keep_a_percentage() {
     let stated = load("no-prestop", &["objective.max_lost=0.1%", "objective.faults.1.max_lost=2.5%"]);
     let again = parse("resolved", scenario::resolved(&stated), &[]);

@@ -54,6 +54,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("early-end.json", 26, "no-pre-stop-repaired holds"),
         ("pod-crash.json", 26, "imported is refuted"),
         ("late-pods.json", 28, "no-pre-stop-repaired holds"),
+        ("long-tail.json", 29, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)

@@ -99,11 +99,19 @@ fn the_way_back_takes_as_long_as_a_step() {
     let outcome =
         simulate(&["strategy.steps=2", "rollback={ at = '50m', error_rate = '5%' }", "objective.max_lost=any"]);
     let rollback = outcome.rollback.expect("a rollback");
-    assert_eq!((outcome.verdict, rollback.seconds, rollback.nodes), (Verdict::Holds, Some(360.0), 6));
+    assert_eq!((outcome.verdict, rollback.nodes), (Verdict::Holds, 6));
+    assert_near(rollback.seconds.expect("an end"), 360.0);
     // Each step is delayed as much as the rollback is: half of the traffic for 10 min, and all of it for 10 more.
     assert_near(outcome.requests.lost as f64, 100.0 * 0.05 * (0.5 * 600.0 + 600.0));
     assert_near(rollback.lost as f64, 100.0 * 0.05 * (60.0 + 150.0));
     assert_eq!(outcome.final_nodes[0].version, "1.35.4");
+}
+
+#[test]
+fn the_way_back_includes_the_requests_in_flight() {
+    let balancer = "strategy={ name = 'second-cluster', cutover = 'load-balancer', propagation = '1s' }";
+    let outcome = simulate(&[balancer, "app.web.latency=20s", "app.web.traffic.users.timeout=1m", "rollback.at=50%"]);
+    assert_eq!(outcome.rollback.expect("a rollback").seconds, Some(21.0));
 }
 
 #[test]
@@ -150,6 +158,12 @@ fn data_is_a_gap_that_can_be_accepted() {
     let arguments = ["run", "shop.toml", "--seeds", "2", "--set", DATABASE];
     dir.run_args(&arguments).assert_says("UNDECIDED").assert_says("--accept cutover:db");
     dir.run_args(&[&arguments[..], &["--accept", "cutover:db"]].concat()).assert_code(0).assert_says("calculated");
+}
+
+#[test]
+fn accepting_a_gap_that_cannot_exist_warns() {
+    let warns = |id: &str| shop().run_args(&["check", "shop.toml", "--accept", id]).text().contains("has no effect");
+    assert_eq!(["cutover:typo", "cutover:web", "cutover:clients", "cutover:*"].map(warns), [true, false, false, false]);
 }
 
 #[test]

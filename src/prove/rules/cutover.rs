@@ -50,7 +50,7 @@ fn shifted_groups<'s>(index: &ScenarioIndex<'s>) -> impl Iterator<Item = &'s Cli
 }
 
 fn has_stale_clients(index: &ScenarioIndex<'_>) -> bool {
-    index.scenario.cutover().is_some_and(|cutover| cutover.lag.stale_share > 0.0 && cutover.rollback_at.is_none())
+    index.scenario.cutover().is_some_and(|cutover| cutover.strands_clients())
 }
 
 fn has_pinned_clients(index: &ScenarioIndex<'_>, app: AppId) -> bool {

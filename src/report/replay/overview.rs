@@ -9,7 +9,7 @@ use crate::sim::outcome::UpgradeResult;
 use crate::sim::result::measured::Measured;
 use crate::sim::result::pools::PoolTime;
 
-/// The most node pools that get a bar.
+/// The most node pools that get a bar. An estimate of what fits one screen.
 const MAX_BARS: usize = 12;
 
 struct Tile {

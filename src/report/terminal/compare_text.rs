@@ -14,6 +14,9 @@ use crate::report::sections::{caveats, finding_list, winner};
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
 
+/// Up to this many variants, the columns that do not fit get a second table. An estimate of what 40 lines allow.
+const MAX_ROWS_FOR_SECOND_TABLE: usize = 4;
+
 /// The number of spaces before a table and between its columns.
 const SPACES_BETWEEN_COLUMNS: usize = 2;
 /// The most findings that the short report lists, and the most warnings and accepted findings.
@@ -62,7 +65,13 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     }
     if !page.is_full() {
         let name_width = names.iter().map(|name| safe::columns(name)).max().unwrap_or_default();
-        add_fitting(&mut tables[0], further, columns.saturating_sub(SPACES_BETWEEN_COLUMNS + name_width));
+        let rest = add_fitting(&mut tables[0], further, columns.saturating_sub(SPACES_BETWEEN_COLUMNS + name_width));
+        if names.len() <= MAX_ROWS_FOR_SECOND_TABLE {
+            tables.insert(
+                1,
+                MetricTable { title: "Further results", note: String::new(), first_row_index: 0, columns: rest },
+            );
+        }
     }
     for table in tables.iter().filter(|table| !table.columns.is_empty()) {
         print_table(&mut page, comparison, table, &names);
@@ -81,14 +90,16 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     page
 }
 
-/// Adds each of `columns` with which the table is at most `room` wide.
-fn add_fitting(table: &mut MetricTable, columns: Vec<MetricColumn>, room: usize) {
+/// Adds each of `columns` with which the table is at most `room` wide, and returns the others.
+fn add_fitting(table: &mut MetricTable, columns: Vec<MetricColumn>, room: usize) -> Vec<MetricColumn> {
+    let mut rest = Vec::new();
     for column in columns {
         table.columns.push(column);
         if column_widths(table).iter().sum::<usize>() > room {
-            table.columns.pop();
+            rest.extend(table.columns.pop());
         }
     }
+    rest
 }
 
 /// Prints each finding of any variant in one entry, with the variants that have it unless all do.

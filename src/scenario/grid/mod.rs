@@ -191,6 +191,9 @@ fn build_unvalidated_variant(
     for change in changes() {
         presets::apply_override(&change.parsed, &mut root, &problems);
     }
+    if changes().any(|change| change.text.contains('*')) {
+        warn_of_replaced_settings(shared_table, &root, sources, &problems);
+    }
     let before = strategy_key_locations(&root);
     let selected = chosen.iter().find_map(|level| level.strategy.as_deref());
     apply_selected_strategy(base, &mut root, selected, sources, &problems);
@@ -220,6 +223,20 @@ fn build_unvalidated_variant(
         warnings: Vec::new(),
     };
     UnvalidatedVariant { description: cell, root, problems, ignored_key_locations: places }
+}
+
+/// Warns of each value from `--set` that `shared` has and `variant` has lost, as a wildcard can do by accident.
+fn warn_of_replaced_settings(shared: &Table, variant: &Table, sources: &Sources, problems: &Diagnostics) {
+    let mut kept = Vec::new();
+    variant.visit_leaves(&[], &mut |_, value| kept.push(value.place));
+    shared.visit_leaves(&[], &mut |keys, value| {
+        let InputLocation::At(source, _) = value.place else { return };
+        if sources.get(source).is_some_and(|it| it.name.starts_with("--set")) && !kept.contains(&value.place) {
+            let path = keys.iter().map(|key| key.name.as_str()).collect_vec().join(".");
+            let message = format!("the variant replaces `{path}` from --set; narrow its wildcard to keep that value");
+            problems.report(Diagnostic::warning(code::OVERRIDE, message, value.place));
+        }
+    });
 }
 
 /// Switches to `selected_strategy`, if any, and drops the settings that only other strategies have.

@@ -84,7 +84,7 @@ impl SelectedStrategy {
 
     /// Whether the strategy builds a second cluster.
     pub(crate) fn is_calculated(&self) -> bool {
-        std::ptr::eq(self.entry, second_cluster::DESCRIPTOR.strategy)
+        self.descriptor().is_calculated
     }
 
     pub(crate) fn is_runbook_strategy(&self) -> bool {

@@ -107,3 +107,17 @@ fn a_condition_sees_the_states_between_the_writes_of_one_commit() {
     let outcome = scenario.with_invariant(condition).run(SEED).unwrap();
     assert_eq!([outcome.invariants[0].holds, outcome.invariants[1].holds], [false, false]);
 }
+
+#[test]
+fn a_condition_sees_the_nodes_that_are_launched_for_late_pods() {
+    let late = platform(&[
+        "strategy.name=karpenter-drift",
+        "node_pool.workers.count=7",
+        "cluster.placement=scheduler",
+        "app.kafka.replicas=11",
+        "app.kafka.pdb.max_unavailable=1",
+        "fault=[{ kind = 'zone-outage', target = 'zone-1', at = '70%', lasting = '3m' }]",
+    ]);
+    let outcome = late.with_invariant(Invariant::always("one", |state| state.unready_nodes() <= 1)).run(3).unwrap();
+    assert!(!outcome.invariants[0].holds);
+}

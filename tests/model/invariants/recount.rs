@@ -38,8 +38,6 @@ const FAULTS: [&str; 6] = [
 ];
 /// The recount follows the cluster for longer than a run does, so it also counts what a run would miss by ending early.
 const LONG_TAIL: &str = "limits.tail=30m";
-/// The invariants for which a run goes on until nothing is left to count.
-const WAITING: [&str; 4] = ["moves", "leaders", "unready", "extra"];
 /// Each invariant's name, its keys without the bound, and the key of the bound.
 const LIMITS: [(&str, &str, &str); 10] = [
     ("ready", "measure = 'ready-pods', of = 'kafka'", "min"),
@@ -197,7 +195,7 @@ fn a_limit_holds_at_the_recounted_worst_value_and_fails_one_stricter() {
                 (Some(worst), true),
                 "{name} {seed} {plan:?}"
             );
-            let has_waited = WAITING.contains(&name) && kept.sim_seconds > without.sim_seconds;
+            let has_waited = kept.sim_seconds > without.sim_seconds;
             if has_waited {
                 assert_eq!(kept.verdict, without.verdict, "{name} {seed} {plan:?}");
             } else {
