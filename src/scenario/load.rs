@@ -128,7 +128,12 @@ impl Scenario {
         let mut table = self.table.clone();
         insert_or_replace_key(&mut table, "accept", Value::array(all));
         let changed = from_table(&self.name, table, &self.own)?;
-        let Scenario { warnings, manifest_locations, input_title, .. } = self;
+        let Scenario { mut warnings, manifest_locations, input_title, .. } = self;
+        for problem in changed.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_CHOICE) {
+            if warnings.messages().all(|known| known != problem.message) {
+                warnings.problems.push(Diagnostic { place: InputLocation::Nowhere, ..problem.clone() });
+            }
+        }
         Ok(Scenario { warnings, manifest_locations, input_title, ..changed })
     }
 

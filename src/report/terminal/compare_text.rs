@@ -14,8 +14,9 @@ use crate::report::sections::{caveats, finding_list, winner};
 use crate::sim::findings::Finding;
 use crate::sim::outcome::Verdict;
 
-/// Up to this many variants, the columns that do not fit get a second table. An estimate of what 40 lines allow.
-const MAX_ROWS_FOR_SECOND_TABLE: usize = 4;
+/// The numbers of variants with which the columns that do not fit get a second table. The report of fewer keeps to one
+/// screen, and that of more to 40 lines. An estimate.
+const ROWS_FOR_SECOND_TABLE: std::ops::RangeInclusive<usize> = 3..=4;
 
 /// The number of spaces before a table and between its columns.
 const SPACES_BETWEEN_COLUMNS: usize = 2;
@@ -66,7 +67,7 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     if !page.is_full() {
         let name_width = names.iter().map(|name| safe::columns(name)).max().unwrap_or_default();
         let rest = add_fitting(&mut tables[0], further, columns.saturating_sub(SPACES_BETWEEN_COLUMNS + name_width));
-        if names.len() <= MAX_ROWS_FOR_SECOND_TABLE {
+        if ROWS_FOR_SECOND_TABLE.contains(&names.len()) {
             tables.insert(
                 1,
                 MetricTable { title: "Further results", note: String::new(), first_row_index: 0, columns: rest },

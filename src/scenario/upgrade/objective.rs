@@ -84,7 +84,7 @@ const MAX_LOST: Optional<u64> = count_setting(
     "requests",
     0..=i64::MAX as u64,
     "0",
-    "Maximum number of client requests that may be lost, or a percentage of those sent during the run, such as \
+    "Maximum number of client requests that may be lost, or a percentage of those sent during the upgrade, such as \
      \"0.1%\". `any` means no limit.",
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )
