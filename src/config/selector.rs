@@ -4,6 +4,8 @@ use crate::base::Collect;
 use std::fmt;
 use std::str::FromStr;
 
+/// In a list of label keys, stands for every key.
+pub(crate) const ALL_LABELS: &str = "*";
 pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 pub(crate) const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 /// The node labels that a provider or tool sets to the name of the node's pool. Source: their documentation.

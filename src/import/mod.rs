@@ -45,6 +45,7 @@ mod stated;
 mod summary;
 mod syntax;
 mod upgrade_plan;
+mod validation;
 mod workload;
 
 pub use facts::FACTS_FILE;
@@ -142,7 +143,7 @@ fn import_with(
         preflight = preflight::check(given, found.apps, found.current_version, &files.file_names);
         inspect(found);
     });
-    messages.extend(checks::lints::lint_objects(given, &files.file_names, draft.version));
+    let rejections = validation::report(given, files, draft.version, &mut draft.tables, &mut messages);
     checks::lints::warn_if_no_workloads(&objects, &mut messages);
     if files.live_cluster.is_none() {
         messages.extend(checks::incomplete_dump::missing_kind_warnings(given));
@@ -166,6 +167,7 @@ fn import_with(
     let messages = message::dedup_messages(messages);
     let mut imported = summary::build_import_result(files, given, draft, messages, gaps, ledger);
     imported.scenario += &preflight.toml;
+    imported.rejections = rejections;
     Ok(imported)
 }
 

@@ -58,6 +58,8 @@ pub struct Imported {
     facts_file: String,
     /// The name of the directory, chart or context that was read.
     pub(crate) title: Option<String>,
+    /// What the cluster's API server would reject, whether it is reported as a warning or as a gap.
+    pub(crate) rejections: Vec<Message>,
 }
 
 pub(super) fn build_import_result(
@@ -101,6 +103,7 @@ pub(super) fn build_import_result(
         skipped: files.skipped.clone(),
         facts_file: files.facts.file.clone(),
         title: files.title.clone(),
+        rejections: Vec::new(),
         unsimulated_inputs: gaps,
         ledger: ledger.entries,
     }

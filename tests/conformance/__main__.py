@@ -1,6 +1,6 @@
 """Drains random clusters on a real Kubernetes control plane, and compares the outcomes with rollproof's.
 
-Also checks `--context`, `--render`, `--patch`, `--runbook` and Pod Security verdicts against the real programs, except
+Also checks `--context`, `--render`, `--patch`, `--runbook`, Pod Security and validation against the real programs, except
 with --record-only or --score-only.
 Exits 0 if rollproof passes, 1 if it does not or a cluster could not be recorded, and 2 if the suite could not run.
 """
@@ -20,7 +20,7 @@ from .scoring import score
 ROOT = Path(__file__).resolve().parents[2]
 DEFAULT_SEEDS = list(range(1, 13))
 #: The modules that check one feature each.
-CHECKS = ("context", "patches", "pod_security", "runbooks")
+CHECKS = ("context", "patches", "pod_security", "runbooks", "validation")
 
 
 def seed_list(text: str) -> list[int]:

@@ -1,4 +1,4 @@
-//! Warns about manifests that the API server would reject, now or after the upgrade. They are still imported.
+//! Warns about removed API versions, and about input without workloads.
 
 use crate::base::Version;
 use crate::import::apps::operator_workloads::declares_pods;
@@ -6,70 +6,35 @@ use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::syntax::file_names::FileNames;
-use crate::import::syntax::tree::YamlRef;
 use crate::world::behaviour::removed_apis::removed_api;
-
-/// The fields read by the import that hold an integer, or an integer or a percentage.
-const LINTED_NUMERIC_FIELDS: [&str; 16] = [
-    "replicas",
-    "minReadySeconds",
-    "progressDeadlineSeconds",
-    "terminationGracePeriodSeconds",
-    "initialDelaySeconds",
-    "periodSeconds",
-    "timeoutSeconds",
-    "successThreshold",
-    "failureThreshold",
-    "minReplicas",
-    "maxReplicas",
-    "minAvailable",
-    "maxUnavailable",
-    "maxSurge",
-    "maxSkew",
-    "partition",
-];
 
 /// The first Kubernetes minor version with `policy/v1`. Source: KEP-85.
 pub(crate) const POLICY_V1_SINCE_K8S_MINOR: u16 = 21;
 
-/// Warns about quoted numbers and removed API versions.
-pub(crate) fn lint_objects(objects: &[Object<'_>], file_names: &FileNames, version: Version) -> Vec<Message> {
+/// An object whose API version some release of Kubernetes has removed.
+pub(crate) struct RemovedApiUse {
+    pub(crate) warning: Message,
+    /// Whether the cluster rejects the object even before the upgrade.
+    pub(crate) is_gone: bool,
+}
+
+/// Finds the removed API versions in the manifests for a cluster that runs `version`.
+pub(crate) fn removed_apis(objects: &[Object<'_>], file_names: &FileNames, version: Version) -> Vec<RemovedApiUse> {
     let mut found = Vec::new();
-    for object in objects {
-        if lints_quoted_numbers(object.kind) {
-            warn_about_quoted_numbers(object.yaml, file_names, &mut found);
-        }
+    // An object from a live cluster is exported in the API version that the client requested, which may differ from
+    // that of its manifest.
+    for object in objects.iter().filter(|object| !object.is_exported_from_cluster()) {
         let name = format!("{}/{}", object.api_version, object.kind_name);
-        // Do not warn about an object from a live cluster: it is exported in the API version that the client requested,
-        // which may differ from that of its manifest.
-        let is_live = object.is_exported_from_cluster();
         let can_migrate = !matches!(object.kind, Kind::Pdb) || version.at_least(1, POLICY_V1_SINCE_K8S_MINOR);
-        if let Some(gone) = removed_api(&name).filter(|_| !is_live && can_migrate) {
-            let text = format!(
-                "{name} is not served after Kubernetes 1.{}; `kubectl apply` rejects it on later versions",
-                gone.minor - 1
-            );
-            let message = Message::warning(code::DOUBTFUL, object.yaml.location().format(file_names), text);
-            found.push(message.with_help(format!("migrate the manifest to {}", gone.replacement())));
-        }
+        let Some(gone) = removed_api(&name).filter(|_| can_migrate) else { continue };
+        let last = gone.minor - 1;
+        let text =
+            format!("{name} is not served after Kubernetes 1.{last}; `kubectl apply` rejects it on later versions");
+        let help = format!("migrate the manifest to {}", gone.replacement());
+        let warning = Message::warning(code::DOUBTFUL, object.yaml.location().format(file_names), text).with_help(help);
+        found.push(RemovedApiUse { warning, is_gone: version.at_least(1, gone.minor) });
     }
     found
-}
-
-const fn lints_quoted_numbers(kind: Kind) -> bool {
-    matches!(kind, Kind::Deployment | Kind::StatefulSet | Kind::DaemonSet | Kind::Pod | Kind::Pdb | Kind::Hpa)
-}
-
-fn warn_about_quoted_numbers(yaml: YamlRef<'_>, file_names: &FileNames, warnings: &mut Vec<Message>) {
-    for (key, value) in yaml.map_entries() {
-        if LINTED_NUMERIC_FIELDS.contains(&key) && value.is_quoted() && value.as_int().is_some() {
-            let text = format!("`{key}` is a number in quotes, which the API server rejects");
-            let help = "remove the quotes around the number";
-            warnings.push(Message::warning(code::DOUBTFUL, value.location().format(file_names), text).with_help(help));
-        }
-        warn_about_quoted_numbers(value, file_names, warnings);
-    }
-    yaml.list_items().for_each(|item| warn_about_quoted_numbers(item, file_names, warnings));
 }
 
 pub(crate) fn warn_if_no_workloads(objects: &[Object<'_>], warnings: &mut Vec<Message>) {

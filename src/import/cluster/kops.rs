@@ -142,6 +142,10 @@ fn read_instance_group(group: &Object<'_>, tool: &UpgradeTool, names: &mut Uniqu
     {
         pool.autoscaling_range = Some((min.max(1), max, location));
     }
+    if let Some((_, location)) = max.filter(|(max, _)| min.is_some_and(|(min, _)| min > *max)) {
+        let reason = format!("`maxSize` of instance group {} is below its `minSize`", group.name);
+        pool.report_unsimulated_setting(UnsupportedField::new("spec.maxSize", reason, location), "correct the sizes");
+    }
     let given = at.get("spec.zones").or(at.get("spec.subnets"));
     pool.zone_count =
         given.map(|given| ValueWithOrigin::from_input(instance_group_zones(at).len().max(1) as u32, given.location()));
@@ -174,11 +178,18 @@ fn kops_strategy_for_version(cluster: &Cluster) -> &'static str {
     }
 }
 
+const ROLLING_UPDATE_KEYS: [&str; 3] = ["drainAndTerminate", "maxSurge", "maxUnavailable"];
+
 /// Reads `spec.rollingUpdate` of a kOps Cluster or InstanceGroup. Does nothing if an old kOps release is simulated.
 fn read_kops_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
     let Some(rolling) = yaml.get("spec.rollingUpdate").filter(|_| pool.upgrade_tool_name() == Some("kops")) else {
         return;
     };
+    for (key, value) in rolling.map_entries().filter(|(key, _)| !ROLLING_UPDATE_KEYS.contains(key)) {
+        let reason = format!("`{key}` is not a known field of `rollingUpdate`");
+        let field = UnsupportedField::new(&format!("spec.rollingUpdate.{key}"), reason, value.location());
+        pool.report_unsimulated_setting(field, "use maxSurge, maxUnavailable or drainAndTerminate");
+    }
     pool.add_upgrade_tool_setting("max_surge", rolling.field("maxSurge"), toml_int_or_percent);
     pool.add_upgrade_tool_setting("max_unavailable", rolling.field("maxUnavailable"), toml_int_or_percent);
     pool.add_upgrade_tool_setting("drain_and_terminate", rolling.field("drainAndTerminate"), |yaml| {

@@ -79,6 +79,23 @@ pub(super) fn report_unsupported_fields<'a>(
     }
 }
 
+/// Whether the import reads the field of `object` that the keys in `path` lead to, or fields inside it.
+pub(super) fn is_simulated(object: &Object<'_>, path: &[&str]) -> bool {
+    objects::field_rules_for_kind(object.kind, object.kind_name).is_some_and(|schema| reads(schema, path))
+}
+
+fn reads(schema: FieldRuleSet, path: &[&str]) -> bool {
+    let Some((key, rest)) = path.split_first() else { return true };
+    field_rules_for_key(schema, key).iter().any(|rule| match rule.handling {
+        FieldHandling::Simulated | FieldHandling::UnsupportedRisky { .. } => true,
+        FieldHandling::Nested(inner) => reads(inner, rest),
+        FieldHandling::Irrelevant
+        | FieldHandling::NestedAfterPrefix(_)
+        | FieldHandling::UnsupportedHarmless { .. }
+        | FieldHandling::Unclassified => false,
+    })
+}
+
 /// Returns the nodes on which a drain must wait for a pod, even a terminating one. `None` if the input has no Pods.
 fn nodes_with_pods_to_evict<'a>(objects: &[Object<'a>]) -> Option<VecSet<&'a str>> {
     let mut pods = objects.iter().filter(|object| object.kind == Kind::Pod).peekable();

@@ -204,8 +204,9 @@ impl<'t> YamlTreeBuilder<'t> {
     fn handle_event(&mut self, event: &Event<'_>, line: u32, offset: usize) -> Result<(), YamlParseError> {
         let line = line.saturating_add(self.first_line - 1);
         match event {
-            Event::Scalar { value, style, anchor_id, .. } => {
-                let quoted = !matches!(style, ScalarStyle::Plain { .. });
+            Event::Scalar { value, style, anchor_id, tag, .. } => {
+                let is_tagged = tag.as_ref().is_some_and(|tag| tag.core_suffix() == Some("str"));
+                let quoted = is_tagged || !matches!(style, ScalarStyle::Plain { .. });
                 let text = if is_omitted_yaml_value(*style) { "" } else { value };
                 self.add_scalar(text, quoted, line, *anchor_id, offset)
             }

@@ -57,6 +57,9 @@ pub(crate) fn analyze_pre_stop_hook(hook: YamlRef<'_>) -> PreStopEffect {
         Some(program) if program.contains(char::is_whitespace) => PreStopEffect::NoDelay {
             reason: "has its arguments in the program name, but exec hooks run without a shell",
         },
+        Some(program) if SHELLS.contains(&path_base_name(program)) && lacks_script(&command[1..]) => {
+            PreStopEffect::NoDelay { reason: "lacks `-c`, so the shell looks for a file and exits at once" }
+        }
         Some(_) => combined_hook_effect(&exec_command_effects(&command)),
     }
 }
@@ -324,6 +327,13 @@ fn kong_wait_millis(arguments: &[&str]) -> Option<u64> {
     parse_sleep_operand_millis(joined.or(separate)?).filter(|millis| *millis > 0)
 }
 
+/// Whether a shell with these arguments has nothing to run. Without `-c`, it takes a command for the name of a file.
+fn lacks_script(arguments: &[&str]) -> bool {
+    let is_command = |word: &&str| word.contains(char::is_whitespace) || matches!(path_base_name(word), "sleep" | "c");
+    let has_script_flag = arguments.iter().any(|word| is_shell_script_flag(SHELLS[0], word));
+    !has_script_flag && arguments.iter().find(|word| !word.starts_with('-')).is_none_or(is_command)
+}
+
 fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
     use HookCommandEffect::{EstimatedWork, Fails, ReturnsImmediately, Sleep, StopsServer, WaitsAndStops};
     let Some((program, arguments)) = command.split_first() else { return ReturnsImmediately };
@@ -331,6 +341,7 @@ fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
     let work = |millis, reason| EstimatedWork(PreStopEffect::Estimated { millis, reason });
     match path_base_name(program) {
         name if name == "false" || name.contains(char::is_whitespace) => Fails,
+        name if SHELLS.contains(&name) && !arguments.is_empty() && lacks_script(arguments) => Fails,
         "sleep" => sleep_effect(arguments),
         "kong" if has(&["quit"]) => kong_wait_millis(arguments).map_or(StopsServer, WaitsAndStops),
         "kill" | "pkill" | "killall" if has(&["-0", "-HUP", "-SIGHUP", "-USR2", "-SIGUSR2"]) => ReturnsImmediately,
@@ -435,6 +446,12 @@ mod tests {
             "sh, -c, 'false && sleep 15'",
             "sh, -c, 'exit 0; sleep 15'",
             "sleep, '15', seconds",
+            "/bin/sh, 'sleep 15'",
+            "bash, -e, sleep, '15'",
+            "sh, c, 'sleep 15'",
+            "env, sh, 'sleep 15'",
+            "sh, -c, 'sh sleep 15'",
+            "sh",
             "kong, quit",
             "/wait-shutdown",
             "/bin/sh, -c, nodetool drain",
@@ -447,6 +464,7 @@ mod tests {
     #[test]
     fn a_pre_stop_hook_of_unknown_duration_gets_an_estimated_delay() {
         assert_eq!(analyze_exec_hook("/opt/leave.sh, '--token=secret'"), UNKNOWN_DURATION_HOOK);
+        assert_eq!(analyze_exec_hook("sh, /opt/leave.sh"), UNKNOWN_DURATION_HOOK);
         assert_eq!(analyze_exec_hook("sh, -c, 'sleep $DELAY'"), UNKNOWN_DURATION_HOOK);
         for start in
             ["set -euo pipefail", "set -u; echo $NAME", ". /etc/settings", "A=(1 2)", "drain && true; set -e; drain"]

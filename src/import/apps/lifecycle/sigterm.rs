@@ -215,7 +215,7 @@ impl ContainerProcess<'_> {
             .map(|command| command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect_vec())
             .filter(|words| !words.is_empty())
             .collect_vec();
-        let Some(last) = commands.last() else { return DEFAULT_SIGTERM_REACTION };
+        let Some(last) = last_to_run(&commands) else { return DEFAULT_SIGTERM_REACTION };
         // Guess from the image whether `sh` is dash, as in Debian. Unlike bash and BusyBox, dash does not `exec` a
         // script's last command.
         let image = self.container.text_at("image").unwrap_or_default();
@@ -235,6 +235,16 @@ impl ContainerProcess<'_> {
             DEFAULT_SIGTERM_REACTION
         }
     }
+}
+
+/// The last command of a script, or an earlier one that surely replaces the shell.
+fn last_to_run<'c, 'w>(commands: &'c [Vec<&'w str>]) -> Option<&'c Vec<&'w str>> {
+    let branches = |words: &&Vec<&str>| {
+        words.iter().any(|word| ["if", "case", "while", "for", "||", "{", "[", "[[", "test"].contains(word))
+    };
+    let replaces_shell =
+        |words: &&Vec<&str>| matches!(words[..], ["exec", program, ..] if !program.contains(['<', '>']));
+    commands.iter().take_while(|words| !branches(words)).find(replaces_shell).or(commands.last())
 }
 
 /// Whether gunicorn's arguments select its `gthread` workers, which more than one thread also does.

@@ -2,7 +2,7 @@
 
 use super::constraints::{node_terms, topology_keys};
 use crate::base::{Collect, VecMap, VecSet, Version};
-use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, ZONE_LABEL};
+use crate::config::selector::{ALL_LABELS, HOSTNAME_LABEL, LabelRequirement, Selector, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::import::apps::App;
 use crate::import::cluster::{Cluster, LabelChoices, LiveNode, NodePool};
@@ -185,7 +185,9 @@ impl NodeInventory {
     /// Converts node labels to a TOML inline table. Keeps only those that a workload refers to and `include_label`
     /// accepts.
     fn used_labels_toml(&self, labels: &Labels, include_label: impl Fn(&str, &str) -> bool) -> Option<LineValue> {
-        let used = labels.iter().filter(|(key, value)| self.used_keys.contains(key) && include_label(key, value));
+        let keeps_all = self.used_keys.contains(ALL_LABELS);
+        let used = labels.iter().filter(|(key, _)| keeps_all || self.used_keys.contains(key));
+        let used = used.filter(|(key, value)| include_label(key, value));
         let unique: VecMap<&String, &String> = used.map(|(key, value)| (key, value)).collect_map();
         (!unique.is_empty()).then(|| toml_table(unique.into_iter().map(|(key, value)| (key.as_str(), value.into()))))
     }

@@ -1,0 +1,130 @@
+//! The type that kubectl gives a YAML scalar, and the syntax of names, labels, ports and percentages.
+
+use std::net::IpAddr;
+
+use serde::Deserialize;
+
+use crate::config::quantity::is_label;
+use crate::import::syntax::tree::YamlRef;
+
+/// Lengths in bytes. Source: the messages of kube-apiserver 1.34.
+const MAX_SUBDOMAIN_LEN: usize = 253;
+const MAX_LABEL_LEN: usize = 63;
+const MAX_PORT_NAME_LEN: usize = 15;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scalar<'a> {
+    Bool,
+    Int(i64),
+    Float,
+    Text(&'a str),
+}
+
+impl<'a> Scalar<'a> {
+    /// `None` for a list, a mapping or null.
+    pub(super) fn of(yaml: YamlRef<'a>) -> Option<Scalar<'a>> {
+        let text = yaml.text()?;
+        Some(if yaml.is_quoted() {
+            Scalar::Text(text)
+        } else if yaml.as_bool().is_some() {
+            Scalar::Bool
+        } else if !text.starts_with(|c: char| c.is_ascii_digit() || "+-.".contains(c)) {
+            Scalar::Text(text)
+        } else if let Some(number) = yaml.as_int() {
+            Scalar::Int(number)
+        } else if text.parse::<f64>().is_ok_and(f64::is_finite) {
+            Scalar::Float
+        } else {
+            Scalar::Text(text)
+        })
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Format {
+    ClusterIp,
+    DnsLabel,
+    LabelKey,
+    LabelValue,
+    /// A map from label keys to label values.
+    Labels,
+    PathSegment,
+    Port,
+    /// A count, or a percentage up to 100.
+    Share,
+    Subdomain,
+    /// A count or any percentage.
+    Surge,
+    /// A port, or 0 for the default.
+    TargetPort,
+}
+
+impl Format {
+    pub(super) fn accepts(self, value: Scalar<'_>) -> bool {
+        match value {
+            Scalar::Text(text) => self.accepts_text(text),
+            Scalar::Int(number) if self == Format::Port => u16::try_from(number).is_ok_and(|port| port > 0),
+            Scalar::Int(number) if self == Format::TargetPort => u16::try_from(number).is_ok(),
+            Scalar::Int(number) => number >= 0,
+            Scalar::Bool | Scalar::Float => false,
+        }
+    }
+
+    fn accepts_text(self, text: &str) -> bool {
+        match self {
+            Format::ClusterIp => text == "None" || text.parse::<IpAddr>().is_ok(),
+            Format::DnsLabel => is_label(text),
+            Format::LabelKey => is_label_key(text),
+            Format::LabelValue | Format::Labels => text.is_empty() || is_label_name(text),
+            Format::PathSegment => !text.contains(['/', '%']),
+            Format::Port | Format::TargetPort => is_port_name(text),
+            Format::Share => percentage(text).is_some_and(|percent| percent <= 100),
+            Format::Subdomain => is_subdomain(text),
+            Format::Surge => percentage(text).is_some(),
+        }
+    }
+
+    /// Completes "it must be".
+    pub(super) const fn description(self) -> &'static str {
+        match self {
+            Format::ClusterIp => "an IP address or None",
+            Format::DnsLabel => "up to 63 lower-case letters, digits and inner `-`",
+            Format::LabelKey => "a label key, such as example.com/role",
+            Format::LabelValue | Format::Labels => "up to 63 letters, digits and inner `-`, `_` or `.`",
+            Format::PathSegment => "a name without `/` or `%`",
+            Format::Port | Format::TargetPort => "a number from 1 to 65535 without quotes, or a short lower-case name",
+            Format::Share => "a count, or a percentage up to 100%",
+            Format::Subdomain => "lower-case letters, digits and inner `-` or `.`",
+            Format::Surge => "a count or a percentage",
+        }
+    }
+}
+
+pub(super) fn percentage(text: &str) -> Option<u64> {
+    text.strip_suffix('%').filter(|digits| !digits.starts_with('+'))?.parse().ok()
+}
+
+/// Whether `text` starts and ends with a letter or digit, and has only those and `inner` between.
+fn is_word(text: &str, inner: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_alphanumeric();
+    text.starts_with(is_plain) && text.ends_with(is_plain) && text.chars().all(|c| is_plain(c) || inner.contains(c))
+}
+
+fn is_subdomain(text: &str) -> bool {
+    let is_lower_case = !text.contains(|c: char| c.is_ascii_uppercase());
+    text.len() <= MAX_SUBDOMAIN_LEN && is_lower_case && text.split('.').all(|part| is_word(part, "-"))
+}
+
+fn is_label_name(text: &str) -> bool {
+    text.len() <= MAX_LABEL_LEN && is_word(text, "-_.")
+}
+
+fn is_label_key(text: &str) -> bool {
+    text.split_once('/').map_or(is_label_name(text), |(prefix, name)| is_subdomain(prefix) && is_label_name(name))
+}
+
+fn is_port_name(text: &str) -> bool {
+    let has_letter = text.contains(|c: char| c.is_ascii_lowercase());
+    text.len() <= MAX_PORT_NAME_LEN && is_label(text) && has_letter && !text.contains("--")
+}
