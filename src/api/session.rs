@@ -201,6 +201,26 @@ impl Session {
         undone
     }
 
+    /// Like [`Session::undo`], but goes on past commands that only looked at the cluster.
+    #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only the shell calls it"))]
+    pub(crate) fn undo_change(&mut self) -> Option<String> {
+        let mut undone = Vec::new();
+        loop {
+            let steps = self.parse().steps;
+            let Some(entry) = self.undo() else { break };
+            undone.insert(0, entry);
+            let own = steps.get(self.parse().steps.len()..).unwrap_or_default();
+            if own.is_empty() || !own.iter().all(|step| step.only_looks()) {
+                break;
+            }
+        }
+        (!undone.is_empty()).then(|| undone.concat())
+    }
+
+    fn parse(&self) -> Runbook {
+        Runbook::parse_for(&self.runbook(), Some((&self.cluster.spec, &self.cluster.ext.layout)))
+    }
+
     /// Records that the session's runbook has grown to `runbook`.
     fn accept(&mut self, runbook: &Runbook) {
         self.checkpoint.share(runbook);
@@ -210,7 +230,7 @@ impl Session {
     /// Records that the session's runbook has changed in any other way.
     fn restart(&mut self) {
         self.checkpoint = Checkpoint::default();
-        self.accept(&Runbook::parse_for(&self.runbook(), Some((&self.cluster.spec, &self.cluster.ext.layout))));
+        self.accept(&self.parse());
     }
 
     /// The commands so far, as a runbook.

@@ -230,3 +230,88 @@ fn a_well_known_command_that_is_not_simulated_names_an_alternative() {
     shell("kubectl cluster-info").assert_code(0).assert_says("kube-system");
     shell("ssh master-1 systemctl status kubelet").assert_code(0).assert_says("not simulated");
 }
+
+#[test]
+fn every_listed_object_is_found_by_its_name_and_by_its_labels() {
+    for kind in ["nodes", "pods", "deployments", "statefulsets", "pdb", "services", "endpoints"] {
+        let listing = shell(&format!("kubectl get {kind} -A --show-labels --no-headers")).stdout;
+        let rows = listing.lines().skip_while(|line| !line.starts_with("$ ")).skip(1).filter(|it| !it.starts_with('['));
+        let mut lookups = Vec::new();
+        for row in rows.map(|row| row.split_whitespace().collect::<Vec<_>>()) {
+            let (namespace, name) = if kind == "nodes" { ("default", row[0]) } else { (row[0], row[1]) };
+            let labels = row.last().expect("a column of labels");
+            lookups.push(format!("kubectl -n {namespace} get {kind} {name} | grep {name}"));
+            lookups.push(format!("kubectl -n {namespace} describe {kind} {name} | grep {name}"));
+            lookups.push(format!("kubectl -n {namespace} get {kind} -l {labels} | grep {name}"));
+        }
+        let output = shell(&lookups.join("\n")).assert_code(0).stdout;
+        assert!(!lookups.is_empty() && !output.contains("exit code"), "{output}");
+    }
+}
+
+#[test]
+fn a_selector_leaves_out_the_other_nodes_and_static_pods() {
+    assert_eq!(last_output("kubectl get nodes -o name -l kubernetes.io/hostname=workers-2"), "node/workers-2");
+    assert_eq!(last_output("kubectl get nodes -l kubernetes.io/hostname=absent"), "No resources found");
+    let etcd = last_output("kubectl get pods -n kube-system -o name -l component=etcd");
+    assert!(etcd.split(' ').all(|name| name.starts_with("pod/etcd-master-")), "{etcd}");
+}
+
+#[test]
+fn a_static_pod_can_be_awaited_but_not_deleted() {
+    assert_contains(
+        &last_output("kubectl -n kube-system wait --for=condition=Ready pod/etcd-master-1"),
+        "condition met",
+    );
+    for target in ["etcd-master-1", "-l component=etcd"] {
+        shell(&format!("kubectl -n kube-system delete pod {target}")).assert_says("`mv` the manifest");
+    }
+}
+
+#[test]
+fn an_old_kubeadm_names_the_newer_release() {
+    let output = TestDir::new().run_with_stdin("shell book-ch18", "ssh master-1 kubeadm upgrade plan\n");
+    output.assert_says("remote version is much newer: v1.15.7");
+}
+
+#[test]
+fn an_earlier_snapshot_can_be_restored() {
+    let save = |file: &str| format!("ssh master-1 etcdctl snapshot save {file}\nsleep 5m");
+    let typed = format!("{}\nkubectl cordon workers-1\n{}", save("old.db"), save("new.db"));
+    let nodes = |file: &str| {
+        last_output(&format!("{typed}\nssh master-1 etcdutl snapshot restore {file}\nsleep 2m\nkubectl get nodes"))
+    };
+    assert_eq!(["old.db", "new.db"].map(|file| nodes(file).contains("SchedulingDisabled")), [false, true]);
+}
+
+#[test]
+fn a_refused_step_of_a_walkthrough_says_what_to_do_instead() {
+    for (command, advice) in [
+        ("kubectl get all -A -o yaml > all.yaml", "`etcdctl snapshot save` makes a backup"),
+        ("ssh master-1 vim /etc/apt/sources.list.d/kubernetes.list", "go on with `apt-get update`"),
+        ("ssh master-1 vi /etc/kubernetes/manifests/etcd.yaml", "already starts etcd on the restored data"),
+        ("ssh master-1 shutdown -h now", "write `shutdown -r now`"),
+        ("terraform apply", "`kops update cluster --yes`"),
+    ] {
+        let output = shell(command).assert_code(2).assert_says(advice).text();
+        assert_eq!(output.matches("error: ").count(), 1, "{output}");
+    }
+}
+
+#[test]
+fn the_labels_of_nodes_in_the_input_select_them_in_the_shell_and_in_a_runbook() {
+    let node = |name: &str, disk: &str| {
+        format!(
+            "---\napiVersion: v1\nkind: Node\nmetadata: {{name: {name}, labels: {{disk: {disk}, kubernetes.io/hostname: {name}}}}}\n\
+             status: {{allocatable: {{cpu: '4', memory: 8Gi}}, nodeInfo: {{kubeletVersion: v1.34.1}}}}\n"
+        )
+    };
+    let nodes = [node("a", "ssd"), node("b", "hdd"), node("c", "hdd")].concat();
+    let home = TestDir::with_files(&[("nodes.yaml", &nodes), ("get.sh", "kubectl get nodes -l disk=ssd\n")]);
+    for selector in ["disk=ssd", "kubernetes.io/hostname=a"] {
+        let output = home.run_with_stdin("shell nodes.yaml", format!("kubectl get nodes -o name -l {selector}\n"));
+        assert!(output.stdout.contains("node/a") && !output.stdout.contains("node/b"), "{}", output.text());
+    }
+    let result = home.run("run nodes.yaml --runbook get.sh --seed 1 --no-out -o json").json();
+    assert_eq!(result["upgrade"]["commands"][0]["exit_code"], 0, "{}", result["upgrade"]);
+}

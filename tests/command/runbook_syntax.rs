@@ -111,7 +111,7 @@ fn what_cannot_be_modelled_exactly_is_refused_at_its_line() {
         ("ssh web-1 mv /var/lib/etcd /tmp/", "this form of `mv`"),
         ("ssh web-1 killall -9 etcd", "this form of `killall`"),
         ("#!/bin/sh\nkubectl drain web-1 &>/dev/null", "background job"),
-        ("ssh web-1 'echo b > /proc/sysrq-trigger'", "could affect the cluster"),
+        ("ssh web-1 'echo b > /proc/sysrq-trigger'", "a program could read this one"),
         ("ssh web-1 date -s tomorrow", "set the clock"),
         ("kubectl drain web-1 || kubectl drain web-1 --force", "must only print"),
         ("kubectl drain web-1 || exit 0", "must only print"),

@@ -150,6 +150,10 @@ impl ScenarioSource {
         input.to.clone_from(&options.to);
         let mut files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
         files.runbook_labels = super::runbook::node_labels(&scenario_args.runbook);
+        // The shell learns its commands only later.
+        if scenario_args.runbook.is_empty() && scenario_args.strategy.as_deref() == Some(RUNBOOK_STRATEGY.entry.name) {
+            files.runbook_labels.push(rollproof::config::selector::ALL_LABELS.to_owned());
+        }
         let invocation = Invocation {
             command: "run",
             paths: &input.paths,

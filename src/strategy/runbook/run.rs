@@ -297,6 +297,7 @@ impl RunbookRun {
         context.leave_phase();
         if let Err(failure) = &exit {
             context.print(&failure.message);
+            failure.fix.iter().filter(|_| failure.is_unsimulated).for_each(|fix| context.print(format!("help: {fix}")));
         }
         let untested = exit.as_ref().err().filter(|failure| failure.names_unknown_object && step.name != "kubectl get");
         if let Some(failure) = untested {

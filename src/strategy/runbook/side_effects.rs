@@ -54,6 +54,7 @@ pub(super) struct SavedEtcdSnapshot {
     pub(super) node: NodeId,
     pub(super) path: String,
     pub(super) revision: u64,
+    pub(super) at: Time,
 }
 
 /// The Kubernetes versions in the kOps cluster spec and launch templates.

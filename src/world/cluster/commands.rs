@@ -157,8 +157,9 @@ impl World {
             Command::InstallKubelet { node, version } => self.install_kubelet(node, version),
             Command::InjectFault(fault) => _ = self.effects.queue.push(self.now, Event::Fault(fault)),
             Command::Snapshot => return Finished(self.take_etcd_snapshot()),
-            Command::Restore => {
-                let started = self.start_etcd_restore(Some(reply_to));
+            Command::Restore | Command::RestoreFrom(_) => {
+                let since = if let Command::RestoreFrom(at) = command { Some(at) } else { None };
+                let started = self.start_etcd_restore(since, Some(reply_to));
                 return started.map_or_else(|error| Finished(Err(error)), |()| InProgress);
             }
             _ if self.has_external_etcd() && needs_stacked_etcd(command) => {}

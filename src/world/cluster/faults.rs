@@ -58,7 +58,7 @@ impl World {
             Disturbance::CorruptMember { master, corrupt: false } => self.etcd.mend_data(master, &mut ctx!(self)),
             Disturbance::LoseEtcd => self.etcd.lose(&mut ctx!(self)),
             // The etcd restore fails harmlessly if there is no snapshot, so its result is ignored.
-            Disturbance::RestoreEtcd => _ = self.start_etcd_restore(None),
+            Disturbance::RestoreEtcd => _ = self.start_etcd_restore(None, None),
             Disturbance::RestartKubelet(node) => self.kubelets.restart(node, &mut ctx!(self)),
             Disturbance::FailKubelet(node) => self.set_kubelet_failed(node, true),
             Disturbance::MendKubelet(node) => self.set_kubelet_failed(node, false),

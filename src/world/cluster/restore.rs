@@ -14,6 +14,8 @@
 //! - Revisions keep increasing, as with etcdutl's `--bump-revision --mark-compacted`, so every watch relists
 //!   immediately. Without those flags, a client would be refused until it relists.
 
+use std::sync::Arc;
+
 use crate::base::{Id, Span, Time};
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -32,9 +34,15 @@ pub(super) struct EtcdSnapshot {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct EtcdBackups {
-    newest: Option<Box<EtcdSnapshot>>,
-    /// `Some` while a restore is in progress. The inner value is the recipient of its result, if any.
-    pending_restore: Option<Option<ReplyTo>>,
+    /// In order of time.
+    snapshots: Vec<Arc<EtcdSnapshot>>,
+    pending_restore: Option<PendingRestore>,
+}
+
+#[derive(Clone, Debug)]
+struct PendingRestore {
+    snapshot: Arc<EtcdSnapshot>,
+    reply_to: Option<ReplyTo>,
 }
 
 impl World {
@@ -43,20 +51,21 @@ impl World {
         if !self.etcd_members().any(|member| self.etcd.serves(member)) {
             return Err(ApiError::Unavailable);
         }
-        self.backups.newest = Some(Box::new(EtcdSnapshot { store: self.store.clone(), at: self.now }));
+        self.backups.snapshots.push(Arc::new(EtcdSnapshot { store: self.store.clone(), at: self.now }));
         self.effects.facts.push(Fact::SnapshotTaken);
         Ok(())
     }
 
-    /// Starts restoring etcd from the latest snapshot. `reply_to` is notified when the restore completes.
-    pub(super) fn start_etcd_restore(&mut self, reply_to: Option<ReplyTo>) -> ApiResult {
-        if self.backups.newest.is_none() {
-            return Err(ApiError::NotFound);
-        }
+    /// Starts restoring etcd from the first snapshot taken `since` a time, or else from the latest. `reply_to` is
+    /// notified when the restore completes.
+    pub(super) fn start_etcd_restore(&mut self, since: Option<Time>, reply_to: Option<ReplyTo>) -> ApiResult {
+        let snapshots = &self.backups.snapshots;
+        let chosen = since.map_or(snapshots.last(), |since| snapshots.iter().find(|it| it.at >= since));
+        let snapshot = chosen.cloned().ok_or(ApiError::NotFound)?;
         if self.backups.pending_restore.is_some() {
             return Err(ApiError::Conflict);
         }
-        self.backups.pending_restore = Some(reply_to);
+        self.backups.pending_restore = Some(PendingRestore { snapshot, reply_to });
         for master in self.control_plane.ids() {
             self.api.signal(master, Signal::Kill, &mut ctx!(self));
         }
@@ -68,10 +77,9 @@ impl World {
     /// Completes a restore: resets the store to the snapshot, and restarts etcd, the API servers and the kubelets of
     /// lost Nodes.
     pub(super) fn finish_etcd_restore(&mut self) {
-        let (Some(saved), Some(to)) = (self.backups.newest.take(), self.backups.pending_restore.take()) else { return };
+        let Some(PendingRestore { snapshot, reply_to }) = self.backups.pending_restore.take() else { return };
         self.etcd.restore(&mut ctx!(self));
-        let vanished = self.restore_store(&saved.store, saved.at);
-        self.backups.newest = Some(saved);
+        let vanished = self.restore_store(&snapshot.store, snapshot.at);
         for member in self.etcd_members() {
             self.start_process(member, ControlPlaneProcess::Etcd);
         }
@@ -84,7 +92,7 @@ impl World {
             self.start_node_process(node, NodeProcess::Kubelet);
         }
         self.changes.all();
-        if let Some(to) = to {
+        if let Some(to) = reply_to {
             self.effects.queue.push(self.now, Event::Answer { to, result: Ok(()) });
         }
     }

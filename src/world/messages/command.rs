@@ -158,7 +158,7 @@ pub enum Command {
     },
     /// Removes a control-plane node's member from the etcd cluster. Completes when etcd has done so.
     RemoveMember(MasterId),
-    /// Takes an etcd snapshot, replacing the previous one.
+    /// Takes an etcd snapshot.
     Snapshot,
     /// Restores etcd from the latest snapshot on all control-plane nodes. Completes when the etcd members start.
     Restore,
@@ -202,6 +202,8 @@ pub enum Command {
     StopMember(MasterId),
     /// Starts a member of external etcd, given by its position.
     StartMember(MasterId),
+    /// Like [`Command::Restore`], but from the first snapshot that was taken at or after this time.
+    RestoreFrom(crate::base::Time),
 }
 
 /// The result of a command, delivered to the tool or controller that issued it.

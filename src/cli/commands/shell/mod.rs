@@ -334,7 +334,7 @@ impl Shell<'_> {
     }
 
     fn undo(&mut self) -> Result<(), Failure> {
-        let Some(undone) = self.session.undo() else { return self.print("There is nothing to undo.") };
+        let Some(undone) = self.session.undo_change() else { return self.print("There is nothing to undo.") };
         self.print(&format!("Undone: {undone}"))?;
         let status = self.simulate_command("")?.status;
         self.print_status(status)

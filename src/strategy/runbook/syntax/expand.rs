@@ -189,8 +189,14 @@ impl Expander<'_> {
     pub(super) fn expand_statement(&mut self, statement: &Statement, shell: &mut Shell, may_fail: bool, is_last: bool) {
         let first = self.runbook.steps.len();
         let tolerates_failure = may_fail || statement.handler.is_some();
+        let errors = self.runbook.errors.len();
         self.check_files(&statement.files, shell);
+        let file_errors = self.runbook.errors.split_off(errors);
         statement.commands.iter().for_each(|command| self.expand_command(command, shell, tolerates_failure));
+        // Another file name would not help a command that is refused itself.
+        if self.runbook.errors.len() == errors {
+            self.runbook.errors.extend(file_errors);
+        }
         match statement.handler.as_ref().map(|handler| self.expand_handler(handler, shell)) {
             Some(Some(scope)) => self.unhandled(first).for_each(|step| step.failure_ends = Some(scope)),
             None if !may_fail || is_last => {}
@@ -419,7 +425,8 @@ impl Expander<'_> {
             }
             _ => tools::parse_command(&words, shell.host.is_some())?,
         };
-        if let Some((selector, (spec, layout))) = action.node_selector().zip(self.cluster) {
+        let selector = action.node_selector().filter(|_| !harmless::is_reader(&name));
+        if let Some((selector, (spec, layout))) = selector.zip(self.cluster) {
             let nodes = node_list::initial_nodes(spec, layout);
             self.charge(nodes.len() * OVERHEAD_BYTES, at.first_line);
             node_list::select(nodes, selector)?;

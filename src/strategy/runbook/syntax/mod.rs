@@ -67,6 +67,11 @@ impl RunbookStep {
     pub(crate) fn only_reads(&self) -> bool {
         self.action.only_prints() || harmless::is_reader(&self.name)
     }
+
+    /// Whether the command neither changes the cluster nor waits for it.
+    pub(crate) fn only_looks(&self) -> bool {
+        self.only_reads() || self.action.is_preview() || harmless::is_check(&self.name)
+    }
 }
 
 /// A `fault` line in a runbook, which injects a failure into the simulation at that point. The scenario loader

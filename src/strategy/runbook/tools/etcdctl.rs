@@ -14,6 +14,9 @@ use crate::world::messages::{Command, MemberList, Membership, ReportedState, Ste
 /// The flags that only tell etcdctl how to connect, where to write or how to format.
 const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
     ["--endpoints", "--cacert", "--cert", "--key", "--data-dir", "--write-out", "-w"];
+/// The flags that describe the restored member. The simulated restore forms the same cluster again.
+const RESTORE_FLAGS: [&str; 5] =
+    ["--name", "--initial-cluster", "--initial-cluster-token", "--initial-advertise-peer-urls", "--bump-revision"];
 /// etcdctl's error if the local member does not respond or has no quorum.
 const ETCDCTL_TIMEOUT_MESSAGE: &str = "Error: context deadline exceeded";
 
@@ -34,6 +37,8 @@ pub(crate) enum EtcdctlCommand {
 
 pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlCommand, UsageError> {
     arguments.skip_flags_with_values(&IGNORED_ETCDCTL_FLAGS)?;
+    arguments.skip_flags_with_values(&RESTORE_FLAGS)?;
+    arguments.take_bool_flag(&["--mark-compacted", "--skip-hash-check"])?;
     let is_offline = arguments.command_name == "etcdutl";
     let subjects: &[&str] = if is_offline { &["snapshot"] } else { &["snapshot", "member", "endpoint"] };
     let command = match arguments.take_subcommand(subjects)? {
@@ -76,7 +81,8 @@ impl EtcdctlCommand {
             }
             EtcdctlCommand::Save(path) => {
                 let revision = seen.store().revision().0;
-                context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision });
+                let at = context.turn.now();
+                context.state.snapshots.push(SavedEtcdSnapshot { node, path: path.clone(), revision, at });
                 return still_running(CommandAwaitingApiResponse {
                     request_id: context.turn.give(Command::Snapshot),
                     success_output: format!("Snapshot saved at {path}"),
@@ -122,15 +128,13 @@ fn member_list(seen: &ReportedState<'_>) -> MemberList {
 }
 
 fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-    if find_snapshot(node, path, context)? + 1 < context.state.snapshots.len() {
-        let failure = CommandError::not_simulated("the simulation keeps only the most recent snapshot");
-        return Err(failure.with_suggested_fix("restore the snapshot that was saved last"));
-    }
+    let taken_at = context.state.snapshots[find_snapshot(node, path, context)?].at;
     context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
     still_running(CommandAwaitingApiResponse {
-        request_id: context.turn.give(Command::Restore),
+        request_id: context.turn.give(Command::RestoreFrom(taken_at)),
         success_output: format!(
-            "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers)"
+            "restored snapshot {path}\n(rollproof: restored every member and restarted the API servers; \
+             `sleep 120` lets them start)"
         ),
         map_api_error: |error| CommandError::new(format!("Error: {}", error.name())),
     })

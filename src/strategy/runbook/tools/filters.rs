@@ -73,8 +73,9 @@ pub(crate) fn check_log_file(path: &str) -> Result<(), UsageError> {
     if is_log || ["/dev/null", "/dev/stdout", "/dev/stderr"].contains(&path) {
         return Ok(());
     }
-    let help = "files are not simulated; write only to /dev/null, or to a file whose name ends in .log or .txt";
-    Err(UsageError::new(format!("writing to `{path}` could affect the cluster"), help))
+    let help = "files are not simulated, and a program could read this one; remove the redirection, or write to \
+                /dev/null or to a name that ends in .log or .txt";
+    Err(UsageError::new(format!("writing to `{path}` is not supported in a runbook"), help))
 }
 
 pub(crate) fn apply(filters: &[Filter], input: &str) -> Filtered {

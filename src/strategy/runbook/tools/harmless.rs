@@ -6,13 +6,26 @@ use crate::base::Collect;
 pub(crate) const USE_CONTEXT: &str = "kubectl config use-context";
 
 /// Commands that are harmless with any arguments.
-const COMMANDS: [&str; 11] = [
+const COMMANDS: &[&str] = &[
     "cd",
     "pwd",
     "whoami",
     "uname",
     "uptime",
     "logger",
+    "mkdir",
+    "journalctl",
+    "crictl ps",
+    "kubelet --version",
+    "etcdctl version",
+    "etcdutl version",
+    "apt list",
+    "apt-cache policy",
+    "yum list",
+    "dnf list",
+    "kubeadm certs check-expiration",
+    "kubeadm upgrade diff",
+    "kops export",
     "systemctl status",
     "kubectl cluster-info",
     "kubectl config current-context",
@@ -32,6 +45,10 @@ const READERS: [&str; 8] = [
     "etcdctl member list",
 ];
 
+/// Further commands that only look at the cluster. Their exit code is a result, which a pipe would hide.
+const CHECKS: &[&str] =
+    &["etcdctl endpoint health", "etcdctl endpoint status", "etcdctl snapshot status", "etcdutl snapshot status"];
+
 /// The name of the command, if it is harmless.
 pub(super) fn parse(program: &str, arguments: &[String]) -> Result<Option<&'static str>, UsageError> {
     let words = std::iter::once(program).chain(arguments.iter().map(String::as_str)).collect_vec();
@@ -44,10 +61,14 @@ pub(super) fn parse(program: &str, arguments: &[String]) -> Result<Option<&'stat
         }
         ["printf", ..] => Ok(Some("printf")),
         ["hostname"] => Ok(Some("hostname")),
-        _ => Ok(COMMANDS.into_iter().find(|name| words.starts_with(&name.split(' ').collect_vec()))),
+        _ => Ok(COMMANDS.iter().copied().find(|name| words.starts_with(&name.split(' ').collect_vec()))),
     }
 }
 
 pub(crate) fn is_reader(name: &str) -> bool {
     READERS.contains(&name)
+}
+
+pub(crate) fn is_check(name: &str) -> bool {
+    CHECKS.contains(&name)
 }

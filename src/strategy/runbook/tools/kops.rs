@@ -45,6 +45,8 @@ pub(super) fn parse_kops(arguments: &mut CommandArguments) -> Result<KopsCommand
         return arguments.expect_end().map(|()| KopsCommand::GetInstanceGroups);
     }
     arguments.take_subcommand(&["cluster"])?;
+    // The administrator's credentials are not simulated.
+    arguments.take_bool_flag(if verb == "update" { &["--admin"] } else { &[] })?;
     let has_yes_flag = !matches!(verb, "edit" | "set" | "validate") && arguments.take_bool_flag(&["--yes", "-y"])?;
     let command = match verb {
         "edit" => KopsCommand::SetVersion(parse_set_version(&arguments.take_flag_values(&["--set"])?)?),
@@ -127,6 +129,18 @@ fn parse_rolling_update_flags(arguments: &mut CommandArguments) -> Result<Rollin
 impl KopsCommand {
     pub(super) fn replaces_nodes(&self) -> bool {
         matches!(self, Self::RollingUpdate { has_yes_flag: true, .. } | Self::Reconcile { has_yes_flag: true })
+    }
+
+    pub(super) fn is_preview(&self) -> bool {
+        match *self {
+            Self::GetInstanceGroups => true,
+            Self::SetVersion(_) => false,
+            Self::Upgrade { has_yes_flag, .. }
+            | Self::Update { has_yes_flag, .. }
+            | Self::RollingUpdate { has_yes_flag, .. }
+            | Self::Reconcile { has_yes_flag } => !has_yes_flag,
+            Self::Validate { wait, .. } => wait.is_zero(),
+        }
     }
 
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {

@@ -73,7 +73,8 @@ impl KubeadmCommand {
             )),
             KubeadmCommand::Plan(version) => {
                 run_preflight_checks(node, own, context)?;
-                print_upgrade_plan(version.unwrap_or(own), own, context);
+                let target = version.unwrap_or_else(|| newest_release(own, context));
+                print_upgrade_plan(target, own, context);
             }
             KubeadmCommand::Upgrade(upgrade) => return upgrade.start(node, own, context),
         }
@@ -112,6 +113,20 @@ fn require_api_available(cluster_view: &ReportedState<'_>) -> CommandExitResult 
     cluster_view.api.map_err(|error| {
         CommandError::new(format!("error: unable to fetch the kubeadm-config ConfigMap: {}", error.name()))
     })
+}
+
+/// The newest release that a kubeadm of version `own` plans for. The scenario's target stands for the newest of all.
+///
+/// Source: kubernetes `cmd/kubeadm/app/util/version.go`, `validateStableVersion`.
+fn newest_release(own: Version, context: &mut CommandContext<'_, '_, '_>) -> Version {
+    let remote = context.turn.seen.spec.control_plane.to;
+    let Version { major, minor, .. } = own;
+    if (remote.major, remote.minor) <= (major, minor) {
+        return remote.max(own);
+    }
+    context.print(format!("remote version is much newer: v{remote}; falling back to: stable-{major}.{minor}"));
+    context.print(format!("(rollproof: to plan for v{remote}, first run `apt-get install kubeadm={remote}-*`)"));
+    own
 }
 
 fn print_upgrade_plan(target: Version, kubeadm_version: Version, context: &mut CommandContext<'_, '_, '_>) {

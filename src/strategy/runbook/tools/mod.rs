@@ -101,11 +101,15 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
         "kubeadm" => OnNode(NodeAction::Kubeadm(kubeadm::parse_kubeadm(&mut arguments)?)),
         "apt" | "apt-get" | "apt-mark" | "apt-cache" => OnNode(NodeAction::Apt(apt::parse_apt(&mut arguments)?)),
         "yum" | "dnf" => OnNode(NodeAction::Apt(apt::parse_yum(&mut arguments)?)),
-        "systemctl" | "reboot" => OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
+        "systemctl" | "reboot" | "shutdown" => OnNode(NodeAction::Systemd(systemd::parse_systemd(&mut arguments)?)),
         "etcdctl" | "etcdutl" => OnNode(NodeAction::Etcdctl(etcdctl::parse_etcdctl(&mut arguments)?)),
         "mv" => OnNode(NodeAction::StaticPod(static_pods::parse_mv(&mut arguments)?)),
         "killall" => OnNode(NodeAction::StaticPod(static_pods::parse_killall(rest)?)),
-        other => return Err(UsageError::unsupported_argument(other, other, &SUPPORTED_RUNBOOK_PROGRAMS)),
+        other => {
+            let usage = UsageError::unsupported_argument(other, other, &SUPPORTED_RUNBOOK_PROGRAMS);
+            let help = unavailable::explain_file(rest).map_or(usage.help, str::to_owned);
+            return Err(UsageError { help, ..usage });
+        }
     };
     if !has_host && matches!(action, OnNode(_)) {
         let help = format!("write `ssh NODE sudo {program} ...`, with quotes around commands that are joined by `&&`");
@@ -204,12 +208,17 @@ impl RunbookCommandKind {
         matches!(self, Nothing | Echo(_))
     }
 
-    /// The `-l` of a node list, or of a `kubectl cordon`, `uncordon` or `drain`.
+    /// Whether this is a kOps command that only previews a change, or validates the cluster without waiting.
+    pub(super) fn is_preview(&self) -> bool {
+        matches!(self, Kops(command) if command.is_preview())
+    }
+
+    /// The `-l` of a node list, or of a kubectl command for nodes.
     pub(super) fn node_selector(&self) -> Option<&Selector> {
         match self {
             NodeList(list) => Some(&list.selector),
-            Kubectl(kubectl::KubectlCommand::CordonOrDrain(command)) => command.selector.as_ref(),
-            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | Kubectl(_) | Kops(_) | OnNode(_) => None,
+            Kubectl(command) => command.node_selector(),
+            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | Kops(_) | OnNode(_) => None,
         }
     }
 

@@ -5,8 +5,8 @@
 
 use super::arguments::{CommandArguments, UsageError};
 use super::filters::{self, Filter};
-use crate::base::{Collect, DynSort, Version};
-use crate::config::selector::{LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
+use crate::base::{Collect, DynSort, VecMap, Version};
+use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY as CONTROL_PLANE_LABEL;
 use crate::strategy::runbook::cluster::{is_listed_group, kubectl_visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult, format_table};
@@ -38,7 +38,15 @@ impl ListedNode<'_> {
     fn label(&self, key: &str) -> Option<&str> {
         let labels = self.declared.map(|node| &node.labels).or(self.group.map(|group| &group.labels));
         let role = (key == CONTROL_PLANE_LABEL && self.pool.is_none()).then_some("");
-        labels.and_then(|labels| labels.get(key)).map(String::as_str).or(role)
+        // The import states the hostname only if it differs from the name.
+        let hostname = (key == HOSTNAME_LABEL).then_some(self.name.as_str());
+        labels.and_then(|labels| labels.get(key)).map(String::as_str).or(role).or(hostname)
+    }
+
+    fn label_keys(&self) -> impl Iterator<Item = &str> {
+        let labels = self.declared.map(|node| &node.labels).or(self.group.map(|group| &group.labels));
+        let keys = labels.into_iter().flat_map(|labels| labels.keys().map(String::as_str));
+        keys.chain([HOSTNAME_LABEL, CONTROL_PLANE_LABEL])
     }
 
     /// Whether the real node may have a value for the label that the scenario does not give.
@@ -100,15 +108,23 @@ pub(super) fn take_selector(arguments: &mut CommandArguments) -> Result<Option<S
 
 /// The nodes that match `selector`, sorted by name as the API server lists them. Fails if there is none, or if the
 /// scenario does not say which nodes have a label.
-pub(crate) fn select<'c>(
-    mut nodes: Vec<ListedNode<'c>>,
-    selector: &Selector,
-) -> Result<Vec<ListedNode<'c>>, UsageError> {
+pub(crate) fn select<'c>(nodes: Vec<ListedNode<'c>>, selector: &Selector) -> Result<Vec<ListedNode<'c>>, UsageError> {
+    let nodes = filter(nodes, selector)?;
+    if nodes.is_empty() { Err(no_nodes()) } else { Ok(nodes) }
+}
+
+/// Whether the scenario gives each node's value of a label.
+fn is_known_label(key: &str, nodes: &[ListedNode<'_>]) -> bool {
+    nodes.iter().any(|node| node.label(key).is_some()) && !nodes.iter().any(|node| node.may_differ(key))
+}
+
+/// Like [`select`], but may return no node.
+fn filter<'c>(mut nodes: Vec<ListedNode<'c>>, selector: &Selector) -> Result<Vec<ListedNode<'c>>, UsageError> {
     for LabelRequirement { key, operator } in &selector.requirements {
         // The value of the role label depends on the distribution.
         let is_known = match key.as_str() {
             CONTROL_PLANE_LABEL => matches!(operator, SelectorOperator::Exists | SelectorOperator::DoesNotExist),
-            _ => nodes.iter().any(|node| node.label(key).is_some()) && !nodes.iter().any(|node| node.may_differ(key)),
+            _ => is_known_label(key, &nodes),
         };
         if !is_known {
             let help = format!(
@@ -119,7 +135,7 @@ pub(crate) fn select<'c>(
     }
     nodes.retain(|node| selector.fits(&selector.keys().filter_map(|key| Some((key, node.label(key)?))).collect_vec()));
     nodes.dyn_sort_by(|one, other| one.name.cmp(&other.name));
-    if nodes.is_empty() { Err(no_nodes()) } else { Ok(nodes) }
+    Ok(nodes)
 }
 
 /// The names of the nodes that match `selector` now.
@@ -127,7 +143,33 @@ pub(super) fn select_now(
     selector: &Selector,
     context: &CommandContext<'_, '_, '_>,
 ) -> Result<Vec<String>, CommandError> {
-    let nodes = select(current_nodes(context.turn.seen), selector);
+    names(select(current_nodes(context.turn.seen), selector))
+}
+
+/// Like [`select_now`], for a command that only reads. It may select nothing, and takes the role label to be empty.
+pub(super) fn list_now(selector: &Selector, context: &CommandContext<'_, '_, '_>) -> Result<Vec<String>, CommandError> {
+    let mut selector = selector.clone();
+    for LabelRequirement { key, operator } in &mut selector.requirements {
+        if key == CONTROL_PLANE_LABEL && *operator == SelectorOperator::In(vec![String::new()]) {
+            *operator = SelectorOperator::Exists;
+        }
+    }
+    names(filter(current_nodes(context.turn.seen), &selector))
+}
+
+/// For each node's name, the labels that a selector can use, as `KEY=VALUE,KEY=VALUE`.
+pub(super) fn known_labels(context: &CommandContext<'_, '_, '_>) -> VecMap<String, String> {
+    let nodes = current_nodes(context.turn.seen);
+    let mut keys = nodes.iter().flat_map(ListedNode::label_keys).collect_set();
+    keys.retain(|key| is_known_label(key, &nodes));
+    let describe = |node: &ListedNode<'_>| {
+        let labels = keys.iter().filter_map(|key| Some(format!("{key}={}", node.label(key)?)));
+        (node.name.clone(), labels.collect_vec().join(","))
+    };
+    nodes.iter().map(describe).collect_map()
+}
+
+fn names(nodes: Result<Vec<ListedNode<'_>>, UsageError>) -> Result<Vec<String>, CommandError> {
     let nodes = nodes.map_err(|usage| CommandError::not_simulated(&usage.message).with_suggested_fix(usage.help))?;
     Ok(nodes.into_iter().map(|node| node.name).collect_vec())
 }

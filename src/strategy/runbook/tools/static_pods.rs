@@ -34,7 +34,12 @@ pub(super) fn parse_mv(arguments: &mut CommandArguments) -> Result<StaticPodComm
         _ => None,
     };
     command.ok_or_else(|| {
-        let help = format!("move a control-plane manifest such as {MANIFESTS}/etcd.yaml to an absolute path, or back");
+        let help = match paths.iter().any(|path| path.starts_with("/var/lib/etcd")) {
+            true => "`etcdctl snapshot restore` replaces the data itself; leave this step out".to_owned(),
+            false => {
+                format!("move one control-plane manifest such as {MANIFESTS}/etcd.yaml to an absolute path, or back")
+            }
+        };
         UsageError::new("this form of `mv` is not supported in a runbook", help)
     })
 }

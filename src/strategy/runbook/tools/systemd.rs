@@ -1,4 +1,4 @@
-//! Simulates the `systemctl` and `reboot` commands of a runbook.
+//! Simulates the `systemctl`, `reboot` and `shutdown` commands of a runbook.
 
 use super::SleepUntil;
 use super::arguments::{CommandArguments, UsageError};
@@ -27,11 +27,10 @@ pub(crate) enum SystemdCommand {
 }
 
 pub(super) fn parse_systemd(arguments: &mut CommandArguments) -> Result<SystemdCommand, UsageError> {
-    let verb = if arguments.command_name == "reboot" {
-        "reboot"
-    } else {
-        arguments.take_subcommand(&["daemon-reload", "restart", "reboot"])?
-    };
+    if arguments.command_name != "systemctl" {
+        return parse_reboot(arguments);
+    }
+    let verb = arguments.take_subcommand(&["daemon-reload", "restart", "reboot"])?;
     if verb != "restart" {
         arguments.expect_end()?;
         return Ok(if verb == "reboot" { SystemdCommand::Reboot } else { SystemdCommand::Reload });
@@ -45,6 +44,21 @@ pub(super) fn parse_systemd(arguments: &mut CommandArguments) -> Result<SystemdC
             Err(UsageError::unsupported_argument(&command, other, &["kubelet", "etcd"]))
         }
     }
+}
+
+/// Parses `reboot`, and `shutdown -r now`.
+fn parse_reboot(arguments: &mut CommandArguments) -> Result<SystemdCommand, UsageError> {
+    let is_shutdown = arguments.command_name == "shutdown";
+    let reboots = !is_shutdown || arguments.take_bool_flag(&["--reboot", "-r"])?;
+    let halts = arguments.take_bool_flag(&["--halt", "-h", "--poweroff", "-P"])?;
+    let time = arguments.take_operands(0..=1, "no argument but `now`")?.pop();
+    // Without a time, `shutdown` waits for a minute.
+    let is_now = time.map_or(!is_shutdown, |time| ["now", "0", "+0"].contains(&time.as_str()));
+    if reboots && !halts && is_now {
+        return Ok(SystemdCommand::Reboot);
+    }
+    let message = format!("this form of `{}` is not supported in a runbook", arguments.command_name);
+    Err(UsageError::new(message, "write `shutdown -r now`, or `fault node-power-off NODE` to stop a node"))
 }
 
 impl SystemdCommand {

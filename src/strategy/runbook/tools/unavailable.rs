@@ -1,7 +1,7 @@
 //! Says why a well-known command is not simulated, and what to use instead.
 
 /// Commands, as a usage error quotes them, and the help for each group.
-const REASONS: [(&[&str], &str); 13] = [
+const REASONS: &[(&[&str], &str)] = &[
     (
         &["kubectl apply", "kubectl create", "kubectl replace", "kubectl edit", "kubectl patch", "kubectl set"],
         "objects are read once, before the simulation starts; edit the manifests or the scenario and start again \
@@ -9,10 +9,14 @@ const REASONS: [(&[&str], &str); 13] = [
     ),
     (
         &["kubectl logs", "kubectl exec", "kubectl attach", "kubectl debug", "kubectl port-forward", "kubectl cp"],
-        "simulated containers run no programs; `kubectl get events` shows when they start, stop and fail requests",
+        "simulated containers run no programs; use `kubectl describe pod`, or `kubectl get events` to see them start, \
+         stop and fail requests",
     ),
     (&["kubectl top"], "resource usage is not simulated; `kubectl describe node` shows what the pods request"),
-    (&["systemctl status"], "a unit's status is not simulated; `kubectl get nodes` shows whether a kubelet reports"),
+    (
+        &["systemctl status", "journalctl"],
+        "a unit's status is not simulated; `kubectl get nodes` shows whether a kubelet reports",
+    ),
     (&["kubectl events"], "use `kubectl get events`"),
     (
         &["kubectl cluster-info"],
@@ -20,7 +24,8 @@ const REASONS: [(&[&str], &str); 13] = [
     ),
     (
         &["kubectl get -o yaml", "kubectl get -o json"],
-        "only a few fields of each object are simulated; `kubectl describe` shows them",
+        "only a few fields of each object are simulated; `kubectl describe` shows them, and `etcdctl snapshot save` \
+         makes a backup",
     ),
     (
         &["kubectl get -w", "kubectl get --watch", "watch"],
@@ -44,10 +49,68 @@ const REASONS: [(&[&str], &str); 13] = [
          finds it",
     ),
     (
-        &["ls", "cat", "less", "vi", "vim", "nano"],
+        &["ls", "cat", "less", "more", "pager", "vi", "vim", "nano", "cp"],
         "no command can read or write your files; use another terminal, or `kubectl get all` to list the cluster",
     ),
+    (&["crictl", "crictl ps", "docker"], "a node's containers are not simulated; use `kubectl get pods -A -o wide`"),
+    (&["kubelet", "kubelet --version"], "use `kubectl get nodes` for the version, and `systemctl restart kubelet`"),
+    (&["etcdctl version", "etcdutl version"], "`etcdctl endpoint status` shows the version of etcd"),
+    (&["package etcd-client", "package etcd"], "etcdctl and etcdutl are already installed; leave this step out"),
+    (
+        &["apt list", "apt-cache policy", "yum list", "dnf list"],
+        "the repository offers every version; `apt-cache madison kubeadm` shows those of this upgrade",
+    ),
+    (&["curl", "wget", "gpg", "| sudo", "| gpg"], NO_DOWNLOADS),
+    (
+        &["kubeadm upgrade diff", "kubeadm upgrade apply --dry-run", "kubeadm upgrade node --dry-run"],
+        "manifests are not simulated; `kubeadm upgrade plan` shows what would change",
+    ),
+    (&["kubeadm config"], "`kubeadm upgrade` pulls its own images; leave this step out"),
+    (&["kubeadm certs", "kubeadm certs check-expiration"], "certificates are not simulated; leave this step out"),
+    (
+        &["service", "systemctl stop", "systemctl start"],
+        "use `systemctl restart kubelet`; to stop a static pod, `mv` its manifest out of /etc/kubernetes/manifests",
+    ),
+    (&["poweroff", "halt", "systemctl poweroff"], "use `reboot`, or `fault node-power-off NODE`"),
+    (&["chown", "rm"], "simulated nodes have no files; leave this step out"),
+    (&["kubectl version --client", "kubectl version --short"], "only the server has a version; use `kubectl version`"),
+    (&["kubectl get ns", "kubectl get namespaces"], "`kubectl get pods -A` shows the namespaces that are in use"),
+    (&["kubectl get cs", "kubectl get componentstatuses"], "use `kubectl get pods -n kube-system`"),
+    (
+        &["kubectl taint", "kubectl label", "kubectl annotate"],
+        "labels and taints are read once, from the input; use `kubectl cordon` to keep new pods off a node",
+    ),
+    (
+        &["kubectl delete node", "kubectl delete nodes", "kops delete"],
+        "use `kubectl drain NODE`, or replace nodes with `kops rolling-update cluster --instance-group NAME --force`",
+    ),
+    (&["kops get instances", "kops toolbox"], "use `kubectl get nodes`, or `kops validate cluster`"),
+    (
+        &["kops edit ig", "kops edit instancegroup"],
+        "instance groups are read once, from the input; use `kops edit cluster --set spec.kubernetesVersion=VERSION`",
+    ),
+    (
+        &["terraform", "tofu", "kops update cluster --target", "kops update cluster --out"],
+        "Terraform is not simulated; for a kOps cluster, `kops update cluster --yes` makes the same changes",
+    ),
 ];
+
+const NO_DOWNLOADS: &str = "the tools are installed, and the package repository offers every version; leave this step \
+                            out, and go on with `apt-get update`";
+
+/// Parts of the paths that walkthroughs edit, and what to do instead.
+const FILES: [(&str, &str); 4] = [
+    ("/etc/apt/", NO_DOWNLOADS),
+    ("/etc/yum.repos.d/", NO_DOWNLOADS),
+    ("manifests/etcd.yaml", "`etcdctl snapshot restore` already starts etcd on the restored data; leave this step out"),
+    ("release", "the operating system is not simulated, so both `apt-get` and `yum` work"),
+];
+
+/// The help for an unsupported program with these arguments, if one of them is a well-known file.
+pub(super) fn explain_file(arguments: &[String]) -> Option<&'static str> {
+    let paths = || arguments.iter().filter(|word| word.starts_with("/etc/"));
+    FILES.iter().find(|(part, _)| paths().any(|path| path.contains(part))).map(|(_, help)| *help)
+}
 
 /// The help for an unsupported `command`, such as `kubectl top`. `supported` are the words that can replace its last.
 pub(super) fn explain(command: &str, supported: &[&str]) -> Option<String> {

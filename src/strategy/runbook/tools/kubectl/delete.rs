@@ -56,6 +56,7 @@ fn has_random_pod_name_suffix(pod_name: &str) -> bool {
 
 impl DeleteCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
+        self.selection.refuse_static_pods(context)?;
         let pods = self.selection.existing_pods(context)?;
         if self.selection.names.iter().any(|name| has_random_pod_name_suffix(name))
             && self.selection.pods(context).is_err()

@@ -3,13 +3,15 @@
 //! Source: kubectl `pkg/describe/describe.go`.
 
 use super::events::{self, Event, Subject};
-use super::get::{NONE, UNKNOWN, format_age, format_endpoints, node_roles, phase_name, service_type};
-use super::selection::{ObjectSelection, ResourceKind, pdb_namespace};
+use super::get::{NONE, UNKNOWN, format_age, format_endpoints, format_labels, node_roles, phase_name, service_type};
+use super::selection::{ObjectSelection, ResourceKind, SelectedPods, pdb_namespace};
+use super::static_pods::{MirrorPod, SYSTEM_NAMESPACE};
 use crate::base::{Collect, Id, Span};
 use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId};
+use crate::world::messages::ControlPlaneProcess;
 use crate::world::spec::{
     AppSpec, ExternalPolicy, NodeLocation, PdbRule, ProbeSpec, RolloutKind, RolloutSpec, WorkloadKind,
 };
@@ -18,7 +20,7 @@ use crate::world::store::{NodeObject, NodeReady, Phase};
 const COLUMN_GAP_SPACES: usize = 2;
 
 #[derive(Debug)]
-pub(crate) struct DescribeCommand(ObjectSelection);
+pub(crate) struct DescribeCommand(pub(super) ObjectSelection);
 
 /// The subject of an object's events, and the lines that precede them.
 type Description = (Option<Subject>, Vec<String>);
@@ -27,8 +29,8 @@ pub(super) fn parse_describe(
     arguments: &mut CommandArguments,
     namespace: String,
 ) -> Result<DescribeCommand, UsageError> {
-    use ResourceKind::{DaemonSet, Deployment, Node, Pdb, Pod, Service, StatefulSet};
-    let supported = [Node, Pod, Deployment, StatefulSet, DaemonSet, Pdb, Service];
+    use ResourceKind::{DaemonSet, Deployment, Endpoints, Node, Pdb, Pod, Service, StatefulSet};
+    let supported = [Node, Pod, Deployment, StatefulSet, DaemonSet, Pdb, Service, Endpoints];
     ObjectSelection::parse(arguments, namespace, &supported).map(DescribeCommand)
 }
 
@@ -53,15 +55,24 @@ impl DescribeCommand {
     fn describe(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<Description>, CommandError> {
         use ResourceKind::{DaemonSet, Deployment, Endpoints, Event, Node, Pdb, Pod, Service, StatefulSet};
         let selection = &self.0;
+        let mut eventless = Vec::new();
         let subjects = match selection.resource {
             Node => selection.nodes(context)?.into_iter().map(Subject::Node).collect_vec(),
-            Pod => selection.pods(context)?.into_iter().map(Subject::Pod).collect_vec(),
+            Pod => {
+                let SelectedPods { pods, mirrors } = selection.listed_pods(context)?;
+                eventless.extend(mirrors.into_iter().map(|pod| (None, mirror_pod(pod, context))));
+                pods.into_iter().map(Subject::Pod).collect_vec()
+            }
             Deployment | StatefulSet | DaemonSet => {
                 selection.workloads(context)?.into_iter().map(Subject::Workload).collect_vec()
             }
             Service => selection.services(context)?.into_iter().map(Subject::Service).collect_vec(),
             Pdb => return Ok(selection.pdbs(context)?.into_iter().map(|it| (None, pdb(it, context))).collect_vec()),
-            Endpoints | Event => Vec::new(),
+            Endpoints => {
+                eventless.extend(selection.services(context)?.into_iter().map(|app| (None, endpoints(app, context))));
+                Vec::new()
+            }
+            Event => Vec::new(),
         };
         let lines = |subject| match subject {
             Subject::Node(id) => node(id, context),
@@ -69,7 +80,7 @@ impl DescribeCommand {
             Subject::Workload(app) => workload(app, context),
             Subject::Service(app) => service(app, context),
         };
-        Ok(subjects.into_iter().map(|subject| (Some(subject), lines(subject))).collect_vec())
+        Ok(subjects.into_iter().map(|subject| (Some(subject), lines(subject))).chain(eventless).collect_vec())
     }
 }
 
@@ -135,7 +146,9 @@ fn node(id: NodeId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     let capacity = seen.store().layout().node_capacity(seen.spec, location);
     let mut lines = vec![format!("Name:\t{}", context.node_name(id)), format!("Roles:\t{}", node_roles(id, context))];
     let title = |index: usize| if index == 0 { "Taints:" } else { "" };
-    lines.extend(taints(object).iter().enumerate().map(|(index, taint)| format!("{}\t{taint}", title(index))));
+    let mut taints = taints(object);
+    taints.extend(taints.is_empty().then(|| UNKNOWN.to_owned()));
+    lines.extend(taints.iter().enumerate().map(|(index, taint)| format!("{}\t{taint}", title(index))));
     lines.push(format!("Unschedulable:\t{}", object.unschedulable));
     lines.extend(table_head("Conditions:", &["Type", "Status"]));
     lines.extend([
@@ -183,6 +196,50 @@ fn pod(id: PodId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     lines.extend(["Conditions:".to_owned(), "  Type\tStatus".to_owned()]);
     lines.push(format!("  Ready\t{}", condition(object.ready)));
     lines.push(format!("  PodScheduled\t{}", condition(object.node.is_some())));
+    lines
+}
+
+/// Source: kubernetes `cmd/kubeadm/app/phases/etcd/local.go`, for the flags of etcd.
+fn mirror_pod(pod: MirrorPod, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
+    let seen = context.turn.seen;
+    let state = pod.state(seen);
+    let host = context.node_name(pod.node);
+    let name = pod.process.name();
+    let is_etcd = pod.process == ControlPlaneProcess::Etcd;
+    let tag = if is_etcd {
+        seen.spec.control_plane.etcd_of(state.version).to_string()
+    } else {
+        format!("v{}", state.version)
+    };
+    let mut lines = identity(&pod.name(seen), SYSTEM_NAMESPACE);
+    lines.extend([
+        format!("Node:\t{host}"),
+        format!("Labels:\t{}", format_labels(&pod.labels())),
+        format!("Status:\t{}", pod.phase(seen)),
+        format!("Controlled By:\tNode/{host}"),
+        "Containers:".to_owned(),
+        format!("  {name}:"),
+        format!("    Image:\t{name}:{tag}"),
+    ]);
+    if is_etcd {
+        lines.extend([
+            "    Command:".to_owned(),
+            "      etcd".to_owned(),
+            "      --cert-file=/etc/kubernetes/pki/etcd/server.crt".to_owned(),
+            "      --data-dir=/var/lib/etcd".to_owned(),
+            "      --key-file=/etc/kubernetes/pki/etcd/server.key".to_owned(),
+            format!("      --listen-client-urls=https://127.0.0.1:2379,https://{host}:2379"),
+            "      --trusted-ca-file=/etc/kubernetes/pki/etcd/ca.crt".to_owned(),
+        ]);
+    }
+    lines.extend(["Conditions:".to_owned(), "  Type\tStatus".to_owned()]);
+    lines.push(format!("  Ready\t{}", condition(state.ready)));
+    lines
+}
+
+fn endpoints(app: AppId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
+    let mut lines = identity(&context.workload_name(app), context.namespace_of(app));
+    lines.extend(["Subsets:".to_owned(), format!("  Addresses:\t{}", format_endpoints(app, context))]);
     lines
 }
 

@@ -4,18 +4,17 @@
 
 use super::events::{self, Event};
 use super::fields::{Field, FieldSelector};
-use super::selection::{ObjectSelection, ResourceKind, pdb_namespace};
+use super::selection::{ObjectSelection, ResourceKind, SelectedPods, pdb_namespace};
+use super::static_pods::{MirrorPod, SYSTEM_NAMESPACE};
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
-use crate::strategy::runbook::cluster::control_plane_nodes;
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::runbook::tools::node_list;
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId};
-use crate::world::messages::ControlPlaneProcess;
 use crate::world::spec::{PdbRule, ServiceKind};
 use crate::world::store::{Endpoint, NodeReady, Phase};
 
-const SYSTEM_NAMESPACE: &str = "kube-system";
 pub(super) const NONE: &str = "<none>";
 /// Stands for a value that is not simulated.
 pub(super) const UNKNOWN: &str = "<unknown>";
@@ -34,10 +33,11 @@ enum OutputFormat {
 #[derive(Debug)]
 pub(crate) struct GetCommand {
     /// One for each resource type.
-    selections: Vec<ObjectSelection>,
+    pub(super) selections: Vec<ObjectSelection>,
     fields: FieldSelector,
     format: OutputFormat,
     has_header: bool,
+    shows_labels: bool,
 }
 
 struct TableRow {
@@ -49,6 +49,8 @@ struct TableRow {
     cells: Vec<String>,
     /// The fields that `--field-selector` can test, apart from the name and namespace.
     fields: Vec<(Field, String)>,
+    /// The labels that `--selector` can test, as `--show-labels` prints them.
+    labels: String,
 }
 
 impl TableRow {
@@ -69,6 +71,7 @@ pub(super) fn parse_get(arguments: &mut CommandArguments, namespace: String) -> 
         }
     };
     let has_header = !arguments.take_bool_flag(&["--no-headers"])?;
+    let shows_labels = arguments.take_bool_flag(&["--show-labels"])?;
     let fields = arguments.take_flag_value(&["--field-selector"])?;
     let order = arguments.take_flag_value(&["--sort-by"])?;
     let supported = [Node, Pod, Pdb, Deployment, StatefulSet, DaemonSet, Service, Endpoints, Event];
@@ -87,7 +90,7 @@ pub(super) fn parse_get(arguments: &mut CommandArguments, namespace: String) -> 
         return Err(UsageError::new("--field-selector cannot be combined with names", "remove the names"));
     }
     let fields = FieldSelector::parse(fields.as_deref().unwrap_or_default(), &kinds)?;
-    Ok(GetCommand { selections, fields, format, has_header })
+    Ok(GetCommand { selections, fields, format, has_header, shows_labels })
 }
 
 impl GetCommand {
@@ -116,15 +119,17 @@ impl GetCommand {
 
     fn table(&self, selection: &ObjectSelection, rows: Vec<TableRow>) -> Vec<Vec<String>> {
         let (resource, headings) = (selection.resource, self.headings(selection.resource));
-        let line = |namespace: String, name: String, cells: Vec<String>| {
+        let line = |namespace: String, name: String, cells: Vec<String>, labels: String| {
             let namespace = (selection.namespace.is_none() && resource != ResourceKind::Node).then_some(namespace);
             let name = (resource != ResourceKind::Event).then_some(name);
-            namespace.into_iter().chain(name).chain(cells.into_iter().take(headings.len())).collect_vec()
+            let cells = cells.into_iter().take(headings.len());
+            namespace.into_iter().chain(name).chain(cells).chain(self.shows_labels.then_some(labels)).collect_vec()
         };
-        let header = line("NAMESPACE".into(), "NAME".into(), headings.iter().map(|&it| it.to_owned()).collect_vec());
+        let titles = headings.iter().map(|&it| it.to_owned()).collect_vec();
+        let header = line("NAMESPACE".into(), "NAME".into(), titles, "LABELS".into());
         let rows = rows.into_iter().map(|row| {
             let name = if self.selections.len() > 1 { resource.qualified_name(&row.name) } else { row.name };
-            line(row.namespace, name, row.cells)
+            line(row.namespace, name, row.cells, row.labels)
         });
         self.has_header.then_some(header).into_iter().chain(rows).collect_vec()
     }
@@ -154,16 +159,14 @@ fn table_rows(
     };
     Ok(match selection.resource {
         ResourceKind::Node => {
-            selection.nodes(context)?.into_iter().filter_map(|node| node_row(node, context)).collect_vec()
+            let mut labels = node_list::known_labels(context);
+            let labelled = |row: TableRow| TableRow { labels: labels.remove(&row.name).unwrap_or_default(), ..row };
+            selection.nodes(context)?.into_iter().filter_map(|node| node_row(node, context)).map(labelled).collect_vec()
         }
         ResourceKind::Pod => {
-            let mut rows = selection.pods(context)?.into_iter().map(|pod| pod_row(pod, context)).collect_vec();
-            let lists_all = selection.names.is_empty() && selection.workload.is_none();
-            let is_managed = context.turn.seen.spec.control_plane.managed;
-            if lists_all && selection.includes_namespace(SYSTEM_NAMESPACE) && !is_managed {
-                rows.extend(static_pod_rows(context));
-            }
-            rows
+            let SelectedPods { pods, mirrors } = selection.listed_pods(context)?;
+            let mirrors = mirrors.into_iter().map(|pod| mirror_pod_row(pod, context));
+            pods.into_iter().map(|pod| pod_row(pod, context)).chain(mirrors).collect_vec()
         }
         ResourceKind::Deployment | ResourceKind::StatefulSet | ResourceKind::DaemonSet => {
             rows_of(selection.workloads(context)?, workload_row)
@@ -203,7 +206,8 @@ fn node_row(node: NodeId, context: &CommandContext<'_, '_, '_>) -> Option<TableR
     let age = format_age(node_join_time(node, context), context);
     let cells = vec![status, node_roles(node, context).to_owned(), age, format!("v{}", object.version)];
     let fields = vec![(Field::Unschedulable, object.unschedulable.to_string())];
-    Some(TableRow { namespace: String::new(), name: context.node_name(node).to_owned(), cells, fields })
+    let name = context.node_name(node).to_owned();
+    Some(TableRow { namespace: String::new(), name, cells, fields, labels: String::new() })
 }
 
 pub(super) fn node_roles(node: NodeId, context: &CommandContext<'_, '_, '_>) -> &'static str {
@@ -238,24 +242,28 @@ fn pod_row(pod: PodId, context: &CommandContext<'_, '_, '_>) -> TableRow {
     let fields = vec![(Field::NodeName, node.unwrap_or_default().to_owned()), (Field::Phase, phase)];
     let node = node.unwrap_or(NONE).to_owned();
     let cells = vec![format_ready_column(object.ready), status.to_owned(), format_age(object.created, context), node];
-    TableRow { namespace: context.namespace_of(object.app).to_owned(), name: context.pod_name(pod), cells, fields }
+    let namespace = context.namespace_of(object.app).to_owned();
+    TableRow { namespace, name: context.pod_name(pod), cells, fields, labels: app_label(object.app, context) }
 }
 
-fn static_pod_rows(context: &CommandContext<'_, '_, '_>) -> Vec<TableRow> {
+fn mirror_pod_row(pod: MirrorPod, context: &CommandContext<'_, '_, '_>) -> TableRow {
     let seen = context.turn.seen;
-    let mut rows = Vec::new();
-    for (node, master) in control_plane_nodes(seen).filter(|(node, _)| seen.node(*node).is_some()) {
-        for process in ControlPlaneProcess::ALL.into_iter().filter(|process| seen.runs_on_masters(*process)) {
-            let (pod, host) = (seen.static_pod(master, process), context.node_name(node));
-            let status = if pod.runs { "Running" } else { "Pending" }.to_owned();
-            let age = format_age(node_join_time(node, context), context);
-            let fields = vec![(Field::NodeName, host.to_owned()), (Field::Phase, status.clone())];
-            let cells = vec![format_ready_column(pod.ready), status, age, host.to_owned()];
-            let name = format!("{}-{host}", process.name());
-            rows.push(TableRow { namespace: SYSTEM_NAMESPACE.to_owned(), name, cells, fields });
-        }
-    }
-    rows
+    let host = context.node_name(pod.node).to_owned();
+    let status = pod.phase(seen).to_owned();
+    let age = format_age(node_join_time(pod.node, context), context);
+    let fields = vec![(Field::NodeName, host.clone()), (Field::Phase, status.clone())];
+    let cells = vec![format_ready_column(pod.state(seen).ready), status, age, host];
+    let labels = format_labels(&pod.labels());
+    TableRow { namespace: SYSTEM_NAMESPACE.to_owned(), name: pod.name(seen), cells, fields, labels }
+}
+
+pub(super) fn format_labels(labels: &[(&str, &str)]) -> String {
+    labels.iter().map(|(key, value)| format!("{key}={value}")).collect_vec().join(",")
+}
+
+/// The label by which a workload's objects are selected.
+fn app_label(app: AppId, context: &CommandContext<'_, '_, '_>) -> String {
+    format!("app={}", context.workload_name(app))
 }
 
 fn workload_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
@@ -271,7 +279,7 @@ fn workload_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
 
 fn row_named_after(app: AppId, cells: Vec<String>, context: &CommandContext<'_, '_, '_>) -> TableRow {
     let (namespace, name) = (context.namespace_of(app).to_owned(), context.workload_name(app));
-    TableRow { namespace, name, cells, fields: Vec::new() }
+    TableRow { namespace, name, cells, fields: Vec::new(), labels: app_label(app, context) }
 }
 
 pub(super) const fn service_type(kind: ServiceKind) -> &'static str {
@@ -313,7 +321,7 @@ fn event_row(event: Event) -> TableRow {
         (Field::Reason, reason.to_owned()),
         (Field::Type, severity.to_owned()),
     ];
-    TableRow { namespace, name: String::new(), cells, fields }
+    TableRow { namespace, name: String::new(), cells, fields, labels: NONE.to_owned() }
 }
 
 fn pdb_row(index: usize, context: &CommandContext<'_, '_, '_>) -> TableRow {
@@ -324,5 +332,6 @@ fn pdb_row(index: usize, context: &CommandContext<'_, '_, '_>) -> TableRow {
         PdbRule::MaxUnavailable(most) => vec![unset, most.to_string(), allowed],
     };
     let (namespace, name) = (pdb_namespace(index, context).to_owned(), seen.spec.budgets[index].name.clone());
-    TableRow { namespace, name, cells, fields: Vec::new() }
+    let labels = seen.spec.budgets[index].apps.first().map_or(NONE.to_owned(), |app| app_label(*app, context));
+    TableRow { namespace, name, cells, fields: Vec::new(), labels }
 }

@@ -9,9 +9,11 @@ mod get;
 mod rollout;
 mod scale;
 mod selection;
+mod static_pods;
 mod wait;
 
 use super::arguments::{CommandArguments, UsageError};
+use crate::config::selector::Selector;
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, oldest_api_server_version};
 use crate::strategy::runbook::context::{CommandContext, CommandStartResult};
 
@@ -58,6 +60,16 @@ impl KubectlCommand {
             KubectlCommand::Delete(command) => command.start(context),
             KubectlCommand::Rollout(command) => command.start(context),
             KubectlCommand::Wait(command) => command.start(context),
+        }
+    }
+
+    pub(super) fn node_selector(&self) -> Option<&Selector> {
+        match self {
+            Self::Version | Self::Scale(_) | Self::Delete(_) | Self::Rollout(_) => None,
+            Self::CordonOrDrain(command) => command.selector.as_ref(),
+            Self::Get(command) => command.selections.first()?.node_selector(),
+            Self::Describe(command) => command.0.node_selector(),
+            Self::Wait(command) => command.selection.node_selector(),
         }
     }
 

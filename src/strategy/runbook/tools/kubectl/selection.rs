@@ -1,9 +1,12 @@
 //! The objects that a kubectl command names, as in `pod web-0`, `deployment/web` or `pods -l app=web`.
 
+use super::static_pods::{self, MirrorPod, SYSTEM_NAMESPACE};
 use crate::base::Collect;
+use crate::config::selector::{LabelRequirement, Selector, SelectorOperator};
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, is_listed_by_kubectl, kubectl_visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::runbook::tools::node_list;
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::spec::{AppSpec, PodController, WorkloadKind};
 
@@ -91,6 +94,14 @@ pub(super) struct ObjectSelection {
     pub(super) namespace: Option<String>,
     /// The workload name in the command's label selector, such as `web` in `-l app=web`.
     pub(super) workload: Option<String>,
+    /// The label selector, if it is one for nodes or static pods.
+    selector: Option<Selector>,
+}
+
+/// The selected pods, of workloads and of the control plane.
+pub(super) struct SelectedPods {
+    pub(super) pods: Vec<PodId>,
+    pub(super) mirrors: Vec<MirrorPod>,
 }
 
 impl ObjectSelection {
@@ -112,8 +123,7 @@ impl ObjectSelection {
         supported: &[ResourceKind],
     ) -> Result<Vec<Self>, UsageError> {
         let namespace = (!arguments.take_bool_flag(&["--all-namespaces", "-A"])?).then_some(namespace);
-        let selector = arguments.take_flag_value(&["--selector", "-l"])?;
-        let workload = selector.as_deref().map(parse_selector).transpose()?;
+        let labels = arguments.take_flag_value(&["--selector", "-l"])?;
         let mut operands = arguments.take_operands(1.., "a resource type")?;
         let kinds = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
         let mut resources = Vec::new();
@@ -136,10 +146,11 @@ impl ObjectSelection {
             _ => Err(several_types_error()),
         };
         let names: Vec<String> = operands.iter().map(name).collect::<Result<_, _>>()?;
-        let is_unlabelled =
-            |resource: &ResourceKind| matches!(resource, ResourceKind::Node | ResourceKind::Pdb | ResourceKind::Event);
-        if workload.is_some() && (!names.is_empty() || resources.iter().any(is_unlabelled)) {
-            let message = "a selector works only for pods and workloads, and without names";
+        let selector = labels.as_deref().and_then(|text| parse_general_selector(text, &resources));
+        let workload = labels.as_deref().filter(|_| selector.is_none()).map(parse_selector).transpose()?;
+        let is_unlabelled = |resource: &ResourceKind| matches!(resource, ResourceKind::Node | ResourceKind::Event);
+        if labels.is_some() && !names.is_empty() || workload.is_some() && resources.iter().any(is_unlabelled) {
+            let message = "a selector works for one kind of labelled objects, and without names";
             return Err(UsageError::new(message, "use names only"));
         }
         let select = |resource| Self {
@@ -147,16 +158,21 @@ impl ObjectSelection {
             names: names.clone(),
             namespace: namespace.clone(),
             workload: workload.clone(),
+            selector: selector.clone(),
         };
         Ok(resources.into_iter().map(select).collect_vec())
     }
 
     /// Checks that the command has an object name, a label selector or the flag `--all`.
     pub(super) fn require_target(self, has_all_flag: bool) -> Result<Self, UsageError> {
-        if has_all_flag || !self.names.is_empty() || self.workload.is_some() {
+        if has_all_flag || !self.names.is_empty() || self.workload.is_some() || self.selector.is_some() {
             return Ok(self);
         }
         Err(UsageError::new(format!("no {} is named", self.resource.singular()), "add a name, or -l app=NAME"))
+    }
+
+    pub(super) fn node_selector(&self) -> Option<&Selector> {
+        self.selector.as_ref().filter(|_| self.resource == ResourceKind::Node)
     }
 
     pub(super) fn includes_namespace(&self, namespace: &str) -> bool {
@@ -177,7 +193,9 @@ impl ObjectSelection {
     }
 
     pub(super) fn nodes(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
-        if self.names.is_empty() {
+        if let Some(selector) = &self.selector {
+            find_nodes(&node_list::list_now(selector, context)?, context)
+        } else if self.names.is_empty() {
             Ok(kubectl_visible_nodes(context.turn.seen).collect_vec())
         } else {
             find_nodes(&self.names, context)
@@ -223,7 +241,11 @@ impl ObjectSelection {
     /// The indices of the selected PodDisruptionBudgets.
     pub(super) fn pdbs(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<usize>, CommandError> {
         let budgets = &context.turn.seen.spec.budgets;
+        let apps = self.matching_workloads(context)?;
+        let is_selected =
+            |index: &usize| self.workload.is_none() || budgets[*index].apps.iter().any(|it| apps.contains(it));
         let all = (0..budgets.len()).filter(|index| self.includes_namespace(pdb_namespace(*index, context)));
+        let all = all.filter(is_selected);
         self.select_named(all.collect_vec(), |index, name| budgets[index].name == name)
     }
 
@@ -236,7 +258,43 @@ impl ObjectSelection {
         )
     }
 
-    /// Returns the selected pods. A name matches either a pod's kubectl name or its name in rollproof's reports.
+    /// The selected static pods.
+    fn mirror_pods(&self, context: &CommandContext<'_, '_, '_>) -> Vec<MirrorPod> {
+        let seen = context.turn.seen;
+        if self.workload.is_some() || !self.includes_namespace(SYSTEM_NAMESPACE) {
+            return Vec::new();
+        }
+        let mut pods = MirrorPod::all(seen);
+        pods.retain(|pod| self.names.is_empty() || self.names.contains(&pod.name(seen)));
+        pods.retain(|pod| self.selector.as_ref().is_none_or(|selector| selector.fits(&pod.labels())));
+        pods
+    }
+
+    /// The selected pods, for a command that only reads them.
+    pub(super) fn listed_pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<SelectedPods, CommandError> {
+        let mirrors = self.mirror_pods(context);
+        let mirror_names = mirrors.iter().map(|pod| pod.name(context.turn.seen)).collect_vec();
+        let names = self.names.iter().filter(|name| !mirror_names.contains(name)).cloned().collect_vec();
+        if self.selector.is_some() && mirrors.is_empty() {
+            let error = CommandError::not_simulated("only static pods have this label, and none is selected");
+            return Err(error.with_suggested_fix("add `-n kube-system`, or select a workload with -l app=NAME"));
+        }
+        let has_others = self.selector.is_none() && (self.names.is_empty() || !names.is_empty());
+        let pods = if has_others { Self { names, ..self.clone() }.pods(context)? } else { Vec::new() };
+        Ok(SelectedPods { pods, mirrors })
+    }
+
+    /// Fails if the command names static pods, or selects them by their labels.
+    pub(super) fn refuse_static_pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<(), CommandError> {
+        if self.selector.is_none() && (self.names.is_empty() || self.mirror_pods(context).is_empty()) {
+            return Ok(());
+        }
+        let error =
+            CommandError::not_simulated("a static pod's mirror is not simulated, and deleting it stops nothing");
+        Err(error.with_suggested_fix("on its node, `mv` the manifest out of /etc/kubernetes/manifests and back"))
+    }
+
+    /// Returns the selected pods of workloads. A name matches either a pod's kubectl name or its name in rollproof's reports.
     pub(super) fn pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
         let seen = context.turn.seen;
         let is_visible = |pod: &PodId| {
@@ -283,12 +341,23 @@ pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>)
     names.iter().map(find).collect()
 }
 
+/// Parses a selector for nodes, or one for the labels of static pods.
+fn parse_general_selector(text: &str, resources: &[ResourceKind]) -> Option<Selector> {
+    let selector: Selector = text.parse().ok()?;
+    let is_for_static_pods = resources == [ResourceKind::Pod] && static_pods::is_selected_by(&selector);
+    (is_for_static_pods || resources == [ResourceKind::Node]).then_some(selector)
+}
+
 fn parse_selector(selector: &str) -> Result<String, UsageError> {
-    match selector.split_once('=').map(|(key, name)| (key, name.trim_start_matches('='))) {
-        Some((key, name)) if WORKLOAD_NAME_LABEL_KEYS.contains(&key) && !name.contains(',') => Ok(name.to_owned()),
-        Some(_) | None => Err(UsageError::new(
+    match &selector.parse::<Selector>().unwrap_or_default().requirements[..] {
+        [LabelRequirement { key, operator: SelectorOperator::In(names) }]
+            if WORKLOAD_NAME_LABEL_KEYS.contains(&key.as_str()) && names.len() == 1 =>
+        {
+            Ok(names.concat())
+        }
+        _ => Err(UsageError::new(
             format!("the selector `{selector}` is not supported in a runbook"),
-            "labels are not simulated; select a workload by its name with -l app=NAME",
+            "select a workload by its name with -l app=NAME; `kubectl get --show-labels` lists the simulated labels",
         )),
     }
 }

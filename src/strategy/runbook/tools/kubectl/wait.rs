@@ -2,7 +2,8 @@
 
 use std::collections::VecDeque;
 
-use super::selection::{ObjectSelection, ResourceKind};
+use super::selection::{ObjectSelection, ResourceKind, SelectedPods};
+use super::static_pods::MirrorPod;
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
@@ -29,9 +30,15 @@ enum WaitCondition {
     Deleted,
 }
 
+impl WaitCondition {
+    const fn of_pod(is_ready: bool) -> WaitCondition {
+        WaitCondition::Ready(if is_ready { NodeReady::True } else { NodeReady::False })
+    }
+}
+
 #[derive(Debug)]
 pub(crate) struct WaitCommand {
-    selection: ObjectSelection,
+    pub(super) selection: ObjectSelection,
     condition: WaitCondition,
     timeout: Span,
 }
@@ -62,10 +69,16 @@ impl WaitCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (selection, condition) = (&self.selection, self.condition);
         let objects: VecDeque<KubectlWaitObject> = match (condition, selection.resource) {
-            (WaitCondition::Deleted, _) => selection.existing_pods(context)?.into_iter().map(Pod).collect(),
+            (WaitCondition::Deleted, _) => {
+                selection.refuse_static_pods(context)?;
+                selection.existing_pods(context)?.into_iter().map(Pod).collect()
+            }
             (WaitCondition::Available, _) => selection.workloads(context)?.into_iter().map(Deployment).collect(),
             (WaitCondition::Ready(_), ResourceKind::Node) => selection.nodes(context)?.into_iter().map(Node).collect(),
-            (WaitCondition::Ready(_), _) => selection.pods(context)?.into_iter().map(Pod).collect(),
+            (WaitCondition::Ready(_), _) => {
+                let SelectedPods { pods, mirrors } = selection.listed_pods(context)?;
+                pods.into_iter().map(Pod).chain(mirrors.into_iter().map(Mirror)).collect()
+            }
         };
         if objects.is_empty() && condition != WaitCondition::Deleted {
             return Err(CommandError::new("error: no matching resources found"));
@@ -80,6 +93,7 @@ impl WaitCommand {
 enum KubectlWaitObject {
     Node(NodeId),
     Pod(PodId),
+    Mirror(MirrorPod),
     Deployment(AppId),
 }
 
@@ -88,6 +102,7 @@ impl KubectlWaitObject {
         match self {
             Node(node) => context.node_name(node).to_owned(),
             Pod(pod) => context.pod_name(pod),
+            Mirror(pod) => pod.name(context.turn.seen),
             Deployment(app) => context.workload_name(app),
         }
     }
@@ -96,10 +111,8 @@ impl KubectlWaitObject {
     fn meets_condition(self, condition: WaitCondition, cluster_view: &ReportedState<'_>) -> Option<bool> {
         Some(match self {
             Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
-            Pod(pod) => {
-                let ready = if cluster_view.pod(pod)?.ready { NodeReady::True } else { NodeReady::False };
-                condition == WaitCondition::Ready(ready)
-            }
+            Pod(pod) => condition == WaitCondition::of_pod(cluster_view.pod(pod)?.ready),
+            Mirror(pod) => condition == WaitCondition::of_pod(pod.state(cluster_view).ready),
             Deployment(app) => {
                 let (rollout, wanted) = (&cluster_view.spec.apps[app].rollout, cluster_view.pods_wanted(app));
                 let recreates = rollout.kind == RolloutKind::Recreate;
