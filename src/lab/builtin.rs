@@ -50,6 +50,8 @@ static EMBEDDED_BUILTIN_LAB_FOLDERS: &[EmbeddedFolder] = &[
     embed!("second-fault", ["plan.toml"], ["plan.toml"]),
     embed!("counterexample", ["plan.toml"], []),
     embed!("compare", ["plan.toml"], []),
+    embed!("invariant", ["plan.toml"], ["plan.toml"]),
+    embed!("bad-image", ["plan.toml"], ["plan.toml"]),
 ];
 
 impl EmbeddedFolder {

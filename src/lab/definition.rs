@@ -63,6 +63,18 @@ pub(crate) struct LabDefinition {
     pub(crate) goals: Vec<SolutionCheck>,
     pub(crate) hints: Vec<LabHint>,
     pub(crate) questions: Vec<LabQuestion>,
+    /// The wrong and the alternative solutions, with which `lab answers` tests the grading.
+    pub(crate) samples: Vec<SampleSolution>,
+}
+
+/// A variation of the reference solution.
+#[derive(Clone, Debug)]
+pub(crate) struct SampleSolution {
+    /// What the solution does, as a phrase.
+    pub(crate) text: String,
+    /// A part of the reason for which it must fail. `None` if it must pass.
+    pub(crate) reason: Option<String>,
+    pub(crate) edits: Vec<FileEdit>,
 }
 
 #[derive(Clone, Debug)]
@@ -114,30 +126,36 @@ pub(crate) enum LabCheckCondition {
     /// The check passes if an event, or a successful runbook command, with this name occurs in the run.
     EventOccurs {
         event: String,
-        /// The minimum number of times that `event` must occur.
+        /// The minimum number of times that `event` must occur. 0 means that it must not.
         min_count: u32,
         /// The nodes on which `event` must occur, each checked separately. If empty, occurrences on any node count.
         nodes: Vec<String>,
-        /// The name of a second event that must also occur. `event` must first occur no later than this one does.
+        /// The name of a second event that must also occur. `event` must be in force when that first does.
         before_event: Option<String>,
     },
-    /// The check passes if a field in one of the student's files exists and has one of these values.
-    FieldHasValue { file: String, key: String, one_of: Vec<String> },
+    /// The check passes if a field in one of the student's files has one of these values, or is optional and absent.
+    FieldHasValue { file: String, key: String, one_of: Vec<String>, is_optional: bool },
+    /// The check passes if each of `parts` occurs in some value at or below `key`.
+    FieldContains { file: String, key: String, parts: Vec<String> },
+    /// The check passes if the invariant holds, or else is violated, once `overrides` apply to the student's scenario.
+    Invariant { name: String, holds: bool, overrides: Vec<String> },
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct LabHint {
     pub(crate) text: String,
     /// Changes to the starting files that together solve the lab. Empty if the hint does not give a solution.
-    pub(crate) edits: Vec<StartingFileEdit>,
+    pub(crate) edits: Vec<FileEdit>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct StartingFileEdit {
+pub(crate) struct FileEdit {
     pub(crate) file: String,
     /// The text to replace, which must occur exactly once in the file. `None` appends to the file.
     pub(crate) old_text: Option<String>,
     pub(crate) new_text: String,
+    /// Whether the edit appends to a file that starts with only comments.
+    pub(crate) fills_file: bool,
 }
 
 /// A question that a student answers in [`LAB_ANSWERS_FILE`].

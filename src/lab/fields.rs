@@ -77,6 +77,13 @@ impl FileValuesByKeyPath {
         self.values.iter().filter(move |(path, _)| is_at_key(path)).flat_map(|(_, values)| values)
     }
 
+    /// The values at `key` and below it.
+    pub(super) fn values_within<'a>(&'a self, key: &'a str) -> impl Iterator<Item = &'a Value> {
+        let is_below = move |path: &KeyPath| path_relation_to_key(path, key) == KeyPathRelation::Descendant;
+        let below = self.values.iter().filter(move |(path, _)| is_below(path)).flat_map(|(_, values)| values);
+        self.values_at(key).chain(below)
+    }
+
     /// Returns the sorted dotted paths at which `edited` differs from `self`, except those at or under `editable`.
     pub(super) fn changed_locked_keys(&self, edited: &FileValuesByKeyPath, editable: &[String]) -> Vec<String> {
         let is_related = |path: &KeyPath, wanted: KeyPathRelation| {

@@ -3,14 +3,15 @@
 use std::sync::atomic::AtomicBool;
 
 use super::answers::{blank_answers_file, is_answered_correctly, reference_answers_file};
-use super::checks::{CONTROL_PLANE_UPGRADE_EVENT, ETCD_SNAPSHOT_EVENT_NAME, EVICTION_EVENT_NAME};
 use super::definition::{
     self, FileSet, LAB_SCENARIO_FILE_NAME, LabCheckCondition, LabDefinition, LabHint, SolutionCheck,
     StudentEditableKeys,
 };
+use super::events::{CONTROL_PLANE_UPGRADE, ETCD_SNAPSHOT, EVICTION};
 use super::fields::parse_toml;
-use super::grade::{LabGrade, LabGrader, MissedLabGoal};
+use super::grade::{LabGrade, LabGrader};
 use super::submission::LabSubmission;
+use super::verdict::{MissedLabGoal, grade_by_simulation};
 use super::{Lab, Question, builtin, exercises};
 use crate::base::Collect;
 use crate::config::{InputLocation, Table};
@@ -81,6 +82,7 @@ impl Lab {
             goals: Vec::new(),
             hints: self.hints.iter().map(|text| LabHint { text: (*text).to_owned(), edits: Vec::new() }).collect_vec(),
             questions: self.questions.iter().map(with_synonyms).collect_vec(),
+            samples: Vec::new(),
             limits: current.limits,
             next_lab: current.next_lab,
         }
@@ -100,12 +102,12 @@ impl Lab {
         if self.drains {
             let pods = builtin_scenario(self.start).spec.apps.iter().map(|app| app.replicas).sum();
             let message = "not every pod was evicted; choose a strategy that drains nodes with the Eviction API";
-            checks.push(check(EVICTION_EVENT_NAME, pods, None, message));
+            checks.push(check(EVICTION, pods, None, message));
         }
         if self.slug == exercises::etcd_backup::LAB.slug {
             let message = "no etcd snapshot was taken before the first control-plane node was upgraded, so that step \
                            could not have been undone";
-            checks.push(check(ETCD_SNAPSHOT_EVENT_NAME, 1, Some(CONTROL_PLANE_UPGRADE_EVENT), message));
+            checks.push(check(ETCD_SNAPSHOT, 1, Some(CONTROL_PLANE_UPGRADE), message));
         }
         checks
     }
@@ -121,13 +123,14 @@ impl Question {
 impl From<&LabCheck> for LabGrade {
     fn from(checked: &LabCheck) -> LabGrade {
         match checked {
-            LabCheck::Passed => LabGrade::Passed,
+            LabCheck::Passed => LabGrade::Passed(Vec::new()),
             LabCheck::Changed(keys) => LabGrade::LockedItemsChanged(keys.clone()),
             LabCheck::Unanswered(questions) => {
                 LabGrade::Unanswered(questions.iter().map(|one| one.to_lab_definition_question()).collect_vec())
             }
             LabCheck::Fails(why, found) => {
-                LabGrade::GoalMissed(MissedLabGoal { counterexample: found.clone(), ..why.clone().into() })
+                let chain = found.iter().flat_map(|found| found.chain.clone()).collect_vec();
+                LabGrade::GoalMissed(MissedLabGoal { chain, ..why.clone().into() })
             }
         }
     }
@@ -158,8 +161,10 @@ pub fn check(
             both.filter(|(_, converted)| !is_answered_correctly(converted, &answers)).map(|(it, _)| it).collect_vec();
         return Ok(if wrong.is_empty() { LabCheck::Passed } else { LabCheck::Unanswered(wrong) });
     }
-    let shortfall = LabGrader::new_explaining_failures(stop).why_goal_is_missed(&definition, plan)?;
-    Ok(shortfall.map_or(LabCheck::Passed, |it| LabCheck::Fails(it.reason, it.counterexample)))
+    let Some(missed) = LabGrader::new(stop).why_goal_is_missed(&definition, plan)? else { return Ok(LabCheck::Passed) };
+    let counterexample =
+        if missed.violated.is_empty() { None } else { grade_by_simulation(plan, stop)?.counterexample };
+    Ok(LabCheck::Fails(missed.reason, counterexample.map(Box::new)))
 }
 
 /// Checks the lab's reference solution as if a student had submitted it.

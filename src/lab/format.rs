@@ -1,14 +1,15 @@
 //! Parses the files of a lab folder into a [`LabDefinition`], and reports all their errors at once.
 
 use super::definition::{
-    CountOrDuration, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabCheckCondition, LabDefinition,
-    LabHint, LabQuestion, README_FILE, RUNBOOK_FILE, SettingLimit, SolutionCheck, StartingFileEdit,
+    CountOrDuration, FileEdit, FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabCheckCondition,
+    LabDefinition, LabHint, LabQuestion, README_FILE, RUNBOOK_FILE, SampleSolution, SettingLimit, SolutionCheck,
     StudentEditableKeys, is_yaml_file_name,
 };
 use super::fields;
 use crate::base::{Collect, VecMap, VecSet};
 use crate::config::{
-    Diagnostic, Diagnostics, InputLocation, Item, Reader, Sources, ValueKind, code, nearest, parse, render_wrapped,
+    Diagnostic, Diagnostics, InputLocation, Item, Reader, Sources, Value, ValueKind, code, nearest, parse,
+    render_wrapped,
 };
 use crate::observe::laws;
 
@@ -104,17 +105,27 @@ fn read_lab_settings(mut root: Reader<'_>, lab: &mut LabDefinition) {
     lab.real_cluster_commands = root.optional("real").string().unwrap_or_default().to_owned();
     lab.next_lab = root.optional("next").string().map(str::to_owned);
     lab.target_version = root.optional("to").version().map(|version| version.to_string());
-    let invariants = laws::CATALOG.iter().map(|law| (law.name(), law.name())).collect_vec();
-    lab.violated_invariant = root.optional("violates").choice(&invariants).map(str::to_owned);
+    lab.violated_invariant = read_invariant(&root.optional("violates"), &lab.starting_files);
     lab.editable = read_editable_parts(&root.optional("editable"), &lab.starting_files);
     lab.limits = root.optional("limit").tables().into_iter().map(read_setting_limit).collect_vec();
     let start = &lab.starting_files;
     lab.checks = root.optional("check").tables().into_iter().map(|it| read_check(it, "message", start)).collect_vec();
     lab.goals = root.optional("goal").tables().into_iter().map(|it| read_check(it, "text", start)).collect_vec();
     lab.hints = root.optional("hint").tables().into_iter().map(|it| read_lab_hint(it, start)).collect_vec();
+    let wrong = root.optional("wrong").tables().into_iter().map(|it| read_wrong_solution(it, start));
+    let alternatives = root.optional("alternative").tables().into_iter().map(|it| read_sample(it, None, start));
+    lab.samples = wrong.chain(alternatives).collect_vec();
     let mut keys = VecSet::new();
     lab.questions = root.optional("question").tables().into_iter().map(|it| read_question(it, &mut keys)).collect_vec();
     root.finish();
+}
+
+/// Reads the name of a built-in invariant, or of one that a starting file seems to state. `lab answers` finds out.
+fn read_invariant(item: &Item<'_>, start: &FileSet) -> Option<String> {
+    let is_stated = |name: &&str| start.values().any(|text| text.contains("invariant") && text.contains(name));
+    let stated = item.value().and_then(Value::as_str).filter(is_stated);
+    let names = laws::CATALOG.iter().map(|law| law.name()).chain(stated);
+    item.choice(&names.map(|name| (name, name)).collect_vec()).map(str::to_owned)
 }
 
 /// Returns the contents of the file `name` in the lab's `start` folder. If there is no such file, records an error on
@@ -167,7 +178,7 @@ fn read_setting_limit(mut table: Reader<'_>) -> SettingLimit {
 /// Reads a `[[check]]` or a `[[goal]]`, whose text for the student is under `text_key`.
 fn read_check(mut table: Reader<'_>, text_key: &'static str, start: &FileSet) -> SolutionCheck {
     let message = trimmed_string(&table.required(text_key));
-    let condition = match table.one_of(&["event", "file"]) {
+    let condition = match table.one_of(&["event", "file", "invariant"]) {
         Some(("file", file)) => {
             if let Some(name) = file.string()
                 && starting_file(name, &file, start).is_some()
@@ -175,12 +186,16 @@ fn read_check(mut table: Reader<'_>, text_key: &'static str, start: &FileSet) ->
             {
                 file.error(code::VALUE, "only TOML and YAML files have keys; check a runbook with `event`");
             }
-            let (key, one_of) = (trimmed_string(&table.required("key")), string_list(&table.required("one_of")));
-            LabCheckCondition::FieldHasValue { file: trimmed_string(&file), key, one_of }
+            read_field_condition(&mut table, trimmed_string(&file))
         }
+        Some(("invariant", name)) => LabCheckCondition::Invariant {
+            name: trimmed_string(&name),
+            holds: table.optional("holds").bool().unwrap_or(true),
+            overrides: table.optional("set").items().iter().map(trimmed_string).collect_vec(),
+        },
         event => LabCheckCondition::EventOccurs {
             event: event.map(|(_, item)| trimmed_string(&item)).unwrap_or_default(),
-            min_count: table.optional("times").u32(1..=u32::MAX).unwrap_or(1),
+            min_count: table.optional("times").u32(0..=u32::MAX).unwrap_or(1),
             nodes: string_list(&table.optional("nodes")),
             before_event: table.optional("before").string().map(str::to_owned),
         },
@@ -189,18 +204,51 @@ fn read_check(mut table: Reader<'_>, text_key: &'static str, start: &FileSet) ->
     SolutionCheck { condition, message }
 }
 
+fn read_field_condition(table: &mut Reader<'_>, file: String) -> LabCheckCondition {
+    let key = trimmed_string(&table.required("key"));
+    let contains = table.optional("contains");
+    if contains.value().is_some() {
+        return LabCheckCondition::FieldContains { file, key, parts: string_list(&contains) };
+    }
+    let is_optional = table.optional("optional").bool().unwrap_or(false);
+    let values = if is_optional { table.optional("one_of") } else { table.required("one_of") };
+    LabCheckCondition::FieldHasValue { file, key, one_of: string_list(&values), is_optional }
+}
+
 fn read_lab_hint(mut table: Reader<'_>, start: &FileSet) -> LabHint {
     let text = trimmed_string(&table.required("text"));
-    let edits = table.optional("edit").tables().into_iter().map(|edit| read_hint_file_edit(edit, start)).collect_vec();
+    let edits =
+        table.optional("edit").tables().into_iter().map(|edit| read_edit(edit, start, Base::Start)).collect_vec();
     table.finish();
     LabHint { text, edits }
 }
 
-fn read_hint_file_edit(mut table: Reader<'_>, start: &FileSet) -> StartingFileEdit {
+fn read_wrong_solution(mut table: Reader<'_>, start: &FileSet) -> SampleSolution {
+    let reason = trimmed_string(&table.required("reason"));
+    read_sample(table, Some(reason), start)
+}
+
+fn read_sample(mut table: Reader<'_>, reason: Option<String>, start: &FileSet) -> SampleSolution {
+    let text = trimmed_string(&table.required("text"));
+    let edits =
+        table.required("edit").tables().into_iter().map(|it| read_edit(it, start, Base::Solution)).collect_vec();
+    table.finish();
+    SampleSolution { text, reason, edits }
+}
+
+/// The files that an edit applies to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Base {
+    Start,
+    /// A student's copy of the lab may lack these, so only `lab answers` looks for the text to replace.
+    Solution,
+}
+
+fn read_edit(mut table: Reader<'_>, start: &FileSet, base: Base) -> FileEdit {
     let (file, replace) = (table.required("file"), table.optional("replace"));
     let (name, old) = (file.string(), replace.string().map(unix_newlines));
     let contents = name.and_then(|name| starting_file(name, &file, start));
-    if let (Some(contents), Some(old)) = (contents, &old) {
+    if let (Some(contents), Some(old), Base::Start) = (contents, &old, base) {
         let count = contents.matches(old.as_str()).count();
         if count != 1 {
             replace.error(code::VALUE, format!("this text must occur once in the file, but occurs {count} times"));
@@ -208,7 +256,9 @@ fn read_hint_file_edit(mut table: Reader<'_>, start: &FileSet) -> StartingFileEd
     }
     let with = unix_newlines(table.required("with").string().unwrap_or_default());
     table.finish();
-    StartingFileEdit { file: name.unwrap_or_default().to_owned(), old_text: old, new_text: with }
+    let is_blank = |text: &String| text.lines().all(|line| line.is_empty() || line.starts_with('#'));
+    let fills_file = old.is_none() && contents.is_some_and(is_blank);
+    FileEdit { file: name.unwrap_or_default().to_owned(), old_text: old, new_text: with, fills_file }
 }
 
 /// Replaces CRLF line endings, so that texts compare equal whichever editor saved them.

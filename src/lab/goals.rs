@@ -5,11 +5,11 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::answers::is_answered_correctly;
-use super::checks;
-use super::definition::{LAB_ANSWERS_FILE, LabDefinition};
+use super::definition::{LAB_ANSWERS_FILE, LabDefinition, SolutionCheck};
 use super::fields::parse_toml;
-use super::grade::LAB_GRADING_RUN_SEED;
 use super::submission::LabSubmission;
+use super::verdict::LAB_GRADING_RUN_SEED;
+use super::{checks, events};
 use crate::base::Collect;
 use crate::sim::{self, FinishedRun, RunOptions};
 
@@ -35,7 +35,12 @@ pub(crate) fn texts(lab: &LabDefinition) -> Vec<String> {
 /// Says which goals the submission meets. One that passes meets them all, by whatever route.
 pub(crate) fn assess(lab: &LabDefinition, submission: &LabSubmission, passed: bool, stop: &AtomicBool) -> Vec<Goal> {
     let run = if passed || lab.goals.is_empty() { None } else { simulate(lab, submission, stop) };
-    let steps = lab.goals.iter().map(|goal| checks::is_met(&goal.condition, submission, run.as_ref()));
+    let events = run.as_ref().map(events::list).unwrap_or_default();
+    let is_met = |SolutionCheck { condition, .. }: &SolutionCheck| {
+        checks::occurs(condition, &events)
+            && matches!(checks::is_met_by_files(condition, lab, submission, stop), Ok(true))
+    };
+    let steps = lab.goals.iter().map(|goal| passed || is_met(goal));
     let answers = parse_toml(LAB_ANSWERS_FILE, submission.file_text(LAB_ANSWERS_FILE));
     let questions =
         lab.questions.iter().map(|question| answers.as_ref().is_ok_and(|it| is_answered_correctly(question, it)));

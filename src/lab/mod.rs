@@ -13,6 +13,7 @@ pub(crate) mod builtin;
 mod checks;
 mod definition;
 mod diff;
+mod events;
 pub mod exercises;
 mod fields;
 mod first_edition;
@@ -24,6 +25,7 @@ mod progress;
 mod requirements;
 pub(crate) mod review;
 mod submission;
+mod verdict;
 
 use crate::config::{Diagnostics, Sources, ValueKind, parse};
 
@@ -38,12 +40,13 @@ pub use first_edition::{LabCheck, check, check_solution};
 pub(crate) use format::{
     LAB_SETTINGS_FILE, LAB_SOLUTION_FOLDER, LAB_STARTER_FILES_FOLDER, LAB_TASK_FILE, parse_lab_folder, unix_newlines,
 };
-pub use grade::grade_by_simulation;
-pub(crate) use grade::{LabGrade, LabGrader, LabGradingError};
+pub(crate) use grade::{LabGrade, LabGrader};
 pub(crate) use progress::StudentProgressRow;
 pub use progress::{LabProgress, LabState};
 pub(crate) use review::LabWithDefects;
 pub(crate) use submission::LabSubmission;
+pub(crate) use verdict::LabGradingError;
+pub use verdict::grade_by_simulation;
 
 /// A built-in training exercise (a lab), as rollproof 0.2 defined it.
 #[derive(Debug)]

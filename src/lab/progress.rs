@@ -40,7 +40,7 @@ pub(crate) struct StudentProgressRow {
     pub(crate) title: String,
     /// Whether the student's directory is graded by the lab's definition from rollproof 0.2 or earlier.
     pub(crate) first_edition: bool,
-    /// What the teacher must fix before the student's lab directory can be graded.
+    /// Why the work does not pass, or what the teacher must fix before it can be graded.
     pub(crate) problem: Option<String>,
 }
 

@@ -2,7 +2,7 @@
 //! solution could avoid every outage by not upgrading anything.
 
 use super::definition::LabDefinition;
-use super::grade::LAB_GRADING_RUN_SEED;
+use super::verdict::LAB_GRADING_RUN_SEED;
 use crate::base::{Collect, VecSet};
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
@@ -21,6 +21,7 @@ pub(super) fn first_unmet_requirement(
 ) -> Option<String> {
     let trace = run.trace.as_ref()?;
     check_nodes_upgraded(scenario, trace)
+        .filter(|_| run.outcome.rollback.is_none())
         .or_else(|| check_faults_injected(&run.outcome))
         .or_else(|| check_etcd_visible(lab, &run.outcome))
         .or_else(|| check_pdb_protection(start, scenario))

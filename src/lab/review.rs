@@ -1,12 +1,12 @@
-//! Tests a lab itself: its starting files must fail, and its reference solution and its hints must pass.
+//! Tests a lab itself: its starting files and wrong solutions must fail, and its other solutions and hints must pass.
 
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
-use super::answers::reference_answers_file;
-use super::definition::{LAB_ANSWERS_FILE, LabDefinition, StartingFileEdit};
-use super::grade::{LabGrade, LabGrader, LabGradingError};
+use super::definition::{FileEdit, LabDefinition, SampleSolution};
+use super::grade::{LabGrade, LabGrader};
 use super::submission::LabSubmission;
+use super::verdict::LabGradingError;
 use super::{Lab, limits};
 use crate::base::Collect;
 use crate::prove::SearchFailure;
@@ -42,20 +42,18 @@ pub(crate) fn starting_file_errors(lab: &LabDefinition, folder: &Path) -> Option
 /// # Errors
 /// Fails if a simulation run could not be completed.
 pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result<Vec<String>, SearchFailure> {
-    let mut grader = LabGrader::new_explaining_failures(stop);
+    let mut grader = LabGrader::new(stop);
     let mut grade = |work: &LabSubmission| match grader.grade(lab, work) {
         Ok(grade) => Ok(Ok(grade)),
         Err(LabGradingError::Invalid(errors)) => Ok(Err(errors)),
         Err(LabGradingError::Simulation(failed)) => Err(failed),
     };
-    let mut answered = LabSubmission::from_starting_files(lab);
-    answered.files.insert(LAB_ANSWERS_FILE.to_owned(), reference_answers_file(&lab.questions));
+    let answered = LabSubmission::from_answers(lab);
     let mut defects = Vec::new();
     if !lab.editable.is_empty() {
         defects.extend(starting_files_defect(lab, grade(&answered)?));
     }
-    let mut solved = answered.clone();
-    solved.files.extend(lab.solution_files.clone());
+    let solved = LabSubmission::from_solution(lab);
     let failure = why_submission_fails(grade(&solved)?);
     defects.extend(failure.map(|why| format!("the reference solution does not pass: {why}")));
     let solution = solved.load_scenario(lab);
@@ -66,42 +64,66 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
         ));
     }
     for (hint, number) in lab.hints.iter().zip(1..).filter(|(hint, _)| !hint.edits.is_empty()) {
-        let mut hinted = answered.clone();
-        hint.edits.iter().for_each(|edit| apply_edit(edit, &mut hinted));
-        let failure = why_submission_fails(grade(&hinted)?);
+        let failure = match edited(&answered, &hint.edits) {
+            Ok(hinted) => why_submission_fails(grade(&hinted)?),
+            Err(why) => Some(why),
+        };
         defects.extend(failure.map(|why| format!("following hint {number} does not pass: {why}")));
+    }
+    for sample in &lab.samples {
+        defects.extend(match edited(&solved, &sample.edits) {
+            Ok(work) => sample_defect(sample, grade(&work)?),
+            Err(why) => Some(format!("\"{}\" does not apply to the reference solution: {why}", sample.text)),
+        });
     }
     Ok(defects)
 }
 
+/// A submission's grade, or the errors in its files.
+type Graded = Result<LabGrade, String>;
+
 /// Says what is wrong with a lab's starting files, such as being invalid or already passing, if anything is.
-fn starting_files_defect(lab: &LabDefinition, graded: Result<LabGrade, String>) -> Option<String> {
+fn starting_files_defect(lab: &LabDefinition, graded: Graded) -> Option<String> {
     let violated = match graded {
         Err(errors) => return Some(format!("the starting files are invalid: {errors}")),
-        Ok(LabGrade::Passed) => return Some("the starting files already pass".to_owned()),
-        Ok(LabGrade::GoalMissed(shortfall)) => shortfall.counterexample.map(|found| found.law),
-        Ok(LabGrade::LockedItemsChanged(_) | LabGrade::Unanswered(_)) => None,
+        Ok(LabGrade::Passed(_)) => return Some("the starting files already pass".to_owned()),
+        Ok(LabGrade::GoalMissed(shortfall)) => Vec::from_iter(shortfall.violated),
+        Ok(LabGrade::LockedItemsChanged(_) | LabGrade::Unanswered(_)) => Vec::new(),
     };
-    let expected = lab.violated_invariant.as_ref().filter(|expected| violated.as_ref() != Some(*expected))?;
-    let violated = violated.as_deref().unwrap_or("nothing");
+    let expected = lab.violated_invariant.as_ref().filter(|expected| !violated.contains(expected))?;
+    let violated = if violated.is_empty() { "nothing".to_owned() } else { violated.join(", ") };
     Some(format!("the starting files should violate {expected}, but violate {violated}"))
 }
 
-/// Says why a submission does not pass, given its grade or the errors in its files.
-fn why_submission_fails(graded: Result<LabGrade, String>) -> Option<String> {
-    match graded {
-        Ok(LabGrade::Passed) => None,
-        Ok(LabGrade::LockedItemsChanged(keys)) => Some(format!("it changes locked keys: {}", keys.join(", "))),
-        Ok(LabGrade::Unanswered(_)) => Some("an answer is incorrect".to_owned()),
-        Ok(LabGrade::GoalMissed(shortfall)) => Some(shortfall.reason),
-        Err(errors) => Some(errors),
+fn why_submission_fails(graded: Graded) -> Option<String> {
+    graded.map_or_else(Some, |grade| grade.reason())
+}
+
+/// Says how the grade of a wrong or an alternative solution differs from the expected one, if it does.
+fn sample_defect(sample: &SampleSolution, graded: Graded) -> Option<String> {
+    let text = &sample.text;
+    match (&sample.reason, why_submission_fails(graded)) {
+        (None, None) => None,
+        (None, Some(why)) => Some(format!("the alternative solution \"{text}\" does not pass: {why}")),
+        (Some(_), None) => Some(format!("the wrong solution \"{text}\" passes")),
+        (Some(reason), Some(why)) => {
+            // The errors of an invalid file are wrapped.
+            let is_expected = why.split_whitespace().collect_vec().join(" ").contains(reason);
+            (!is_expected).then(|| format!("the wrong solution \"{text}\" fails for another reason: {why}"))
+        }
     }
 }
 
-fn apply_edit(edit: &StartingFileEdit, work: &mut LabSubmission) {
-    let text = work.files.entry(edit.file.clone()).or_default();
-    match &edit.old_text {
-        Some(old) => *text = text.replacen(old.as_str(), &edit.new_text, 1),
-        None => text.push_str(&edit.new_text),
+/// Applies `edits` in order. Fails with a text to replace that does not occur once.
+fn edited(base: &LabSubmission, edits: &[FileEdit]) -> Result<LabSubmission, String> {
+    let mut work = base.clone();
+    for edit in edits {
+        let text = work.files.entry(edit.file.clone()).or_default();
+        match &edit.old_text {
+            Some(old) if text.matches(old.as_str()).count() == 1 => *text = text.replace(old.as_str(), &edit.new_text),
+            Some(old) => return Err(format!("`{}` must occur once in {}", old.trim(), edit.file)),
+            None => text.push_str(&edit.new_text),
+        }
     }
+    Ok(work)
 }

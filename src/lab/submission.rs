@@ -2,13 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use super::answers::{blank_answers_file, reference_answers_file};
 use super::definition::{
-    FileSet, LAB_SCENARIO_FILE_NAME, LabDefinition, RUNBOOK_FILE, StudentEditableKeys, is_yaml_file_name,
-    key_with_file_prefix,
+    FileSet, LAB_ANSWERS_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, RUNBOOK_FILE, StudentEditableKeys,
+    is_yaml_file_name, key_with_file_prefix,
 };
 use super::fields::{self, FileValuesByKeyPath};
 use crate::base::Collect;
-use crate::import::{self, FACTS_FILE, InputFiles, Options};
+use crate::import::{self, FACTS_FILE, InputFiles, Message, Options};
 use crate::scenario::{self, Scenario};
 
 #[derive(Clone, Debug, Default)]
@@ -18,15 +19,38 @@ pub(crate) struct LabSubmission {
     pub(crate) files: FileSet,
 }
 
-pub(crate) struct ScenarioWithWarnings {
+pub(crate) struct LoadedSubmission {
     pub(crate) scenario: Scenario,
-    /// The warnings from importing the student's Kubernetes manifests, formatted for a terminal.
+    /// The warnings about the student's files, formatted for a terminal.
     pub(crate) warnings: Vec<String>,
+    /// What the API server would reject in the manifests.
+    pub(super) rejections: Vec<Message>,
 }
 
 impl LabSubmission {
     pub(super) fn from_starting_files(lab: &LabDefinition) -> LabSubmission {
         LabSubmission { dir: PathBuf::new(), files: lab.starting_files.clone() }
+    }
+
+    /// The reference solution, with the correct answers.
+    pub(super) fn from_solution(lab: &LabDefinition) -> LabSubmission {
+        let mut solved = LabSubmission::from_answers(lab);
+        solved.files.extend(lab.solution_files.clone());
+        solved
+    }
+
+    /// The starting files, with the correct answers.
+    pub(super) fn from_answers(lab: &LabDefinition) -> LabSubmission {
+        let mut answered = LabSubmission::from_starting_files(lab);
+        answered.files.insert(LAB_ANSWERS_FILE.to_owned(), reference_answers_file(&lab.questions));
+        answered
+    }
+
+    /// Whether all files are as they were handed out.
+    pub(crate) fn is_untouched(&self, lab: &LabDefinition) -> bool {
+        let has_no_answer =
+            [String::new(), blank_answers_file(&lab.questions)].iter().any(|it| it == self.file_text(LAB_ANSWERS_FILE));
+        has_no_answer && lab.starting_files.iter().all(|(name, start)| self.file_text(name) == start)
     }
 
     pub(super) fn file_text(&self, name: &str) -> &str {
@@ -71,8 +95,13 @@ impl LabSubmission {
     ///
     /// # Errors
     /// Returns the formatted errors of the scenario, manifests or runbook.
-    pub(super) fn load_scenario(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
-        let mut loaded = self.load_cluster(lab)?;
+    pub(super) fn load_scenario(&self, lab: &LabDefinition) -> Result<LoadedSubmission, String> {
+        self.load_changed(lab, &[])
+    }
+
+    /// Like [`LabSubmission::load_scenario`], with `overrides` as for `--set`.
+    pub(super) fn load_changed(&self, lab: &LabDefinition, overrides: &[String]) -> Result<LoadedSubmission, String> {
+        let mut loaded = self.load_files(lab, overrides)?;
         if lab.has_runbook() {
             // Name the runbook without its directory. The name is part of the scenario's hash, and students with
             // identical runbooks should share one cached grade.
@@ -83,16 +112,23 @@ impl LabSubmission {
     }
 
     /// Like [`LabSubmission::load_scenario`], but leaves out the lab's runbook.
-    pub(crate) fn load_cluster(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
-        if !lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) {
-            return self.scenario_from_manifests(lab);
-        }
-        let (path, text) = (self.file_path(LAB_SCENARIO_FILE_NAME), self.file_text(LAB_SCENARIO_FILE_NAME));
-        let scenario = scenario::parse(&path, text, &[], None).map_err(|refused| format!("{refused:#}"))?;
-        Ok(ScenarioWithWarnings { scenario, warnings: Vec::new() })
+    pub(crate) fn load_cluster(&self, lab: &LabDefinition) -> Result<LoadedSubmission, String> {
+        self.load_files(lab, &[])
     }
 
-    fn scenario_from_manifests(&self, lab: &LabDefinition) -> Result<ScenarioWithWarnings, String> {
+    fn load_files(&self, lab: &LabDefinition, overrides: &[String]) -> Result<LoadedSubmission, String> {
+        if !lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) {
+            return self.scenario_from_manifests(lab, overrides);
+        }
+        let (path, text) = (self.file_path(LAB_SCENARIO_FILE_NAME), self.file_text(LAB_SCENARIO_FILE_NAME));
+        let scenario = scenario::parse(&path, text, overrides, None).map_err(|refused| format!("{refused:#}"))?;
+        let is_edited = lab.starting_files.get(LAB_SCENARIO_FILE_NAME).is_none_or(|start| start != text);
+        let warnings =
+            Vec::from_iter((is_edited && !scenario.warnings.is_empty()).then(|| format!("{:#}", scenario.warnings)));
+        Ok(LoadedSubmission { scenario, warnings, rejections: Vec::new() })
+    }
+
+    fn scenario_from_manifests(&self, lab: &LabDefinition, overrides: &[String]) -> Result<LoadedSubmission, String> {
         let manifests = lab.starting_files.keys().filter(|name| is_yaml_file_name(name));
         let imported = InputFiles::from_named_texts(manifests.map(|name| (self.file_path(name), self.file_text(name))))
             .and_then(|files| match lab.starting_files.contains_key(FACTS_FILE) {
@@ -101,7 +137,8 @@ impl LabSubmission {
             })
             .and_then(|files| import::import(&files, &Options { to: lab.target_version.clone(), ..Options::default() }))
             .map_err(|error| error.to_string())?;
-        let scenario = Scenario::from_import(&imported, &[], None).map_err(|refused| format!("{refused:#}"))?;
-        Ok(ScenarioWithWarnings { scenario, warnings: imported.warnings().map(ToString::to_string).collect_vec() })
+        let scenario = Scenario::from_import(&imported, overrides, None).map_err(|refused| format!("{refused:#}"))?;
+        let warnings = imported.warnings().map(ToString::to_string).collect_vec();
+        Ok(LoadedSubmission { scenario, warnings, rejections: imported.rejections })
     }
 }

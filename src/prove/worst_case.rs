@@ -9,7 +9,7 @@ use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerat
 pub(crate) use super::survey::Extent;
 use super::survey::{Request, Survey};
 use crate::scenario::Scenario;
-use crate::sim::RunOptions;
+use crate::sim::{Outcome, RunOptions};
 
 /// The most runs that can be requested.
 pub(crate) const MAX_RUNS: u64 = 1_000_000;
@@ -37,4 +37,15 @@ pub(crate) fn search(
     let runs = Runs::Cases(outcome.runs);
     catch_enumerated_failure(|| estimates::review(&simulated, outcome, runs, options))?;
     Ok(concluded)
+}
+
+/// The verdict and the findings of a default [`search`], without the tests of fixes and estimates, which decide nothing.
+pub(crate) fn judge(scenario: &Scenario, exec: &mut ExecOptions<'_>) -> Result<Outcome, SearchFailure> {
+    let options = RunOptions { trace: true, ..RunOptions::cancellable(exec.stop) };
+    let runner = BatchRunner::new(exec)?;
+    let mut survey = Survey::take(scenario, Request { extent: Extent::Default, options, is_timed: false }, &runner)?;
+    let monitor = ProgressAndCancellation::of_run(options, runner.exec_options().progress);
+    let caveats = survey.test_assumptions(scenario, None, monitor)?;
+    let findings = survey.table.findings();
+    Ok(survey.conclude(findings, caveats).run.outcome)
 }

@@ -13,6 +13,8 @@ use crate::world::spec::NodeState;
 use crate::world::store::NodeReady;
 
 const MAX_NODE_GROUPS_IN_MESSAGE: usize = 3;
+/// Ends the error of a tool that left a whole node pool outdated.
+pub(crate) const SKIPPED_POOL_REMEDY: &str = "; set `upgrade = false` on a pool to leave it out";
 pub(super) const SECONDS_PER_HOUR: f64 = 3600.0;
 
 /// Whether the scenario's strategy is meant to bring the nodes to the target version.
@@ -140,7 +142,7 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
     let target = if plane.from == plane.to { "the new node image".to_owned() } else { plane.to.to_string() };
     let is_skipped =
         |(pool, tally): (&Option<PoolId>, &TotalAndOutdatedNodeCounts)| pool.is_some() && tally.outdated == tally.nodes;
-    let remedy = if groups.iter().any(is_skipped) { "; set `upgrade = false` on a pool to leave it out" } else { "" };
+    let remedy = if groups.iter().any(is_skipped) { SKIPPED_POOL_REMEDY } else { "" };
     Err(format!("the tool finished, but {total} {nodes} not upgraded to {target} ({}){remedy}", parts.join(", ")))
 }
 

@@ -318,7 +318,7 @@ fn the_syllabus_lists_each_lab_with_its_chapter_and_duration() {
     let lessons: Vec<u64> =
         text.lines().filter_map(|line| line.strip_suffix(" minutes)")?.rsplit('(').next()?.parse().ok()).collect();
     let total: u64 = labs.iter().filter_map(|lab| lab["minutes"].as_u64()).sum();
-    assert_eq!((lessons.len(), lessons.iter().sum::<u64>()), (3, total));
+    assert_eq!((lessons.len(), lessons.iter().sum::<u64>()), (4, total));
 }
 
 #[test]

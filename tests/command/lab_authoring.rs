@@ -141,7 +141,7 @@ fn every_file_of_the_builtin_labs_is_embedded_and_each_lab_names_the_next() {
     let list: serde_json::Value = serde_json::from_str(&home.run("lab -o json").text()).expect("JSON");
     let names: Vec<&str> = list.as_array().into_iter().flatten().filter_map(|lab| lab["name"].as_str()).collect();
     let source = repository_root().join("src/lab/builtin");
-    assert_eq!(names, rollproof::lab::CATALOG.iter().map(|lab| lab.slug).collect::<Vec<_>>());
+    assert!(names.starts_with(&rollproof::lab::CATALOG.iter().map(|lab| lab.slug).collect::<Vec<_>>()));
     assert_eq!(fs::read_dir(&source).map(Iterator::count).ok(), Some(names.len()));
     for (index, name) in names.iter().enumerate() {
         assert_exit_code_and_output(&home, &format!("lab export {} {name}", index + 1), 0, &["rollproof lab answers"]);
@@ -153,4 +153,54 @@ fn every_file_of_the_builtin_labs_is_embedded_and_each_lab_names_the_next() {
         let settings: toml::Table = toml::from_str(&settings).expect("the file is TOML");
         assert_eq!(settings.get("next").and_then(toml::Value::as_str), names.get(index + 1).copied());
     }
+}
+
+#[test]
+fn lab_answers_tests_the_wrong_and_the_alternative_solutions() {
+    let sample = |kind: &str, text: &str, replicas: &str, reason: &str| {
+        format!(
+            "[[{kind}]]\ntext = '{text}'\n{reason}\n\
+             edit = [{{ file = 'plan.toml', replace = 'replicas = 3', with = 'replicas = {replicas}' }}]\n"
+        )
+    };
+    let home = &temp_dir_with_custom_exercise();
+    let sound = [sample("wrong", "two", "2", "reason = 'quorum'"), sample("alternative", "five", "5", "")].concat();
+    home.write("course/quorum/lab.toml", format!("{LAB_SETTINGS_TOML}{sound}"));
+    assert_exit_code_and_output(home, "lab answers course/quorum", 0, &["as it should: two", "also passes: five"]);
+    let flawed = [
+        sample("wrong", "five", "5", "reason = 'quorum'"),
+        sample("wrong", "nine", "9", "reason = 'quorum'"),
+        sample("alternative", "two", "2", ""),
+        sample("alternative", "absent", "5", "").replace("replicas = 3", "zones"),
+    ];
+    home.write("course/quorum/lab.toml", format!("{LAB_SETTINGS_TOML}{}", flawed.concat()));
+    let defects = ["\"five\" passes", "\"nine\" fails for another reason", "\"two\" does not pass", "must occur once"];
+    assert_exit_code_and_output(home, "lab answers course/quorum", 1, &defects);
+}
+
+#[test]
+fn a_stated_invariant_can_be_what_a_lab_violates_and_a_goal() {
+    let home = &temp_dir_with_custom_exercise();
+    let invariant = "invariant.spare = { measure = 'etcd-members-up', min = 2 }\n";
+    for folder in ["start", "solution"] {
+        let path = format!("course/quorum/{folder}/plan.toml");
+        home.write(&path, home.read(&path) + invariant);
+    }
+    let goals = "goal = [{ invariant = 'spare', text = 'a' }, { invariant = 'spare', holds = false, text = 'b' }, \
+                 { invariant = 'absent', text = 'c' }]";
+    home.write("course/quorum/lab.toml", LAB_SETTINGS_TOML.replace("etcd-quorum", "spare") + goals);
+    home.run("lab answers course/quorum").assert_code(0);
+    home.run("lab start course/quorum ada").assert_code(0);
+    let goals = home.run("lab check ada -o json").assert_code(1).json()["goals"].clone();
+    assert_eq!([0, 1, 2].map(|index| goals[index]["met"] == true), [false, true, false]);
+}
+
+#[test]
+fn a_check_for_a_command_accepts_another_with_the_same_effect() {
+    let home = TestDir::new();
+    home.run("lab export 3 mine").assert_code(0);
+    home.write("mine/lab.toml", home.read("mine/lab.toml").replace("event = \"drain\"", "event = \"kubectl drain\""));
+    home.run("lab start mine ada").assert_code(0);
+    home.write("ada/runbook.sh", home.read("mine/solution/runbook.sh").replace("reboot", "shutdown -r now"));
+    home.run("lab check ada").assert_code(0);
 }

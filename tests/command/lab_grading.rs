@@ -203,7 +203,7 @@ fn quoted_rollproof_commands(text: &str) -> Vec<String> {
 
 #[test]
 fn commands_in_lab_readmes_and_hints_run_and_print_the_report_sections_mentioned() {
-    for number in 1..=rollproof::lab::CATALOG.len() {
+    for number in 1..=20 {
         let student = StudentDir::start_lab(&number.to_string());
         let mut texts = vec![fs::read_to_string(student.file("README.md")).expect("the lab has a README")];
         assert!(texts[0].contains("replay") && texts[0].contains("Goal: "), "{}", texts[0]);
@@ -254,8 +254,75 @@ fn lab_start_creates_all_labs_or_a_range_unless_a_directory_is_in_use() {
     let count = |dir: &str| fs::read_dir(home.join(dir)).map_or(0, Iterator::count);
     home.run("lab start --all ada").assert_code(0);
     home.run("lab start 4-6 ben eve").assert_code(0);
-    assert_eq!([count("ada"), count("ben"), count("eve")], [18, 3, 3]);
+    assert_eq!([count("ada"), count("ben"), count("eve")], [20, 3, 3]);
     home.run("lab start 1 ben/lab-3").assert_code(0);
     let text = home.run("lab start --all ben").assert_code(2).text();
     assert!(text.contains("holds lab 1") && count("ben") == 4, "{text}");
+}
+
+#[test]
+fn each_lab_with_files_ships_two_wrong_solutions_and_another_correct_one() {
+    for lab in fs::read_dir(repository_root().join("src/lab/builtin")).unwrap().map(|entry| entry.unwrap().path()) {
+        let settings = fs::read_to_string(lab.join("lab.toml")).unwrap();
+        let has_samples = settings.matches("[[wrong]]").count() >= 2 && settings.contains("[[alternative]]");
+        assert_eq!(has_samples, settings.contains("[editable]"), "{}", lab.display());
+    }
+}
+
+#[test]
+fn a_failure_gives_its_reason_once_and_advises_no_locked_key() {
+    StudentDir::start_lab("7").assert_lab_check_result(1, "runbook.sh has no commands yet");
+    let workers = "kops rolling-update cluster --instance-group-roles Node --yes";
+    let student = StudentDir::with_solution("6", "workers").with_text_replaced("runbook.sh", workers, "");
+    let text = student.0.run("lab check lab").assert_code(1).text();
+    assert!(text.matches("not upgraded").count() == 1 && !text.contains("upgrade = false"), "{text}");
+}
+
+#[test]
+fn kops_does_not_solve_the_lab_about_kubeadm() {
+    let student = StudentDir::start_lab("15");
+    let commands = "kops set cluster spec.kubernetesVersion=1.33.5\nkops reconcile cluster --yes\n";
+    fs::write(student.file("runbook.sh"), commands).unwrap();
+    student.assert_lab_check_result(1, "built with kubeadm");
+}
+
+#[test]
+fn an_api_version_that_the_cluster_no_longer_serves_fails_a_lab() {
+    let home = TestDir::new();
+    home.run("lab export 13 mine").assert_code(0);
+    replace_in_file(&home.join("mine/lab.toml"), "\"Deployment.web.spec.replicas\"", "\"PodDisruptionBudget\"");
+    home.run("lab start mine lab").assert_code(0);
+    home.write("lab/web.yaml", home.read("mine/solution/web.yaml").replace("policy/v1", "policy/v1beta1"));
+    home.run("lab check lab").assert_code(1).assert_says("policy/v1beta1/PodDisruptionBudget is not served");
+}
+
+#[test]
+fn the_grade_sheet_tells_no_work_from_wrong_work_and_from_work_in_the_wrong_file() {
+    let home = TestDir::new();
+    home.run("lab start 13 class/a/lab class/b/lab class/c/=lab").assert_code(0);
+    home.write("class/b/lab/pdb.yaml", "");
+    replace_in_file(&home.join("class/c/=lab/web.yaml"), "minAvailable: 2", "minAvailable: '1'");
+    let sheet = home.run("lab status class --csv").stdout;
+    let rows: Vec<&str> = sheet.lines().skip(1).collect();
+    assert!(rows[0].contains("files are unchanged; ") && rows[0].contains("blocks the drain"), "{sheet}");
+    assert!(rows[1].contains("pdb.yaml is not graded"), "{sheet}");
+    assert!(rows[2].contains("number in quotes") && !rows[2].contains("unchanged"), "{sheet}");
+    let inside = run_in(&home.join("class/c"), &["lab", "status", "=lab", "--csv"]).stdout;
+    assert!(inside.contains("'=lab/web.yaml") && !inside.contains("\"=lab"), "{inside}");
+}
+
+#[test]
+fn the_answers_of_the_labs_about_invariants_and_rollbacks_match_their_reports() {
+    let stated = StudentDir::with_solution("19", "invariant");
+    let stated = stated.with_text_replaced("plan.toml", "max_unavailable = 1", "max_unavailable = 2");
+    stated.0.run("run lab/plan.toml --seed 1").assert_code(0);
+    stated.0.run("run lab/plan.toml").assert_code(1).assert_says("--set cluster.placement=packed");
+    let compare = "compare lab/plan.toml --seeds 6 --strategies gke-surge,gke-blue-green,second-cluster -o json";
+    let comparison = StudentDir::start_lab("20").0.run(compare).json();
+    let lowest = |pointer: &str| {
+        let figure = |row: &&serde_json::Value| row.pointer(pointer).and_then(|it| it.as_f64()).expect(pointer) as u64;
+        comparison["rows"].as_array().unwrap().iter().min_by_key(figure).unwrap()["strategy"].clone()
+    };
+    assert_eq!(lowest("/rollback/seconds/median"), "gke-blue-green");
+    assert_eq!(lowest("/peak_extra_nodes"), "gke-surge");
 }

@@ -65,7 +65,7 @@ impl Drop for Running {
 
 #[test]
 fn the_shell_opens_every_lab() {
-    for lab in 1..=18 {
+    for lab in 1..=20 {
         shell(&started(lab), "kubectl get nodes\nclear\n").assert_code(0).assert_says(&format!("This is lab {lab}."));
     }
 }
@@ -174,4 +174,24 @@ fn a_workload_lab_does_not_name_its_remedy_in_the_task_or_the_check() {
         let text = (dir.run("lab check").assert_code(1).text() + task).to_lowercase();
         assert!(!text.contains(remedy) && !text.contains("fix:"), "lab {number}: {text}");
     }
+}
+
+#[test]
+fn reload_warns_before_it_discards_unsaved_commands() {
+    let typed = "kops set cluster spec.kubernetesVersion=1.15.10\nreload\n";
+    let has_command = |more: &str| {
+        let output = shell(&started(7), &format!("{typed}{more}history\n")).assert_says("not saved").stdout;
+        output.rsplit_once("$ history").is_some_and(|(_, history)| history.contains("kops set"))
+    };
+    assert_eq!(["", "save\nreload\n", "reload\n"].map(has_command), [true, true, false]);
+}
+
+#[test]
+fn looking_at_the_cluster_uses_up_no_undo() {
+    let looks = "kubectl get nodes\nkubectl get pod absent\nkops update cluster\n";
+    let typed =
+        format!("kubectl cordon workers-1\nssh workers-3 reboot\n{looks}sleep 120\n{looks}undo\nundo\nhistory\n");
+    let output = shell(&started(3), &typed).stdout;
+    let (_, history) = output.rsplit_once("$ history").expect("the shell echoes piped commands");
+    assert!(history.contains("cordon") && !history.contains("reboot"), "{history}");
 }

@@ -69,6 +69,7 @@ mod sigterm;
 mod standalone_pages;
 mod summary;
 mod unused_input;
+mod validation;
 mod variant_verdicts;
 mod worst_case;
 mod zones;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readFileSync, readdirSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { test } from "node:test";
 import { chooseLab as choose, frame, idle, native, open, paste, shot, tempDir, unzip } from "./harness.mjs";
 
@@ -89,7 +89,7 @@ test("progress that release 0.3.8 saved opens", async (t) => {
   await page.evaluate((saved) => saved.forEach(([key, value]) => localStorage.setItem(key, JSON.stringify(value))), saved);
   await page.getByRole("tab", { name: "Labs" }).click();
   await page.getByRole("heading", { name: "Lab 2:" }).waitFor();
-  assert.equal(await page.textContent("#passed"), "1 of 18 passed");
+  assert.equal(await page.textContent("#passed"), "1 of 20 passed");
   await choose(page, 1);
   assert.match(await press(page, "Check"), /^✓/);
   await choose(page, 3);
@@ -152,7 +152,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
   await type(page, "kubectl cordon workers-1");
   await page.reload();
   await idle(page);
-  assert.equal(await page.textContent("#passed"), "4 of 18 passed");
+  assert.equal(await page.textContent("#passed"), "4 of 20 passed");
   const dir = tempDir(t);
   await page.fill("#student", "../ada");
   await unzip(page, "Export progress", dir);
@@ -162,7 +162,7 @@ test("labs are solved, survive a reload, and are graded from the export", async 
 
   await choose(page, 13);
   await press(page, "Start over");
-  assert.equal(await page.textContent("#passed"), "3 of 18 passed");
+  assert.equal(await page.textContent("#passed"), "3 of 20 passed");
 });
 
 test("every lab opens with its cluster, and passes with its reference solution", async (t) => {
@@ -173,14 +173,15 @@ test("every lab opens with its cluster, and passes with its reference solution",
     await (await frame(page, "cluster")).waitForSelector("#pools .card");
     const folder = `src/lab/builtin/${name}`;
     const answers = [...readFileSync(`${folder}/lab.toml`, "utf8").matchAll(/^key = "(.*)"\ntext = [^]*?^answers = \[\s*(".*?")/gm)];
-    const files = answers.length > 0
-      ? [["answers.toml", answers.map(([, key, answer]) => `${key} = ${answer}\n`).join("")]]
-      : readdirSync(`${folder}/solution`).map((file) => [file, solution(name, file)]);
+    const solved = existsSync(`${folder}/solution`) ? readdirSync(`${folder}/solution`) : [];
+    const files = solved.map((file) => [file, solution(name, file)]);
+    if (answers.length > 0) files.push(["answers.toml", answers.map(([, key, answer]) => `${key} = ${answer}\n`).join("")]);
     for (const [file, text] of files) {
       await page.locator("#labs").getByRole("tab", { name: file }).click();
       await paste(page, text);
     }
     assert.match(await press(page, "Check"), /^✓/, name);
+    await shot(page, `lab-${lab}-solved`);
   }
 });
 

@@ -113,7 +113,7 @@ fn grade_student_dir(
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
             let submission = student_dir::read_submission(dir, &lab)?;
             let stop = terminal.ctrl_c_flag().flag();
-            let grade = LabGrader::new_explaining_failures(stop).grade(&lab, &submission)?;
+            let grade = LabGrader::new(stop).grade(&lab, &submission)?;
             if format == OutputFormat::Json {
                 goals = goals::assess(&lab, &submission, grade.passed(), stop);
             }

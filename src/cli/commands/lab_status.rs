@@ -8,7 +8,7 @@ use crate::base::{Collect, VecSet};
 use rollproof::base::DynSort;
 use rollproof::lab::{
     LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, LabGrader, LabGradingError, LabProgress, LabState,
-    RUNBOOK_FILE, StudentProgressRow,
+    LabSubmission, RUNBOOK_FILE, StudentProgressRow,
 };
 use rollproof::prove::SearchFailure;
 use rollproof::report::{class_csv, class_text, json};
@@ -48,7 +48,7 @@ pub(super) fn print_class_progress(
     lab_folder::ensure_distinct_lab_names(&labs)?;
     let submissions = find_student_submissions(dir)?;
     let bar = TaskCountProgressBar::new("checking lab directories", terminal.shows_progress());
-    let mut grader = LabGrader::new_pass_fail_only(terminal.ctrl_c_flag().flag());
+    let mut grader = LabGrader::new(terminal.ctrl_c_flag().flag());
     let mut rows = Vec::new();
     for one in &submissions {
         rows.push(match one {
@@ -172,15 +172,27 @@ fn grade_student(
     };
     (row.progress.lab, row.progress.hints) = (lab.number, student_dir::hints_used(folder, &lab));
     (row.title, row.first_edition) = (lab.title.clone(), lab.is_first_edition);
-    match student_dir::read_submission(folder, &lab).map(|work| grader.grade(&lab, &work)) {
-        Ok(Ok(grade)) => {
+    let work = match student_dir::read_submission(folder, &lab) {
+        Ok(work) => work,
+        Err(failure) => return invalid(row, failure),
+    };
+    match grader.grade(&lab, &work) {
+        Ok(grade) => {
             row.progress.state = if grade.passed() { LabState::Passed } else { LabState::Open };
+            row.problem = grade.reason().map(|reason| describe_failure(reason, &lab, &work));
             Ok(row)
         }
-        Ok(Err(stopped @ LabGradingError::Simulation(SearchFailure::Stopped))) => Err(stopped.into()),
-        Ok(Err(ungraded)) => invalid(row, ungraded.into()),
-        Err(failure) => invalid(row, failure),
+        Err(stopped @ LabGradingError::Simulation(SearchFailure::Stopped)) => Err(stopped.into()),
+        Err(ungraded) => invalid(row, ungraded.into()),
     }
+}
+
+/// Prefixes `reason` with what tells a wrong solution from none, or from one in the wrong file.
+fn describe_failure(reason: String, lab: &LabDefinition, work: &LabSubmission) -> String {
+    let mut parts = Vec::from_iter(work.is_untouched(lab).then(|| "the lab's files are unchanged".to_owned()));
+    parts.extend(student_dir::ungraded_files(&work.dir, lab).iter().map(|file| format!("{file} is not graded")));
+    parts.push(reason);
+    parts.join("; ")
 }
 
 /// The first error of a failure on one line, without its source excerpt.

@@ -1,4 +1,4 @@
-//! The extent of a search, as the commands and the labs choose it.
+//! The extent of a search, as the commands choose it.
 
 use crate::prove::explore::screening::SampleFaultsBeforeFullSearch;
 use crate::prove::options::SearchOptions;
@@ -22,8 +22,7 @@ pub(in crate::prove) struct FaultSearchConfig {
     pub(in crate::prove) options: SearchOptions,
     pub(in crate::prove) screening: SampleFaultsBeforeFullSearch,
     pub(in crate::prove) depth: FaultAnalysisDepth,
-    /// Whether the runs without faults include those of a default `run`. Labs, and searches within another command,
-    /// omit them.
+    /// Whether the runs without faults include those of a default `run`. Searches within another command omit them.
     pub(in crate::prove) covers_run: bool,
     /// Whether the search goes on after it has found a flaw, because a gate may let that pass.
     pub(in crate::prove) past_flaws: bool,

@@ -84,19 +84,6 @@ pub(crate) fn prove_screened(
     prove_in_mode(scenario, options, mode, waive, exec)
 }
 
-/// Grades a lab. Like [`prove`], but with only the sampled seeds, so that a lab is judged by what its author tested.
-/// Builds a counterexample only if `explain` is set.
-pub(crate) fn grade(
-    scenario: &Scenario,
-    options: &ProveOptions,
-    explain: bool,
-    exec: &mut ExecOptions<'_>,
-) -> Result<Proof, SearchFailure> {
-    let depth = if explain { FaultAnalysisDepth::Fixes } else { FaultAnalysisDepth::ClassifyHarm };
-    let mode = FaultSearchConfig::full(depth);
-    prove_in_mode(scenario, options, mode, None, exec)
-}
-
 /// Searches seeds and faults like [`prove`]. `mode` selects which faults are tried and how far failures are analyzed.
 pub(in crate::prove) fn prove_in_mode(
     scenario: &Scenario,

@@ -57,16 +57,21 @@ pub(crate) fn lab_grade_json(lab: &LabDefinition, grade: &LabGrade) -> Json {
         "why": null,
         "chain": [],
         "command": null,
+        "warnings": [],
         "explanation": null,
         "next": lab.next_lab,
     });
     match grade {
-        LabGrade::Passed => result["explanation"] = json!(lab.explanation),
+        LabGrade::Passed(warnings) => {
+            result["explanation"] = json!(lab.explanation);
+            result["warnings"] = json!(warnings);
+        }
         LabGrade::LockedItemsChanged(keys) => result["changed"] = json!(keys),
         LabGrade::Unanswered(questions) => result["unanswered"] = lab_questions_json(questions),
         LabGrade::GoalMissed(shortfall) => {
             result["why"] = json!(shortfall.reason);
-            result["chain"] = shortfall.counterexample.iter().flat_map(|found| found.chain.clone()).collect();
+            result["chain"] = json!(shortfall.chain);
+            result["warnings"] = json!(shortfall.warnings);
             result["command"] = json!(shortfall.runbook_command);
         }
     }
@@ -96,6 +101,7 @@ pub(crate) fn lab_solutions_json(labs: &[LabWithDefects]) -> Json {
             "title": lab.title,
             "passes": defects.is_empty(),
             "defects": defects,
+            "samples": lab.samples.iter().map(|it| json!({ "text": it.text, "reason": it.reason })).collect_vec(),
             "changes": diffs.flatten().collect_vec(),
             "files": lab.solution_files,
             "answers": answers,

@@ -7,7 +7,7 @@ use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::{columns, padded};
 
 /// Width of a student's name, in columns. A longer name gets a line of its own.
-const STUDENT_NAME_WIDTH_COLUMNS: usize = 16;
+const STUDENT_NAME_WIDTH_COLUMNS: usize = 12;
 
 /// Renders a text overview of students' progress in their lab exercises.
 pub fn page(class: &[LabProgress], style: impl Into<TerminalStyle>) -> String {
@@ -24,7 +24,8 @@ pub(crate) fn lab_progress_overview(rows: &[StudentProgressRow], style: Terminal
     } else {
         page.line("no labs found in this folder; start one with `rollproof lab start 1 DIR`");
     }
-    for row in rows {
+    // The reasons of a whole class would bury these problems. The CSV and JSON have them.
+    for row in rows.iter().filter(|row| row.name.is_none() || row.progress.state != LabState::Open) {
         row.problem.iter().for_each(|problem| page.line(&format!("{}: {problem}", row.progress.folder)));
     }
     page.finish()
@@ -47,13 +48,14 @@ struct LabColumn<'a> {
     lab_name: &'a str,
 }
 
-/// The columns of the progress table: the built-in labs (omitted if the class uses only custom labs), followed by the
+/// The columns of the progress table: the built-in labs (beside custom ones, only those in use), followed by the
 /// custom labs under the headings A, B and so on.
 fn lab_table_columns(rows: &[StudentProgressRow]) -> Vec<LabColumn<'_>> {
     let custom =
         rows.iter().filter(|row| row.progress.lab.is_none()).filter_map(|row| row.name.as_deref()).collect_set();
-    let shows_builtin = custom.is_empty() || rows.iter().any(|row| row.progress.lab.is_some());
-    let builtin = builtin::all_labs().iter().filter(|_| shows_builtin);
+    let used = rows.iter().filter_map(|row| row.progress.lab).collect_set();
+    let shows_all = custom.is_empty();
+    let builtin = builtin::all_labs().iter().filter(|lab| shows_all || lab.number.is_some_and(|it| used.contains(&it)));
     let letters = ('A'..='Z').cycle().enumerate().map(|(index, letter)| letter.to_string().repeat(index / 26 + 1));
     (builtin.map(|lab| LabColumn { heading: lab.id(), lab_number: lab.number, lab_name: &lab.name }))
         .chain(letters.zip(custom).map(|(heading, name)| LabColumn { heading, lab_number: None, lab_name: name }))

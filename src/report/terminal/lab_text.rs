@@ -65,6 +65,7 @@ pub(crate) fn format_lab_hint(hint: &LabHint) -> String {
     for edit in &hint.edits {
         let (file, new) = (&edit.file, edit.new_text.trim_matches('\n'));
         parts.push(match edit.old_text.as_deref().map(|old| old.trim_matches('\n')) {
+            None if edit.fills_file => format!("Replace all commands in {file} with:\n\n{new}"),
             None => format!("At the end of {file}, add:\n\n{new}"),
             Some(old) if new.is_empty() => format!("In {file}, remove:\n\n{old}"),
             Some(old) => format!("In {file}, replace:\n\n{old}\n\nwith:\n\n{new}"),
@@ -101,7 +102,7 @@ pub(crate) fn render_grade(
     let mut page = Page::new(style);
     let failed = format!("✗ lab {}: ", lab.id());
     match grade {
-        LabGrade::Passed => print_passed_lab(lab, dir, &mut page),
+        LabGrade::Passed(warnings) => print_passed_lab(lab, warnings, dir, &mut page),
         LabGrade::LockedItemsChanged(keys) => {
             page.styled_line(ColorRole::Failure, &failed, "this lab does not allow these changes; undo them");
             keys.iter().take(MAX_LISTED_CHANGED_KEYS).for_each(|key| page.paragraph("    ", key));
@@ -119,10 +120,10 @@ pub(crate) fn render_grade(
         LabGrade::GoalMissed(shortfall) => {
             page.styled_line(ColorRole::Failure, &format!("✗ lab {} still fails: ", lab.id()), "the goal is not met");
             print_indented_paragraphs(&shortfall.reason, &mut page);
-            for line in shortfall.counterexample.iter().flat_map(|found| &found.chain) {
+            for line in &shortfall.chain {
                 page.line(&format!("    {}", reformat_timestamp(line).trim_start()));
             }
-            shortfall.warnings.iter().flat_map(|warning| warning.lines()).for_each(|it| page.line(&format!("  {it}")));
+            print_warnings(&shortfall.warnings, &mut page);
         }
     }
     if !grade.passed() && !lab.hints.is_empty() {
@@ -135,9 +136,14 @@ fn print_indented_paragraphs(text: &str, page: &mut Page) {
     text.lines().for_each(|line| page.paragraph("  ", line));
 }
 
-fn print_passed_lab(lab: &LabDefinition, dir: &Path, page: &mut Page) {
+fn print_warnings(warnings: &[String], page: &mut Page) {
+    warnings.iter().flat_map(|warning| warning.lines()).for_each(|line| page.line(&format!("  {line}")));
+}
+
+fn print_passed_lab(lab: &LabDefinition, warnings: &[String], dir: &Path, page: &mut Page) {
     page.styled_line(ColorRole::Success, &format!("✓ lab {} passes: ", lab.id()), &lab.title);
     print_indented_paragraphs(&lab.explanation, page);
+    print_warnings(warnings, page);
     let Some(next) = &lab.next_lab else { return };
     let (argument, name, title) = match (&lab.folder, builtin::find_lab_by_name(next)) {
         (Some(folder), _) => (folder.with_file_name(next).to_string_lossy().into_owned(), next.clone(), String::new()),
@@ -181,6 +187,10 @@ pub(crate) fn render_lab_solutions(labs: &[LabWithDefects], style: TerminalStyle
         reference_answers_file(&lab.questions).lines().for_each(|line| page.line(&format!("    {line}")));
         if defects.is_empty() {
             page.styled_line(ColorRole::Success, "  ✓ ", "this solution was just checked and passes");
+            for sample in &lab.samples {
+                let grade = if sample.reason.is_some() { "fails, as it should" } else { "also passes" };
+                page.styled_paragraph(ColorRole::Success, "  ✓ ", &format!("{grade}: {}", sample.text));
+            }
         }
         for defect in defects {
             let mut lines = defect.lines();

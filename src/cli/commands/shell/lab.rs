@@ -22,6 +22,8 @@ pub(super) struct OpenLab {
     files: FileSet,
     /// The session's runbook when it was last loaded from the lab's runbook file, or saved to it.
     pub(super) saved_commands: String,
+    /// The session's runbook when `reload` last warned that it would be lost.
+    pub(super) warned_commands: String,
     pub(super) failed_last_check: bool,
 }
 
@@ -41,7 +43,13 @@ impl OpenLab {
             return Err(Failure::with_help(&message, &format!("omit {option}, or name manifests or a scenario")));
         }
         let definition = student_dir::load_claimed_lab(dir())?;
-        Ok(OpenLab { definition, files: FileSet::new(), saved_commands: String::new(), failed_last_check: false })
+        Ok(OpenLab {
+            definition,
+            files: FileSet::new(),
+            saved_commands: String::new(),
+            warned_commands: String::new(),
+            failed_last_check: false,
+        })
     }
 
     /// Builds the cluster from the student's files, as grading does.
@@ -88,7 +96,7 @@ impl Shell<'_> {
             submission.files.insert(RUNBOOK_FILE.to_owned(), commands);
         }
         let stop = self.terminal.ctrl_c_flag().flag();
-        let grade = LabGrader::new_explaining_failures(stop).grade(&lab.definition, &submission)?;
+        let grade = LabGrader::new(stop).grade(&lab.definition, &submission)?;
         lab.failed_last_check = !grade.passed();
         if !self.options.is_json {
             let style = self.terminal.color_and_width();
@@ -105,9 +113,16 @@ impl Shell<'_> {
         if self.options.is_json { Ok(()) } else { show_hint(dir(), &lab.definition, OutputFormat::Text, self.terminal) }
     }
 
-    /// Starts again from the student's files. The session stays as it is if they are invalid.
+    /// Starts again from the student's files. The session stays as it is if they are invalid, and at the first try if
+    /// that would discard commands of the solution.
     pub(super) fn reload(&mut self) -> Result<(), Failure> {
-        let cluster = self.lab.as_mut().ok_or_else(|| needs_lab("reload"))?.load_cluster(self.terminal)?;
+        let lab = self.lab.as_mut().ok_or_else(|| needs_lab("reload"))?;
+        let commands = self.session.runbook();
+        if lab.definition.has_runbook() && commands != lab.saved_commands && commands != lab.warned_commands {
+            lab.warned_commands = commands;
+            return self.print("Your commands are not saved. Type `save` first, or `reload` again to discard them.");
+        }
+        let cluster = lab.load_cluster(self.terminal)?;
         self.start(&cluster)
     }
 

@@ -57,6 +57,10 @@ impl Shell<'_> {
             loaded.map_err(|error| self.session_error_to_failure(error))?;
         }
         let (before, mut exit) = (self.session.runbook(), Exit::Success);
+        // Each step saves its commands, so `reload` loses none.
+        if let Some(lab) = &mut self.lab {
+            lab.warned_commands.clone_from(&before);
+        }
         let reply = match request {
             Request::Complete(line) => {
                 let (start, words) = complete(&self.session, &line);

@@ -1,0 +1,165 @@
+//! Judges a student's scenario as `rollproof run` does, and words the result without its fix.
+
+use std::sync::atomic::AtomicBool;
+
+use super::definition::RUNBOOK_FILE;
+use crate::base::{Collect, VecSet};
+use crate::import::Message;
+use crate::prove::{ExecOptions, NoJournal, Proof, ProveOptions, SearchFailure, search, worst_case};
+use crate::scenario::Scenario;
+use crate::sim::findings::Finding;
+use crate::sim::outcome::{Reason, UpgradeResult};
+use crate::sim::{Outcome, SKIPPED_POOL_REMEDY};
+
+/// The seed of the one traced run in which a lab's events are looked up.
+pub(super) const LAB_GRADING_RUN_SEED: u64 = 1;
+/// The most seeds that [`grade_by_simulation`] samples. An exercise needs less confidence than a CI gate.
+const MAX_SEEDS: u64 = 200;
+/// The failure rate that [`grade_by_simulation`] rules out. A preStop hook that is slightly too short loses requests on
+/// about one seed in a hundred.
+const MAX_FAILURE_RATE: f64 = 0.015;
+const CONFIDENCE: f64 = 0.9;
+
+const TOLERATE_FAILURE: &str =
+    "A runbook stops at a command that fails. If you expect this one to fail, append `|| true` to its line.";
+
+#[derive(Debug)]
+pub(crate) enum LabGradingError {
+    /// A file is invalid. Holds the errors, formatted for a terminal.
+    Invalid(String),
+    Simulation(SearchFailure),
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct MissedLabGoal {
+    /// One paragraph on each line.
+    pub(crate) reason: String,
+    /// The events that led to the failure.
+    pub(crate) chain: Vec<String>,
+    /// The names of the invariants that the upgrade violates.
+    pub(crate) violated: VecSet<String>,
+    /// The runbook line that is to blame, as `FILE:LINE: COMMAND`.
+    pub(crate) runbook_command: Option<String>,
+    /// The warnings about the student's files, formatted for a terminal.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl From<String> for MissedLabGoal {
+    fn from(why: String) -> MissedLabGoal {
+        MissedLabGoal { reason: why, ..MissedLabGoal::default() }
+    }
+}
+
+fn with_exec<T>(stop: &AtomicBool, search: impl FnOnce(&mut ExecOptions<'_>) -> T) -> T {
+    search(&mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal })
+}
+
+pub(super) fn judge(scenario: &Scenario, stop: &AtomicBool) -> Result<Outcome, SearchFailure> {
+    with_exec(stop, |exec| worst_case::judge(scenario, exec))
+}
+
+/// Proves a lab's scenario in the runs of `rollproof run` and on up to 200 seeds, with no faults except its own.
+///
+/// # Errors
+/// Fails if a simulation run could not be completed, as for [`search::prove`].
+pub fn grade_by_simulation(scenario: &Scenario, stop: &AtomicBool) -> Result<Proof, SearchFailure> {
+    let options = ProveOptions {
+        faults: 0,
+        kinds: Vec::new(),
+        laws: None,
+        seeds: MAX_SEEDS,
+        bound: MAX_FAILURE_RATE,
+        confidence: CONFIDENCE,
+        statics: false,
+        faults_per_hour: None,
+    };
+    with_exec(stop, |exec| search::prove(scenario, &options, exec))
+}
+
+fn open_findings(outcome: &Outcome) -> impl Iterator<Item = &Finding> {
+    outcome.findings.iter().filter(|finding| !finding.accepted)
+}
+
+/// The names of the built-in and stated invariants that some run violates.
+pub(super) fn violated(outcome: &Outcome) -> VecSet<String> {
+    let of_findings = open_findings(outcome).map(|finding| &finding.invariant);
+    let of_reasons = outcome.reasons.iter().map(|reason| &reason.law);
+    let stated = outcome.invariants.iter().filter(|result| !result.holds).map(|result| &result.name);
+    of_findings.chain(of_reasons).chain(stated).cloned().collect_set()
+}
+
+/// Explains why the API server would not accept the student's manifests.
+pub(super) fn rejected(rejections: &[Message]) -> MissedLabGoal {
+    let describe = |Message { place, text, help, .. }: &Message| match help {
+        Some(help) => format!("{place}: {text}; {help}"),
+        None => format!("{place}: {text}"),
+    };
+    rejections.iter().map(describe).collect_vec().join("\n").into()
+}
+
+/// Explains an outcome that does not hold. `hides_cause` is for a defect that the student is to find, because its
+/// description gives the fix away.
+pub(super) fn explain(scenario: &Scenario, outcome: &Outcome, hides_cause: bool) -> MissedLabGoal {
+    let violated = violated(outcome);
+    if scenario.runbook().is_some_and(|runbook| runbook.steps.is_empty()) {
+        return MissedLabGoal { violated, ..format!("{RUNBOOK_FILE} has no commands yet").into() };
+    }
+    let reason = outcome.reasons.iter().find(|reason| !reason.is_caveat());
+    let is_of_reason = |finding: &&Finding| reason.is_some_and(|reason| reason.law == finding.invariant);
+    let finding = open_findings(outcome).find(is_of_reason).or_else(|| open_findings(outcome).next());
+    let message = reason.map(|reason| reason.message.replace(SKIPPED_POOL_REMEDY, ""));
+    // The error of a tool says all that its finding does.
+    let described = finding.filter(|finding| finding.has_object() || outcome.upgrade.result != UpgradeResult::Failed);
+    let mut paragraphs = Vec::from_iter(described.map(|finding| describe(finding, hides_cause)));
+    paragraphs
+        .extend(message.map(|message| if described.is_some() { format!("In one run: {message}") } else { message }));
+    paragraphs.extend(finding.and_then(condition));
+    paragraphs.extend(stopped_early(scenario, outcome).then(|| TOLERATE_FAILURE.to_owned()));
+    paragraphs.extend(outcome.caveats.open_gaps().map(|gap| format!("Not simulated: {}", gap.located_message())));
+    if paragraphs.is_empty() {
+        paragraphs.extend(outcome.reasons.iter().map(|reason| reason.message.clone()));
+    }
+    let line = open_findings(outcome).find_map(|finding| finding.runbook.as_ref());
+    MissedLabGoal {
+        reason: paragraphs.join("\n"),
+        chain: chain(outcome, reason, finding),
+        violated,
+        runbook_command: line.map(|line| format!("{}: {}", line.location, line.command)),
+        warnings: Vec::new(),
+    }
+}
+
+fn describe(finding: &Finding, hides_cause: bool) -> String {
+    let title = finding.title();
+    if hides_cause { format!("{title}.") } else { format!("{title}. {}", finding.diagnosis()) }
+}
+
+/// In which runs a finding occurs. `None` if it does in all of them.
+fn condition(finding: &Finding) -> Option<String> {
+    let share = finding.share().filter(|_| finding.runs_affected != Some(finding.runs))?;
+    Some(match finding.needs.phrase() {
+        Some(phrase) => format!("This happens {share}, only {phrase}."),
+        None => format!("This happens {share}."),
+    })
+}
+
+/// Whether a command failed in a lab with a fault, and kept the runbook from running the later ones.
+fn stopped_early(scenario: &Scenario, outcome: &Outcome) -> bool {
+    let Some((runbook, last)) = scenario.runbook().zip(outcome.upgrade.commands.last()) else { return false };
+    let has_failed = last.exit_code == Some(1) && !last.is_unsimulated;
+    has_failed && last.step + 1 < runbook.steps.len() && !scenario.faults.is_empty()
+}
+
+/// The chain of causes, without the steps that only repeat why the upgrade stopped.
+fn chain(outcome: &Outcome, reason: Option<&Reason>, finding: Option<&Finding>) -> Vec<String> {
+    let of_finding = finding.map(|finding| &finding.chain).filter(|chain| !chain.is_empty());
+    let steps = of_finding.or(reason.map(|reason| &reason.cause)).cloned().unwrap_or_default();
+    let blocker = outcome.upgrade.blocker.as_deref();
+    let Some(blocker) = blocker.filter(|blocker| reason.is_some_and(|it| it.message.contains(blocker))) else {
+        return steps;
+    };
+    if outcome.upgrade.result == UpgradeResult::Failed && !outcome.upgrade.commands.is_empty() {
+        return Vec::new();
+    }
+    steps.into_iter().filter(|step| !step.contains(blocker)).collect_vec()
+}
