@@ -294,7 +294,7 @@ impl Estimate {
     }
 
     /// Durations vary little between runs, so a few suffice.
-    fn misses_window(&self, runs: Runs, options: RunOptions<'_>) -> Result<bool, RunError> {
+    pub(super) fn misses_window(&self, runs: Runs, options: RunOptions<'_>) -> Result<bool, RunError> {
         let cases = runs.cases(&self.scenario);
         for seed in runs.seeds(MIN_CASES) {
             let scenario = cases.as_ref().map_or(&self.scenario, |cases| cases.scenario(seed));

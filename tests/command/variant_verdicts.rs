@@ -118,6 +118,14 @@ fn the_smallest_surge_that_fits_and_the_slowest_pool_are_named() {
 }
 
 #[test]
+fn a_fit_that_rests_on_an_estimate_names_it() {
+    let compare = "compare pools.toml --seeds 3 --vary strategy.max_surge=2,4 --set objective.max_duration";
+    let is_doubted =
+        |window: &str| home().run(&format!("{compare}={window} -o json")).json().get("fit_upset").is_some();
+    assert_eq!(["85m", "12h"].map(is_doubted), [true, false]);
+}
+
+#[test]
 fn a_win_that_rests_on_an_estimate_names_it() {
     // Slow nodes cost a surge one delay for each node, and blue-green only one for each pool.
     let compare = "compare pools.toml --seeds 6 --set app.store.start_up=1s --strategies gke,gke-blue-green \

@@ -107,12 +107,14 @@ fn dilution_note(comparison: &Comparison, first: &VariantResult) -> Option<Strin
 
 fn smallest_fit_note(comparison: &Comparison) -> Option<String> {
     let row = comparison.rows.iter().find(|row| comparison.smallest_fit.as_ref() == Some(&row.name))?;
+    let doubt = comparison.fit_upset.as_ref().map(|upset| format!(", but not if {} ({})", upset.condition, upset.key));
     Some(format!(
-        "{} fits into {} with the fewest extra nodes ({}), in {}.",
+        "{} fits into {} with the fewest extra nodes ({}), in {}{}.",
         row.label,
         short_length(row.max_duration_s?),
         format_count(row.peak_extra_nodes),
-        short_length(row.seconds.median)
+        short_length(row.seconds.median),
+        doubt.unwrap_or_default()
     ))
 }
 

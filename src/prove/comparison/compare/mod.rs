@@ -67,6 +67,9 @@ pub struct Comparison {
     /// With `objective.max_duration`, the name of the variant that passes with the fewest extra nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub smallest_fit: Option<String>,
+    /// An estimate at whose other end that variant no longer fits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fit_upset: Option<upsets::Upset>,
     /// The decision of `--fail-on` on all variants, which then sets the exit code. Omitted without it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) gate: Option<Gate>,
@@ -240,13 +243,15 @@ pub fn compare_risks(
     let best = rows.first().and_then(|row| inputs.iter().position(|it| it.is_same_variant_as(row)));
     let scenario = best.map_or(base, |index| &variants[index].plan);
     let caveats = best.map(|index| best_caveats(scenario, &rows[0], &surveys[index], review, &runner)).transpose()?;
-    let upsets =
-        if ranking.no_winner.is_none() { upsets::find(&with_variants(&rows, &inputs), &runner)? } else { Vec::new() };
+    let ranked = with_variants(&rows, &inputs);
+    let upsets = if ranking.no_winner.is_none() { upsets::find(&ranked, &runner)? } else { Vec::new() };
+    let smallest_fit = ranking::smallest_fit(&rows).map(|row| row.name.clone());
     Ok(Comparison {
         versions: common_versions(scenario, variants),
         caveats: caveats.unwrap_or_default(),
         digest: digest_of_runs(&rows),
-        smallest_fit: ranking::smallest_fit(&rows).map(|row| row.name.clone()),
+        fit_upset: upsets::find_miss(&ranked, smallest_fit.as_deref(), &runner)?,
+        smallest_fit,
         gate: None,
         upsets,
         existing_problems: sim::pre_upgrade_problems(scenario, ENUMERATED_SEED),

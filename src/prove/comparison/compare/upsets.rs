@@ -1,28 +1,28 @@
-//! Finds the estimates whose other end gives a comparison another winner.
+//! Finds the estimates whose other end gives a comparison another winner, or make a variant miss its window.
 
 use serde::Serialize;
 
 use super::{Variant, VariantResult};
 use crate::base::Collect;
-use crate::prove::estimates::{Estimate, estimates};
-use crate::prove::runs::batch::{BatchRunner, SearchFailure, run_seed_with_detail};
+use crate::prove::estimates::{End, Estimate, Runs, estimates};
+use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, run_seed_with_detail};
 use crate::prove::runs::cases::{MIN_CASES, none_if_unhealthy};
 use crate::prove::runs::drawn::RunMetrics;
 use crate::scenario::Scenario;
-use crate::sim::OutcomeDetailLevel;
 use crate::sim::outcome::DURATION;
+use crate::sim::{OutcomeDetailLevel, RunOptions};
 
 /// The most variants that are tried against the winner. An estimate of how many can be close to it.
 const MAX_RIVALS: usize = 3;
 
-/// A plausible value of an estimate, with which another variant beats the winner.
+/// A plausible value of an estimate, with which the answer of a comparison changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Upset {
     /// The scenario key that states the real value.
     pub(crate) key: String,
     /// The value, as a clause that follows "if".
     pub(crate) condition: String,
-    /// The name of the variant that is then better.
+    /// The name of the variant that is then better, or that then misses its window.
     pub(crate) variant: String,
 }
 
@@ -54,6 +54,22 @@ pub(super) fn find(
         }
     }
     Ok(upsets)
+}
+
+/// The first estimate at whose slow end the variant called `name` exceeds `objective.max_duration`.
+pub(super) fn find_miss(
+    ranked: &[(&VariantResult, &Variant)],
+    name: Option<&str>,
+    runner: &BatchRunner<'_, '_>,
+) -> Result<Option<Upset>, SearchFailure> {
+    let Some((row, variant)) = ranked.iter().find(|(row, _)| Some(row.name.as_str()) == name) else { return Ok(None) };
+    let options = RunOptions::cancellable(runner.stop_flag());
+    for estimate in estimates(&variant.plan).into_iter().filter(|estimate| estimate.end == End::Slower) {
+        if catch_enumerated_failure(|| estimate.misses_window(Runs::Cases(MIN_CASES), options))? {
+            return Ok(Some(Upset { key: estimate.key, condition: estimate.phrase, variant: row.name.clone() }));
+        }
+    }
+    Ok(None)
 }
 
 /// Whether nothing but its times puts `row` behind `best`.
