@@ -85,6 +85,7 @@ fn obvious_wrong_answers_do_not_pass_a_lab() {
         (&of::one_by_one::LAB, &[("masters-parallel", "none"), ("masters-parallel", "gke-surge")]),
         (&of::workers::LAB, &[("\"100%\"", "2")]),
         (&of::activity::LAB, &[("replicas = 1", "replicas = 0")]),
+        (&of::two_nodes::LAB, &[("together", "none")]),
         (&of::termination::LAB, &[("ignore", "exit")]),
         (
             &of::pre_stop::LAB,

@@ -181,6 +181,7 @@ test("every lab opens with its cluster, and passes with its reference solution",
       await paste(page, text);
     }
     assert.match(await press(page, "Check"), /^✓/, name);
+    assert.ok((await ticks(page)).every(Boolean), name);
     await shot(page, `lab-${lab}-solved`);
   }
 });
