@@ -1,7 +1,7 @@
 """Drains random clusters on a real Kubernetes control plane, and compares the outcomes with rollproof's.
 
-Also checks `--context`, `--render`, `--patch`, `--runbook`, Pod Security and validation against the real programs, except
-with --record-only or --score-only.
+Also checks `--context`, `--render`, `--patch`, `--runbook`, Pod Security and validation against the real programs,
+except with --record-only or --score-only.
 Exits 0 if rollproof passes, 1 if it does not or a cluster could not be recorded, and 2 if the suite could not run.
 """
 

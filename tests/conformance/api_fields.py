@@ -27,7 +27,8 @@ KINDS = {
 SCALARS = {"IntOrString": "int-or-string", "Quantity": "quantity", "FieldsV1": "any"}
 HEADER = """\
 # `kind API_VERSION KIND TYPE` names a kind. `type TYPE FIELD FIELD=SHAPE ...` lists the fields of a type. A shape is a
-# type, `[]SHAPE` for a list, `{}SHAPE` for a map, `|A|B` for a choice, or a scalar. Without one, a field is a string."""
+# type, `[]SHAPE` for a list, `{}SHAPE` for a map, `|A|B` for a choice, or a scalar. Without one, a field is a string.\
+"""
 
 
 def shape(field: Schema, definitions: dict[str, Schema], used: list[str]) -> str:
@@ -39,7 +40,8 @@ def shape(field: Schema, definitions: dict[str, Schema], used: list[str]) -> str
     if "enum" in field:
         return "|" + "|".join(filter(None, field["enum"]))
     if "$ref" not in field:
-        return {"integer": field.get("format", ""), "boolean": "bool", "string": "string"}.get(field["type"], "any")
+        scalars: dict[str, str] = {"integer": field.get("format", ""), "boolean": "bool", "string": "string"}
+        return scalars.get(field["type"], "any")
     name = field["$ref"].removeprefix("#/definitions/")
     if not definitions[name].get("properties"):
         return SCALARS.get(name.rpartition(".")[2], "string")

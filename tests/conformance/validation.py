@@ -44,7 +44,7 @@ def mistakes(value: Any, path: Keys) -> Iterator[Json]:
     """Yield the changes to the values below `value`: each sets a `value`, renames a `key`, or else removes it."""
     children = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else []
     for key, child in children:
-        if not path and key in ("apiVersion", "kind") or [*path, key] == ["metadata", "namespace"]:
+        if [*path, key] in (["apiVersion"], ["kind"], ["metadata", "namespace"]):
             continue
         place = {"path": [*path, key]}
         yield from (place | {"value": it} for it in replacements(child) if json.dumps(it) != json.dumps(child))
