@@ -16,6 +16,10 @@ const WORKER_UPGRADE: &str = "worker-upgrade";
 const NODE_LAUNCH: &str = "node-launch";
 /// A drain that succeeded. It is in force until the node is uncordoned.
 const DRAIN: &str = "drain";
+/// A node has booted, and its kubelet runs.
+const BOOT: &str = "boot";
+/// The saving of a snapshot that is restored later.
+const RESTORED_SNAPSHOT: &str = "restored-snapshot";
 
 /// The names that mean one effect.
 const SYNONYMS: &[&[&str]] = &[
@@ -71,7 +75,12 @@ fn is_failed_drain_at(command: &CommandResult, at_s: f64) -> bool {
 
 fn of_record(trace: &Trace, index: usize) -> Option<Event<'_>> {
     let record = &trace.records[index];
+    if let Fact::Restored { age, .. } = record.fact {
+        let at_s = record.at.secs_f64() - age.as_secs_f64();
+        return Some(Event { name: RESTORED_SNAPSHOT, at_s, until_s: f64::INFINITY, nodes: Vec::new() });
+    }
     let (name, node) = match record.fact {
+        Fact::MachineUp { node } => (BOOT, Some(node)),
         Fact::Evicted { pod } => (EVICTION, trace.hosts[pod]),
         Fact::SnapshotTaken => (ETCD_SNAPSHOT, None),
         Fact::MachineLaunched { node } => (NODE_LAUNCH, Some(node)),

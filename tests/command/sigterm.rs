@@ -43,6 +43,7 @@ fn command_image_and_stop_signal_decide_the_assumed_sigterm_behaviour() {
         ("image: nginx, command: [sh, -c, \"echo starting && exec nginx -g 'daemon off;'\"]", CloseIdle),
         ("image: 'nginx:alpine', command: [sh, -c, \"nginx -g 'daemon off;'\"]", CloseIdle),
         ("image: app, command: [/bin/sh, -ec], args: ['./migrate; ./server']", Ignore),
+        ("image: app, command: [sh, -c, 'check && exec uvicorn app; ./server; echo bye']", Exit),
         ("image: app, command: [bash, -c, ./server]", Exit),
         ("image: app, command: [bash, -c, './server | tee log']", Ignore),
         ("image: app, command: [sh, -c, 'trap \"kill $!\" TERM; ./server & wait']", Exit),

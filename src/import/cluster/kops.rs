@@ -7,7 +7,7 @@ use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{
-    LineValue, Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_int_or_percent,
+    LineValue, Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_strict_int_or_percent,
 };
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_partial_version;
@@ -190,8 +190,8 @@ fn read_kops_rolling_update(pool: &mut NodePool, yaml: YamlRef<'_>) {
         let field = UnsupportedField::new(&format!("spec.rollingUpdate.{key}"), reason, value.location());
         pool.report_unsimulated_setting(field, "use maxSurge, maxUnavailable or drainAndTerminate");
     }
-    pool.add_upgrade_tool_setting("max_surge", rolling.field("maxSurge"), toml_int_or_percent);
-    pool.add_upgrade_tool_setting("max_unavailable", rolling.field("maxUnavailable"), toml_int_or_percent);
+    pool.add_upgrade_tool_setting("max_surge", rolling.field("maxSurge"), toml_strict_int_or_percent);
+    pool.add_upgrade_tool_setting("max_unavailable", rolling.field("maxUnavailable"), toml_strict_int_or_percent);
     pool.add_upgrade_tool_setting("drain_and_terminate", rolling.field("drainAndTerminate"), |yaml| {
         yaml.as_bool().map(LineValue::from)
     });

@@ -32,7 +32,8 @@ impl NodePool {
             Some(value) => tool.setting_lines.push(TomlLine::new(key, value, Origin::Taken(yaml.location()))),
             None => {
                 let reason = format!(
-                    "the value for `{key}` of node pool {} is invalid or too large, so the default is used",
+                    "the value for `{key}` of node pool {} is invalid, too large or a number in quotes, so the \
+                     default is used",
                     self.name
                 );
                 let setting = UnsupportedField::new(&format!("rolling update setting {key}"), reason, yaml.location());

@@ -277,6 +277,12 @@ pub(crate) fn toml_uniform(bounds: [impl Into<LineValue>; 2]) -> LineValue {
     toml_table([("uniform", toml_array(bounds))])
 }
 
+/// Like [`toml_int_or_percent`], for a field in which any string must be a percentage. Source: apimachinery
+/// `pkg/util/intstr`, `GetScaledValueFromIntOrPercent`, with which kOps validates `rollingUpdate`.
+pub(crate) fn toml_strict_int_or_percent(yaml: YamlRef<'_>) -> Option<LineValue> {
+    toml_int_or_percent(yaml).filter(|_| !yaml.is_quoted() || yaml.as_int().is_none())
+}
+
 /// Reads a non-negative integer or a percentage up to 100%.
 pub(crate) fn toml_int_or_percent(yaml: YamlRef<'_>) -> Option<LineValue> {
     let text = yaml.text()?;

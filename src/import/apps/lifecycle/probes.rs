@@ -90,6 +90,7 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     let [readiness, liveness, startup] =
         ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest_among_containers(app, field));
     app.table.unsimulated_inputs.extend(undefined_port_gap(app));
+    app.table.unsimulated_inputs.extend(other_host_gap(app));
     let measured = estimate_start_up(&app.pods, readiness, startup);
     // A startup probe suspends the liveness probe until the container has started.
     let killing_probe = if startup.is_some() { "startup" } else { "liveness" };
@@ -151,6 +152,28 @@ fn undefined_port_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
     let fix = "give one of the container's `ports` that name, or use the port number in the probe";
     let gap = UnsimulatedInput::for_unsupported_field("port", &app.object, message, fix);
     Some(gap.with_location(port.location()).restricting(&app.name))
+}
+
+/// Reports a probe with a `host`. The kubelet connects from the node, so the probe need not reach the pod at all, and
+/// `localhost` is the node unless the pod uses its network.
+fn other_host_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
+    let probes = |container: YamlRef<'_>| {
+        let probes =
+            ["readinessProbe", "startupProbe", "livenessProbe"].into_iter().filter_map(|it| container.field(it));
+        let mut hosts = probes.filter_map(|probe| probe.get("httpGet.host").or(probe.get("tcpSocket.host")));
+        hosts.find(|host| host.text().is_some_and(|text| !text.is_empty())).map(YamlRef::location)
+    };
+    if app.pod_spec.is_true_at("hostNetwork") || app.replicas.value == 0 {
+        return None;
+    }
+    let location = app.containers().find_map(probes)?;
+    let message = format!(
+        "a probe of {} sets `host`, so the kubelet does not probe the pod; it is simulated as if it did",
+        app.object.display_name()
+    );
+    let fix = "remove `host`, which then defaults to the pod's address";
+    let gap = UnsimulatedInput::for_unsupported_field("host", &app.object, message, fix);
+    Some(gap.with_location(location).restricting(&app.name))
 }
 
 /// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
