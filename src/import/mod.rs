@@ -39,6 +39,7 @@ mod objects;
 mod output;
 pub(crate) mod patch;
 mod preflight;
+mod products;
 mod profiles;
 mod sources;
 mod stated;

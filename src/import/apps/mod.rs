@@ -182,6 +182,12 @@ impl<'a> App<'a> {
         running_containers(self.pod_spec)
     }
 
+    /// The first regular container that is no mesh proxy, or else the first.
+    pub(super) fn main_container(&self) -> Option<YamlRef<'a>> {
+        let mut containers = self.pod_spec.items_at("containers");
+        containers.clone().find(|container| !is_mesh_proxy(container)).or_else(|| containers.next())
+    }
+
     pub(super) fn application(&self) -> Option<&PodContainer<'a>> {
         self.parts.iter().find(|part| part.role == ContainerRole::Application)
     }

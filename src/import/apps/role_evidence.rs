@@ -5,60 +5,24 @@
 
 use super::network::client_exemptions;
 use super::network::services::{PortPurpose, Service};
-use super::software::{
-    args_and_env, is_controller, leader_election_enabled, lowercase_words_of_name, name_contains_listed_word,
-};
+use super::software::{args_and_env, is_controller, leader_election_enabled, name_contains_listed_word, suggests};
 use super::{App, WorkloadKind, image_name, queue_workers, scaling};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::products::{self, Trait};
 use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::WorkloadRole;
 
-struct StatefulSoftwareMarkers {
-    role: WorkloadRole,
-    /// A phrase such as "a data store", which explains the inferred role in the generated scenario file.
-    description: &'static str,
-    /// Space-separated words, such as `postgres`, that identify such software in an image, program or workload name.
-    name_keywords: &'static str,
-    /// Default ports of such software that other servers rarely use. Source: the default configurations.
-    ports: &'static [u64],
-    /// Environment variables, such as `PGDATA`, that only the servers of such software need, not their clients.
-    env_vars: &'static [&'static str],
-}
+/// A kind of stateful product, the role that it has, and its description in the generated scenario file.
+type Stateful = (Trait, WorkloadRole, &'static str);
 
-const KNOWN_STATEFUL_SOFTWARE: [StatefulSoftwareMarkers; 2] = [
-    StatefulSoftwareMarkers {
-        role: WorkloadRole::QuorumMember,
-        description: "a quorum system",
-        name_keywords: "etcd zookeeper vault openbao consul kafka redpanda nats cockroach cockroachdb galera sentinel \
-                keeper tikv rqlite",
-        ports: &[2181, 2379, 2380, 2888, 4222, 8201, 8300, 9092, 26257, 26379],
-        env_vars: &["ZOO_MY_ID", "KAFKA_BROKER_ID", "KAFKA_NODE_ID"],
-    },
-    StatefulSoftwareMarkers {
-        role: WorkloadRole::DataStore,
-        description: "a data store",
-        name_keywords: "postgres postgresql postgis pgvector timescaledb spilo mysql mysqld mariadb percona mssql \
-                sqlserver redis redisslave valkey keydb dragonfly memcached hazelcast mongo mongod mongodb cassandra \
-                scylla couchbase couchdb influxdb elasticsearch opensearch solr meilisearch typesense clickhouse neo4j \
-                qdrant weaviate milvus rabbitmq activemq artemis pulsar mosquitto emqx minio seaweedfs ceph nfs \
-                openldap prometheus loki tempo ingester",
-        ports: &[1433, 1521, 1883, 3306, 5432, 5672, 5984, 6379, 7687, 8983, 9042, 9300, 11211, 27017, 61616],
-        env_vars: &["PGDATA", "POSTGRES_INITDB_ARGS", "MYSQL_ROOT_PASSWORD", "MARIADB_ROOT_PASSWORD"],
-    },
-];
+const QUORUM_SYSTEM: Stateful = (Trait::QuorumMember, WorkloadRole::QuorumMember, "a quorum system");
+const DATA_STORE: Stateful = (Trait::DataStore, WorkloadRole::DataStore, "a data store");
+const STATEFUL: [Stateful; 2] = [QUORUM_SYSTEM, DATA_STORE];
 /// Words in the names of programs that accompany a database or message broker but keep none of its data.
-const NON_DATA_STORE_NAME_KEYWORDS: &str = "exporter proxy sqlproxy cloudsql pgbouncer pgpool pgcat proxysql haproxy \
-    twemproxy mcrouter envoy router mongos gateway operator controller adapter admin ui console dashboard dashboards \
-    express commander insight client cli agent injector webhook csi k8s template dataplane reloader connect connector \
-    consumer producer bridge registry rest api backup mcp";
-/// Data stores that are commonly run without a disk, as caches or for recent metrics.
-const DISPOSABLE_STORES: &str = "redis redisslave valkey keydb dragonfly memcached hazelcast sentinel prometheus loki \
-    tempo ingester nats mosquitto emqx vault openbao consul";
-/// Applications that keep their state in the process or in an embedded database unless they are set up for clustering.
-/// Source for HedgeDoc and CodiMD: hedgedoc/hedgedoc issues 540 and 5524.
-const SINGLE_REPLICA_SOFTWARE_NAMES: &str = "jenkins grafana gitea forgejo vaultwarden nexus sonarqube n8n jupyterhub \
-    alertmanager pushgateway zipkin jaeger jaegertracing mailhog mailpit codimd hedgedoc";
+const COMPANION_WORDS: &str = "exporter proxy router gateway operator controller adapter admin ui console dashboard \
+    dashboards express commander insight client cli agent injector webhook csi k8s template dataplane reloader connect \
+    connector consumer producer bridge registry rest api backup mcp";
 /// The JDBC URLs of databases that run in the client's process, unless a host follows.
 const EMBEDDED_JDBC_URLS: [&str; 3] = ["jdbc:h2:", "jdbc:hsqldb:", "jdbc:derby:"];
 /// Arguments that start a server in a development mode, which is taken to keep its state in the process.
@@ -99,9 +63,8 @@ pub(crate) fn add_inferred_roles(apps: &mut [App<'_>], services: &[Service<'_>],
 /// replication settings have been added, because a replicated application copies its data to a new member.
 pub(crate) fn database<'a>(app: &App<'a>) -> Option<(YamlRef<'a>, &'a str)> {
     let is_database = |(_, name): &(YamlRef<'_>, &str)| {
-        let is_known = |known: &StatefulSoftwareMarkers| name_contains_listed_word(name, known.name_keywords);
-        KNOWN_STATEFUL_SOFTWARE.iter().any(is_known)
-            && [DISPOSABLE_STORES, NON_DATA_STORE_NAME_KEYWORDS].iter().all(|it| !name_contains_listed_word(name, it))
+        let is_stateful = STATEFUL.iter().any(|(kind, ..)| kind.is_in_name(name));
+        is_stateful && !Trait::Disposable.is_in_name(name) && !is_companion(name)
     };
     let is_exposed = matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet)
         && app.has_clients()
@@ -141,17 +104,15 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
 /// are the strongest evidence.
 fn role_from_software(app: &App<'_>) -> Option<InferredWorkloadRole> {
     let is_own = |container: &YamlRef<'_>| {
-        !name_contains_listed_word(image_name(*container), NON_DATA_STORE_NAME_KEYWORDS)
-            && !name_contains_listed_word(container.text_at("name").unwrap_or_default(), NON_DATA_STORE_NAME_KEYWORDS)
+        !is_companion(image_name(*container)) && !is_companion(container.text_at("name").unwrap_or_default())
     };
     let containers = app.containers().filter(is_own);
     let by_image = |container: YamlRef<'_>| role_from_software_name(software_name_from_image(container), "the image");
     let by_program = |container: YamlRef<'_>| {
         role_from_software_name(container.items_at("command").next()?.text()?.rsplit('/').next()?, "the command")
     };
-    let by_setting = |container: YamlRef<'_>| {
-        KNOWN_STATEFUL_SOFTWARE.iter().find_map(|products| role_from_port_or_env(container, products))
-    };
+    let by_setting =
+        |container: YamlRef<'_>| STATEFUL.into_iter().find_map(|kind| role_from_port_or_env(container, kind));
     let by_kind = || {
         let custom = Some(app.object).filter(|object| object.kind == Kind::Other)?;
         role_from_software_name(custom.kind_name, "the kind")
@@ -176,7 +137,7 @@ fn role_from_workload_name(app: &App<'_>) -> Option<InferredWorkloadRole> {
         let is_suffix = |word: &str| {
             word.len() == 1 || word.parse::<u32>().is_ok() || name_contains_listed_word(word, SERVER_SUFFIXES)
         };
-        let last = lowercase_words_of_name(app.object.name).filter(|word| !is_suffix(word)).last()?;
+        let last = products::words(app.object.name).filter(|word| !is_suffix(word)).last()?;
         role_from_software_name(&last, "the name")?;
     }
     role_from_software_name(app.object.name, "the name")
@@ -195,28 +156,30 @@ fn software_name_from_image(container: YamlRef<'_>) -> &str {
 /// Infers a workload's role if `name` is that of a stateful product, such as a database. `name_source` says where the
 /// name was found, such as "the image".
 fn role_from_software_name(name: &str, name_source: &str) -> Option<InferredWorkloadRole> {
-    if name_contains_listed_word(name, NON_DATA_STORE_NAME_KEYWORDS) {
+    if is_companion(name) {
         return None;
     }
-    let is_database =
-        || lowercase_words_of_name(name).last().is_some_and(|word| word.ends_with("db") || word == "database");
-    let known = KNOWN_STATEFUL_SOFTWARE.iter().find(|products| name_contains_listed_word(name, products.name_keywords));
-    let products = known.or_else(|| {
-        KNOWN_STATEFUL_SOFTWARE.iter().find(|products| products.role == WorkloadRole::DataStore && is_database())
-    })?;
-    Some(InferredWorkloadRole::new(products.role, format!("{name_source} `{name}` indicates {}", products.description)))
+    let is_database = || products::words(name).last().is_some_and(|word| word.ends_with("db") || word == "database");
+    let known = STATEFUL.into_iter().find(|(kind, ..)| kind.is_in_name(name));
+    let (_, role, description) = known.or_else(|| is_database().then_some(DATA_STORE))?;
+    Some(InferredWorkloadRole::new(role, format!("{name_source} `{name}` indicates {description}")))
 }
 
-/// Infers a workload's role, such as data store, if the container has a port or an environment variable that `products`
-/// lists as typical of such software.
-fn role_from_port_or_env(container: YamlRef<'_>, products: &StatefulSoftwareMarkers) -> Option<InferredWorkloadRole> {
+pub(super) fn is_companion(name: &str) -> bool {
+    suggests(name, Trait::KeepsNoData, COMPANION_WORDS)
+}
+
+/// Infers a workload's role if the container has a port or an environment variable that is typical of such a product.
+fn role_from_port_or_env(container: YamlRef<'_>, (kind, role, description): Stateful) -> Option<InferredWorkloadRole> {
     let is_metrics = |port: &YamlRef<'_>| port.text_at("name").is_some_and(|name| name.contains("metrics"));
+    let is_typical_port = |port: &u64| kind.products().any(|product| product.ports.contains(port));
+    let is_typical_variable = |name: &&str| kind.products().flat_map(|product| &product.env).any(|it| it == name);
     let ports = container.items_at("ports").filter(|port| !is_metrics(port));
-    let port = ports.filter_map(|port| port.u64_at("containerPort")).find(|port| products.ports.contains(port));
+    let port = ports.filter_map(|port| port.u64_at("containerPort")).find(is_typical_port);
     let mut variables = container.items_at("env").filter_map(|variable| variable.text_at("name"));
-    let variable = variables.find(|name| products.env_vars.contains(name)).map(|name| format!("the variable {name}"));
+    let variable = variables.find(is_typical_variable).map(|name| format!("the variable {name}"));
     let found = port.map(|port| format!("port {port}")).or(variable)?;
-    Some(InferredWorkloadRole::new(products.role, format!("{found} indicates {}", products.description)))
+    Some(InferredWorkloadRole::new(role, format!("{found} indicates {description}")))
 }
 
 /// Infers a workload's role if it is a StatefulSet or mounts a volume that only one node can write to.
@@ -252,10 +215,7 @@ fn singleton_reason(app: &App<'_>, is_behind_service: bool, lookup: &ObjectIndex
     }
     let strategy = |path| app.object.yaml.get("spec.strategy").and_then(|strategy| strategy.text_at(path));
     let mut names = app.containers().map(software_name_from_image).chain([app.object.name]);
-    let single_instance = names.find(|name| {
-        name_contains_listed_word(name, SINGLE_REPLICA_SOFTWARE_NAMES)
-            && !name_contains_listed_word(name, NON_DATA_STORE_NAME_KEYWORDS)
-    });
+    let single_instance = names.find(|name| Trait::SingleReplica.is_in_name(name) && !is_companion(name));
     let election = leader_election_enabled(app);
     let reason = if strategy("type") == Some("Recreate") {
         "the Recreate strategy, which never runs two pods".to_owned()

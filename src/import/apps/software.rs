@@ -1,45 +1,56 @@
 //! Guesses from names and arguments what kind of software a container or workload runs.
 
 use super::{App, image_name, is_mesh_proxy};
+use crate::import::products::{self, Trait};
 use crate::import::syntax::tree::YamlRef;
 
-/// Words in the image or container names of reverse proxies.
-const PROXIES: &str =
-    "nginx openresty envoy haproxy httpd apache caddy traefik varnish ghostunnel stunnel esp espv proxy";
-/// Words in the names of caches, and of proxies through which an application reaches its database.
-pub(super) const DATABASES: &str =
-    "sql cloudsql sqlproxy alloydb pgbouncer pgcat pgpool proxysql twemproxy mcrouter redis valkey memcached";
-/// Words in the names of containers that process background jobs.
-pub(super) const WORKERS: &str = "worker celery sidekiq resque queue consumer cron scheduler";
-/// Words in the names of log shippers, metrics exporters, tracing agents and file synchronizers, which requests do not
-/// wait for. An estimate from common Helm charts.
-const BYSTANDERS: &str = "fluent fluentd fluentbit filebeat metricbeat promtail vector alloy logstash logrotate log \
-    logs logger logging shipper rsyslog syslog exporter metrics telegraf statsd dogstatsd datadog newrelic otel \
-    otelcol opentelemetry jaeger xray cloudwatch reloader reload gitsync sync backup vault";
+/// The general words for what some products are, by which a container is recognized too.
+const PROXY_WORDS: &str = "proxy";
+const DATABASE_WORDS: &str = "sql";
+const WORKER_WORDS: &str = "worker queue consumer cron scheduler";
+const BYSTANDER_WORDS: &str = "log logs logger logging shipper syslog exporter metrics reloader reload sync backup";
 /// Words in workload names that suggest a controller or scheduler, whose work a second replica would duplicate.
 pub(super) const CONTROLLER_NAME_KEYWORDS: &str =
     "controller operator scheduler autoscaler cron beat celerybeat singleton";
 /// Words in the names of controllers that can safely run several replicas, such as ingress controllers and webhooks.
 const MULTI_REPLICA_KEYWORDS: &str = "ingress gateway admission webhook";
 
-pub(super) fn is_named(container: YamlRef<'_>, words: &str) -> bool {
-    let name = container.text_at("name").unwrap_or_default();
-    [name, image_name(container)].iter().any(|name| name_contains_listed_word(name, words))
+/// The names of the container and of its image.
+fn names(container: YamlRef<'_>) -> [&str; 2] {
+    [container.text_at("name").unwrap_or_default(), image_name(container)]
+}
+
+/// Whether `name` has the name of a product with this trait, or one of the general `words` for such a product.
+pub(super) fn suggests(name: &str, wanted: Trait, words: &str) -> bool {
+    wanted.is_in_name(name) || name_contains_listed_word(name, words)
+}
+
+fn is_named(container: YamlRef<'_>, wanted: Trait, words: &str) -> bool {
+    names(container).iter().any(|name| suggests(name, wanted, words))
 }
 
 /// A word of the workload's name does not count: in `metrics-api`, it describes the application.
 pub(super) fn is_bystander(container: YamlRef<'_>, workload: &str) -> bool {
-    let is_own = |word: &str| is_named(container, word) && !name_contains_listed_word(workload, word);
-    is_named(container, BYSTANDERS) && BYSTANDERS.split_whitespace().any(is_own)
+    let is_own = |word: &str| !name_contains_listed_word(workload, products::without_version(word));
+    let mut words = names(container).into_iter().flat_map(products::words);
+    words.any(|word| suggests(&word, Trait::Bystander, BYSTANDER_WORDS) && is_own(&word))
 }
 
 /// Whether a container is a bystander, a mesh proxy or a proxy to a database, and so not an application of its own.
 pub(super) fn is_auxiliary(container: YamlRef<'_>, workload: &str) -> bool {
-    is_bystander(container, workload) || is_mesh_proxy(&container) || is_named(container, DATABASES)
+    is_bystander(container, workload) || is_mesh_proxy(&container) || is_database_helper(container)
+}
+
+pub(super) fn is_database_helper(container: YamlRef<'_>) -> bool {
+    is_named(container, Trait::DatabaseHelper, DATABASE_WORDS)
+}
+
+pub(super) fn is_worker(container: YamlRef<'_>) -> bool {
+    is_named(container, Trait::Worker, WORKER_WORDS)
 }
 
 pub(super) fn is_reverse_proxy(container: YamlRef<'_>) -> bool {
-    is_named(container, PROXIES) && !is_named(container, DATABASES)
+    is_named(container, Trait::ReverseProxy, PROXY_WORDS) && !is_database_helper(container)
 }
 
 /// Whether the name of the workload or of an image suggests a controller that no request passes through.
@@ -76,14 +87,10 @@ pub(super) fn args_and_env<'a>(app: &App<'a>) -> impl Iterator<Item = String> + 
     })
 }
 
-pub(super) fn lowercase_words_of_name(name: &str) -> impl Iterator<Item = String> {
-    name.split(|c: char| !c.is_ascii_alphanumeric()).map(str::to_ascii_lowercase)
-}
-
 /// Whether a word of `name`, with or without a trailing version number, is in the space-separated `word_list`.
 pub(super) fn name_contains_listed_word(name: &str, word_list: &str) -> bool {
-    lowercase_words_of_name(name).any(|word| {
-        let plain = word.trim_end_matches(|c: char| c.is_ascii_digit());
+    products::words(name).any(|word| {
+        let plain = products::without_version(&word);
         word_list.split_ascii_whitespace().any(|known| known == word || known == plain)
     })
 }

@@ -5,19 +5,13 @@ use super::problem::Problem;
 use super::template::PodTemplate;
 use crate::base::{Collect, VecMap};
 use crate::import::apps::App;
+use crate::import::products;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::behaviour::preflight::PreflightRule;
 
 const EPHEMERAL_SOURCES: [&str; 6] = ["emptyDir", "ephemeral", "configMap", "secret", "projected", "downwardAPI"];
-/// The directories that official images declare as volumes. The runtime hides any mount above one. Source: the images'
-/// documentation on Docker Hub, "Where to Store Data".
-const DATA_DIRECTORIES: [(&str, &str); 4] = [
-    ("mariadb", "/var/lib/mysql"),
-    ("mongo", "/data/db"),
-    ("mysql", "/var/lib/mysql"),
-    ("postgres", "/var/lib/postgresql/data"),
-];
-/// The first major version of the `postgres` image with another directory. Source: as above, "PGDATA".
+/// The first major version of the `postgres` image with another directory. Source: the image's documentation on
+/// Docker Hub, "PGDATA".
 const POSTGRES_DIRECTORY_MOVED_IN: u32 = 18;
 /// Source: ECK documentation, "Volume claim templates".
 const ECK_DATA_VOLUME: &str = "elasticsearch-data";
@@ -109,7 +103,8 @@ fn is_ephemeral(volume: &YamlRef<'_>) -> bool {
     volume.map_entries().all(|(key, _)| key == "name" || EPHEMERAL_SOURCES.contains(&key))
 }
 
-/// `None` if the image is not an official one, or if the container may choose another directory.
+/// The volume of an official image, which hides any mount above it. `None` for another image, or if the container may
+/// choose another directory.
 fn data_directory(container: YamlRef<'_>) -> Option<&'static str> {
     let Image { repository, tag } = Image::parse(container.text_at("image")?);
     let name = repository.trim_start_matches("library/");
@@ -117,7 +112,7 @@ fn data_directory(container: YamlRef<'_>) -> Option<&'static str> {
     let is_moved = name == "postgres" && major.is_none_or(|major| major >= POSTGRES_DIRECTORY_MOVED_IN)
         || ["command", "args"].iter().any(|key| container.field(key).is_some())
         || container.items_at("env").any(|it| it.text_at("name") == Some("PGDATA"));
-    DATA_DIRECTORIES.iter().find(|(known, _)| *known == name && !is_moved).map(|(_, path)| *path)
+    products::called(name).find_map(|product| product.data_directory.as_deref()).filter(|_| !is_moved)
 }
 
 /// Whether none of `volumes` is mounted at or below `path`.

@@ -5,6 +5,7 @@ use crate::config::selector::{Selector, SelectorOperator};
 use crate::config::{Item, Reader, code};
 use crate::import::apps::App;
 use crate::import::apps::lifecycle::hooks::path_base_name;
+use crate::import::products::image_fits;
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::YamlRef;
 
@@ -15,8 +16,13 @@ pub(super) struct WorkloadMatcher {
     /// Patterns for the workload's kind. Pods whose owner is not in the input are matched by the owner's kind.
     kinds: Vec<GlobPattern>,
     names: Vec<GlobPattern>,
-    /// Glob patterns, one of which must match a container's image repository or its end. See [`image_matches_any`].
+    /// Glob patterns, one of which must match a container's image repository or its end. See [`image_fits`].
     images: Vec<GlobPattern>,
+    /// The same for the [main container](App::main_container) alone, and patterns for its name.
+    main_images: Vec<GlobPattern>,
+    main_names: Vec<GlobPattern>,
+    /// Container ports, all of which the pods must declare.
+    ports: Vec<u64>,
     /// Glob patterns, one of which must match the file name in a word of a container's `command` or `args`.
     programs: Vec<GlobPattern>,
     /// Patterns that must match the pod template's labels, or the first pod's if the template is not in the input.
@@ -31,17 +37,21 @@ impl WorkloadMatcher {
     }
 
     fn parse(mut reader: Reader<'_>) -> WorkloadMatcher {
-        let items = ["kind", "name", "image", "program", "labels"].map(|key| reader.optional(key));
+        let items = ["kind", "name", "image", "main_image", "main_container", "ports", "program", "labels"]
+            .map(|key| reader.optional(key));
         if items.iter().all(|item| !item.is_given()) {
             let message = format!("`{}` needs `kind`, `name`, `image`, `program` or `labels`", reader.path());
             reader.error(code::MISSING, message);
         }
-        let [kind, name, image, program, labels] = items;
+        let [kind, name, image, main_image, main_container, ports, program, labels] = items;
         reader.finish();
         WorkloadMatcher {
             kinds: parse_glob_patterns(&kind),
             names: parse_glob_patterns(&name),
             images: parse_glob_patterns(&image),
+            main_images: parse_glob_patterns(&main_image),
+            main_names: parse_glob_patterns(&main_container),
+            ports: ports.items().iter().filter_map(|port| port.u64(1..=u16::MAX.into())).collect_vec(),
             programs: parse_glob_patterns(&program),
             labels: LabelPatterns::parse(&labels),
         }
@@ -50,9 +60,15 @@ impl WorkloadMatcher {
     pub(super) fn matches(&self, app: &App<'_>) -> bool {
         let allows = |patterns: &[GlobPattern], text| patterns.is_empty() || patterns.iter().any(|it| it.fits(text));
         let mut words = app.containers().flat_map(YamlRef::command_and_args).filter_map(YamlRef::text);
+        let main_name = || app.main_container()?.text_at("name");
+        let ports = || app.containers().flat_map(|container| container.items_at("ports"));
         allows(&self.kinds, app.object.kind_name)
             && allows(&self.names, app.object.name)
             && (self.images.is_empty() || app.containers().any(|container| image_matches_any(container, &self.images)))
+            && (self.main_images.is_empty()
+                || app.main_container().is_some_and(|it| image_matches_any(it, &self.main_images)))
+            && (self.main_names.is_empty() || main_name().is_some_and(|name| allows(&self.main_names, name)))
+            && self.ports.iter().all(|port| ports().any(|it| it.u64_at("containerPort") == Some(*port)))
             && (self.programs.is_empty() || words.any(|word| allows(&self.programs, path_base_name(word))))
             && self.labels.as_ref().is_none_or(|wanted| wanted.matches_labels(&app.labels))
     }
@@ -63,14 +79,9 @@ pub(super) fn parse_glob_patterns(item: &Item<'_>) -> Vec<GlobPattern> {
     item.names().unwrap_or_default().into_iter().map(GlobPattern::new).collect_vec()
 }
 
-/// Whether a pattern matches the repository of the container's image, or its end after any `/`. For example, `etcd`
-/// and `coreos/etcd` both match `quay.io/coreos/etcd:v3.6.4`.
 fn image_matches_any(container: YamlRef<'_>, patterns: &[GlobPattern]) -> bool {
-    let reference = container.text_at("image").unwrap_or_default().split('@').next().unwrap_or_default();
-    let repository = reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(reference, |it| it.0);
-    let mut endings =
-        [repository].into_iter().chain(repository.match_indices('/').map(|(at, _)| &repository[at + 1..]));
-    endings.any(|ending| patterns.iter().any(|pattern| pattern.fits(ending)))
+    let image = container.text_at("image").unwrap_or_default();
+    patterns.iter().any(|pattern| image_fits(image, pattern))
 }
 
 /// A label selector in kubectl's syntax whose values may contain `*`.

@@ -16,6 +16,7 @@ pub(super) mod network;
 mod operator_rule;
 mod parse;
 pub(super) mod products;
+pub(super) mod proxy;
 mod query;
 mod roles;
 mod scenario_keys;
@@ -58,13 +59,17 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "cloud-gateways.toml",
     "coredns.toml",
     "envoy-gateway.toml",
-    "ingress-nginx.toml",
-    "istio.toml",
     "kube-dns.toml",
     "linkerd.toml",
     "metallb.toml",
     "nginx-gateway-fabric.toml",
+    "istio.toml",
+    "ingress-nginx.toml",
     "traefik.toml",
+    "haproxy-ingress.toml",
+    "kong.toml",
+    "contour.toml",
+    "envoy.toml",
 };
 
 /// The built-in descriptions of third-party software, parsed from the TOML files in `shipped/`. An invalid file would

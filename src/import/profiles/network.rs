@@ -2,6 +2,7 @@
 //! such as MetalLB. `src/import/README.md` describes their keys.
 
 use super::matcher::parse_glob_patterns;
+use super::proxy::ProxyRule;
 use super::{ProductProfile, ProductProfiles};
 use crate::base::{Collect, Span, Version};
 use crate::config::{Item, Reader, code};
@@ -16,8 +17,7 @@ pub(crate) struct WorkloadNetworkSettings {
     pub(crate) shutdown: Option<GracefulShutdownBehaviour>,
     /// The setting that limits the wait for requests in a shutdown, and its default.
     pub(crate) shutdown_timeout: Option<(String, Span)>,
-    /// The built-in proxy model (nginx or Envoy) to simulate if the workload is a proxy that serves Gateways.
-    pub(crate) router: Option<ProxyPreset>,
+    pub(crate) proxy: Option<ProxyRule>,
     /// Whether a proxy passes its readiness probe before it has loaded any route.
     pub(crate) is_ready_early: bool,
     /// How many other pods a proxy tries by default, if that differs from its `router`.
@@ -25,12 +25,6 @@ pub(crate) struct WorkloadNetworkSettings {
     pub(crate) role: Option<NetworkRole>,
     /// The setting that makes a CNI plugin replace kube-proxy.
     pub(crate) replaces_kube_proxy: Option<ConfigMapFeatureFlag>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ProxyPreset {
-    Nginx,
-    Envoy,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -197,7 +191,7 @@ fn parse_duration_setting(reader: &mut Reader<'_>) -> (String, Span) {
 }
 
 impl WorkloadNetworkSettings {
-    pub(super) fn parse(reader: &mut Reader<'_>) -> WorkloadNetworkSettings {
+    pub(super) fn parse(reader: &mut Reader<'_>, product: &str) -> WorkloadNetworkSettings {
         let shutdown = |reader: &mut Reader<'_>| GracefulShutdownBehaviour {
             is_in_pre_stop: reader.optional("phase").choice(&[("lameduck", false), ("pre-stop", true)]) == Some(true),
             duration_setting_name: read_optional_string(reader, "setting"),
@@ -220,7 +214,7 @@ impl WorkloadNetworkSettings {
         WorkloadNetworkSettings {
             shutdown: parse_table(&reader.optional("shutdown"), shutdown),
             shutdown_timeout: parse_table(&reader.optional("shutdown_timeout"), parse_duration_setting),
-            router: reader.optional("router").choice(&[("nginx", ProxyPreset::Nginx), ("envoy", ProxyPreset::Envoy)]),
+            proxy: ProxyRule::parse(reader, product),
             is_ready_early: reader.optional("ready_early").bool().unwrap_or(false),
             retries: reader.optional("retries").u32(0..=u32::MAX),
             role: reader.optional("network_role").choice(&roles),

@@ -33,7 +33,7 @@ pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Dia
     let mesh = parse_table(&reader.optional("mesh"), ServiceMesh::parse);
     let needs_workload = creates.is_empty() && network.is_empty() && mesh.is_none();
     let workloads = if needs_workload { reader.required("workload") } else { reader.optional("workload") };
-    let workloads = workloads.tables().into_iter().map(parse_workload_rule).collect_vec();
+    let workloads = workloads.tables().into_iter().map(|it| parse_workload_rule(it, product)).collect_vec();
     reader.finish();
     Some(ProductProfile {
         file: sources.get(id).map(|source| source.name.clone()).unwrap_or_default(),
@@ -47,11 +47,11 @@ pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Dia
     })
 }
 
-fn parse_workload_rule(mut reader: Reader<'_>) -> ProfileWorkloadRule {
+fn parse_workload_rule(mut reader: Reader<'_>, product: &str) -> ProfileWorkloadRule {
     let rule = ProfileWorkloadRule {
         matchers: WorkloadMatcher::parse_alternatives(&reader.required("match")),
         operator: ReplicationAndOperatorRule::parse(&mut reader),
-        network: WorkloadNetworkSettings::parse(&mut reader),
+        network: WorkloadNetworkSettings::parse(&mut reader, product),
     };
     reader.finish();
     rule

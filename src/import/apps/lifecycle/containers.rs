@@ -4,7 +4,7 @@
 use crate::base::Collect;
 use crate::config::quantity::label_of;
 use crate::import::apps::network::services::{Service, client_ports_by_workload};
-use crate::import::apps::software::{DATABASES, WORKERS, is_bystander, is_named, is_reverse_proxy};
+use crate::import::apps::software::{is_bystander, is_database_helper, is_reverse_proxy, is_worker};
 use crate::import::apps::{App, PodContainer, WorkloadKind, is_mesh_proxy};
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::tree::YamlRef;
@@ -70,8 +70,8 @@ fn list<'a>(app: &App<'a>) -> Vec<PodContainer<'a>> {
 fn assign_roles(parts: &mut [PodContainer<'_>], workload: &str, ports: &[&str], is_alone: bool) {
     parts.iter_mut().for_each(|part| part.is_target = ports.iter().any(|port| part.declares(port)));
     let is_bystander = |part: &PodContainer<'_>| is_bystander(part.yaml, workload);
-    let is_worker = |part: &PodContainer<'_>| is_named(part.yaml, WORKERS);
-    let is_database = |part: &PodContainer<'_>| is_named(part.yaml, DATABASES);
+    let is_worker = |part: &PodContainer<'_>| is_worker(part.yaml);
+    let is_database = |part: &PodContainer<'_>| is_database_helper(part.yaml);
     let is_proxy = |part: &PodContainer<'_>| is_reverse_proxy(part.yaml);
     let running = (0..parts.len()).filter(|at| parts[*at].kind != ContainerKind::Init).collect_vec();
     let rank = |at: &&usize| {

@@ -8,6 +8,7 @@ use crate::config::quantity::span;
 use crate::import::apps::network::clients;
 use crate::import::apps::{App, PodContainer, flag_value, image_name};
 use crate::import::output::tables::Origin;
+use crate::import::products;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::ContainerRole;
 
@@ -34,21 +35,6 @@ impl SigtermReaction {
 const DEFAULT_SIGTERM_REACTION: AssumedSigtermReaction = SigtermReaction::Unknown
     .assumed_with_reason("manifests do not specify SIGTERM handling; see `rollproof guide facts`");
 
-/// A server that shuts down gracefully on only one specific signal.
-struct ServerGracefulStopSignal {
-    /// The names of the server's program and of its official images.
-    program_names: &'static [&'static str],
-    signal: &'static str,
-}
-
-/// Known servers and their graceful stop signals. Source: the STOPSIGNAL of the official images' Dockerfiles, which is
-/// SIGTERM if they have none.
-const GRACEFUL_SHUTDOWN_SERVERS: [ServerGracefulStopSignal; 4] = [
-    ServerGracefulStopSignal { program_names: &["nginx", "nginx-unprivileged"], signal: "SIGQUIT" },
-    ServerGracefulStopSignal { program_names: &["httpd", "httpd-foreground"], signal: "SIGWINCH" },
-    ServerGracefulStopSignal { program_names: &["haproxy"], signal: "SIGUSR1" },
-    ServerGracefulStopSignal { program_names: &["caddy", "traefik"], signal: SIGTERM },
-];
 /// How long the Cloud SQL and AlloyDB proxies accept connections after SIGTERM. Source: `cloud-sql-proxy --help`.
 const CLOUD_SQL_LAMEDUCK_FLAG: &str = "--min-sigterm-delay";
 /// The flags of gunicorn and uvicorn that limit a graceful shutdown.
@@ -189,11 +175,11 @@ impl ContainerProcess<'_> {
 
     /// Infers the SIGTERM reaction of a server that shuts down gracefully on only one signal, such as nginx.
     fn server_reaction(self, program: &str, stop_signal: Option<&str>) -> AssumedSigtermReaction {
-        let find = |name: &str| GRACEFUL_SHUTDOWN_SERVERS.iter().find(|server| server.program_names.contains(&name));
+        let find = |name: &str| products::called(name).find_map(|product| product.stop_signal.as_deref());
         let image = find(image_name(self.container));
-        let Some(server) = find(program).or(image) else { return DEFAULT_SIGTERM_REACTION };
-        match stop_signal.or(image.map(|image| image.signal)) {
-            signal if signal.unwrap_or(SIGTERM) == server.signal => SigtermReaction::CloseIdle
+        let Some(graceful) = find(program).or(image) else { return DEFAULT_SIGTERM_REACTION };
+        match stop_signal.or(image) {
+            signal if signal.unwrap_or(SIGTERM) == graceful => SigtermReaction::CloseIdle
                 .assumed_with_reason("this server finishes its requests on the container's stop signal"),
             Some(_) => SigtermReaction::Exit
                 .assumed_with_reason("this server does not finish its requests on the container's stop signal"),
@@ -209,7 +195,9 @@ impl ContainerProcess<'_> {
         let Some(script) = script else { return DEFAULT_SIGTERM_REACTION };
         // Normalize the script so that it can be split into commands at semicolons. Remove the semicolon from nginx's
         // `daemon off;` argument, because it does not end a command.
-        let script = script.replace("\\\n", " ").replace("&&", ";").replace(">&", ">").replace("off;", "off");
+        let script = script.replace("\\\n", " ").replace(">&", ">").replace("off;", "off");
+        let is_conditional = exec_may_be_skipped(&script);
+        let script = script.replace("&&", ";");
         let commands: Vec<Vec<&str>> = (script.lines().filter(|line| !line.trim_start().starts_with('#')))
             .flat_map(|line| line.split(';'))
             .map(|command| command.split_whitespace().map(|word| word.trim_matches(['"', '\''])).collect_vec())
@@ -224,7 +212,7 @@ impl ContainerProcess<'_> {
         let mentions = |name: &str| commands.iter().flatten().any(|word| *word == name);
         // Detect a nested shell in the script's last command. It is not analyzed, which bounds the recursion.
         let has_nested_shell = last.iter().any(|word| SHELLS.contains(&path_base_name(word)));
-        if mentions("trap") || has_nested_shell {
+        if mentions("trap") || has_nested_shell || is_conditional {
             DEFAULT_SIGTERM_REACTION
         } else if is_simple && (last[0] == "exec" || !is_dash) {
             self.infer_sigterm_reaction(last)
@@ -235,6 +223,15 @@ impl ContainerProcess<'_> {
             DEFAULT_SIGTERM_REACTION
         }
     }
+}
+
+/// Whether a script runs `exec` only after `&&`, and has other commands to run if that condition fails.
+fn exec_may_be_skipped(script: &str) -> bool {
+    let lines = script.lines().map(str::trim).filter(|line| !line.starts_with('#')).collect_vec();
+    let script = lines.join(";").replace("&&;", "&&");
+    let mut lists = script.split(';').filter(|list| !list.trim().is_empty());
+    let is_exec = |command: &str| command.split_whitespace().next() == Some("exec");
+    lists.any(|list| list.split("&&").skip(1).any(is_exec)) && lists.next().is_some()
 }
 
 /// The last command of a script, or an earlier one that surely replaces the shell.

@@ -7,18 +7,9 @@ use super::services::{PortPurpose, Service};
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind, image_name, pdbs, queue_workers};
 use crate::import::output::UnsimulatedInput;
+use crate::import::products::Trait;
 use crate::import::syntax::tree::YamlRef;
 
-/// Images of service mesh, ingress and CNI control planes. Their proxies and agents keep working without them.
-const PROXY_CONTROL_PLANE_IMAGES: [&str; 7] = [
-    "istio/pilot",
-    "istio-release/pilot",
-    "istio.io/release/pilot",
-    "envoyproxy/gateway",
-    "/contour",
-    "calico/typha",
-    "linkerd/controller",
-];
 /// Labels with which distributions mark the add-ons that they manage.
 const MANAGED_ADD_ON_LABELS: [&str; 4] = [
     "addonmanager.kubernetes.io/mode",
@@ -106,10 +97,8 @@ pub(super) fn idle_endpoints_gap(service: &Service<'_>, apps: &[App<'_>]) -> Opt
 
 /// Whether the workload only configures proxies or agents, so that no request passes through it.
 pub(crate) fn is_proxy_control_plane(app: &App<'_>) -> bool {
-    let is_known = |container: YamlRef<'_>| {
-        let image = container.text_at("image").unwrap_or_default();
-        PROXY_CONTROL_PLANE_IMAGES.iter().any(|name| image.contains(&format!("{name}:")) || image.ends_with(name))
-    };
+    let is_known =
+        |container: YamlRef<'_>| container.text_at("image").is_some_and(|it| Trait::ProxyControlPlane.has_image(it));
     // A pod with an Envoy container is a proxy, even if it has a helper container with the control plane's image, as in
     // Contour and Envoy Gateway.
     app.containers().any(is_known) && !app.containers().any(|container| image_name(container) == "envoy")

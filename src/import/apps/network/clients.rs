@@ -155,7 +155,7 @@ fn retry_gaps(routes: &[ExternalRoute<'_, '_>], apps: &[App<'_>]) -> Vec<Unsimul
     let mut gaps = Vec::new();
     for route in routes {
         if let RouteFrontend::Proxy(proxy) = route.frontend
-            && proxy.is_nginx()
+            && proxy.is_nginx
         {
             gaps.extend(nginx_retries::ingress_gap(&route.object, &apps[proxy.app_index]));
         }

@@ -3,52 +3,22 @@
 use super::client_exemptions;
 use super::gateways::Gateway;
 use super::nginx_retries;
+use crate::base::Collect;
+use crate::import::apps::App;
 use crate::import::apps::lifecycle::mesh;
 use crate::import::apps::scheduling::live;
-use crate::import::apps::{App, ISTIO_PROXY_CONTAINER, is_mesh_proxy};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
 use crate::import::output::tables::toml_table;
-use crate::import::profiles::ProductProfiles;
-use crate::import::profiles::network::{GatewayDataPlaneKind, ProxyPreset};
+use crate::import::profiles::network::GatewayDataPlaneKind;
+use crate::import::profiles::proxy::ProxyRule;
+use crate::import::profiles::{ProductProfile, ProductProfiles};
 use crate::import::syntax::tree::YamlRef;
 
-/// An ingress controller or gateway proxy that is recognized by its name or image.
-#[derive(Debug)]
-struct KnownProxyProduct {
-    /// Substrings of a workload's name or main container image that identify the proxy product.
-    name_keywords: &'static [&'static str],
-    /// The word that identifies the proxy in an ingress class, gateway class or controller name.
-    class_keyword: &'static str,
-    /// The name of the simulator's ingress controller model (scenario key `router`) that is closest to this proxy.
-    preset: &'static str,
-}
-
-const ISTIO_PROXY_PRODUCT: KnownProxyProduct =
-    KnownProxyProduct { name_keywords: &["istio-ingress", "istio/proxyv2"], class_keyword: "istio", preset: "envoy" };
-const ENVOY_PROXY_PRODUCT: KnownProxyProduct =
-    KnownProxyProduct { name_keywords: &["envoy"], class_keyword: "envoy", preset: "envoy" };
-static PROXY_PRODUCTS: [KnownProxyProduct; 7] = [
-    KnownProxyProduct { name_keywords: &["ingress-nginx", "nginx-ingress"], class_keyword: "nginx", preset: "nginx" },
-    KnownProxyProduct { name_keywords: &["traefik"], class_keyword: "traefik", preset: "nginx" },
-    KnownProxyProduct {
-        name_keywords: &["haproxy-ingress", "haproxytech/kubernetes-ingress"],
-        class_keyword: "haproxy",
-        preset: "nginx",
-    },
-    KnownProxyProduct { name_keywords: &["kong"], class_keyword: "kong", preset: "nginx" },
-    KnownProxyProduct { name_keywords: &["contour"], class_keyword: "contour", preset: "envoy" },
-    ISTIO_PROXY_PRODUCT,
-    ENVOY_PROXY_PRODUCT,
-];
 /// Parts of the names of workloads that are installed with a controller but proxy no requests.
 const NON_PROXY_KEYWORDS: [&str; 8] =
     ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
-/// Describes a Gateway API proxy that a profile file declares to behave like nginx (`router = "nginx"`).
-static NGINX_LIKE_GATEWAY_PROXY: KnownProxyProduct =
-    KnownProxyProduct { name_keywords: &[], class_keyword: "nginx", preset: "nginx" };
-static ENVOY_LIKE_GATEWAY_PROXY: KnownProxyProduct = ENVOY_PROXY_PRODUCT;
 /// The highest value of the scenario key `router.next_tries`.
 const MAX_NEXT_TRIES: u32 = 100;
 /// Pod labels that name the Gateway which a proxy was created for.
@@ -62,18 +32,12 @@ const GATEWAY_CLASS_LABEL: &str = "gateway.envoyproxy.io/owning-gatewayclass";
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ProxyWorkload {
     pub(crate) app_index: usize,
-    product: &'static KnownProxyProduct,
+    preset: &'static str,
+    /// Whether it reads the settings of ingress-nginx.
+    pub(super) is_nginx: bool,
 }
 
 impl ProxyWorkload {
-    pub(super) fn is_nginx(self) -> bool {
-        self.product.class_keyword == "nginx"
-    }
-
-    fn is_istio_or_envoy(self) -> bool {
-        [ISTIO_PROXY_PRODUCT.class_keyword, ENVOY_PROXY_PRODUCT.class_keyword].contains(&self.product.class_keyword)
-    }
-
     /// Sets `router` in the workload's table to the preset for this proxy.
     pub(crate) fn write_ingress_proxy_preset(
         self,
@@ -81,106 +45,127 @@ impl ProxyWorkload {
         lookup: &ObjectIndex<'_>,
         profiles: &ProductProfiles,
     ) {
-        let reason = match self.product.preset == "envoy" || self.is_nginx() {
+        let reason = match self.preset == "envoy" || self.is_nginx {
             true => "ingress controller detected from the workload's name or image",
             false => "closest available preset for this ingress controller",
         };
         let ready_early = profiles.find_network_setting(app, |rule| rule.is_ready_early.then_some(true));
         let mesh_retries = mesh::gateway(app, lookup, profiles).and_then(|gateway| gateway.retries());
         let retries = mesh_retries.or_else(|| Some(*profiles.find_network_setting(app, |it| it.retries.as_ref())?.1));
-        let mut settings = vec![("preset", self.product.preset.into())];
+        let mut settings = vec![("preset", self.preset.into())];
         settings.extend(ready_early.map(|_| ("ready_early", true.into())));
         settings.extend(retries.map(|count| ("next_tries", count.min(MAX_NEXT_TRIES).into())));
         // Source: istio `pilot/pkg/networking/core/route/retry/retry.go`, where `defaultRetryOn` lacks `reset`.
         settings.extend(mesh_retries.map(|_| ("resends", false.into())));
-        let value = if settings.len() == 1 { self.product.preset.into() } else { toml_table(settings) };
+        let value = if settings.len() == 1 { self.preset.into() } else { toml_table(settings) };
         app.table.add_assumed("router", value, reason);
-        if self.is_nginx() {
+        if self.is_nginx {
             let gaps = nginx_retries::config_map_gaps(app, lookup);
             app.table.unsimulated_inputs.extend(gaps);
         }
     }
 }
 
+/// A proxy, with the profiles' rules that recognize it. The first one decides what it is.
+struct Recognized<'r> {
+    proxy: ProxyWorkload,
+    rules: Vec<(&'r ProductProfile, &'r ProxyRule)>,
+}
+
+impl<'r> Recognized<'r> {
+    fn new(app_index: usize, app: &App<'_>, profiles: &'r ProductProfiles) -> Option<Recognized<'r>> {
+        let mut rules = profiles.proxy_rules_for(app);
+        let (_, first) = *rules.first()?;
+        if first.skips_helpers && is_helper(app) {
+            return None;
+        }
+        // A user's profile adds its class to that of the built-in one, whose product it describes too.
+        if first.skips_helpers || first.classes.is_empty() {
+            rules.truncate(1);
+        }
+        let is_nginx = rules.iter().any(|(_, rule)| rule.is_named_in(&["nginx"]));
+        Some(Recognized { proxy: ProxyWorkload { app_index, preset: first.preset, is_nginx }, rules })
+    }
+
+    fn is_named_in(&self, names: &[&str]) -> bool {
+        self.rules.iter().any(|(_, rule)| rule.is_named_in(names))
+    }
+
+    fn is_shared(&self) -> bool {
+        self.rules[0].1.is_shared
+    }
+
+    fn serves_ingresses(&self) -> bool {
+        !self.rules[0].1.classes.is_empty()
+    }
+}
+
 pub(crate) struct ProxyWorkloads<'r, 'a> {
     apps: &'r [App<'a>],
-    recognized: Vec<ProxyWorkload>,
-    /// The proxies that a profile file declares with its `router` key, as opposed to those in [`PROXY_PRODUCTS`].
-    profile_defined: Vec<ProxyWorkload>,
+    profiles: &'r ProductProfiles,
+    all: Vec<Recognized<'r>>,
 }
 
 impl<'r, 'a> ProxyWorkloads<'r, 'a> {
-    pub(crate) fn new(apps: &'r [App<'a>], profiles: &ProductProfiles) -> ProxyWorkloads<'r, 'a> {
-        let mut routers = ProxyWorkloads { apps, recognized: Vec::new(), profile_defined: Vec::new() };
-        for (index, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
-            let router = |product| ProxyWorkload { app_index: index, product };
-            match profiles.find_network_setting(app, |rule| rule.router) {
-                Some((_, ProxyPreset::Nginx)) => routers.profile_defined.push(router(&NGINX_LIKE_GATEWAY_PROXY)),
-                Some((_, ProxyPreset::Envoy)) => routers.profile_defined.push(router(&ENVOY_LIKE_GATEWAY_PROXY)),
-                None => routers.recognized.extend(detect_proxy_product(app).map(router)),
-            }
-        }
-        routers
+    pub(crate) fn new(apps: &'r [App<'a>], profiles: &'r ProductProfiles) -> ProxyWorkloads<'r, 'a> {
+        let running = apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app));
+        let all = running.filter_map(|(index, app)| Recognized::new(index, app, profiles)).collect_vec();
+        ProxyWorkloads { apps, profiles, all }
     }
 
-    /// Finds the controller of an Ingress. `class_names` are its class and that class's controller, if known.
-    pub(crate) fn find_ingress_controller(&self, class_names: &[&str]) -> Option<ProxyWorkload> {
+    fn find(&self, is_wanted: impl Fn(&Recognized<'_>, &App<'_>) -> bool) -> Option<ProxyWorkload> {
+        self.all.iter().find(|it| is_wanted(it, &self.apps[it.proxy.app_index])).map(|it| it.proxy)
+    }
+
+    /// Finds the controller that an Ingress names. `class_names` are its class and that class's controller, if known.
+    pub(crate) fn find_named_controller(&self, class_names: &[&str]) -> Option<ProxyWorkload> {
         let is_class_flag = |word: &str| {
             word.split_once('=').is_some_and(|(flag, value)| flag.contains("class") && class_names.contains(&value))
         };
-        let has_flag = |router: &&ProxyWorkload| {
-            let words = self.apps[router.app_index].containers().flat_map(YamlRef::command_and_args);
-            words.filter_map(YamlRef::text).any(is_class_flag)
+        let has_flag = |app: &App<'_>| {
+            app.containers().flat_map(YamlRef::command_and_args).filter_map(YamlRef::text).any(is_class_flag)
         };
-        let is_named =
-            |product: &KnownProxyProduct| class_names.iter().any(|name| name.contains(product.class_keyword));
-        // If the ingress class names no known proxy, assume that any installed ingress controller other than Istio or a
-        // plain Envoy serves it.
-        let serves_any_class =
-            |router: &&ProxyWorkload| !PROXY_PRODUCTS.iter().any(is_named) && !router.is_istio_or_envoy();
-        let all = || self.recognized.iter();
-        let by_class = all().find(has_flag).or_else(|| all().find(|it| is_named(it.product)));
-        by_class.or_else(|| all().find(serves_any_class)).copied()
+        let by_flag = self.find(|it, app| it.serves_ingresses() && has_flag(app));
+        by_flag.or_else(|| self.find(|it, _| it.is_named_in(class_names)))
+    }
+
+    /// Like [`Self::find_named_controller`]. If the class names no known proxy, any shared one is assumed to serve it.
+    pub(crate) fn find_ingress_controller(&self, class_names: &[&str]) -> Option<ProxyWorkload> {
+        let is_open = self.profiles.proxy_named_in(class_names).is_none();
+        let any = || self.find(|it, _| is_open && it.is_shared() && it.serves_ingresses());
+        self.find_named_controller(class_names).or_else(any)
     }
 
     pub(crate) fn find_dedicated_proxy(&self, namespace: &str, name: &str) -> Option<ProxyWorkload> {
-        let is_for_it = |router: &&ProxyWorkload| {
-            let app = &self.apps[router.app_index];
+        self.find(|_, app| {
             gateway_name(app) == Some(name)
                 && app.pod_label(GATEWAY_NAMESPACE_LABEL).unwrap_or(app.object.namespace) == namespace
-        };
-        self.profile_defined.iter().chain(&self.recognized).find(is_for_it).copied()
+        })
     }
 
     /// Finds the proxy of a Gateway API Gateway: its own, or one that it shares with other Gateways.
     pub(crate) fn find_gateway_proxy(&self, gateway: &Gateway<'_, '_>) -> Option<ProxyWorkload> {
-        let is_shared_by_profile = |router: &&ProxyWorkload| {
-            let app = &self.apps[router.app_index];
-            gateway_name(app).is_none()
+        let is_of_controller = |it: &Recognized<'_>| {
+            let profile = gateway.controller.map(|(profile, _)| &profile.name);
+            it.rules.iter().any(|(own, _)| Some(&own.name) == profile)
+        };
+        let is_shared_by_profile = |it: &Recognized<'_>, app: &App<'_>| {
+            it.is_shared()
+                && is_of_controller(it)
+                && gateway_name(app).is_none()
                 && app.pod_label(GATEWAY_CLASS_LABEL).is_none_or(|class| class == gateway.class_name)
-                && gateway.controller.is_some_and(|(it, _)| it.has_network_rule_for(app, |rule| rule.router.is_some()))
         };
-        // Whether the Gateway's class or controller name mentions this proxy product, such as `nginx`, so that the
-        // proxy probably serves it. Istio and Envoy Gateway are excluded, because they create a proxy for each Gateway.
-        let is_shared_by_name = |router: &&ProxyWorkload| {
-            let (class, names) = (router.product.class_keyword, [Some(gateway.class_name), gateway.controller_name()]);
-            gateway.data_plane() != Some(GatewayDataPlaneKind::Deployment)
-                && !router.is_istio_or_envoy()
-                && names.iter().flatten().any(|name| name.contains(class))
-        };
+        let names = [gateway.class_name].into_iter().chain(gateway.controller_name()).collect_vec();
+        let has_own = gateway.data_plane() == Some(GatewayDataPlaneKind::Deployment);
         self.find_dedicated_proxy(gateway.object.namespace, gateway.object.name)
-            .or_else(|| self.profile_defined.iter().find(is_shared_by_profile).copied())
-            .or_else(|| self.recognized.iter().find(is_shared_by_name).copied())
+            .or_else(|| self.find(is_shared_by_profile))
+            .or_else(|| self.find(|it, _| !has_own && it.is_shared() && it.is_named_in(&names)))
     }
 
     /// The proxy that an Istio Gateway selects, or any Istio gateway if that object is not in the input.
     pub(crate) fn find_istio_gateway_proxy(&self, gateway: Option<Object<'_>>) -> Option<ProxyWorkload> {
         let selector = Selector::from_label_map(gateway.and_then(|it| it.yaml.get("spec.selector")));
-        let selects = |it: &&ProxyWorkload| {
-            it.product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword
-                && selector.fits(&self.apps[it.app_index].labels)
-        };
-        self.recognized.iter().find(selects).copied()
+        self.find(|it, app| it.is_named_in(&["istio"]) && selector.fits(&app.labels))
     }
 }
 
@@ -188,22 +173,9 @@ fn gateway_name<'a>(app: &App<'a>) -> Option<&'a str> {
     GATEWAY_NAME_POD_LABELS.iter().find_map(|name| app.pod_label(name))
 }
 
-/// Identifies the proxy that a workload runs. Only the main container counts: an application with an Envoy sidecar is
-/// not an ingress controller.
-fn detect_proxy_product(app: &App<'_>) -> Option<&'static KnownProxyProduct> {
-    let name = app.object.name;
-    // Skip a proxy's control plane and auxiliary workloads, such as ingress-nginx's default backend. Do not apply the
-    // name check to a proxy that was created for a Gateway, because a Gateway may be named `default`.
-    if client_exemptions::is_proxy_control_plane(app)
-        || gateway_name(app).is_none() && NON_PROXY_KEYWORDS.iter().any(|word| name.contains(word))
-    {
-        return None;
-    }
-    let (containers, mut products) = (app.pod_spec.items_at("containers"), PROXY_PRODUCTS.iter());
-    let Some(main) = containers.clone().find(|container| !is_mesh_proxy(container)) else {
-        let is_istio = containers.clone().any(|container| container.text_at("name") == Some(ISTIO_PROXY_CONTAINER));
-        return products.find(|product| is_istio && product.class_keyword == ISTIO_PROXY_PRODUCT.class_keyword);
-    };
-    let image = main.text_at("image").unwrap_or_default();
-    products.find(|product| product.name_keywords.iter().any(|word| name.contains(word) || image.contains(word)))
+/// Whether the workload is a proxy's control plane or accompanies it, as ingress-nginx's default backend does. The name
+/// of a Gateway's proxy does not count, because a Gateway may be named `default`.
+fn is_helper(app: &App<'_>) -> bool {
+    let is_named = NON_PROXY_KEYWORDS.iter().any(|word| app.object.name.contains(word));
+    client_exemptions::is_proxy_control_plane(app) || is_named && gateway_name(app).is_none()
 }
