@@ -68,7 +68,12 @@ impl AssumedValuesByTopic {
     }
 
     fn add_workload_assumptions(&mut self, name: &str, app: &ScenarioTable) {
-        for (topic, key) in SETTING_BY_TOPIC {
+        for (topic, setting) in &app.assumptions {
+            self.add_assumption(topic, setting.clone(), Some(name));
+        }
+        // `in-sync` is the stronger form of `catch-up`.
+        let is_covered = |topic: &str| topic == "catch-up" && app.assumes("in-sync");
+        for (topic, key) in SETTING_BY_TOPIC.into_iter().filter(|(topic, _)| !is_covered(topic)) {
             if let Some(row) = assumed_line(app, key) {
                 self.add_assumption(topic, format_toml_assignment(row), Some(name));
             }

@@ -8,7 +8,7 @@ use super::apps::scheduling::inventory::NodeInventory;
 use super::apps::scheduling::{affinity, live, node_sizing, placement, pod, quotas, volumes};
 use super::apps::{
     App, WorkloadKind, custom_resources, eviction_annotations, jobs, operator_workloads, pdbs, role_evidence, rollout,
-    scaling, webhooks, workloads,
+    scaling, stores, webhooks, workloads,
 };
 use super::cluster::procedure::{self, Procedure};
 use super::cluster::{self, Cluster, NodePool};
@@ -190,6 +190,8 @@ fn convert_workloads<'p, 'a>(
     apps.iter_mut().for_each(|app| start::import_container_starts(app, lookup));
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
+    facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
+    add_stores(&mut apps, &products);
     apps.iter_mut().for_each(unsimulated::report);
     let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general);
     products.configure_webhooks(&mut webhooks, &mut apps, &mut general);
@@ -202,6 +204,13 @@ fn convert_workloads<'p, 'a>(
         webhooks,
         messages,
         needs_client_node_pool: needs_pool,
+    }
+}
+
+fn add_stores(apps: &mut [App<'_>], products: &DetectedInstallations<'_, '_>) {
+    let described = products.workloads();
+    for (_, app) in apps.iter_mut().enumerate().filter(|(index, _)| !described.contains(index)) {
+        stores::import_replication(app);
     }
 }
 

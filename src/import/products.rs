@@ -32,6 +32,8 @@ pub(super) struct Product {
     traits: Vec<Trait>,
     pub(super) ports: Vec<u64>,
     pub(super) env: Vec<String>,
+    pub(super) role_settings: Vec<String>,
+    pub(super) voting_roles: Vec<String>,
     pub(super) stop_signal: Option<String>,
     pub(super) data_directory: Option<String>,
 }
@@ -41,6 +43,8 @@ pub(super) struct Product {
 pub(super) enum Trait {
     QuorumMember,
     DataStore,
+    /// A data store that also needs a majority of its voting members.
+    Majority,
     /// It is commonly run without a disk, as a cache or for recent metrics.
     Disposable,
     /// It keeps its state in the process or in an embedded database, unless it is set up for clustering.
@@ -56,6 +60,8 @@ pub(super) enum Trait {
     ReverseProxy,
     /// It configures proxies or agents, which keep working without it.
     ProxyControlPlane,
+    /// A controller whose replicas elect a leader by default.
+    ElectsLeader,
 }
 
 impl Trait {

@@ -61,6 +61,16 @@ pub(crate) enum AssumedValueKind {
     ServingPort,
     RequestRate,
     CpuTime,
+    /// That the load balancer controller, which is not in the input, always has a leader.
+    BalancerController,
+    /// That a program which would otherwise ignore SIGTERM has a handler that closes its server.
+    SigtermHandler,
+    /// That a member of a quorum without a profile is in sync once it is Ready.
+    InSync,
+    /// That a store whose replication is unknown can do without any of its pods.
+    SpareCopies,
+    /// That a PodDisruptionBudget of some of the pods limits the evictions of all.
+    PartialPdb,
     Replication(AssumedReplicationValueKind),
 }
 
@@ -98,7 +108,7 @@ impl AssumedReplicationValueKind {
 
 impl AssumedValueKind {
     /// The kinds that `[assumed]` can list.
-    pub(crate) const ALL: [AssumedValueKind; 28] = [
+    pub(crate) const ALL: [AssumedValueKind; 33] = [
         AssumedValueKind::Strategy,
         AssumedValueKind::NodeCount,
         AssumedValueKind::NodeSize,
@@ -122,6 +132,11 @@ impl AssumedValueKind {
         AssumedValueKind::ServingPort,
         AssumedValueKind::RequestRate,
         AssumedValueKind::CpuTime,
+        AssumedValueKind::BalancerController,
+        AssumedValueKind::SigtermHandler,
+        AssumedValueKind::InSync,
+        AssumedValueKind::SpareCopies,
+        AssumedValueKind::PartialPdb,
         AssumedValueKind::Replication(AssumedReplicationValueKind::CatchUpTime),
         AssumedValueKind::Replication(AssumedReplicationValueKind::SwitchoverTime),
         AssumedValueKind::Replication(AssumedReplicationValueKind::FailoverTime),
@@ -165,9 +180,27 @@ impl AssumedValueKind {
             AssumedValueKind::ServingPort => "serving-port",
             AssumedValueKind::RequestRate => "request-rate",
             AssumedValueKind::CpuTime => "cpu-time",
+            AssumedValueKind::BalancerController => "balancer-controller",
+            AssumedValueKind::SigtermHandler => "sigterm-handler",
+            AssumedValueKind::InSync => "in-sync",
+            AssumedValueKind::SpareCopies => "spare-copies",
+            AssumedValueKind::PartialPdb => "partial-pdb",
             AssumedValueKind::Replication(topic) => topic.setting_metadata().id,
         }
     }
+
+    /// The kinds that can undo a tested fix, each with what the test has assumed.
+    pub(crate) const PREMISES: [(AssumedValueKind, &str); 9] = [
+        (Self::KeepAlive, "new connections"),
+        (Self::Latency, "short requests"),
+        (Self::LoadBalancer, "a quick load balancer"),
+        (Self::Sigterm, "a graceful shutdown"),
+        (Self::PreStop, "the hook's duration"),
+        (Self::HookProgram, "`sleep` in the image"),
+        (Self::InSync, "that Ready members are in sync"),
+        (Self::Replication(AssumedReplicationValueKind::SwitchoverTime), "a quick switchover"),
+        (Self::Replication(AssumedReplicationValueKind::ClientRetry), "clients that retry"),
+    ];
 
     pub(crate) const fn is_about_containers(self) -> bool {
         matches!(self, Self::ContainerStart | Self::ContainerHook | Self::ContainerSigterm | Self::Needed)
@@ -201,6 +234,11 @@ impl AssumedValueKind {
             AssumedValueKind::ServingPort => &["port"],
             AssumedValueKind::RequestRate => &["rps"],
             AssumedValueKind::CpuTime => &["cpu_time"],
+            AssumedValueKind::BalancerController => &["preset"],
+            AssumedValueKind::SigtermHandler => &["on_sigterm"],
+            AssumedValueKind::InSync => &["catch_up"],
+            AssumedValueKind::SpareCopies => &["role"],
+            AssumedValueKind::PartialPdb => &["max_unavailable"],
             AssumedValueKind::Replication(topic) => topic.setting_metadata().keys,
         }
     }
@@ -228,14 +266,17 @@ impl AssumedValueKind {
             | Self::Sigterm
             | Self::StartUp
             | Self::Probed
+            | Self::SigtermHandler
+            | Self::SpareCopies
             | Self::ServingPort => named_child_tables_mut(root, "app").collect_vec(),
             Self::ContainerStart | Self::ContainerHook | Self::ContainerSigterm | Self::Needed => {
                 workload_parts_mut(root, "container")
             }
-            Self::LoadBalancer => workload_subtables_mut(root, "load_balancer"),
+            Self::PartialPdb => workload_subtables_mut(root, "pdb"),
+            Self::LoadBalancer | Self::BalancerController => workload_subtables_mut(root, "load_balancer"),
             Self::CpuTime => workload_subtables_mut(root, "hpa"),
             Self::NativeSidecar => workload_subtables_mut(root, "sidecar"),
-            Self::Replication(_) => workload_subtables_mut(root, "replication"),
+            Self::Replication(_) | Self::InSync => workload_subtables_mut(root, "replication"),
             Self::KeepAlive | Self::RequestRate => workload_parts_mut(root, "traffic"),
         }
     }
@@ -454,6 +495,11 @@ const fn describe_kind(topic: AssumedValueKind) -> &'static str {
         AssumedValueKind::ServingPort => "that a workload without a Service serves requests on a port that it declares",
         AssumedValueKind::RequestRate => "how many requests per second clients send to a workload",
         AssumedValueKind::CpuTime => "the CPU time of a request, from which an autoscaler's load follows",
+        AssumedValueKind::BalancerController => "that the controller of a load balancer always has a leader",
+        AssumedValueKind::SigtermHandler => "that a Node.js program handles SIGTERM",
+        AssumedValueKind::InSync => "that a Ready member of a quorum is in sync",
+        AssumedValueKind::SpareCopies => "that a store without a profile serves all data while a pod is away",
+        AssumedValueKind::PartialPdb => "a limit for all pods in place of a PodDisruptionBudget that selects only some",
         AssumedValueKind::Replication(topic) => topic.setting_metadata().description,
     }
 }

@@ -116,5 +116,6 @@ fn gap(subject: &str, message: String, fix: &str) -> Gap {
         accepted: false,
         objects: 0,
         restricts: Vec::new(),
+        concerns: Vec::new(),
     }
 }

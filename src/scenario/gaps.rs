@@ -44,6 +44,8 @@ keys! { static GAP_KEYS = [
         "The workloads for which the gap could turn more replicas, a PodDisruptionBudget or spreading into a blocked \
          drain, so that none of these is advised. `*` stands for any characters.",
     ),
+    CONCERNS = optional("concerns", Shape::List(&Shape::Text))
+        .about("The workloads that the gap keeps from being called safe, besides any that its id names."),
 ]}
 
 /// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
@@ -67,6 +69,9 @@ pub struct Gap {
     /// The names or patterns of the workloads whose replicas, PodDisruptionBudget and placement advice must not change.
     #[serde(skip)]
     pub(crate) restricts: Vec<String>,
+    /// The names of the workloads whose requests the input may affect, unless the id names them.
+    #[serde(skip)]
+    pub(crate) concerns: Vec<String>,
 }
 
 impl Gap {
@@ -126,8 +131,19 @@ fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     let objects = ctx.read_and_record(&mut reader, OBJECTS).u32(1..=u32::MAX).unwrap_or(0);
     let restricts = ctx.read_and_record(&mut reader, RESTRICTS).items();
     let restricts = restricts.iter().filter_map(Item::string).map(str::to_owned).collect_vec();
+    let concerns = ctx.read_and_record(&mut reader, CONCERNS).items();
+    let concerns = concerns.iter().filter_map(Item::string).map(str::to_owned).collect_vec();
     reader.finish();
-    Gap { id, message, fix, location: location.string().map(str::to_owned), accepted: false, objects, restricts }
+    Gap {
+        id,
+        message,
+        fix,
+        location: location.string().map(str::to_owned),
+        accepted: false,
+        objects,
+        restricts,
+        concerns,
+    }
 }
 
 /// Returns the id or pattern in one element of `accept`, the problems that the user tolerates. Reports one that names

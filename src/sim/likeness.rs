@@ -34,6 +34,10 @@ pub(crate) fn workload_classes(spec: &Spec, ext: &SpecExtension) -> IdVec<AppId,
     for app in fronts.chain(webhooks).chain(members).chain(ext.network.dns_apps.iter().copied()) {
         uses[app].insert(format!("{app:?}"));
     }
+    for (&app, &controller) in &ext.network.balancer_controllers {
+        uses[app].insert(format!("controlled by {controller:?}"));
+        uses[controller].insert(format!("{controller:?}"));
+    }
     let mut known = BTreeMap::new();
     let number = |app: AppId| {
         let next = known.len() as u32;

@@ -55,6 +55,7 @@ mod ranges;
 mod rare;
 mod released;
 mod reports;
+mod request_path;
 mod rollback;
 mod rules;
 mod runbook_syntax;

@@ -48,11 +48,12 @@ fn command_image_and_stop_signal_decide_the_assumed_sigterm_behaviour() {
         ("image: app, command: [bash, -c, './server | tee log']", Ignore),
         ("image: app, command: [sh, -c, 'trap \"kill $!\" TERM; ./server & wait']", Exit),
         ("image: app, command: [sh, entrypoint.sh]", Exit),
-        ("image: app, command: [node, server.js]", Ignore),
+        ("image: app, command: [node, server.js]", CloseIdle),
         ("image: app, command: [/sbin/tini, -g, --, node, server.js]", Exit),
         ("image: app, command: [dumb-init, sh, -c, 'uvicorn app:app']", Exit),
         ("image: app, command: [npm, start]", Exit),
-        ("image: app, command: [gunicorn, -w, '4', 'app:app']", CloseIdle),
+        ("image: app, command: [gunicorn, -w, '4', 'app:app']", Drain),
+        ("image: app, command: [gunicorn, -c, gunicorn.py, 'app:app']", CloseIdle),
         ("image: app, command: [gunicorn, --threads=8, 'app:app']", Drain),
         ("image: app, command: [gunicorn, --threads, '8', -k, gevent]", CloseIdle),
         ("image: app, command: [dumb-init, python3, -m, uvicorn, 'app:app']", CloseIdle),
@@ -67,7 +68,8 @@ fn command_image_and_stop_signal_decide_the_assumed_sigterm_behaviour() {
     let node = "{name: web, image: app, command: [node, server.js]}";
     assert_eq!(assumed_sigterm_behaviour(&format!("shareProcessNamespace: true, containers: [{node}]")), Exit);
     // The workload's own setting describes the application, and not the proxy in front of it.
-    assert_eq!(assumed_sigterm_behaviour(&format!("containers: [{node}, {{name: proxy, image: nginx}}]")), Ignore);
+    let app = "{name: web, image: app, command: [npm, start]}";
+    assert_eq!(assumed_sigterm_behaviour(&format!("containers: [{app}, {{name: proxy, image: nginx}}]")), Exit);
 }
 
 /// A kubeadm upgrade scenario whose workload has three replicas, a PodDisruptionBudget and the given extra TOML.

@@ -123,7 +123,10 @@ fn workload_owners<'a>(objects: &[Object<'a>], apps: &[App<'a>]) -> VecSet<Owner
     let imported = apps.iter().filter(|app| app.object.kind != Kind::Other);
     let mut pending =
         imported.flat_map(|app| app.pods.first().into_iter().chain([&app.object])).map(|it| it.yaml).collect_vec();
-    let mut owners = VecSet::new();
+    // Some operators set no owner reference, but name the workload after the resource.
+    let live = apps.iter().filter(|app| app.object.kind != Kind::Other && app.object.is_exported_from_cluster());
+    let live = live.map(|app| (Some(app.object.namespace), app.object.name)).collect_set();
+    let mut owners = custom.keys().copied().filter(|key| live.contains(&(key.namespace, key.name))).collect_set();
     while let Some(at) = pending.pop() {
         for reference in at.items_at("metadata.ownerReferences") {
             let [kind, name] = ["kind", "name"].map(|key| reference.text_at(key).unwrap_or_default());

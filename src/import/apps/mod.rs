@@ -14,6 +14,7 @@ pub(super) mod rollout;
 pub(super) mod scaling;
 pub(super) mod scheduling;
 mod software;
+pub(super) mod stores;
 pub(super) mod webhooks;
 pub(super) mod workloads;
 
@@ -22,7 +23,7 @@ use super::objects::lookup::ObjectIndex;
 use super::objects::selector::Selector;
 use super::objects::{Labels, Object};
 use super::output::tables::{Header, ScenarioTable, ValueWithOrigin};
-use super::syntax::tree::YamlRef;
+use super::syntax::tree::{Location, YamlRef};
 use crate::world::spec::{ContainerKind, ContainerRole};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,6 +72,8 @@ pub(super) struct App<'a> {
     pub(super) unexposed_port: Option<YamlRef<'a>>,
     /// The Namespace label that makes the controller of the workload's load balancer inject a readiness gate.
     pub(super) gate_label: Option<&'static str>,
+    /// Where the Service behind the workload's load balancer sets `externalTrafficPolicy: Local`.
+    pub(super) local_policy: Option<Location>,
     /// The containers other than a mesh proxy, once they are classified. Exactly one is the application, if any runs.
     pub(super) parts: Vec<PodContainer<'a>>,
     pub(super) table: ScenarioTable,
@@ -147,6 +150,7 @@ impl<'a> App<'a> {
             has_service: false,
             unexposed_port: None,
             gate_label: None,
+            local_policy: None,
             parts: Vec::new(),
             table,
         }

@@ -195,6 +195,9 @@ pub(crate) fn import_pdbs<'a>(
             [(only, _)] if !apps[*only].table.has_key("pdb") && keeps_name(*only) => {
                 let always = policy.map(|policy| ("unhealthy_pod_eviction", policy.into()));
                 apps[*only].pdb = Some(*budget);
+                if matches!(origin, Origin::Guessed(_)) {
+                    apps[*only].table.assumptions.push(("partial-pdb", format!("{key} = {value}")));
+                }
                 apps[*only].table.add_line("pdb", toml_table([(key, value)].into_iter().chain(always)), origin);
             }
             several => {

@@ -6,7 +6,7 @@
 use super::network::client_exemptions;
 use super::network::services::{PortPurpose, Service};
 use super::software::{args_and_env, is_controller, leader_election_enabled, name_contains_listed_word, suggests};
-use super::{App, WorkloadKind, image_name, queue_workers, scaling};
+use super::{App, WorkloadKind, image_name, queue_workers, scaling, stores};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::products::{self, Trait};
@@ -68,7 +68,7 @@ pub(crate) fn database<'a>(app: &App<'a>) -> Option<(YamlRef<'a>, &'a str)> {
     };
     let is_exposed = matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet)
         && app.has_clients()
-        && !app.is_replicated();
+        && (!app.is_replicated() || app.table.assumes(stores::IN_SYNC));
     app.containers().map(|it| (it, software_name_from_image(it))).find(is_database).filter(|_| is_exposed)
 }
 
@@ -144,7 +144,7 @@ fn role_from_workload_name(app: &App<'_>) -> Option<InferredWorkloadRole> {
 }
 
 /// The software's name in a container image: `redis` for `docker.io/redis:7`, but `mssql` for `mssql/server`.
-fn software_name_from_image(container: YamlRef<'_>) -> &str {
+pub(super) fn software_name_from_image(container: YamlRef<'_>) -> &str {
     match image_name(container) {
         "server" | "all-in-one" => {
             container.text_at("image").and_then(|image| image.rsplit('/').nth(1)).unwrap_or_default()

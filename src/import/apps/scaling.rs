@@ -159,7 +159,7 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
     }
     // The autoscaler is inactive if it is paused or the workload has zero replicas. The exception is a KEDA
     // ScaledObject whose workload is not deployed yet: it is assumed to scale up from zero, which an HPA never does.
-    if paused_at.is_some() || app.replicas.value == 0 && (is_live || !is_keda) {
+    if is_keda && is_paused(scaler) || paused_at.is_some() || app.replicas.value == 0 && (is_live || !is_keda) {
         return Err(format!("`{name}` is not scaling; the replica count stays at {}", app.replicas.value));
     }
     if !is_live {
@@ -195,6 +195,13 @@ fn apply_autoscaler(app: &mut App<'_>, scaler: &Object<'_>, metrics_server_name:
         app.table.add_from_input("hpa", hpa, scaler.yaml.location());
     }
     Ok(())
+}
+
+/// A paused ScaledObject enforces no minimum. Source: keda `apis/keda/v1alpha1/scaledobject_types.go`,
+/// `NeedToBePausedByAnnotation`.
+fn is_paused(scaler: &Object<'_>) -> bool {
+    let value = scaler.annotation("autoscaling.keda.sh/paused");
+    value.is_some_and(|value| !["0", "f", "false"].contains(&value.to_ascii_lowercase().as_str()))
 }
 
 /// The target CPU utilization as a fraction, and the target requests per second if the autoscaler scales on the request

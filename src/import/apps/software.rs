@@ -67,7 +67,7 @@ fn is_app_named(app: &App<'_>, words: &str) -> bool {
 }
 
 /// Whether the containers' arguments and environment variables turn leader election on or off. `None` if they do not
-/// mention it.
+/// mention it, and the product has no known default.
 pub(super) fn leader_election_enabled(app: &App<'_>) -> Option<bool> {
     let mentions =
         args_and_env(app).map(|setting| setting.to_ascii_lowercase().replace('_', "-")).filter_map(|setting| {
@@ -75,7 +75,9 @@ pub(super) fn leader_election_enabled(app: &App<'_>) -> Option<bool> {
             let is_about = ["leader-elect", "leaderelect", "election-id"].iter().any(|part| name.contains(part));
             is_about.then_some((value == "false") == name.contains("disable"))
         });
-    mentions.min()
+    let elects =
+        |container: YamlRef<'_>| container.text_at("image").is_some_and(|it| Trait::ElectsLeader.has_image(it));
+    mentions.min().or_else(|| app.containers().any(elects).then_some(true))
 }
 
 /// The words of the containers' commands, and their environment variables as `NAME=VALUE`.

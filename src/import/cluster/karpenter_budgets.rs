@@ -11,6 +11,8 @@ use crate::import::syntax::tree::{Location, YamlRef};
 /// The default `nodes` of a Karpenter disruption budget, and the budget of a NodePool that has none.
 const DEFAULT_NODE_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(10);
 const UNLIMITED_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(100);
+const DAYS_PER_WEEK: u64 = 7;
+const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 const ONE_DAY: Span = Span::mins(24 * 60);
 
 /// The upgrade settings derived from a Karpenter NodePool's disruption budgets, and the budgets not simulated.
@@ -51,7 +53,11 @@ pub(super) fn read_disruption_budgets(
     let mut found = DisruptionSettings::default();
     let (mut always, mut scheduled) = (Vec::new(), None);
     let given = node_pool.and_then(|at| at.get("spec.disruption.budgets"));
-    for budget in given.into_iter().flat_map(YamlRef::list_items).filter(|budget| applies_to_drift(*budget)) {
+    let budgets = given.into_iter().flat_map(YamlRef::list_items).filter(|budget| applies_to_drift(*budget));
+    let windows = budgets.clone().filter(|budget| budget.field("schedule").is_some());
+    let leaves_time =
+        windows.map(weekly_time).sum::<Option<Span>>().is_some_and(|total| total < ONE_DAY * DAYS_PER_WEEK);
+    for budget in budgets {
         let Some(nodes) = budget.field("nodes").map_or(Some(DEFAULT_NODE_DISRUPTION_BUDGET), parse_int_or_percent)
         else {
             found.report_ignored_budget("its `nodes` is not a count or a percentage", budget.location());
@@ -61,6 +67,8 @@ pub(super) fn read_disruption_budgets(
             None => always.push((nodes, Origin::Taken(budget.location()))),
             Some(Some(daily)) if daily.duration >= ONE_DAY => always.push((nodes, daily.origin)),
             Some(Some(daily)) if scheduled.is_none() => scheduled = Some(daily),
+            // Simulating the upgrade outside the window shows its harm, because a budget only slows it.
+            Some(Some(_) | None) if leaves_time => {}
             Some(Some(_) | None) => found
                 .report_ignored_budget("only one schedule with a fixed time of day is supported", budget.location()),
         }
@@ -107,6 +115,32 @@ fn applies_to_drift(budget: YamlRef<'_>) -> bool {
 fn parse_int_or_percent(yaml: YamlRef<'_>) -> Option<IntOrPercent> {
     let text = yaml.text()?;
     text.parse().map(IntOrPercent::Int).ok().or_else(|| whole_percentage(text).ok())
+}
+
+/// An upper bound on the time in a week for which a budget is active, if it starts at one time of certain weekdays.
+fn weekly_time(budget: YamlRef<'_>) -> Option<Span> {
+    let lasts = span(budget.text_at("duration")?).ok()?;
+    let cron = budget.text_at("schedule")?.to_ascii_lowercase();
+    let days = match cron.split_whitespace().collect_vec()[..] {
+        ["@daily" | "@midnight"] => DAYS_PER_WEEK,
+        ["@weekly"] => 1,
+        [minute, hour, "*", "*", days] if minute.parse::<u8>().is_ok() && hour.parse::<u8>().is_ok() => {
+            days.split(',').map(count_days).sum::<Option<u64>>()?
+        }
+        _ => return None,
+    };
+    Some(lasts.min(ONE_DAY * DAYS_PER_WEEK) * days.min(DAYS_PER_WEEK))
+}
+
+/// The number of weekdays in `*`, `sat` or `1-5`.
+fn count_days(range: &str) -> Option<u64> {
+    let number = |day: &str| day.parse::<usize>().ok().or_else(|| WEEKDAYS.iter().position(|name| *name == day));
+    if range == "*" {
+        return Some(DAYS_PER_WEEK);
+    }
+    let (first, last) = range.split_once('-').unwrap_or((range, range));
+    let further = number(last)?.checked_sub(number(first)?)?;
+    Some(further.min(WEEKDAYS.len()) as u64 + 1)
 }
 
 /// Parses a Karpenter disruption budget's cron schedule, if it starts at a fixed time of day. A schedule that is

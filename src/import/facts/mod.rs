@@ -4,6 +4,7 @@
 //! records the line that it came from. A stored or hashed scenario therefore includes these values.
 
 mod accept;
+mod balancers;
 mod clients;
 pub(super) mod cluster;
 pub(super) mod parse;
@@ -58,6 +59,8 @@ struct WorkloadOverrides {
     /// User-supplied settings for the workload's clients. Except for the request rate (`rps`), they also apply to other
     /// workloads that call this one.
     client_settings: Vec<TomlLine>,
+    /// The keys of `load_balancer`, with that prefix.
+    balancer: Vec<TomlLine>,
     callers: Vec<CallerOverrides>,
     containers: Vec<ContainerFacts>,
 }

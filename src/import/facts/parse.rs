@@ -78,6 +78,42 @@ const CLIENT_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("retries", SettingValueType::Count { max: 100 }),
     ("timeout", POSITIVE_DURATION_SETTING_TYPE),
 ];
+/// The presets and keys of a scenario's `load_balancer`. A test compares them with the scenario's schema.
+const BALANCER_PRESETS: &[&str] = &[
+    "elb-classic",
+    "nlb",
+    "nlb-local",
+    "nlb-ip",
+    "alb",
+    "alb-ip",
+    "google",
+    "google-local",
+    "google-http",
+    "azure",
+    "azure-http",
+    "haproxy",
+    "generic",
+];
+const BALANCER_KEY_TYPES: &[(&str, SettingValueType)] = &[
+    ("preset", SettingValueType::Choice(BALANCER_PRESETS)),
+    ("external_traffic_policy", SettingValueType::Choice(&["Cluster", "Local"])),
+    ("interval", POSITIVE_DURATION_SETTING_TYPE),
+    ("timeout", POSITIVE_DURATION_SETTING_TYPE),
+    ("unhealthy_threshold", SettingValueType::Count { max: 100 }),
+    ("healthy_threshold", SettingValueType::Count { max: 100 }),
+    ("propagation", SettingValueType::Distribution),
+    ("deregistration", SettingValueType::Distribution),
+    ("registration", SettingValueType::Distribution),
+    ("to_pods", SettingValueType::Bool),
+    ("per_request", SettingValueType::Bool),
+    ("next_tries", SettingValueType::Count { max: 100 }),
+    ("connect_timeout", POSITIVE_DURATION_SETTING_TYPE),
+    ("fail_open", SettingValueType::Bool),
+    ("on_deregistered", SettingValueType::Choice(&["keep", "cut"])),
+    ("draining", DURATION_TYPE),
+    ("on_down", SettingValueType::Choice(&["keep", "cut"])),
+    ("readiness_gate", SettingValueType::Bool),
+];
 const OBJECTIVE_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("completion", SettingValueType::Choice(&["must-complete", "may-stop-safely"])),
     ("max_lost", SettingValueType::OrUnlimited(&SettingValueType::Requests)),
@@ -223,8 +259,23 @@ impl FactsParser<'_> {
             Some(ContainerFacts { name: key.name.clone(), location: self.location(key.place), lines })
         };
         let containers = reader.optional("container").entries().iter().filter_map(container).collect_vec();
+        let balancer = reader.optional("load_balancer").table().map(|it| self.parse_balancer(it)).unwrap_or_default();
         reader.finish();
-        Some(WorkloadOverrides { name, process_settings: process, client_settings: clients, callers, containers })
+        Some(WorkloadOverrides {
+            name,
+            process_settings: process,
+            client_settings: clients,
+            balancer,
+            callers,
+            containers,
+        })
+    }
+
+    fn parse_balancer(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {
+        let mut lines = self.parse_keys_to_toml_lines(&mut reader, BALANCER_KEY_TYPES);
+        reader.finish();
+        lines.iter_mut().for_each(|line| line.key.insert_str(0, "load_balancer."));
+        lines
     }
 
     /// Reads a workload's `replication` table, which has the same settings as in a scenario.

@@ -99,9 +99,10 @@ pub(super) const SERVICE_ANNOTATION_RULES: FieldRuleSet = &[
 pub(super) const INGRESS_ANNOTATION_RULES: FieldRuleSet = &[
     rule_for_keys_with_prefix("alb.ingress.kubernetes.io/*", ALB_ANNOTATION_RULES),
     harmless_fields(
-        "nginx.ingress.kubernetes.io/proxy-next-upstream* nginx.ingress.kubernetes.io/service-upstream",
-        "the ingress controller is simulated with its default retries and endpoints; change them with `router`",
+        "nginx.ingress.kubernetes.io/proxy-next-upstream*",
+        "the ingress controller is simulated with its default retries; change them with `router`",
     ),
+    simulated_fields_rule("appgw.ingress.kubernetes.io/connection-draining*"),
     OTHER_ANNOTATIONS_RULE,
 ];
 
@@ -122,8 +123,10 @@ const AWS_LB_ANNOTATION_RULES: FieldRuleSet = &[
     irrelevant_fields(
         "access-log-* additional-resource-tags alpn-policy backend-protocol connection-idle-timeout eip-allocations \
          enable-* inbound-sg-rules-* internal ip-address-type ipv6-addresses listener-attributes* name \
-         private-ipv4-addresses proxy-protocol* scheme ssl-* subnets *security-groups *security-group-rules",
-        "addresses, protocols, access control and logging",
+         private-ipv4-addresses proxy-protocol* scheme ssl-* subnets *security-groups *security-group-rules \
+         disable-nlb-sg eip-allocations-discovery-tags minimum-load-balancer-capacity multi-cluster-target-group \
+         quic-enabled-* security-group-prefix-lists source-nat-ipv6-prefixes",
+        "addresses, protocols, size, access control and logging",
     ),
 ];
 
@@ -152,7 +155,8 @@ const ALB_ANNOTATION_RULES: FieldRuleSet = &[
     irrelevant_fields(
         "auth-* backend-protocol* certificate-arn conditions.* group.* inbound-cidrs ip-address-type listen* \
          load-balancer-* mutual-authentication scheme security-group* shield-* ssl-* subnets tags waf* \
-         *security-group-rules",
+         *security-group-rules acm-pca-arn create-acm-cert customer-owned-ipv4-pool ipam-ipv4-pool-id \
+         minimum-load-balancer-capacity multi-cluster-target-group use-regex-path-match web-acl-id",
         "addresses, protocols, access control and logging",
     ),
 ];

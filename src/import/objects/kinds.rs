@@ -120,7 +120,8 @@ impl Kind {
             | ("traefik.io" | "traefik.containo.us", INGRESS_ROUTE)
             | ("networking.istio.io", "VirtualService") => Kind::Route,
             ("networking.k8s.io", "IngressClass")
-            | ("gateway.networking.k8s.io", "Gateway" | "GatewayClass")
+            | ("gateway.networking.k8s.io", "Gateway" | "GatewayClass" | "ListenerSet")
+            | ("gateway.networking.x-k8s.io", "XListenerSet")
             | ("networking.istio.io", "Gateway")
             | ("gateway.envoyproxy.io", "EnvoyProxy")
             | ("gateway.nginx.org", "NginxProxy")
@@ -129,7 +130,7 @@ impl Kind {
             | ("elbv2.k8s.aws" | "eks.amazonaws.com", "IngressClassParams")
             | ("gateway.k8s.aws", "TargetGroupConfiguration")
             | ("cloud.google.com", "BackendConfig")
-            | ("networking.gke.io", "GCPBackendPolicy") => Kind::RoutingConfig,
+            | ("networking.gke.io", "GCPBackendPolicy" | "HealthCheckPolicy") => Kind::RoutingConfig,
             ("autoscaling", "HorizontalPodAutoscaler") => Kind::Hpa,
             ("keda.sh", "ScaledObject") => Kind::ScaledObject,
             ("admissionregistration.k8s.io", "ValidatingWebhookConfiguration" | "MutatingWebhookConfiguration") => {

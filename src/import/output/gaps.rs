@@ -7,7 +7,7 @@ use std::fmt::Write;
 
 use serde::Serialize;
 
-use super::tables::{ScenarioTable, UnsupportedField};
+use super::tables::{Header, ScenarioTable, UnsupportedField};
 use crate::base::{Collect, VecMap};
 use crate::config::printed::printed_string;
 use crate::import::message::{Message, code};
@@ -55,6 +55,9 @@ pub(crate) struct UnsimulatedInput<L = Location> {
     /// The workloads for which more replicas, a PodDisruptionBudget or spreading could block a drain.
     #[serde(skip)]
     pub(crate) restricts: Vec<String>,
+    /// The workloads whose requests the input may affect, unless the id names them.
+    #[serde(skip)]
+    pub(crate) concerns: Vec<String>,
 }
 
 /// A gap whose location is formatted for output.
@@ -93,6 +96,7 @@ impl UnsimulatedInput {
             object: Some(object.definition()),
             objects: u32::from(unmodelled::concerns_only_workloads(object)),
             restricts: Vec::new(),
+            concerns: Vec::new(),
         }
     }
 
@@ -111,6 +115,7 @@ impl UnsimulatedInput {
             object: None,
             objects: 0,
             restricts: Vec::new(),
+            concerns: Vec::new(),
         }
     }
 
@@ -121,12 +126,32 @@ impl UnsimulatedInput {
 
     pub(crate) fn for_unused_fact(name: &str, message: String, fix: &str, location: Location) -> Self {
         let id = sanitize_id(&format!("facts:{name}"));
-        Self { id, message, fix: fix.to_owned(), location, object: None, objects: 0, restricts: Vec::new() }
+        Self {
+            id,
+            message,
+            fix: fix.to_owned(),
+            location,
+            object: None,
+            objects: 0,
+            restricts: Vec::new(),
+            concerns: Vec::new(),
+        }
     }
 
     /// Replaces the reported location, to point at a field instead of the start of its object.
     pub(crate) fn with_location(self, location: Location) -> Self {
         Self { location, ..self }
+    }
+
+    /// Records the workload whose table has the gap, if the id names another object, such as its Service.
+    fn concerning_workload_of(mut self, table: &ScenarioTable) -> Self {
+        let own = table.object.as_deref().and_then(|object| object.split(' ').next_back());
+        if let Header::App(name) = &table.header
+            && self.id.split(':').nth(1) != own
+        {
+            self.concerns.push(name.clone());
+        }
+        self
     }
 
     /// Records that the input may keep new pods of this workload from running, or already limits their evictions.
@@ -160,6 +185,7 @@ fn gap_from_warning(message: &Message) -> Option<UnsimulatedInputWithFileAndLine
         object: None,
         objects: u32::from(message.code == code::NOT_RENDERED),
         restricts: Vec::from_iter(hides_pdbs.then(|| "*".to_owned())),
+        concerns: Vec::new(),
     })
 }
 
@@ -182,9 +208,13 @@ pub(crate) fn collect_unsimulated_inputs(
     let is_wanted = |gap: &&UnsimulatedInput| {
         filters.selector.is_none() || ![NO_PODS_ID_PREFIX, REFERENCE_ID_PREFIX].iter().any(|it| gap.id.starts_with(it))
     };
-    let in_objects = tables.iter().flat_map(|table| &table.unsimulated_inputs).filter(is_wanted).cloned();
-    let located = |UnsimulatedInput { id, message, fix, location, object, objects, restricts }: UnsimulatedInput| {
-        UnsimulatedInput { id, message, fix, location: Some(location.format(file_names)), object, objects, restricts }
+    let in_objects = tables.iter().flat_map(|table| {
+        table.unsimulated_inputs.iter().filter(is_wanted).map(move |gap| gap.clone().concerning_workload_of(table))
+    });
+    let located = |gap: UnsimulatedInput| {
+        let UnsimulatedInput { id, message, fix, location, object, objects, restricts, concerns } = gap;
+        let location = Some(location.format(file_names));
+        UnsimulatedInput { id, message, fix, location, object, objects, restricts, concerns }
     };
     let mut by_id: VecMap<String, (UnsimulatedInputWithFileAndLine, usize)> = VecMap::new();
     for gap in messages.iter().filter_map(gap_from_warning).chain(in_objects.map(located)) {
@@ -195,6 +225,7 @@ pub(crate) fn collect_unsimulated_inputs(
         *more += 1;
         first.objects = if first.objects > 0 && gap.objects > 0 { first.objects + gap.objects } else { 0 };
         first.restricts.extend(gap.restricts);
+        first.concerns.extend(gap.concerns);
     }
     let merged = |(gap, more): (UnsimulatedInputWithFileAndLine, usize)| match more {
         0 => gap,
@@ -206,7 +237,7 @@ pub(crate) fn collect_unsimulated_inputs(
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.
 pub(crate) fn render_gaps(gaps: &[UnsimulatedInputWithFileAndLine]) -> String {
     let mut text = String::new();
-    for UnsimulatedInput { id, message, fix, location, objects, restricts, .. } in gaps {
+    for UnsimulatedInput { id, message, fix, location, objects, restricts, concerns, .. } in gaps {
         text.push_str("\n[[gap]]\n");
         for (key, value) in
             [("id", Some(id)), ("message", Some(message)), ("fix", Some(fix)), ("location", location.as_ref())]
@@ -218,9 +249,11 @@ pub(crate) fn render_gaps(gaps: &[UnsimulatedInputWithFileAndLine]) -> String {
         if *objects > 0 {
             let _ = writeln!(text, "objects = {objects}");
         }
-        if !restricts.is_empty() {
-            let names = restricts.iter().map(|name| printed_string(name)).collect_set();
-            let _ = writeln!(text, "restricts = [{}]", Vec::from_iter(names).join(", "));
+        for (key, names) in [("restricts", restricts), ("concerns", concerns)] {
+            let names = names.iter().map(|name| printed_string(name)).collect_set();
+            if !names.is_empty() {
+                let _ = writeln!(text, "{key} = [{}]", Vec::from_iter(names).join(", "));
+            }
         }
     }
     text

@@ -207,6 +207,8 @@ pub(crate) struct ScenarioTable {
     pub(crate) assumed_port: Option<LineValue>,
     /// The `pre_stop` keys of the hooks that run a program which the image may lack.
     pub(crate) unverified_hooks: Vec<String>,
+    /// Further entries of `[assumed]` for the workload: a topic, and the assumed setting as TOML.
+    pub(crate) assumptions: Vec<(&'static str, String)>,
     /// Advice that is written as comments at the end of the table: a sentence, and a TOML line that the user could add.
     pub(crate) hint: Option<(String, String)>,
 }
@@ -248,6 +250,10 @@ impl ScenarioTable {
 
     pub(crate) fn value(&self, key: &str) -> Option<&LineValue> {
         self.find_line_by_key(key).map(|line| &line.value)
+    }
+
+    pub(crate) fn assumes(&self, topic: &str) -> bool {
+        self.assumptions.iter().any(|(known, _)| *known == topic)
     }
 
     pub(crate) fn has_key(&self, key: &str) -> bool {

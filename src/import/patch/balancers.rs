@@ -5,8 +5,9 @@ use super::edit::{Edit, FieldPath};
 use super::planner::{PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
 use crate::base::Collect;
 use crate::import::apps::network::balancers::{
-    ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, AWS_HEALTH_CHECK_ANNOTATIONS, AWS_LB_ANNOTATION_PREFIX,
-    AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, find_gke_backend_config,
+    ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, APP_GATEWAY_ANNOTATION_PREFIX, AWS_HEALTH_CHECK_ANNOTATIONS,
+    AWS_LB_ANNOTATION_PREFIX, AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, asks_for_controller,
+    find_gke_backend_config,
 };
 use crate::import::apps::network::routes::backend_names;
 use crate::import::objects::Object;
@@ -17,6 +18,8 @@ use crate::import::output::tables::LineValue;
 const DRAINING_PATCH_COMMENT: &str = "Lets requests in flight finish when the load balancer removes a target.";
 const HEALTH_CHECK_PATCH_COMMENT: &str =
     "Changes how quickly the load balancer notices that a target has started or stopped.";
+const UNSELECTED_BY_WEBHOOK: &str =
+    "A Namespace label is not enough, so make the selectors of the readiness gate webhook match these pods.";
 const CONFIGURE_AT_PROVIDER: &str = "The input has no field for that, so configure it at your cloud provider.";
 
 /// A Service behind a load balancer, and the Ingress that creates the load balancer, if any.
@@ -53,7 +56,9 @@ impl<'a> PatchPlanner<'_, 'a> {
             | BalancerChange::HealthCheck { .. } => {}
         }
         let mut plan = PlannedEdits::default();
-        for backend in self.load_balanced_services(subject, matches!(preset, "alb" | "alb-ip" | "google-http")) {
+        for backend in
+            self.load_balanced_services(subject, matches!(preset, "alb" | "alb-ip" | "google-http" | "azure-http"))
+        {
             let on_service = |edits: Option<Vec<Edit>>| Some(PlannedEdits::for_object(backend.service, edits?));
             let planned = match preset {
                 "elb-classic" => on_service(classic_elb_edits(change)),
@@ -61,6 +66,10 @@ impl<'a> PatchPlanner<'_, 'a> {
                     on_service(self.target_group_edits(backend, change))
                 }
                 "azure" => on_service(azure_probe_edits(change)),
+                "azure-http" => backend
+                    .ingress
+                    .zip(app_gateway_edits(change))
+                    .map(|(it, edits)| PlannedEdits::for_object(it, edits)),
                 "google-http" => Some(self.plan_gke_backend_config(backend, change)?),
                 _ => None,
             };
@@ -77,7 +86,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     ) -> Vec<BalancerBackend<'a>> {
         let services = subject.services.iter();
         if !via_ingress {
-            let exposed = services.filter(|service| service.service_type() == "LoadBalancer");
+            let exposed = services.filter(|it| it.service_type() == "LoadBalancer" || asks_for_controller(&it.object));
             return exposed.map(|service| BalancerBackend { service: service.object, ingress: None }).collect_vec();
         }
         let origin = subject.app.table.find_line_by_key("service").map(|row| &row.origin);
@@ -162,7 +171,7 @@ impl<'a> PatchPlanner<'_, 'a> {
     /// deleting the kustomization would then delete everything in the Namespace.
     fn plan_readiness_gate(&self, subject: &WorkloadWithServices<'_, 'a>) -> PlanResult<'a> {
         let workload = subject.app.object;
-        let label = subject.app.gate_label.ok_or(CONFIGURE_AT_PROVIDER)?;
+        let label = subject.app.gate_label.ok_or(UNSELECTED_BY_WEBHOOK)?;
         let namespace =
             self.objects_of_kind(Kind::Namespace, "default").iter().find(|it| it.name == workload.namespace);
         let namespace = namespace.ok_or_else(|| {
@@ -222,6 +231,13 @@ fn classic_elb_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
         | BalancerChange::ReadinessGate
         | BalancerChange::PodTargets => None,
     }
+}
+
+fn app_gateway_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
+    let BalancerChange::DrainingTimeout(seconds) = change else { return None };
+    let path = |name| annotation_path(APP_GATEWAY_ANNOTATION_PREFIX, name);
+    let enable = Edit::set(path("connection-draining"), "true", DRAINING_PATCH_COMMENT);
+    Some(vec![enable, Edit::set(path("connection-draining-timeout"), seconds.to_string(), "In seconds.")])
 }
 
 /// Edits the health probe annotations of an Azure load balancer, which has no timeout and only one threshold.

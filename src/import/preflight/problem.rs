@@ -103,6 +103,7 @@ impl Problems {
                 object: None,
                 objects: 0,
                 restricts: Vec::new(),
+                concerns: Vec::new(),
             }
         };
         let acceptable = problems.into_iter().map(write).collect_vec();

@@ -54,6 +54,7 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "zookeeper.toml",
     "vault.toml",
     "redis-sentinel.toml",
+    "zalando-postgres.toml",
     "leader-label.toml",
     "cilium.toml",
     "cloud-gateways.toml",
@@ -69,6 +70,7 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "haproxy-ingress.toml",
     "kong.toml",
     "contour.toml",
+    "apisix.toml",
     "envoy.toml",
 };
 
@@ -94,6 +96,7 @@ pub(super) struct ProductProfile {
     workload_rules: Vec<ProfileWorkloadRule>,
     network: network::L2AnnouncerAndGatewayApiSettings,
     mesh: Option<mesh::ServiceMesh>,
+    pub(super) routing: Option<proxy::Routing>,
 }
 
 /// A `[[workload]]` table of a profile file: which workloads it matches, and their operator and network settings.
@@ -118,7 +121,7 @@ pub(super) struct ProductProfiles {
 
 impl ProductProfiles {
     /// Iterates over the profiles from `--profile`, and then over the built-in profiles that they do not replace.
-    fn iter(&self) -> impl Iterator<Item = &ProductProfile> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &ProductProfile> {
         let is_replaced = |shipped: &ProductProfile| self.user_profiles.iter().any(|added| added.name == shipped.name);
         self.user_profiles.iter().chain(BUILT_IN_PRODUCT_PROFILES.iter().filter(move |shipped| !is_replaced(shipped)))
     }

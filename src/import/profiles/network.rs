@@ -18,6 +18,10 @@ pub(crate) struct WorkloadNetworkSettings {
     /// The setting that limits the wait for requests in a shutdown, and its default.
     pub(crate) shutdown_timeout: Option<(String, Span)>,
     pub(crate) proxy: Option<ProxyRule>,
+    /// The setting that gives the least time between two of a proxy's endpoint updates, and its default.
+    pub(crate) sync_gap: Option<(String, Span)>,
+    /// How long a proxy takes to apply an endpoint update, if that differs from its `router`.
+    pub(crate) apply: Option<Span>,
     /// Whether a proxy passes its readiness probe before it has loaded any route.
     pub(crate) is_ready_early: bool,
     /// How many other pods a proxy tries by default, if that differs from its `router`.
@@ -215,6 +219,8 @@ impl WorkloadNetworkSettings {
             shutdown: parse_table(&reader.optional("shutdown"), shutdown),
             shutdown_timeout: parse_table(&reader.optional("shutdown_timeout"), parse_duration_setting),
             proxy: ProxyRule::parse(reader, product),
+            sync_gap: parse_table(&reader.optional("sync_gap"), parse_duration_setting),
+            apply: reader.optional("apply").span(),
             is_ready_early: reader.optional("ready_early").bool().unwrap_or(false),
             retries: reader.optional("retries").u32(0..=u32::MAX),
             role: reader.optional("network_role").choice(&roles),

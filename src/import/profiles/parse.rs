@@ -5,6 +5,7 @@ use super::matcher::WorkloadMatcher;
 use super::mesh::ServiceMesh;
 use super::network::{L2AnnouncerAndGatewayApiSettings, WorkloadNetworkSettings, parse_table};
 use super::operator_rule::ReplicationAndOperatorRule;
+use super::proxy::Routing;
 use super::query::ObjectQuery;
 use super::{ProductProfile, ProfileWorkloadRule};
 use crate::base::Collect;
@@ -13,7 +14,7 @@ use crate::config::{Diagnostics, FileKind, Reader, SourceId, Sources};
 const PROFILE_SCHEMA_VERSION: u32 = 1;
 const PROFILE: FileKind = FileKind {
     name: "a profile",
-    tables: &["workload", "creates", "mesh", "gateway", "l2"],
+    tables: &["workload", "creates", "mesh", "routing", "gateway", "l2"],
     help: "pass a TOML file as described in `rollproof guide profiles`",
 };
 
@@ -31,6 +32,7 @@ pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Dia
     let creates = creates.into_iter().map(|it| OperatorCreatedObjectsRule::parse(it, sources)).collect_vec();
     let network = L2AnnouncerAndGatewayApiSettings::parse(&mut reader);
     let mesh = parse_table(&reader.optional("mesh"), ServiceMesh::parse);
+    let routing = parse_table(&reader.optional("routing"), Routing::parse);
     let needs_workload = creates.is_empty() && network.is_empty() && mesh.is_none();
     let workloads = if needs_workload { reader.required("workload") } else { reader.optional("workload") };
     let workloads = workloads.tables().into_iter().map(|it| parse_workload_rule(it, product)).collect_vec();
@@ -44,6 +46,7 @@ pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Dia
         workload_rules: workloads,
         network,
         mesh,
+        routing,
     })
 }
 

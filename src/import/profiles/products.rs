@@ -293,6 +293,11 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         self.operator_pdbs.extend(own.iter().map(Object::identity));
     }
 
+    /// The indexes of the workloads that belong to an installation.
+    pub(crate) fn workloads(&self) -> VecSet<usize> {
+        self.products.iter().flat_map(|it| &it.installation.workload_indices).copied().collect_set()
+    }
+
     /// The PodDisruptionBudgets among `objects` whose limits stay as they are during a drain.
     pub(crate) fn unmanaged_pdbs(&self, objects: &[Object<'a>]) -> Vec<Object<'a>> {
         let is_plain =

@@ -6,9 +6,10 @@ use crate::base::{Collect, VecMap, VecSet};
 use crate::prove::findings::{AffectedObject, DiagnosedProblem};
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::remedies::{ScenarioIndex, SettingChange, summarize_changes};
-use crate::prove::rules;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::prove::runs::cases::{self, none_if_unhealthy};
+use crate::prove::{review, rules};
+use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::{Finding, FixStatus};
 
@@ -72,6 +73,12 @@ pub(in crate::prove) fn test_fixes(
     let index = ScenarioIndex::new(&state.scenario);
     let trial = Trial { search: &search, index, state: &state, known, left, side_effect };
     findings.iter_mut().filter(|finding| is_testable(finding)).for_each(|it| trial.correct(&subject(it), it));
+    let mut tested = findings.iter_mut().filter(|finding| finding.fix_status == FixStatus::Tested).collect_vec();
+    let premises = if tested.is_empty() { &[][..] } else { &AssumedValueKind::PREMISES };
+    for (topic, _) in premises {
+        let harmed = trial.harmed_without(*topic)?;
+        tested.iter_mut().filter(|it| harmed.contains(&subject(it))).for_each(|it| it.fix_assumes.push(topic.id()));
+    }
     Ok(())
 }
 
@@ -122,6 +129,17 @@ impl Trial<'_, '_> {
         } else if !steps.is_empty() {
             self.withdraw_values(subject, finding);
         }
+    }
+
+    /// The subjects that have a new problem despite the fixes, if this kind of assumption has its worse value.
+    fn harmed_without(&self, topic: AssumedValueKind) -> Result<VecSet<AffectedObject>, SearchFailure> {
+        let Some(worse) = review::with_worse_assumptions(&self.state.scenario, &[topic]) else {
+            return Ok(VecSet::new());
+        };
+        let worse = worse.without_eviction_blockers(&self.state.unfixed_drain_blockers.keys().copied().collect_set());
+        let tried = none_if_unhealthy(self.search.trial_runner.run_seeds(&worse, &[ENUMERATED_SEED]))?;
+        let subjects = tried.unwrap_or_default().problems.into_keys();
+        Ok(subjects.filter(|subject| !self.left.contains_key(subject)).collect_set())
     }
 
     /// Replaces values that the test could not confirm with the words of the finding's rule.

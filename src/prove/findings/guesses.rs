@@ -18,17 +18,26 @@ const OF_ONE_REPLICA: [RootCause; 3] =
 const OF_CAPACITY: [RootCause; 2] = [RootCause::Unschedulable, RootCause::PdbAwaitsPending];
 /// The causes that depend on how long a restarted member takes to catch up.
 const OF_CATCH_UP: [RootCause; 2] = [RootCause::ReadyBeforeInSync, RootCause::OperatorPdbWaits];
+/// The causes that depend on how a load balancer checks nodes.
+const OF_BALANCER: [RootCause; 5] = [
+    RootCause::NoPreStop,
+    RootCause::ShortPreStop,
+    RootCause::NoLoadBalancerTargets,
+    RootCause::TransitNodeDown,
+    RootCause::DaemonSetPod,
+];
+const OF_QUORUM: [RootCause; 2] = [RootCause::QuorumTooSmall, RootCause::QuorumUnprotected];
 
 /// Each guess behind the problem, with a sentence that explains it.
 pub(super) fn find(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Vec<(Guess, String)> {
     let has_cause = |causes: &[RootCause]| problem.causes.iter().any(|cause| causes.contains(cause));
     let mut guesses = Vec::new();
-    if has_cause(&OF_ONE_REPLICA) && entry(index, app, AssumedValueKind::Replicas).is_some() {
+    if has_cause(&OF_ONE_REPLICA) && index.assumes(app, AssumedValueKind::Replicas) {
         guesses.push((Guess::Replicas, "The manifest does not give a replica count, so 1 is assumed.".to_owned()));
     }
     let stays_single = has_cause(&OF_ONE_REPLICA) && index.cannot_spare_a_pod(app);
     let needs_volume = stays_single || has_cause(&[RootCause::SharedVolume]) || has_cause(&OF_CAPACITY);
-    if needs_volume && entry(index, app, AssumedValueKind::Claim).is_some() {
+    if needs_volume && index.assumes(app, AssumedValueKind::Claim) {
         let text = "Its PersistentVolumeClaim is not in the input, so ReadWriteOnce is assumed.";
         guesses.push((Guess::Claim, text.to_owned()));
     }
@@ -38,13 +47,26 @@ pub(super) fn find(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
         guesses.push((Guess::Nodes, text.to_owned()));
     }
     let catch_up = AssumedValueKind::Replication(AssumedReplicationValueKind::CatchUpTime);
-    if has_cause(&OF_CATCH_UP) && entry(index, app, catch_up).is_some() {
+    if has_cause(&OF_CATCH_UP) && index.assumes(app, catch_up) {
         let key = format!("app.{}.replication.catch_up", index.app(app).name);
         guesses.push((Guess::CatchUp, format!("State the real catch-up time with --set {key}=TIME.")));
     }
     if awaits_forced_detach(index, app, problem) {
         let text = "The node is assumed to stop at once; if it runs on for a while, state its pool's `stop_delay`.";
         guesses.push((Guess::StopDelay, text.to_owned()));
+    }
+    if has_cause(&OF_BALANCER) && guesses_health_checks(index, app) {
+        let text =
+            "A load balancer that notices within 20 s is assumed; state the real `load_balancer` in the facts file.";
+        guesses.push((Guess::Balancer, text.to_owned()));
+    }
+    if has_cause(&[RootCause::NoPreStop]) && index.assumes(app, AssumedValueKind::SigtermHandler) {
+        let text = "If it has no SIGTERM handler, state `on_sigterm = \"ignore\"` in the facts file.";
+        guesses.push((Guess::Handler, text.to_owned()));
+    }
+    if has_cause(&OF_QUORUM) && index.assumes(app, AssumedValueKind::InSync) {
+        let text = "If its pods do not vote, state `replication.quorum = \"none\"` in the facts file.";
+        guesses.push((Guess::Quorum, text.to_owned()));
     }
     guesses.extend(port(index, app, problem).map(|text| (Guess::Port, text)));
     guesses.extend(role(index, app, problem).map(|text| (Guess::Role, text)));
@@ -54,6 +76,11 @@ pub(super) fn find(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
 fn entry<'a>(index: &ScenarioIndex<'a>, app: AppId, topic: AssumedValueKind) -> Option<&'a GuessedSettingValues> {
     let name = &index.app(app).name;
     index.scenario.assumed.iter().find(|it| it.topic == topic && it.applies_to.contains(name))
+}
+
+fn guesses_health_checks(index: &ScenarioIndex<'_>, app: AppId) -> bool {
+    let checks_nodes = index.app(app).balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
+    checks_nodes && index.balancer_preset(app) == Some("generic") && index.assumes(app, AssumedValueKind::LoadBalancer)
 }
 
 /// Whether a drained node stopped before it released the volume, and the scenario does not say how soon nodes stop.

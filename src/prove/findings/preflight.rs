@@ -42,6 +42,7 @@ pub(super) fn describe(
         details: None,
         fix: problem.fix.clone(),
         fix_status: FixStatus::Untested,
+        fix_assumes: Vec::new(),
         fix_overrides: Vec::new(),
         is_testable: false,
         affects: Vec::new(),

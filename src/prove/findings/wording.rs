@@ -80,6 +80,7 @@ fn build_finding(
         details: sentences([describe_fault(problem), details].into_iter().chain(guessed)),
         fix: remedy.summary(),
         fix_status: FixStatus::Untested,
+        fix_assumes: Vec::new(),
         fix_overrides: remedy.derived.iter().map(SettingChange::to_cli_override).collect_vec(),
         is_testable: remedy.changes().next().is_some() || rule.cause == RootCause::TooSlow,
         affects: app.map(|app| affected_workloads(index, app, problem)).unwrap_or_default(),

@@ -227,6 +227,13 @@ pub(crate) const CLIENT_RETRY_SETTING: TunableSetting = TunableSetting {
     cost: "requests are slow during a leader change, and must be safe to repeat",
     manifest_field: "",
 };
+pub(crate) const SWITCHOVER_SETTING: TunableSetting = TunableSetting {
+    key: "replication.switchover",
+    effect: "moves the leadership before the pod stops, so that nobody waits for a failure to be detected",
+    cost: "the hook must run the command only on the leader, and then wait for its successor",
+    manifest_field: "",
+};
+pub(crate) const RESTORED_PDB_SETTING: TunableSetting = TunableSetting { key: "operator.pdb", ..PDB_SETTING };
 pub(crate) const OPERATOR_PDB_SETTING: TunableSetting = TunableSetting {
     key: "operator.pdb",
     effect: "lets drains evict the leader",

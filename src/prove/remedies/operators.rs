@@ -8,7 +8,7 @@ use super::{Remedy, ScenarioIndex};
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    CustomResource, EvictionHookResponse, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp,
+    CustomResource, EvictionHookResponse, LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, ReplicatedApp,
     VolumeReplicaDrainPolicy, worst_case,
 };
 
@@ -57,10 +57,11 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     pub(crate) fn protected_leader_remedy(&self, app: AppId, application: &ReplicatedApp) -> Remedy {
+        let standby = self.workload_setting_change(app, change::REPLICAS_SETTING, 2, "2 replicas");
         let summary = "no PodDisruptionBudget from the operator, at the price of an outage";
         let no_pdb = self.workload_setting_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
         Remedy::default()
-            .with_best_practice_changes([self.workload_setting_change(app, change::REPLICAS_SETTING, 2, "2 replicas")])
+            .with_best_practice_changes((self.app(app).replicas < 2).then_some(standby))
             .with_alternative([no_pdb])
     }
 
@@ -82,7 +83,16 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     pub(crate) fn leader_change_remedy(&self, application: &ReplicatedApp) -> Remedy {
-        Remedy::default().with_alternative(self.longer_client_retry_change(application))
+        Remedy::default()
+            .with_best_practice_changes(self.switchover_hook_change(application))
+            .with_alternative(self.longer_client_retry_change(application))
+    }
+
+    fn switchover_hook_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
+        let leader = application.leader.as_ref()?;
+        let summary = format!("a preStop hook that runs `{}` on the leader", leader.switchover_hook);
+        (leader.switchover == LeaderSwitchover::Never && !leader.switchover_hook.is_empty())
+            .then(|| self.workload_setting_change(application.app, change::SWITCHOVER_SETTING, "\"on-stop\"", summary))
     }
 
     pub(crate) fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
@@ -203,10 +213,22 @@ impl<'p> ScenarioIndex<'p> {
         remedy.alternatives.into_iter().map(restrict).fold(restricted, Remedy::with_alternative)
     }
 
+    /// Turns the operator's own PodDisruptionBudgets back on.
+    fn restored_pdb_change(&self, app: AppId) -> Option<SettingChange> {
+        let resource = self.managing_custom_resource(app)?;
+        let field = resource.describe_field(resource.fields.get("operator.optional_pdb")?);
+        let setting = TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD, ..change::RESTORED_PDB_SETTING };
+        let summary = format!("the operator's PodDisruptionBudgets ({field})");
+        Some(self.workload_setting_change(app, setting, format!("\"{}\"", resource.optional_pdb?), summary))
+    }
+
     fn to_custom_resource_change(&self, app: AppId, change: SettingChange) -> Option<SettingChange> {
         let is_pdb = [change::PDB_SETTING, change::STANDALONE_PDB_SETTING].contains(&change.setting);
         if is_pdb && self.has_operator_pdb(app) {
             return None;
+        }
+        if let Some(restored) = self.restored_pdb_change(app).filter(|_| is_pdb) {
+            return Some(restored);
         }
         let mut peers = self.replicated_application(app).into_iter().flat_map(ReplicatedApp::workloads);
         let changed = peers.find(|peer| change.workload() == Some(&self.app(*peer).name)).unwrap_or(app);

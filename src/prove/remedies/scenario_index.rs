@@ -67,6 +67,23 @@ impl<'p> ScenarioIndex<'p> {
         self.workloads_with_clients.contains(&app)
     }
 
+    /// Whether `[assumed]` lists the workload under `topic`.
+    pub(crate) fn assumes(&self, app: AppId, topic: AssumedValueKind) -> bool {
+        let name = &self.app(app).name;
+        self.scenario.assumed.iter().any(|it| it.topic == topic && it.applies_to.contains(name))
+    }
+
+    /// The workload whose leader changes the targets of this one's load balancer.
+    pub(crate) fn balancer_controller(&self, app: AppId) -> Option<AppId> {
+        self.scenario.ext.network.balancer_controllers.get(&app).copied()
+    }
+
+    /// The preset that the scenario names for the workload's load balancer.
+    pub(crate) fn balancer_preset(&self, app: AppId) -> Option<&'p str> {
+        let table = self.scenario.table.child_table("app")?.child_table(self.scenario.table_name(app))?;
+        table.child_table("load_balancer")?.get("preset")?.as_str()
+    }
+
     pub(crate) fn is_start_up_time_assumed(&self, app: AppId) -> bool {
         self.unknown_start_up.contains(self.app(app).name.as_str())
     }

@@ -6,11 +6,12 @@ use super::containers::SHUTDOWN_RANGE_S;
 use super::{BARE_POD_FIX, Remedy, ScenarioIndex, gaps};
 use crate::base::{Collect, Span};
 use crate::scenario::WorkloadRole;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::world::behaviour::NODE_TAINTS_POLICY_MINOR;
 use crate::world::ids::AppId;
 use crate::world::spec::{
-    ContainerRole, ExternalPolicy, OnDown, OnSigterm, PdbSpec, PodController, ServiceBalancerSpec, Spread,
-    UnhealthyEviction, slowest,
+    CONTROLLER_TAKEOVER, ContainerRole, ExternalPolicy, OnDown, OnSigterm, PdbSpec, PodController, ServiceBalancerSpec,
+    Spread, UnhealthyEviction, slowest,
 };
 
 /// The seconds by which a suggested preStop sleep exceeds the time that a load balancer or DNS cache keeps using the
@@ -274,11 +275,23 @@ impl ScenarioIndex<'_> {
     /// Includes a margin, and is rounded up to a multiple of 5.
     pub(super) fn needed_pre_stop_s(&self, app: AppId) -> u64 {
         let delay = self.app(app).balancer.as_ref().map_or(Span::ZERO, |balancer| match balancer.policy {
-            _ if balancer.to_pods => slowest(&balancer.deregistration),
+            _ if balancer.to_pods => slowest(&balancer.deregistration) + self.takeover_time(app),
             ExternalPolicy::Local => health_check_delay(balancer),
             ExternalPolicy::Cluster => Span::ZERO,
         });
         sleep_outlasting(delay)
+    }
+
+    /// How long the targets may stay as they are, because the drain also evicts the leader of their controller.
+    fn takeover_time(&self, app: AppId) -> Span {
+        let can_lose_leader =
+            self.balancer_controller(app).is_some() || self.assumes(app, AssumedValueKind::BalancerController);
+        if can_lose_leader { CONTROLLER_TAKEOVER } else { Span::ZERO }
+    }
+
+    /// The changes that keep a pod of the load balancer's controller running.
+    fn controller_changes(&self, app: AppId) -> Vec<SettingChange> {
+        self.balancer_controller(app).map(|controller| self.redundancy_changes(controller)).unwrap_or_default()
     }
 
     /// The changes that keep a terminating pod serving until nothing routes to it. Its lameduck period counts.
@@ -309,6 +322,7 @@ impl ScenarioIndex<'_> {
             .with_best_practice_changes(self.redundancy_changes(app).into_iter().filter(|_| !safeguards.is_empty()))
             .with_best_practice_changes(self.keep_serving_changes(app))
             .with_best_practice_changes(safeguards)
+            .with_best_practice_changes(self.controller_changes(app))
             .with_alternative(self.connection_draining_changes(app))
             .with_alternative(self.keep_connections_change(app))
             .with_alternative(self.doubled_sleep_changes(app))
@@ -323,7 +337,9 @@ impl ScenarioIndex<'_> {
         let grace = seconds_rounded_up(spec.pre_stop + slowest(&spec.latency)) + SHUTDOWN_RANGE_S.end();
         let longer = self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
         let outlast = (self.request_secs(app) > 0).then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
-        Remedy::or_else("make clients reconnect and retry, because a terminating pod must close its connections")
+        let retry = "make clients retry a request whose connection closes, or allow that race with `max_exposed`";
+        Remedy::or_else(retry)
+            .in_words(if self.is_graceful_product(app) { retry } else { "" })
             .with_best_practice_changes(self.missing_best_practices(app))
             .with_best_practice_changes(outlast.into_iter().flatten())
             .with_alternative(self.connection_draining_changes(app))
@@ -335,12 +351,29 @@ impl ScenarioIndex<'_> {
     }
 
     pub(crate) fn graceful_shutdown_change(&self, app: AppId) -> Option<SettingChange> {
-        let summary = "a graceful shutdown on SIGTERM (a change to the application)";
+        let on_sigterm = self.app(app).on_sigterm;
+        let summary = match on_sigterm {
+            OnSigterm::CloseIdle => {
+                "`Connection: close` on the last responses after SIGTERM (a change to the application)"
+            }
+            OnSigterm::Exit | OnSigterm::Ignore | OnSigterm::Drain => {
+                "a graceful shutdown on SIGTERM that sends `Connection: close` (a change to the application)"
+            }
+        };
         // Behind a proxy, the application only has to finish its requests.
         let is_behind_proxy = self.pod(app).find(ContainerRole::Proxy).is_some();
-        let on_sigterm = self.app(app).on_sigterm;
-        (on_sigterm != OnSigterm::Drain && (!is_behind_proxy || on_sigterm == OnSigterm::Exit))
+        let can_help = on_sigterm != OnSigterm::Drain && (!is_behind_proxy || on_sigterm == OnSigterm::Exit);
+        (can_help && !self.is_graceful_product(app))
             .then(|| self.workload_setting_change(app, change::SIGTERM_HANDLING_SETTING, "\"drain\"", summary))
+    }
+
+    /// Whether the workload is a proxy or a recognized server that already finishes its requests. Its users do not
+    /// change its code.
+    fn is_graceful_product(&self, app: AppId) -> bool {
+        let spec = self.app(app);
+        let is_recognized =
+            self.assumes(app, AssumedValueKind::Sigterm) && !self.assumes(app, AssumedValueKind::SigtermHandler);
+        spec.on_sigterm == OnSigterm::CloseIdle && (spec.router.is_some() || is_recognized)
     }
 
     /// The remedy for requests that are routed through a node which has stopped.
@@ -379,8 +412,7 @@ impl ScenarioIndex<'_> {
 
     /// The preset of the workload's load balancer with pods as targets, if it has nodes as targets and can change that.
     fn pod_target_preset(&self, app: AppId) -> Option<&'static str> {
-        let table = self.scenario.table.child_table("app")?.child_table(self.scenario.table_name(app))?;
-        match table.child_table("load_balancer")?.get("preset")?.as_str()? {
+        match self.balancer_preset(app)? {
             "nlb" | "nlb-local" => Some("nlb-ip"),
             "alb" => Some("alb-ip"),
             _ => None,
@@ -427,16 +459,29 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for a load balancer that has no healthy target.
     pub(crate) fn no_targets_remedy(&self, app: AppId) -> Remedy {
-        let lacks_gate = self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
+        let has_gates = self.balancer_preset(app) != Some("azure-http");
+        let lacks_gate =
+            has_gates && self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
         let words = "enable pod readiness gates, so that a pod is Ready only once the load balancer routes to it";
         Remedy::default()
             .in_words(if lacks_gate { words } else { "" })
             .with_best_practice_changes(self.missing_best_practices(app))
             .with_best_practice_changes(lacks_gate.then(|| self.readiness_gate_change(app)))
+            .with_best_practice_changes(self.controller_changes(app))
+            .with_alternative(self.one_per_node_change(app))
             .with_alternative(self.traffic_policy_change(app))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::PostDrainDelay))
             .with_alternative(self.pod_target_changes(app))
+    }
+
+    /// Under the Local policy, pods that share a node are one target, which one drain removes.
+    fn one_per_node_change(&self, app: AppId) -> Option<SettingChange> {
+        let spec = self.app(app);
+        let can_share = spec.spread != Spread::OnePerHost && spec.replicas > 1 && !spec.is_daemon();
+        let summary = "at most one pod on each node";
+        (can_share && self.traffic_policy_change(app).is_some())
+            .then(|| self.workload_setting_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"one-per-host\"", summary))
     }
 
     /// Whether the load balancer closes the connections of an unhealthy target because connection draining is off.

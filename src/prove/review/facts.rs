@@ -23,7 +23,10 @@ pub(super) fn example_toml(scenario: &Scenario, assumption: &Assumption) -> Opti
         AssumedValueKind::Needed => "true if requests fail without it",
         AssumedValueKind::KeepAlive => "or \"keep-alive\"",
         AssumedValueKind::RequestRate => "the real requests per second",
-        AssumedValueKind::Replication(_) => "the real value",
+        AssumedValueKind::Replication(_) | AssumedValueKind::InSync => "the real value",
+        AssumedValueKind::SigtermHandler => "or \"ignore\" if it has no handler",
+        AssumedValueKind::LoadBalancer => "the real kind; see `rollproof guide facts`",
+        AssumedValueKind::SpareCopies => "and `min_in_sync`; or `quorum = \"none\"` if every pod has all data",
         AssumedValueKind::Strategy => {
             return Some(format!("[cluster]\nstrategy = {}  # the real one", assumption.values.get("name")?));
         }
@@ -37,7 +40,8 @@ pub(super) fn example_toml(scenario: &Scenario, assumption: &Assumption) -> Opti
         | AssumedValueKind::ScaleUp
         | AssumedValueKind::ApiBalancer
         | AssumedValueKind::KubeletTarget
-        | AssumedValueKind::LoadBalancer
+        | AssumedValueKind::BalancerController
+        | AssumedValueKind::PartialPdb
         | AssumedValueKind::Replicas
         | AssumedValueKind::Claim
         | AssumedValueKind::Lameduck
@@ -56,8 +60,10 @@ pub(super) fn example_toml(scenario: &Scenario, assumption: &Assumption) -> Opti
     if let Some(caller) = caller.filter(|_| topic == AssumedValueKind::RequestRate) {
         header += &format!(".callers.{}", workload_key_in_facts_file(scenario, caller)?);
     }
-    if let AssumedValueKind::Replication(_) = topic {
+    if let AssumedValueKind::Replication(_) | AssumedValueKind::InSync | AssumedValueKind::SpareCopies = topic {
         header += ".replication";
+    } else if topic == AssumedValueKind::LoadBalancer {
+        header += ".load_balancer";
     }
     if let Some((_, container)) = subject.split_once('/').filter(|_| topic.is_about_containers()) {
         header += &format!(".container.{}", printed_key(container));
@@ -73,6 +79,8 @@ fn example_setting(topic: AssumedValueKind, assumption: &Assumption) -> Option<(
         Some((key, "\"2s\""))
     } else if topic == AssumedValueKind::Latency {
         Some((key, "\"20ms\""))
+    } else if topic == AssumedValueKind::SpareCopies {
+        Some(("copies", "2"))
     } else if topic == AssumedValueKind::HookProgram {
         Some(("has_sleep", "true"))
     } else {

@@ -10,7 +10,7 @@ use crate::scenario::assumed::{AssumedReplicationValueKind, AssumedValueKind};
 use crate::scenario::{self, Scenario, ScenarioError};
 use crate::world::ids::AppId;
 use crate::world::spec::SLOW_START_UP;
-use crate::world::spec::{AppSpec, ExternalPolicy, ReplicatedApp, worst_case};
+use crate::world::spec::{AppSpec, CONTROLLER_TAKEOVER, ExternalPolicy, ReplicatedApp, worst_case};
 
 /// The longest time that a pod takes to start if the scenario sets no start-up time. A workload is also tested with a
 /// slower start-up only if its probes would tolerate more than this.
@@ -25,6 +25,8 @@ const SLOW_REPLICATION_FACTOR: u64 = 10;
 /// The minimum duration of a replica's catch-up or a leader change, when a replicated application such as a database is
 /// tested with pessimistic timings. An estimate.
 const MIN_SLOW_REPLICATION: Span = Span::secs(30);
+/// How long a member of an unknown quorum system may plausibly take to catch up. An estimate.
+const SLOW_CATCH_UP: Span = Span::mins(10);
 /// The factor by which a guessed node count or node size is multiplied, to test whether the upgrade fails only for lack
 /// of capacity. An estimate of how much larger the real cluster may be.
 const BEST_CASE_NODE_CAPACITY_FACTOR: i64 = 2;
@@ -113,6 +115,12 @@ pub(super) fn with_worse_assumed_values(
         }
         // The assumed value is already the worse one.
         AssumedValueKind::ServingPort | AssumedValueKind::Replicas | AssumedValueKind::Claim => false,
+        AssumedValueKind::SigtermHandler | AssumedValueKind::PartialPdb => false,
+        AssumedValueKind::BalancerController => {
+            apps.get(name).is_some_and(|app| delay_deregistration(index.app(*app), table))
+        }
+        AssumedValueKind::InSync => update_string(table, "catch_up", &SLOW_CATCH_UP.to_string()),
+        AssumedValueKind::SpareCopies => keep_one_copy(table),
         AssumedValueKind::RequestRate => {
             map_assumed_integer_values(table, topic, |rps| rps.saturating_mul(WORST_CASE_REQUEST_RATE_FACTOR))
         }
@@ -122,6 +130,22 @@ pub(super) fn with_worse_assumed_values(
             application.is_some_and(|application| worsen_replication_setting(table, topic, application))
         }
     })
+}
+
+/// Adds a change of the controller's leader to a deregistration whose time is not stated. Returns whether it did.
+fn delay_deregistration(app: &AppSpec, table: &mut Table) -> bool {
+    let Some(balancer) = app.balancer.as_ref().filter(|_| table.get("deregistration").is_none()) else { return false };
+    let slowest = worst_case(&balancer.deregistration) + CONTROLLER_TAKEOVER;
+    update_string(table, "deregistration", &slowest.to_string())
+}
+
+/// Lets a workload whose replication is not stated need each of its pods. Returns whether it did.
+fn keep_one_copy(table: &mut Table) -> bool {
+    let is_open = table.get("replication").is_none();
+    if is_open {
+        table.set("replication", Table::of([("copies", Value::from(1_u32)), ("min_in_sync", Value::from(1_u32))]));
+    }
+    is_open
 }
 
 /// Holds an autoscaled workload at its minimum, and returns whether that changes it. Only a stated request rate scales
@@ -168,10 +192,10 @@ pub(super) fn with_favorable_values(
     topics: &[AssumedValueKind],
 ) -> Option<ScenarioWithAlteredAssumptions> {
     use AssumedValueKind::{
-        ApiBalancer, Claim, ContainerHook, ContainerSigterm, ContainerStart, CpuTime, ExclusionLabel, HookProgram,
-        KeepAlive, KubeletTarget, Lameduck, Latency, LoadBalancer, NativeSidecar, Needed, NodeCount, NodeSize,
-        PoolOrder, PreStop, Probed, Replicas, Replication, RequestRate, ScaleUp, ServingPort, Sigterm, StartUp,
-        Strategy, ZoneCount,
+        ApiBalancer, BalancerController, Claim, ContainerHook, ContainerSigterm, ContainerStart, CpuTime,
+        ExclusionLabel, HookProgram, InSync, KeepAlive, KubeletTarget, Lameduck, Latency, LoadBalancer, NativeSidecar,
+        Needed, NodeCount, NodeSize, PartialPdb, PoolOrder, PreStop, Probed, Replicas, Replication, RequestRate,
+        ScaleUp, ServingPort, Sigterm, SigtermHandler, SpareCopies, StartUp, Strategy, ZoneCount,
     };
     let is_stated = |topic: AssumedValueKind, pool: &str, table: &Table| {
         topic.scenario_keys().iter().any(|key| table.get(key).is_some())
@@ -194,6 +218,7 @@ pub(super) fn with_favorable_values(
         Strategy | PreStop | Lameduck | Sigterm | StartUp | KeepAlive | RequestRate | Replication(_) => false,
         ContainerStart | ContainerHook | ContainerSigterm | Probed | Needed | NativeSidecar | CpuTime => false,
         ApiBalancer | KubeletTarget | ZoneCount => false,
+        BalancerController | SigtermHandler | InSync | SpareCopies | PartialPdb => false,
         PoolOrder | ExclusionLabel | ScaleUp | ServingPort | Replicas | Claim | HookProgram | Latency => false,
     })
 }

@@ -42,10 +42,10 @@ fn unquoted_assumed_value_at(assumed: &GuessedSettingValues, index: usize) -> &s
 /// more favorable value that was simulated instead.
 pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&String], is_favorable: bool) -> String {
     use AssumedValueKind::{
-        ApiBalancer, Claim, ContainerHook, ContainerSigterm, ContainerStart, CpuTime, ExclusionLabel, HookProgram,
-        KeepAlive, KubeletTarget, Lameduck, Latency, LoadBalancer, NativeSidecar, Needed, NodeCount, NodeSize,
-        PoolOrder, PreStop, Probed, Replicas, Replication, RequestRate, ScaleUp, ServingPort, Sigterm, StartUp,
-        Strategy, ZoneCount,
+        ApiBalancer, BalancerController, Claim, ContainerHook, ContainerSigterm, ContainerStart, CpuTime,
+        ExclusionLabel, HookProgram, InSync, KeepAlive, KubeletTarget, Lameduck, Latency, LoadBalancer, NativeSidecar,
+        Needed, NodeCount, NodeSize, PartialPdb, PoolOrder, PreStop, Probed, Replicas, Replication, RequestRate,
+        ScaleUp, ServingPort, Sigterm, SigtermHandler, SpareCopies, StartUp, Strategy, ZoneCount,
     };
     let is_about_nodes = matches!(assumed.topic, NodeCount | NodeSize | ZoneCount);
     let kind = if is_about_nodes { "node pool" } else { "workload" };
@@ -92,6 +92,11 @@ pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&S
         ServingPort => format!("Clients call {names} on port {first}, although no Service selects it"),
         RequestRate => format!("Each simulated client sends {first} requests per second to {names}"),
         CpuTime => format!("A request to {names} takes {first} of CPU time, which drives its autoscaler"),
+        BalancerController => format!("The controller of the load balancer of {names} always has a leader"),
+        SigtermHandler => format!("Pods of {names} close their server on SIGTERM"),
+        InSync => format!("Members of {names} are in sync as soon as they are Ready"),
+        SpareCopies => format!("The replication of {names} is not simulated, so any Ready pod serves all data"),
+        PartialPdb => format!("A PodDisruptionBudget that selects some pods of {names} lets {first} of all pods go"),
         Replication(topic) => format!("For {names}, {} is {first}", topic.setting_metadata().description),
     }
 }
@@ -134,6 +139,11 @@ pub(super) fn describe_condition(scenario: &Scenario, assumed: &GuessedSettingVa
         AssumedValueKind::ServingPort => "Without those clients",
         AssumedValueKind::RequestRate => "At 10 times the assumed request rate",
         AssumedValueKind::CpuTime => "If the autoscaler stays at its minimum",
+        AssumedValueKind::BalancerController => "If a drain also evicts that leader",
+        AssumedValueKind::SigtermHandler => "Without that handler",
+        AssumedValueKind::InSync => "If members need minutes to catch up",
+        AssumedValueKind::SpareCopies => "If some data has only one copy",
+        AssumedValueKind::PartialPdb => "With the real selector",
         AssumedValueKind::Replication(CatchUpTime) => "If members take much longer to catch up",
         AssumedValueKind::Replication(SwitchoverTime) => "If a handover of the leadership takes much longer",
         AssumedValueKind::Replication(FailoverTime) => "If replacing a lost leader takes much longer",
@@ -200,6 +210,13 @@ pub(super) fn override_option(topic: AssumedValueKind, subject: &str) -> String 
         AssumedValueKind::Probed => format!("--set app.{subject}.probed=true|false"),
         AssumedValueKind::KeepAlive => format!("--set app.{}.connections=new|keep-alive", clients()),
         AssumedValueKind::CpuTime => format!("--set app.{subject}.hpa.cpu_time=TIME"),
+        AssumedValueKind::BalancerController => format!("--set app.{subject}.load_balancer.deregistration=TIME"),
+        AssumedValueKind::SigtermHandler => format!("--set app.{subject}.on_sigterm=close-idle|ignore"),
+        AssumedValueKind::InSync => format!("--set app.{subject}.replication.catch_up=TIME"),
+        AssumedValueKind::SpareCopies => {
+            format!("--set app.{subject}.replication.copies=N --set app.{subject}.replication.min_in_sync=N")
+        }
+        AssumedValueKind::PartialPdb => format!("--set app.{subject}.pdb.max_unavailable=N"),
         AssumedValueKind::ServingPort => format!("--set app.{subject}.traffic.users.rps=N"),
         AssumedValueKind::RequestRate => format!("--set app.{}.rps=N", clients()),
         AssumedValueKind::Replication(AssumedReplicationValueKind::DataCopies) => {

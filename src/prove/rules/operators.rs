@@ -30,6 +30,7 @@ rules! {
         source: "cloudnative-pg pkg/specs/poddisruptionbudget.go",
         checks: &[("operator-blocks-drain", Application(drain_block, BLOCKS))],
         remedy: Fix::Application(|index, app, application| index.protected_leader_remedy(app, application)),
+        details: switchover_details,
     }
     LeaderNodeSkipped "leader-node-skipped" Blocks {
         explanation: "Karpenter skips the leader's node because of its PDB, so no taint makes the operator switch over.",
@@ -162,6 +163,11 @@ fn eviction_webhooks(index: &ScenarioIndex<'_>) -> Vec<Hit> {
         }
     };
     index.scenario.spec.webhooks.entries().filter_map(found).collect_vec()
+}
+
+fn switchover_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let text = "If the operator moves the leader off a cordoned node, state `replication.switchover = \"on-cordon\"`.";
+    (index.app(app).replicas > 1).then(|| text.to_owned())
 }
 
 fn denial_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {

@@ -26,6 +26,7 @@ rules! {
         checks: &[("no-pre-stop", Served(no_pre_stop))],
         remedy: KEEP_SERVING,
         derives: change::SHUTDOWN_SETTINGS,
+        details: deregistration_details,
     }
     ShortPreStop "short-pre-stop" Errors {
         explanation: "The preStop hook ends while traffic is still routed to the terminating pod.",
@@ -33,6 +34,7 @@ rules! {
         source: TERMINATION,
         remedy: KEEP_SERVING,
         derives: change::SHUTDOWN_SETTINGS,
+        details: deregistration_details,
     }
     PreStopUsesUpGracePeriod "pre-stop-fills-grace" Errors {
         explanation: "The preStop hook uses up the termination grace period, so pods are killed.",
@@ -128,6 +130,7 @@ rules! {
         fix: "replace fewer nodes at a time, and wait until the load balancer reports the new ones healthy",
         source: HEALTH,
         remedy: Fix::Workload(|index, app| index.no_targets_remedy(app)),
+        details: controller_details,
     }
     Overload "overload" Errors {
         explanation: "The remaining pods cannot handle the load while others are replaced.",
@@ -152,6 +155,18 @@ rules! {
         source: "rollproof guide import-reference, \"Workloads without clients\"",
         checks: &[("no-clients", Scenario(no_clients))],
     }
+}
+
+fn controller_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let controller = index.scenario.workload_object_name(index.balancer_controller(app)?).qualified();
+    Some(format!("Targets change only while {controller} has a leader."))
+}
+
+/// Source: GKE documentation, "Troubleshoot load balancing in GKE".
+fn deregistration_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let guidance = "The deregistration time is an estimate; Google's guidance is a 120 s sleep.";
+    controller_details(index, app)
+        .or_else(|| (index.balancer_preset(app)? == "google-http").then(|| guidance.to_owned()))
 }
 
 fn no_pre_stop(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {

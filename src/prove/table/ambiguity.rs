@@ -28,6 +28,7 @@ impl Table {
             accepted: false,
             objects: 0,
             restricts: Vec::new(),
+            concerns: Vec::new(),
         })
     }
 }

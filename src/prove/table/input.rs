@@ -110,6 +110,7 @@ fn dependencies(scenario: &Scenario) -> VecSet<(AppId, AppId)> {
             pairs.insert((caller, group.app));
         }
     }
+    pairs.extend(scenario.ext.network.balancer_controllers.iter().map(|(app, controller)| (*app, *controller)));
     let webhooks = spec.webhooks.iter().map(|webhook| webhook.app);
     let shared = webhooks.chain(scenario.ext.network.dns_apps.iter().copied()).collect_set();
     for app in spec.apps.ids() {

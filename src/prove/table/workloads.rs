@@ -2,7 +2,7 @@
 
 use super::{Harm, Table};
 use crate::base::{Collect, DynSort, VecMap};
-use crate::scenario::{ObjectName, Scenario};
+use crate::scenario::{Gap, ObjectName, Scenario};
 use crate::sim::result::status::{Workload, WorkloadStatus};
 use crate::world::ids::AppId;
 
@@ -12,6 +12,8 @@ pub(super) struct WorkloadRow {
     pub(super) object: ObjectName,
     group: Option<String>,
     has_clients: bool,
+    /// The workload and the proxies that its requests pass, each with its name in the scenario.
+    path: Vec<(ObjectName, String)>,
     /// Whether it served all requests in each run that completed.
     pub(super) is_clean: bool,
 }
@@ -19,11 +21,16 @@ pub(super) struct WorkloadRow {
 impl WorkloadRow {
     pub(super) fn all(scenario: &Scenario) -> Vec<WorkloadRow> {
         let served = scenario.served_workloads();
+        let proxies = scenario.spec.groups.iter().filter_map(|group| Some((group.app, group.via?))).collect_set();
+        let mut paths = scenario.spec.apps.ids().map(|app| (app, vec![app])).collect_map();
+        proxies.iter().for_each(|(app, proxy)| paths.entry(*app).or_default().push(*proxy));
+        let named = |app: &AppId| (scenario.workload_object_name(*app).clone(), scenario.spec.apps[*app].name.clone());
         let mut rows = Vec::new();
         for app in scenario.spec.apps.ids() {
             let object = scenario.workload_object_name(app).clone();
             let group = scenario.workload_group(app);
-            rows.push(WorkloadRow { app, object, group, has_clients: served.contains(&app), is_clean: true });
+            let path = paths[&app].iter().map(named).collect_vec();
+            rows.push(WorkloadRow { app, object, group, has_clients: served.contains(&app), path, is_clean: true });
         }
         rows
     }
@@ -77,7 +84,9 @@ impl Table {
     }
 
     fn is_tested(&self, row: &WorkloadRow) -> bool {
-        let has_gap = self.gaps.iter().any(|gap| !gap.accepted && gap.may_concern(&row.object));
+        let is_on_path =
+            |gap: &Gap| row.path.iter().any(|(object, name)| gap.may_concern(object) || gap.concerns.contains(name));
+        let has_gap = self.gaps.iter().any(|gap| !gap.accepted && is_on_path(gap));
         self.has_completed() && !has_gap && self.untested().next().is_none()
     }
 }

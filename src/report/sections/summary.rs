@@ -180,7 +180,7 @@ impl<'a> Group<'a> {
 }
 
 fn have_same_fix(one: &Finding, other: &Finding) -> bool {
-    one.fix == other.fix && one.fix_status == other.fix_status
+    one.fix == other.fix && one.fix_status == other.fix_status && one.fix_assumes == other.fix_assumes
 }
 
 fn print_briefly(page: &mut Page, finding: &Finding, form: Form, listing: FindingListOptions) {

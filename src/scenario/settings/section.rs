@@ -283,6 +283,16 @@ impl SettingPresetCatalog {
         item: &Item<'_>,
         default_preset: Option<PresetNameAndCitation>,
     ) -> SelectedPreset {
+        self.read_adapted(item, default_preset, |preset| preset)
+    }
+
+    /// Like [`Self::read`], with the defaults of the table that `adapt` returns for the chosen preset.
+    pub(crate) fn read_adapted(
+        &'static self,
+        item: &Item<'_>,
+        default_preset: Option<PresetNameAndCitation>,
+        adapt: fn(&'static TomlTableDefinition) -> &'static TomlTableDefinition,
+    ) -> SelectedPreset {
         let find = |name| self.presets.iter().copied().find(|section| section.entry.name == name);
         let other = default_preset.and_then(|(name, source)| Some((find(name)?, source)));
         let (first, source) = other.unwrap_or((self.presets[0], self.default_citation));
@@ -296,7 +306,7 @@ impl SettingPresetCatalog {
         }
         let Some(mut reader) = item.table() else { return chosen(first, None, false) };
         let preset = reader.optional("preset");
-        let section = if preset.is_given() { self.find_preset(&preset).unwrap_or(first) } else { first };
+        let section = adapt(if preset.is_given() { self.find_preset(&preset).unwrap_or(first) } else { first });
         chosen(section, Some(TableValues::read_strict(section, reader)), preset.is_given())
     }
 

@@ -7,7 +7,7 @@ use super::rollout_records::{
     self as rollout, DAEMON_SET_ROLLOUT_TABLE, DEPLOYMENT_ROLLOUT_TABLE, STATEFUL_SET_ROLLOUT_TABLE,
 };
 use super::router_records as router;
-use super::service_balancer_records::GENERIC_LB_PRESET_TABLE;
+use super::service_balancer_records::{GENERIC_LB_PRESET_TABLE, under_local_policy};
 use super::{apis, containers, pdb, service_balancer_settings as balancer};
 use crate::base::{Collect, DynSort, Id, Rate};
 use crate::config::printed::printed_key;
@@ -282,8 +282,12 @@ fn read_load_balancer(
     if has_l2_announcement {
         return Some(read_l2_load_balancer(ctx, header, item));
     }
-    let default = ctx.cloud.map(|cloud| cloud.default_balancer_preset(has_local_traffic_policy(item)));
-    let chosen = ctx.read_preset(header, item, keys::LOAD_BALANCER, default);
+    let is_local = has_local_traffic_policy(item);
+    let default = ctx.cloud.map(|cloud| cloud.default_balancer_preset(is_local));
+    let presets = keys::LOAD_BALANCER.of;
+    let chosen =
+        if is_local { presets.read_adapted(item, default, under_local_policy) } else { presets.read(item, default) };
+    ctx.resolved_toml.write_table(&format!("[{header}.{}]", keys::LOAD_BALANCER.name), &chosen.to_toml_lines());
     ctx.record_cloud_default("load balancers for Services", &chosen);
     let spec = build_load_balancer_spec(&chosen.fields.values);
     if let Some(place) = chosen.fields.location_if_set(balancer::READINESS_GATE.key)

@@ -60,6 +60,10 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
         "The DaemonSet whose pods announce the address of `l2_announcement`, such as MetalLB's speaker. If omitted, \
          any node that has its Service rules can announce it.",
     ),
+    BALANCER_CONTROLLER = optional("balancer_controller", Shape::Text).about(
+        "The workload whose leader changes the targets of `load_balancer` and opens readiness gates, such as the AWS \
+         Load Balancer Controller. If omitted, there always is a leader.",
+    ),
     L2_ANNOUNCEMENT: Presets = preset_or_none("l2_announcement", &L2_ANNOUNCEMENT_PRESETS),
     READINESS: Nested = table_or_none("readiness", &CONTAINER_PROBE_TABLE),
     LIVENESS: Nested = table_or_none("liveness", &CONTAINER_PROBE_TABLE),

@@ -41,8 +41,14 @@ impl<'a> ParsedAnnouncement<'a> {
         ext.publishes_unready = service.get(keys::PUBLISH_NOT_READY);
         ext.is_node_local = service.get(keys::INTERNAL_TRAFFIC_POLICY) == "Local";
         let speaker = ctx.read_and_record(reader, app_records::L2_SPEAKER);
+        let balancer_controller = ctx.read_and_record(reader, app_records::BALANCER_CONTROLLER);
         ext.lameduck = (!duration.is_zero()).then_some(Lameduck { duration, fails_readiness });
-        ParsedAnnouncement { announcement_item: reader.get(app_records::L2_ANNOUNCEMENT), announcement: None, speaker }
+        ParsedAnnouncement {
+            announcement_item: reader.get(app_records::L2_ANNOUNCEMENT),
+            announcement: None,
+            speaker,
+            balancer_controller,
+        }
     }
 
     /// Reads the `l2_announcement` table of the workload with this TOML `header`. Returns whether there is one.
@@ -151,9 +157,26 @@ pub(crate) fn build_network_spec(
             }
             _ => {}
         }
+        network.balancer_controllers.extend(resolve_balancer_controller(app, apps, problems).map(|it| (id, it)));
         network.announcements.extend(resolve_l2_announcement(app, apps, problems).map(|it| (id, it)));
     }
     network
+}
+
+fn resolve_balancer_controller(
+    app: &ParsedWorkload<'_>,
+    apps: &[ParsedWorkload<'_>],
+    problems: &Diagnostics,
+) -> Option<AppId> {
+    let item = &app.network.balancer_controller;
+    let names = apps.iter().map(|app| app.spec.name.as_str());
+    let controller = resolve_name(problems, item, item.string()?, "workload", names)?;
+    if app.spec.balancer.is_none() || app.network.has_l2_announcement() {
+        let message = format!("`{}` has no effect without a load balancer", item.path());
+        problems.report(Diagnostic::warning(code::VALUE, message, item.place()));
+        return None;
+    }
+    Some(AppId::from_index(controller))
 }
 
 fn check_single_kube_proxy(plugin: &ParsedWorkload<'_>, apps: &[ParsedWorkload<'_>], problems: &Diagnostics) {

@@ -76,7 +76,8 @@ pub(crate) fn read_operator_settings<'a>(
         ctx.resolved_toml.write_string(&format!("fields.{}", printed_key(key)), field);
     }
     let name = own.get(keys::OPERATOR_RESOURCE);
-    keys.resource = (!name.is_empty()).then_some(CustomResource { name, fields });
+    let optional_pdb = Some(own.get(keys::OPERATOR_OPTIONAL_PDB)).filter(|policy| *policy != "none");
+    keys.resource = (!name.is_empty()).then_some(CustomResource { name, fields, optional_pdb });
     keys.pdb = read_operator_pdb_mode(&own.values);
     keys
 }
@@ -248,6 +249,7 @@ fn build_app_leadership_spec(values: &SettingValues, initial_node: Option<NodeId
             "on-cordon" => LeaderSwitchover::OnCordon,
             _ => LeaderSwitchover::Never,
         },
+        switchover_hook: values.get(keys::SWITCHOVER_HOOK),
         switchover_time: values.get(keys::SWITCHOVER_TIME),
         failover_time: values.get(keys::FAILOVER_TIME),
         service: match values.get(keys::SERVICE) {

@@ -48,6 +48,7 @@ pub(crate) struct ParsedAnnouncement<'a> {
     pub(super) announcement_item: Item<'a>,
     pub(super) announcement: Option<L2Announcement>,
     pub(super) speaker: Item<'a>,
+    pub(super) balancer_controller: Item<'a>,
 }
 
 impl ParsedAnnouncement<'_> {

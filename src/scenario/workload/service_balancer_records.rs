@@ -26,6 +26,8 @@ pub(crate) static SERVICE_LOAD_BALANCER_PRESETS: SettingPresetCatalog = SettingP
         &GOOGLE_L4_LOCAL_PRESET_TABLE,
         &GOOGLE_HTTP_LB_PRESET_TABLE,
         &AZURE_LB_PRESET_TABLE,
+        &AZURE_HTTP_PRESET_TABLE,
+        &HAPROXY_PRESET_TABLE,
         &GENERIC_LB_PRESET_TABLE,
     ],
     default_citation: "kubernetes cloud-provider aws.go: a Classic ELB unless an annotation selects another type",
@@ -363,17 +365,102 @@ static AZURE_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefa
     readiness_gate: NO_READINESS_GATE,
 });
 
+static AZURE_HTTP_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
+    "azure-http",
+    "An Azure Application Gateway with pod IPs as targets, as configured by its ingress controller (AGIC).",
+    AZURE_HTTP_SETTINGS,
+    &[APP_GATEWAY_CITATION],
+));
+const APP_GATEWAY_CITATION: &str = "Azure/application-gateway-kubernetes-ingress \
+    docs/how-tos/minimize-downtime-during-deployments.md: no connection draining unless an annotation enables it";
+static AZURE_HTTP_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
+    source: estimate!("health checks that are too slow to matter beside a deregistration"),
+    traffic_policy: "\"Cluster\"",
+    health_checks: LbHealthCheckDefaults {
+        interval: "\"30s\"",
+        timeout: "\"30s\"",
+        unhealthy_threshold: "3",
+        healthy_threshold: "1",
+    },
+    delays: LbPropagationDelays {
+        source: estimate!(
+            "its controller's guide says that an update takes from a second to a few minutes, and asks for a preStop \
+             sleep of 90 s; updates apply in order, so a removal is no faster than an addition"
+        ),
+        propagation: "\"0s\"",
+        deregistration: "{ uniform = [\"60s\", \"80s\"] }",
+        registration: "{ uniform = [\"10s\", \"60s\"] }",
+    },
+    targets_pods: "true",
+    balances_per_request: "true",
+    retry: RetryDefaults { max_retries_source: APP_GATEWAY_CITATION, ..NLB_RETRY_DEFAULTS },
+    fail_open: ("false", estimate!("it answers 502 while no target is healthy")),
+    target_removal: LbTargetRemovalDefaults {
+        on_deregistered: ("\"cut\"", APP_GATEWAY_CITATION),
+        draining_timeout: "\"0s\"",
+        on_unhealthy: ("\"keep\"", estimate!("an unhealthy target can finish its requests")),
+    },
+    readiness_gate: NO_READINESS_GATE,
+});
+
+static HAPROXY_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
+    "haproxy",
+    "HAProxy in TCP mode in front of the node ports, with its default health checks and without `option redispatch`. \
+     Its list of servers is assumed to follow the cluster's nodes.",
+    HAPROXY_SETTINGS,
+    &[HAPROXY_CITATION],
+));
+const HAPROXY_CITATION: &str = "HAProxy 2.6 with `inter 2s`, `fall 3` and `rise 2`, as measured in the stack suite";
+static HAPROXY_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
+    source: HAPROXY_CITATION,
+    health_checks: LbHealthCheckDefaults {
+        interval: "\"2s\"",
+        timeout: "\"2s\"",
+        unhealthy_threshold: "3",
+        healthy_threshold: "2",
+    },
+    targets_pods: "false",
+    ..GENERIC_DEFAULTS
+});
+
 /// The defaults for a load balancer of unknown type. It sends requests straight to ready endpoints, so it neither
 /// causes request failures nor masks those that pods cause.
 pub(super) static GENERIC_LB_PRESET_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
     "generic",
     "A stand-in for a load balancer of an unknown kind. It sends requests straight to the Service's ready \
-     endpoints, and neither causes failures nor hides those of the pods.",
+     endpoints, and neither causes failures nor hides those of the pods. With `external_traffic_policy = \"Local\"`, \
+     it checks the nodes instead: every 10 s, with thresholds of 2.",
     GENERIC_LB_SETTINGS,
     &[GENERIC_LOAD_BALANCER_CITATION],
 ));
 const GENERIC_LOAD_BALANCER_CITATION: &str = "rollproof's choice: an unknown load balancer must not decide the verdict";
-static GENERIC_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
+static GENERIC_LB_SETTINGS: &[Setting] = &load_balancer_settings(&GENERIC_DEFAULTS);
+
+/// What `generic` means under the Local policy, which only a load balancer that checks nodes can follow.
+static GENERIC_LOCAL_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
+    "generic",
+    "A stand-in for an unknown load balancer of a Service with `externalTrafficPolicy: Local`.",
+    GENERIC_LOCAL_SETTINGS,
+    &[NLB_LOCAL_HEALTH_CITATION],
+));
+static GENERIC_LOCAL_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDefaults {
+    source: estimate!("the checks of an AWS NLB under the Local policy, which are slower than most"),
+    health_checks: LbHealthCheckDefaults {
+        interval: "\"10s\"",
+        timeout: "\"5s\"",
+        unhealthy_threshold: "2",
+        healthy_threshold: "2",
+    },
+    targets_pods: "false",
+    ..GENERIC_DEFAULTS
+});
+
+/// The defaults that `preset` has for a Service with `externalTrafficPolicy: Local`.
+pub(super) fn under_local_policy(preset: &'static TomlTableDefinition) -> &'static TomlTableDefinition {
+    if preset.entry.name == GENERIC_LOCAL_TABLE.entry.name { &GENERIC_LOCAL_TABLE } else { preset }
+}
+
+const GENERIC_DEFAULTS: LoadBalancerDefaults = LoadBalancerDefaults {
     source: GENERIC_LOAD_BALANCER_CITATION,
     traffic_policy: "\"Cluster\"",
     health_checks: LbHealthCheckDefaults {
@@ -398,4 +485,4 @@ static GENERIC_LB_SETTINGS: &[Setting] = &load_balancer_settings(&LoadBalancerDe
         on_unhealthy: ("\"keep\"", GENERIC_LOAD_BALANCER_CITATION),
     },
     readiness_gate: NO_READINESS_GATE,
-});
+};

@@ -9,7 +9,9 @@ pub use super::replay::Replay;
 use super::scene::Scene;
 use crate::base::Collect;
 use crate::base::words::counted;
+use crate::base::words::listed;
 use crate::observe::own::Target;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::stress::Stress;
 pub use crate::scenario::{ObjectName, Severity};
 
@@ -56,6 +58,9 @@ pub struct Finding {
     /// Whether `fix` was simulated, and with what result.
     #[serde(default)]
     pub fix_status: FixStatus,
+    /// The ids of the assumptions with whose worse value a tested fix no longer works. Absent if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fix_assumes: Vec<&'static str>,
     /// The scenario keys that `fix` changes, each as the `PATH=VALUE` of `--set`. Absent if it changes none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fix_overrides: Vec<String>,
@@ -127,6 +132,9 @@ pub(crate) enum Guess {
     Nodes,
     CatchUp,
     StopDelay,
+    Balancer,
+    Handler,
+    Quorum,
     Port,
     Role,
 }
@@ -140,6 +148,9 @@ impl Guess {
             Guess::Nodes => "the nodes",
             Guess::CatchUp => "the catch-up time",
             Guess::StopDelay => "nodes stop at once",
+            Guess::Balancer => "the load balancer",
+            Guess::Handler => "a SIGTERM handler",
+            Guess::Quorum => "a quorum",
             Guess::Port => "clients without a Service",
             Guess::Role => "the role",
         }
@@ -172,7 +183,7 @@ impl PartialEq for Finding {
         }
         equal!(
             id severity invariant object workload group runbook problem cause explanation details fix fix_status
-            fix_overrides affects seconds size_s lost at_s chain after_unblocking accepted is_tolerated runs_affected
+            fix_assumes fix_overrides affects seconds size_s lost at_s chain after_unblocking accepted is_tolerated runs_affected
             violates_pdb replay runs needs is_testable guesses can_scale breach
         )
     }
@@ -223,11 +234,14 @@ impl Finding {
     }
 
     /// A sentence to follow the fix, which says whether it was tested. `None` if the fix is to accept the finding.
-    pub(crate) fn fix_note(&self) -> Option<&'static str> {
+    pub(crate) fn fix_note(&self) -> Option<String> {
+        let premises = AssumedValueKind::PREMISES.iter().filter(|(topic, _)| self.fix_assumes.contains(&topic.id()));
+        let premises = premises.map(|(_, phrase)| *phrase).collect_vec();
         match self.fix_status {
-            FixStatus::Tested => Some("Tested."),
-            FixStatus::Untested => (!self.suggests_accepting()).then_some("Not tested."),
-            FixStatus::Failed => Some("The usual changes failed in a test."),
+            FixStatus::Tested if premises.is_empty() => Some("Tested.".to_owned()),
+            FixStatus::Tested => Some(format!("Tested. It assumes {}.", listed(&premises))),
+            FixStatus::Untested => (!self.suggests_accepting()).then(|| "Not tested.".to_owned()),
+            FixStatus::Failed => Some("The usual changes failed in a test.".to_owned()),
         }
     }
 

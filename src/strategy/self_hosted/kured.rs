@@ -139,6 +139,14 @@ settings! { static KURED_SETTINGS = [
          (--prefer-no-schedule-taint).",
         KURED_CLI_FLAGS_CITATION,
     ),
+    LEAVES_LOAD_BALANCERS: bool = setting(
+        "leaves_load_balancers",
+        SettingKind::Bool,
+        "false",
+        "Whether a node is excluded from load balancers from before `drain_delay` until it is uncordoned \
+         (--pre-reboot-node-labels and --post-reboot-node-labels).",
+        KURED_CLI_FLAGS_CITATION,
+    ),
     FORCE_REBOOT: bool = setting(
         "force_reboot",
         SettingKind::Bool,
@@ -164,8 +172,12 @@ fn kured_reboot_plan(values: &SettingValues) -> Plan {
         Step::Gate(node_ready(WATCH_POLL)),
         Step::Delay(StepPhase::Gate, LOCK_CHECK_DELAY.0, LOCK_CHECK_DELAY.1),
         Step::Uncordon,
-        Step::Wait(StepPhase::Soak, values.get(LOCK_RELEASE_DELAY)),
     ];
+    if values.get(LEAVES_LOAD_BALANCERS) {
+        steps.insert(0, Step::Exclude);
+        steps.push(Step::Include);
+    }
+    steps.push(Step::Wait(StepPhase::Soak, values.get(LOCK_RELEASE_DELAY)));
     let taints = values.get(PREFER_NO_SCHEDULE_TAINT);
     if taints {
         steps.push(Step::Untaint);

@@ -9,6 +9,10 @@ use crate::world::ids::{AppId, GroupId};
 
 /// Lifetime of an idle UDP conntrack entry: `nf_conntrack_udp_timeout`, Linux.
 pub(crate) const UDP_CONNTRACK_TIMEOUT: Span = Span::secs(30);
+/// How long a load balancer controller has no leader after losing one, once another pod runs. An estimate: the usual
+/// Lease of 15 s, and one retry period. The AWS Load Balancer Controller does not release its Lease when it exits
+/// (`pkg/config/runtime_config.go`).
+pub(crate) const CONTROLLER_TAKEOVER: Span = Span::secs(17);
 
 /// The optional networking features of a scenario, such as cluster DNS or an eBPF proxy. None by default.
 #[derive(Clone, Debug, Default)]
@@ -17,6 +21,8 @@ pub(crate) struct NetworkSpec {
     pub(crate) dns_apps: Vec<AppId>,
     /// Whether the CNI plugin implements Services with eBPF, in place of kube-proxy.
     pub(crate) has_ebpf_proxy: bool,
+    /// For a workload with a load balancer, the workload whose leader changes its targets.
+    pub(crate) balancer_controllers: BTreeMap<AppId, AppId>,
     pub(crate) addressing: BTreeMap<GroupId, ClientDnsUsage>,
     pub(crate) announcements: BTreeMap<AppId, L2Announcement>,
     /// The client groups whose `rps` the import assumed. Autoscalers ignore that rate.

@@ -88,6 +88,12 @@ settings! { pub(crate) static REPLICATION_SETTINGS = [
         "Time without a leader during a planned handover.",
         "rollproof's estimate: a planned handover needs no failure detection",
     ),
+    SWITCHOVER_HOOK: String = off_by_default_setting(
+        "switchover_hook",
+        SettingKind::Text,
+        "\"\"",
+        "The command with which a preStop hook can make the leader hand over, which advice names.",
+    ),
     FAILOVER_TIME: Dist = setting(
         "failover_time",
         SettingKind::Dist,
@@ -162,6 +168,12 @@ settings! { pub(crate) static OPERATOR_SETTINGS = [
         "How the operator limits evictions. `by-role` protects the leader and all followers but one. `per-node` \
          protects a DaemonSet's pod until its node is cordoned and its data is safe. `until-in-sync` protects a member \
          while another is out of sync. `leader` protects only the leader, and `closed` every member.",
+    ),
+    OPERATOR_OPTIONAL_PDB: &str = off_by_default_setting(
+        "optional_pdb",
+        SettingKind::Choice(&["none", "by-role", "until-in-sync", "leader"]),
+        "\"none\"",
+        "The `pdb` that `resource` has turned off. Advice turns it on in place of adding a PodDisruptionBudget.",
     ),
     OPERATOR_LAST_COPY: &str = setting(
         "last_copy",

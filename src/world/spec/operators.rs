@@ -58,6 +58,8 @@ pub(crate) enum FailureDomain {
 #[derive(Clone, Debug)]
 pub(crate) struct AppLeadershipSpec {
     pub(crate) switchover: LeaderSwitchover,
+    /// The command with which a preStop hook can ask for a switchover. May be empty.
+    pub(crate) switchover_hook: String,
     /// How long the application has no leader during a planned switchover.
     pub(crate) switchover_time: Dist,
     /// How long the application has no leader after losing one, counted from when another member could take over.
@@ -130,6 +132,8 @@ pub(crate) struct CustomResource {
     /// Maps each scenario key that users can change to its custom resource field, such as `replicas` to
     /// `spec.instances`.
     pub(crate) fields: BTreeMap<String, String>,
+    /// The value of `operator.pdb` that the resource has turned off.
+    pub(crate) optional_pdb: Option<&'static str>,
 }
 
 /// An admission webhook that tells an operator about evictions, so that the operator moves the pods itself.

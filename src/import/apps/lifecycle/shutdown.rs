@@ -95,8 +95,8 @@ fn nonempty_config_map_values<'a>(config: &Object<'a>) -> impl Iterator<Item = Y
     values.filter(|value| value.text().is_some_and(|text| !text.is_empty()))
 }
 
-/// The shortest duration that the workload's configuration gives `setting`, and its location in the input.
-fn configured_duration<'a>(app: &App<'a>, setting: &str, lookup: &ObjectIndex<'a>) -> Option<(Span, Location)> {
+/// The texts that configure a workload, each with the name of the flag, variable or annotation whose value it is.
+pub(crate) fn settings_of<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, YamlRef<'a>)> {
     let mut texts: Vec<(&str, YamlRef<'a>)> = Vec::new();
     for container in app.containers() {
         let words = ["command", "args", "lifecycle.preStop.exec.command"].map(|path| container.items_at(path));
@@ -111,10 +111,19 @@ fn configured_duration<'a>(app: &App<'a>, setting: &str, lookup: &ObjectIndex<'a
     texts.extend(app.object.yaml.entries_at("spec.template.metadata.annotations"));
     let config_values = mounted_config_maps(app, lookup).flat_map(|config| nonempty_config_map_values(&config));
     texts.extend(config_values.map(|text| ("", text)));
+    texts
+}
+
+/// The shortest duration that the workload's configuration gives `setting`, and its location in the input.
+pub(crate) fn configured_duration<'a>(
+    app: &App<'a>,
+    setting: &str,
+    lookup: &ObjectIndex<'a>,
+) -> Option<(Span, Location)> {
     let duration = |(name, at): (&str, YamlRef<'a>)| {
         Some((shortest_duration(&format!("{name} {}", at.text()?), setting)?, at.location()))
     };
-    texts.into_iter().filter_map(duration).min()
+    settings_of(app, lookup).into_iter().filter_map(duration).min()
 }
 
 /// The shortest duration that follows `setting_name` in `config_text`, outside comments and ignoring case. A number

@@ -19,6 +19,8 @@ enum SigtermReaction {
     /// The manifest does not show how the process reacts to SIGTERM, so it is assumed to exit at once (`Exit`).
     Unknown,
     CloseIdle,
+    /// The program either has a handler that closes its server (`CloseIdle`), or ignores the signal.
+    Handler,
     Drain,
     Ignore,
 }
@@ -42,6 +44,7 @@ const SHUTDOWN_TIMEOUT_FLAGS: [&str; 2] = ["--graceful-timeout", "--timeout-grac
 /// Source: gunicorn documentation, Settings, `graceful_timeout`.
 const GUNICORN_GRACEFUL_TIMEOUT: Span = Span::secs(30);
 const SIGTERM: &str = "SIGTERM";
+pub(crate) const HANDLER_ASSUMPTION: &str = "sigterm-handler";
 /// Programs that stay PID 1 and forward signals to their child.
 const PID_1_INIT_PROGRAMS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "docker-init"];
 /// Programs that replace themselves with the rest of their command.
@@ -116,11 +119,14 @@ fn import_sigterm_reaction(app: &mut App<'_>, part: Option<&PodContainer<'_>>) {
     };
     let name = match reaction {
         SigtermReaction::Exit | SigtermReaction::Unknown => "exit",
-        SigtermReaction::CloseIdle => "close-idle",
+        SigtermReaction::CloseIdle | SigtermReaction::Handler => "close-idle",
         SigtermReaction::Drain => "drain",
         SigtermReaction::Ignore => "ignore",
     };
     let key = part.map_or_else(|| "on_sigterm".to_owned(), |part| part.setting("on_sigterm"));
+    if reaction == SigtermReaction::Handler && key == "on_sigterm" {
+        app.table.assumptions.push((HANDLER_ASSUMPTION, format!("{key} = \"{name}\"")));
+    }
     app.table.add_assumed(&key, name, reason);
 }
 
@@ -159,17 +165,30 @@ impl ContainerProcess<'_> {
         let is_sigterm = stop_signal.is_none_or(|signal| signal == SIGTERM);
         match program {
             shell if SHELLS.contains(&shell) => self.shell_sigterm_reaction(shell, arguments),
-            "node" | "nodejs" if self.is_pid_1 && is_sigterm => SigtermReaction::Ignore
-                .assumed_with_reason("Node.js as PID 1 ignores SIGTERM unless the program handles it"),
+            "node" | "nodejs" if self.is_pid_1 && is_sigterm => SigtermReaction::Handler
+                .assumed_with_reason("the program may have the usual handler; without one, Node.js ignores SIGTERM"),
             "npm" | "npx" | "yarn" | "pnpm" => {
                 SigtermReaction::Exit.assumed_with_reason("a package manager exits without waiting for its script")
             }
-            "gunicorn" if is_sigterm && uses_gthread_workers(arguments) => SigtermReaction::Drain
-                .assumed_with_reason("gunicorn's threaded workers answer with `Connection: close` after SIGTERM"),
+            "gunicorn" if is_sigterm && self.announces_close(arguments) => SigtermReaction::Drain
+                .assumed_with_reason("gunicorn's sync and threaded workers answer with `Connection: close`"),
             "gunicorn" | "uvicorn" if is_sigterm => {
                 SigtermReaction::CloseIdle.assumed_with_reason("this server finishes its requests on SIGTERM")
             }
             program => self.server_reaction(program, stop_signal),
+        }
+    }
+
+    /// Whether gunicorn runs its `sync` workers, which close every connection, or its `gthread` workers, which do so
+    /// after SIGTERM. A configuration file or variable may select others.
+    fn announces_close(self, arguments: &[&str]) -> bool {
+        let words = arguments.iter().flat_map(|argument| argument.split('=')).collect_vec();
+        let value = |flags: &[&str]| words.windows(2).find(|pair| flags.contains(&pair[0])).map(|pair| pair[1]);
+        let has_variable = self.container.items_at("env").any(|it| it.text_at("name") == Some("GUNICORN_CMD_ARGS"));
+        let is_configured = has_variable || value(&["-c", "--config"]).is_some();
+        match value(&["-k", "--worker-class"]) {
+            Some(class) => matches!(class, "sync" | "gthread"),
+            None => !is_configured || value(&["--threads"]).and_then(|count| count.parse::<u32>().ok()) > Some(1),
         }
     }
 
@@ -242,14 +261,4 @@ fn last_to_run<'c, 'w>(commands: &'c [Vec<&'w str>]) -> Option<&'c Vec<&'w str>>
     let replaces_shell =
         |words: &&Vec<&str>| matches!(words[..], ["exec", program, ..] if !program.contains(['<', '>']));
     commands.iter().take_while(|words| !branches(words)).find(replaces_shell).or(commands.last())
-}
-
-/// Whether gunicorn's arguments select its `gthread` workers, which more than one thread also does.
-fn uses_gthread_workers(arguments: &[&str]) -> bool {
-    let words = arguments.iter().flat_map(|argument| argument.split('=')).collect_vec();
-    let value = |flags: &[&str]| words.windows(2).find(|pair| flags.contains(&pair[0])).map(|pair| pair[1]);
-    match value(&["-k", "--worker-class"]) {
-        None | Some("sync") => value(&["--threads"]).and_then(|count| count.parse::<u32>().ok()) > Some(1),
-        Some(class) => class == "gthread",
-    }
 }

@@ -2,10 +2,12 @@
 //!
 //! Sources are files of kubernetes-sigs/aws-load-balancer-controller.
 
+use crate::base::Collect;
 use crate::import::apps::{App, flag_value, image_name};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::TARGET_GROUP_BINDING;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::objects::selector::Selector;
 use crate::import::output::UnsimulatedInput;
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::import::syntax::versions::version_from_image_tag;
@@ -24,6 +26,8 @@ pub(super) const AUTO_MODE_GATE_LABEL: &str = "eks.amazonaws.com/pod-readiness-g
 /// The webhook that gives each new LoadBalancer Service the controller's class. Source:
 /// `webhooks/core/service_mutator.go`.
 const SERVICE_WEBHOOK: &str = "mservice.elbv2.k8s.aws";
+/// The webhook that injects readiness gates. Source: `docs/deploy/pod_readiness_gate.md`.
+const POD_WEBHOOK: &str = "mpod.elbv2.k8s.aws";
 const WEBHOOK_SUFFIX: &str = ".elbv2.k8s.aws";
 /// The first major and minor version with [`SERVICE_WEBHOOK`]. Source: `docs/guide/service/annotations.md`.
 const SERVICE_WEBHOOK_SINCE: (u16, u16) = (2, 5);
@@ -42,7 +46,10 @@ impl TargetType {
 }
 
 pub(crate) struct AwsController<'c, 'a> {
-    lookup: &'c ObjectIndex<'a>,
+    pub(super) lookup: &'c ObjectIndex<'a>,
+    /// The name and location of the controller's workload, if it runs in the input.
+    pub(super) workload: Option<(String, Location)>,
+    webhooks: Vec<YamlRef<'a>>,
     pub(crate) default_target_type: Option<TargetType>,
     /// What shows that the controller takes over new LoadBalancer Services.
     claims_services: Option<Location>,
@@ -50,19 +57,29 @@ pub(crate) struct AwsController<'c, 'a> {
 
 impl<'c, 'a> AwsController<'c, 'a> {
     pub(crate) fn new(apps: &[App<'a>], lookup: &'c ObjectIndex<'a>) -> Self {
-        let container = apps.iter().flat_map(App::containers).find(|container| image_name(*container) == IMAGE);
+        let find = |app: &App<'a>| app.containers().find(|container| image_name(*container) == IMAGE);
+        let container = apps.iter().find_map(find);
+        let running = apps.iter().find(|app| find(app).is_some() && app.replicas.value > 0);
+        let workload = running.map(|app| (app.name.clone(), app.object.yaml.location()));
+        let all = lookup.all_of_kind("MutatingWebhookConfiguration").flat_map(|it| it.yaml.items_at("webhooks"));
         let webhooks =
-            || lookup.all_of_kind("MutatingWebhookConfiguration").flat_map(|it| it.yaml.items_at("webhooks"));
+            all.filter(|it| it.text_at("name").is_some_and(|name| name.ends_with(WEBHOOK_SUFFIX))).collect_vec();
         // Without its webhooks in the input, the controller is assumed to have those of its Helm chart.
-        let claims = match webhooks().any(|it| it.text_at("name").is_some_and(|name| name.ends_with(WEBHOOK_SUFFIX))) {
-            true => webhooks().find(|webhook| webhook.text_at("name") == Some(SERVICE_WEBHOOK)),
+        let claims = match !webhooks.is_empty() {
+            true => webhooks.iter().copied().find(|webhook| webhook.text_at("name") == Some(SERVICE_WEBHOOK)),
             false => container.filter(|container| {
                 let (major, minor) = SERVICE_WEBHOOK_SINCE;
                 container.text_at("image").and_then(version_from_image_tag).is_none_or(|it| it.at_least(major, minor))
             }),
         };
         let default_target_type = container.and_then(default_target_type);
-        AwsController { lookup, default_target_type, claims_services: claims.map(YamlRef::location) }
+        AwsController {
+            lookup,
+            workload,
+            webhooks,
+            default_target_type,
+            claims_services: claims.map(YamlRef::location),
+        }
     }
 
     /// What shows that the controller will take over this Service. A live Service would have its class already.
@@ -92,16 +109,48 @@ impl<'c, 'a> AwsController<'c, 'a> {
                 config.yaml.items_at("spec.routeConfigurations").filter_map(|it| it.get("targetGroupProps.targetType"));
             by_route.chain(config.yaml.get("spec.defaultConfiguration.targetType")).map(TargetType::at)
         };
-        let own = self.target_group_configuration(service).into_iter().flat_map(of).max_by_key(|it| it.is_pods);
+        let own = target_group_configuration(service, self.lookup).into_iter().flat_map(of).max_by_key(|it| it.is_pods);
         own.or_else(|| defaults.flat_map(of).max_by_key(|it| it.is_pods))
     }
 
-    /// The settings of the target groups through which Gateways reach a Service.
-    pub(crate) fn target_group_configuration(&self, service: &Object<'_>) -> Option<Object<'a>> {
-        self.lookup.all_of_kind("TargetGroupConfiguration").find(|config| {
-            config.namespace == service.namespace
-                && config.yaml.text_at("spec.targetReference.name") == Some(service.name)
-        })
+    /// What gives the workload's pods a readiness gate: the webhook's selectors, or else the Namespace's label; or a
+    /// field of the pods.
+    pub(super) fn readiness_gate(&self, app: &App<'a>) -> Option<YamlRef<'a>> {
+        let label = app.gate_label?;
+        let injected = match self.gate_webhook(label) {
+            Some(webhook) => webhook.filter(|webhook| self.selects(*webhook, app, None)),
+            None => {
+                let labels = app.namespace_metadata(self.lookup).and_then(|metadata| metadata.field("labels"));
+                labels.and_then(|labels| labels.field(label)).filter(|at| at.text() == Some("enabled"))
+            }
+        };
+        let specs = app.pods.iter().filter_map(|pod| pod.yaml.field("spec")).chain([app.pod_spec]);
+        let is_aws =
+            |gate: &YamlRef<'_>| gate.text_at("conditionType").is_some_and(|it| it.starts_with("target-health."));
+        injected.or_else(|| specs.flat_map(|spec| spec.items_at("readinessGates")).find(is_aws))
+    }
+
+    /// Whether the webhook would pass over the workload's pods even if their Namespace had the usual label.
+    pub(super) fn label_cannot_gate(&self, app: &App<'a>) -> bool {
+        let Some(label) = app.gate_label else { return false };
+        let selects = |webhook: YamlRef<'a>| self.selects(webhook, app, Some(label));
+        self.gate_webhook(label).is_some_and(|webhook| !webhook.is_some_and(selects))
+    }
+
+    /// `None` if the input has none of the webhooks of the controller that `label` is for.
+    fn gate_webhook(&self, label: &str) -> Option<Option<YamlRef<'a>>> {
+        let pods = self.webhooks.iter().find(|webhook| webhook.text_at("name") == Some(POD_WEBHOOK));
+        (label == CONTROLLER_GATE_LABEL && !self.webhooks.is_empty()).then_some(pods.copied())
+    }
+
+    /// Whether a webhook gets the workload's pods, once their Namespace also has `enabled_label`.
+    fn selects(&self, webhook: YamlRef<'_>, app: &App<'a>, enabled_label: Option<&str>) -> bool {
+        let namespace = self.lookup.get_cluster_scoped("Namespace", app.object.namespace);
+        let mut labels = namespace.map(|it| it.labels()).unwrap_or_default();
+        labels.splice(0..0, enabled_label.map(|label| (label, "enabled")));
+        labels.push(("kubernetes.io/metadata.name", app.object.namespace));
+        let selector = |field| webhook.field(field).map(Selector::from_label_selector).unwrap_or_default();
+        selector("namespaceSelector").fits(&labels) && selector("objectSelector").fits(&app.labels)
     }
 
     /// The target type of the bindings that the controller made for a live Service, which shows what it decided.
@@ -114,6 +163,13 @@ impl<'c, 'a> AwsController<'c, 'a> {
         let bindings = self.lookup.all_of_kind(TARGET_GROUP_BINDING).filter(is_for_service);
         bindings.filter_map(|it| it.yaml.get("spec.targetType")).map(TargetType::at).max_by_key(|it| it.is_pods)
     }
+}
+
+/// The settings of the target groups through which Gateways reach a Service.
+pub(super) fn target_group_configuration<'a>(service: &Object<'_>, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
+    lookup.all_of_kind("TargetGroupConfiguration").find(|config| {
+        config.namespace == service.namespace && config.yaml.text_at("spec.targetReference.name") == Some(service.name)
+    })
 }
 
 /// Whether the controller made a TargetGroupBinding for an Ingress, Service or Gateway. Source:

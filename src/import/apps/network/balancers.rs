@@ -1,9 +1,9 @@
 //! Chooses the built-in load balancer model (preset), such as `nlb`, for a Service or route, and reads the settings
 //! that override the model's defaults.
 //!
-//! An unidentified load balancer gets the `generic` model, which does not itself cause requests to fail.
+//! An unidentified load balancer gets the `generic` model, which causes failures only under the `Local` policy.
 
-use super::aws_controller::{AUTO_MODE_GATE_LABEL, AwsController, CONTROLLER_GATE_LABEL, TargetType};
+use super::aws_controller::{self, AUTO_MODE_GATE_LABEL, AwsController, CONTROLLER_GATE_LABEL, TargetType};
 use super::clouds::Cloud;
 use super::services::Service;
 use crate::base::Collect;
@@ -17,6 +17,14 @@ use crate::import::syntax::tree::{Location, YamlRef};
 pub(crate) const AWS_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/aws-load-balancer-";
 pub(crate) const AZURE_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
 pub(crate) const ALB_ANNOTATION_PREFIX: &str = "alb.ingress.kubernetes.io/";
+pub(crate) const APP_GATEWAY_ANNOTATION_PREFIX: &str = "appgw.ingress.kubernetes.io/";
+pub(crate) const POLICY_KEY: &str = "load_balancer.external_traffic_policy";
+pub(crate) const CONTROLLER_KEY: &str = "balancer_controller";
+pub(crate) const CONTROLLER_ASSUMPTION: &str = "balancer-controller";
+/// The annotations that only the AWS Load Balancer Controller reads, and the AWS cloud provider does not.
+const CONTROLLER_ANNOTATIONS: [&str; 2] = ["nlb-target-type", "scheme"];
+/// The draining timeout of an Application Gateway that enables draining without setting one, in seconds. An estimate.
+const DEFAULT_APP_GATEWAY_DRAIN_SECONDS: u64 = 30;
 /// Prefixes of the Service annotations that only one cloud understands.
 const CLOUD_ANNOTATION_PREFIXES: [(&str, Cloud); 5] = [
     (AWS_LB_ANNOTATION_PREFIX, Cloud::Aws),
@@ -64,6 +72,10 @@ pub(crate) struct LoadBalancer {
     targets: BalancerTargetType,
     /// Whether EKS Auto Mode registers the targets.
     is_auto_mode: bool,
+    /// Whether the AWS Load Balancer Controller, or that of EKS Auto Mode, registers them.
+    has_controller: bool,
+    /// Where the Service sets `externalTrafficPolicy: Local`.
+    local_policy: Option<Location>,
     /// The location of the Service or route that creates the load balancer.
     location: Location,
     /// The display name of that Service or route. Empty if the load balancer is only assumed to exist.
@@ -78,7 +90,21 @@ impl LoadBalancer {
         let service = if targets == BalancerTargetType::Unknown { origin.clone() } else { Origin::Taken(location) };
         table.add_line("service", "LoadBalancer", service);
         table.add_line("load_balancer.preset", preset, origin);
-        Self { preset, targets, is_auto_mode: false, location, source: String::new(), table }
+        Self::with_table(preset, targets, location, table)
+    }
+
+    fn with_table(preset: &'static str, targets: BalancerTargetType, location: Location, table: ScenarioTable) -> Self {
+        let source = String::new();
+        Self {
+            preset,
+            targets,
+            is_auto_mode: false,
+            has_controller: false,
+            local_policy: None,
+            location,
+            source,
+            table,
+        }
     }
 
     pub(crate) fn created_by(self, source: &Object<'_>) -> Self {
@@ -98,12 +124,10 @@ impl LoadBalancer {
         let location = object.yaml.location_of("spec.type");
         let unknown = |reason| Self::assumed_of_unknown_type(reason, location);
         let claimed = || aws.claim(object).map(|at| ValueWithOrigin::from_input(Cloud::Aws, at));
+        if service.service_type() == "NodePort" {
+            return Self::for_node_port(service, location, aws);
+        }
         let mut balancer = match cloud_of_service(object, cloud).or_else(claimed) {
-            _ if service.service_type() == "NodePort" => {
-                let mut balancer = unknown("external clients reach this NodePort Service through a load balancer");
-                balancer.table.unsimulated_inputs.extend(local_node_port_gap(service));
-                balancer
-            }
             None => {
                 let mut balancer = unknown("the input does not show which load balancer implements this Service");
                 if object.yaml.get("spec.loadBalancerClass").is_none() {
@@ -130,6 +154,22 @@ impl LoadBalancer {
         balancer
     }
 
+    fn for_node_port(service: &Service<'_>, location: Location, aws: &AwsController<'_, '_>) -> Self {
+        let mut balancer = match asks_for_controller(&service.object) {
+            true => Self::aws_for_service(service, ValueWithOrigin::from_input(Cloud::Aws, location), location, aws),
+            false => {
+                let reason = "external clients reach this NodePort Service through a load balancer";
+                Self::assumed_of_unknown_type(reason, location)
+            }
+        };
+        // No health check port follows the `Local` policy, so the gap stands for it.
+        balancer.local_policy = local_traffic_policy(service).map(YamlRef::location);
+        if balancer.targets != BalancerTargetType::Pods {
+            balancer.table.unsimulated_inputs.extend(local_node_port_gap(service));
+        }
+        balancer
+    }
+
     /// The Classic ELB or NLB of a Service. Sources: cloud-provider-aws `pkg/providers/v1/aws.go`;
     /// aws-load-balancer-controller `pkg/service`.
     fn aws_for_service(
@@ -143,8 +183,11 @@ impl LoadBalancer {
         let kind_text = kind.and_then(YamlRef::text);
         let auto_mode = cloud.value == Cloud::AwsAutoMode;
         let claim = aws.claim(&service.object);
+        // The controller's webhook gives a new Service its class, so a live one without a class is not the controller's.
+        let is_open = kind.is_none() && !service.object.is_exported_from_cluster();
+        let hint = CONTROLLER_ANNOTATIONS.into_iter().find_map(find).filter(|_| is_open);
         let by_controller =
-            auto_mode || class.is_some() || claim.is_some() || matches!(kind_text, Some("external" | "nlb-ip"));
+            auto_mode || class.or(hint).is_some() || claim.is_some() || asks_for_controller(&service.object);
         let target_type =
             find("nlb-target-type").map(TargetType::at).or_else(|| aws.observed_target_type(&service.object));
         let target_type = target_type.or(aws.default_target_type.filter(|_| !auto_mode));
@@ -155,9 +198,15 @@ impl LoadBalancer {
             true => ("nlb", BalancerTargetType::Nodes),
             false => ("elb-classic", BalancerTargetType::Nodes),
         };
-        let origin = class.or(kind).map(YamlRef::location).or(claim).map_or(cloud.origin, Origin::Taken);
+        let origin = class
+            .or(kind)
+            .map(YamlRef::location)
+            .or(claim)
+            .or(hint.map(YamlRef::location))
+            .map_or(cloud.origin, Origin::Taken);
         let mut balancer = Self::new(preset, targets, origin, location);
         balancer.is_auto_mode = auto_mode && claim.is_none();
+        balancer.has_controller = by_controller;
         // The NLB presets have the health check defaults of the legacy AWS cloud provider. For an NLB of the AWS Load
         // Balancer Controller, override the defaults that differ.
         match preset {
@@ -181,16 +230,15 @@ impl LoadBalancer {
     pub(crate) fn for_l2_announced_service(service: &Service<'_>, mut table: ScenarioTable) -> Self {
         let location = service.object.yaml.location_of("spec.type");
         table.add_from_input("service", "LoadBalancer", location);
-        let targets = BalancerTargetType::Nodes;
-        let mut balancer =
-            Self { preset: "l2_announcement", targets, is_auto_mode: false, location, source: String::new(), table };
+        let mut balancer = Self::with_table("l2_announcement", BalancerTargetType::Nodes, location, table);
         balancer.apply_traffic_policy(service);
         balancer
     }
 
     /// Ignores the Service's `externalTrafficPolicy`: every node runs a proxy, so every node can accept requests.
     pub(crate) fn with_proxy_on_every_node(mut self) -> Self {
-        self.table.lines.retain(|row| row.key != "load_balancer.external_traffic_policy");
+        self.table.lines.retain(|row| row.key != POLICY_KEY);
+        self.local_policy = None;
         self
     }
 
@@ -207,7 +255,8 @@ impl LoadBalancer {
         let (preset, targets) =
             if to_pods { (pod_preset, BalancerTargetType::Pods) } else { (node_preset, BalancerTargetType::Nodes) };
         let location = route.yaml.location();
-        Self::new(preset, targets, Origin::Taken(target_type.map_or(location, |it| it.location)), location)
+        let origin = Origin::Taken(target_type.map_or(location, |it| it.location));
+        Self { has_controller: true, ..Self::new(preset, targets, origin, location) }
     }
 
     /// The AWS NLB that serves a Gateway's route.
@@ -215,7 +264,7 @@ impl LoadBalancer {
         let target_type = aws.target_type(route, &backend.object).or_else(|| aws.observed_target_type(&backend.object));
         let defaults_to_pods = aws.default_target_type.is_some_and(|it| it.is_pods);
         let mut balancer = Self::aws_for_route(NLB_PRESETS, route, backend, target_type, defaults_to_pods);
-        balancer.apply_target_group_config(aws.target_group_configuration(&backend.object));
+        balancer.apply_target_group_config(aws_controller::target_group_configuration(&backend.object, aws.lookup));
         balancer.apply_traffic_policy(backend);
         balancer
     }
@@ -256,7 +305,7 @@ impl LoadBalancer {
         balancer.set_health_check_settings(ALB_HEALTH_CHECK_ANNOTATIONS.map(find));
         balancer.apply_attributes(find("target-group-attributes"));
         if ingress.kind_name != "Ingress" {
-            balancer.apply_target_group_config(aws.target_group_configuration(&backend.object));
+            balancer.apply_target_group_config(aws_controller::target_group_configuration(&backend.object, aws.lookup));
         }
         balancer.apply_traffic_policy(backend);
         balancer
@@ -266,17 +315,29 @@ impl LoadBalancer {
     pub(crate) fn gke_for_route(route: &Object<'_>, backend: &Service<'_>, lookup: &ObjectIndex<'_>) -> Self {
         let (location, service) = (route.yaml.location(), &backend.object);
         let mut balancer = Self::new("google-http", BalancerTargetType::Pods, Origin::Taken(location), location);
-        let config = if route.kind_name == "Ingress" {
-            find_gke_backend_config(service, lookup).and_then(|config| config.yaml.field("spec"))
+        let defaults = |kind| gke_policy(kind, service, lookup)?.yaml.get("spec.default");
+        let (config, checks) = if route.kind_name == "Ingress" {
+            let config = find_gke_backend_config(service, lookup).and_then(|config| config.yaml.field("spec"));
+            (config, config.and_then(|config| config.field("healthCheck")))
         } else {
-            let mut policies =
-                lookup.all_of_kind("GCPBackendPolicy").filter(|policy| policy.namespace == service.namespace);
-            let policy = policies.find(|policy| policy.yaml.text_at("spec.targetRef.name") == Some(service.name));
-            policy.and_then(|policy| policy.yaml.get("spec.default"))
+            (defaults("GCPBackendPolicy"), defaults("HealthCheckPolicy"))
         };
-        balancer
-            .set_health_check_settings(GKE_HEALTH_CHECK_FIELDS.map(|field| config?.field("healthCheck")?.field(field)));
+        balancer.set_health_check_settings(GKE_HEALTH_CHECK_FIELDS.map(|field| checks?.field(field)));
         balancer.set_draining_timeout(config.and_then(|config| config.get("connectionDraining.drainingTimeoutSec")));
+        balancer
+    }
+
+    /// The Azure Application Gateway of an Ingress. Source: Azure/application-gateway-kubernetes-ingress
+    /// `docs/how-tos/minimize-downtime-during-deployments.md`.
+    pub(crate) fn azure_for_ingress(ingress: &Object<'_>) -> Self {
+        let location = ingress.yaml.location();
+        let mut balancer = Self::new("azure-http", BalancerTargetType::Pods, Origin::Taken(location), location);
+        let find = |name| prefixed_annotation(ingress, APP_GATEWAY_ANNOTATION_PREFIX, name);
+        if let Some(enabled) = find("connection-draining").filter(|at| at.as_bool() == Some(true)) {
+            let default = toml_seconds(DEFAULT_APP_GATEWAY_DRAIN_SECONDS);
+            balancer.set_setting_from_manifest("draining", default, enabled.location());
+            balancer.set_draining_timeout(find("connection-draining-timeout"));
+        }
         balancer
     }
 
@@ -294,7 +355,7 @@ impl LoadBalancer {
 
     /// Orders load balancers by how likely they are to drop requests.
     fn risk(&self) -> (BalancerTargetType, bool, bool) {
-        let is_local = self.table.has_key("load_balancer.external_traffic_policy");
+        let is_local = self.table.has_key(POLICY_KEY);
         (self.targets, is_local, self.table.has_key("cloud_balancer"))
     }
 
@@ -380,6 +441,7 @@ impl LoadBalancer {
     }
 
     fn apply_traffic_policy(&mut self, service: &Service<'_>) {
+        self.local_policy = local_traffic_policy(service).map(YamlRef::location);
         if let Some(at) = local_traffic_policy(service).filter(|_| self.targets != BalancerTargetType::Pods) {
             self.set_setting_from_manifest("external_traffic_policy", "Local", at.location());
         }
@@ -388,7 +450,7 @@ impl LoadBalancer {
 
 /// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to
 /// drop requests. Any other with different settings is a gap.
-pub(crate) fn write_load_balancer(app: &mut App<'_>, balancers: &[LoadBalancer], lookup: &ObjectIndex<'_>) {
+pub(crate) fn write_load_balancer<'a>(app: &mut App<'a>, balancers: &[LoadBalancer], aws: &AwsController<'_, 'a>) {
     let Some(mut chosen) = balancers.iter().min_by_key(|it| std::cmp::Reverse(it.risk())).cloned() else { return };
     app.table.unsimulated_inputs.extend(other_balancers_gap(&app.object, &chosen, balancers));
     app.gate_label = match chosen.preset {
@@ -397,8 +459,21 @@ pub(crate) fn write_load_balancer(app: &mut App<'_>, balancers: &[LoadBalancer],
         // A scenario file may later be run with `--strategy eks-auto`, whose default load balancer has pods as targets.
         _ => chosen.table.has_key("cloud_balancer").then_some(AUTO_MODE_GATE_LABEL),
     };
-    if let Some(at) = find_aws_readiness_gate(app, lookup) {
+    if let Some(at) = aws.readiness_gate(app) {
         chosen.set_setting_from_manifest("readiness_gate", true, at.location());
+    }
+    if aws.label_cannot_gate(app) {
+        app.gate_label = None;
+    }
+    app.local_policy = chosen.local_policy.or(balancers.iter().find_map(|it| it.local_policy));
+    if chosen.has_controller && !chosen.is_auto_mode {
+        match &aws.workload {
+            Some((name, location)) => chosen.table.add_from_input(CONTROLLER_KEY, name, *location),
+            None if chosen.targets == BalancerTargetType::Pods => {
+                app.table.assumptions.push((CONTROLLER_ASSUMPTION, format!("preset = \"{}\"", chosen.preset)));
+            }
+            None => {}
+        }
     }
     app.table.lines.append(&mut chosen.table.lines);
     app.table.unsupported_fields.append(&mut chosen.table.unsupported_fields);
@@ -457,6 +532,21 @@ fn cloud_of_service(service: &Object<'_>, cluster: Option<&ValueWithOrigin<Cloud
     annotated().filter(|it| !cluster.is_read() && is_foreign(it)).or_else(|| Some(cluster.clone()))
 }
 
+/// Whether the Service asks the AWS Load Balancer Controller for an NLB, which even a NodePort then gets. Source:
+/// aws-load-balancer-controller `pkg/service/service_utils.go`.
+pub(crate) fn asks_for_controller(service: &Object<'_>) -> bool {
+    let kind = prefixed_annotation(service, AWS_LB_ANNOTATION_PREFIX, "type");
+    matches!(kind.and_then(YamlRef::text), Some("external" | "nlb-ip"))
+}
+
+/// The GKE Gateway policy of this kind that targets `service`.
+pub(crate) fn gke_policy<'a>(kind: &str, service: &Object<'_>, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
+    let mut policies = lookup.all_of_kind(kind).filter(|policy| policy.namespace == service.namespace);
+    policies.find(|it| {
+        it.api_group() == "networking.gke.io" && it.yaml.text_at("spec.targetRef.name") == Some(service.name)
+    })
+}
+
 fn prefixed_annotation<'a>(object: &Object<'a>, prefix: &str, name: &str) -> Option<YamlRef<'a>> {
     object.yaml.get("metadata.annotations")?.field(&format!("{prefix}{name}"))
 }
@@ -471,15 +561,4 @@ pub(crate) fn find_gke_backend_config<'a>(service: &Object<'_>, lookup: &ObjectI
     let value: serde_json::Value = serde_json::from_str(names.iter().find_map(|it| service.annotation(it))?).ok()?;
     let name = value.get("default").or_else(|| value.get("ports")?.as_object()?.values().next())?;
     lookup.get("BackendConfig", service.namespace, name.as_str()?)
-}
-
-/// The namespace label or pod field that gives the workload's pods an AWS readiness gate.
-fn find_aws_readiness_gate<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<YamlRef<'a>> {
-    let name = app.gate_label?;
-    let namespace = lookup.get_cluster_scoped("Namespace", app.object.namespace);
-    let label = namespace.and_then(|it| it.yaml.get("metadata.labels")?.field(name));
-    let label = label.filter(|at| at.text() == Some("enabled"));
-    let specs = app.pods.iter().filter_map(|pod| pod.yaml.field("spec")).chain([app.pod_spec]);
-    let is_aws = |gate: &YamlRef<'_>| gate.text_at("conditionType").is_some_and(|it| it.starts_with("target-health."));
-    label.or_else(|| specs.flat_map(|spec| spec.items_at("readinessGates")).find(is_aws))
 }

@@ -10,7 +10,9 @@ use super::clouds::Cloud;
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
 use super::services::{PortPurpose, Service};
-use super::{addons, calls, client_exemptions, nginx_retries, pod_addresses, static_upstreams, unexposed_ports};
+use super::{
+    addons, calls, client_exemptions, hazards, nginx_retries, pod_addresses, static_upstreams, unexposed_ports,
+};
 use crate::base::{Collect, VecMap};
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
@@ -107,7 +109,7 @@ pub(crate) fn import_traffic<'a>(
     for route in &routes {
         add_clients_for_route(route, apps, &chooser, &mut entries);
     }
-    cluster.unsimulated_inputs.extend(retry_gaps(&routes, apps));
+    cluster.unsimulated_inputs.extend(routing_gaps(&routes, apps, context));
     add_standalone_negs(apps, services, &routes, &mut entries);
     for ((caller, called), path) in calls::find_caller_callee_pairs(apps, services, lookup) {
         entries[called].callers.push((apps[caller].name.clone(), path));
@@ -126,7 +128,7 @@ pub(crate) fn import_traffic<'a>(
             match service_type {
                 "ClusterIP" if !own.has_clients() => own.internal_rps = Some(rps_per_workload(service)),
                 "LoadBalancer" => own.add_load_balancer(chooser.load_balancer_for(service), &service.object, service),
-                "NodePort" if !own.has_external_clients() => {
+                "NodePort" if !own.has_external_clients() || balancers::asks_for_controller(&service.object) => {
                     own.add_load_balancer(chooser.load_balancer_for(service), &service.object, service)
                 }
                 _ => {}
@@ -146,14 +148,19 @@ pub(crate) fn import_traffic<'a>(
     cluster.unsimulated_inputs.extend(pod_addresses::gaps(context.objects, apps, lookup));
     apps.iter_mut().for_each(|app| aws_controller::report_unserved_pods(app, lookup));
     let needs_pool = entries.iter().any(|own| own.internal_rps.is_some());
-    apps.iter_mut().zip(entries).for_each(|(app, own)| write_client_traffic(app, own, context));
+    apps.iter_mut().zip(entries).for_each(|(app, own)| write_client_traffic(app, own, &chooser));
     needs_pool
 }
 
-/// One gap for each Ingress that limits the retries of the nginx that serves it.
-fn retry_gaps(routes: &[ExternalRoute<'_, '_>], apps: &[App<'_>]) -> Vec<UnsimulatedInput> {
+/// The gaps for annotations with which a proxy routes or retries differently from the simulation.
+fn routing_gaps(
+    routes: &[ExternalRoute<'_, '_>],
+    apps: &[App<'_>],
+    context: &ClientImportContext<'_, '_>,
+) -> Vec<UnsimulatedInput> {
     let mut gaps = Vec::new();
     for route in routes {
+        gaps.extend(hazards::route_gaps(route, apps, context.object_index, context.profiles));
         if let RouteFrontend::Proxy(proxy) = route.frontend
             && proxy.is_nginx
         {
@@ -243,6 +250,7 @@ fn add_clients_for_route(
             }
             RouteFrontend::Alb { auto_mode } => LoadBalancer::alb_for_ingress(object, backend, auto_mode, &chooser.aws),
             RouteFrontend::GoogleHttp => LoadBalancer::gke_for_route(object, backend, chooser.context.object_index),
+            RouteFrontend::AzureHttp => LoadBalancer::azure_for_ingress(object),
             RouteFrontend::Nlb => LoadBalancer::gateway_nlb(object, backend, &chooser.aws),
             RouteFrontend::TargetGroup => LoadBalancer::for_target_group_binding(object, backend),
             RouteFrontend::PerNodeProxy(object) => {
@@ -265,15 +273,19 @@ fn rps_per_workload(service: &Service<'_>) -> u32 {
     (ASSUMED_CLIENT_RPS / service.apps.len().max(1) as u32).max(1)
 }
 
-fn write_client_traffic(app: &mut App<'_>, mut traffic_sources: TrafficSources, context: &ClientImportContext<'_, '_>) {
-    let lookup = context.object_index;
+fn write_client_traffic<'a>(
+    app: &mut App<'a>,
+    mut traffic_sources: TrafficSources,
+    chooser: &LoadBalancerResolver<'_, 'a>,
+) {
+    let context = chooser.context;
     if let Some(router) = traffic_sources.proxy_workload {
-        router.write_ingress_proxy_preset(app, lookup, context.profiles);
+        router.write_ingress_proxy_preset(app, context.object_index, context.profiles);
         let reason = "external clients reach the ingress controller through a load balancer";
         traffic_sources.balancers.push(LoadBalancer::assumed_of_unknown_type(reason, app.object.yaml.location()));
         traffic_sources.external_rps = None;
     }
-    balancers::write_load_balancer(app, &traffic_sources.balancers, lookup);
+    balancers::write_load_balancer(app, &traffic_sources.balancers, &chooser.aws);
     app.has_callers = !traffic_sources.callers.is_empty();
     let mut names = UniqueNameAllocator::default();
     let mut group = |name: &str, from: &str, keys: Vec<(&str, LineValue)>, rps: u32, reason: &str| {

@@ -14,6 +14,8 @@ use crate::import::syntax::parse;
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 
 const GATEWAY_API_GROUP: &str = "gateway.networking.k8s.io";
+/// The kinds that add listeners to the Gateway in their `parentRef`.
+const LISTENER_SET_KINDS: [&str; 2] = ["ListenerSet", "XListenerSet"];
 /// The kinds that a Gateway controller creates for a Gateway's proxies only when it is explicitly configured to.
 const OPT_IN_KINDS: [&str; 2] = ["PodDisruptionBudget", "HorizontalPodAutoscaler"];
 
@@ -35,6 +37,11 @@ impl<'p, 'a> Gateway<'p, 'a> {
         profiles: &'p ProductProfiles,
     ) -> Option<Gateway<'p, 'a>> {
         let (namespace, name) = (parent.text_at("namespace").unwrap_or(namespace), parent.text_at("name")?);
+        if let Some(kind) = parent.text_at("kind").filter(|kind| LISTENER_SET_KINDS.contains(kind)) {
+            let parent = lookup.get(kind, namespace, name)?.yaml.get("spec.parentRef")?;
+            let is_nested = parent.text_at("kind").is_some_and(|kind| kind != "Gateway");
+            return if is_nested { None } else { Gateway::from_route_parent_ref(parent, namespace, lookup, profiles) };
+        }
         let is_gateway = matches!(parent.text_at("kind"), None | Some("Gateway"));
         let object = lookup.get_in_group(GATEWAY_API_GROUP, "Gateway", namespace, name).filter(|_| is_gateway)?;
         let class_name = object.yaml.text_at("spec.gatewayClassName").unwrap_or_default();

@@ -2,10 +2,11 @@
 
 use super::client_exemptions;
 use super::gateways::Gateway;
-use super::nginx_retries;
+use super::{hazards, nginx_retries};
 use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::apps::lifecycle::mesh;
+use crate::import::apps::lifecycle::shutdown::configured_duration;
 use crate::import::apps::scheduling::live;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -39,10 +40,10 @@ pub(crate) struct ProxyWorkload {
 
 impl ProxyWorkload {
     /// Sets `router` in the workload's table to the preset for this proxy.
-    pub(crate) fn write_ingress_proxy_preset(
+    pub(crate) fn write_ingress_proxy_preset<'a>(
         self,
-        app: &mut App<'_>,
-        lookup: &ObjectIndex<'_>,
+        app: &mut App<'a>,
+        lookup: &ObjectIndex<'a>,
         profiles: &ProductProfiles,
     ) {
         let reason = match self.preset == "envoy" || self.is_nginx {
@@ -53,12 +54,20 @@ impl ProxyWorkload {
         let mesh_retries = mesh::gateway(app, lookup, profiles).and_then(|gateway| gateway.retries());
         let retries = mesh_retries.or_else(|| Some(*profiles.find_network_setting(app, |it| it.retries.as_ref())?.1));
         let mut settings = vec![("preset", self.preset.into())];
+        if let Some((_, (setting, default))) = profiles.find_network_setting(app, |rule| rule.sync_gap.as_ref()) {
+            let gap = configured_duration(app, setting, lookup).map_or(*default, |(gap, _)| gap);
+            settings.push(("sync_gap", gap.to_string().into()));
+        }
+        let apply = profiles.find_network_setting(app, |rule| rule.apply);
+        settings.extend(apply.map(|(_, time)| ("apply", time.to_string().into())));
         settings.extend(ready_early.map(|_| ("ready_early", true.into())));
         settings.extend(retries.map(|count| ("next_tries", count.min(MAX_NEXT_TRIES).into())));
         // Source: istio `pilot/pkg/networking/core/route/retry/retry.go`, where `defaultRetryOn` lacks `reset`.
         settings.extend(mesh_retries.map(|_| ("resends", false.into())));
         let value = if settings.len() == 1 { self.preset.into() } else { toml_table(settings) };
         app.table.add_assumed("router", value, reason);
+        let hazards = hazards::proxy_gaps(app, lookup, profiles);
+        app.table.unsimulated_inputs.extend(hazards);
         if self.is_nginx {
             let gaps = nginx_retries::config_map_gaps(app, lookup);
             app.table.unsimulated_inputs.extend(gaps);

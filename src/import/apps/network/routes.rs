@@ -3,6 +3,7 @@
 use super::alb_actions::{self, ACTION_PORT};
 use super::aws_controller::is_made_by_controller;
 use super::clouds::Cloud;
+use super::frontends;
 use super::gateways::Gateway;
 use super::podless_services::{PodlessBackend, PodlessServiceReporter};
 use super::routers::{ProxyWorkload, ProxyWorkloads};
@@ -28,6 +29,8 @@ pub(crate) enum RouteFrontend<'a> {
         auto_mode: bool,
     },
     GoogleHttp,
+    /// An Azure Application Gateway, which sends requests directly to pods.
+    AzureHttp,
     Nlb,
     /// An AWS load balancer that exists outside Kubernetes, and whose target group the route binds.
     TargetGroup,
@@ -93,7 +96,8 @@ impl<'a> RouteResolver<'_, 'a> {
             gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
             for ((namespace, name), port) in backends(object, object.namespace).into_iter().collect_map() {
                 if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
-                    routes.extend(frontends.iter().map(|it| ExternalRoute { object: *object, frontend: *it, backend }));
+                    let refined = frontends.iter().map(|frontend| self.refine(*frontend, object, &backend.object));
+                    routes.extend(refined.map(|frontend| ExternalRoute { object: *object, frontend, backend }));
                 } else if port != Some(ACTION_PORT) {
                     let service = self.object_index.get("Service", namespace, name);
                     let backend =
@@ -138,27 +142,52 @@ impl<'a> RouteResolver<'_, 'a> {
         let class = ingress_class(ingress, self.object_index);
         let name = ingress_class_name(ingress).or(class.map(|class| class.name));
         let controller = class.and_then(|class| class.yaml.text_at("spec.controller"));
-        let is_annotated =
-            |prefix: &str| ingress.yaml.entries_at("metadata.annotations").any(|(key, _)| key.starts_with(prefix));
         let auto_mode = self.cloud == Some(Cloud::AwsAutoMode);
+        let annotated = frontends::of_annotations(ingress, name.is_some(), auto_mode);
+        if let Some(frontend) = annotated.filter(|_| self.is_class_open(ingress)) {
+            return frontend;
+        }
         match (controller, name) {
             (Some("eks.amazonaws.com/alb"), _) => RouteFrontend::Alb { auto_mode: true },
             (Some("ingress.k8s.aws/alb"), _) => RouteFrontend::Alb { auto_mode: false },
-            (None, Some("alb")) => RouteFrontend::Alb { auto_mode },
-            (None, None) if is_annotated("alb.ingress.kubernetes.io/") => RouteFrontend::Alb { auto_mode },
+            (None, Some(name)) if name.split('-').next() == Some("alb") && self.is_class_open(ingress) => {
+                RouteFrontend::Alb { auto_mode }
+            }
             // These ingress classes select GKE's load balancer. Source: kubernetes/ingress-gce `pkg/utils/utils.go`,
             // `IsGCEIngress`.
             (None, Some("gce" | "gce-internal" | "gce-regional-external")) => RouteFrontend::GoogleHttp,
-            (None, None) if self.cloud == Some(Cloud::Google) || is_annotated("networking.gke.io/") => {
-                RouteFrontend::GoogleHttp
-            }
-            // Azure Application Gateway sends requests directly to pods, bypassing any ingress controller.
-            (_, Some("azure-application-gateway" | "azure/application-gateway")) => RouteFrontend::Unknown,
+            (None, None) if self.cloud == Some(Cloud::Google) => RouteFrontend::GoogleHttp,
+            (Some("azure/application-gateway"), _)
+            | (_, Some("azure-application-gateway" | "azure/application-gateway")) => RouteFrontend::AzureHttp,
             _ => {
-                let names = name.into_iter().chain(controller).collect_vec();
+                let names = class_names(ingress, self.object_index);
                 self.proxies.find_ingress_controller(&names).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
             }
         }
+    }
+
+    /// Replaces an unknown frontend with what the annotations and policies of the backend Service show.
+    fn refine(&self, frontend: RouteFrontend<'a>, route: &Object<'a>, service: &Object<'a>) -> RouteFrontend<'a> {
+        if !matches!(frontend, RouteFrontend::Unknown) {
+            return frontend;
+        }
+        let shown = if route.kind_name == "Ingress" {
+            let names = class_names(route, self.object_index);
+            let auto_mode = self.cloud == Some(Cloud::AwsAutoMode);
+            frontends::of_annotations(service, !names.is_empty(), auto_mode).filter(|_| self.is_class_open(route))
+        } else {
+            let is_gateway_api = route.yaml.get("spec.parentRefs").is_some();
+            frontends::of_policies(route, service, self.object_index).filter(|_| is_gateway_api)
+        };
+        shown.unwrap_or(frontend)
+    }
+
+    /// Whether nothing but annotations can show who serves an Ingress. Otherwise they may be left over.
+    fn is_class_open(&self, ingress: &Object<'a>) -> bool {
+        let names = class_names(ingress, self.object_index);
+        ingress_class(ingress, self.object_index).is_none()
+            && self.profiles.proxy_named_in(&names).is_none()
+            && self.proxies.find_named_controller(&names).is_none()
     }
 
     fn gateway_frontend(&self, parent_ref: YamlRef<'a>, namespace: &str) -> RouteFrontend<'a> {
@@ -196,6 +225,13 @@ impl<'a> RouteResolver<'_, 'a> {
 
 fn ingress_class_name<'a>(ingress: &Object<'a>) -> Option<&'a str> {
     ingress.yaml.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"))
+}
+
+/// The name of an Ingress's class and that of the class's controller, as far as they are known.
+pub(super) fn class_names<'a>(ingress: &Object<'a>, lookup: &ObjectIndex<'a>) -> Vec<&'a str> {
+    let class = ingress_class(ingress, lookup);
+    let name = ingress_class_name(ingress).or(class.map(|class| class.name));
+    name.into_iter().chain(class.and_then(|class| class.yaml.text_at("spec.controller"))).collect_vec()
 }
 
 pub(super) fn ingress_class<'a>(ingress: &Object<'_>, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {

@@ -16,8 +16,11 @@ const SETTINGS: &str =
 const HARMLESS: &str = "alert-filter-match-only alert-filter-regexp alert-firing-only annotate-nodes ds-name \
     ds-namespace end-time lock-annotation log-format message-template-drain message-template-reboot \
     message-template-uncordon metrics-host metrics-port node-id notify-url post-reboot-node-labels \
-    pre-reboot-node-labels prometheus-url reboot-command reboot-days reboot-method reboot-sentinel \
+    prometheus-url reboot-command reboot-days reboot-method reboot-sentinel \
     reboot-sentinel-command reboot-signal slack-channel slack-hook-url slack-username start-time time-zone";
+
+const EXCLUSION_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+const EXCLUSION_SETTING: &str = "leaves_load_balancers";
 
 /// A DaemonSet, and its container that runs kured.
 pub(super) type Agent<'a> = (Object<'a>, YamlRef<'a>);
@@ -44,12 +47,19 @@ pub(super) fn read(reader: &mut Reader<'_>, (object, container): &Agent<'_>) {
     if container.items_at("envFrom").next().is_some() {
         reader.unsupported(object, "envFrom");
     }
+    let after = flags.iter().rfind(|flag| flag.name == "post-reboot-node-labels");
+    let returns_to_balancers = after.and_then(|flag| exclusion(flag.value?)) == Some("false");
     // The last value of a flag counts.
     for flag in flags.iter().map(|flag| (flag.name.as_str(), flag)).collect_map().into_values() {
         let key = flag.name.replace('-', "_");
         let is_in = |list: &str| list.split(' ').any(|name| name == flag.name);
         match (flag.name.as_str(), flag.value) {
             _ if is_in(HARMLESS) => {}
+            ("pre-reboot-node-labels", Some(labels)) => match exclusion(labels) {
+                None | Some("false") => {}
+                Some(_) if returns_to_balancers => reader.set(object, EXCLUSION_SETTING, true, flag.at.location()),
+                Some(_) => reader.unsupported(object, "--pre-reboot-node-labels"),
+            },
             ("drain-grace-period", Some("-1")) | ("drain-pod-selector", Some("")) => {}
             ("prefer-no-schedule-taint", Some(name)) => reader.set(object, &key, !name.is_empty(), flag.at.location()),
             ("skip-wait-for-delete-timeout", Some(seconds)) => {
@@ -61,11 +71,15 @@ pub(super) fn read(reader: &mut Reader<'_>, (object, container): &Agent<'_>) {
     }
 }
 
+/// The value that a comma-separated list of labels gives the one that excludes a node from load balancers.
+fn exclusion(labels: &str) -> Option<&str> {
+    let label = labels.split(',').find_map(|label| label.strip_prefix(EXCLUSION_LABEL))?;
+    Some(label.trim_start_matches('='))
+}
+
 /// The flags of the command line. A value follows `=` or is the next argument, and a flag without one is true.
 fn arguments(container: YamlRef<'_>) -> Vec<Flag<'_>> {
-    let words =
-        container.command_and_args().flat_map(|at| at.text().unwrap_or_default().split(' ').map(move |it| (it, at)));
-    let mut words = words.peekable();
+    let mut words = container.command_and_args().flat_map(words_of).peekable();
     let mut flags = Vec::new();
     while let Some((word, at)) = words.next() {
         let Some(flag) = word.strip_prefix("--") else { continue };
@@ -76,6 +90,13 @@ fn arguments(container: YamlRef<'_>) -> Vec<Flag<'_>> {
         flags.push(Flag { name: name.to_owned(), value: Some(value.trim()), at });
     }
     flags
+}
+
+/// A flag is one word, whatever its value contains. Any other argument may be a shell's command line.
+fn words_of(argument: YamlRef<'_>) -> impl Iterator<Item = (&str, YamlRef<'_>)> {
+    let text = argument.text().unwrap_or_default();
+    let is_flag = text.starts_with("--") && text.split(' ').next().is_some_and(|word| word.contains('='));
+    text.splitn(if is_flag { 1 } else { usize::MAX }, ' ').map(move |word| (word, argument))
 }
 
 fn variables(container: YamlRef<'_>) -> impl Iterator<Item = Flag<'_>> {

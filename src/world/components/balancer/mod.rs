@@ -6,6 +6,7 @@
 mod aggregate;
 mod followed;
 mod l2_announcements;
+mod leaders;
 mod nodes;
 mod target_group;
 #[cfg(test)]
@@ -15,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) use aggregate::{REPRESENTATIVES, TargetAggregate};
 use l2_announcements::L2AnnouncementState;
+use leaders::{ELECTION, Leaders};
 use nodes::{LbTargetChange, LoadBalancerNodeTargets};
 use target_group::{LbTargetState, TargetGroup};
 
@@ -77,6 +79,8 @@ struct ServiceBalancer {
     pod_indices: BTreeMap<PodId, u32>,
     /// The pods that the load balancer controller wants to have registered as targets.
     desired_pods: BTreeSet<PodId>,
+    /// The changes of node targets that wait for the controller to have a leader.
+    held: Vec<LbTargetChange>,
 }
 
 /// All external load balancers.
@@ -94,6 +98,7 @@ pub struct Balancers {
     nodes: LoadBalancerNodeTargets,
     /// The Services whose address a node announces on the local network (layer 2), in place of a load balancer.
     announced_addresses: CopyOnWrite<L2AnnouncementState>,
+    leaders: Leaders,
     is_sync_scheduled: bool,
     /// The version-specific behaviour and the API client of the leading controller manager, if there is one.
     service_controller: Option<(Behaviour, ClientId)>,
@@ -108,7 +113,12 @@ impl Balancers {
     pub fn new(ctx: &Ctx<'_>) -> Balancers {
         let empty = |spec: &ServiceBalancerSpec| {
             let group = TargetGroup::new(spec.fail_open);
-            CopyOnWrite::from(ServiceBalancer { group, pod_indices: BTreeMap::new(), desired_pods: BTreeSet::new() })
+            CopyOnWrite::from(ServiceBalancer {
+                group,
+                pod_indices: BTreeMap::new(),
+                desired_pods: BTreeSet::new(),
+                held: Vec::new(),
+            })
         };
         let apps = &ctx.spec.apps;
         let phase = ctx.draw(Purpose::Phase, Name::new("service-controller"), 0).span_below(LB_NODE_SYNC_PERIOD);
@@ -160,6 +170,7 @@ impl Balancers {
     pub fn begin(&mut self, version: Version, client: ClientId, ctx: &mut Ctx<'_>) {
         let behaviour = Behaviour::of(version);
         self.service_controller = Some((behaviour, client));
+        self.leaders.begin(ctx);
         if let Some(announced) = self.l2_announcements_mut() {
             announced.elect_initial_nodes(ctx);
         }
@@ -237,6 +248,7 @@ impl Balancers {
                     }
                 }
             }
+            BalancerEvent::Settles { app, target: ELECTION, .. } => self.end_election(app, ctx),
             BalancerEvent::Settles { app, .. } if self.announced_addresses.has_address_for(app) => {
                 self.announced_addresses.elect_address_holder(app, ctx)
             }
@@ -256,6 +268,16 @@ impl Balancers {
                 }
             }
             BalancerEvent::AsksHealth { app, target } => self.poll_readiness_gate(app, target, ctx),
+        }
+    }
+
+    /// Lets a controller's new leader make the changes that have waited for it.
+    fn end_election(&mut self, controller: AppId, ctx: &mut Ctx<'_>) {
+        self.leaders.elect(controller, ctx);
+        let controlled = ctx.store.ext().network.balancer_controllers.iter().filter(|(_, own)| **own == controller);
+        for app in controlled.map(|(app, _)| *app).collect_vec() {
+            let held = self.apps[app].as_mut().map(|balancer| std::mem::take(&mut balancer.held));
+            self.sync_lb_targets(app, &held.unwrap_or_default(), ctx);
         }
     }
 
@@ -321,7 +343,8 @@ impl Balancers {
         if object.gone || object.deleting.is_some() || object.phase != Phase::Gated {
             return;
         }
-        if let Some((_, client)) = self.service_controller.filter(|_| backend.is_in_service()) {
+        let opens = backend.is_in_service() && self.leaders.serve(app, ctx);
+        if let Some((_, client)) = self.service_controller.filter(|_| opens) {
             ctx.write(client, Change::PodStatus { pod, phase: Phase::Running, ready: true }, ReplyPolicy::Never);
         }
         let next_poll = BalancerEvent::AsksHealth { app, target: target_index };
@@ -331,6 +354,9 @@ impl Balancers {
     /// Reconciles the pod targets of the workload's load balancer, or applies `node_changes` if its targets are nodes.
     fn sync_lb_targets(&mut self, app: AppId, node_changes: &[LbTargetChange], ctx: &mut Ctx<'_>) {
         let (Some(spec), Some(balancer)) = (&ctx.spec.apps[app].balancer, &mut self.apps[app]) else { return };
+        if !self.leaders.serve(app, ctx) {
+            return balancer.held.extend_from_slice(node_changes);
+        }
         let pods = spec.to_pods.then(|| balancer.sync_pods(app, spec, ctx));
         for change in pods.as_deref().unwrap_or(node_changes) {
             if change.index as usize == balancer.group.backends.len() {
@@ -347,7 +373,8 @@ impl Balancers {
             self.node_changes.push((node, false));
         }
         for &app in self.of_nodes.iter() {
-            if let Some(balancer) = &mut self.apps[app] {
+            // A node whose registration still waits for a leader is no target yet.
+            if let Some(balancer) = self.apps[app].as_mut().filter(|it| (index as usize) < it.group.backends.len()) {
                 set_lb_target_registration(&mut balancer.group, app, index, false, ctx);
             }
         }
@@ -356,6 +383,7 @@ impl Balancers {
     /// Re-evaluates a node's load balancer health checks after its kube-proxy rules, power or network link changed.
     pub fn node_changed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.recheck_l2_announcements(node, ctx);
+        self.leaders.recheck(ctx);
         let Some(index) = self.nodes.target_index(node) else { return };
         for &app in self.of_nodes.clone().iter() {
             self.check_health(app, index, ctx);
@@ -398,6 +426,7 @@ impl Balancers {
 
     /// Re-evaluates a pod's health check after its serving state changed.
     pub fn pod_changed(&mut self, pod: PodId, app: AppId, ctx: &mut Ctx<'_>) {
+        self.leaders.recheck(ctx);
         if let Some(announced) = self.l2_announcements_mut() {
             announced.on_pod_changed(pod, app, ctx);
         }
@@ -501,10 +530,7 @@ fn set_lb_target_registration(group: &mut TargetGroup, app: AppId, index: u32, r
 fn passes_health_check(target: LbTarget, app: AppId, spec: &ServiceBalancerSpec, ctx: &Ctx<'_>) -> bool {
     match target {
         LbTarget::Pod(_) | LbTarget::Node(_) if spec.unhealthy == 0 => true,
-        LbTarget::Pod(pod) => {
-            let node = ctx.store.pods().now(pod).node;
-            node.is_some_and(|node| ctx.net.reaches(node)) && ctx.serving.answers(pod)
-        }
+        LbTarget::Pod(pod) => is_pod_up(pod, ctx),
         LbTarget::Node(node) => {
             let revision = ctx.rules.revision(node);
             let listed = |pod: &&PodId| ctx.store.pods().endpoint_at(**pod, revision) == Endpoint::Ready;
@@ -514,6 +540,11 @@ fn passes_health_check(target: LbTarget, app: AppId, spec: &ServiceBalancerSpec,
             has_rules && ctx.store.pods_of(app).iter().filter(listed).any(|pod| local(&pod))
         }
     }
+}
+
+fn is_pod_up(pod: PodId, ctx: &Ctx<'_>) -> bool {
+    let node = ctx.store.pods().now(pod).node;
+    node.is_some_and(|node| ctx.net.reaches(node)) && ctx.serving.answers(pod)
 }
 
 /// Whether a health check of this target times out, rather than failing immediately.

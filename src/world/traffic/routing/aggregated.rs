@@ -16,6 +16,7 @@ pub(crate) fn aggregated_balancers(spec: &Spec, ext: &SpecExtension) -> Vec<AppI
     }
     let mut excluded = IdSet::default();
     spec.webhooks.iter().for_each(|webhook| excluded.set_membership(webhook.app, true));
+    ext.network.balancer_controllers.keys().for_each(|app| excluded.set_membership(*app, true));
     for (id, group) in spec.groups.entries().filter(|(_, group)| group.place == ClientPlacement::Outside) {
         // An open connection stays on its node, and with a changing rate it matters when each node leaves.
         let is_plain = group.connections == Connections::New

@@ -1,0 +1,314 @@
+//! The verdict follows the load balancer and the proxy in front of an application, and the replication of a store.
+
+use crate::common::servers::Server;
+use crate::common::{TestDir, flow_style_manifest as manifest, repository_root};
+use crate::harness::CommandOutput;
+
+const HOLDS: i32 = 0;
+const REFUTED: i32 = 1;
+const UNDECIDED: i32 = 3;
+const LOCAL: &str = "LoadBalancer, externalTrafficPolicy: Local";
+const ALB: &str = "alb.ingress.kubernetes.io/target-type: ip";
+const GATE_LABEL: &str = "elbv2.k8s.aws/pod-readiness-gate-inject: enabled";
+/// The image and the ingress class of each proxy that has a profile.
+const PROXIES: [(&str, &str); 6] = [
+    ("traefik:v3.5", "traefik"),
+    ("example.test/ingress-nginx/controller:v1.13.0", "nginx"),
+    ("haproxytech/kubernetes-ingress:3.1", "haproxy"),
+    ("kong:3.9", "kong"),
+    ("apache/apisix:3.13", "apisix"),
+    ("envoyproxy/envoy:v1.34", "envoy"),
+];
+
+fn run(yaml: &str, facts: &str, options: &str) -> CommandOutput {
+    let dir = TestDir::with_files(&[("all.yaml", yaml), ("facts.toml", &format!("schema = 1\n{facts}"))]);
+    dir.run(&format!("run all.yaml --facts facts.toml --seeds 4 --no-out {options}"))
+}
+
+fn web(sleep: u32) -> String {
+    Server { sleep, ..Server::sound("web") }.yaml()
+}
+
+fn with_annotation(yaml: &str, annotation: &str) -> String {
+    let metadata = "kind: Service, metadata: {";
+    assert!(yaml.contains(metadata), "{yaml}");
+    yaml.replace(metadata, &format!("{metadata}annotations: {{{annotation}}}, "))
+}
+
+/// A proxy that is not Ready before it has its routes.
+fn proxy(image: &str, service_type: &'static str, sleep: u32) -> String {
+    let yaml = Server { service_type, sleep, ..Server::sound("edge") }.yaml();
+    yaml.replace("example.test/app:1", &format!("'{image}'"))
+        .replace("periodSeconds", "initialDelaySeconds: 10, periodSeconds")
+}
+
+fn ingress(class: &str, annotations: &str) -> String {
+    let class = if class.is_empty() { String::new() } else { format!("ingressClassName: {class}, ") };
+    let spec =
+        format!("spec: {{{class}defaultBackend: {{service: {{name: web-deployment, port: {{number: 8080}}}}}}}}");
+    let metadata = format!("name: web, namespace: shop, annotations: {{{annotations}}}");
+    manifest("networking.k8s.io/v1", "Ingress", &metadata, &spec)
+}
+
+fn behind_traefik(web: &str) -> String {
+    proxy("traefik:v3.5", "LoadBalancer", 15) + web + &ingress("traefik", "")
+}
+
+fn gated_namespace() -> String {
+    manifest("v1", "Namespace", &format!("name: shop, labels: {{{GATE_LABEL}}}"), "spec: {}")
+}
+
+fn store(image: &str, replicas: u32, pdb: &'static str) -> String {
+    let server = Server { kind: "StatefulSet", replicas, pdb: Some(pdb), ..Server::sound("store") };
+    server.yaml().replace("example.test/app:1", image)
+}
+
+#[test]
+fn an_unknown_balancer_takes_time_to_notice_that_a_node_has_lost_its_pod() {
+    let local = |sleep| Server { service_type: LOCAL, sleep, ..Server::sound("web") }.yaml();
+    run(&local(5), "", "--strategy kubeadm").assert_code(REFUTED).assert_says("state the real `load_balancer`");
+    run(&local(30), "", "--strategy kubeadm").assert_code(HOLDS);
+}
+
+#[test]
+fn stated_health_checks_decide_how_long_the_sleep_must_be() {
+    let yaml = Server { service_type: LOCAL, sleep: 10, ..Server::sound("web") }.yaml();
+    for (interval, code) in [("1s", HOLDS), ("10s", REFUTED)] {
+        let facts = format!("[workload.\"shop/web\".load_balancer]\npreset = \"haproxy\"\ninterval = \"{interval}\"");
+        run(&yaml, &facts, "--strategy kubeadm").assert_code(code);
+    }
+}
+
+#[test]
+fn a_stated_balancer_that_leads_nowhere_is_reported() {
+    let facts = "[workload.\"shop/web\".load_balancer]\npreset = \"haproxy\"";
+    run(&web(15), facts, "").assert_says("no load balancer leads straight to shop/web");
+}
+
+#[test]
+fn the_facts_file_knows_the_presets_and_keys_of_a_scenarios_balancer() {
+    let yaml = Server { service_type: "LoadBalancer", ..Server::sound("web") }.yaml();
+    let dir = TestDir::with_files(&[("web.yaml", &yaml)]);
+    let reference = std::fs::read_to_string(repository_root().join("docs/scenario-reference.md")).unwrap();
+    let (_, section) = reference.split_once("## `app.NAME.load_balancer`\n").expect("the section");
+    let section = section.split("\n#").next().unwrap();
+    let names = section.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect::<Vec<_>>();
+    assert!(names.contains(&"interval") && names.contains(&"haproxy"), "{names:?}");
+    for name in names {
+        let is_known = |line: String| {
+            dir.write("facts.toml", format!("schema = 1\n[workload.\"shop/web\".load_balancer]\n{line}"));
+            let text = dir.run("import web.yaml --facts facts.toml").text();
+            !text.contains("unknown key") && !text.contains("load_balancer.preset`")
+        };
+        assert!(is_known(format!("preset = \"{name}\"")) || is_known(format!("{name} = 1")), "{name}");
+    }
+}
+
+#[test]
+fn traefik_needs_a_sleep_that_outlasts_its_throttle() {
+    run(&behind_traefik(&web(3)), "", "--strategy kubeadm").assert_code(HOLDS);
+    let slow =
+        behind_traefik(&web(3)).replacen("ports:", "args: [--providers.providersThrottleDuration=20s], ports:", 1);
+    run(&slow, "", "--strategy kubeadm").assert_code(REFUTED);
+}
+
+#[test]
+fn a_setting_that_changes_how_a_proxy_chooses_pods_is_a_gap() {
+    for (name, code) in [("sticky.cookie", UNDECIDED), ("nativelb", UNDECIDED), ("passhostheader", HOLDS)] {
+        let web = with_annotation(&web(15), &format!("traefik.ingress.kubernetes.io/service.{name}: 'true'"));
+        run(&behind_traefik(&web), "", "--strategy kubeadm").assert_code(code);
+    }
+    for (value, code) in [("true", UNDECIDED), ("false", HOLDS)] {
+        let route = ingress("nginx", &format!("nginx.ingress.kubernetes.io/service-upstream: '{value}'"));
+        run(&(web(15) + &route), "", "--strategy kubeadm").assert_code(code);
+    }
+}
+
+#[test]
+fn a_gap_on_the_way_to_a_workload_keeps_it_from_being_safe() {
+    let yaml = proxy("traefik:v3.5", "NodePort, externalTrafficPolicy: Local", 15) + &web(15) + &ingress("traefik", "");
+    let output = run(&yaml, "", "--strategy kubeadm -o json").assert_code(UNDECIDED);
+    assert!(!output.text().contains("\"safe\""), "{}", output.text());
+}
+
+#[test]
+fn a_proxy_with_one_pod_harms_the_application_behind_it() {
+    for (image, class) in PROXIES {
+        let single = proxy(image, "LoadBalancer", 15).replace("replicas: 3", "replicas: 1");
+        run(&(single + &web(15) + &ingress(class, "")), "", "").assert_code(REFUTED).assert_says("ffects shop/web");
+    }
+}
+
+/// Applies the patched files of `advise`, and expects the upgrade to hold.
+fn assert_advice_holds(yaml: &str, strategy: &str) {
+    let dir = TestDir::with_files(&[("all.yaml", yaml)]);
+    let advice = dir.run(&format!("advise all.yaml --strategy {strategy} --seeds 4 --patch fix"));
+    if dir.join("fix/fixes.diff").exists() {
+        let mut git = std::process::Command::new("git");
+        assert!(git.current_dir(dir.path()).args(["apply", "fix/fixes.diff"]).status().unwrap().success());
+    }
+    let output = dir.run(&format!("run all.yaml --strategy {strategy} --seeds 4 --no-out"));
+    assert!(output.text().contains("HOLDS"), "{yaml}\n{}\n{}", advice.text(), output.text());
+}
+
+#[test]
+fn advice_makes_a_textbook_application_hold_behind_each_proxy() {
+    for (image, class) in PROXIES {
+        for service_type in ["LoadBalancer", LOCAL] {
+            assert_advice_holds(&(proxy(image, service_type, 0) + &web(0) + &ingress(class, "")), "kubeadm");
+        }
+    }
+}
+
+#[test]
+fn advice_makes_a_textbook_application_hold_behind_each_cloud_balancer() {
+    for (class, annotations, strategy) in
+        [("alb", ALB, "karpenter"), ("gce", "", "gke"), ("azure-application-gateway", "", "aks")]
+    {
+        assert_advice_holds(&(gated_namespace() + &web(0) + &ingress(class, annotations)), strategy);
+    }
+    for strategy in ["eks", "gke", "aks"] {
+        for service_type in ["LoadBalancer", LOCAL] {
+            assert_advice_holds(&Server { service_type, sleep: 0, ..Server::sound("web") }.yaml(), strategy);
+        }
+    }
+}
+
+#[test]
+fn annotations_alone_identify_a_cloud_balancer() {
+    for (annotation, preset) in [
+        (ALB, "alb-ip"),
+        ("networking.gke.io/managed-certificates: shop", "google-http"),
+        ("appgw.ingress.kubernetes.io/ssl-redirect: 'true'", "azure-http"),
+    ] {
+        let dir = TestDir::with_files(&[("all.yaml", &(web(15) + &ingress("", annotation)))]);
+        dir.run("import all.yaml").assert_stdout_has(&format!("load_balancer.preset = \"{preset}\""));
+    }
+}
+
+#[test]
+fn the_webhooks_selectors_decide_which_pods_get_a_readiness_gate() {
+    for (selector, is_gated) in
+        [(String::new(), true), (format!("objectSelector: {{matchLabels: {{{GATE_LABEL}}}}},"), false)]
+    {
+        let webhooks = format!("webhooks: [{{{selector} name: mpod.elbv2.k8s.aws, failurePolicy: Ignore}}]");
+        let webhook =
+            manifest("admissionregistration.k8s.io/v1", "MutatingWebhookConfiguration", "name: aws", &webhooks);
+        let yaml = gated_namespace() + &web(15) + &ingress("alb", ALB) + &webhook;
+        let scenario = TestDir::with_files(&[("all.yaml", &yaml)]).run("import all.yaml").text();
+        assert_eq!(scenario.contains("readiness_gate = true"), is_gated, "{scenario}");
+    }
+}
+
+#[test]
+fn targets_stay_registered_while_the_balancers_controller_has_no_leader() {
+    let spec = "spec: {replicas: 1, selector: {matchLabels: {app: lbc}}, template: {metadata: {labels: {app: lbc}}, \
+                spec: {containers: [{name: controller, image: 'aws-load-balancer-controller:v2.11.0'}]}}}";
+    let controller =
+        manifest("apps/v1", "Deployment", "name: aws-load-balancer-controller, namespace: kube-system", spec);
+    let app = |sleep| gated_namespace() + &web(sleep) + &ingress("alb", ALB);
+    run(&app(20), "", "--strategy karpenter").assert_code(HOLDS).assert_says("The balancer controller has a leader");
+    run(&(app(20) + &controller), "", "--strategy karpenter").assert_code(REFUTED);
+    assert_advice_holds(&(app(20) + &controller), "karpenter");
+}
+
+#[test]
+fn a_route_reaches_its_gateway_through_a_listener_set() {
+    let object = |kind, name, spec| {
+        manifest("gateway.networking.k8s.io/v1", kind, &format!("name: {name}, namespace: shop"), spec)
+    };
+    let rules = "spec: {parentRefs: [{kind: ListenerSet, name: set}], \
+                 rules: [{backendRefs: [{name: web-deployment, port: 8080}]}]}";
+    let yaml = web(15)
+        + &object("HTTPRoute", "web", rules)
+        + &object("ListenerSet", "set", "spec: {parentRef: {name: edge}}")
+        + &object("Gateway", "edge", "spec: {gatewayClassName: eg}")
+        + &object("GatewayClass", "eg", "spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}");
+    run(&yaml, "", "").assert_code(REFUTED).assert_has("envoy-shop-edge");
+}
+
+#[test]
+fn node_js_needs_a_sleep_unless_it_is_known_to_ignore_sigterm() {
+    let yaml = web(0).replacen("ports:", "command: [node, server.js], ports:", 1);
+    run(&yaml, "", "").assert_code(REFUTED).assert_says("If it has no SIGTERM handler");
+    run(&yaml, "[workload.\"shop/web\"]\non_sigterm = \"ignore\"", "").assert_code(HOLDS);
+}
+
+#[test]
+fn a_probe_of_another_host_is_a_gap() {
+    run(&web(15).replace("httpGet: {", "httpGet: {host: localhost, "), "", "")
+        .assert_code(UNDECIDED)
+        .assert_has("host");
+}
+
+#[test]
+fn a_paused_scaled_object_enforces_no_minimum() {
+    let yaml = web(15).replace("replicas: 3", "replicas: 1");
+    for (paused, code) in [("true", REFUTED), ("false", HOLDS)] {
+        let metadata = format!("name: web, namespace: shop, annotations: {{autoscaling.keda.sh/paused: '{paused}'}}");
+        let spec = "spec: {scaleTargetRef: {name: web}, minReplicaCount: 3, triggers: [{type: prometheus}]}";
+        run(&(yaml.clone() + &manifest("keda.sh/v1alpha1", "ScaledObject", &metadata, spec)), "", "").assert_code(code);
+    }
+}
+
+#[test]
+fn a_karpenter_window_is_a_gap_only_if_it_may_fill_the_week() {
+    for (schedule, code) in [("0 0 * * sat,sun", HOLDS), ("0 0 1 * *", UNDECIDED)] {
+        let budgets = format!("[{{nodes: '10%'}}, {{nodes: '0', schedule: '{schedule}', duration: 24h}}]");
+        let spec = format!("spec: {{template: {{spec: {{}}}}, disruption: {{budgets: {budgets}}}}}");
+        run(&(web(15) + &manifest("karpenter.sh/v1", "NodePool", "name: all", &spec)), "", "").assert_code(code);
+    }
+}
+
+#[test]
+fn kured_takes_a_node_out_of_load_balancers_if_its_labels_say_so() {
+    let label = "node.kubernetes.io/exclude-from-external-load-balancers";
+    let spec = format!(
+        "spec: {{selector: {{matchLabels: {{app: kured}}}}, template: {{metadata: {{labels: {{app: kured}}}}, spec: \
+         {{containers: [{{name: kured, image: 'kured:1.20.0', args: ['--message-template-drain=Draining --now %s', \
+         --pre-reboot-node-labels={label}=true, --post-reboot-node-labels={label}=false]}}]}}}}}}"
+    );
+    let dir =
+        TestDir::with_files(&[("all.yaml", &(web(15) + &manifest("apps/v1", "DaemonSet", "name: kured", &spec)))]);
+    let output = dir.run("import all.yaml --strategy kured").assert_stdout_has("leaves_load_balancers = true");
+    assert!(!output.text().contains("[[gap]]"), "{}", output.text());
+}
+
+#[test]
+fn quorum_software_without_a_profile_needs_a_majority() {
+    for image in ["apache/kafka", "hashicorp/consul", "elasticsearch"] {
+        run(&store(image, 2, "maxUnavailable: 1"), "", "").assert_code(REFUTED).assert_has("quorum");
+        run(&store(image, 3, "maxUnavailable: 1"), "", "").assert_code(HOLDS).assert_says("quorum member is in sync");
+    }
+}
+
+#[test]
+fn members_that_do_not_vote_need_no_majority() {
+    let pair = store("apache/kafka", 2, "maxUnavailable: 1");
+    let brokers = pair.replacen("ports:", "env: [{name: KAFKA_PROCESS_ROLES, value: broker}], ports:", 1);
+    run(&brokers, "", "").assert_code(HOLDS).assert_says("Stores have a copy on another pod");
+    run(&pair, "[workload.\"shop/store\"]\nreplication.quorum = \"none\"", "").assert_code(HOLDS);
+}
+
+#[test]
+fn only_a_hook_that_asks_for_a_failover_moves_the_redis_master() {
+    let ports = "ports: [{containerPort: 6379}, {containerPort: 26379}, ";
+    let redis = store("redis", 3, "maxUnavailable: 1").replacen("ports: [", ports, 1);
+    let hook = "exec: {command: [sh, -c, 'redis-cli -p 26379 sentinel failover main; sleep 15']}";
+    let facts = "[workload.\"shop/store\"]\nreplication.client_retry = \"3s\"";
+    run(&redis, facts, "").assert_code(REFUTED).assert_says("sentinel failover");
+    run(&redis.replace("sleep: {seconds: 15}", hook), facts, "").assert_code(HOLDS);
+}
+
+#[test]
+fn the_pdb_of_a_zalando_primary_blocks_the_drain() {
+    let cluster = manifest("acid.zalan.do/v1", "postgresql", "name: main", "spec: {numberOfInstances: 3}");
+    let output = run(&cluster, "", "").assert_code(REFUTED).assert_has("BLOCKS");
+    assert!(!output.text().contains("maxUnavailable: 0"), "{}", output.text());
+}
+
+#[test]
+fn advice_names_the_field_that_restores_an_operators_pdb() {
+    let cluster = manifest("postgresql.cnpg.io/v1", "Cluster", "name: main", "spec: {instances: 3, enablePDB: false}");
+    TestDir::with_files(&[("all.yaml", &cluster)]).run("advise all.yaml --full --seeds 4").assert_has("enablePDB");
+}
