@@ -64,6 +64,7 @@ mod scheduling;
 mod services;
 mod shipped;
 mod slow_start;
+mod stack_recording;
 mod strategies;
 mod sweep;
 mod terraform;

@@ -37,6 +37,7 @@ def parse_arguments() -> argparse.Namespace:
     add = parser.add_argument
     add("--tools", type=Path, required=True, help=argparse.SUPPRESS)
     add("--traffic", action="store_true", help=argparse.SUPPRESS)
+    add("--stack", action="store_true", help="run the stack suite instead, with HAProxy, Traefik and real servers")
     add("--seeds", type=seed_list, help="one upgrade for each, such as 7,20-22 (default: 1; none with --patched)")
     add("--workloads", type=positive, default=DEFAULT_WORKLOADS, metavar="N", help="per seed (default: %(default)s)")
     add("--held-out", action="store_true", help="mark the workloads as recorded after this model version was complete")

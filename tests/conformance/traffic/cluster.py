@@ -19,8 +19,8 @@ from . import images
 
 WORKERS = ("workers-1", "workers-2", "workers-3")
 
-_ADDRESS = "10.99.0.1"
-_API_PORT = 6443
+ADDRESS = "10.99.0.1"
+API_PORT = 6443
 _KUBELET_HEALTH_PORT = 10248
 _CRI_SOCKET = "/run/cri.sock"
 #: crun does not support cgroup v2 beside v1.
@@ -41,7 +41,7 @@ class Cluster:
         self.kubeconfig = self.folder / "kubeconfig"
         self._children: dict[str, subprocess.Popen[bytes]] = {}
         sandbox.shell(f"""mount -t tmpfs tmpfs /run; mount -t tmpfs tmpfs '{self.folder}'
-            ip link set lo up; ip link add nodes type bridge; ip address add {_ADDRESS}/24 dev nodes
+            ip link set lo up; ip link add nodes type bridge; ip address add {ADDRESS}/24 dev nodes
             ip link set nodes up; ip route add default dev nodes""")
         self._start_api_server()
         self.workers = [Worker(self, name, cgroup) for name in WORKERS]
@@ -110,8 +110,8 @@ class Cluster:
         token = secrets.token_hex(16)
         (self.folder / "tokens.csv").write_text(f"{token},admin,admin,system:masters\n")
         sandbox.shell(f"""cd '{self.folder}'; openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out cert.pem \
-            -subj /CN=traffic -addext subjectAltName=IP:{_ADDRESS}""")
-        server = {"server": f"https://{_ADDRESS}:{_API_PORT}", "certificate-authority": "cert.pem"}
+            -subj /CN=traffic -addext subjectAltName=IP:{ADDRESS}""")
+        server = {"server": f"https://{ADDRESS}:{API_PORT}", "certificate-authority": "cert.pem"}
         kubeconfig = {
             "current-context": "traffic",
             "clusters": [{"name": "traffic", "cluster": server}],
@@ -121,7 +121,7 @@ class Cluster:
         self.write(self.kubeconfig.name, kubeconfig)
         self.spawn("etcd", [self.tools / "etcd", "--data-dir=etcd"])
         # The disabled admission plugins depend on controllers that do not run here. The rest is off to save CPU time.
-        flags = f"""--etcd-servers=http://127.0.0.1:2379 --advertise-address={_ADDRESS} --secure-port={_API_PORT}
+        flags = f"""--etcd-servers=http://127.0.0.1:2379 --advertise-address={ADDRESS} --secure-port={API_PORT}
             --service-cluster-ip-range=10.96.0.0/16 --tls-cert-file=cert.pem --tls-private-key-file=key.pem
             --token-auth-file=tokens.csv --authorization-mode=RBAC --service-account-issuer=traffic
             --service-account-key-file=key.pem --service-account-signing-key-file=key.pem
@@ -131,7 +131,7 @@ class Cluster:
 
     def _start_proxy(self) -> None:
         # kube-proxy waits for its Node. This one has no kubelet, and takes no pods.
-        status = {"addresses": [{"type": "InternalIP", "address": _ADDRESS}]}
+        status = {"addresses": [{"type": "InternalIP", "address": ADDRESS}]}
         self.create([manifest("Node", "clients", spec={"unschedulable": True}, status=status)])
         flags = "--proxy-mode=iptables --hostname-override=clients --conntrack-max-per-core=0"
         self.spawn("kube-proxy", [self.tools / "kube-proxy", f"--kubeconfig={self.kubeconfig}", *flags.split()])
@@ -143,27 +143,27 @@ class Worker:
         self.name = name
         self._cluster = cluster
         number = WORKERS.index(name) + 1
-        self._address, pods = f"10.99.0.{10 + number}", f"10.244.{number}.0/24"
+        self.address, pods = f"10.99.0.{10 + number}", f"10.244.{number}.0/24"
         self._cgroup = f"{cgroup}/{name}"
         sandbox.create_cgroup(self._cgroup, sandbox.root_cgroups())
 
         holder = cluster.spawn(name, ["unshare", "--net", "--mount", "--uts", "sleep", "infinity"])
         cluster.wait(lambda: Path(f"/proc/{holder}/comm").read_text() == "sleep\n", f"the namespaces of {name}")
-        self._enter = ("nsenter", f"--target={holder}", "--net", "--mount", "--uts", *_NICE)
+        self.enter = ("nsenter", f"--target={holder}", "--net", "--mount", "--uts", *_NICE)
         sandbox.shell(f"""ip link add {name} type veth peer name eth0 netns {holder}; ip link set {name} master nodes up
-            ip route add {pods} via {self._address}""")
+            ip route add {pods} via {self.address}""")
         setup = f"""hostname {name}; mount --make-rshared /
             if mountpoint -q {_HYBRID_CGROUP}; then umount {_HYBRID_CGROUP}; fi
             for folder in /run /var/lib /var/log; do mount -t tmpfs tmpfs $folder; done
             {sandbox.MASK_KERNEL_TUNABLES}
-            ip link set lo up; ip address add {self._address}/24 dev eth0; ip link set eth0 up
-            ip route add default via {_ADDRESS}"""
-        sandbox.shell(setup, *self._enter)
+            ip link set lo up; ip address add {self.address}/24 dev eth0; ip link set eth0 up
+            ip route add default via {ADDRESS}"""
+        sandbox.shell(setup, *self.enter)
         self._start_containerd(pods)
 
     def import_images(self, archive: Path) -> None:
         ctr = f"ctr --address={_CRI_SOCKET} --timeout={TIMEOUT_SECONDS}s --namespace=k8s.io"
-        sandbox.shell(f"{ctr} images import '{archive}'", *self._enter)
+        sandbox.shell(f"{ctr} images import '{archive}'", *self.enter)
 
     def start_kubelet(self) -> None:
         """Start or restart the kubelet, and wait until it listens."""
@@ -174,7 +174,7 @@ class Worker:
             "containerRuntimeEndpoint": f"unix://{_CRI_SOCKET}",
             "cgroupRoot": f"/{self._cgroup}",
             "enableServer": False,
-            "healthzBindAddress": self._address,
+            "healthzBindAddress": self.address,
             "healthzPort": _KUBELET_HEALTH_PORT,
             "failCgroupV1": False,
             "failSwapOn": False,
@@ -186,12 +186,12 @@ class Worker:
         flags = [
             f"--config={cluster.write(f'{self.name}-kubelet.json', settings)}",
             f"--kubeconfig={cluster.kubeconfig}",
-            f"--node-ip={self._address}",
+            f"--node-ip={self.address}",
             f"--node-labels={ZONE}={self.name}",
             "--housekeeping-interval=1h",
         ]
-        cluster.spawn(f"{self.name}-kubelet", [*self._enter, cluster.tools / "kubelet", *flags])
-        cluster.wait(lambda: _listens(self._address, _KUBELET_HEALTH_PORT), f"the kubelet of {self.name}")
+        cluster.spawn(f"{self.name}-kubelet", [*self.enter, cluster.tools / "kubelet", *flags])
+        cluster.wait(lambda: _listens(self.address, _KUBELET_HEALTH_PORT), f"the kubelet of {self.name}")
 
     def _start_containerd(self, pods: str) -> None:
         addresses = {"type": "host-local", "subnet": pods, "routes": [{"dst": "0.0.0.0/0"}]}
@@ -199,7 +199,7 @@ class Worker:
         network = {"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge]}
         folder = self._cluster.write(f"{self.name}/pods.conflist", network).parent
         (folder / "containerd.toml").write_text(sandbox.containerd_config(_CRI_SOCKET, images.PAUSE, folder))
-        command: list[str | Path] = [*self._enter, "containerd", f"--config={folder}/containerd.toml"]
+        command: list[str | Path] = [*self.enter, "containerd", f"--config={folder}/containerd.toml"]
         self._cluster.spawn(f"{self.name}-containerd", command)
 
 

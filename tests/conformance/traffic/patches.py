@@ -11,9 +11,9 @@ from .generator import generate
 
 #: Ends the search if rollproof refutes or patches almost nothing. Estimate.
 _CANDIDATES_PER_WORKLOAD = 10
-_OPTIONS = (f"--facts={rollproof.FACTS}", f"--set=node_pool.workers.count={len(WORKERS)}")
+OPTIONS = (f"--facts={rollproof.FACTS}", f"--set=node_pool.workers.count={len(WORKERS)}")
 #: The real cluster cannot follow advice on these.
-_KEEP = ("--keep=strategy", "--keep=node_pool")
+KEEP = ("--keep=strategy", "--keep=node_pool")
 
 
 def patched_cases(tools: Path, binary: Path, count: int) -> list[Json]:
@@ -30,16 +30,20 @@ def patched_cases(tools: Path, binary: Path, count: int) -> list[Json]:
 
 def _patch(tools: Path, binary: Path, case: Json) -> Json | None:
     with rollproof.inputs(case) as folder:
-        if rollproof.call(binary, folder, "run", "--no-out", *_OPTIONS)["verdict"] != "refuted":
+        if rollproof.call(binary, folder, "run", "--no-out", *OPTIONS)["verdict"] != "refuted":
             return None
-        patch = rollproof.call(binary, folder, "advise", "--patch=patch", *_OPTIONS, *_KEEP).get("patch")
+        patch = rollproof.call(binary, folder, "advise", "--patch=patch", *OPTIONS, *KEEP).get("patch")
         if not patch or patch["verdict"] != "holds" or not patch["included"]:
             print(f"{case['name']} ({', '.join(case['hazards'])}) is left out: no patch alone holds", flush=True)
             return None
-        kustomization = {"resources": [rollproof.MANIFESTS], "components": ["patch"]}
-        (folder / "kustomization.yaml").write_text(json.dumps(kustomization))
-        built = subprocess.check_output([tools / "kustomize", "build", folder])
+        return case | {"manifests": apply_patch(tools, folder), "patch": patch["included"]}
+
+
+def apply_patch(tools: Path, folder: Path) -> list[Json]:
+    """Return the manifests in `folder` with the changes that `advise --patch=patch` wrote there."""
+    kustomization = {"resources": [rollproof.MANIFESTS], "components": ["patch"]}
+    (folder / "kustomization.yaml").write_text(json.dumps(kustomization))
+    built = subprocess.check_output([tools / "kustomize", "build", folder])
     # kustomize prints only YAML. Removing an annotation that no object has converts it without a cluster.
     convert = [str(tools / "kubectl"), "annotate", "--local", "--filename=-", "--output=jsonpath={@}{'\\n'}", "none-"]
-    manifests = [json.loads(line) for line in subprocess.check_output(convert, input=built).splitlines()]
-    return case | {"manifests": manifests, "patch": patch["included"]}
+    return [json.loads(line) for line in subprocess.check_output(convert, input=built).splitlines()]

@@ -9,7 +9,7 @@ WORKLOADS = "workloads.jsonl"
 PATCHED = "patched.jsonl"
 #: The time that the simulated kubeadm strategy waits for a restarted kubelet. Source: `SCRIPT_POLL` in
 #: src/strategy/machinery/parts.rs.
-_SIMULATED_RESTART_SECONDS = 10
+SIMULATED_RESTART_SECONDS = 10
 
 
 def overrides(name: str, pace: Json) -> list[str]:
@@ -21,7 +21,7 @@ def overrides(name: str, pace: Json) -> list[str]:
     steps = zip(pace["drain_s"], pace["uncordon_s"], pace["own_drain_s"], pace["evicted"], strict=True)
     # Nothing follows the last drain, and a drain that evicts nothing has nothing to recover from.
     gaps = [drain + uncordon - own for drain, uncordon, own, evicted in list(steps)[:-1] if evicted]
-    install = max(0, round(statistics.mean(gaps or pace["drain_s"])) - _SIMULATED_RESTART_SECONDS)
+    install = max(0, round(statistics.mean(gaps or pace["drain_s"])) - SIMULATED_RESTART_SECONDS)
     nodes = ",".join(f'{{name="{worker}"}}' for worker in WORKERS)
     pods = ",".join(f'"{node}"' for node in pace["pods"])
     return [

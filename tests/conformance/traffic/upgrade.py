@@ -26,7 +26,7 @@ _STAGGER = 0.9
 #: The time for kube-proxy to see a Ready pod, plus the resolution of a container's start time. Estimate.
 _PROPAGATION = 3
 #: Clients that wait for a CPU report timeouts that no pod caused. Estimate.
-_CLIENT_NICENESS = -15
+CLIENT_NICENESS = -15
 
 
 class _Drain(NamedTuple):
@@ -50,16 +50,16 @@ def measure(tools: Path, built: Path, cases: list[Json]) -> list[Json]:
 
 def _upgrade(cluster: Cluster, load: Path, cases: list[Json]) -> list[Json]:
     facts = {case["name"]: next(iter(tomllib.loads(case["facts"])["workload"].values())) for case in cases}
-    _report(f"starting {len(cases)} workloads")
+    report(f"starting {len(cases)} workloads")
     cluster.create([obj for case in cases for obj in case["manifests"]])
     cluster.wait(lambda: _is_serving(cluster, facts), "the workloads to start")
     pods = sorted(cluster.get("pods"), key=name_of)
 
     clients = _start_clients(cluster, load, facts)
     time.sleep(_REST)
-    start, ticks = time.time(), _cpu_ticks()
+    start, ticks = time.time(), cpu_ticks()
     steps = [_upgrade_worker(cluster, worker, list(facts)) for worker in cluster.workers]
-    idle, total = (after - before for before, after in zip(ticks, _cpu_ticks(), strict=True))
+    idle, total = (after - before for before, after in zip(ticks, cpu_ticks(), strict=True))
     machine = {"cpus": os.cpu_count(), "load": round(os.getloadavg()[0], 1), "idle": round(idle / total, 2)}
     cluster.wait(lambda: _is_serving(cluster, facts), "the workloads to recover")
     time.sleep(_REST)
@@ -112,7 +112,7 @@ def _start_clients(cluster: Cluster, load: Path, facts: dict[str, Json]) -> subp
     }
     time.sleep(_PROPAGATION)
     with cluster.write("targets.json", targets).open() as stdin:
-        command = ["nice", f"-n{_CLIENT_NICENESS}", str(load)]
+        command = ["nice", f"-n{CLIENT_NICENESS}", str(load)]
         environment = os.environ | GO_ENVIRONMENT
         return subprocess.Popen(command, stdin=stdin, stdout=subprocess.PIPE, env=environment, text=True)
 
@@ -128,7 +128,7 @@ def _upgrade_worker(cluster: Cluster, worker: Worker, names: list[str]) -> _Step
         output = cluster.kubectl(*command, f"--pod-selector={LABEL}={name}")
         return _Drain(time.monotonic() - began, sum(line.startswith("pod/") for line in output.splitlines()))
 
-    _report(f"draining {worker.name}")
+    report(f"draining {worker.name}")
     start = time.monotonic()
     cluster.kubectl("cordon", worker.name)
     present = {labels_of(pod)[LABEL] for pod in cluster.get("pods") if node_of(pod) == worker.name}
@@ -161,13 +161,13 @@ def _losses(result: Json, start: float) -> Json:
     }
 
 
-def _cpu_ticks() -> tuple[int, int]:
+def cpu_ticks() -> tuple[int, int]:
     """Return the idle and the total CPU time since boot."""
     user, nice, system, idle, iowait, irq, softirq, steal = map(int, Path("/proc/stat").read_text().split()[1:9])
     return idle + iowait, user + nice + system + idle + iowait + irq + softirq + steal
 
 
-def _report(message: str) -> None:
+def report(message: str) -> None:
     print(f"{time.strftime('%X')} {message}", file=sys.stderr)
 
 
@@ -176,7 +176,7 @@ def main() -> int:
     try:
         if os.getppid() != 1:
             raise ClusterError("this module changes mounts and routes; start it with .ci/conformance --traffic")
-        _report("starting the cluster")
+        report("starting the cluster")
         cases = json.load(sys.stdin)
         json.dump(_upgrade(Cluster(Path(tools), Path(built), cgroup), Path(built) / "load", cases), sys.stdout)
     except ClusterError as error:

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/http/cookiejar"
 	"os"
 	"os/signal"
 	"strconv"
@@ -30,6 +31,8 @@ type target struct {
 	KeepAlive bool `json:"keep_alive"`
 	// Idempotent selects GET, which Go resends if a reused connection breaks, instead of POST.
 	Idempotent bool
+	// Users is the number of cookie jars that the requests are spread over. With 0, cookies are ignored.
+	Users int
 	// Timeout is in seconds.
 	Timeout float64
 }
@@ -82,13 +85,19 @@ func send(client *http.Client, t target) string {
 func (r *result) load(running context.Context, t target) {
 	transport := &http.Transport{DisableKeepAlives: !t.KeepAlive, MaxIdleConnsPerHost: idleConnections}
 	transport.DialContext = (&net.Dialer{Timeout: seconds(t.Timeout)}).DialContext
-	client := &http.Client{Timeout: seconds(t.Timeout), Transport: transport}
+	clients := make([]http.Client, max(t.Users, 1))
+	for i := range clients {
+		clients[i] = http.Client{Timeout: seconds(t.Timeout), Transport: transport}
+		if t.Users > 0 {
+			clients[i].Jar, _ = cookiejar.New(nil)
+		}
+	}
 	var requests sync.WaitGroup
 	for due := time.Now(); running.Err() == nil; time.Sleep(time.Until(due)) {
 		due = due.Add(seconds(rand.ExpFloat64() / t.RPS))
 		r.Sent++
 		requests.Go(func() {
-			if kind := send(client, t); kind != "" {
+			if kind := send(&clients[rand.IntN(len(clients))], t); kind != "" {
 				r.mutex.Lock()
 				defer r.mutex.Unlock()
 				r.Losses = append(r.Losses, loss{float64(time.Now().UnixMilli()) / 1000, kind})

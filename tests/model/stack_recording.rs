@@ -1,0 +1,216 @@
+//! Compares verdicts with the requests that clients lost behind HAProxy, Traefik and real servers, which
+//! `.ci/conformance --traffic --stack` recorded. A row is one client of one workload in one upgrade.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rollproof::import::InputFiles;
+use rollproof::results::{Assumption, WorkloadStatus};
+use rollproof::{Outcome, Scenario, Verdict};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::common::{repository_root, run};
+
+/// The predicted loss is the median of these runs, because the real upgrade is one sample too.
+const SEEDS: std::ops::RangeInclusive<u64> = 1..=5;
+/// The runs of each search. The command makes more, so it finds at least as much.
+const SEARCH_RUNS: u64 = 20;
+/// Smaller losses are mostly chance, so their size is not compared.
+const LARGE_LOSS: u64 = 20;
+/// The smallest held-out sample, without repeats.
+const MIN_ROWS: usize = 60;
+const MIN_ROWS_WITH_LOSSES: usize = 20;
+const MIN_FIXES: usize = 10;
+
+/// The manifests of each case, by their id.
+type Manifests = BTreeMap<String, Vec<Value>>;
+
+#[derive(Deserialize)]
+struct StoredManifests {
+    id: String,
+    objects: Vec<Value>,
+}
+
+#[derive(Deserialize)]
+struct Input {
+    /// Positions in the case's manifests.
+    objects: Vec<usize>,
+    facts: Option<String>,
+    set: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Row {
+    case: String,
+    workload: String,
+    route: String,
+    kind: String,
+    manifests: String,
+    /// Only the manifests of the workloads that the requests pass.
+    plain: Input,
+    /// With the true facts, and the real placement and pace.
+    informed: Input,
+    /// The real value for each assumption that the row can contradict, by its id and workload.
+    real: BTreeMap<String, BTreeMap<String, String>>,
+    /// The workloads on the path that a patch of `advise` changed.
+    #[serde(default)]
+    fixed: Vec<String>,
+    lost: u64,
+    model_version: u32,
+    /// Whether it was recorded only after that version of the model was complete.
+    held_out: bool,
+}
+
+impl Row {
+    fn label(&self) -> String {
+        format!("{} {} {} {}", self.case, self.workload, self.route, self.kind)
+    }
+
+    fn scenario(&self, input: &Input, manifests: &Manifests) -> Scenario {
+        let all = &manifests[&self.manifests];
+        let items: Vec<&Value> = input.objects.iter().map(|index| &all[*index]).collect();
+        let list = json!({ "apiVersion": "v1", "kind": "List", "items": items }).to_string();
+        let mut files = InputFiles::of_text("manifests.json", &list).expect("manifests");
+        if let Some(facts) = &input.facts {
+            files = files.with_facts("facts.toml", facts).expect("facts");
+        }
+        let options = rollproof::ImportOptions { to: Some("1.34".into()), ..Default::default() };
+        let text = rollproof::import::import(&files, &options).expect("an import").scenario;
+        rollproof::scenario::parse("recorded.toml", &text, input.set.as_slice(), Some("kubeadm")).expect("a scenario")
+    }
+
+    /// Skips the search if its first run already harms the workload, because a search that refutes is slow.
+    fn search(&self, scenario: &Scenario) -> Outcome {
+        let first = scenario.run(1).expect("the run ends");
+        if self.verdict(&first) == Verdict::Refuted {
+            return first;
+        }
+        scenario.search_runs(SEARCH_RUNS).expect("the search runs")
+    }
+
+    /// The verdict on the row's workload, in an input that may have others.
+    fn verdict(&self, outcome: &Outcome) -> Verdict {
+        let workload = outcome.workloads.iter().find(|it| it.object.name == self.workload).expect("the workload");
+        match workload.status {
+            WorkloadStatus::Harmed => Verdict::Refuted,
+            WorkloadStatus::NotTested => Verdict::Undecided,
+            _ if outcome.verdict == Verdict::Undecided => Verdict::Undecided,
+            _ => Verdict::Holds,
+        }
+    }
+
+    /// Whether the assumption has an ASSUMED line for the row's workload, and the real value was another.
+    fn contradicts(&self, assumption: &Assumption) -> bool {
+        if assumption.flips_verdict != Some(true) || !assumption.affected.contains(&self.workload) {
+            return false;
+        }
+        let Some(real) = self.real.get(assumption.id) else { return false };
+        let assumed: Vec<&str> = assumption.values.values().map(|value| value.trim_matches('"')).collect();
+        let subjects = assumption.of.iter().filter_map(|subject| subject.split('/').next());
+        subjects.filter_map(|subject| real.get(subject)).any(|value| !assumed.contains(&value.as_str()))
+    }
+
+    fn is_predicted_within_a_factor_of_two(&self, scenario: &Scenario) -> bool {
+        let mut losses = Vec::new();
+        for seed in SEEDS {
+            losses.push(run(scenario, seed).requests.by_app[&self.workload].expected_lost);
+        }
+        losses.sort_by(f64::total_cmp);
+        let lost = self.lost as f64;
+        (lost / 2.0..=lost * 2.0).contains(&losses[losses.len() / 2])
+    }
+}
+
+fn recorded<T: DeserializeOwned>(file: &str) -> Vec<T> {
+    let path = repository_root().join("tests/conformance/recorded/stack").join(file);
+    let text = std::fs::read_to_string(path).expect("the recording");
+    text.lines().map(|line| serde_json::from_str(line).expect("a record")).collect()
+}
+
+fn manifests() -> Manifests {
+    let stored: Vec<StoredManifests> = recorded("manifests.jsonl");
+    stored.into_iter().map(|entry| (entry.id, entry.objects)).collect()
+}
+
+fn rows(held_out: bool) -> Vec<Row> {
+    let mut rows: Vec<Row> = recorded("rows.jsonl");
+    rows.retain(|row| row.held_out == held_out);
+    rows
+}
+
+/// Also prints the false alarms and the accuracy of large losses, which have no limit.
+fn assert_no_loss_holds_with_true_facts(rows: &[Row]) {
+    let manifests = manifests();
+    let mut missed = Vec::new();
+    let mut false_alarms = 0;
+    let mut close = 0;
+    for row in rows {
+        let scenario = row.scenario(&row.informed, &manifests);
+        let verdict = row.verdict(&row.search(&scenario));
+        if row.lost > 0 && verdict == Verdict::Holds {
+            missed.push(row.label());
+        }
+        if row.lost == 0 && verdict == Verdict::Refuted {
+            false_alarms += 1;
+        }
+        if row.lost > LARGE_LOSS && row.is_predicted_within_a_factor_of_two(&scenario) {
+            close += 1;
+        }
+    }
+    let clean = rows.iter().filter(|row| row.lost == 0).count();
+    let large = rows.iter().filter(|row| row.lost > LARGE_LOSS).count();
+    eprintln!("{false_alarms} of {clean} rows without losses are refuted");
+    eprintln!("{close} of {large} losses above {LARGE_LOSS} are predicted within a factor of two");
+    assert!(missed.is_empty(), "these hold, but really lost requests: {missed:#?}");
+}
+
+#[test]
+fn no_loss_that_the_model_was_fitted_to_holds_with_true_facts() {
+    let mut fitted = rows(false);
+    fitted.retain(|row| row.lost > 0);
+    assert_no_loss_holds_with_true_facts(&fitted);
+}
+
+#[test]
+fn no_held_out_loss_holds_with_true_facts() {
+    assert_no_loss_holds_with_true_facts(&rows(true));
+}
+
+#[test]
+fn enough_rows_are_held_out() {
+    let held_out = rows(true);
+    let distinct: BTreeSet<String> = held_out.iter().map(Row::label).collect();
+    let losing: BTreeSet<String> = held_out.iter().filter(|row| row.lost > 0).map(Row::label).collect();
+    assert!(distinct.len() >= MIN_ROWS, "only {} rows are held out", distinct.len());
+    assert!(losing.len() >= MIN_ROWS_WITH_LOSSES, "only {} held-out rows lost requests", losing.len());
+    let newest_fitted = rows(false).iter().map(|row| row.model_version).max().unwrap_or_default();
+    let is_current = held_out.iter().any(|row| row.model_version >= newest_fitted);
+    assert!(is_current, "model {newest_fitted} has no held-out row");
+}
+
+#[test]
+fn manifests_alone_warn_of_every_real_loss() {
+    let manifests = manifests();
+    let all: Vec<Row> = recorded("rows.jsonl");
+    let mut missed = Vec::new();
+    for row in all.iter().filter(|row| row.lost > 0) {
+        let outcome = row.search(&row.scenario(&row.plain, &manifests));
+        let is_named = outcome.caveats.assumptions.iter().any(|assumption| row.contradicts(assumption));
+        if outcome.verdict == Verdict::Holds && !is_named {
+            missed.push(row.label());
+        }
+    }
+    assert!(missed.is_empty(), "these hold, with no ASSUMED line that the row contradicts: {missed:#?}");
+}
+
+#[test]
+fn tested_fixes_really_lose_nothing_on_new_connections() {
+    let patched: Vec<Row> = recorded("patched.jsonl");
+    let mut fixes = BTreeSet::new();
+    for row in &patched {
+        assert_eq!(row.lost, 0, "{}", row.label());
+        fixes.extend(row.fixed.iter().map(|workload| (&row.case, workload)));
+    }
+    assert!(fixes.len() >= MIN_FIXES, "only {} fixes are recorded", fixes.len());
+}
