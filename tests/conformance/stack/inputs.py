@@ -29,15 +29,13 @@ def truth(case: Case, clients: list[Client], names: list[str]) -> tuple[str, lis
         if client.route == "sentinel":
             table += f'.callers."default/{WRITER}"'
         tables[table] = tables.get(table, {}) | _client_facts(client)
-    overrides = [DRAIN]
     if case.balancer and PROXY in names:
-        for key, value in _balancer_facts(case.balancer).items():
-            overrides.append(f"app.{PROXY}.load_balancer.{key}={_toml(value)}")
+        tables[f"{_table(PROXY)}.load_balancer"] = _balancer_facts(case.balancer)
     lines = []
     for table, facts in tables.items():
         lines.append(f"[{table}]\n")
         lines += [f"{key} = {_toml(value)}\n" for key, value in facts.items()]
-    return "".join(lines), overrides
+    return "".join(lines), [DRAIN]
 
 
 def pace(drains: list[list[float]], pods: dict[str, list[str]]) -> list[str]:
@@ -85,7 +83,7 @@ def _client_facts(client: Client) -> Json:
 
 def _balancer_facts(balancer: Balancer) -> Json:
     return {
-        "to_pods": False,
+        "preset": "haproxy",
         "interval": f"{balancer.interval}s",
         "timeout": "1s",
         "unhealthy_threshold": balancer.fall,
