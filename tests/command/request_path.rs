@@ -92,16 +92,19 @@ fn the_facts_file_knows_the_presets_and_keys_of_a_scenarios_balancer() {
     let reference = std::fs::read_to_string(repository_root().join("docs/scenario-reference.md")).unwrap();
     let (_, section) = reference.split_once("## `app.NAME.load_balancer`\n").expect("the section");
     let section = section.split("\n#").next().unwrap();
-    let names = section.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect::<Vec<_>>();
-    assert!(names.contains(&"interval") && names.contains(&"haproxy"), "{names:?}");
-    for name in names {
-        let is_known = |line: String| {
-            dir.write("facts.toml", format!("schema = 1\n[workload.\"shop/web\".load_balancer]\n{line}"));
-            let text = dir.run("import web.yaml --facts facts.toml").text();
-            !text.contains("unknown key") && !text.contains("load_balancer.preset`")
-        };
-        assert!(is_known(format!("preset = \"{name}\"")) || is_known(format!("{name} = 1")), "{name}");
+    let rows = section.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`')).collect::<Vec<_>>();
+    let (_, presets) = rows.iter().find(|(key, _)| *key == "preset").expect("the presets");
+    let import = |line: String| {
+        dir.write("facts.toml", format!("schema = 1\n[workload.\"shop/web\".load_balancer]\n{line}"));
+        dir.run("import web.yaml --facts facts.toml")
+    };
+    for preset in presets.split('|').nth(1).unwrap().split('"').skip(1).step_by(2) {
+        import(format!("preset = \"{preset}\"")).assert_code(0);
     }
+    for (key, _) in rows {
+        assert!(!import(format!("{key} = 1")).text().contains("unknown key"), "{key}");
+    }
+    import("unheard_of = 1".to_owned()).assert_has("unknown key");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The rules of the API server that relate several fields of one type.
 //!
-//! Source: the answers of kube-apiserver 1.34 to dry runs, which `tests/conformance/validation.py` repeats.
+//! `tests/conformance/validation.py` compares most of them with the answers of kube-apiserver 1.34 to dry runs.
 
 use super::scalars::{Format, Scalar, percentage};
 use crate::base::Collect;
