@@ -77,6 +77,65 @@ latency = "300ms"
 traffic.web = { from = "app:web", rps = 200 }
 "#;
 
+/// Settings of an ingress controller's load balancer, one for each way in which requests reach its pods.
+const INGRESS_BALANCERS: [&str; 4] = [
+    "{ preset = 'elb-classic', external_traffic_policy = 'Local' }",
+    "{ preset = 'elb-classic' }",
+    "{ preset = 'nlb-local' }",
+    "{ preset = 'alb' }",
+];
+const INGRESS_FAULTS: [&str; 3] = ["node-power-off", "node-link-cut", "kube-proxy-restart"];
+
+/// Routes of one ingress controller, with pods that stop before and after it has removed them. The last two routes have
+/// clients that are never idle.
+const INGRESS_SCENARIO: &str = r#"
+schema = 1
+cluster.version = { from = "1.33.4", to = "1.34.2" }
+node_pool = [{ name = "workers", count = 6 }]
+strategy.name = "eks-managed"
+[app.ingress]
+replicas = 3
+router = "nginx"
+service = "LoadBalancer"
+readiness = { period = "5s" }
+pre_stop = "20s"
+on_sigterm = "close-idle"
+[app.abrupt]
+replicas = 3
+traffic.users = { from = "outside", via = "ingress", rps = 200, connections = "new" }
+[app.single]
+replicas = 1
+readiness = { period = "2s" }
+traffic.users = { from = "outside", via = "ingress", rps = 50, connections = "new", retries = 2 }
+[app.slow]
+replicas = 4
+latency = "4s"
+pre_stop = "3s"
+on_sigterm = "close-idle"
+readiness = { period = "2s" }
+traffic.users = { from = "outside", via = "ingress", rps = 50, connections = "new" }
+[app.sound]
+replicas = 6
+pre_stop = "15s"
+readiness = { period = "2s" }
+traffic.users = { from = "outside", via = "ingress", rps = 50, connections = "new" }
+traffic.pooled = { from = "outside", via = "ingress", rps = 50, connections = "kept-alive" }
+traffic.inside = { from = "app:abrupt", via = "ingress", rps = 50, connections = "new" }
+"#;
+
+/// Runs [`INGRESS_SCENARIO`] with a fault at `at` seconds, with the traffic model's shortcuts and without them.
+fn run_ingress(nodes: u32, balancer: &str, kind: &str, at: u32, seed: u64) -> [Outcome; 2] {
+    let text = INGRESS_SCENARIO.replace("count = 6", &format!("count = {nodes}"));
+    let overrides = [
+        format!("app.ingress.load_balancer={balancer}"),
+        format!("fault=[{{kind='{kind}',target='workers-3',at='{at}s'}}]"),
+    ];
+    let scenario =
+        scenario::parse("ingress.toml", &text, &overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
+    [|_: &mut World| {}, World::disable_traffic_shortcuts]
+        .map(|change| run_with_modified_world(&scenario, seed, change))
+}
+
 /// The trace hash and event count of a run whose cluster model is modified by `change` before it starts.
 fn trace_hash_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{scenario_name}.toml"));
@@ -123,6 +182,18 @@ proptest! {
     }
 
     #[test]
+    fn skipping_the_unchanged_routes_of_an_ingress_controller_does_not_change_the_run(
+        balancer in prop::sample::select(&INGRESS_BALANCERS[..]),
+        kind in prop::sample::select(&INGRESS_FAULTS[..]),
+        at in 1_u32..1_500,
+        seed in 1_u64..1_000,
+    ) {
+        let [quick, full] = run_ingress(6, balancer, kind, at, seed);
+        prop_assert_eq!(quick.digest, full.digest);
+        prop_assert_eq!(quick.requests, full.requests);
+    }
+
+    #[test]
     fn compacting_idle_pod_workers_does_not_change_the_run(
         name in prop::sample::select(&CONTAINER_LIFECYCLE_SCENARIO_NAMES[..]), seed in 1_u64..1_000
     ) {
@@ -150,6 +221,20 @@ fn aggregating_endpoints_of_a_large_workload_does_not_change_the_run() {
         lost += crowded.requests.lost;
     }
     assert!(lost > 0, "the scenario must lose requests to exercise endpoint aggregation");
+}
+
+#[test]
+fn merging_the_skipped_intervals_of_a_large_cluster_only_resamples_the_answered_requests() {
+    for (balancer, kind) in INGRESS_BALANCERS.into_iter().zip(INGRESS_FAULTS.into_iter().cycle()) {
+        let [quick, full] = run_ingress(50, balancer, kind, 900, 1);
+        assert_eq!(quick.digest, full.digest, "{balancer}");
+        assert_eq!(quick.requests.by_cause, full.requests.by_cause, "{balancer}");
+        assert!(quick.requests.lost > 0, "{balancer}");
+        let difference = quick.requests.sent.abs_diff(full.requests.sent);
+        assert!(difference > 0, "no intervals were merged with {balancer}");
+        // Five standard deviations of the difference of two Poisson samples.
+        assert!(difference.pow(2) < 25 * 2 * full.requests.sent, "{balancer}");
+    }
 }
 
 #[test]

@@ -37,10 +37,11 @@ impl World {
     /// Handles an ingress controller pod moving from EndpointSlice revision `from` to `to`.
     pub(super) fn on_ingress_routes_changed(&mut self, pod: PodId, from: Revision, to: Revision) {
         if from > Revision(0) && to > from {
+            let front = self.store.pods().app(pod);
             let mut last = None;
             for endpoint in self.store.endpoints_touched(from, to) {
                 let app = self.store.pods().app(endpoint);
-                if last != Some(app) && self.pod_forwards_traffic_to(pod, app) {
+                if last != Some(app) && self.traffic.is_behind(app, front, &self.spec) {
                     self.effects.facts.push(Fact::RouterFollows { pod, app });
                     last = Some(app);
                 }
@@ -50,12 +51,6 @@ impl World {
         if to > Revision(0) && self.serving.set_awaits_sync(pod, false) {
             self.kubelets.serving_changed(pod, &mut ctx!(self));
         }
-    }
-
-    /// Whether any group of simulated clients reaches `app` through this pod's workload, such as an ingress controller.
-    fn pod_forwards_traffic_to(&self, pod: PodId, app: AppId) -> bool {
-        let front = self.store.pods().app(pod);
-        self.spec.groups.iter().any(|group| group.via == Some(front) && group.app == app)
     }
 
     /// Starts the ingress controller process in `pod`. Does nothing if the pod is not an ingress controller.

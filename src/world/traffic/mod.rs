@@ -6,7 +6,7 @@
 //! and the cost does not depend on the request rate. A change to a pod, a node or its kube-proxy rules takes five
 //! steps. `changes` receives the change and runs them:
 //!
-//! 1. Find the client groups that the change affects (`groups::affected_groups`).
+//! 1. Find the client groups that the change affects (`groups::affected_groups`, `groups::idle_groups`).
 //! 2. Count the requests that they sent since their last change, and sample how many were lost
 //!    (`groups::interval_outcomes`).
 //! 3. Fail the requests that are still in flight, if the change breaks their connections (`groups::interruptions`).
@@ -54,6 +54,7 @@ use std::sync::Arc;
 use changes::containers::{OTHER_CONTAINER, TIMED_OUT};
 use clients::dns_queries::TimeIntervals;
 use groups::ClientGroup;
+use groups::idle_groups::IdleGroups;
 use requests::in_flight_outcome::ConnectionInterruption;
 use requests::single_requests::PodQueues;
 use routing::backends::{Backends, ProcessStage};
@@ -187,6 +188,7 @@ pub struct Traffic {
     /// For each workload, the client groups that run in its pods.
     groups_by_client_app: Arc<IdVec<AppId, Vec<GroupId>>>,
     node_users: Arc<NodeUsers>,
+    idle_groups: IdleGroups,
     /// The nodes that the aggregated load balancers follow.
     followed: IdSet<NodeId>,
     queues: PodQueues,
@@ -239,6 +241,7 @@ impl Traffic {
         }
         let mut traffic = Traffic {
             node_users: Arc::new(NodeUsers::new(ctx.spec, ctx.store.ext(), &backends.aggregated)),
+            idle_groups: IdleGroups::default(),
             followed,
             backends,
             routing_tables: RoutingTables::default(),
@@ -254,6 +257,7 @@ impl Traffic {
             skips_latency_percentiles: false,
             dns_outages: TimeIntervals::default(),
         };
+        traffic.groups.iter().for_each(|group| traffic.idle_groups.add(group, ctx));
         for pod in ctx.store.pods().ids() {
             if ctx.spec.apps[ctx.store.pods().app(pod)].router.is_some() {
                 traffic.routing_tables.update_ingress_routes(pod, ctx.store.revision(), ctx);
@@ -421,7 +425,7 @@ impl Traffic {
     fn is_cpu_contended(&self) -> bool {
         self.backends.cpus_contended
     }
-    /// For tests: turns off `groups::even_shares` and `groups::reroute`. Results must not change.
+    /// For tests: turns off `even_shares`, `idle_groups` and `reroute` in `groups`. Results must not change.
     #[cfg(test)]
     pub fn disable_shortcuts(&mut self, ctx: &mut Ctx<'_>) {
         self.backends.disables_shortcuts = true;
@@ -445,13 +449,6 @@ impl Traffic {
         self.count_requests(&groups, ctx);
         self.backends.cpus_contended = is_contended;
         groups.iter().for_each(|id| self.groups[*id].update_unbounded_pools(&self.backends, ctx));
-    }
-    /// Updates the routes of the ingress controller pod `front` to the EndpointSlices at revision `to`.
-    pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
-        let groups = self.routing_tables.groups_using_ingress(front);
-        self.count_requests(&groups, ctx);
-        self.routing_tables.update_ingress_routes(front, to, ctx);
-        self.recompute_connect_outcomes(&groups, ctx);
     }
     /// Skips computing latency percentiles and the final in-flight count, which cost more than all other totals.
     pub(crate) fn disable_latency_recording(&mut self) {
@@ -496,7 +493,8 @@ impl Traffic {
     }
     fn count_requests_on(&mut self, changed_node: Option<NodeId>, groups: &[GroupId], ctx: &mut Ctx<'_>) {
         for id in groups.iter().copied() {
-            self.groups[id].count_requests(changed_node, &self.backends, &mut self.ledgers[id], ctx);
+            self.catch_up(id, ctx);
+            self.groups[id].count_requests_until(ctx.now, changed_node, &self.backends, &mut self.ledgers[id], ctx);
         }
     }
     fn recompute_connect_outcomes(&mut self, groups: &[GroupId], ctx: &mut Ctx<'_>) {
@@ -506,6 +504,7 @@ impl Traffic {
         for id in groups.iter().copied() {
             let (group, ledger) = (&mut self.groups[id], &mut self.ledgers[id]);
             group.refresh(changed_node, &self.backends, &mut self.routing_tables, ledger, ctx);
+            self.idle_groups.update(group, &self.backends);
         }
     }
     fn on_rate_change(&mut self, id: GroupId, ctx: &mut Ctx<'_>) {

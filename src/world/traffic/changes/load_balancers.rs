@@ -47,7 +47,11 @@ impl Traffic {
 
     /// Like [`Traffic::severed`], and also counts the requests that the earlier `departures` have cut.
     pub(crate) fn sever(&mut self, app: AppId, target: LbTarget, departures: Departures, ctx: &mut Ctx<'_>) {
-        let groups = self.external_client_groups(app, ctx.spec);
+        let mut groups = self.external_client_groups(app, ctx.spec);
+        if let LbTarget::Node(node) = target {
+            self.skip_node_change(app, node, ctx);
+            groups.retain(|id| !self.idle_groups.contains(*id));
+        }
         self.count_requests(&groups, ctx);
         for id in groups.iter().copied() {
             self.groups[id].cut_lb_target_connections(target, departures, &self.backends, &mut self.ledgers[id], ctx);
@@ -60,7 +64,14 @@ impl Traffic {
 
     /// Sets how many counted nodes each representative stands for. A client group notices at its next change.
     pub(crate) fn set_representatives(&mut self, weights: Vec<(NodeId, u32)>) {
+        if weights == self.backends.representatives {
+            return;
+        }
         self.backends.representatives = weights;
+        let aggregated = self.idle_groups.controllers().filter(|app| self.backends.aggregated.contains(*app));
+        for controller in Vec::from_iter(aggregated) {
+            self.idle_groups.wake_all(controller);
+        }
     }
 
     /// Records whether the aggregated load balancers follow `node`.

@@ -34,8 +34,8 @@ impl Traffic {
         ctx: &mut Ctx<'_>,
     ) {
         let before = self.backends.pods[pod];
-        let mut groups =
-            self.client_groups_affected_by(pod, before.serving == Serving::Open || serving == Serving::Open);
+        let hosts_clients = before.serving == Serving::Open || serving == Serving::Open;
+        let mut groups = self.client_groups_affected_by(pod, hosts_clients, ctx);
         if !groups.is_empty() {
             self.count_requests(&groups, ctx);
             groups.retain(|id| self.interrupt_connections(*id, pod, interruption, ctx));
@@ -92,8 +92,9 @@ impl Traffic {
 
     /// Returns the client groups that a change to the pod can affect. If `hosts_clients` is set, this includes the
     /// groups whose clients run in the pod's workload.
-    fn client_groups_affected_by(&self, pod: PodId, hosts_clients: bool) -> Vec<GroupId> {
+    fn client_groups_affected_by(&mut self, pod: PodId, hosts_clients: bool, ctx: &mut Ctx<'_>) -> Vec<GroupId> {
         let app = self.backends.workload_of(pod);
+        self.catch_up_on(app, ctx);
         let mut groups = Vec::new();
         for id in self.groups_by_target_app[app].iter().filter(|id| self.groups[**id].is_affected_by_pod(pod)) {
             groups.push(*id);
@@ -176,7 +177,7 @@ impl Traffic {
     }
 
     pub(in crate::world::traffic) fn on_warmed_up(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        let groups = self.client_groups_affected_by(pod, false);
+        let groups = self.client_groups_affected_by(pod, false, ctx);
         self.count_requests(&groups, ctx);
         let process = &mut self.backends.pods[pod];
         let slow = process.node().is_some_and(|node| self.cpu_starved_nodes.contains(&node));
@@ -193,7 +194,7 @@ impl Traffic {
         }
         for pod in ctx.store.pods_on(node).to_vec() {
             self.backends.track_pod(pod, ctx);
-            let groups = self.client_groups_affected_by(pod, false);
+            let groups = self.client_groups_affected_by(pod, false, ctx);
             self.count_requests(&groups, ctx);
             let process = &mut self.backends.pods[pod];
             if process.serving_speed() != ServingSpeed::WarmingUp {
@@ -260,6 +261,7 @@ impl Traffic {
         ctx: &mut Ctx<'_>,
     ) {
         let (process, profile) = (self.backends.pods[pod], self.backends.serving_behaviour_of(pod));
+        self.catch_up_on(profile.app, ctx);
         let app = &ctx.spec.apps[profile.app];
         let (proxied, proxied_wait) = self.in_flight_proxied_requests(pod, ctx);
         let of_app = || self.groups_targeting(profile.app).filter(|it| !proxied.contains(&it.id));
@@ -368,6 +370,9 @@ impl Traffic {
         let pods = self.backends.pods_on(node).to_vec();
         let mut hosted = IdSet::default();
         pods.iter().for_each(|pod| hosted.set_membership(self.backends.workload_of(*pod), true));
+        for controller in Vec::from_iter(self.idle_groups.controllers()) {
+            self.skip_node_change(controller, node, ctx);
+        }
         let all = self.groups_involving(node, &hosted, ctx);
         self.count_requests(&all, ctx);
         if before.powered && before.linked {
@@ -408,7 +413,8 @@ impl Traffic {
 
     /// Returns the client groups that a change to the node can affect, sorted. `hosted` are the workloads on it.
     fn groups_involving(&self, node: NodeId, hosted: &IdSet<AppId>, ctx: &Ctx<'_>) -> Vec<GroupId> {
-        let mut groups: Vec<GroupId> = self.node_users.groups(self.followed.contains(node)).collect();
+        let users = self.node_users.groups(self.followed.contains(node));
+        let mut groups: Vec<GroupId> = users.filter(|id| !self.idle_groups.contains(*id)).collect();
         groups.extend(self.node_users.clients_in(self.backends.pool_of(node)));
         for app in hosted.iter() {
             groups.extend(&self.groups_by_target_app[app]);

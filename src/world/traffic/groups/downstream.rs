@@ -29,7 +29,9 @@ fn with_server_errors(
         let errors = backends.error_response_fraction(share.pod);
         (errors > 0.0).then_some(((Some(share.pod), LossCause::ServerError), share.fraction * errors))
     };
-    loss_fractions.extend(shares.iter().filter_map(of));
+    if backends.may_return_errors {
+        loss_fractions.extend(shares.iter().filter_map(of));
+    }
     loss_fractions.sort_by_key(|(risk, _)| *risk);
     sum_adjacent_duplicates(&mut loss_fractions);
     loss_fractions.into()

@@ -31,16 +31,17 @@ struct RequestOutcomeRngsAndChangedNode {
 }
 
 impl ClientGroup {
-    /// Counts the requests sent up to now as answered, lost or abandoned, before a cluster change is applied. If
+    /// Counts the requests sent up to `to` as answered, lost or abandoned, before a cluster change is applied. If
     /// `changed_node` is set, that change affects only the clients on that node.
-    pub(crate) fn count_requests(
+    pub(crate) fn count_requests_until(
         &mut self,
+        to: Time,
         changed_node: Option<NodeId>,
         backends: &Backends,
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let (from, to) = (self.counted_until, ctx.now);
+        let from = self.counted_until;
         if to <= from {
             return;
         }

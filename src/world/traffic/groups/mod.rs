@@ -3,6 +3,7 @@
 pub(super) mod affected_groups;
 pub(super) mod downstream;
 pub(super) mod even_shares;
+pub(super) mod idle_groups;
 pub(super) mod interruptions;
 pub(super) mod interval_outcomes;
 mod reroute;
@@ -156,7 +157,7 @@ impl ClientGroup {
         self.proxy_tier.as_ref().map_or(Span::ZERO, |tier| tier.added_latency(ClientGroup::network_delay(ctx)))
     }
     /// Recomputes the group's clients and their connection outcome probabilities from the cluster state. Call
-    /// `count_requests` first. If `changed_node` is set, only that node or its kube-proxy rules
+    /// `count_requests_until` first. If `changed_node` is set, only that node or its kube-proxy rules
     /// changed, so clients on other nodes are skipped.
     pub(crate) fn refresh(
         &mut self,

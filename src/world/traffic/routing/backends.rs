@@ -23,6 +23,8 @@ pub(crate) struct Backends {
     accepting_pods: IdVec<AppId, Option<Vec<PodId>>>,
     /// The targets of each load balancer that has clients.
     balancers: IdVec<AppId, Option<CopyOnWrite<BalancerTargets>>>,
+    /// Whether the cluster has enough nodes for the fast paths that change random draws.
+    pub(crate) is_large: bool,
     /// The workloads whose load balancer only counts most of its nodes.
     pub(crate) aggregated: IdSet<AppId>,
     /// The targets that stand for the counted nodes, each with their number.
@@ -47,7 +49,7 @@ pub(crate) struct Backends {
     /// Whether any pod has been created from a faulty template that slows its responses.
     pub(crate) has_slow_replica_set: bool,
     pub(crate) has_had_slow_pod: bool,
-    /// For tests: turns off `groups::even_shares` and `groups::reroute`. Results must not change.
+    /// For tests: turns off `even_shares`, `idle_groups` and `reroute` in `groups`. Results must not change.
     pub(crate) disables_shortcuts: bool,
 }
 
@@ -195,6 +197,7 @@ impl Backends {
         for app in ctx.spec.apps.ids().filter(|app| ctx.store.ext().app(*app).is_node_local) {
             backends.node_local_apps.set_membership(app, true);
         }
+        backends.is_large = ctx.store.ext().is_large(ctx.spec);
         backends.new_node_errors = ctx.store.ext().new_node_errors.as_f64();
         backends.may_return_errors = backends.new_node_errors > 0.0;
         backends.add_new_nodes(ctx);

@@ -43,7 +43,7 @@ pub(crate) struct ConnectOutcomes {
     pub(crate) successes: Vec<(ConnectionPath, f64)>,
     /// Ways in which the connection fails, with their probabilities.
     pub(crate) failures: Vec<(PodAndLossCause, f64)>,
-    /// Whether some pod fails connections but is missing from `failures`, because load balancer retries always succeed.
+    /// Whether some pod fails connections but is missing from `failures`, because a retry always succeeds.
     pub(crate) retries_hide_failures: bool,
     /// Set for load balancer traffic: the workload, and its target nodes grouped by the pods that they forward to.
     /// `successes` then has one entry per group and pod, instead of one per node and pod.
@@ -51,16 +51,17 @@ pub(crate) struct ConnectOutcomes {
 }
 
 impl ConnectOutcomes {
+    pub(crate) fn clear(&mut self) {
+        self.successes.clear();
+        self.failures.clear();
+        self.retries_hide_failures = false;
+        self.target_classes = None;
+    }
     pub(crate) fn always_failing(risk: PodAndLossCause) -> ConnectOutcomes {
         ConnectOutcomes { failures: vec![(risk, 1.0)], ..ConnectOutcomes::default() }
     }
     /// Computes the outcome probabilities for a client that connects through a node's kube-proxy rules.
-    pub(crate) fn for_client_on_node(node: NodeId, app: AppId, routing: &RoutingTables, backends: &Backends) -> Self {
-        let mut outcomes = ConnectOutcomes::default();
-        outcomes.recompute_on_node(node, app, routing, backends);
-        outcomes
-    }
-    /// Like `for_client_on_node`, but overwrites `self` to reuse its allocations.
+    /// Overwrites `self` to reuse its allocations.
     pub(crate) fn recompute_on_node(&mut self, node: NodeId, app: AppId, routing: &RoutingTables, backends: &Backends) {
         self.successes.clear();
         self.failures.clear();

@@ -8,7 +8,7 @@ use super::backends::{Backends, ConnectResponse};
 use super::connect_outcomes::{ConnectOutcomes, ConnectionPath};
 use super::routing_tables::{EndpointView, RoutingTables};
 use crate::base::Span;
-use crate::world::ids::{AppId, GroupId, PodId};
+use crate::world::ids::{AppId, GroupId, NodeId, PodId};
 use crate::world::messages::{Ctx, LossCause};
 use crate::world::spec::RouterSpec;
 use crate::world::traffic::clients::client::Client;
@@ -67,30 +67,49 @@ impl ReverseProxyWorkload {
         let mut proxy_pods: Vec<PodId> = selectable.chain(connected).collect();
         proxy_pods.sort_unstable();
         proxy_pods.dedup();
-        let with_outcomes = |pod| (pod, self.compute_connect_outcomes(pod, group, backends, routing, ctx));
-        self.outcomes_by_proxy_pod = proxy_pods.into_iter().map(with_outcomes).collect();
+        // Overwriting the entries reuses their allocations.
+        let mut entries = std::mem::take(&mut self.outcomes_by_proxy_pod);
+        entries.resize(proxy_pods.len(), (PodId(0), ConnectOutcomes::default()));
+        for ((pod, outcomes), proxy_pod) in entries.iter_mut().zip(proxy_pods) {
+            *pod = proxy_pod;
+            self.recompute(outcomes, proxy_pod, group, backends, routing, ctx);
+        }
+        self.outcomes_by_proxy_pod = entries;
     }
 
-    fn compute_connect_outcomes(
+    fn recompute(
         &self,
+        outcomes: &mut ConnectOutcomes,
         proxy_pod: PodId,
         group: GroupId,
         backends: &Backends,
         routing: &mut RoutingTables,
         ctx: &Ctx<'_>,
-    ) -> ConnectOutcomes {
-        let always_fails = |loss| ConnectOutcomes::always_failing((Some(proxy_pod), loss));
-        let Some(node) = backends.pods[proxy_pod].node() else { return always_fails(LossCause::BlackHole) };
+    ) {
+        outcomes.clear();
+        let Some(node) = backends.pods[proxy_pod].node() else {
+            return outcomes.failures.push(((Some(proxy_pod), LossCause::BlackHole), 1.0));
+        };
         let Some(router) = &self.router else {
             routing.track_proxy_rules(node, self.backend_app, group, ctx);
-            return ConnectOutcomes::for_client_on_node(node, self.backend_app, routing, backends);
+            return outcomes.recompute_on_node(node, self.backend_app, routing, backends);
         };
-        routing.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
-        match routing.ingress_endpoint_view(proxy_pod, self.backend_app).filter(|view| view.has_synced_endpoints()) {
-            // An ingress controller that has not synced any endpoints yet answers with 503.
-            None => always_fails(LossCause::NoEndpoint),
-            Some(view) => ingress_connect_outcomes(proxy_pod, view, router, self.timeout, backends),
+        let view = routing.track_ingress_routes(proxy_pod, self.backend_app, group, ctx);
+        if view.has_synced_endpoints() {
+            let set = |pod| backends.pods[pod].replica_set;
+            let add = |pod, part| outcomes.add_path(ConnectionPath { via: Some(node), pod }, part, backends);
+            view.for_each_endpoint_share(|_| true, set, add);
         }
+        if !outcomes.failures.is_empty() {
+            *outcomes = outcomes_with_retries(node, view, router, self.timeout, backends);
+        } else if outcomes.successes.is_empty() {
+            // The controller answers with 503, as it does before its first sync.
+            outcomes.failures.push(((Some(proxy_pod), LossCause::NoEndpoint), 1.0));
+        }
+    }
+
+    pub(crate) fn retries_hide_failures(&self) -> bool {
+        self.outcomes_by_proxy_pod.iter().any(|(_, outcomes)| outcomes.retries_hide_failures)
     }
 
     pub(crate) fn connect_outcomes_of(&self, proxy_pod: PodId) -> Option<&ConnectOutcomes> {
@@ -108,7 +127,9 @@ impl ReverseProxyWorkload {
         &self,
         shares: &[PodRequestFraction],
     ) -> (Vec<PodRequestFraction>, Vec<(PodAndLossCause, f64)>) {
-        let (mut onward, mut lost) = (Vec::new(), Vec::new());
+        let paths = self.outcomes_by_proxy_pod.iter().map(|(_, outcomes)| outcomes.successes.len()).sum();
+        let mut onward = Vec::with_capacity(paths);
+        let mut lost = Vec::new();
         for share in shares {
             let Some(outcomes) = self.connect_outcomes_of(share.pod) else { continue };
             onward.extend(outcomes.successes.iter().map(|(path, part)| PodRequestFraction {
@@ -157,8 +178,8 @@ impl ReverseProxyWorkload {
 /// Returns the success and failure probabilities of an ingress controller's backend connections. It picks the canary or
 /// stable pods by weight, then a random pod, and retries only within that set. Source: ingress-nginx `balancer.lua`,
 /// which keeps a request's backend across retries.
-fn ingress_connect_outcomes(
-    ingress_pod: PodId,
+fn outcomes_with_retries(
+    node: NodeId,
     view: &EndpointView,
     router: &RouterSpec,
     timeout: Span,
@@ -166,10 +187,7 @@ fn ingress_connect_outcomes(
 ) -> ConnectOutcomes {
     let mut outcomes = ConnectOutcomes::default();
     let sides = view.weighted_pod_groups(|_| true, |pod| backends.pods[pod].replica_set);
-    if sides.is_empty() {
-        outcomes.failures.push(((Some(ingress_pod), LossCause::NoEndpoint), 1.0));
-    }
-    let via = backends.pods[ingress_pod].node();
+    let via = Some(node);
     let max_timeouts = timeout.as_nanos().saturating_sub(1) / router.connect_timeout.as_nanos().max(1);
     for (share, pods) in sides {
         let of = |wanted: ConnectResponse| -> Vec<PodId> {
@@ -185,6 +203,7 @@ fn ingress_connect_outcomes(
         let mut lose = |pods: &[PodId], loss, all| {
             let failures = pods.iter().filter(|_| all > 0.0).map(|pod| ((Some(*pod), loss), even(all, pods)));
             outcomes.failures.extend(failures);
+            outcomes.retries_hide_failures |= all <= 0.0 && !pods.is_empty();
         };
         lose(&refusing, LossCause::Refused, refused);
         lose(&silent, LossCause::BlackHole, timed_out);

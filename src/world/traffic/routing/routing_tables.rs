@@ -17,12 +17,17 @@ pub(crate) struct RoutingTables {
     rules: IdVec<AppId, CopyOnWrite<BTreeMap<NodeId, KubeProxyRulesAndSubscribers>>>,
     nodes: IdVec<NodeId, AppsWithKubeProxyRulesOnNode>,
     pods: PodsByApp,
-    /// The routing table of each router pod (such as an ingress controller) for each backend workload.
-    routes: BTreeMap<(PodId, AppId), EndpointView>,
-    /// For each (ingress controller pod, backend workload) pair, the client groups whose requests take that route.
-    groups_by_route: BTreeMap<(PodId, AppId), Vec<GroupId>>,
-    /// The EndpointSlice revision that each ingress controller pod has applied to its routes.
-    ingress_revisions: BTreeMap<PodId, Revision>,
+    ingress_pods: BTreeMap<PodId, IngressRoutes>,
+}
+
+/// The routing table of one ingress controller pod.
+#[derive(Clone, Debug, Default)]
+struct IngressRoutes {
+    /// The EndpointSlice revision that the pod has applied.
+    revision: Revision,
+    views: BTreeMap<AppId, EndpointView>,
+    /// The client groups that have ever been able to reach the pod.
+    groups: IdSet<GroupId>,
 }
 
 /// Every pod of each workload, as linked lists. Includes removed pods that lagging kube-proxy rules may still list.
@@ -258,41 +263,42 @@ impl RoutingTables {
             self.nodes[node].apps.set_membership(app, false);
         }
     }
-    /// Returns the workload's endpoints as an ingress controller pod knows them, if its routes are tracked.
-    pub(crate) fn ingress_endpoint_view(&self, ingress_pod: PodId, app: AppId) -> Option<&EndpointView> {
-        self.routes.get(&(ingress_pod, app))
+    /// Starts tracking an ingress controller pod's routes to the workload, records that `group` uses them and returns
+    /// them.
+    pub(crate) fn track_ingress_routes(
+        &mut self,
+        ingress_pod: PodId,
+        app: AppId,
+        group: GroupId,
+        ctx: &Ctx<'_>,
+    ) -> &EndpointView {
+        let routes = self.ingress_pods.entry(ingress_pod).or_default();
+        routes.groups.set_membership(group, true);
+        let new_view = || EndpointView::for_ingress_controller(app, routes.revision, &mut self.pods, ctx);
+        routes.views.entry(app).or_insert_with(new_view)
     }
-    /// Starts tracking an ingress controller pod's routes to the workload, and records that client `group` uses them.
-    pub(crate) fn track_ingress_routes(&mut self, ingress_pod: PodId, app: AppId, group: GroupId, ctx: &Ctx<'_>) {
-        let passing = self.groups_by_route.entry((ingress_pod, app)).or_default();
-        if let Err(index) = passing.binary_search(&group) {
-            passing.insert(index, group);
-        }
-        let follows = self.ingress_revisions.get(&ingress_pod).copied().unwrap_or(Revision(0));
-        let new_view = || EndpointView::for_ingress_controller(app, follows, &mut self.pods, ctx);
-        self.routes.entry((ingress_pod, app)).or_insert_with(new_view);
+    pub(crate) fn groups_using_ingress(&self, ingress_pod: PodId) -> Option<&IdSet<GroupId>> {
+        self.ingress_pods.get(&ingress_pod).map(|routes| &routes.groups)
     }
-    pub(crate) fn groups_using_ingress(&self, ingress_pod: PodId) -> Vec<GroupId> {
-        let all = self.groups_by_route.range((ingress_pod, AppId(0))..=(ingress_pod, AppId(u32::MAX)));
-        let mut groups: Vec<GroupId> = all.flat_map(|(_, groups)| groups.iter().copied()).collect();
-        groups.sort_unstable();
-        groups.dedup();
-        groups
-    }
-    pub(crate) fn update_ingress_routes(&mut self, ingress_pod: PodId, to: Revision, ctx: &Ctx<'_>) {
-        let from = self.ingress_revisions.insert(ingress_pod, to).unwrap_or(Revision(0));
-        let resumes = from != Revision(0) && ctx.store.reaches_back(from);
-        for ((_, app), view) in self.routes.range_mut((ingress_pod, AppId(0))..=(ingress_pod, AppId(u32::MAX))) {
-            if !resumes {
+    /// Moves an ingress controller pod to revision `to`. Returns the workloads whose routes may have changed.
+    pub(crate) fn update_ingress_routes(&mut self, ingress_pod: PodId, to: Revision, ctx: &Ctx<'_>) -> Vec<AppId> {
+        let routes = self.ingress_pods.entry(ingress_pod).or_default();
+        let from = std::mem::replace(&mut routes.revision, to);
+        if from == Revision(0) || !ctx.store.reaches_back(from) {
+            for (app, view) in &mut routes.views {
                 *view = EndpointView::for_ingress_controller(*app, to, &mut self.pods, ctx);
-                continue;
             }
-            let of_app = |pod: &PodId| ctx.store.pods().app(*pod) == *app;
-            for pod in ctx.store.endpoints_touched(from, to).filter(of_app) {
-                view.set_endpoint(pod, ctx.store.pods().endpoint_at(pod, to));
-                view.traffic_split = traffic_split(*app, to, ctx);
-            }
+            return routes.views.keys().copied().collect();
         }
+        let mut changed = Vec::new();
+        for pod in ctx.store.endpoints_touched(from, to) {
+            let app = ctx.store.pods().app(pod);
+            let Some(view) = routes.views.get_mut(&app) else { continue };
+            view.set_endpoint(pod, ctx.store.pods().endpoint_at(pod, to));
+            view.traffic_split = traffic_split(app, to, ctx);
+            changed.push(app);
+        }
+        changed
     }
     /// Discards the kube-proxy rules of a node that has lost power. They are rebuilt when next needed.
     pub(crate) fn forget_kube_proxy_rules_of(&mut self, node: NodeId) {

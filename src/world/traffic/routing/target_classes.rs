@@ -119,6 +119,11 @@ pub(crate) struct LbNodeForwardingHistory {
 }
 
 impl LbNodeForwardingHistory {
+    /// Whether the node is a target, or was one recently enough to have requests in flight.
+    pub(crate) fn has_forwarded(&self) -> bool {
+        self.membership.class.is_some() || !self.class_changes.is_empty()
+    }
+
     /// Returns the id shared by the load balancer target nodes that forwarded to the same pods as this one at time
     /// `sent_at`. `None` if the node was not a target then, or if the requests sent then have been interrupted already.
     pub(crate) fn equivalent_node_set_at(&self, sent_at: Time) -> Option<ClassId> {

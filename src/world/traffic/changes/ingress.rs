@@ -1,0 +1,74 @@
+//! Applies the route syncs of ingress controllers, and decides which of their client groups a change visits.
+
+use crate::world::ids::{AppId, GroupId, NodeId, PodId};
+use crate::world::messages::Ctx;
+use crate::world::spec::Spec;
+use crate::world::store::Revision;
+use crate::world::traffic::Traffic;
+
+/// A controller's idle groups all catch up after this many skipped intervals, which bounds their list. An estimate of
+/// the best balance between that work and the cost of copying a run.
+const MAX_SKIPPED_INTERVALS: usize = 1_024;
+
+impl Traffic {
+    /// Updates the routes of the ingress controller pod `front` to the EndpointSlices at revision `to`.
+    pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
+        for app in self.routing_tables.update_ingress_routes(front, to, ctx) {
+            self.groups_by_target_app[app].iter().for_each(|id| self.idle_groups.wake(*id));
+        }
+        let Some(users) = self.routing_tables.groups_using_ingress(front) else { return };
+        let controller = ctx.store.pods().app(front);
+        let is_used_by_all = self.idle_groups.groups_of(controller).is_some_and(|all| all.count() == users.count());
+        let groups = if is_used_by_all {
+            self.skip_interval(controller, ctx);
+            self.idle_groups.awake(controller)
+        } else {
+            users.iter().collect()
+        };
+        self.count_requests(&groups, ctx);
+        self.recompute_connect_outcomes(&groups, ctx);
+    }
+
+    /// Whether some clients reach `app` through the workload `front`.
+    pub(crate) fn is_behind(&self, app: AppId, front: AppId, spec: &Spec) -> bool {
+        let mut groups = self.groups_by_target_app[app].iter().map(|id| &spec.groups[*id]);
+        groups.any(|group| group.via == Some(front) && group.app == app)
+    }
+
+    /// Prepares for a change to `node` as a target of `controller`'s load balancer. The groups that are still idle
+    /// afterwards need no visit.
+    pub(in crate::world::traffic) fn skip_node_change(&mut self, controller: AppId, node: NodeId, ctx: &mut Ctx<'_>) {
+        if self.idle_groups.groups_of(controller).is_none() {
+            return;
+        }
+        let targets = self.backends.balancer_targets(controller);
+        if targets.is_some_and(|targets| targets.forwarding_history(node, ctx.now).has_forwarded()) {
+            self.idle_groups.wake_all(controller);
+        }
+        self.skip_interval(controller, ctx);
+    }
+
+    fn skip_interval(&mut self, controller: AppId, ctx: &mut Ctx<'_>) {
+        if self.idle_groups.skipped(controller).len() >= MAX_SKIPPED_INTERVALS {
+            self.catch_up_on(controller, ctx);
+            self.idle_groups.clear_skipped(controller);
+        }
+        self.idle_groups.skip(controller, ctx.now);
+    }
+
+    /// Counts the skipped intervals of the groups that send requests to or through `app`. Call it before reading their
+    /// requests in flight.
+    pub(in crate::world::traffic) fn catch_up_on(&mut self, app: AppId, ctx: &mut Ctx<'_>) {
+        for index in 0..self.groups_by_target_app[app].len() {
+            self.catch_up(self.groups_by_target_app[app][index], ctx);
+        }
+    }
+
+    #[inline]
+    pub(in crate::world::traffic) fn catch_up(&mut self, id: GroupId, ctx: &mut Ctx<'_>) {
+        if self.idle_groups.is_eligible(id) {
+            let group = &mut self.groups[id];
+            group.catch_up(self.idle_groups.skipped(group.app), &self.backends, &mut self.ledgers[id], ctx);
+        }
+    }
+}
