@@ -14,6 +14,7 @@ const STRATEGIES: [&str; 8] =
 const VERSIONS: [(&str, &str); 3] = [("1.33.5", "1.34.0"), ("1.25.16", "1.26.15"), ("1.29.10", "1.30.6")];
 const BALANCERS: [&str; 6] = ["elb-classic", "nlb", "nlb-local", "alb", "google", "azure"];
 const PRE_STOPS: [&str; 4] = ["0s", "1s", "15s", "15s"];
+const SLOW_LATENCIES: [&str; 3] = ["200ms", "1s", "4s"];
 const FAULTS: [&str; 3] = ["node-power-off", "node-link-cut", "kube-proxy-restart"];
 
 fn pick<T: Copy>(draw: &mut Draw, choices: &[T]) -> T {
@@ -143,11 +144,27 @@ fn following_some_nodes_finds_the_same_harm_as_following_all() {
     }
 }
 
+#[test]
+fn following_some_nodes_finds_the_same_harm_to_slow_requests() {
+    let soak = std::env::var("LARGE_CLUSTERS").ok().map(|count| count.parse::<u64>().expect("a number"));
+    let (most_nodes, seeds) = if soak.is_some() { (200, 20) } else { (64, 4) };
+    for (number, latency) in (0..soak.unwrap_or(2)).zip(SLOW_LATENCIES.into_iter().cycle()) {
+        let text = generate(number, most_nodes).replace("on_sigterm", &format!("latency = \"{latency}\"\non_sigterm"));
+        compare(&text, seeds);
+    }
+}
+
 /// A Classic ELB cuts the requests in flight on each node that it deregisters, which is this workload's only harm.
 #[test]
 fn followed_departures_stand_for_all_of_them() {
     let text = header(150, "eks-managed", VERSIONS[0]) + &workload(0, 3, "15s", Some("elb-classic"));
     assert_close(&text, 1);
+}
+
+#[test]
+fn followed_departures_stand_for_all_that_cut_slow_requests() {
+    let text = header(150, "eks-managed", VERSIONS[0]) + &workload(0, 3, "15s", Some("elb-classic"));
+    assert_close(&(text + "latency = \"2s\"\n"), 1);
 }
 
 /// Karpenter replaces a tenth of the nodes at a time, so most targets of a load balancer are new or leaving.
@@ -184,12 +201,32 @@ fn slow_requests_that_only_the_last_node_sent_are_not_missed() {
     assert!(fast.seeds == plain.seeds && plain.seeds["w0"] > 0, "{fast:?} {plain:?}");
 }
 
+/// The preStop sleep outlasts every kube-proxy, and the requests of all but the slowest one in a hundred.
+#[test]
+fn slow_requests_of_the_slowest_of_many_nodes_are_cut_as_often_as_when_all_are_followed() {
+    let mut text = header(200, "none", VERSIONS[0]);
+    text += "cluster.timings.proxy_sync = { lognormal = { median = \"50ms\", p99 = \"500ms\" } }\n";
+    text += &(workload(0, 3, "4500ms", Some("nlb")) + "latency = \"4s\"\n");
+    let (fast, plain) = compare(&(text + &fault("pod-delete", "w0-0", 1)), 20);
+    assert!(fast.seeds == plain.seeds && plain.seeds["w0"] >= 10, "{fast:?} {plain:?}");
+}
+
 #[test]
 fn events_grow_linearly_with_nodes_and_load_balancers() {
+    assert_events_grow_linearly("");
+}
+
+#[test]
+fn events_grow_linearly_with_slow_requests_too() {
+    assert_events_grow_linearly("latency = \"200ms\"\n");
+}
+
+fn assert_events_grow_linearly(settings: &str) {
     let [small, large] = [50, 200].map(|nodes| {
         let mut text = header(nodes, STRATEGIES[0], VERSIONS[0]);
         for index in 0..nodes {
             text += &workload(index, 2, "15s", (index % 5 == 0).then_some(BALANCERS[0]));
+            text += settings;
         }
         run(&parse(&text), 1).events
     });

@@ -1,5 +1,6 @@
 //! Connects the kube-proxies to their watches, and wakes those whose node uses a changed Service.
 
+use crate::base::Time;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::proxy::Caller;
 use crate::world::ids::{NodeId, PodId};
@@ -46,6 +47,16 @@ impl World {
         if let Some(client) = self.proxies.client(node) {
             self.proxies.schedule(node, self.api.buffered(client), &mut ctx!(self));
         }
+    }
+
+    /// When the node's kube-proxy will have programmed `revision`. `None` if it has, or if it has no watch.
+    pub(super) fn programs_at(&mut self, node: NodeId, revision: Revision) -> Option<Time> {
+        self.replay_proxy(node);
+        if self.proxy_rules.revision(node) >= revision {
+            return None;
+        }
+        let client = self.proxies.client(node)?;
+        self.proxies.programs_at(node, revision, self.api.buffered(client), &ctx!(self))
     }
 
     /// Records that `caller` runs on `node`, which must therefore follow the Services that it calls.

@@ -27,6 +27,7 @@ impl World {
         if from == Revision(0) {
             self.admit_target(node);
         }
+        self.follow_last_nodes(node, to);
     }
 
     /// Whether clients, a load balancer or an API server reach `app` through the node's rules.

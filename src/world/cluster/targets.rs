@@ -1,6 +1,9 @@
 //! Decides which nodes of a large cluster its load balancers follow, and which they only count. See
 //! `balancer/aggregate.rs`.
 
+use std::collections::BinaryHeap;
+
+use crate::base::Time;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::balancer::REPRESENTATIVES;
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -110,6 +113,9 @@ impl World {
     pub(super) fn followed_for_write(&mut self, app: AppId) -> Vec<NodeId> {
         let Some(aggregate) = self.aggregate.as_mut().filter(|it| it.covers(app)) else { return Vec::new() };
         aggregate.record_write(self.store.revision(), self.now);
+        if aggregate.has_slow_requests(app) {
+            self.record_removals(app);
+        }
         self.follow_unsteady();
         self.release_rested();
         self.aggregate.iter().flat_map(|aggregate| &aggregate.followed).copied().collect()
@@ -141,6 +147,53 @@ impl World {
             }
         }
         stale.into_iter().take(REPRESENTATIVES).for_each(|node| self.disturb_target(node));
+    }
+
+    /// Records the pods of `app` that the last write has taken out of the rules. A new traffic split may do so to any.
+    fn record_removals(&mut self, app: AppId) {
+        let revision = self.store.revision();
+        let before = Revision(revision.0 - 1);
+        let weight = |at| self.store.routes().at(app, at).and_then(|route| route.weight);
+        let is_split = weight(before) != weight(revision);
+        // A pod that is deleted by force is no longer among those of its workload.
+        let mut pods = Vec::from_iter(self.store.endpoints_touched(before, revision));
+        pods.retain(|pod| self.store.pods().app(*pod) == app);
+        pods.extend(self.store.pods_of(app));
+        pods.retain(|pod| (is_split || !self.is_routable(*pod, revision)) && self.is_routable(*pod, before));
+        pods.sort_unstable();
+        pods.dedup();
+        let Some(aggregate) = &mut self.aggregate else { return };
+        pods.into_iter().for_each(|pod| aggregate.record_removal(revision, pod));
+    }
+
+    /// Handles a sync of `node` to the revision `programmed`. If a pod with slow requests still answers when the first
+    /// representative drops it, the last node to drop it is followed: its requests are the last that the pod can cut.
+    /// A pod that stops earlier cuts those of the representatives.
+    pub(super) fn follow_last_nodes(&mut self, node: NodeId, programmed: Revision) {
+        let mut covered = None;
+        while let Some((revision, pod)) = self.aggregate.as_mut().and_then(|it| it.take_removal(node, programmed)) {
+            if covered == Some(revision) || !self.serving.answers(pod) {
+                continue;
+            }
+            covered = Some(revision);
+            self.last_to_program(revision).into_iter().for_each(|last| self.disturb_target(last));
+        }
+    }
+
+    /// The counted nodes whose kube-proxy programs `revision` last, back to one that is surely in service.
+    fn last_to_program(&mut self, revision: Revision) -> Vec<NodeId> {
+        let counted = Vec::from_iter(self.aggregate.iter().flat_map(|aggregate| aggregate.counted()));
+        let finish = |node| Some((self.programs_at(node, revision)?, node));
+        let mut pending: BinaryHeap<(Time, NodeId)> = counted.into_iter().filter_map(finish).collect();
+        let mut last = Vec::new();
+        while let Some((_, node)) = pending.pop() {
+            last.push(node);
+            if last.len() == REPRESENTATIVES || self.aggregate.as_ref().is_some_and(|it| it.has_joined(node, self.now))
+            {
+                break;
+            }
+        }
+        last
     }
 
     /// Whether rules as of `revision` can send new connections to the pod.
@@ -194,9 +247,16 @@ impl World {
             let used_until = self.balancers.follow(app, node, past, &mut ctx!(self));
             self.publish_changed_targets(app);
             if let Some(until) = used_until {
-                self.traffic.backdate_target(app, node, until);
+                self.backdate_target(app, node, until);
             }
         }
+    }
+
+    fn backdate_target(&mut self, app: AppId, node: NodeId, until: Time) {
+        let Some(aggregate) = &self.aggregate else { return };
+        // Slow requests can be older than the present rules, so the node needs a representative's earlier ones too.
+        let models = if aggregate.has_slow_requests(app) { &aggregate.representatives[..] } else { &[] };
+        self.traffic.backdate_target(app, node, until, models);
     }
 
     fn release_rested(&mut self) {

@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::base::{IdVec, Span, Time};
-use crate::world::ids::{AppId, NodeId};
+use crate::base::{IdSet, IdVec, Span, Time};
+use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::spec::{ClientPlacement, Spec, upper_bound};
 use crate::world::store::Revision;
 use crate::world::tables::Departures;
@@ -16,6 +16,9 @@ use crate::world::tables::Departures;
 pub(crate) const REPRESENTATIVES: usize = 8;
 /// Of the counted nodes that leave the load balancers, at most one in this many is still unreported. An estimate.
 const DEPARTURE_RESOLUTION: u32 = 12;
+/// A request that takes longer can outlive the last node's route to its pod by enough to decide a verdict, and a
+/// representative does not show when that node synced. An estimate, about the spread of the nodes' sync times.
+const LONGEST_QUICK_REQUEST: Span = Span::millis(100);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Tracking {
@@ -53,6 +56,8 @@ struct Member {
 pub(crate) struct TargetAggregate {
     /// The workloads whose load balancers use this. Sorted.
     pub(crate) apps: Vec<AppId>,
+    /// The workloads whose load balancer carries requests of over [`LONGEST_QUICK_REQUEST`].
+    slow_apps: IdSet<AppId>,
     members: IdVec<NodeId, Member>,
     /// By minor version, and then by rank.
     counted: BTreeMap<u16, BTreeSet<(u64, NodeId)>>,
@@ -63,6 +68,9 @@ pub(crate) struct TargetAggregate {
     pub(crate) suspects: BTreeSet<NodeId>,
     /// The endpoint writes for `apps` that some kube-proxy may not have programmed, oldest first.
     recent_writes: VecDeque<(Time, Revision)>,
+    /// The writes that take a pod of `slow_apps` out of the rules, until a representative has programmed them. Oldest
+    /// first.
+    removals: VecDeque<(Revision, PodId)>,
     departed: u32,
     /// The number of departures since the last one that was followed, and the time of the first.
     unreported: Option<(u32, Time)>,
@@ -74,6 +82,8 @@ pub(crate) struct TargetAggregate {
 #[derive(Clone, Copy, Debug, Default)]
 struct Limits {
     propagation: Span,
+    /// From a node's registration until it is in service.
+    arrival: Span,
     deregistration: Span,
     /// From a node's deregistration until its last request has ended.
     departure: Span,
@@ -92,6 +102,7 @@ impl Limits {
             let draining = balancer.draining.map_or(request, |draining| draining.min(request));
             let checks = balancer.interval * u64::from(balancer.healthy.max(1)) + upper_bound(&balancer.propagation);
             let arrival = upper_bound(&balancer.registration).max(start + checks);
+            limits.arrival = limits.arrival.max(arrival);
             limits.deregistration = limits.deregistration.max(deregistration);
             limits.departure = limits.departure.max(deregistration + draining);
             limits.rest = limits.rest.max(arrival).max(limits.departure);
@@ -102,15 +113,23 @@ impl Limits {
 
 impl TargetAggregate {
     pub(crate) fn new(apps: Vec<AppId>, spec: &Spec) -> TargetAggregate {
+        let mut slow_apps = IdSet::default();
+        for group in spec.groups.iter().filter(|group| group.place == ClientPlacement::Outside) {
+            if spec.apps[group.app].slow_request() > LONGEST_QUICK_REQUEST {
+                slow_apps.set_membership(group.via.unwrap_or(group.app), true);
+            }
+        }
         TargetAggregate {
             limits: Limits::new(&apps, spec),
             apps,
+            slow_apps,
             members: IdVec::new(),
             counted: BTreeMap::new(),
             followed: BTreeSet::new(),
             representatives: Vec::new(),
             suspects: BTreeSet::new(),
             recent_writes: VecDeque::new(),
+            removals: VecDeque::new(),
             departed: 0,
             unreported: None,
             review_at: Time::ZERO,
@@ -123,6 +142,10 @@ impl TargetAggregate {
 
     pub(crate) fn covers(&self, app: AppId) -> bool {
         self.apps.binary_search(&app).is_ok()
+    }
+
+    pub(crate) fn has_slow_requests(&self, app: AppId) -> bool {
+        self.slow_apps.contains(app)
     }
 
     pub(crate) fn counted(&self) -> impl Iterator<Item = NodeId> {
@@ -145,6 +168,13 @@ impl TargetAggregate {
     pub(crate) fn is_waiting(&self, node: NodeId) -> bool {
         let member = &self.members[node];
         member.tracking == Tracking::Idle && member.membership.is_wanted
+    }
+
+    /// Whether every load balancer has had the time to take a counted node into service.
+    pub(crate) fn has_joined(&self, node: NodeId, now: Time) -> bool {
+        let membership = self.members[node].membership;
+        let since = membership.changed_at.max(membership.ready_at);
+        since == Time::ZERO || since + self.limits.arrival < now
     }
 
     /// Whether a load balancer may have requests on the node although it is not followed.
@@ -306,6 +336,17 @@ impl TargetAggregate {
             self.recent_writes.pop_front();
         }
         self.recent_writes.push_back((now, revision));
+    }
+
+    pub(crate) fn record_removal(&mut self, revision: Revision, pod: PodId) {
+        self.removals.push_back((revision, pod));
+    }
+
+    /// Takes the oldest removal, if `node` is a representative and its rules as of `programmed` include it.
+    pub(crate) fn take_removal(&mut self, node: NodeId, programmed: Revision) -> Option<(Revision, PodId)> {
+        let &(revision, _) = self.removals.front()?;
+        let is_due = revision <= programmed && self.representatives.contains(&node);
+        if is_due { self.removals.pop_front() } else { None }
     }
 
     /// The outdated revisions that the rules of a counted node can have.

@@ -74,6 +74,11 @@ impl KubeProxy {
         move |count| dist.sample_once(draws.at(Purpose::ProxySync as u16, name, u64::from(count)))
     }
 
+    fn programs_at(&self, revision: Revision, arrivals: &Arrivals, ctx: &Ctx<'_>) -> Option<Time> {
+        let mut ahead = self.sync;
+        ahead.run(arrivals, Time::NEVER, Some(revision), &self.durations(ctx))
+    }
+
     fn awaits(&mut self, revision: Revision) {
         if let Err(index) = self.awaited.binary_search(&revision) {
             self.awaited.insert(index, revision);
@@ -164,12 +169,21 @@ impl Proxies {
     pub(crate) fn schedule(&mut self, node: NodeId, arrivals: &Arrivals, ctx: &mut Ctx<'_>) {
         let Some(proxy) = &mut self.nodes[node] else { return };
         let Some(&revision) = proxy.awaited.front() else { return };
-        let mut ahead = proxy.sync;
-        let ends = ahead.run(arrivals, Time::NEVER, Some(revision), &proxy.durations(ctx));
-        if let Some(at) = ends.filter(|at| *at < proxy.wakes_at) {
+        if let Some(at) = proxy.programs_at(revision, arrivals, ctx).filter(|at| *at < proxy.wakes_at) {
             proxy.wakes_at = at;
             ctx.at(at, Event::Proxy(ProxyEvent::Synced { node, generation: proxy.generation, revision }));
         }
+    }
+
+    /// The end of the next sync that includes `revision`, if `arrivals` lead to one.
+    pub(crate) fn programs_at(
+        &self,
+        node: NodeId,
+        revision: Revision,
+        arrivals: &Arrivals,
+        ctx: &Ctx<'_>,
+    ) -> Option<Time> {
+        self.nodes[node].as_ref()?.programs_at(revision, arrivals, ctx)
     }
 
     /// Awaits `revision` on a running kube-proxy. Returns whether the caller must [`Proxies::schedule`] an event.

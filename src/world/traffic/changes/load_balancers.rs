@@ -79,10 +79,11 @@ impl Traffic {
         self.followed.set_membership(node, is_followed);
     }
 
-    /// Records that a newly followed node carried requests of `app`'s load balancer until `until`.
-    pub(crate) fn backdate_target(&mut self, app: AppId, node: NodeId, until: Time) {
+    /// Records that a newly followed node carried requests of `app`'s load balancer until `until`. See
+    /// [`BalancerTargets::backdate`] for `models`.
+    pub(crate) fn backdate_target(&mut self, app: AppId, node: NodeId, until: Time, models: &[NodeId]) {
         if let Some(classes) = self.backends.balancer_targets_mut(app) {
-            classes.backdate(node, until);
+            classes.backdate(node, until, models);
         }
     }
 

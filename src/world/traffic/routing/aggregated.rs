@@ -1,13 +1,9 @@
 //! The load balancers of a large cluster in which a few nodes stand for all healthy ones.
 
-use crate::base::{IdSet, Span};
+use crate::base::IdSet;
 use crate::world::ids::AppId;
 use crate::world::spec::{ClientPlacement, Connections, ExternalPolicy, Spec, SpecExtension, upper_bound};
 use crate::world::traffic::requests::mode::{RequestMode, request_simulation_mode};
-
-/// A request that takes longer can outlive the last node's route to its pod by enough to decide a verdict, and a
-/// representative does not show when that node synced. An estimate, about the spread of the nodes' sync times.
-const LONGEST_REQUEST: Span = Span::millis(100);
 
 /// Returns the workloads for whose load balancer it does not matter which healthy node a request goes through. Sorted.
 pub(crate) fn aggregated_balancers(spec: &Spec, ext: &SpecExtension) -> Vec<AppId> {
@@ -20,7 +16,6 @@ pub(crate) fn aggregated_balancers(spec: &Spec, ext: &SpecExtension) -> Vec<AppI
         // An open connection stays on its node, and with a changing rate it matters when each node leaves.
         let is_plain = group.connections == Connections::New
             && request_simulation_mode(group, spec) == RequestMode::Aggregated
-            && spec.apps[group.app].slow_request() <= LONGEST_REQUEST
             && group.steps.is_empty()
             && group.wave.is_none()
             && !ext.network.addressing.contains_key(&id);

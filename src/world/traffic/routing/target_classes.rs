@@ -217,12 +217,28 @@ impl BalancerTargets {
         self.class_changes.push_back(LbNodeSetMembershipChange { at: now, node, previous_class: from });
     }
 
-    /// Records that a node which was only counted so far carried requests until `until`, like most of the targets.
-    pub(crate) fn backdate(&mut self, node: NodeId, until: Time) {
-        let largest = || self.equivalent_lb_node_sets().max_by_key(|(_, class)| class.node_count).map(|(id, _)| id);
-        let previous_class = self.equivalent_node_set_of(node).or_else(largest);
-        let index = self.class_changes.partition_point(|change| change.at < until);
-        self.class_changes.insert(index, LbNodeSetMembershipChange { at: until, node, previous_class });
+    /// Records that a node which was only counted so far carried requests until `until`. It takes the history of the
+    /// first of `models` that is a target. Without one, it has forwarded as it or most of the targets do now.
+    pub(crate) fn backdate(&mut self, node: NodeId, until: Time, models: &[NodeId]) {
+        let is_target = |other: &&NodeId| **other != node && self.equivalent_node_set_of(**other).is_some();
+        let Some(&model) = models.iter().find(is_target) else {
+            let largest = || self.equivalent_lb_node_sets().max_by_key(|(_, class)| class.node_count).map(|(id, _)| id);
+            let previous_class = self.equivalent_node_set_of(node).or_else(largest);
+            return self.insert_change(LbNodeSetMembershipChange { at: until, node, previous_class });
+        };
+        let changes = Vec::from_iter(self.class_changes.iter().filter(|change| change.node == model).copied());
+        let (earlier, later) = changes.split_at(changes.partition_point(|change| change.at < until));
+        let previous_class = later.first().map_or(self.equivalent_node_set_of(model), |change| change.previous_class);
+        self.insert_change(LbNodeSetMembershipChange { at: until, node, previous_class });
+        for change in earlier.iter().rev() {
+            self.insert_change(LbNodeSetMembershipChange { node, ..*change });
+        }
+    }
+
+    /// Inserts a past change before all others of the same time.
+    fn insert_change(&mut self, change: LbNodeSetMembershipChange) {
+        let index = self.class_changes.partition_point(|other| other.at < change.at);
+        self.class_changes.insert(index, change);
     }
 
     /// Records that no request sent through this load balancer target node before `now` is in flight any more.
@@ -273,5 +289,21 @@ mod tests {
         classes.mark_requests_interrupted(other, at_ms(300));
         let history = classes.forwarding_history(other, at_ms(400));
         assert_eq!([299, 300].map(|sent| history.equivalent_node_set_at(at_ms(sent))), [None, Some(ClassId(0))]);
+    }
+
+    #[test]
+    fn a_backdated_node_has_forwarded_like_its_model_until_it_left() {
+        let node = NodeId(0);
+        let model = NodeId(1);
+        let mut classes = BalancerTargets::sparse(Span::secs(1));
+        for (pod, at) in [(7, 0), (8, 100), (9, 300)] {
+            classes.set_lb_node_forwarding(model, LbNodeForwarding::ToPods(vec![(PodId(pod), 1.0)]), at_ms(at));
+        }
+        classes.backdate(node, at_ms(200), &[node, model]);
+        let history = classes.forwarding_history(node, at_ms(400));
+        assert_eq!(
+            [99, 100, 199, 200].map(|sent| history.equivalent_node_set_at(at_ms(sent))),
+            [Some(ClassId(0)), Some(ClassId(1)), Some(ClassId(1)), None]
+        );
     }
 }
