@@ -4,14 +4,20 @@
 mod dump;
 mod timing;
 
-use dump::{live_dump, manifests, sound};
+use dump::{ingress, live_dump, manifests, sound};
 use timing::Row;
 
-const BENCHMARK_CASES: [Row; 15] = [
+const BENCHMARK_CASES: [Row; 19] = [
     ("run, 100 / 200", "run --seed 1 --no-out", || manifests(100, 200)),
     ("run, 300 / 600", "run --seed 1 --no-out", || manifests(300, 600)),
     ("run, 1,000 / 2,000", "run --seed 1 --no-out", || manifests(1_000, 2_000)),
     ("run, 5,000 / 10,000, first 24 h", "run --seed 1 --no-out", || manifests(5_000, 10_000)),
+    ("run, ingress, 100 / 200", "run --seed 1 --no-out", || ingress(100, 200)),
+    ("run, ingress, 1,000 / 2,000", "run --seed 1 --no-out", || ingress(1_000, 2_000)),
+    ("run, ingress, 100 / 200, all cases", "run --jobs 1 --no-out", || ingress(100, 200)),
+    ("run, 200 ms requests, 1,000 / 2,000", "run --seed 1 --no-out --set app.*.latency=200ms", || {
+        manifests(1_000, 2_000)
+    }),
     ("prove, sound 10 / 20", "prove --full-search --jobs 1", || sound(10, 20)),
     ("prove, sound 30 / 60", "prove --jobs 1", || sound(30, 60)),
     ("prove, sound 30 / 60, no faults", "prove --faults 0 --jobs 1", || sound(30, 60)),

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 /// Replica counts for generated workloads. Each entry is equally likely, so a repeated count is picked more often.
 const REPLICA_COUNT_CHOICES: [u32; 8] = [1, 2, 2, 3, 3, 4, 6, 10];
 const NAMESPACE_COUNT: u32 = 12;
+const WORKLOADS_PER_INGRESS: usize = 3;
 const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
 
@@ -30,11 +31,18 @@ pub fn live_dump(nodes: u32, workloads: u32) -> String {
     ClusterDumpGenerator::new(nodes, workloads, true).into_json_list()
 }
 
+/// Like [`manifests`], but every third workload has an Ingress. The only LoadBalancer is that of ingress-nginx, with
+/// `externalTrafficPolicy: Local`.
+pub fn ingress(nodes: u32, workloads: u32) -> String {
+    ClusterDumpGenerator { has_ingress: true, ..ClusterDumpGenerator::new(nodes, workloads, false) }.into_json_list()
+}
+
 struct ClusterDumpGenerator {
     nodes: u32,
     workloads: u32,
     has_running_pods: bool,
     is_sound: bool,
+    has_ingress: bool,
     random: ChaCha8Rng,
     /// Number of pods generated so far. Binding them to nodes round-robin satisfies their scheduling constraints.
     generated_pod_count: u32,
@@ -47,6 +55,7 @@ impl ClusterDumpGenerator {
             workloads,
             has_running_pods: is_live,
             is_sound: false,
+            has_ingress: false,
             random: ChaCha8Rng::seed_from_u64(1),
             generated_pod_count: 0,
         }
@@ -56,6 +65,10 @@ impl ClusterDumpGenerator {
         let mut items: Vec<Value> = (0..self.nodes).map(node_object).collect();
         for index in 0..self.workloads {
             items.extend(self.workload_objects(index));
+        }
+        if self.has_ingress {
+            items.extend((0..self.workloads).step_by(WORKLOADS_PER_INGRESS).map(ingress_object));
+            items.extend(ingress_controller_objects());
         }
         format!("{:#}", json!({ "apiVersion": "v1", "kind": "List", "items": items }))
     }
@@ -75,7 +88,8 @@ impl ClusterDumpGenerator {
         let spec = self.pod_spec(index, &selector);
         let object = |api: &str, kind: &str, spec: Value| json!({ "apiVersion": api, "kind": kind, "metadata": { "name": name, "namespace": namespace }, "spec": spec });
         let template = json!({ "metadata": { "labels": labels }, "spec": spec });
-        let kind = if index.is_multiple_of(10) && !self.is_sound { "LoadBalancer" } else { "ClusterIP" };
+        let has_balancer = index.is_multiple_of(10) && !self.is_sound && !self.has_ingress;
+        let kind = if has_balancer { "LoadBalancer" } else { "ClusterIP" };
         let mut objects = vec![
             object(
                 "apps/v1",
@@ -147,6 +161,46 @@ impl ClusterDumpGenerator {
 
 fn workload_name_and_namespace(index: u32) -> (String, String) {
     (format!("svc{index}"), format!("team{}", index % NAMESPACE_COUNT))
+}
+
+fn ingress_object(index: u32) -> Value {
+    let (name, namespace) = workload_name_and_namespace(index);
+    let backend = json!({ "service": { "name": name, "port": { "number": 80 } } });
+    let paths = json!([{ "path": "/", "pathType": "Prefix", "backend": backend }]);
+    let rules = json!([{ "host": format!("{name}.example.org"), "http": { "paths": paths } }]);
+    json!({
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "Ingress",
+        "metadata": { "name": name, "namespace": namespace },
+        "spec": { "ingressClassName": "nginx", "rules": rules },
+    })
+}
+
+fn ingress_controller_objects() -> [Value; 3] {
+    let metadata = json!({ "name": "ingress-nginx-controller", "namespace": "ingress-nginx" });
+    let labels = json!({ "app.kubernetes.io/name": "ingress-nginx" });
+    let selector = json!({ "matchLabels": labels });
+    let container = json!({
+        "name": "controller",
+        "image": "example.org/ingress-nginx/controller:v1.13.0",
+        "args": ["/nginx-ingress-controller", "--ingress-class=nginx"],
+        "readinessProbe": { "httpGet": { "path": "/healthz", "port": 10254 }, "periodSeconds": 5 },
+        "lifecycle": { "preStop": { "sleep": { "seconds": 60 } } },
+    });
+    let pod = json!({ "terminationGracePeriodSeconds": 300, "containers": [container] });
+    let template = json!({ "metadata": { "labels": labels }, "spec": pod });
+    let service = json!({
+        "type": "LoadBalancer",
+        "externalTrafficPolicy": "Local",
+        "selector": labels,
+        "ports": [{ "port": 80 }],
+    });
+    [
+        ("apps/v1", "Deployment", json!({ "replicas": 6, "selector": selector, "template": template })),
+        ("v1", "Service", service),
+        ("policy/v1", "PodDisruptionBudget", json!({ "maxUnavailable": 1, "selector": selector })),
+    ]
+    .map(|(api, kind, spec)| json!({ "apiVersion": api, "kind": kind, "metadata": metadata, "spec": spec }))
 }
 
 fn node_object(index: u32) -> Value {
