@@ -191,7 +191,7 @@ fn convert_workloads<'p, 'a>(
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
-    add_stores(&mut apps, &products);
+    add_stores(&mut apps, &products, lookup);
     apps.iter_mut().for_each(unsimulated::report);
     let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general);
     products.configure_webhooks(&mut webhooks, &mut apps, &mut general);
@@ -207,10 +207,10 @@ fn convert_workloads<'p, 'a>(
     }
 }
 
-fn add_stores(apps: &mut [App<'_>], products: &DetectedInstallations<'_, '_>) {
+fn add_stores<'a>(apps: &mut [App<'a>], products: &DetectedInstallations<'_, '_>, lookup: &ObjectIndex<'a>) {
     let described = products.workloads();
     for (_, app) in apps.iter_mut().enumerate().filter(|(index, _)| !described.contains(index)) {
-        stores::import_replication(app);
+        stores::import_replication(app, lookup);
     }
 }
 

@@ -34,6 +34,8 @@ pub(super) struct Product {
     pub(super) env: Vec<String>,
     pub(super) role_settings: Vec<String>,
     pub(super) voting_roles: Vec<String>,
+    pub(super) voting_features: Vec<String>,
+    pub(super) witness: Option<String>,
     pub(super) stop_signal: Option<String>,
     pub(super) data_directory: Option<String>,
 }

@@ -1,6 +1,6 @@
 //! The verdict follows the load balancer and the proxy in front of an application, and the replication of a store.
 
-use crate::common::servers::Server;
+use crate::common::servers::{APART, Server};
 use crate::common::{TestDir, flow_style_manifest as manifest, repository_root};
 use crate::harness::CommandOutput;
 
@@ -27,6 +27,11 @@ fn run(yaml: &str, facts: &str, options: &str) -> CommandOutput {
 
 fn web(sleep: u32) -> String {
     Server { sleep, ..Server::sound("web") }.yaml()
+}
+
+/// Two pods on different nodes, behind a load balancer that reaches only those nodes.
+fn local(sleep: u32) -> String {
+    Server { service_type: LOCAL, placement: APART, sleep, ..Server::pair("web") }.yaml()
 }
 
 fn with_annotation(yaml: &str, annotation: &str) -> String {
@@ -60,19 +65,20 @@ fn gated_namespace() -> String {
 
 fn store(image: &str, replicas: u32, pdb: &'static str) -> String {
     let server = Server { kind: "StatefulSet", replicas, pdb: Some(pdb), ..Server::sound("store") };
-    server.yaml().replace("example.test/app:1", image)
+    let claims = "volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce]}}], template:";
+    let mount = "name: main, volumeMounts: [{name: data, mountPath: /data}],";
+    server.yaml().replace("example.test/app:1", image).replace("template:", claims).replace("name: main,", mount)
 }
 
 #[test]
 fn an_unknown_balancer_takes_time_to_notice_that_a_node_has_lost_its_pod() {
-    let local = |sleep| Server { service_type: LOCAL, sleep, ..Server::sound("web") }.yaml();
     run(&local(5), "", "--strategy kubeadm").assert_code(REFUTED).assert_says("state the real `load_balancer`");
     run(&local(30), "", "--strategy kubeadm").assert_code(HOLDS);
 }
 
 #[test]
 fn stated_health_checks_decide_how_long_the_sleep_must_be() {
-    let yaml = Server { service_type: LOCAL, sleep: 10, ..Server::sound("web") }.yaml();
+    let yaml = local(10);
     for (interval, code) in [("1s", HOLDS), ("10s", REFUTED)] {
         let facts = format!("[workload.\"shop/web\".load_balancer]\npreset = \"haproxy\"\ninterval = \"{interval}\"");
         run(&yaml, &facts, "--strategy kubeadm").assert_code(code);
@@ -82,7 +88,7 @@ fn stated_health_checks_decide_how_long_the_sleep_must_be() {
 #[test]
 fn a_stated_balancer_that_leads_nowhere_is_reported() {
     let facts = "[workload.\"shop/web\".load_balancer]\npreset = \"haproxy\"";
-    run(&web(15), facts, "").assert_says("no load balancer leads straight to shop/web");
+    run(&web(15), facts, "").assert_says("no load balancer leads straight to Deployment shop/web");
 }
 
 #[test]
@@ -117,7 +123,12 @@ fn traefik_needs_a_sleep_that_outlasts_its_throttle() {
 
 #[test]
 fn a_setting_that_changes_how_a_proxy_chooses_pods_is_a_gap() {
-    for (name, code) in [("sticky.cookie", UNDECIDED), ("nativelb", UNDECIDED), ("passhostheader", HOLDS)] {
+    for (name, code) in [
+        ("sticky.cookie", UNDECIDED),
+        ("sticky.cookie.name", UNDECIDED),
+        ("nativelb", UNDECIDED),
+        ("passhostheader", HOLDS),
+    ] {
         let web = with_annotation(&web(15), &format!("traefik.ingress.kubernetes.io/service.{name}: 'true'"));
         run(&behind_traefik(&web), "", "--strategy kubeadm").assert_code(code);
     }
@@ -142,16 +153,11 @@ fn a_proxy_with_one_pod_harms_the_application_behind_it() {
     }
 }
 
-/// Applies the patched files of `advise`, and expects the upgrade to hold.
+/// Expects a refuted upgrade, which holds with the manifests that `advise` has patched.
 fn assert_advice_holds(yaml: &str, strategy: &str) {
     let dir = TestDir::with_files(&[("all.yaml", yaml)]);
-    let advice = dir.run(&format!("advise all.yaml --strategy {strategy} --seeds 4 --patch fix"));
-    if dir.join("fix/fixes.diff").exists() {
-        let mut git = std::process::Command::new("git");
-        assert!(git.current_dir(dir.path()).args(["apply", "fix/fixes.diff"]).status().unwrap().success());
-    }
-    let output = dir.run(&format!("run all.yaml --strategy {strategy} --seeds 4 --no-out"));
-    assert!(output.text().contains("HOLDS"), "{yaml}\n{}\n{}", advice.text(), output.text());
+    let advice = dir.run(&format!("advise all.yaml --strategy {strategy} --seeds 8 --patch fix")).text();
+    assert!(advice.contains("HOLDS with the patched manifests"), "{yaml}\n{advice}");
 }
 
 #[test]
@@ -228,6 +234,9 @@ fn a_route_reaches_its_gateway_through_a_listener_set() {
         + &object("Gateway", "edge", "spec: {gatewayClassName: eg}")
         + &object("GatewayClass", "eg", "spec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}");
     run(&yaml, "", "").assert_code(REFUTED).assert_has("envoy-shop-edge");
+    let config = "spec: {routingType: Service}";
+    let config = manifest("gateway.envoyproxy.io/v1alpha1", "EnvoyProxy", "name: all, namespace: shop", config);
+    run(&(yaml + &config), "", "").assert_says("sets `routingType`");
 }
 
 #[test]
@@ -279,7 +288,7 @@ fn kured_takes_a_node_out_of_load_balancers_if_its_labels_say_so() {
 
 #[test]
 fn quorum_software_without_a_profile_needs_a_majority() {
-    for image in ["apache/kafka", "hashicorp/consul", "elasticsearch"] {
+    for image in ["apache/kafka", "hashicorp/consul", "elasticsearch", "mongo"] {
         run(&store(image, 2, "maxUnavailable: 1"), "", "").assert_code(REFUTED).assert_has("quorum");
         run(&store(image, 3, "maxUnavailable: 1"), "", "").assert_code(HOLDS).assert_says("quorum member is in sync");
     }
@@ -314,4 +323,40 @@ fn the_pdb_of_a_zalando_primary_blocks_the_drain() {
 fn advice_names_the_field_that_restores_an_operators_pdb() {
     let cluster = manifest("postgresql.cnpg.io/v1", "Cluster", "name: main", "spec: {instances: 3, enablePDB: false}");
     TestDir::with_files(&[("all.yaml", &cluster)]).run("advise all.yaml --full --seeds 4").assert_has("enablePDB");
+}
+
+#[test]
+fn the_roles_of_a_member_can_be_in_a_config_map() {
+    let mount = "volumes: [{name: config, configMap: {name: config}}], containers:";
+    for (image, config, votes) in [
+        ("apache/kafka", "process.roles=broker", false),
+        ("apache/kafka", "process.roles=broker,controller", true),
+        ("apache/kafka", "zookeeper.connection.timeout.ms=6000", true),
+        ("elasticsearch", "node.roles: [data]", false),
+        ("nats", "port: 4222", false),
+        ("nats", "jetstream: {}", true),
+    ] {
+        let config =
+            manifest("v1", "ConfigMap", "name: config, namespace: shop", &format!("data: {{file: '{config}'}}"));
+        let yaml = store(image, 2, "maxUnavailable: 1").replacen("containers:", mount, 1) + &config;
+        let scenario = TestDir::with_files(&[("all.yaml", &yaml)]).run("import all.yaml").text();
+        assert_eq!(scenario.contains("quorum = \"majority\""), votes, "{config}");
+    }
+}
+
+#[test]
+fn health_checks_of_an_unknown_cloud_are_a_gap_until_they_are_stated() {
+    let yaml = local(45);
+    let yaml = with_annotation(&yaml, "load-balancer.hetzner.cloud/health-check-interval: 30s");
+    run(&yaml, "", "--strategy kubeadm").assert_code(UNDECIDED);
+    let facts = "[workload.\"shop/web\".load_balancer]\ninterval = \"30s\"\nunhealthy_threshold = 3";
+    let output = run(&yaml, facts, "--strategy kubeadm").assert_code(REFUTED);
+    assert!(!output.text().contains("GAP"), "{}", output.text());
+}
+
+#[test]
+fn gunicorns_graceful_timeout_can_be_in_its_environment() {
+    let fields = "command: [gunicorn], env: [{name: GUNICORN_CMD_ARGS, value: '--graceful-timeout 2'}], ports:";
+    let dir = TestDir::with_files(&[("all.yaml", &web(4).replacen("ports:", fields, 1))]);
+    dir.run("import all.yaml").assert_stdout_has("shutdown_timeout = \"2s\"");
 }

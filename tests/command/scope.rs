@@ -285,7 +285,7 @@ fn a_violation_caused_only_by_the_assumed_load_balancer_is_reported_as_an_assump
 fn the_local_traffic_policy_behind_an_unknown_load_balancer_is_a_flagged_assumption() {
     let local =
         workload_manifests("web", "").replace("ports: [", "type: LoadBalancer, externalTrafficPolicy: Local, ports: [");
-    let input = InputDir::new("web.yaml", &(local.replace("seconds: 10", "seconds: 2") + &pdb_manifest("web")));
+    let input = InputDir::new("web.yaml", &(local.replace("seconds: 10", "seconds: 25") + &pdb_manifest("web")));
     let ran = input.run(&["run"], &["--strategy", "kubeadm", "-o", "json"]).assert_code(0);
     let assumption = &assumptions(&ran, "load-balancer")[0];
     assert_eq!(assumption["flips_verdict"], json!(true));

@@ -13,6 +13,7 @@ pub(super) mod role_evidence;
 pub(super) mod rollout;
 pub(super) mod scaling;
 pub(super) mod scheduling;
+pub(super) mod settings;
 mod software;
 pub(super) mod stores;
 pub(super) mod webhooks;

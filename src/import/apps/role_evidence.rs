@@ -5,6 +5,7 @@
 
 use super::network::client_exemptions;
 use super::network::services::{PortPurpose, Service};
+use super::settings::configured_env;
 use super::software::{args_and_env, is_controller, leader_election_enabled, name_contains_listed_word, suggests};
 use super::{App, WorkloadKind, image_name, queue_workers, scaling, stores};
 use crate::import::objects::kinds::Kind;
@@ -241,7 +242,8 @@ fn singleton_reason(app: &App<'_>, is_behind_service: bool, lookup: &ObjectIndex
 
 /// The database that runs inside the workload's process, according to its arguments and environment.
 fn embedded_database(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<&'static str> {
-    let settings = args_and_env(app).chain(configured_env(app, lookup));
+    let configured = configured_env(app, lookup).into_iter().filter_map(|(_, value)| value.text());
+    let settings = args_and_env(app).chain(configured.map(str::to_owned));
     settings.map(|setting| setting.to_ascii_lowercase()).find_map(|setting| {
         if setting.contains("sqlite") {
             return Some("SQLite");
@@ -249,23 +251,6 @@ fn embedded_database(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<&'static
         let is_remote = setting.contains("://");
         (!is_remote && EMBEDDED_JDBC_URLS.iter().any(|url| setting.contains(url))).then_some("embedded")
     })
-}
-
-/// The values that the containers' environment takes from ConfigMaps of the input.
-fn configured_env(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<String> {
-    let data = |reference: YamlRef<'_>| {
-        lookup.get("ConfigMap", app.object.namespace, reference.text_at("name")?)?.yaml.field("data")
-    };
-    let mut values = Vec::new();
-    for container in app.containers() {
-        for all in container.items_at("envFrom").filter_map(|source| data(source.field("configMapRef")?)) {
-            values.extend(all.map_entries().map(|(_, value)| value));
-        }
-        for reference in container.items_at("env").filter_map(|it| it.get("valueFrom.configMapKeyRef")) {
-            values.extend(data(reference).and_then(|all| all.field(reference.text_at("key")?)));
-        }
-    }
-    values.into_iter().filter_map(YamlRef::text).map(str::to_owned).collect()
 }
 
 fn writes_host_path(app: &App<'_>) -> bool {

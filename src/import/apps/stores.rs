@@ -1,7 +1,11 @@
 //! The replication of stores that no profile describes.
 
-use super::software::{self, is_auxiliary};
+use super::settings::{mounted_config_maps, settings_of};
+use super::software::is_auxiliary;
 use super::{App, WorkloadKind, role_evidence};
+use crate::base::Collect;
+use crate::import::objects::Object;
+use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{LineValue, Origin};
 use crate::import::products::{self, Product, Trait};
 use crate::import::syntax::tree::YamlRef;
@@ -12,7 +16,7 @@ pub(super) const IN_SYNC: &str = "in-sync";
 
 /// Gives quorum software a majority, and names what is assumed of any other store with several pods. Call this once
 /// the facts have been applied, for a workload that no profile recognizes.
-pub(crate) fn import_replication(app: &mut App<'_>) {
+pub(crate) fn import_replication<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>) {
     let has_members = app.workload_kind == WorkloadKind::StatefulSet && app.replicas.value > 1;
     let Some(role) = app.table.find_line_by_key("role").filter(|_| has_members).cloned() else { return };
     let has_role = |wanted: WorkloadRole| role.value == LineValue::from(wanted.name());
@@ -20,7 +24,7 @@ pub(crate) fn import_replication(app: &mut App<'_>) {
         return;
     }
     let is_stated = matches!(role.origin, Origin::Taken(_));
-    let votes = is_stated && has_role(WorkloadRole::QuorumMember) || runs_voter(app);
+    let votes = is_stated && has_role(WorkloadRole::QuorumMember) || runs_voter(app, lookup);
     // A scenario cannot have both.
     let is_fixed = !app.table.has_key("hpa");
     if votes && is_fixed && !app.table.has_key("replication.quorum") {
@@ -52,16 +56,48 @@ fn program_names(container: YamlRef<'_>) -> impl Iterator<Item = &str> {
     [role_evidence::software_name_from_image(container)].into_iter().chain(program)
 }
 
-fn runs_voter(app: &App<'_>) -> bool {
-    let votes = |product: &Product| product.has(Trait::QuorumMember) || product.has(Trait::Majority);
-    software_of(app)
-        .any(|product| votes(product) && software::args_and_env(app).all(|it| !rules_out_voting(product, &it)))
+fn runs_voter<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> bool {
+    let settings = settings_of(app, lookup);
+    let texts = settings.iter().filter_map(|(name, value)| Some(format!("{name}={}", value.text()?)));
+    let text = texts.collect_vec().join("\n").to_ascii_lowercase().replace('_', ".");
+    let lines = text.lines().filter_map(|line| line.split('#').next()).collect_vec();
+    software_of(app).any(|product| {
+        let lacks_feature = !product.voting_features.is_empty()
+            && shows_configuration(app, lookup)
+            && !product.voting_features.iter().any(|feature| text.contains(feature));
+        (product.has(Trait::QuorumMember) || product.has(Trait::Majority))
+            && !lacks_feature
+            && !has_only_other_roles(product, &lines)
+            && !has_witness(product, app, lookup)
+    })
 }
 
-/// Whether `setting`, as `NAME=VALUE`, gives the pods only roles that do not vote.
-fn rules_out_voting(product: &Product, setting: &str) -> bool {
-    let Some((name, value)) = setting.split_once('=') else { return false };
-    let is_about_roles = product.role_settings.iter().any(|known| name.ends_with(known));
-    let is_literal = !value.contains('$');
-    is_about_roles && is_literal && !product.voting_roles.iter().any(|role| value.contains(role))
+/// Whether the pods mount ConfigMaps, and the input has all their text.
+fn shows_configuration<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> bool {
+    let wanted = app.pod_spec.items_at("volumes").filter(|volume| volume.field("configMap").is_some()).count();
+    let is_whole = |config: &Object<'_>| config.yaml.entries_at("data").all(|(_, value)| value.text() != Some(""));
+    wanted > 0 && mounted_config_maps(app, lookup).filter(is_whole).count() == wanted
+}
+
+/// Whether the lines of configuration give the pods roles, and none that votes.
+fn has_only_other_roles(product: &Product, lines: &[&str]) -> bool {
+    let values_in = |line| product.role_settings.iter().filter_map(move |setting| assigned_value(line, setting));
+    let values = lines.iter().flat_map(|line| values_in(line)).collect_vec();
+    let may_vote = |value: &&str| {
+        value.is_empty() || value.contains('$') || product.voting_roles.iter().any(|role| value.contains(role))
+    };
+    !values.is_empty() && !values.iter().any(may_vote)
+}
+
+/// What `line` assigns to `setting`, up to the next flag.
+fn assigned_value<'l>(line: &'l str, setting: &str) -> Option<&'l str> {
+    let (_, rest) = line.split_once(setting)?;
+    let value = rest.trim_start_matches([' ', '"']).strip_prefix(['=', ':'])?;
+    value.split(" --").next().map(str::trim)
+}
+
+/// Whether a StatefulSet beside the workload adds a vote. Its majority is then not one of its own pods.
+fn has_witness(product: &Product, app: &App<'_>, lookup: &ObjectIndex<'_>) -> bool {
+    let Some(word) = &product.witness else { return false };
+    lookup.all_of_kind("StatefulSet").any(|other| other.namespace == app.object.namespace && other.name.contains(word))
 }

@@ -2,7 +2,7 @@
 
 use super::workloads::UserOverridesByWorkload;
 use crate::import::apps::App;
-use crate::import::apps::network::balancers::{CONTROLLER_ASSUMPTION, CONTROLLER_KEY, POLICY_KEY};
+use crate::import::apps::network::balancers::{CONTROLLER_ASSUMPTION, CONTROLLER_KEY, HEALTH_CHECK_FIELD, POLICY_KEY};
 use crate::import::message::Message;
 use crate::import::output::{Origin, TomlLine};
 
@@ -38,6 +38,9 @@ fn apply(app: &mut App<'_>, facts: &[TomlLine]) -> Result<(), (String, &'static 
     }
     for fact in facts.iter().filter(|fact| fact.key != POLICY_KEY) {
         app.table.replace_line(&fact.key, fact.value.clone(), fact.origin.clone());
+    }
+    if facts.iter().any(|fact| fact.key == "load_balancer.interval") {
+        app.table.unsimulated_inputs.retain(|gap| gap.id.rsplit(':').next() != Some(HEALTH_CHECK_FIELD));
     }
     // The Service decides, so that a later change to it is noticed.
     let policy = if app.local_policy.is_some() { "Local" } else { "Cluster" };

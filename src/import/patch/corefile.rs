@@ -5,7 +5,7 @@ use super::harmless;
 use super::planner::{PatchPlanner, PlanResult, PlannedEdits};
 use crate::base::Collect;
 use crate::import::apps::App;
-use crate::import::apps::lifecycle::shutdown::mounted_config_maps;
+use crate::import::apps::settings::mounted_config_maps;
 
 impl<'a> PatchPlanner<'_, 'a> {
     /// Sets the `lameduck` period in the Corefile that the workload's pods mount.

@@ -77,7 +77,8 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
 /// The built-in descriptions of third-party software, parsed from the TOML files in `shipped/`. An invalid file would
 /// be skipped, but a test ensures that there is none.
 static BUILT_IN_PRODUCT_PROFILES: LazyLock<Vec<ProductProfile>> = LazyLock::new(|| {
-    BUILT_IN_PROFILE_FILES.iter().filter_map(|(name, text)| parse_profile_text(name, text).ok()).collect_vec()
+    let parse = |(name, text): &(&str, &str)| parse_profile_text(name, text).expect("a built-in profile is valid");
+    BUILT_IN_PROFILE_FILES.iter().map(parse).collect_vec()
 });
 
 /// A parsed product profile: a TOML description of how an operator or other product behaves.

@@ -68,6 +68,8 @@ pub(crate) struct Hazard {
     annotations: Vec<GlobPattern>,
     /// The same for the proxy's flags, variables and configuration keys.
     settings: Vec<String>,
+    /// The same for the fields of other objects, as `KIND.PATH`.
+    pub(crate) fields: Vec<String>,
     /// The values that leave it off.
     unless: Vec<String>,
     /// The only values that turn it on. Empty if any other does.
@@ -97,6 +99,7 @@ impl Hazard {
         let hazard = Hazard {
             annotations: parse_glob_patterns(&reader.optional("annotations")),
             settings: parse_string_list(&reader.optional("settings")),
+            fields: parse_string_list(&reader.optional("fields")),
             unless: parse_string_list(&reader.optional("unless")),
             only: parse_string_list(&reader.optional("only")),
             effect: read_required_string(&mut reader, "effect"),

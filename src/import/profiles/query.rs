@@ -23,7 +23,10 @@ impl ObjectQuery {
         let text = item.string()?;
         let (qualified, filter) = text.split_once(' ').map_or((text, None), |(kind, filter)| (kind, Some(filter)));
         let (kind, group) = qualified.split_once('.').unwrap_or((qualified, ""));
-        if !kind.starts_with(|c: char| c.is_ascii_uppercase()) || !kind.chars().all(|c| c.is_ascii_alphanumeric()) {
+        // A few kinds are in lower case. A plural is the name of a resource.
+        let is_lower_case_kind = !kind.is_empty() && !group.is_empty() && !kind.ends_with('s');
+        let is_kind = kind.starts_with(|c: char| c.is_ascii_uppercase()) || is_lower_case_kind;
+        if !is_kind || !kind.chars().all(|c| c.is_ascii_alphanumeric()) {
             return item.report_invalid("expected a kind with its API group, such as \"Cluster.postgresql.cnpg.io\"");
         }
         match filter.map(|filter| ExpressionTemplate::parse(filter.trim(), variables)).transpose() {

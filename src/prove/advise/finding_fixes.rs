@@ -74,12 +74,24 @@ pub(in crate::prove) fn test_fixes(
     let trial = Trial { search: &search, index, state: &state, known, left, side_effect };
     findings.iter_mut().filter(|finding| is_testable(finding)).for_each(|it| trial.correct(&subject(it), it));
     let mut tested = findings.iter_mut().filter(|finding| finding.fix_status == FixStatus::Tested).collect_vec();
-    let premises = if tested.is_empty() { &[][..] } else { &AssumedValueKind::PREMISES };
-    for (topic, _) in premises {
-        let harmed = trial.harmed_without(*topic)?;
-        tested.iter_mut().filter(|it| harmed.contains(&subject(it))).for_each(|it| it.fix_assumes.push(topic.id()));
+    for (topic, _) in AssumedValueKind::PREMISES {
+        let exposed = tested.iter_mut().filter(|it| can_return(it.severity, topic)).collect_vec();
+        if exposed.is_empty() {
+            continue;
+        }
+        let harmed = trial.harmed_without(topic)?;
+        exposed.into_iter().filter(|it| harmed.contains(&subject(it))).for_each(|it| it.fix_assumes.push(topic.id()));
     }
     Ok(())
+}
+
+/// Whether a worse value for `topic` can bring back a problem of this severity.
+fn can_return(severity: Severity, topic: AssumedValueKind) -> bool {
+    match severity {
+        Severity::Errors | Severity::Violation => true,
+        Severity::Outage => !matches!(topic, AssumedValueKind::KeepAlive | AssumedValueKind::Latency),
+        Severity::Blocks | Severity::Warning => false,
+    }
 }
 
 /// No finding is so bad that its fix may violate an invariant that the user states.

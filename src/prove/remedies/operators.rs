@@ -85,6 +85,7 @@ impl<'p> ScenarioIndex<'p> {
     pub(crate) fn leader_change_remedy(&self, application: &ReplicatedApp) -> Remedy {
         Remedy::default()
             .with_best_practice_changes(self.switchover_hook_change(application))
+            .with_best_practice_changes(self.restored_pdb_change(application.app))
             .with_alternative(self.longer_client_retry_change(application))
     }
 

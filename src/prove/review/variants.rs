@@ -83,12 +83,7 @@ pub(super) fn with_worse_assumed_values(
         // Reports name it, but it is not tested.
         AssumedValueKind::ApiBalancer => false,
         AssumedValueKind::NodeCount | AssumedValueKind::NodeSize => map_assumed_integer_values(table, topic, tighten),
-        AssumedValueKind::LoadBalancer
-            if apps.get(name).is_some_and(|app| can_stop_before_lb_notices(&scenario.spec.apps[*app])) =>
-        {
-            update_string(table, "preset", SLOWEST_CHECK_PRESET)
-        }
-        AssumedValueKind::LoadBalancer => update_string(table, "preset", NO_DRAINING_PRESET),
+        AssumedValueKind::LoadBalancer => worsen_balancer(apps.get(name).map(|app| index.app(*app)), table),
         AssumedValueKind::Latency => update_string(table, "latency", &SLOW_REQUEST.to_string()),
         AssumedValueKind::PreStop | AssumedValueKind::ContainerHook | AssumedValueKind::HookProgram => {
             update_string(table, "pre_stop", "0s")
@@ -130,6 +125,11 @@ pub(super) fn with_worse_assumed_values(
             application.is_some_and(|application| worsen_replication_setting(table, topic, application))
         }
     })
+}
+
+fn worsen_balancer(app: Option<&AppSpec>, table: &mut Table) -> bool {
+    let preset = if app.is_some_and(can_stop_before_lb_notices) { SLOWEST_CHECK_PRESET } else { NO_DRAINING_PRESET };
+    update_string(table, "preset", preset)
 }
 
 /// Adds a change of the controller's leader to a deregistration whose time is not stated. Returns whether it did.

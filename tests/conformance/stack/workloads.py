@@ -32,7 +32,7 @@ SERVERS = {
     "node-close": Server(images.WEB, ("node", "graceful.js"), "close-idle", "300ms"),
     "shell": Server(images.WEB, ("sh", "-c", "echo starting && node graceful.js"), "ignore", "300ms"),
     "npm": Server(images.WEB, ("npm", "start"), "exit", "600ms"),
-    "gunicorn": Server(images.WEB, (*_GUNICORN, "--workers", "5", "wsgi:app"), "close-idle", "300ms"),
+    "gunicorn": Server(images.WEB, (*_GUNICORN, "--workers", "5", "wsgi:app"), "drain", "300ms"),
     "gthread": Server(images.WEB, (*_GUNICORN, "--threads", "8", "wsgi:app"), "drain", "300ms"),
     "uvicorn": Server(images.WEB, _UVICORN, "close-idle", "300ms"),
     "tomcat": Server(images.WEB, ("java", "-jar", "app.jar"), "exit", "1s"),

@@ -6,7 +6,9 @@ use super::hooks::{SHELLS, ServerStop, path_base_name, server_stop};
 use crate::base::{Collect, Span};
 use crate::config::quantity::span;
 use crate::import::apps::network::clients;
+use crate::import::apps::settings::{configured_duration, settings_of};
 use crate::import::apps::{App, PodContainer, flag_value, image_name};
+use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::Origin;
 use crate::import::products;
 use crate::import::syntax::tree::YamlRef;
@@ -43,6 +45,10 @@ const CLOUD_SQL_LAMEDUCK_FLAG: &str = "--min-sigterm-delay";
 const SHUTDOWN_TIMEOUT_FLAGS: [&str; 2] = ["--graceful-timeout", "--timeout-graceful-shutdown"];
 /// Source: gunicorn documentation, Settings, `graceful_timeout`.
 const GUNICORN_GRACEFUL_TIMEOUT: Span = Span::secs(30);
+/// The variable from which gunicorn takes further arguments.
+const GUNICORN_VARIABLE: &str = "GUNICORN_CMD_ARGS";
+/// The limit of gunicorn's graceful shutdown, as an argument and in its configuration file.
+const GUNICORN_TIMEOUT_SETTINGS: [&str; 2] = ["graceful-timeout", "graceful_timeout"];
 const SIGTERM: &str = "SIGTERM";
 pub(crate) const HANDLER_ASSUMPTION: &str = "sigterm-handler";
 /// Programs that stay PID 1 and forward signals to their child.
@@ -58,10 +64,14 @@ struct ContainerProcess<'a> {
     is_pid_1: bool,
     /// `lifecycle.stopSignal`, if it has an effect.
     stop_signal: Option<&'a str>,
+    /// The value of [`GUNICORN_VARIABLE`].
+    gunicorn_options: &'a str,
 }
 
 /// Sets `on_sigterm` for each of the `running` containers that has no value yet.
-pub(crate) fn import_sigterm_reactions(app: &mut App<'_>, running: &[PodContainer<'_>]) {
+pub(crate) fn import_sigterm_reactions<'a>(app: &mut App<'a>, running: &[PodContainer<'_>], lookup: &ObjectIndex<'a>) {
+    let variable = settings_of(app, lookup).into_iter().rfind(|(name, _)| *name == GUNICORN_VARIABLE);
+    let gunicorn_options = variable.and_then(|(_, value)| value.text()).unwrap_or_default();
     for part in running {
         if part.role != ContainerRole::Application
             && let Some((delay, at)) = flag_duration(part.yaml, CLOUD_SQL_LAMEDUCK_FLAG)
@@ -69,25 +79,33 @@ pub(crate) fn import_sigterm_reactions(app: &mut App<'_>, running: &[PodContaine
             app.table.add_from_input(&part.key("lameduck"), delay.to_string(), at.location());
         }
         let key = part.setting("shutdown_timeout");
-        if let Some((timeout, origin)) = shutdown_timeout(part.yaml).filter(|_| !app.table.has_key(&key)) {
+        if let Some((timeout, origin)) = shutdown_timeout(app, part, lookup).filter(|_| !app.table.has_key(&key)) {
             app.table.add_line(&key, timeout.to_string(), origin);
         }
         if !app.table.has_key(&part.setting("on_sigterm")) {
-            import_sigterm_reaction(app, Some(part));
+            import_sigterm_reaction(app, Some(part), gunicorn_options);
         }
     }
     // The pods of a custom resource have no containers in the input.
     if !app.table.has_key("on_sigterm") {
-        import_sigterm_reaction(app, None);
+        import_sigterm_reaction(app, None, gunicorn_options);
     }
 }
 
 /// How long the container's server waits for requests when it shuts down, if it has a limit.
-fn shutdown_timeout(container: YamlRef<'_>) -> Option<(Span, Origin)> {
-    let stated = SHUTDOWN_TIMEOUT_FLAGS.iter().find_map(|flag| flag_duration(container, flag));
-    let is_gunicorn = container.command_and_args().any(|word| word.text().is_some_and(|it| it.contains("gunicorn")));
-    let default = is_gunicorn.then(|| (GUNICORN_GRACEFUL_TIMEOUT, Origin::assumed("gunicorn's default")));
-    stated.map(|(timeout, at)| (timeout, Origin::Taken(at.location()))).or(default)
+fn shutdown_timeout<'a>(app: &App<'a>, part: &PodContainer<'_>, lookup: &ObjectIndex<'a>) -> Option<(Span, Origin)> {
+    if let Some((timeout, at)) = SHUTDOWN_TIMEOUT_FLAGS.iter().find_map(|flag| flag_duration(part.yaml, flag)) {
+        return Some((timeout, Origin::Taken(at.location())));
+    }
+    let is_gunicorn = part.yaml.command_and_args().any(|word| word.text().is_some_and(|it| it.contains("gunicorn")));
+    let has_variable = part.yaml.items_at("env").any(|it| it.text_at("name") == Some(GUNICORN_VARIABLE));
+    if !is_gunicorn && !has_variable {
+        return None;
+    }
+    Some(match GUNICORN_TIMEOUT_SETTINGS.iter().find_map(|setting| configured_duration(app, setting, lookup)) {
+        Some((timeout, location)) => (timeout, Origin::Taken(location)),
+        None => (GUNICORN_GRACEFUL_TIMEOUT, Origin::assumed("gunicorn's default")),
+    })
 }
 
 /// The duration after `flag` in a container's arguments. A number means seconds.
@@ -96,14 +114,15 @@ fn flag_duration<'a>(container: YamlRef<'a>, flag: &str) -> Option<(Span, YamlRe
     Some((span(value).or_else(|_| span(&format!("{value}s"))).ok()?, at))
 }
 
-fn import_sigterm_reaction(app: &mut App<'_>, part: Option<&PodContainer<'_>>) {
+fn import_sigterm_reaction(app: &mut App<'_>, part: Option<&PodContainer<'_>>, gunicorn_options: &str) {
     let is_pid_1 = !app.pod_spec.is_true_at("shareProcessNamespace") && !app.pod_spec.is_true_at("hostPID");
     let guess = part.map_or(DEFAULT_SIGTERM_REACTION, |part| {
         // Without `command`, treat `args` as the command: the entrypoints of official images execute their arguments.
         let command = part.yaml.command_and_args().filter_map(YamlRef::text).collect_vec();
         // The API server drops the field unless an alpha feature gate is on, so only a live object proves its effect.
         let stop_signal = part.yaml.text_at("lifecycle.stopSignal").filter(|_| app.object.is_exported_from_cluster());
-        ContainerProcess { container: part.yaml, is_pid_1, stop_signal }.infer_sigterm_reaction(&command)
+        ContainerProcess { container: part.yaml, is_pid_1, stop_signal, gunicorn_options }
+            .infer_sigterm_reaction(&command)
     });
     let (reaction, reason) = match guess {
         AssumedSigtermReaction(reaction, reason) if part.is_some_and(|it| it.role == ContainerRole::Helper) => {
@@ -170,8 +189,8 @@ impl ContainerProcess<'_> {
             "npm" | "npx" | "yarn" | "pnpm" => {
                 SigtermReaction::Exit.assumed_with_reason("a package manager exits without waiting for its script")
             }
-            "gunicorn" if is_sigterm && self.announces_close(arguments) => SigtermReaction::Drain
-                .assumed_with_reason("gunicorn's sync and threaded workers answer with `Connection: close`"),
+            "gunicorn" if is_sigterm && self.has_sync_workers(arguments) => SigtermReaction::Drain
+                .assumed_with_reason("gunicorn's sync workers always answer with `Connection: close`"),
             "gunicorn" | "uvicorn" if is_sigterm => {
                 SigtermReaction::CloseIdle.assumed_with_reason("this server finishes its requests on SIGTERM")
             }
@@ -179,17 +198,18 @@ impl ContainerProcess<'_> {
         }
     }
 
-    /// Whether gunicorn runs its `sync` workers, which close every connection, or its `gthread` workers, which do so
-    /// after SIGTERM. A configuration file or variable may select others.
-    fn announces_close(self, arguments: &[&str]) -> bool {
-        let words = arguments.iter().flat_map(|argument| argument.split('=')).collect_vec();
+    /// Whether gunicorn runs its `sync` workers, which close every connection. Its threaded workers announce a shutdown
+    /// in version 27, but not in 23. A configuration file may select either.
+    fn has_sync_workers(self, arguments: &[&str]) -> bool {
+        let words = arguments.iter().copied().chain(self.gunicorn_options.split(' '));
+        let words = words.flat_map(|word| word.split('=')).collect_vec();
         let value = |flags: &[&str]| words.windows(2).find(|pair| flags.contains(&pair[0])).map(|pair| pair[1]);
-        let has_variable = self.container.items_at("env").any(|it| it.text_at("name") == Some("GUNICORN_CMD_ARGS"));
-        let is_configured = has_variable || value(&["-c", "--config"]).is_some();
-        match value(&["-k", "--worker-class"]) {
-            Some(class) => matches!(class, "sync" | "gthread"),
-            None => !is_configured || value(&["--threads"]).and_then(|count| count.parse::<u32>().ok()) > Some(1),
-        }
+        let attached = || words.iter().find_map(|word| word.strip_prefix("-k"));
+        let class = value(&["-k", "--worker-class"]).or_else(attached);
+        let is_configured = words.iter().any(|word| word.starts_with("-c") || *word == "--config");
+        class.is_none_or(|class| class == "sync")
+            && value(&["--threads"]).is_none_or(|count| count == "1")
+            && !is_configured
     }
 
     /// Infers the SIGTERM reaction of a server that shuts down gracefully on only one signal, such as nginx.

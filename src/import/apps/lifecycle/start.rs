@@ -1,8 +1,8 @@
 //! How the containers of a pod start: how long init containers run, and which containers the pod's probes wait for.
 
 use super::hooks::sleep_millis;
-use super::shutdown::mounted_config_maps;
 use crate::base::{Collect, DynSort};
+use crate::import::apps::settings::mounted_config_maps;
 use crate::import::apps::{App, PodContainer, parse_unix_seconds};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;

@@ -57,7 +57,7 @@ pub(crate) fn import_pod_termination<'a>(
             app.table.add_from_input("grace", toml_seconds(count), at.location());
         }
         if app.has_clients() {
-            sigterm::import_sigterm_reactions(app, &running);
+            sigterm::import_sigterm_reactions(app, &running, context.object_index);
         }
     }
     warnings

@@ -2,6 +2,7 @@
 //!
 //! Sources are files of kubernetes-sigs/aws-load-balancer-controller.
 
+use super::classes::ingress_class;
 use crate::base::Collect;
 use crate::import::apps::{App, flag_value, image_name};
 use crate::import::objects::Object;
@@ -92,7 +93,7 @@ impl<'c, 'a> AwsController<'c, 'a> {
     pub(crate) fn target_type(&self, route: &Object<'_>, service: &Object<'_>) -> Option<TargetType> {
         if route.kind_name == "Ingress" {
             // Source: `pkg/ingress/model_build_target_group.go`, `buildTargetGroupTargetType`.
-            let name = super::routes::ingress_class(route, self.lookup)?.yaml.text_at("spec.parameters.name")?;
+            let name = ingress_class(route, self.lookup)?.yaml.text_at("spec.parameters.name")?;
             return self
                 .lookup
                 .get_cluster_scoped("IngressClassParams", name)?

@@ -21,8 +21,9 @@ pub(crate) const APP_GATEWAY_ANNOTATION_PREFIX: &str = "appgw.ingress.kubernetes
 pub(crate) const POLICY_KEY: &str = "load_balancer.external_traffic_policy";
 pub(crate) const CONTROLLER_KEY: &str = "balancer_controller";
 pub(crate) const CONTROLLER_ASSUMPTION: &str = "balancer-controller";
-/// The annotations that only the AWS Load Balancer Controller reads, and the AWS cloud provider does not.
-const CONTROLLER_ANNOTATIONS: [&str; 2] = ["nlb-target-type", "scheme"];
+/// The end of the id of a gap that stated health checks close.
+pub(crate) const HEALTH_CHECK_FIELD: &str = "health-check";
+const HEALTH_PACE_WORDS: [&str; 5] = ["interval", "delay", "retries", "attempts", "threshold"];
 /// The draining timeout of an Application Gateway that enables draining without setting one, in seconds. An estimate.
 const DEFAULT_APP_GATEWAY_DRAIN_SECONDS: u64 = 30;
 /// Prefixes of the Service annotations that only one cloud understands.
@@ -133,6 +134,7 @@ impl LoadBalancer {
                 if object.yaml.get("spec.loadBalancerClass").is_none() {
                     balancer.table.add_from_input("cloud_balancer", true, location);
                 }
+                balancer.table.unsimulated_inputs.extend(health_check_gap(service));
                 balancer
             }
             Some(cloud @ ValueWithOrigin { value: Cloud::Aws | Cloud::AwsAutoMode, .. }) => {
@@ -185,7 +187,8 @@ impl LoadBalancer {
         let claim = aws.claim(&service.object);
         // The controller's webhook gives a new Service its class, so a live one without a class is not the controller's.
         let is_open = kind.is_none() && !service.object.is_exported_from_cluster();
-        let hint = CONTROLLER_ANNOTATIONS.into_iter().find_map(find).filter(|_| is_open);
+        // The AWS cloud provider does not know this annotation.
+        let hint = find("nlb-target-type").filter(|_| is_open);
         let by_controller =
             auto_mode || class.or(hint).is_some() || claim.is_some() || asks_for_controller(&service.object);
         let target_type =
@@ -446,6 +449,23 @@ impl LoadBalancer {
             self.set_setting_from_manifest("external_traffic_policy", "Local", at.location());
         }
     }
+}
+
+/// The gap for annotations that set the pace of an unknown load balancer's health checks, which matters under `Local`.
+fn health_check_gap(service: &Service<'_>) -> Option<UnsimulatedInput> {
+    local_traffic_policy(service)?;
+    let sets_pace = |key: &str| {
+        let name = key.rsplit('/').next().unwrap_or(key);
+        (name.contains("health") || name.contains("check")) && HEALTH_PACE_WORDS.iter().any(|word| name.contains(word))
+    };
+    let object = &service.object;
+    let (key, value) = object.yaml.entries_at("metadata.annotations").find(|(key, _)| sets_pace(key))?;
+    let message = format!("{} sets `{key}` for a load balancer that is not simulated", object.display_name());
+    let fix = "state its `interval` and `unhealthy_threshold` as the workload's `load_balancer` in the facts file";
+    Some(
+        UnsimulatedInput::for_unsupported_field(HEALTH_CHECK_FIELD, object, message, fix)
+            .with_location(value.location()),
+    )
 }
 
 /// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to

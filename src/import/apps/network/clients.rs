@@ -281,6 +281,8 @@ fn write_client_traffic<'a>(
     let context = chooser.context;
     if let Some(router) = traffic_sources.proxy_workload {
         router.write_ingress_proxy_preset(app, context.object_index, context.profiles);
+        let gaps = hazards::proxy_gaps(app, context.object_index, context.profiles);
+        app.table.unsimulated_inputs.extend(gaps);
         let reason = "external clients reach the ingress controller through a load balancer";
         traffic_sources.balancers.push(LoadBalancer::assumed_of_unknown_type(reason, app.object.yaml.location()));
         traffic_sources.external_rps = None;

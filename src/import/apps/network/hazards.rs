@@ -1,9 +1,10 @@
 //! Reports the annotations and settings with which a proxy routes differently from the simulation.
 
-use super::routes::{ExternalRoute, RouteFrontend, class_names};
+use super::classes::class_names;
+use super::routes::{ExternalRoute, RouteFrontend};
 use crate::base::Collect;
 use crate::import::apps::App;
-use crate::import::apps::lifecycle::shutdown::settings_of;
+use crate::import::apps::settings::settings_of;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::{INGRESS_ROUTE, Kind};
 use crate::import::objects::lookup::ObjectIndex;
@@ -60,8 +61,28 @@ pub(super) fn proxy_gaps<'a>(
             if let Some((name, at)) = found {
                 gaps.push(gap(&proxy.object, name, product, Some(hazard), at.location()));
             }
+            gaps.extend(field_gaps(product, hazard, proxy, lookup));
         }
     }
+    gaps
+}
+
+/// The gaps for objects that may configure the proxy.
+fn field_gaps(
+    product: &ProductProfile,
+    hazard: &Hazard,
+    proxy: &App<'_>,
+    lookup: &ObjectIndex<'_>,
+) -> Vec<UnsimulatedInput> {
+    let mut gaps = Vec::new();
+    for (kind, path) in hazard.fields.iter().filter_map(|field| field.split_once('.')) {
+        for object in lookup.all_of_kind(kind) {
+            let value = object.yaml.get(path).filter(|value| value.text().is_some_and(|text| hazard.is_on(text)));
+            let name = path.rsplit('.').next().unwrap_or(path);
+            gaps.extend(value.map(|value| gap(&object, name, product, Some(hazard), value.location())));
+        }
+    }
+    gaps.iter_mut().for_each(|gap| gap.concerns.push(proxy.name.clone()));
     gaps
 }
 

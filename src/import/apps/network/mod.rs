@@ -6,6 +6,7 @@ pub(crate) mod announcements;
 mod aws_controller;
 pub(crate) mod balancers;
 pub(crate) mod calls;
+mod classes;
 pub(crate) mod client_exemptions;
 pub(crate) mod clients;
 pub(crate) mod clouds;

@@ -2,12 +2,12 @@
 
 use super::client_exemptions;
 use super::gateways::Gateway;
-use super::{hazards, nginx_retries};
+use super::nginx_retries;
 use crate::base::Collect;
 use crate::import::apps::App;
 use crate::import::apps::lifecycle::mesh;
-use crate::import::apps::lifecycle::shutdown::configured_duration;
 use crate::import::apps::scheduling::live;
+use crate::import::apps::settings::configured_duration;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::selector::Selector;
@@ -66,8 +66,6 @@ impl ProxyWorkload {
         settings.extend(mesh_retries.map(|_| ("resends", false.into())));
         let value = if settings.len() == 1 { self.preset.into() } else { toml_table(settings) };
         app.table.add_assumed("router", value, reason);
-        let hazards = hazards::proxy_gaps(app, lookup, profiles);
-        app.table.unsimulated_inputs.extend(hazards);
         if self.is_nginx {
             let gaps = nginx_retries::config_map_gaps(app, lookup);
             app.table.unsimulated_inputs.extend(gaps);

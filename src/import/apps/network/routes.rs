@@ -2,6 +2,7 @@
 
 use super::alb_actions::{self, ACTION_PORT};
 use super::aws_controller::is_made_by_controller;
+use super::classes::{class_names, ingress_class, ingress_class_name};
 use super::clouds::Cloud;
 use super::frontends;
 use super::gateways::Gateway;
@@ -18,7 +19,6 @@ use crate::import::profiles::ProductProfiles;
 use crate::import::profiles::network::GatewayDataPlaneKind;
 use crate::import::syntax::tree::YamlRef;
 
-const DEFAULT_CLASS_ANNOTATION: &str = "ingressclass.kubernetes.io/is-default-class";
 /// The keys of an IngressRoute's backend that leave it equal to that of an Ingress. Source: Traefik's CRD reference.
 const PLAIN_TRAEFIK_KEYS: [&str; 7] = ["name", "namespace", "kind", "port", "scheme", "weight", "passHostHeader"];
 
@@ -220,24 +220,6 @@ impl<'a> RouteResolver<'_, 'a> {
         let gateways = parents
             .filter_map(|it| Gateway::from_route_parent_ref(it, route.namespace, self.object_index, self.profiles));
         gateways.filter(|it| it.data_plane() != Some(GatewayDataPlaneKind::External)).map(|it| it.object).collect_vec()
-    }
-}
-
-fn ingress_class_name<'a>(ingress: &Object<'a>) -> Option<&'a str> {
-    ingress.yaml.text_at("spec.ingressClassName").or(ingress.annotation("kubernetes.io/ingress.class"))
-}
-
-/// The name of an Ingress's class and that of the class's controller, as far as they are known.
-pub(super) fn class_names<'a>(ingress: &Object<'a>, lookup: &ObjectIndex<'a>) -> Vec<&'a str> {
-    let class = ingress_class(ingress, lookup);
-    let name = ingress_class_name(ingress).or(class.map(|class| class.name));
-    name.into_iter().chain(class.and_then(|class| class.yaml.text_at("spec.controller"))).collect_vec()
-}
-
-pub(super) fn ingress_class<'a>(ingress: &Object<'_>, lookup: &ObjectIndex<'a>) -> Option<Object<'a>> {
-    match ingress_class_name(ingress) {
-        Some(name) => lookup.get_cluster_scoped("IngressClass", name),
-        None => lookup.find_default_class_object("IngressClass", &[DEFAULT_CLASS_ANNOTATION]),
     }
 }
 
