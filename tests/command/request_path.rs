@@ -153,11 +153,12 @@ fn a_proxy_with_one_pod_harms_the_application_behind_it() {
     }
 }
 
-/// Expects a refuted upgrade, which holds with the manifests that `advise` has patched.
+/// Expects a refuted upgrade, which holds with the patch of `advise` and the changes that it leaves to the user.
 fn assert_advice_holds(yaml: &str, strategy: &str) {
     let dir = TestDir::with_files(&[("all.yaml", yaml)]);
     let advice = dir.run(&format!("advise all.yaml --strategy {strategy} --seeds 8 --patch fix")).text();
-    assert!(advice.contains("HOLDS with the patched manifests"), "{yaml}\n{advice}");
+    let passes = ["HOLDS with the patched manifests", "HOLDS once the changes by hand are made"];
+    assert!(passes.iter().any(|line| advice.contains(line)), "{yaml}\n{advice}");
 }
 
 #[test]

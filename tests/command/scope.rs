@@ -6,6 +6,7 @@ use rollproof::scenario;
 use rollproof::sim::outcome::Verdict;
 use serde_json::{Value as Json, json};
 
+use crate::common::servers::{APART, Server};
 use crate::common::{TestDir, parse, scaled};
 use crate::harness::{CommandOutput, output_of};
 
@@ -283,9 +284,9 @@ fn a_violation_caused_only_by_the_assumed_load_balancer_is_reported_as_an_assump
 
 #[test]
 fn the_local_traffic_policy_behind_an_unknown_load_balancer_is_a_flagged_assumption() {
-    let local =
-        workload_manifests("web", "").replace("ports: [", "type: LoadBalancer, externalTrafficPolicy: Local, ports: [");
-    let input = InputDir::new("web.yaml", &(local.replace("seconds: 10", "seconds: 25") + &pdb_manifest("web")));
+    let service_type = "LoadBalancer, externalTrafficPolicy: Local";
+    let local = Server { service_type, placement: APART, sleep: 25, ..Server::pair("web") };
+    let input = InputDir::new("web.yaml", &local.yaml());
     let ran = input.run(&["run"], &["--strategy", "kubeadm", "-o", "json"]).assert_code(0);
     let assumption = &assumptions(&ran, "load-balancer")[0];
     assert_eq!(assumption["flips_verdict"], json!(true));

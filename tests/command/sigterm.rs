@@ -54,7 +54,7 @@ fn command_image_and_stop_signal_decide_the_assumed_sigterm_behaviour() {
         ("image: app, command: [npm, start]", Exit),
         ("image: app, command: [gunicorn, -w, '4', 'app:app']", Drain),
         ("image: app, command: [gunicorn, -c, gunicorn.py, 'app:app']", CloseIdle),
-        ("image: app, command: [gunicorn, --threads=8, 'app:app']", CloseIdle),
+        ("image: app, command: [gunicorn, --threads=8, 'app:app']", Drain),
         ("image: app, command: [gunicorn, -kgevent, 'app:app']", CloseIdle),
         ("image: app, command: [gunicorn], env: [{name: GUNICORN_CMD_ARGS, value: '-k gevent'}]", CloseIdle),
         ("image: app, command: [gunicorn], env: [{name: GUNICORN_CMD_ARGS, value: '--access-logfile -'}]", Drain),

@@ -189,8 +189,8 @@ impl ContainerProcess<'_> {
             "npm" | "npx" | "yarn" | "pnpm" => {
                 SigtermReaction::Exit.assumed_with_reason("a package manager exits without waiting for its script")
             }
-            "gunicorn" if is_sigterm && self.has_sync_workers(arguments) => SigtermReaction::Drain
-                .assumed_with_reason("gunicorn's sync workers always answer with `Connection: close`"),
+            "gunicorn" if is_sigterm && self.announces_close(arguments) => SigtermReaction::Drain
+                .assumed_with_reason("gunicorn 27's sync and threaded workers answer with `Connection: close`"),
             "gunicorn" | "uvicorn" if is_sigterm => {
                 SigtermReaction::CloseIdle.assumed_with_reason("this server finishes its requests on SIGTERM")
             }
@@ -198,18 +198,18 @@ impl ContainerProcess<'_> {
         }
     }
 
-    /// Whether gunicorn runs its `sync` workers, which close every connection. Its threaded workers announce a shutdown
-    /// in version 27, but not in 23. A configuration file may select either.
-    fn has_sync_workers(self, arguments: &[&str]) -> bool {
+    /// Whether gunicorn runs its `sync` workers, which close every connection, or its `gthread` workers, which do so
+    /// after SIGTERM in version 27. A configuration file may select others.
+    fn announces_close(self, arguments: &[&str]) -> bool {
         let words = arguments.iter().copied().chain(self.gunicorn_options.split(' '));
         let words = words.flat_map(|word| word.split('=')).collect_vec();
         let value = |flags: &[&str]| words.windows(2).find(|pair| flags.contains(&pair[0])).map(|pair| pair[1]);
         let attached = || words.iter().find_map(|word| word.strip_prefix("-k"));
-        let class = value(&["-k", "--worker-class"]).or_else(attached);
         let is_configured = words.iter().any(|word| word.starts_with("-c") || *word == "--config");
-        class.is_none_or(|class| class == "sync")
-            && value(&["--threads"]).is_none_or(|count| count == "1")
-            && !is_configured
+        match value(&["-k", "--worker-class"]).or_else(attached) {
+            Some(class) => matches!(class, "sync" | "gthread"),
+            None => !is_configured || value(&["--threads"]).and_then(|count| count.parse::<u32>().ok()) > Some(1),
+        }
     }
 
     /// Infers the SIGTERM reaction of a server that shuts down gracefully on only one signal, such as nginx.
