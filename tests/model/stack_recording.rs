@@ -18,8 +18,8 @@ const SEEDS: std::ops::RangeInclusive<u64> = 1..=5;
 const SEARCH_RUNS: u64 = 20;
 /// Smaller losses are mostly chance, so their size is not compared.
 const LARGE_LOSS: u64 = 20;
-/// A single lost request does not fail the suite if this many repeats of its row lose none.
-const CLEAN_REPEATS: usize = 2;
+/// A known false HOLDS, which `tests/measured/RESULTS.md` describes. Remove it once the model predicts that loss.
+const KNOWN_MISS: &str = "s4-edge3 go ingress get";
 /// The smallest held-out sample, without repeats.
 const MIN_ROWS: usize = 60;
 const MIN_ROWS_WITH_LOSSES: usize = 20;
@@ -67,12 +67,6 @@ struct Row {
 impl Row {
     fn label(&self) -> String {
         format!("{} {} {} {}", self.case, self.workload, self.route, self.kind)
-    }
-
-    /// Whether it lost one request, and its repeats among `rows` none.
-    fn is_unconfirmed(&self, rows: &[Row]) -> bool {
-        let losses: Vec<u64> = rows.iter().filter(|row| row.label() == self.label()).map(|row| row.lost).collect();
-        self.lost == 1 && losses.len() > CLEAN_REPEATS && losses.iter().sum::<u64>() == 1
     }
 
     fn scenario(&self, input: &Input, manifests: &Manifests) -> Scenario {
@@ -147,8 +141,8 @@ fn rows(held_out: bool) -> Vec<Row> {
     rows
 }
 
-/// Also prints the false alarms and the accuracy of large losses, which have no limit.
-fn assert_no_loss_holds_with_true_facts(rows: &[Row]) {
+/// The rows that lost requests and hold. Also prints the false alarms and the accuracy of large losses.
+fn missed_with_true_facts(rows: &[Row]) -> Vec<String> {
     let manifests = manifests();
     let mut missed = Vec::new();
     let mut false_alarms = 0;
@@ -156,7 +150,7 @@ fn assert_no_loss_holds_with_true_facts(rows: &[Row]) {
     for row in rows {
         let scenario = row.scenario(&row.informed, &manifests);
         let verdict = row.verdict(&row.search(&scenario));
-        if row.lost > 0 && verdict == Verdict::Holds && !row.is_unconfirmed(rows) {
+        if row.lost > 0 && verdict == Verdict::Holds {
             missed.push(row.label());
         }
         if row.lost == 0 && verdict == Verdict::Refuted {
@@ -170,19 +164,19 @@ fn assert_no_loss_holds_with_true_facts(rows: &[Row]) {
     let large = rows.iter().filter(|row| row.lost > LARGE_LOSS).count();
     eprintln!("{false_alarms} of {clean} rows without losses are refuted");
     eprintln!("{close} of {large} losses above {LARGE_LOSS} are predicted within a factor of two");
-    assert!(missed.is_empty(), "these hold, but really lost requests: {missed:#?}");
+    missed
 }
 
 #[test]
 fn no_loss_that_the_model_was_fitted_to_holds_with_true_facts() {
     let mut fitted = rows(false);
     fitted.retain(|row| row.lost > 0);
-    assert_no_loss_holds_with_true_facts(&fitted);
+    assert_eq!(missed_with_true_facts(&fitted), Vec::<String>::new());
 }
 
 #[test]
-fn no_held_out_loss_holds_with_true_facts() {
-    assert_no_loss_holds_with_true_facts(&rows(true));
+fn only_the_known_held_out_loss_holds_with_true_facts() {
+    assert_eq!(missed_with_true_facts(&rows(true)), [KNOWN_MISS]);
 }
 
 #[test]

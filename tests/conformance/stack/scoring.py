@@ -14,8 +14,6 @@ from .recording import Recording
 _SEARCH_RUNS = 20
 #: The predicted loss is the median of these runs, because the real upgrade is one sample too.
 _SIMULATION_SEEDS = range(1, 6)
-#: A single lost request does not fail the suite if this many repeats of its row lose none.
-_CLEAN_REPEATS = 2
 _COLUMNS = 80
 
 
@@ -26,8 +24,6 @@ class _Comparison(NamedTuple):
     predicted: float
     #: The verdict from the manifests alone, or `assumed` if they hold with an ASSUMED line that the row contradicts.
     plain: str
-    #: Whether it lost one request, and its repeats none.
-    is_unconfirmed: bool
 
     @property
     def is_close(self) -> bool:
@@ -41,7 +37,7 @@ def score(binary: Path, recording: Recording, rows: list[Json]) -> bool:
         if chosen := [row for row in rows if row["held_out"] == held_out]:
             distinct = {_label(row) for row in chosen}
             print(f"\n{title}: {len(chosen)}, of which {len(chosen) - len(distinct)} are repeats")
-            passed &= _summarize([_compare(binary, recording, row, chosen) for row in chosen])
+            passed &= _summarize([_compare(binary, recording, row) for row in chosen])
     return passed
 
 
@@ -64,12 +60,7 @@ def _run(binary: Path, recording: Recording, row: Json, view: str, runs: str) ->
         return rollproof.call(binary, folder, "run", *options)
 
 
-def _is_unconfirmed(row: Json, rows: list[Json]) -> bool:
-    repeats = [other["lost"] for other in rows if _label(other) == _label(row) and other is not row]
-    return bool(row["lost"] == 1) and len(repeats) >= _CLEAN_REPEATS and not any(repeats)
-
-
-def _compare(binary: Path, recording: Recording, row: Json, rows: list[Json]) -> _Comparison:
+def _compare(binary: Path, recording: Recording, row: Json) -> _Comparison:
     search = f"--seeds={_SEARCH_RUNS}"
     informed = _verdict(_run(binary, recording, row, "informed", search), row["workload"])
     report = _run(binary, recording, row, "plain", search)
@@ -79,10 +70,10 @@ def _compare(binary: Path, recording: Recording, row: Json, rows: list[Json]) ->
     lost = row["lost"]
     is_false_alarm = not lost and informed == "refuted"
     predicted = _predict(binary, recording, row) if lost > LARGE_LOSS or is_false_alarm else 0
-    comparison = _Comparison(lost, informed, predicted, plain, _is_unconfirmed(row, rows))
+    comparison = _Comparison(lost, informed, predicted, plain)
 
     if lost and informed == "holds":
-        _print_row(row, f"{'not repeated' if comparison.is_unconfirmed else 'FAILS'}: with true facts HOLDS")
+        _print_row(row, "FAILS: with true facts HOLDS")
     elif (lost > LARGE_LOSS and not comparison.is_close) or (is_false_alarm and predicted >= 2):
         _print_row(row, f"{informed.upper()}, predicted {predicted:.0f}")
     if lost and plain == "holds":
@@ -130,8 +121,7 @@ From manifests alone:
   of {len(losing)} with losses, {plain.count("refuted")} are refuted, {plain.count("undecided")} are undecided,
   {plain.count("assumed")} have an ASSUMED line that the row contradicts, and {plain.count("holds")} hold without one
   of {len(clean)} without, {sum(c.plain == "refuted" for c in clean)} are refuted""")
-    confirmed = [c.informed for c in losing if not c.is_unconfirmed]
-    return "holds" not in confirmed + plain
+    return "holds" not in informed + plain
 
 
 def _label(row: Json) -> str:
