@@ -11,6 +11,16 @@ use crate::import::syntax::tree::YamlRef;
 
 /// The default of a Deployment's `progressDeadlineSeconds`.
 const DEFAULT_PROGRESS_DEADLINE_S: u64 = 600;
+/// The target value that every kind of metric can have.
+const AVERAGE: &str = "target.averageValue";
+/// The types of an autoscaler's metric, each with the field that describes it.
+const METRIC_SOURCES: [(&str, &str); 5] = [
+    ("ContainerResource", "containerResource"),
+    ("External", "external"),
+    ("Object", "object"),
+    ("Pods", "pods"),
+    ("Resource", "resource"),
+];
 
 /// A field, as a dotted path from the checked value, and how it conflicts with another.
 pub(super) type Conflict = (&'static str, &'static str);
@@ -24,7 +34,15 @@ pub(super) fn conflicts(type_name: &str, yaml: YamlRef<'_>) -> Vec<Conflict> {
         "apps.RollingUpdateDaemonSet" => daemon_set_update(yaml),
         "apps.StatefulSetSpec" => [workload(yaml), claim_templates(yaml)].concat(),
         "apps.StatefulSetUpdateStrategy" => strategy(yaml, "OnDelete"),
+        "autoscaling.ContainerResourceMetricSource" => container_metric(yaml),
+        "autoscaling.ExternalMetricSource" => either(yaml, "target.value"),
+        "autoscaling.HPAScalingRules" => scaling_rules(yaml),
         "autoscaling.HorizontalPodAutoscalerSpec" => autoscaler(yaml),
+        "autoscaling.MetricSpec" => metric(yaml),
+        "autoscaling.MetricTarget" => metric_target(yaml),
+        "autoscaling.ObjectMetricSource" => vec![needs_target(yaml, "target.value")],
+        "autoscaling.PodsMetricSource" => vec![needs_target(yaml, AVERAGE)],
+        "autoscaling.ResourceMetricSource" => either(yaml, "target.averageUtilization"),
         "batch.JobSpec" => job(yaml),
         "core.Container" => container(yaml),
         "core.NodeSelectorRequirement" | "meta.LabelSelectorRequirement" => requirement(yaml),
@@ -71,16 +89,20 @@ fn is_zero(yaml: YamlRef<'_>, path: &str) -> Option<bool> {
 
 fn workload(spec: YamlRef<'_>) -> Vec<Rule> {
     let selector = spec.field("selector").map(Selector::from_label_selector);
-    let labels = labels_at(spec, "template.metadata.labels");
     let restart = "template.spec.restartPolicy";
     let deadline = "template.spec.activeDeadlineSeconds";
     vec![
-        rule("selector", "is empty", selector.as_ref().is_some_and(Selector::is_empty)),
-        rule("selector", "does not match the template's labels", selector.is_some_and(|it| !it.fits(&labels))),
+        rule("selector", "is empty", selector.is_some_and(|it| it.is_empty())),
+        rule("selector", "does not match the template's labels", misses_template(spec)),
         rule(restart, "is not Always", text_or(spec, restart, "Always") != "Always"),
         rule(deadline, "is set for pods that a controller keeps running", has(spec, deadline)),
         mounts(spec),
     ]
+}
+
+fn misses_template(spec: YamlRef<'_>) -> bool {
+    let labels = labels_at(spec, "template.metadata.labels");
+    spec.field("selector").is_some_and(|it| !Selector::from_label_selector(it).fits(&labels))
 }
 
 /// A mount needs a volume of the pod, or a claim template of its StatefulSet.
@@ -142,10 +164,55 @@ fn autoscaler(spec: YamlRef<'_>) -> Vec<Rule> {
     ]
 }
 
+/// Only absent policies get the default.
+fn scaling_rules(rules: YamlRef<'_>) -> Vec<Rule> {
+    vec![rule("policies", "is empty", has(rules, "policies") && rules.items_at("policies").next().is_none())]
+}
+
+fn metric(metric: YamlRef<'_>) -> Vec<Rule> {
+    let mut rules = Vec::new();
+    for (kind, field) in METRIC_SOURCES {
+        rules.push(match metric.text_at("type") == Some(kind) {
+            true => rule(field, "is missing", !has(metric, field)),
+            false => rule(field, "is set for another `type` of metric", has(metric, field)),
+        });
+    }
+    rules
+}
+
+fn container_metric(source: YamlRef<'_>) -> Vec<Rule> {
+    let is_unknown = source.text_at("name").is_some_and(|name| !is_resource_name(name));
+    let mut rules = either(source, "target.averageUtilization");
+    rules.push(rule("name", "is an unknown resource", is_unknown));
+    rules
+}
+
+/// The target of a metric's `source` needs `field` or an average.
+fn needs_target(source: YamlRef<'_>, field: &'static str) -> Rule {
+    rule(field, "is missing", has(source, "target") && !has(source, field) && !has(source, AVERAGE))
+}
+
+/// Like [`needs_target`], and the target must not have both.
+fn either(source: YamlRef<'_>, field: &'static str) -> Vec<Rule> {
+    let has_both = has(source, field) && has(source, AVERAGE);
+    vec![needs_target(source, field), rule(field, "is set together with `averageValue`", has_both)]
+}
+
+fn metric_target(target: YamlRef<'_>) -> Vec<Rule> {
+    let is_nothing = |key| target.field(key).and_then(amount) == Some(0);
+    ["averageValue", "value"].map(|key| rule(key, "is 0", is_nothing(key))).to_vec()
+}
+
 fn job(spec: YamlRef<'_>) -> Vec<Rule> {
     let restart = "template.spec.restartPolicy";
     let is_indexed = spec.text_at("completionMode") == Some("Indexed");
+    let is_generated = |key: &str| key.ends_with("controller-uid") || key.ends_with("job-name");
+    let has_own_selector = spec.entries_at("selector.matchLabels").any(|(key, _)| !is_generated(key));
+    let is_manual = spec.is_true_at("manualSelector");
     vec![
+        rule("selector", "is missing", is_manual && !has(spec, "selector")),
+        rule("selector", "does not match the template's labels", is_manual && misses_template(spec)),
+        rule("selector", "is set without `manualSelector: true`", has_own_selector && !is_manual),
         rule(restart, "is neither OnFailure nor Never", text_or(spec, restart, "Always") == "Always"),
         rule("completions", "is missing", is_indexed && has(spec, "parallelism") && !has(spec, "completions")),
         mounts(spec),
@@ -197,19 +264,31 @@ fn container(container: YamlRef<'_>) -> Vec<Rule> {
     ]
 }
 
+/// A quantity in thousandths, which are exact for every resource.
+fn amount(value: YamlRef<'_>) -> Option<u64> {
+    Resource::Cpu.read(value.text()?)
+}
+
 fn resources(resources: YamlRef<'_>) -> Vec<Rule> {
-    // Thousandths are exact for every resource.
-    let amount = |value: YamlRef<'_>| Resource::Cpu.read(value.text()?);
-    let exceeds = |(name, request): (&str, YamlRef<'_>)| {
-        let limit = resources.field("limits").and_then(|limits| amount(limits.field(name)?));
-        limit.is_some() && amount(request) > limit
-    };
+    let limit = |name: &str| amount(resources.field("limits")?.field(name)?);
+    let exceeds = |(name, request): (&str, YamlRef<'_>)| limit(name).is_some_and(|it| amount(request) > Some(it));
+    let overcommits = |(name, request): (&str, YamlRef<'_>)| is_exclusive(name) && amount(request) != limit(name);
     let has_unknown = |list| resources.entries_at(list).any(|(name, _)| !is_resource_name(name));
     vec![
         rule("requests", "exceeds `limits`", resources.entries_at("requests").any(exceeds)),
+        rule(
+            "requests",
+            "differs from `limits` for a device or huge pages",
+            resources.entries_at("requests").any(overcommits),
+        ),
         rule("requests", "names an unknown resource", has_unknown("requests")),
         rule("limits", "names an unknown resource", has_unknown("limits")),
     ]
+}
+
+/// Whether a node cannot overcommit the resource.
+fn is_exclusive(name: &str) -> bool {
+    name.starts_with("hugepages-") || name.contains('/') && !name.contains("kubernetes.io/")
 }
 
 fn is_resource_name(name: &str) -> bool {
@@ -275,7 +354,13 @@ fn service(spec: YamlRef<'_>) -> Vec<Rule> {
     let has_unnamed = ports.iter().any(|port| text_or(*port, "name", "").is_empty());
     let asks_node_port = ports.iter().any(|port| port.u64_at("nodePort") > Some(0));
     let numbers = ports.iter().map(|port| (port.text_at("port"), text_or(*port, "protocol", "TCP"))).collect_set();
+    let has_ranges = spec.items_at("loadBalancerSourceRanges").next().is_some();
     vec![
+        rule(
+            "loadBalancerSourceRanges",
+            "is set although the type is not LoadBalancer",
+            has_ranges && kind != "LoadBalancer",
+        ),
         rule("ports", "is empty", ports.is_empty() && !is_headless && kind != "ExternalName"),
         rule("ports", "has several ports, but not a name for each", ports.len() > 1 && has_unnamed),
         rule("ports", "repeats a port", numbers.len() < ports.len()),

@@ -1,6 +1,6 @@
 //! The type that kubectl gives a YAML scalar, and the syntax of names, labels, ports and percentages.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::Deserialize;
 
@@ -43,6 +43,7 @@ impl<'a> Scalar<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Format {
+    Cidr,
     ClusterIp,
     DnsLabel,
     LabelKey,
@@ -73,6 +74,7 @@ impl Format {
 
     fn accepts_text(self, text: &str) -> bool {
         match self {
+            Format::Cidr => is_cidr(text.trim()),
             Format::ClusterIp => text == "None" || text.parse::<IpAddr>().is_ok(),
             Format::DnsLabel => is_label(text),
             Format::LabelKey => is_label_key(text),
@@ -88,6 +90,7 @@ impl Format {
     /// Completes "it must be".
     pub(super) const fn description(self) -> &'static str {
         match self {
+            Format::Cidr => "a range of addresses, such as 10.0.0.0/8",
             Format::ClusterIp => "an IP address or None",
             Format::DnsLabel => "up to 63 lower-case letters, digits and inner `-`",
             Format::LabelKey => "a label key, such as example.com/role",
@@ -109,6 +112,13 @@ pub(super) fn percentage(text: &str) -> Option<u64> {
 fn is_word(text: &str, inner: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_alphanumeric();
     text.starts_with(is_plain) && text.ends_with(is_plain) && text.chars().all(|c| is_plain(c) || inner.contains(c))
+}
+
+fn is_cidr(text: &str) -> bool {
+    let Some((address, length)) = text.split_once('/') else { return false };
+    let Ok(address) = address.parse::<IpAddr>() else { return false };
+    let bits = if address.is_ipv4() { Ipv4Addr::BITS } else { Ipv6Addr::BITS };
+    length.parse::<u32>().is_ok_and(|length| length <= bits)
 }
 
 fn is_subdomain(text: &str) -> bool {
