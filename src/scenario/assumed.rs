@@ -65,6 +65,8 @@ pub(crate) enum AssumedValueKind {
     BalancerController,
     /// That a program which would otherwise ignore SIGTERM has a handler that closes its server.
     SigtermHandler,
+    /// That a server announces the close of its keep-alive connections, which only some of its versions do.
+    CloseNotice,
     /// That a member of a quorum without a profile is in sync once it is Ready.
     InSync,
     /// That a store whose replication is unknown can do without any of its pods.
@@ -108,7 +110,7 @@ impl AssumedReplicationValueKind {
 
 impl AssumedValueKind {
     /// The kinds that `[assumed]` can list.
-    pub(crate) const ALL: [AssumedValueKind; 33] = [
+    pub(crate) const ALL: [AssumedValueKind; 34] = [
         AssumedValueKind::Strategy,
         AssumedValueKind::NodeCount,
         AssumedValueKind::NodeSize,
@@ -134,6 +136,7 @@ impl AssumedValueKind {
         AssumedValueKind::CpuTime,
         AssumedValueKind::BalancerController,
         AssumedValueKind::SigtermHandler,
+        AssumedValueKind::CloseNotice,
         AssumedValueKind::InSync,
         AssumedValueKind::SpareCopies,
         AssumedValueKind::PartialPdb,
@@ -182,6 +185,7 @@ impl AssumedValueKind {
             AssumedValueKind::CpuTime => "cpu-time",
             AssumedValueKind::BalancerController => "balancer-controller",
             AssumedValueKind::SigtermHandler => "sigterm-handler",
+            AssumedValueKind::CloseNotice => "close-notice",
             AssumedValueKind::InSync => "in-sync",
             AssumedValueKind::SpareCopies => "spare-copies",
             AssumedValueKind::PartialPdb => "partial-pdb",
@@ -235,7 +239,7 @@ impl AssumedValueKind {
             AssumedValueKind::RequestRate => &["rps"],
             AssumedValueKind::CpuTime => &["cpu_time"],
             AssumedValueKind::BalancerController => &["preset"],
-            AssumedValueKind::SigtermHandler => &["on_sigterm"],
+            AssumedValueKind::SigtermHandler | AssumedValueKind::CloseNotice => &["on_sigterm"],
             AssumedValueKind::InSync => &["catch_up"],
             AssumedValueKind::SpareCopies => &["role"],
             AssumedValueKind::PartialPdb => &["max_unavailable"],
@@ -267,6 +271,7 @@ impl AssumedValueKind {
             | Self::StartUp
             | Self::Probed
             | Self::SigtermHandler
+            | Self::CloseNotice
             | Self::SpareCopies
             | Self::ServingPort => named_child_tables_mut(root, "app").collect_vec(),
             Self::ContainerStart | Self::ContainerHook | Self::ContainerSigterm | Self::Needed => {
@@ -497,6 +502,7 @@ const fn describe_kind(topic: AssumedValueKind) -> &'static str {
         AssumedValueKind::CpuTime => "the CPU time of a request, from which an autoscaler's load follows",
         AssumedValueKind::BalancerController => "that the controller of a load balancer always has a leader",
         AssumedValueKind::SigtermHandler => "that a Node.js program handles SIGTERM",
+        AssumedValueKind::CloseNotice => "that a server announces the close of its keep-alive connections",
         AssumedValueKind::InSync => "that a Ready member of a quorum is in sync",
         AssumedValueKind::SpareCopies => "that a store without a profile serves all data while a pod is away",
         AssumedValueKind::PartialPdb => "a limit for all pods in place of a PodDisruptionBudget that selects only some",

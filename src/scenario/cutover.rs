@@ -1,8 +1,7 @@
 //! The cut-over of a scenario with a second cluster, and the input that its calculation cannot judge.
 
 use crate::base::Collect;
-use crate::config::{Value, matches_wildcard};
-use crate::scenario::gaps::ACCEPT;
+use crate::config::matches_wildcard;
 use crate::scenario::{Gap, ObjectName, Scenario};
 use crate::strategy::cutover::{Cutover, is_shifted};
 use crate::strategy::second_cluster;
@@ -30,20 +29,12 @@ impl Scenario {
         self.strategy.is_calculated().then(|| second_cluster::schedule(&self.strategy.values))
     }
 
-    pub(in crate::scenario) fn add_cutover_gaps(&mut self) {
-        if !self.strategy.is_calculated() {
-            return;
-        }
+    pub(super) fn cutover_gaps(&self) -> Vec<Gap> {
         let mut gaps = self.data_gaps();
         gaps.extend(self.clients_gap());
         gaps.extend(self.removed_api_gap());
         gaps.extend(self.subnet_gap());
-        let patterns = self.table.get(ACCEPT.name).and_then(Value::as_array).into_iter().flatten();
-        let patterns = patterns.filter_map(Value::as_str).collect_vec();
-        for gap in &mut gaps {
-            gap.accepted = patterns.iter().any(|pattern| matches_wildcard(pattern, &gap.id));
-        }
-        self.gaps.extend(gaps);
+        gaps
     }
 
     fn data_gaps(&self) -> Vec<Gap> {

@@ -3,12 +3,12 @@
 
 use serde::Serialize;
 
-use super::Severity;
 use super::context::ReadContext;
 use super::preflight::{self, PreflightProblem};
 use super::upgrade::etcd_versions;
+use super::{Scenario, Severity};
 use crate::base::{Collect, VecSet};
-use crate::config::{Diagnostic, Item, Reader, code, matches_wildcard, nearest};
+use crate::config::{Diagnostic, Item, Reader, Value, code, matches_wildcard, nearest};
 use crate::scenario::settings::key::{Shape, keys, optional, required};
 
 /// The key that lists the input which the import did not use.
@@ -102,6 +102,22 @@ impl Gap {
     }
 }
 
+impl Scenario {
+    /// Adds the gaps that follow from the scenario itself, and that no `[[gap]]` table lists.
+    pub(super) fn add_derived_gaps(&mut self) {
+        let mut gaps = match self.strategy.is_calculated() {
+            true => self.cutover_gaps(),
+            false => self.spare_connection_gaps(),
+        };
+        let patterns = self.table.get(ACCEPT.name).and_then(Value::as_array).into_iter().flatten();
+        let patterns = patterns.filter_map(Value::as_str).collect_vec();
+        for gap in &mut gaps {
+            gap.accepted = patterns.iter().any(|pattern| matches_wildcard(pattern, &gap.id));
+        }
+        self.gaps.extend(gaps);
+    }
+}
+
 /// Reads the `[[gap]]` and `[[preflight]]` tables, and marks those that `accept` names.
 pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> (Vec<Gap>, Vec<PreflightProblem>) {
     let accept = ctx.read_and_record(root, ACCEPT);
@@ -154,6 +170,7 @@ fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids
     // The versions of etcd and the strategy are read later, and a comparison accepts the same ids for all strategies.
     if is_finding
         || super::cutover::is_gap_pattern(id)
+        || id.starts_with(super::spare_connections::GAP_PREFIX)
         || known_ids.iter().chain(&etcd_versions::IDS).any(|known| matches_wildcard(id, known))
     {
         return Some(id);

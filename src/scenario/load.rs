@@ -563,7 +563,7 @@ fn build_scenario(
     if let Some(rollback) = scenario.obeyed_rollback() {
         Arc::make_mut(&mut scenario.ext).new_node_errors = rollback.error_rate;
     }
-    scenario.add_cutover_gaps();
+    scenario.add_derived_gaps();
     scenario.apply_stress();
     scenario
 }

@@ -28,6 +28,7 @@ mod scale_traffic;
 mod schema;
 mod settings;
 pub mod shipped;
+pub(crate) mod spare_connections;
 pub(crate) mod stress;
 #[cfg(test)]
 mod tests;

@@ -361,3 +361,26 @@ fn gunicorns_graceful_timeout_can_be_in_its_environment() {
     let dir = TestDir::with_files(&[("all.yaml", &web(4).replacen("ports:", fields, 1))]);
     dir.run("import all.yaml").assert_stdout_has("shutdown_timeout = \"2s\"");
 }
+
+#[test]
+fn idempotent_keep_alive_clients_of_traefik_are_a_gap_unless_they_retry() {
+    let yaml = behind_traefik(&web(15));
+    let facts = "[workload.\"shop/web\"]\nconnections = \"keep-alive\"\nidempotent = true\n";
+    run(&yaml, facts, "--strategy kubeadm").assert_code(UNDECIDED).assert_says("unused connection");
+    run(&yaml, facts, "--strategy kubeadm --accept connections:shop/edge").assert_code(HOLDS);
+    run(&yaml, &format!("{facts}retries = 1"), "--strategy kubeadm").assert_code(HOLDS);
+}
+
+#[test]
+fn a_pass_that_needs_a_new_gunicorn_says_so() {
+    let yaml = web(15).replacen("ports:", "command: [gunicorn, --threads, '4'], ports:", 1);
+    let flips = |facts: &str, id: &str| {
+        let report = run(&yaml, facts, "-o json").assert_code(HOLDS).json();
+        let assumptions = report["assumptions"].as_array().expect("a list");
+        assumptions.iter().any(|it| it["id"] == id && it["flips_verdict"] == true)
+    };
+    let facts = "[workload.\"shop/web\"]\nconnections = \"keep-alive\"\n";
+    assert!(flips("", "keep-alive"));
+    assert!(flips(facts, "close-notice"));
+    assert!(!flips(&format!("{facts}on_sigterm = \"drain\""), "close-notice"));
+}

@@ -9,7 +9,7 @@ use crate::import::output::tables::{LineValue, ScenarioTable};
 use crate::observe::laws::ACCEPTABLE_INVARIANTS;
 
 /// The id prefixes of the findings that a pattern can accept.
-const FINDING_PREFIXES: [&str; 3] = ["blocks", "outage", "errors"];
+const FINDING_PREFIXES: [&str; 4] = ["blocks", "outage", "errors", "connections"];
 
 impl FactsFile {
     /// Whether `id` is `violation:NAME` or `violation:NAME@OBJECT` for an invariant of this file.

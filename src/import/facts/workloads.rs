@@ -3,7 +3,7 @@
 use super::{ContainerFacts, FactsFile, MAX_HINTS, WorkloadOverrides, WorkloadRef, did_you_mean_hint};
 use crate::base::{Collect, VecMap};
 use crate::import::apps::lifecycle::hooks::hook_only_sleeps;
-use crate::import::apps::lifecycle::sigterm::HANDLER_ASSUMPTION;
+use crate::import::apps::lifecycle::sigterm::REACTION_ASSUMPTIONS;
 use crate::import::apps::{App, PodContainer};
 use crate::import::message::{Message, code};
 use crate::import::output::{Origin, ScenarioTable, TomlLine, UnsimulatedInput};
@@ -172,7 +172,7 @@ impl<'f> UserOverridesByWorkload<'f> {
             "needed" if is_alone && is_true => return None,
             "needed" if is_alone => ("has no other container", "only one of several containers can be unneeded"),
             _ => {
-                app.table.assumptions.retain(|(topic, _)| *topic != HANDLER_ASSUMPTION || key != "on_sigterm");
+                app.table.assumptions.retain(|(topic, _)| !REACTION_ASSUMPTIONS.contains(topic) || key != "on_sigterm");
                 let line = TomlLine { key, ..fact.clone() };
                 match existing {
                     Some(at) => app.table.lines[at] = line,

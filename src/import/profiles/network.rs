@@ -24,6 +24,8 @@ pub(crate) struct WorkloadNetworkSettings {
     pub(crate) apply: Option<Span>,
     /// Whether a proxy passes its readiness probe before it has loaded any route.
     pub(crate) is_ready_early: bool,
+    /// Whether a proxy that shuts down never answers a connection that has sent no request yet.
+    pub(crate) ignores_spare: bool,
     /// How many other pods a proxy tries by default, if that differs from its `router`.
     pub(crate) retries: Option<u32>,
     pub(crate) role: Option<NetworkRole>,
@@ -222,6 +224,7 @@ impl WorkloadNetworkSettings {
             sync_gap: parse_table(&reader.optional("sync_gap"), parse_duration_setting),
             apply: reader.optional("apply").span(),
             is_ready_early: reader.optional("ready_early").bool().unwrap_or(false),
+            ignores_spare: reader.optional("ignores_spare").bool().unwrap_or(false),
             retries: reader.optional("retries").u32(0..=u32::MAX),
             role: reader.optional("network_role").choice(&roles),
             replaces_kube_proxy: parse_table(&reader.optional("replaces_kube_proxy"), switch),

@@ -25,6 +25,7 @@ pub(super) fn example_toml(scenario: &Scenario, assumption: &Assumption) -> Opti
         AssumedValueKind::RequestRate => "the real requests per second",
         AssumedValueKind::Replication(_) | AssumedValueKind::InSync => "the real value",
         AssumedValueKind::SigtermHandler => "or \"ignore\" if it has no handler",
+        AssumedValueKind::CloseNotice => "or \"close-idle\", as for gunicorn 23",
         AssumedValueKind::LoadBalancer => "the real kind; see `rollproof guide facts`",
         AssumedValueKind::SpareCopies => "and `min_in_sync`; or `quorum = \"none\"` if every pod has all data",
         AssumedValueKind::Strategy => {

@@ -67,7 +67,7 @@ pub(super) fn with_worse_assumed_values(
         let slower = slowest.filter(|time| *time > DEFAULT_START_UP_TIME_MAX);
         slower.is_some_and(|time| update_string(table, "start_up", &time.to_string()))
     };
-    edit_guesses(scenario, &[topic], |topic, name, table| match topic {
+    edit_guesses(scenario, &with_dependent(topic), |topic, name, table| match topic {
         AssumedValueKind::Strategy => {
             table.entries.retain(|(key, _)| matches!(key.name.as_str(), "hops" | "hop_nodes"));
             update_string(table, "name", alternative_strategy(scenario.strategy.name()))
@@ -90,6 +90,7 @@ pub(super) fn with_worse_assumed_values(
         }
         AssumedValueKind::Lameduck => update_string(table, "lameduck", "0s"),
         AssumedValueKind::Sigterm | AssumedValueKind::ContainerSigterm => update_string(table, "on_sigterm", "exit"),
+        AssumedValueKind::CloseNotice => update_string(table, "on_sigterm", "close-idle"),
         AssumedValueKind::StartUp => slow_down(name, table),
         AssumedValueKind::ContainerStart => {
             let assumed = table.get("start_up").and_then(|time| span(time.as_str()?).ok()).unwrap_or_default();
@@ -125,6 +126,14 @@ pub(super) fn with_worse_assumed_values(
             application.is_some_and(|application| worsen_replication_setting(table, topic, application))
         }
     })
+}
+
+/// `topic`, and an assumption that matters only if that one is false.
+fn with_dependent(topic: AssumedValueKind) -> Vec<AssumedValueKind> {
+    match topic == AssumedValueKind::KeepAlive {
+        true => vec![topic, AssumedValueKind::CloseNotice],
+        false => vec![topic],
+    }
 }
 
 fn worsen_balancer(app: Option<&AppSpec>, table: &mut Table) -> bool {
@@ -192,7 +201,7 @@ pub(super) fn with_favorable_values(
     topics: &[AssumedValueKind],
 ) -> Option<ScenarioWithAlteredAssumptions> {
     use AssumedValueKind::{
-        ApiBalancer, BalancerController, Claim, ContainerHook, ContainerSigterm, ContainerStart, CpuTime,
+        ApiBalancer, BalancerController, Claim, CloseNotice, ContainerHook, ContainerSigterm, ContainerStart, CpuTime,
         ExclusionLabel, HookProgram, InSync, KeepAlive, KubeletTarget, Lameduck, Latency, LoadBalancer, NativeSidecar,
         Needed, NodeCount, NodeSize, PartialPdb, PoolOrder, PreStop, Probed, Replicas, Replication, RequestRate,
         ScaleUp, ServingPort, Sigterm, SigtermHandler, SpareCopies, StartUp, Strategy, ZoneCount,
@@ -218,7 +227,7 @@ pub(super) fn with_favorable_values(
         Strategy | PreStop | Lameduck | Sigterm | StartUp | KeepAlive | RequestRate | Replication(_) => false,
         ContainerStart | ContainerHook | ContainerSigterm | Probed | Needed | NativeSidecar | CpuTime => false,
         ApiBalancer | KubeletTarget | ZoneCount => false,
-        BalancerController | SigtermHandler | InSync | SpareCopies | PartialPdb => false,
+        BalancerController | SigtermHandler | CloseNotice | InSync | SpareCopies | PartialPdb => false,
         PoolOrder | ExclusionLabel | ScaleUp | ServingPort | Replicas | Claim | HookProgram | Latency => false,
     })
 }

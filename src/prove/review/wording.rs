@@ -42,7 +42,7 @@ fn unquoted_assumed_value_at(assumed: &GuessedSettingValues, index: usize) -> &s
 /// more favorable value that was simulated instead.
 pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&String], is_favorable: bool) -> String {
     use AssumedValueKind::{
-        ApiBalancer, BalancerController, Claim, ContainerHook, ContainerSigterm, ContainerStart, CpuTime,
+        ApiBalancer, BalancerController, Claim, CloseNotice, ContainerHook, ContainerSigterm, ContainerStart, CpuTime,
         ExclusionLabel, HookProgram, InSync, KeepAlive, KubeletTarget, Lameduck, Latency, LoadBalancer, NativeSidecar,
         Needed, NodeCount, NodeSize, PartialPdb, PoolOrder, PreStop, Probed, Replicas, Replication, RequestRate,
         ScaleUp, ServingPort, Sigterm, SigtermHandler, SpareCopies, StartUp, Strategy, ZoneCount,
@@ -94,6 +94,7 @@ pub(super) fn describe_assumption(assumed: &GuessedSettingValues, subjects: &[&S
         CpuTime => format!("A request to {names} takes {first} of CPU time, which drives its autoscaler"),
         BalancerController => format!("The controller of the load balancer of {names} always has a leader"),
         SigtermHandler => format!("Pods of {names} close their server on SIGTERM"),
+        CloseNotice => format!("Pods of {names} announce the close of keep-alive connections on SIGTERM"),
         InSync => format!("Members of {names} are in sync as soon as they are Ready"),
         SpareCopies => format!("The replication of {names} is not simulated, so any Ready pod serves all data"),
         PartialPdb => format!("A PodDisruptionBudget that selects some pods of {names} lets {first} of all pods go"),
@@ -141,6 +142,7 @@ pub(super) fn describe_condition(scenario: &Scenario, assumed: &GuessedSettingVa
         AssumedValueKind::CpuTime => "If the autoscaler stays at its minimum",
         AssumedValueKind::BalancerController => "If a drain also evicts that leader",
         AssumedValueKind::SigtermHandler => "Without that handler",
+        AssumedValueKind::CloseNotice => "If they close them unannounced, as gunicorn 23 does",
         AssumedValueKind::InSync => "If members need minutes to catch up",
         AssumedValueKind::SpareCopies => "If some data has only one copy",
         AssumedValueKind::PartialPdb => "With the real selector",
@@ -212,6 +214,7 @@ pub(super) fn override_option(topic: AssumedValueKind, subject: &str) -> String 
         AssumedValueKind::CpuTime => format!("--set app.{subject}.hpa.cpu_time=TIME"),
         AssumedValueKind::BalancerController => format!("--set app.{subject}.load_balancer.deregistration=TIME"),
         AssumedValueKind::SigtermHandler => format!("--set app.{subject}.on_sigterm=close-idle|ignore"),
+        AssumedValueKind::CloseNotice => format!("--set app.{subject}.on_sigterm=drain|close-idle"),
         AssumedValueKind::InSync => format!("--set app.{subject}.replication.catch_up=TIME"),
         AssumedValueKind::SpareCopies => {
             format!("--set app.{subject}.replication.copies=N --set app.{subject}.replication.min_in_sync=N")

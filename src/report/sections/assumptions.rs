@@ -97,6 +97,7 @@ const fn claim(kind: Kind) -> &'static str {
         Kind::CpuTime => "The autoscaler adds replicas",
         Kind::BalancerController => "The balancer controller has a leader",
         Kind::SigtermHandler => "Node.js programs handle SIGTERM",
+        Kind::CloseNotice => "Servers announce closing connections",
         Kind::InSync => "A Ready quorum member is in sync",
         Kind::SpareCopies => "Stores have a copy on another pod",
         Kind::PartialPdb => "PDBs of some pods limit all pods",

@@ -441,6 +441,7 @@ fn read_proxy_settings(
     let chosen = ctx.read_preset(header, item, keys::ROUTER, None);
     let values = &chosen.fields.values;
     ext.ready_early = values.get(router::READY_EARLY);
+    ext.ignores_spare = values.get(router::IGNORES_SPARE);
     ext.resends = values.get(router::RESENDS);
     Some(RouterSpec {
         sync_gap: values.get(router::SYNC_GAP),

@@ -42,6 +42,9 @@ const INGRESS_CONNECT_TIMEOUT_HELP: &str = "Timeout for the ingress controller's
 const INGRESS_KEEP_ALIVE_HELP: &str = "Whether the ingress controller uses keep-alive connections to backend pods.";
 const READY_EARLY_HELP: &str = "Whether a new pod of the ingress controller passes its readiness probe before its \
     first endpoint sync, as Traefik's does. Requests to it fail until that sync.";
+const IGNORES_SPARE_HELP: &str = "Whether the ingress controller, after SIGTERM, neither closes nor answers a \
+    connection that has sent no request yet, as Traefik does. Keep-alive clients that reach it are then a gap.";
+const SPARE_CITATION: &str = "rollproof's choice: only Traefik is known to do so";
 settings! { pub(super) static NGINX_SETTINGS = [
     SYNC_GAP: Span = duration_setting(
         "sync_gap",
@@ -77,6 +80,7 @@ settings! { pub(super) static NGINX_SETTINGS = [
         READY_EARLY_HELP,
         "ingress-nginx internal/ingress/controller/checker.go: /healthz fails until the backends are configured",
     ),
+    IGNORES_SPARE: bool = bool_setting("ignores_spare", "false", IGNORES_SPARE_HELP, SPARE_CITATION),
 ]}
 static ENVOY_SETTINGS: &[Setting] = &[
     duration_setting(SYNC_GAP.key, "\"0s\"", ENDPOINT_SYNC_INTERVAL_HELP, ENVOY_CITATION),
@@ -91,4 +95,5 @@ static ENVOY_SETTINGS: &[Setting] = &[
         READY_EARLY_HELP,
         "Envoy docs, Initialization; Istio pilot/cmd/pilot-agent/status/ready/probe.go",
     ),
+    bool_setting(IGNORES_SPARE.key, "false", IGNORES_SPARE_HELP, SPARE_CITATION),
 ];

@@ -63,6 +63,8 @@ pub(crate) struct AppExtension {
     pub(crate) shutdown_timeout: Option<Span>,
     /// Whether this is an ingress controller whose readiness probe passes before its first endpoint sync.
     pub(crate) ready_early: bool,
+    /// Whether an ingress controller that has got SIGTERM never answers a connection that has sent no request yet.
+    pub(crate) ignores_spare: bool,
     /// Whether an ingress controller also retries an idempotent request that it has already sent.
     pub(crate) resends: bool,
     /// Sorted by name. Includes the application, unless the list is empty.
@@ -80,6 +82,7 @@ impl AppExtension {
         lameduck: None,
         shutdown_timeout: None,
         ready_early: false,
+        ignores_spare: false,
         resends: true,
         containers: Vec::new(),
         publishes_unready: false,

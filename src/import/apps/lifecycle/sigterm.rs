@@ -24,6 +24,8 @@ enum SigtermReaction {
     /// The program either has a handler that closes its server (`CloseIdle`), or ignores the signal.
     Handler,
     Drain,
+    /// Newer versions of the server announce the close of connections (`Drain`), and older ones do not (`CloseIdle`).
+    LateDrain,
     Ignore,
 }
 
@@ -34,10 +36,21 @@ impl SigtermReaction {
     const fn assumed_with_reason(self, reason: &'static str) -> AssumedSigtermReaction {
         AssumedSigtermReaction(self, reason)
     }
+
+    /// The entry of `[assumed]` that names the other possible reaction.
+    const fn assumption(self) -> Option<&'static str> {
+        match self {
+            Self::Handler => Some(HANDLER_ASSUMPTION),
+            Self::LateDrain => Some(NOTICE_ASSUMPTION),
+            Self::Exit | Self::Unknown | Self::CloseIdle | Self::Drain | Self::Ignore => None,
+        }
+    }
 }
 
 const DEFAULT_SIGTERM_REACTION: AssumedSigtermReaction = SigtermReaction::Unknown
     .assumed_with_reason("manifests do not specify SIGTERM handling; see `rollproof guide facts`");
+const GRACEFUL_SERVER: AssumedSigtermReaction =
+    SigtermReaction::CloseIdle.assumed_with_reason("this server finishes its requests on SIGTERM");
 
 /// How long the Cloud SQL and AlloyDB proxies accept connections after SIGTERM. Source: `cloud-sql-proxy --help`.
 const CLOUD_SQL_LAMEDUCK_FLAG: &str = "--min-sigterm-delay";
@@ -50,7 +63,10 @@ const GUNICORN_VARIABLE: &str = "GUNICORN_CMD_ARGS";
 /// The limit of gunicorn's graceful shutdown, as an argument and in its configuration file.
 const GUNICORN_TIMEOUT_SETTINGS: [&str; 2] = ["graceful-timeout", "graceful_timeout"];
 const SIGTERM: &str = "SIGTERM";
-pub(crate) const HANDLER_ASSUMPTION: &str = "sigterm-handler";
+/// The assumptions that end when the workload's `on_sigterm` is stated.
+pub(crate) const REACTION_ASSUMPTIONS: [&str; 2] = [HANDLER_ASSUMPTION, NOTICE_ASSUMPTION];
+const HANDLER_ASSUMPTION: &str = "sigterm-handler";
+const NOTICE_ASSUMPTION: &str = "close-notice";
 /// Programs that stay PID 1 and forward signals to their child.
 const PID_1_INIT_PROGRAMS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "docker-init"];
 /// Programs that replace themselves with the rest of their command.
@@ -139,12 +155,12 @@ fn import_sigterm_reaction(app: &mut App<'_>, part: Option<&PodContainer<'_>>, g
     let name = match reaction {
         SigtermReaction::Exit | SigtermReaction::Unknown => "exit",
         SigtermReaction::CloseIdle | SigtermReaction::Handler => "close-idle",
-        SigtermReaction::Drain => "drain",
+        SigtermReaction::Drain | SigtermReaction::LateDrain => "drain",
         SigtermReaction::Ignore => "ignore",
     };
     let key = part.map_or_else(|| "on_sigterm".to_owned(), |part| part.setting("on_sigterm"));
-    if reaction == SigtermReaction::Handler && key == "on_sigterm" {
-        app.table.assumptions.push((HANDLER_ASSUMPTION, format!("{key} = \"{name}\"")));
+    if let Some(topic) = reaction.assumption().filter(|_| key == "on_sigterm") {
+        app.table.assumptions.push((topic, format!("{key} = \"{name}\"")));
     }
     app.table.add_assumed(&key, name, reason);
 }
@@ -189,26 +205,31 @@ impl ContainerProcess<'_> {
             "npm" | "npx" | "yarn" | "pnpm" => {
                 SigtermReaction::Exit.assumed_with_reason("a package manager exits without waiting for its script")
             }
-            "gunicorn" if is_sigterm && self.announces_close(arguments) => SigtermReaction::Drain
-                .assumed_with_reason("gunicorn 27's sync and threaded workers answer with `Connection: close`"),
-            "gunicorn" | "uvicorn" if is_sigterm => {
-                SigtermReaction::CloseIdle.assumed_with_reason("this server finishes its requests on SIGTERM")
-            }
+            "gunicorn" if is_sigterm => self.gunicorn_reaction(arguments),
+            "uvicorn" if is_sigterm => GRACEFUL_SERVER,
             program => self.server_reaction(program, stop_signal),
         }
     }
 
-    /// Whether gunicorn runs its `sync` workers, which close every connection, or its `gthread` workers, which do so
-    /// after SIGTERM in version 27. A configuration file may select others.
-    fn announces_close(self, arguments: &[&str]) -> bool {
+    /// gunicorn's `sync` workers close every connection, and its `gthread` workers do so after SIGTERM in version 27.
+    /// A configuration file may select others.
+    fn gunicorn_reaction(self, arguments: &[&str]) -> AssumedSigtermReaction {
         let words = arguments.iter().copied().chain(self.gunicorn_options.split(' '));
         let words = words.flat_map(|word| word.split('=')).collect_vec();
         let value = |flags: &[&str]| words.windows(2).find(|pair| flags.contains(&pair[0])).map(|pair| pair[1]);
         let attached = || words.iter().find_map(|word| word.strip_prefix("-k"));
         let is_configured = words.iter().any(|word| word.starts_with("-c") || *word == "--config");
+        let has_threads = value(&["--threads"]).and_then(|count| count.parse::<u32>().ok()) > Some(1);
+        let threaded = SigtermReaction::LateDrain
+            .assumed_with_reason("gunicorn 27's threaded workers answer with `Connection: close`");
         match value(&["-k", "--worker-class"]).or_else(attached) {
-            Some(class) => matches!(class, "sync" | "gthread"),
-            None => !is_configured || value(&["--threads"]).and_then(|count| count.parse::<u32>().ok()) > Some(1),
+            Some("gthread") => threaded,
+            Some("sync") | None if has_threads => threaded,
+            None if is_configured => GRACEFUL_SERVER,
+            Some("sync") | None => {
+                SigtermReaction::Drain.assumed_with_reason("gunicorn's sync workers answer with `Connection: close`")
+            }
+            Some(_) => GRACEFUL_SERVER,
         }
     }
 

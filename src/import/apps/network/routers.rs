@@ -61,6 +61,8 @@ impl ProxyWorkload {
         let apply = profiles.find_network_setting(app, |rule| rule.apply);
         settings.extend(apply.map(|(_, time)| ("apply", time.to_string().into())));
         settings.extend(ready_early.map(|_| ("ready_early", true.into())));
+        let ignores_spare = profiles.find_network_setting(app, |rule| rule.ignores_spare.then_some(true));
+        settings.extend(ignores_spare.map(|_| ("ignores_spare", true.into())));
         settings.extend(retries.map(|count| ("next_tries", count.min(MAX_NEXT_TRIES).into())));
         // Source: istio `pilot/pkg/networking/core/route/retry/retry.go`, where `defaultRetryOn` lacks `reset`.
         settings.extend(mesh_retries.map(|_| ("resends", false.into())));
