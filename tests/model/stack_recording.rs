@@ -18,8 +18,6 @@ const SEEDS: std::ops::RangeInclusive<u64> = 1..=5;
 const SEARCH_RUNS: u64 = 20;
 /// Smaller losses are mostly chance, so their size is not compared.
 const LARGE_LOSS: u64 = 20;
-/// A known false HOLDS, which `tests/measured/RESULTS.md` describes. Remove it once the model predicts that loss.
-const KNOWN_MISS: &str = "s4-edge3 go ingress get";
 /// The smallest held-out sample, without repeats.
 const MIN_ROWS: usize = 60;
 const MIN_ROWS_WITH_LOSSES: usize = 20;
@@ -175,8 +173,8 @@ fn no_loss_that_the_model_was_fitted_to_holds_with_true_facts() {
 }
 
 #[test]
-fn only_the_known_held_out_loss_holds_with_true_facts() {
-    assert_eq!(missed_with_true_facts(&rows(true)), [KNOWN_MISS]);
+fn no_held_out_loss_holds_with_true_facts() {
+    assert_eq!(missed_with_true_facts(&rows(true)), Vec::<String>::new());
 }
 
 #[test]
