@@ -48,7 +48,7 @@ impl Scenario {
         let imported = import::import(&input.read(&mut std::io::empty(), &AtomicBool::new(false))?, options)?;
         let mut scenario = Scenario::from_import(&imported, &[], None)?;
         scenario.warnings.extend(imported.warnings().map(import_warning));
-        Ok(scenario)
+        Ok(super::idle_acceptances::revoke(scenario))
     }
 
     /// Builds a scenario from imported manifests, applying `--set` and `--strategy`. Findings point at the manifests.
@@ -58,6 +58,8 @@ impl Scenario {
         strategy: Option<&str>,
     ) -> Result<Scenario, ScenarioError> {
         let mut scenario = scenario::parse_imported(&imported.scenario, &imported.places, (overrides, strategy))?;
+        scenario.add_field_locations(imported.field_places().into_iter());
+        scenario.programs = imported.programs().into();
         let is_unnamed = scenario.name == import::UNNAMED_CLUSTER;
         scenario.input_title = imported.title.clone().filter(|_| is_unnamed);
         Ok(scenario)

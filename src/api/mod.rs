@@ -27,6 +27,7 @@ mod builder;
 pub mod cases;
 #[cfg(feature = "proptest")]
 mod check;
+pub(crate) mod idle_acceptances;
 mod load;
 mod operations;
 mod parts;

@@ -87,7 +87,8 @@ impl BaselineFile {
 
     /// Lists how `proof` is worse than the stored accepted result of the same scenario and strategy, one line each.
     pub fn regressions(&self, proof: &Proof) -> Vec<String> {
-        if !self.has_plan(&baseline_key(proof)) {
+        let keys = [Some(baseline_key(proof)), proof.table.unnamed_plan.clone()];
+        if !keys.iter().flatten().any(|key| self.has_plan(key)) {
             return Vec::new();
         }
         self.gate(proof).failures().map(GateFinding::line).collect_vec()

@@ -8,6 +8,7 @@ pub(crate) mod id_set;
 pub mod name;
 mod ordering;
 pub mod pages;
+pub(crate) mod placeholders;
 pub mod pool;
 pub mod quantity;
 pub(crate) mod text_width;

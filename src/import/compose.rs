@@ -7,8 +7,8 @@ use super::apps::network::{addons, clients, clouds, service_options, services};
 use super::apps::scheduling::inventory::NodeInventory;
 use super::apps::scheduling::{affinity, live, node_sizing, placement, pod, quotas, volumes};
 use super::apps::{
-    App, WorkloadKind, custom_resources, eviction_annotations, jobs, operator_workloads, pdbs, role_evidence, rollout,
-    scaling, stores, webhooks, workloads,
+    App, WorkloadKind, custom_resources, eviction_annotations, jobs, operator_workloads, pdbs, proportional_scaling,
+    role_evidence, rollout, scaling, stores, webhooks, workloads,
 };
 use super::cluster::procedure::{self, Procedure};
 use super::cluster::{self, Cluster, NodePool};
@@ -37,8 +37,6 @@ pub(super) struct ScenarioDraft {
     pub(super) node_count: u32,
     pub(super) workloads: Vec<Workload>,
     pub(super) workload_locations: Vec<(String, String)>,
-    /// `NAMESPACE/NAME` of each workload.
-    pub(super) workload_names: Vec<String>,
     /// The Kubernetes version before the upgrade.
     pub(super) version: Version,
     pub(super) usage: Usage,
@@ -96,6 +94,8 @@ pub(super) fn build_scenario(
         insert_replicas_key(app);
     }
     messages.extend(no_traffic_warning(&apps));
+    let blocking = pdbs::unread_pod_gaps(objects, &general, request.unread_namespaces);
+    general.unsimulated_inputs.extend(blocking);
     let (node_count, usage) = (node_count(&cluster), Usage::new(objects, &apps, profiles, &mut general));
     let cluster_table = build_cluster_table(&cluster, request, &inventory, general);
     let mut tables = vec![upgrade_plan::top_level_scenario_table(&cluster), cluster_table];
@@ -110,21 +110,10 @@ pub(super) fn build_scenario(
     });
     let (workload_count, workloads) = (apps.len(), workload::summarize_workloads(&apps));
     let workload_locations = apps.iter().map(|app| (app.name.clone(), format_location(app.object.yaml))).collect_vec();
-    let workload_names = apps.iter().map(|app| format!("{}/{}", app.object.namespace, app.object.name)).collect_vec();
     tables.extend(apps.into_iter().map(|app| app.table));
     tables.extend(budgets.into_iter().chain(quotas.into_iter().map(|(_, table)| table)).chain(webhooks));
     tables.extend(std::mem::take(&mut cluster.actor_tables).into_iter().chain([strategy]));
-    ScenarioDraft {
-        tables,
-        messages,
-        workload_count,
-        node_count,
-        workloads,
-        workload_locations,
-        workload_names,
-        version,
-        usage,
-    }
+    ScenarioDraft { tables, messages, workload_count, node_count, workloads, workload_locations, version, usage }
 }
 
 /// Settles the cluster, its provider and its upgrade tool, on which the import of the workloads depends.
@@ -170,6 +159,7 @@ fn convert_workloads<'p, 'a>(
     messages.append(&mut products.warnings);
     let services = services::resolve_services(objects, &mut apps, lookup, &products.workloads_by_role_service);
     addons::mark_addons(&mut apps, &services, lookup, profiles);
+    proportional_scaling::apply(&mut apps, lookup);
     let shrinking = scaling::apply_autoscalers(&mut apps, &services, objects, &mut general);
     let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
     let budgets = pdbs::import_pdbs(&mut apps, &products.unmanaged_pdbs(objects), profiles, &mut general, &mut warn);
@@ -250,6 +240,14 @@ fn add_per_workload_settings<'a>(
 
 fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
     let has_traffic = apps.iter().any(|app| app.table.lines.iter().any(|row| row.key.starts_with("traffic.")));
+    if !apps.is_empty()
+        && apps.iter().all(|app| app.replicas.value == 0 && app.workload_kind != WorkloadKind::DaemonSet)
+    {
+        let text =
+            "no pod runs, because every workload has 0 replicas, so the simulation cannot detect dropped requests";
+        let help = "set the replica counts that you deploy in the manifests";
+        return Some(Message::warning(code::DOUBTFUL, "", text).with_help(help));
+    }
     let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
         cannot detect dropped requests";
     let help = "include your Service and Ingress manifests, or add `traffic` to an `[app.NAME]` table in the scenario";

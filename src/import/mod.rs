@@ -65,6 +65,8 @@ pub use sources::walk::{MAX_ENTRIES, MAX_LEVELS};
 pub use summary::{Imported, ValueOriginCounts};
 pub use syntax::pattern::GlobPattern;
 pub use syntax::sniff::{is_manifests, names_a_kind};
+#[cfg(feature = "cli")]
+pub(crate) use syntax::unrendered::SUPPLY_CHART;
 pub use syntax::yaml::{MAX_ALIAS_COPIES, MAX_DEPTH, MAX_DOCUMENTS, MAX_WIDTH};
 pub(crate) use upgrade_plan::UNNAMED_CLUSTER;
 pub use workload::Workload;
@@ -112,6 +114,8 @@ fn import_with(
     let mut request = request.map_err(|message| UnusableInput { messages: vec![message] })?;
     request.start_version = files.start_version.as_deref().and_then(version);
     request.version_texts[0] = files.start_version.as_deref();
+    let unread_namespaces = files.unread_namespaces();
+    request.unread_namespaces = &unread_namespaces;
     request.runbook_labels = &files.runbook_labels;
     request.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
     let facts = files.facts.for_filter(&options.wanted);
@@ -150,11 +154,9 @@ fn import_with(
         messages.extend(checks::incomplete_dump::missing_kind_warnings(given));
     }
     messages.extend(draft.messages.iter().cloned());
-    let gaps = output::gaps::collect_unsimulated_inputs(&messages, &draft.tables, &files.file_names, &options.wanted);
-    if let Some(head) = draft.tables.first_mut() {
-        preflight.acceptable.extend_from_slice(&gaps);
-        messages.extend(files.facts.write_accepted(head, &preflight.acceptable, &draft.workload_names));
-    }
+    let gaps = gaps_of(&messages, &draft, files, options);
+    preflight.acceptable.extend_from_slice(&gaps);
+    messages.extend(files.facts.write_accepted(&mut draft.tables, &preflight.acceptable));
     draft.tables.extend(files.facts.objective_table().into_iter().chain(files.facts.invariant_table()));
     draft.workload_locations.extend(files.facts.invariant_locations());
     // Only the first few warnings are shown to the user, so put those about unused `--facts` entries first.
@@ -170,6 +172,17 @@ fn import_with(
     imported.scenario += &preflight.toml;
     imported.rejections = rejections;
     Ok(imported)
+}
+
+fn gaps_of(
+    messages: &[Message],
+    draft: &compose::ScenarioDraft,
+    files: &InputFiles,
+    options: &Options,
+) -> Vec<output::gaps::UnsimulatedInputWithFileAndLine> {
+    let owners = sources::gitops::unread::GapOwners::new(files);
+    let identify = |message: &Message| owners.identify(message, files);
+    output::gaps::collect_unsimulated_inputs(messages, &draft.tables, &files.file_names, &identify, &options.wanted)
 }
 
 /// Rejects input with more workloads than a scenario may have, before the expensive steps run.

@@ -62,6 +62,10 @@ pub(super) enum Trait {
     ReverseProxy,
     /// It configures proxies or agents, which keep working without it.
     ProxyControlPlane,
+    /// It applies what a repository holds, and applications keep running without it.
+    Reconciler,
+    /// It sets the replicas of another workload by the size of the cluster.
+    ProportionalScaler,
     /// A controller whose replicas elect a leader by default.
     ElectsLeader,
 }
@@ -111,8 +115,13 @@ pub(super) fn without_version(word: &str) -> &str {
 /// Whether `pattern` matches the repository of `image`, or its end after any `/`. For example, `etcd` and `coreos/etcd`
 /// both match `example.org/coreos/etcd:v3.6.4`.
 pub(super) fn image_fits(image: &str, pattern: &GlobPattern) -> bool {
-    let reference = image.split('@').next().unwrap_or_default();
-    let repository = reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(reference, |it| it.0);
+    let repository = repository(image);
     let mut endings = repository.match_indices('/').map(|(at, _)| &repository[at + 1..]);
     pattern.fits(repository) || endings.any(|ending| pattern.fits(ending))
+}
+
+/// The image without its tag and digest.
+pub(super) fn repository(image: &str) -> &str {
+    let reference = image.split('@').next().unwrap_or_default();
+    reference.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(reference, |it| it.0)
 }

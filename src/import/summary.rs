@@ -9,7 +9,7 @@ use super::message::Message;
 use super::objects::Object;
 use super::objects::kinds::Kind;
 use super::output::gaps::{self, UnsimulatedInputWithFileAndLine};
-use super::output::tables::{Origin, ScenarioTable};
+use super::output::tables::{Header, Origin, ScenarioTable};
 use super::output::toml_output::render_scenario;
 use super::sources::files::{InputFiles, SkippedFile};
 use super::workload::Workload;
@@ -17,6 +17,8 @@ use crate::base::words::counted;
 use crate::base::{Collect, VecMap};
 use crate::config::escaped;
 use crate::import::syntax::file_names::FileNames;
+
+const BUDGET_LIMITS: [&str; 2] = ["max_unavailable", "min_available"];
 
 /// The number of values in an imported scenario, by origin.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -87,7 +89,7 @@ pub(super) fn build_import_result(
     }
     let kind_counts = kinds.into_iter().map(|((kind, word), count)| (word.to_owned(), count, kind));
     Imported {
-        scenario: render_scenario(&draft.tables, &ledger.unused, &files.file_names)
+        scenario: render_scenario(&draft.tables, &ledger.unused, files.left_out(), &files.file_names)
             + &gaps::render_gaps(&gaps)
             + &super::assumed::render_assumptions_toml(&draft.tables),
         messages,
@@ -113,6 +115,33 @@ impl Imported {
     /// The warnings, except those that the scenario file already lists as unsimulated input (`[[gap]]` tables).
     pub fn warnings(&self) -> impl Iterator<Item = &Message> {
         self.messages.iter().filter(|message| gaps::gap_id_prefix(message).is_none())
+    }
+
+    /// Each workload and key whose value was read from the input, with its `FILE:LINE`. A shared budget counts as `pdb`.
+    pub(crate) fn field_places(&self) -> Vec<(&str, &str, String)> {
+        let mut places = Vec::new();
+        for table in &self.tables {
+            for line in &table.lines {
+                let Origin::Taken(location) = line.origin else { continue };
+                let place = || location.format(&self.file_names);
+                if let Header::App(name) = &table.header {
+                    places.push((name.as_str(), line.key.as_str(), place()));
+                } else if table.header == Header::Budget && BUDGET_LIMITS.contains(&line.key.as_str()) {
+                    let apps = table.value("apps").and_then(|apps| apps.plain()?.as_array()).into_iter().flatten();
+                    places.extend(apps.filter_map(|app| Some((app.as_str()?, "pdb", place()))));
+                }
+            }
+        }
+        places
+    }
+
+    /// The images and ports of each workload.
+    pub(crate) fn programs(&self) -> VecMap<String, String> {
+        let of = |table: &ScenarioTable| {
+            let Header::App(name) = &table.header else { return None };
+            Some((name.clone(), table.program.clone()?))
+        };
+        self.tables.iter().filter_map(of).collect_map()
     }
 
     /// Summarizes the counts of objects, workloads, nodes, values and gaps (unsimulated input) in one line.
@@ -141,7 +170,7 @@ impl Imported {
     /// Whether neither the input nor an option gives the current or the target version.
     #[cfg(feature = "cli")]
     pub(crate) fn assumes_versions(&self) -> bool {
-        let cluster = self.tables.iter().find(|table| matches!(table.header, super::output::tables::Header::Cluster));
+        let cluster = self.tables.iter().find(|table| matches!(table.header, Header::Cluster));
         let origin = |key| Some(&cluster?.find_line_by_key(key)?.origin);
         ["version.from", "version.to"].into_iter().all(|key| matches!(origin(key), Some(Origin::Guessed(_))))
     }

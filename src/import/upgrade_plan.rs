@@ -24,6 +24,8 @@ pub(super) struct UpgradeRequest<'o> {
     pub(super) facts: Option<&'o FactsFile>,
     /// The node labels that a runbook selects by.
     pub(super) runbook_labels: &'o [String],
+    /// The namespaces to which unread releases deploy. `None` stands for any.
+    pub(super) unread_namespaces: &'o [Option<String>],
 }
 
 /// Validates the `--to` and `--strategy` options.
@@ -51,6 +53,7 @@ pub(super) fn parse_upgrade_options<'o>(
         server_version: None,
         facts: None,
         runbook_labels: &[],
+        unread_namespaces: &[],
     })
 }
 

@@ -5,7 +5,6 @@ import { below, download, downloadZip, text } from "./files.js";
 import { cards, readReport, verdict } from "./findings.js";
 import { PARTS, showReport } from "./frame.js";
 import { Inputs } from "./inputs.js";
-import { Marks } from "./marks.js";
 import { Runner, describeFailure } from "./runner.js";
 
 /** How long after the last key a check starts, in milliseconds. */
@@ -92,10 +91,8 @@ export class Check {
   #show(result, state) {
     const { inputs } = this;
     const report = (this.#report = readReport(new Map([...result.files].filter(([path]) => !inputs.fileAt(path)))));
-    const marks = new Marks(inputs.editor.files);
     for (const problem of report?.problems ?? []) {
-      const finding = report.outcome.findings[problem.index] ?? {};
-      Object.assign(problem, marks.find(finding, this.#place(problem.location)));
+      Object.assign(problem, this.#place(problem.location));
     }
     const reveal = ({ file, line }) => inputs.editor.reveal(file, line);
     const replay = state === "done" ? (problem) => this.#replay(problem) : undefined;

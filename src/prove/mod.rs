@@ -18,6 +18,7 @@
 pub mod advise;
 pub mod ask;
 mod assess;
+pub(crate) mod blockers;
 pub mod certificate;
 pub mod checks;
 mod comparison;

@@ -249,7 +249,7 @@ impl Patch {
     /// Turns the changes into a diff of the files that the objects were read from, as far as that is safe.
     #[cfg(feature = "cli")]
     pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, exec: &ExecOptions<'_>) {
-        self.draft.deliver_as_diff(files, exec.stop);
+        self.draft.deliver_as_diff(files, Limits { stop: exec.stop, is_out_of_time: exec.over });
         self.notes = review_notes(&self.draft);
     }
 

@@ -63,7 +63,7 @@ impl<'a> Row<'a> {
             // Chance decides whether a request arrives in the time at risk, and an alert must keep its rule.
             rule: if finding.invariant == laws::NO_EXPOSURE { laws::NO_LOSS } else { &finding.invariant },
             object: Some(&finding.object),
-            location: finding.location.as_deref(),
+            location: finding.cause_location.as_deref(),
             standing,
             is_known: false,
             problem: finding.headline(),

@@ -3,10 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::context::ReadContext;
-use super::{Extensions, ObjectName, Scenario, cutover, gaps};
-use crate::base::{Collect, IdVec, VecMap, VecSet};
-use crate::config::{Diagnostic, Item, code, matches_wildcard, nearest};
-use crate::observe::laws::{self, ACCEPTABLE_INVARIANTS};
+use super::ids::{Refusal, Resolver, Target};
+use super::{Extensions, ObjectName, Scenario, gaps};
+use crate::base::{Collect, Id, IdVec, VecMap, VecSet};
+use crate::config::{Diagnostic, InputLocation, Item, code};
+use crate::observe::laws;
 use crate::observe::own::LimitSet;
 use crate::world::ids::AppId;
 use crate::world::spec::{CountedWorkloads, Spec};
@@ -34,7 +35,7 @@ impl Severity {
     pub(crate) const ALL: [Severity; 5] =
         [Severity::Blocks, Severity::Outage, Severity::Errors, Severity::Violation, Severity::Warning];
     /// The severities that a pattern in `accept` can match.
-    const IN_PATTERNS: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
+    pub(super) const IN_PATTERNS: [Severity; 3] = [Severity::Blocks, Severity::Outage, Severity::Errors];
 
     /// The name in JSON, which is also the first part of a finding's id.
     pub const fn name(self) -> &'static str {
@@ -75,6 +76,8 @@ pub(crate) struct AcceptList {
     ambiguous: VecMap<(AppId, Severity), String>,
     /// The invariants that may be violated. One that the user states can be named for one object, as `NAME@OBJECT`.
     invariants: VecSet<String>,
+    /// The entries that accept a blocker which only a run can confirm, each with its workloads.
+    pub(crate) unproven: VecMap<String, Vec<AppId>>,
 }
 
 impl AcceptList {
@@ -115,141 +118,72 @@ impl AcceptList {
     }
 }
 
-/// What the entries of `accept` can name.
-pub(super) struct Acceptable<'a> {
-    pub(super) spec: &'a Spec,
-    pub(super) objects: &'a IdVec<AppId, ObjectName>,
-    pub(super) counted: &'a CountedWorkloads,
-    /// The ids of gaps and pre-flight problems.
-    pub(super) other_ids: VecSet<&'a str>,
-    /// From [`stated_invariants`].
-    pub(super) invariants: VecSet<String>,
-    /// Whether the scenario alone shows that a workload blocks the drain.
-    pub(super) is_blocker: &'a dyn Fn(AppId) -> bool,
+/// The resolver for the workloads and gaps of a scenario.
+pub(super) fn resolver(
+    spec: &Spec,
+    objects: &IdVec<AppId, ObjectName>,
+    counted: &CountedWorkloads,
+    other_ids: &VecSet<&str>,
+    invariants: VecSet<String>,
+) -> Resolver {
+    let workloads = objects.entries().map(|(app, object)| {
+        let name = spec.apps[app].name.as_str();
+        (object.clone(), std::iter::once(name).chain(counted.group_of(name)).collect_vec())
+    });
+    Resolver::new(workloads, other_ids.iter().copied(), invariants)
 }
 
-impl Acceptable<'_> {
-    /// Reads the ids and patterns of findings in `accept`, such as `outage:shop/redis` and `outage:dev/*`.
-    pub(super) fn read(&self, ctx: &ReadContext<'_>, accept: &[Item<'_>]) -> AcceptList {
+impl AcceptList {
+    /// Reads the entries of `accept`. `is_blocker` tells whether the scenario alone shows that a workload blocks a drain.
+    pub(super) fn read(
+        ctx: &ReadContext<'_>,
+        accept: &[Item<'_>],
+        resolver: &Resolver,
+        is_blocker: &dyn Fn(AppId) -> bool,
+    ) -> AcceptList {
         let mut list = AcceptList::default();
-        if accept.is_empty() {
-            return list;
-        }
-        let subjects = self.subjects();
-        for item in accept {
-            let Some(entry) = item.string() else { continue };
-            if cutover::is_gap_pattern(entry) && !self.may_be_cutover_gap(entry) {
-                let message = format!("`{entry}` is not a gap of this input, so accepting it has no effect");
-                let warning = Diagnostic::warning(code::UNKNOWN_CHOICE, message, item.place());
-                ctx.problems.report(warning.help("use the id that the report prints"));
-            }
-            let added = match Severity::is_finding_pattern(entry) {
-                true => self.add_pattern(&mut list, entry),
-                false => self.add_id(&mut list, entry, &subjects),
-            };
-            if let Err(Refusal { problem, help }) = added {
-                let message = format!("cannot accept `{entry}`: {problem}");
-                ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
+        let entries = accept.iter().filter_map(|item| Some((item.string()?, item.place()))).collect_vec();
+        let all = entries.iter().map(|(entry, _)| *entry).collect_vec();
+        for (entry, place) in entries {
+            match resolver.resolve(entry, &all) {
+                Ok(target) => list.add(entry, target, is_blocker),
+                Err(refusal) => ctx.problems.report(diagnostic(entry, refusal, place)),
             }
         }
         list
     }
 
-    fn may_be_cutover_gap(&self, pattern: &str) -> bool {
-        let workloads = self.objects.iter().map(ObjectName::qualified).collect_vec();
-        let others = self.other_ids.iter().filter_map(|id| id.split(':').nth(1));
-        cutover::may_match(pattern, workloads.iter().map(String::as_str).chain(others))
-    }
-
-    /// The workloads by `NAMESPACE/NAME`, by `KIND NAMESPACE/NAME` by their name in the scenario and by their group.
-    fn subjects(&self) -> VecMap<String, Vec<AppId>> {
-        let mut subjects: VecMap<String, Vec<AppId>> = VecMap::new();
-        for (app, object) in self.objects.entries() {
-            subjects.entry(object.qualified()).or_default().push(app);
-            subjects.entry(object.to_string()).or_default().push(app);
-            let name = &self.spec.apps[app].name;
-            subjects.entry(name.clone()).or_default().push(app);
-            if let Some(group) = self.counted.group_of(name) {
-                subjects.entry(group.to_owned()).or_default().push(app);
+    fn add(&mut self, entry: &str, target: Target<'_>, is_blocker: &dyn Fn(AppId) -> bool) {
+        match target {
+            Target::Findings { workloads, severity, ambiguous_name } => {
+                let apps = workloads.into_iter().map(AppId::from_index).collect_vec();
+                apps.iter().for_each(|app| self.insert(*app, severity, ambiguous_name));
+                if severity == Severity::Blocks && !apps.iter().any(|app| is_blocker(*app)) {
+                    self.unproven.insert(entry.to_owned(), apps);
+                }
             }
-        }
-        subjects
-    }
-
-    /// Adds the finding with this id. Ignores the id of a gap or a pre-flight problem.
-    fn add_id(&self, list: &mut AcceptList, id: &str, subjects: &VecMap<String, Vec<AppId>>) -> Result<(), Refusal> {
-        let Some((severity, subject)) = Severity::split_finding_id(id) else { return Ok(()) };
-        if let Some(apps) = subjects.get(subject) {
-            let named = self.objects.iter().filter(|object| object.name == subject || object.qualified() == subject);
-            let ambiguous_name = (named.collect_set().len() > 1).then_some(subject);
-            apps.iter().for_each(|app| list.insert(*app, severity, ambiguous_name));
-            return Ok(());
-        }
-        let is_stated = severity == Severity::Violation && self.invariants.contains(subject);
-        let invariant = accepted_invariant(id).or(is_stated.then_some(subject));
-        let invariant = invariant.ok_or_else(|| Refusal::of_id(severity, subject, subjects, &self.invariants))?;
-        list.invariants.insert(invariant.to_owned());
-        Ok(())
-    }
-
-    /// Accepting a blocker changes its PodDisruptionBudgets, which would harm a workload that blocks nothing. So a
-    /// pattern accepts `blocks` only for the workloads that always block.
-    fn add_pattern(&self, list: &mut AcceptList, pattern: &str) -> Result<(), Refusal> {
-        let matched = matching_findings(pattern, self.objects);
-        if matched.is_empty() && !self.other_ids.iter().any(|id| matches_wildcard(pattern, id)) {
-            let help = "a finding's id is SEVERITY:NAMESPACE/NAME, and `*` stands for any characters";
-            return Err(Refusal::new("it matches no workload or gap", help));
-        }
-        for (app, severity) in matched {
-            if severity != Severity::Blocks || (self.is_blocker)(app) {
-                list.insert(app, severity, None);
+            // Accepting a blocker changes its PodDisruptionBudgets, which would harm a workload that blocks nothing.
+            Target::Matches(findings) => {
+                let findings = findings.into_iter().map(|(index, severity)| (AppId::from_index(index), severity));
+                for (app, severity) in findings.filter(|(app, it)| *it != Severity::Blocks || is_blocker(*app)) {
+                    self.insert(app, severity, None);
+                }
             }
+            Target::Invariant(name) => _ = self.invariants.insert(name.to_owned()),
+            Target::Other => {}
         }
-        Ok(())
     }
 }
 
-/// Why an entry of `accept` is refused, and what to do instead.
-struct Refusal {
-    problem: String,
-    help: String,
-}
-
-impl Refusal {
-    fn new(problem: impl Into<String>, help: impl Into<String>) -> Refusal {
-        Refusal { problem: problem.into(), help: help.into() }
+fn diagnostic(entry: &str, refusal: Refusal, place: InputLocation) -> Diagnostic {
+    let Refusal { problem, help, is_stale } = refusal;
+    match is_stale {
+        true => {
+            Diagnostic::warning(code::UNKNOWN_CHOICE, format!("accepting `{entry}` has no effect: {problem}"), place)
+        }
+        false => Diagnostic::error(code::UNKNOWN_CHOICE, format!("cannot accept `{entry}`: {problem}"), place),
     }
-
-    fn of_id(
-        severity: Severity,
-        subject: &str,
-        subjects: &VecMap<String, Vec<AppId>>,
-        invariants: &VecSet<String>,
-    ) -> Refusal {
-        if subject == laws::COMPLETION {
-            let help = "fix its cause, or record it with --baseline FILE --update-baseline";
-            return Refusal::new("the upgrade stops there, so the rest of it would pass untested", help);
-        }
-        if let Some((id, _)) = ACCEPTABLE_INVARIANTS.iter().find(|(_, name)| *name == subject) {
-            return Refusal::new("that finding has another severity", format!("did you mean `{id}`?"));
-        }
-        if laws::find(subject).is_some() {
-            let help = "accept each workload's finding, or leave the invariant out of `objective.laws`";
-            return Refusal::new("that would hide the findings of all workloads", help);
-        }
-        if subject.contains('*') {
-            let help = "accept each violation by its id";
-            return Refusal::new("a pattern can accept only blocks, outage and errors findings", help);
-        }
-        if let Some(meant) = nearest(subject, invariants.iter().map(String::as_str)) {
-            return Refusal::new("no finding has that id", format!("did you mean `violation:{meant}`?"));
-        }
-        let help = match nearest(subject, subjects.keys().map(String::as_str)) {
-            Some(meant) => format!("did you mean `{}:{meant}`?", severity.name()),
-            None => "use a finding's id, as `-o json` lists it".to_owned(),
-        };
-        Refusal::new(format!("there is no workload `{subject}`"), help)
-    }
+    .help(help)
 }
 
 /// What can follow `violation:` to accept an invariant that the user states, for all its objects or for one.
@@ -259,43 +193,12 @@ pub(super) fn stated_invariants(set: &LimitSet, own: &Extensions) -> VecSet<Stri
     limits.chain(set.claim_keys()).chain(conditions).collect_set()
 }
 
-/// The invariant of the whole cluster that an id such as `violation:version-skew` accepts.
-fn accepted_invariant(id: &str) -> Option<&'static str> {
-    ACCEPTABLE_INVARIANTS.iter().find(|(known, _)| *known == id).map(|(_, name)| *name)
-}
-
-fn matching_findings(pattern: &str, objects: &IdVec<AppId, ObjectName>) -> Vec<(AppId, Severity)> {
-    let mut matched = Vec::new();
-    for (app, object) in objects.entries() {
-        for severity in Severity::IN_PATTERNS {
-            if matches_wildcard(pattern, &format!("{}:{}", severity.name(), object.qualified())) {
-                matched.push((app, severity));
-            }
-        }
-    }
-    matched
-}
-
 impl Scenario {
     /// The entries of `ids` that name a finding, a gap or a pre-flight problem that this scenario can have.
     pub(crate) fn acceptable(&self, ids: &[String]) -> Vec<String> {
         let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
         let invariants = stated_invariants(&self.invariants, &self.own);
-        let acceptable = Acceptable {
-            spec: &self.spec,
-            objects: &self.object_names,
-            counted: &self.ext.counted,
-            other_ids,
-            invariants,
-            is_blocker: &|_| false,
-        };
-        let subjects = acceptable.subjects();
-        let mut list = AcceptList::default();
-        let is_acceptable = |id: &&String| match Severity::split_finding_id(id) {
-            _ if Severity::is_finding_pattern(id) => acceptable.add_pattern(&mut list, id).is_ok(),
-            Some(_) => acceptable.add_id(&mut list, id, &subjects).is_ok(),
-            None => acceptable.other_ids.iter().any(|known| matches_wildcard(id, known)),
-        };
-        ids.iter().filter(is_acceptable).cloned().collect_vec()
+        let resolver = resolver(&self.spec, &self.object_names, &self.ext.counted, &other_ids, invariants);
+        ids.iter().filter(|id| resolver.resolve(id, &[]).is_ok()).cloned().collect_vec()
     }
 }

@@ -1,7 +1,6 @@
 //! The cut-over of a scenario with a second cluster, and the input that its calculation cannot judge.
 
 use crate::base::Collect;
-use crate::config::matches_wildcard;
 use crate::scenario::{Gap, ObjectName, Scenario};
 use crate::strategy::cutover::{Cutover, is_shifted};
 use crate::strategy::second_cluster;
@@ -87,26 +86,11 @@ impl Scenario {
     }
 }
 
-/// Whether `pattern` is meant for the gaps of a second cluster.
-pub(super) fn is_gap_pattern(pattern: &str) -> bool {
-    pattern.starts_with(GAP_PREFIX)
-}
-
-/// Whether `pattern` matches a gap that a second cluster could have, if `objects` are the qualified names in the input.
-pub(super) fn may_match<'a>(pattern: &str, objects: impl Iterator<Item = &'a str>) -> bool {
-    let mut subjects = objects.chain([CLIENTS, REMOVED_API, SUBNETS]);
-    subjects.any(|subject| matches_wildcard(pattern, &format!("{GAP_PREFIX}{subject}")))
+/// The ids of all gaps that a second cluster could have, if `objects` are the qualified names in the input.
+pub(super) fn possible_ids<'a>(objects: impl Iterator<Item = &'a str>) -> impl Iterator<Item = String> {
+    objects.chain([CLIENTS, REMOVED_API, SUBNETS]).map(|subject| format!("{GAP_PREFIX}{subject}"))
 }
 
 fn gap(subject: &str, message: String, fix: &str) -> Gap {
-    Gap {
-        id: format!("{GAP_PREFIX}{subject}"),
-        message,
-        fix: fix.to_owned(),
-        location: None,
-        accepted: false,
-        objects: 0,
-        restricts: Vec::new(),
-        concerns: Vec::new(),
-    }
+    Gap::new(format!("{GAP_PREFIX}{subject}"), message, fix)
 }

@@ -3,20 +3,17 @@
 
 use serde::Serialize;
 
+use super::Scenario;
 use super::context::ReadContext;
 use super::preflight::{self, PreflightProblem};
-use super::upgrade::etcd_versions;
-use super::{Scenario, Severity};
 use crate::base::{Collect, VecSet};
-use crate::config::{Diagnostic, Item, Reader, Value, code, matches_wildcard, nearest};
+use crate::config::{Item, Reader, Value, matches_wildcard};
 use crate::scenario::settings::key::{Shape, keys, optional, required};
 
 /// The key that lists the input which the import did not use.
 pub(super) const UNUSED_KEY: &str = "unused";
-
-/// For the ids that reports print without a colon: those of flaws, residual risks, gate figures and assumptions.
-const NO_ID_HELP: &str = "to accept a workload's flaws, accept its finding, such as outage:shop/redis; for any other \
-    flaw or risk, use --max-chance, or --baseline FILE --update-baseline; for an assumption, state the real value";
+/// The key that says what the verdict does not cover.
+pub(super) const LEFT_OUT_KEY: &str = "left_out";
 
 keys! { pub(super) static ACCEPTANCE_KEYS = [
     ACCEPT = optional("accept", Shape::List(&Shape::Text)).about(
@@ -46,6 +43,10 @@ keys! { static GAP_KEYS = [
     ),
     CONCERNS = optional("concerns", Shape::List(&Shape::Text))
         .about("The workloads that the gap keeps from being called safe, besides any that its id names."),
+    OLD_ID = optional("old_id", Shape::Text)
+        .about("The id that the gap had in earlier releases. `accept` and baselines can still use it."),
+    CONTENT = optional("content", Shape::Text)
+        .about("A hash of the unread input, by which a baseline tells that it has changed or moved."),
 ]}
 
 /// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
@@ -72,9 +73,35 @@ pub struct Gap {
     /// The names of the workloads whose requests the input may affect, unless the id names them.
     #[serde(skip)]
     pub(crate) concerns: Vec<String>,
+    /// The id of earlier releases, which several gaps can share.
+    #[serde(skip)]
+    pub(crate) old_id: Option<String>,
+    /// A hash of the unread input.
+    #[serde(skip)]
+    pub(crate) content: Option<String>,
 }
 
 impl Gap {
+    /// A gap without a location, which may concern the procedure.
+    pub(crate) fn new(id: String, message: String, fix: &str) -> Gap {
+        Gap {
+            id,
+            message,
+            fix: fix.to_owned(),
+            location: None,
+            accepted: false,
+            objects: 0,
+            restricts: Vec::new(),
+            concerns: Vec::new(),
+            old_id: None,
+            content: None,
+        }
+    }
+
+    fn ids(&self) -> impl Iterator<Item = &str> {
+        std::iter::once(self.id.as_str()).chain(self.old_id.as_deref())
+    }
+
     /// Whether the gap concerns only workloads or their files, so that a baseline can record it.
     pub(crate) const fn is_local(&self) -> bool {
         self.objects > 0
@@ -123,11 +150,12 @@ pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> (Ve
     let accept = ctx.read_and_record(root, ACCEPT);
     let mut gaps = root.get(GAP).tables().into_iter().map(|table| read_gap(ctx, table)).collect_vec();
     let mut problems = preflight::read_preflight_tables(ctx, &root.get(PREFLIGHT));
-    let known = acceptable_ids(&gaps, &problems);
-    let accepted = accept.items().iter().filter_map(|item| validate_accept_list_id(ctx, item, &known)).collect_vec();
+    let accepted =
+        accept.value().and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str).collect_vec();
     let is_accepted = |id: &str| accepted.iter().any(|pattern| matches_wildcard(pattern, id));
     for gap in &mut gaps {
-        gap.accepted = is_accepted(&gap.id);
+        let is_named = gap.ids().any(is_accepted);
+        gap.accepted = is_named;
     }
     for problem in &mut problems {
         problem.accepted = is_accepted(&problem.id);
@@ -136,7 +164,7 @@ pub(super) fn read_gaps(ctx: &mut ReadContext<'_>, root: &mut Reader<'_>) -> (Ve
 }
 
 pub(super) fn acceptable_ids<'a>(gaps: &'a [Gap], problems: &'a [PreflightProblem]) -> VecSet<&'a str> {
-    gaps.iter().map(|gap| gap.id.as_str()).chain(problems.iter().map(|it| it.id.as_str())).collect_set()
+    gaps.iter().flat_map(Gap::ids).chain(problems.iter().map(|it| it.id.as_str())).collect_set()
 }
 
 fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
@@ -149,6 +177,8 @@ fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
     let restricts = restricts.iter().filter_map(Item::string).map(str::to_owned).collect_vec();
     let concerns = ctx.read_and_record(&mut reader, CONCERNS).items();
     let concerns = concerns.iter().filter_map(Item::string).map(str::to_owned).collect_vec();
+    let old_id = ctx.read_and_record(&mut reader, OLD_ID).string().map(str::to_owned);
+    let content = ctx.read_and_record(&mut reader, CONTENT).string().map(str::to_owned);
     reader.finish();
     Gap {
         id,
@@ -159,48 +189,7 @@ fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
         objects,
         restricts,
         concerns,
+        old_id,
+        content,
     }
-}
-
-/// Returns the id or pattern in one element of `accept`, the problems that the user tolerates. Reports one that names
-/// neither unsimulated input (a `[[gap]]` table) nor a finding such as `outage:shop/redis`.
-fn validate_accept_list_id<'a>(ctx: &ReadContext<'_>, item: &Item<'a>, known_ids: &VecSet<&str>) -> Option<&'a str> {
-    let id = item.string()?;
-    let is_finding = Severity::split_finding_id(id).is_some() || Severity::is_finding_pattern(id);
-    // The versions of etcd and the strategy are read later, and a comparison accepts the same ids for all strategies.
-    if is_finding
-        || super::cutover::is_gap_pattern(id)
-        || id.starts_with(super::spare_connections::GAP_PREFIX)
-        || known_ids.iter().chain(&etcd_versions::IDS).any(|known| matches_wildcard(id, known))
-    {
-        return Some(id);
-    }
-    // An older scenario may accept `operator:NAME` as unsupported input although rollproof now simulates that operator.
-    // Such an id no longer matches anything, so only warn about it.
-    let meant = nearest(id, known_ids.iter().copied());
-    if id.starts_with("operator:") && meant.is_none() {
-        let message = format!("`{id}` is not a gap of this input, so accepting it has no effect");
-        ctx.problems.report(Diagnostic::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));
-        return None;
-    }
-    if preflight::rule_of_id(id).is_some() && meant.is_none() {
-        let message = format!("the input does not have the problem `{id}`, so accepting it has no effect");
-        ctx.problems.report(Diagnostic::warning(code::UNKNOWN_CHOICE, message, item.place()).help("remove the id"));
-        return None;
-    }
-    let help = match meant {
-        Some(meant) => format!("did you mean `{meant}`?"),
-        None if !id.contains(':') => NO_ID_HELP.to_owned(),
-        None if known_ids.is_empty() => {
-            "all of this input is simulated; remove the id, or use that of a finding, such as outage:shop/redis"
-                .to_owned()
-        }
-        None => format!(
-            "these ids of unsimulated input can be accepted: {}",
-            Vec::from_iter(known_ids.iter().copied()).join(", ")
-        ),
-    };
-    let message = format!("cannot accept `{id}`: no gap (input that is not simulated) has this id");
-    ctx.problems.report(Diagnostic::error(code::UNKNOWN_CHOICE, message, item.place()).help(help));
-    None
 }

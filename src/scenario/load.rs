@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::Path;
 
 use super::added_workloads::{self, WorkloadSource};
-use super::gaps::UNUSED_KEY;
+use super::gaps::{LEFT_OUT_KEY, UNUSED_KEY};
 use super::platform::managed::ControlPlaneHosting;
 use super::read_tables::{self, ParsedScenarioTables};
 use super::settings::{key_hints, presets};
@@ -96,6 +96,8 @@ pub struct Scenario {
     /// The `FILE:LINE` of each workload's Kubernetes manifest, by workload name. `None` unless `with_locations` has set
     /// it.
     pub(crate) manifest_locations: Option<Arc<BTreeMap<String, String>>>,
+    /// The images and ports of each imported workload, by its name. They tell a renamed workload from another one.
+    pub(crate) programs: Arc<crate::base::VecMap<String, String>>,
     /// The name of the directory, chart or context of an import that names no cluster.
     pub(crate) input_title: Option<String>,
     pub(crate) accept_list: Arc<super::AcceptList>,
@@ -106,6 +108,8 @@ pub struct Scenario {
     pub(crate) preflight: Arc<[super::preflight::PreflightProblem]>,
     /// Input that the import did not use, and that is unlikely to affect the verdict.
     pub(crate) unused: Vec<String>,
+    /// What the imported input refers to but lacks.
+    pub(crate) left_out: Vec<String>,
     /// The values that were guessed when Kubernetes manifests were imported, and that the user has not set since.
     pub(crate) assumed: Vec<assumed::GuessedSettingValues>,
     /// If true, a passing upgrade is reported as `undecided` when the pass depends on a value that rollproof had to
@@ -114,29 +118,6 @@ pub struct Scenario {
 }
 
 impl Scenario {
-    /// Returns this scenario with `ids` added to its `accept` list. Each id names a finding, such as
-    /// `outage:shop/redis`, or a [`Gap`](super::Gap). Accepted ones are still listed, but do not affect the verdict.
-    ///
-    /// # Errors
-    /// If an id names neither a gap nor a workload's finding.
-    pub fn accepting(self, ids: &[String]) -> Result<Scenario, ScenarioError> {
-        if ids.is_empty() {
-            return Ok(self);
-        }
-        let accepted = self.table.get("accept").and_then(Value::as_array).into_iter().flatten();
-        let all = accepted.filter_map(Value::as_str).chain(ids.iter().map(String::as_str)).collect_set();
-        let mut table = self.table.clone();
-        insert_or_replace_key(&mut table, "accept", Value::array(all));
-        let changed = from_table(&self.name, table, &self.own)?;
-        let Scenario { mut warnings, manifest_locations, input_title, .. } = self;
-        for problem in changed.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_CHOICE) {
-            if warnings.messages().all(|known| known != problem.message) {
-                warnings.problems.push(Diagnostic { place: InputLocation::Nowhere, ..problem.clone() });
-            }
-        }
-        Ok(Scenario { warnings, manifest_locations, input_title, ..changed })
-    }
-
     /// Returns the faults that fire at a percentage of the upgrade, as pairs of an index into `faults` and that
     /// percentage, in index order. Skips a fault whose trigger was changed after loading.
     pub(crate) fn percentage_faults(&self) -> impl Iterator<Item = (usize, Ratio)> {
@@ -188,7 +169,7 @@ impl Scenario {
     }
 }
 
-fn insert_or_replace_key(table: &mut Table, key: &str, value: Value) {
+pub(super) fn insert_or_replace_key(table: &mut Table, key: &str, value: Value) {
     table.entries.retain(|(known, _)| known.name != key);
     table.set(key, value);
 }
@@ -501,11 +482,12 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
     Ok(build_scenario(parsed_parts, root, own, Warnings { sources, problems: problems.sorted() }))
 }
 
-/// Hashes a scenario without its `unused` list, so that a stray file does not invalidate a certificate.
+/// Hashes a scenario without `unused` and `left_out`, so that a stray file does not invalidate a certificate.
 pub(crate) fn table_hash_hex(table: &Table) -> String {
     let mut table = Cow::Borrowed(table);
-    if table.get(UNUSED_KEY).is_some() {
-        table.to_mut().entries.retain(|(key, _)| key.name != UNUSED_KEY);
+    let remarks = [UNUSED_KEY, LEFT_OUT_KEY];
+    if remarks.iter().any(|key| table.get(key).is_some()) {
+        table.to_mut().entries.retain(|(key, _)| !remarks.contains(&key.name.as_str()));
     }
     table.fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }
@@ -527,6 +509,7 @@ fn build_scenario(
         roles: parsed_parts.roles,
         object_names: parsed_parts.object_names,
         manifest_locations: None,
+        programs: Arc::default(),
         input_title: None,
         accept_list: Arc::new(parsed_parts.accept_list),
         time_at_risk_limits: parsed_parts.time_at_risk_limits,
@@ -556,6 +539,7 @@ fn build_scenario(
         gaps: parsed_parts.verdict_settings.gaps,
         preflight: parsed_parts.verdict_settings.preflight.into(),
         unused: parsed_parts.verdict_settings.unused,
+        left_out: parsed_parts.verdict_settings.left_out,
         assumed: parsed_parts.verdict_settings.assumed,
         strict: parsed_parts.verdict_settings.assumptions_prevent_pass,
         resolved_toml: parsed_parts.resolved_toml,

@@ -5,6 +5,7 @@
 //! [`Spec`](crate::world::spec::Spec) and rejects inconsistent settings.
 
 mod accepted;
+mod accepting;
 mod added_workloads;
 pub(crate) mod aliases;
 pub(crate) mod assumed;
@@ -16,6 +17,7 @@ mod custom_definitions;
 mod cutover;
 mod gaps;
 pub mod grid;
+pub(crate) mod ids;
 mod infrastructure;
 pub(crate) mod inputs;
 mod invariants;
@@ -28,7 +30,7 @@ mod scale_traffic;
 mod schema;
 mod settings;
 pub mod shipped;
-pub(crate) mod spare_connections;
+mod spare_connections;
 pub(crate) mod stress;
 #[cfg(test)]
 mod tests;

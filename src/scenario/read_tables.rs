@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::accepted::{self, AcceptList, Acceptable, Severity};
+use super::accepted::{self, AcceptList, Severity};
 use super::assumed::{self, AssumedValueKind, GuessedSettingValues};
 use super::blockers;
 use super::cloud::{self, ManagedKubernetesCloud};
@@ -80,6 +80,7 @@ pub(super) struct InputGapsAndAssumptions {
     pub(super) gaps: Vec<Gap>,
     pub(super) preflight: Vec<PreflightProblem>,
     pub(super) unused: Vec<String>,
+    pub(super) left_out: Vec<String>,
     pub(super) assumed: Vec<GuessedSettingValues>,
 }
 
@@ -97,10 +98,14 @@ impl InputGapsAndAssumptions {
         preflight::link_workloads(&mut self.preflight, objects);
         let drain = crate::strategy::kubectl_drain_settings(&strategy.values);
         let is_blocker = &|app| blockers::always_blocks(spec, drain.as_ref(), app);
+        let entries = accept.items();
+        if entries.is_empty() {
+            return AcceptList::default();
+        }
         let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
         let invariants = accepted::stated_invariants(&ctx.invariants, ctx.custom_catalog);
-        let counted = &ext.counted;
-        let list = Acceptable { spec, objects, counted, other_ids, invariants, is_blocker }.read(ctx, &accept.items());
+        let resolver = accepted::resolver(spec, objects, &ext.counted, &other_ids, invariants);
+        let list = AcceptList::read(ctx, &entries, &resolver, is_blocker);
         // Nobody has to move pods that the tool does not wait for, and their deletion is worse than a move.
         if !strategy.descriptor().skips_blocked_pods {
             blockers::unblock_accepted(&list.workloads(Severity::Blocks).collect_set(), drain.as_ref(), spec, ext);
@@ -417,6 +422,7 @@ impl<'a> ReadContext<'a> {
     fn read_caveats(&mut self, reader: &mut Reader<'_>) -> InputGapsAndAssumptions {
         let strict = self.read_and_record(reader, keys::STRICT);
         let unused = self.read_and_record(reader, keys::UNUSED).owned_strings();
+        let left_out = self.read_and_record(reader, keys::LEFT_OUT).owned_strings();
         let (gaps, preflight) = gaps::read_gaps(self, reader);
         let assumed = assumed::read_assumed_values_table(&mut self.resolved_toml, &reader.get(keys::ASSUMED));
         InputGapsAndAssumptions {
@@ -424,6 +430,7 @@ impl<'a> ReadContext<'a> {
             gaps,
             preflight,
             unused,
+            left_out,
             assumed,
         }
     }

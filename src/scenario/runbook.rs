@@ -91,6 +91,7 @@ impl Scenario {
         let origin = ScenarioSources { sources, file: SourceId(0), default_name: &self.name, earlier_runbook };
         let mut changed = build_validated(root, origin, problems, &self.own)?;
         changed.input_title.clone_from(&self.input_title);
+        changed.programs.clone_from(&self.programs);
         changed.manifest_locations.clone_from(&self.manifest_locations);
         Ok(changed)
     }

@@ -31,6 +31,8 @@ keys! { pub(super) static ROOT_KEYS = [
     UNUSED = optional(gaps::UNUSED_KEY, Shape::List(&Shape::Text)).about(
         "Files, kinds and objects that the import did not use. They are named under the verdict, and do not affect it.",
     ),
+    LEFT_OUT = optional(gaps::LEFT_OUT_KEY, Shape::List(&Shape::Text))
+        .about("What the imported input refers to but lacks, one phrase each. It is printed under the verdict."),
     STRICT: bool = flag("strict", false)
         .about("Whether to exit 3 when the upgrade passes only if an assumed value is right (--strict)."),
     ASSUMED = optional(assumed::ASSUMED_VALUES_TOML_KEY, Shape::Schema(assumed::assumed_values_json_schema)),

@@ -9,7 +9,7 @@ use crate::world::ids::AppId;
 use crate::world::spec::{ClientGroupSpec, ClientPlacement, Connections};
 
 /// Starts the gap's id, which ends with the proxy's name.
-pub(crate) const GAP_PREFIX: &str = "connections:";
+pub(super) const GAP_PREFIX: &str = "connections:";
 const FIX: &str = "let the clients retry a timeout, and state their `retries`; or end their connections at a load \
     balancer that routes each request";
 
@@ -35,19 +35,11 @@ impl Scenario {
 
     fn spare_connection_gap(&self, proxy: AppId, concerns: Vec<String>) -> Gap {
         let object = self.workload_object_name(proxy);
-        Gap {
-            id: format!("{GAP_PREFIX}{}", object.qualified()),
-            message: format!(
-                "{object} does not answer a keep-alive client's unused connection after SIGTERM, so a request can \
-                 time out; how often is not simulated"
-            ),
-            fix: FIX.to_owned(),
-            location: None,
-            accepted: false,
-            objects: 1,
-            restricts: Vec::new(),
-            concerns,
-        }
+        let message = format!(
+            "{object} does not answer a keep-alive client's unused connection after SIGTERM, so a request can time \
+             out; how often is not simulated"
+        );
+        Gap { objects: 1, concerns, ..Gap::new(format!("{GAP_PREFIX}{}", object.qualified()), message, FIX) }
     }
 }
 

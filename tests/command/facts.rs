@@ -151,7 +151,7 @@ fn unused_facts_file_entries_are_reported_with_the_nearest_name() {
         "\"default/cart\", so these facts are not used\n  help: did you mean \"shop/cart\"?",
         "facts.toml:3: warning[E0340]: the input has no workload \"shop/crat\"",
         "`pre_stop` is not used",
-        "did you mean \"outage:shop/cart\"?",
+        "did you mean `outage:shop/cart`?",
     ] {
         assert!(text.contains(part), "{part}\n{text}");
     }

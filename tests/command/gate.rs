@@ -76,6 +76,10 @@ impl Repository {
         result["gate"]["findings"].as_array().expect("a list").iter().map(text).collect()
     }
 
+    fn edit(&self, file: &str, from: &str, to: &str) {
+        self.0.write(file, self.0.read(file).replace(from, to));
+    }
+
     fn edit_baseline(&self, edit: impl FnOnce(&mut Json)) {
         let mut file: Json = serde_json::from_str(&self.0.read("known.json")).expect("valid JSON");
         edit(&mut file["findings"][PLAN]);
@@ -214,7 +218,9 @@ fn an_update_for_a_safe_workload_adds_one_line() {
     let before = repository.0.read("known.json");
     repository.run(RUN, &format!("safe.yaml {UPDATE}")).assert_code(0);
     let after = repository.0.read("known.json");
-    assert!(after.lines().filter(|line| !line.contains("\"catalog\"")).eq(before.lines()), "{before}{after}");
+    let is_other = |line: &&str| !line.is_empty() && !line.contains("catalog");
+    assert!(after.lines().filter(is_other).eq(before.lines().filter(is_other)), "{before}{after}");
+    assert_eq!(after.lines().filter(|line| line.contains("catalog")).count(), 1, "{after}");
 }
 
 #[test]
@@ -271,9 +277,13 @@ fn a_pattern_accepts_findings_and_gaps_which_stay_listed() {
     repository.run(RUN, "gap.yaml --accept outage:default/*").assert_code(3);
     let passed = repository.run(RUN, "gap.yaml --accept outage:default/* --accept *gone*").assert_code(0);
     passed.assert_says("KNOWN Deployment default/admin").assert_says("ACCEPTED gap.yaml:1");
-    for unmatched in ["outage:dev/*", "*:dev/*", "field:*", "violation:default/*"] {
-        repository.run(RUN, &format!("--accept {unmatched}")).assert_error(2, "cannot accept");
+    for stale in ["outage:dev/*", "*:dev/*", "field:*"] {
+        repository
+            .run(RUN, &format!("--accept {stale}"))
+            .assert_code(1)
+            .assert_says(&format!("`{stale}` has no effect"));
     }
+    repository.run(RUN, "--accept violation:default/*").assert_error(2, "cannot accept");
     repository.0.write("facts.toml", "[accept]\n\"outage:default/*\" = \"planned\"\n\"outage:dev/*\" = \"gone\"\n");
     let output = repository.run(RUN, "--facts facts.toml").assert_says("\"outage:dev/*\" matches no gap or workload");
     assert!(!output.stdout.contains("REFUTED"), "{}", output.stdout);
@@ -286,4 +296,87 @@ fn a_pattern_for_blockers_leaves_other_budgets_in_place() {
     let result = repository.run(RUN, &format!("blocker.yaml safe.yaml {accept} -o json")).assert_code(0).json();
     let ids = result["findings"].as_array().expect("a list").iter().filter_map(|finding| finding["id"].as_str());
     assert_eq!(ids.filter(|id| id.starts_with("blocks:")).collect::<Vec<_>>(), ["blocks:default/batch"]);
+}
+
+#[test]
+fn fixing_a_blocker_does_not_make_other_findings_worse() {
+    let repository = Repository::with_baseline(RUN, "blocker.yaml");
+    repository.check(RUN, "").assert_code(0);
+}
+
+#[test]
+fn a_sleep_for_a_known_single_replica_passes() {
+    let repository = Repository::with_run_baseline();
+    repository.check(RUN, "--set app.admin.pre_stop=15s").assert_code(0);
+}
+
+#[test]
+fn a_new_caller_of_a_known_outage_is_a_regression() {
+    let repository = Repository::with_baseline(RUN, "safe.yaml");
+    repository.edit("safe.yaml", "        ports:", "        env: [{name: URL, value: 'http://admin'}]\n        ports:");
+    repository.check(RUN, "safe.yaml").assert_code(1).assert_says("it now also affects default/catalog");
+}
+
+#[test]
+fn a_renamed_workload_and_a_newly_named_cluster_keep_their_entries() {
+    let repository = Repository::with_run_baseline();
+    repository.edit("base.yaml", "admin", "console");
+    repository.0.write("facts.toml", "[cluster]\nname = \"prod\"\n");
+    repository.check(RUN, "--facts facts.toml").assert_code(0).assert_says("default/admin is now default/console");
+    assert!(repository.judged().contains(&"known outage:default/console".to_owned()));
+}
+
+#[test]
+fn another_program_with_the_settings_of_a_removed_workload_is_new() {
+    let repository = Repository::with_run_baseline();
+    repository.edit("base.yaml", "/admin:", "/payments:");
+    repository.edit("base.yaml", "admin", "checkout");
+    repository.check(RUN, "").assert_code(1).assert_says("NEW outage:default/checkout");
+}
+
+#[test]
+fn an_update_keeps_what_it_did_not_test() {
+    let repository = Repository::with_run_baseline();
+    repository.run(RUN, &format!("--set limits.horizon=1m {UPDATE}")).assert_code(0).assert_says("NOT FULLY TESTED");
+    repository.check(RUN, "").assert_code(0);
+}
+
+#[test]
+fn an_update_repairs_a_merge_conflict() {
+    let repository = Repository::with_run_baseline();
+    let baseline = repository.0.read("known.json");
+    let entry = baseline.lines().find(|line| line.contains("outage:default/admin")).expect("an entry");
+    let conflict = format!("<<<<<<< ours\n{entry}\n=======\n{entry}\n>>>>>>> theirs");
+    repository.0.write("known.json", baseline.replace(entry, &conflict));
+    repository.check(RUN, "").assert_error(2, "conflict");
+    repository.run(RUN, UPDATE).assert_code(0);
+    assert_eq!(repository.0.read("known.json"), baseline);
+}
+
+#[cfg(unix)]
+#[test]
+fn an_update_writes_through_a_symbolic_link() {
+    let repository = Repository::with_run_baseline();
+    std::os::unix::fs::symlink("known.json", repository.0.join("link.json")).expect("a link");
+    repository.run(RUN, "safe.yaml --baseline link.json --update-baseline").assert_code(0);
+    assert!(repository.0.join("link.json").is_symlink());
+    assert!(repository.0.read("known.json").contains("catalog"));
+}
+
+#[test]
+fn an_acceptance_that_is_no_longer_needed_changes_nothing() {
+    let home = Repository::new().0;
+    let run = |accept: &str| home.run(&format!("{RUN} safe.yaml --to 1.34 --no-out {accept}"));
+    for stale in ["blocks:default/catalog", "outage:default/removed", "unrendered:old.yaml"] {
+        run(&format!("--accept {stale}")).assert_code(0).assert_has("✓ HOLDS").assert_says(stale);
+    }
+    run("--accept outage:default/catalgo").assert_error(2, "did you mean `outage:default/catalog`?");
+}
+
+#[test]
+fn a_facts_file_accepts_an_id_with_a_kind() {
+    let repository = Repository::new();
+    let entries = "\"outage:Deployment default/admin\" = \"planned\"\n\"errors:default/web\" = \"retried\"\n";
+    repository.0.write("facts.toml", format!("[accept]\n{entries}"));
+    repository.run(RUN, "--facts facts.toml").assert_code(0);
 }

@@ -5,7 +5,8 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
-use crate::common::{TestDir, repository_root};
+use crate::common::servers::Server;
+use crate::common::{TestDir, flow_style_manifest, repository_root};
 use crate::harness::{CommandOutput, output_of};
 
 const URL: &str = "https://example.com/shop/deploy";
@@ -265,12 +266,14 @@ fn application_set_that_is_not_understood_is_a_gap_and_the_rest_is_judged() {
         (git_generator("directories: [{path: 'gone/*'}]"), "b", "matches nothing"),
         (git_generator("directories: [{path: '../*'}]"), "b", "only plain paths"),
         (git_generator("directories: [{path: '*'}]").replace("deploy", "other"), "b", "not a remote"),
-        (list.to_owned(), "b", r#""unrendered:remote""#),
+        (list.to_owned(), "b", r#""unrendered:default/b:Application""#),
     ] {
         dir.write("set.yaml", application_set(&settings, name, "remote"));
         let (names, gaps) = import(&dir, "first.yaml set.yaml --render");
         assert!(names == ["a/web"] && gaps.contains(cause), "{settings} {names:?} {gaps}");
     }
+    let accepting = "run first.yaml set.yaml --render --seed 1 --no-out -o json --accept unrendered:remote";
+    assert_eq!(run(&dir, accepting).json()["gaps"][0]["accepted"], true);
 }
 
 #[test]
@@ -470,4 +473,109 @@ fn lookup_in_a_helper_is_a_gap_only_if_a_workload_includes_it() {
     assert_eq!(import(&dir, "chart --render").1, "");
     dir.write("chart/templates/more.yaml", "kind: Deployment\nspec:\n  replicas: {{ include \"size\" . }}\n");
     assert!(import(&dir, "chart --render").1.contains("uses `lookup` for a workload"));
+}
+
+fn helm_release(name: &str, values: &str) -> String {
+    format!(
+        "---
+apiVersion: helm.toolkit.fluxcd.io/v2
+kind: HelmRelease
+metadata: {{name: {name}, namespace: shop}}
+spec:
+  chart: {{spec: {{chart: chart, version: 1.2.3, sourceRef: {{kind: HelmRepository, name: charts}}}}}}
+  values: {values}
+"
+    )
+}
+
+/// A checkout whose `apps/` has a release of a remote chart, and that chart's repository.
+fn checkout_with_release() -> TestDir {
+    let dir = checkout();
+    let repository = "apiVersion: source.toolkit.fluxcd.io/v1
+kind: HelmRepository
+metadata: {name: charts, namespace: shop}
+spec: {url: 'https://charts.example.com'}
+";
+    dir.write("apps/all.yaml", repository.to_owned() + &helm_release("cart", "{count: 2}"));
+    dir
+}
+
+#[test]
+fn a_release_is_rendered_from_the_chart_directory_with_its_own_values() {
+    let dir = checkout_with_release();
+    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+    assert_eq!(import(&dir, "apps --render --charts charts"), (vec!["shop/cart".to_owned()], String::new()));
+    assert_eq!(dir.read("inputs").trim(), r#"{"count":2}"#);
+}
+
+#[test]
+fn a_chart_of_another_version_is_a_gap_and_is_not_pulled_unasked() {
+    let dir = checkout_with_release();
+    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 2.0.0\n");
+    dir.write("apps/web.yaml", workload("web"));
+    let gaps = import(&dir, "apps --render --charts charts").1;
+    assert!(gaps.contains("unrendered:shop/cart:HelmRelease") && gaps.contains("chart-1.2.3.tgz"), "{gaps}");
+    assert!(!dir.join("calls").exists());
+}
+
+#[test]
+fn a_failed_pull_is_a_gap_with_helms_reason_and_leaves_no_file() {
+    let dir = checkout_with_release();
+    dir.write("apps/web.yaml", workload("web"));
+    let script = "for last; do :; done\necho half >\"${last#*=}/chart-1.2.3.tgz\"\n\
+                  echo 'Error: https://me:hunter2@charts.example.com is down' >&2\nexit 1\n";
+    dir.write("render.sh", script);
+    let gaps = import(&dir, "apps --render --charts charts --pull-charts").1;
+    assert!(gaps.contains("failed: https://charts.example.com is down"), "{gaps}");
+    assert_eq!(fs::read_dir(dir.join("charts")).unwrap().count(), 0);
+}
+
+#[test]
+fn each_unread_release_is_a_gap_that_its_files_id_also_accepts() {
+    let dir = checkout_with_release();
+    dir.write("apps/all.yaml", helm_release("a", "{}") + &helm_release("b", "{}"));
+    dir.write("apps/web.yaml", Server::sound("web").yaml());
+    let check = |accept: &str| run(&dir, &format!("run apps --seed 1 --no-out {accept}"));
+    check("--accept unrendered:shop/a:HelmRelease").assert_code(3);
+    check("--accept unrendered:apps/all.yaml").assert_code(0).assert_says("0 of 2 HelmReleases judged");
+}
+
+#[test]
+fn the_gate_follows_an_unread_release_and_names_a_change_but_fails_a_blocker_beside_it() {
+    let dir = checkout_with_release();
+    dir.write("apps/web.yaml", Server::sound("web").yaml());
+    let check = |flag: &str| run(&dir, &format!("run apps --seed 1 --no-out --baseline known.json {flag}"));
+    check("--update-baseline").assert_code(0);
+    fs::remove_file(dir.join("apps/all.yaml")).unwrap();
+    dir.write("apps/moved.yaml", helm_release("cart", "{count: 1}"));
+    check("").assert_code(0).assert_says("the input behind unrendered:shop/cart:HelmRelease has changed");
+    let spec = "spec: {maxUnavailable: 0, selector: {matchLabels: {app: cart}}}";
+    let pdb = flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: cart, namespace: shop", spec);
+    dir.write("apps/pdb.yaml", pdb);
+    check("").assert_code(3);
+}
+
+#[test]
+fn a_remote_chart_does_not_hide_the_other_sources_of_its_application() {
+    let dir = checkout();
+    let remote = "{repoURL: 'https://charts.example.com', chart: cache, targetRevision: 1.0.0}";
+    let sources = format!("sources: [{remote}, {{repoURL: '{URL}', path: plain}}]");
+    dir.write("app.yaml", application("a", "").replace(&format!("source: {{repoURL: '{URL}', }}"), &sources));
+    let (names, gaps) = import(&dir, "app.yaml --render");
+    assert_eq!(names, ["a/web"]);
+    assert!(gaps.contains(":Application"), "{gaps}");
+}
+
+#[test]
+fn a_chart_outside_the_range_or_from_another_repository_is_not_used() {
+    let dir = checkout_with_release();
+    dir.write("apps/web.yaml", workload("web"));
+    dir.write("charts/chart-1.2.3.tgz", "");
+    dir.write("charts/chart-1.2.3.origin", "https://other.example.com\n");
+    assert!(import(&dir, "apps --render --charts charts").1.contains("pulled from another repository"));
+    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+    for (range, is_gap) in [("2.x", true), ("1.x", false)] {
+        dir.write("apps/all.yaml", helm_release("cart", "{}").replace("1.2.3", range));
+        assert_eq!(import(&dir, "apps --render --charts charts").1.contains("range of versions"), is_gap);
+    }
 }

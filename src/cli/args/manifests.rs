@@ -34,6 +34,14 @@ pub(crate) struct ManifestInputArgs {
     #[arg(long, env = "ROLLPROOF_RENDER", value_parser = on_off_flag_parser(), help_heading = INPUT_HELP_HEADING)]
     pub(crate) render: bool,
 
+    /// Directory with the charts of HelmReleases and Argo CD Applications, as NAME-VERSION.tgz or unpacked as NAME/
+    #[arg(long, env = "ROLLPROOF_CHARTS", value_name = "DIR", help_heading = INPUT_HELP_HEADING)]
+    pub(crate) charts: Option<PathBuf>,
+
+    /// Let helm download the pinned charts that --charts lacks; nothing is downloaded without it
+    #[arg(long, env = "ROLLPROOF_PULL_CHARTS", value_parser = on_off_flag_parser(), help_heading = INPUT_HELP_HEADING)]
+    pub(crate) pull_charts: bool,
+
     /// Skip files, namespaces or NAMESPACE/NAME objects that match this pattern; `*` matches any text
     #[arg(long, env = "ROLLPROOF_EXCLUDE", value_name = "GLOB", value_delimiter = ',', help_heading = INPUT_HELP_HEADING)]
     pub(crate) exclude: Vec<GlobPattern>,
@@ -61,4 +69,14 @@ pub(crate) struct ManifestInputArgs {
     #[arg(long, env = "ROLLPROOF_DEFAULT_NAMESPACE", value_name = "NAME", help_heading = INPUT_HELP_HEADING)]
     #[arg(value_parser = parse_namespace)]
     pub(crate) default_namespace: Option<String>,
+}
+
+impl ManifestInputArgs {
+    /// These arguments, with those that download and render the charts of remote releases.
+    pub(crate) fn pulling_charts(&self) -> ManifestInputArgs {
+        /// Hidden, so that it is not read as input.
+        const SUGGESTED_DIRECTORY: &str = ".charts";
+        let charts = self.charts.clone().or_else(|| Some(SUGGESTED_DIRECTORY.into()));
+        ManifestInputArgs { render: true, charts, pull_charts: true, ..self.clone() }
+    }
 }

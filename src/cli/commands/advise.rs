@@ -144,7 +144,12 @@ fn write_patch(
     // The instructions resolve the folder's path, so the report can only be added once the folder exists.
     delivery.apply = patch::apply_instructions(delivery.patch, folder, input);
     let report = advise_text::screen(advice, Some(delivery), None, false.into(), Detail::Full);
-    OutputDir::from_path_unchecked(folder).write(patch_text::REPORT_FILE, report.as_bytes())?;
+    if let Err(failure) = OutputDir::from_path_unchecked(folder).write(patch_text::REPORT_FILE, report.as_bytes()) {
+        // This command has just created the folder, which is of little use without its instructions.
+        let _ = std::fs::remove_dir_all(folder);
+        delivery.folder = None;
+        return Err(failure);
+    }
     terminal.print_written_path(folder);
     Ok(())
 }

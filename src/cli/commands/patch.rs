@@ -16,7 +16,6 @@ use crate::cli::args::ScenarioArgs;
 use crate::cli::exit::{Failure, search_error_to_failure};
 use crate::cli::input::source::{ImportedManifests, ScenarioSource};
 use crate::cli::storage::files::{OutputDir, parent_dir};
-use crate::import::patch::diff::DIFF_FILE;
 
 /// If applying a patch takes more kubectl commands than this, the command that runs the patch's script is printed
 /// instead.
@@ -61,7 +60,7 @@ pub(crate) fn simulate_patched_manifests(
         assignment.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()))
     };
     scenario_args.overrides.retain(|assignment| !is_patched(assignment));
-    // Loading would reject the id of a gap that the patch has closed, so the ids are added afterwards.
+    // Loading would warn of the id of a gap that the patch has closed, so the ids are added afterwards.
     let accepted_ids = std::mem::take(&mut scenario_args.accept);
     let reimported = ImportedManifests { imported, files: Default::default(), options: manifests.options.clone() };
     let source = ScenarioSource::Manifests(Box::new(reimported));
@@ -116,7 +115,7 @@ fn escape_leading_dash(path: &Path) -> PathBuf {
 pub(crate) fn apply_instructions(patch: &Patch, folder: &Path, scenario_args: &ScenarioArgs) -> Vec<PatchProcedure> {
     let mut procedures = steps_without_helm(patch, folder, scenario_args);
     if let Some(diff) = patch.diff().filter(|diff| !diff.files.is_empty()) {
-        let command = vec![argv("git apply", [&folder.join(DIFF_FILE)])];
+        let command = vec![diff.command(folder)];
         // The first way to apply a patch makes all of it.
         match diff.manual.is_empty() {
             true => procedures.insert(0, PatchProcedure::new("Edit your files, then deploy them as usual:", command)),

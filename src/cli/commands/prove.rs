@@ -123,7 +123,7 @@ fn load_with_budget(options: &ProveArgs, terminal: &Terminal) -> Result<Scenario
 
 /// Adds the decision of `--baseline` and `--fail-on`.
 fn judge(proof: &mut Proof, gatekeeper: &Gatekeeper<'_>) -> Result<(), Failure> {
-    proof.gate = Some(gatekeeper.judge(&proof.table, &|baseline| baseline.accept(proof))?);
+    proof.gate = Some(gatekeeper.judge(&proof.table, &|baseline| baseline.record_proof(proof))?);
     Ok(())
 }
 

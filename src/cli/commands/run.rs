@@ -19,6 +19,7 @@ use rollproof::sim::{FinishedRun, RunOptions};
 
 use super::advise;
 use crate::base::Collect;
+use crate::cli::args::ScenarioArgs;
 use crate::cli::args::{Args, RunArgs};
 use crate::cli::exit::{Exit, Failure, run_failure, search_error_to_failure};
 use crate::cli::input::source::{self, load_scenario};
@@ -28,9 +29,22 @@ use crate::cli::result;
 use crate::cli::storage::baseline::Gatekeeper;
 use crate::cli::storage::files::OutputDir;
 use crate::cli::storage::index;
+use crate::import::SUPPLY_CHART;
+use crate::sim::Outcome;
 
 /// Above this many pods, tracing is off unless `--write` is given. At about 2 KB per pod, a trace would take gigabytes.
 const TRACE_POD_LIMIT: u64 = 500_000;
+
+/// Makes the next step the command that reads the remote releases, if nothing else decides the verdict.
+fn suggest_charts(outcome: &mut Outcome, input: &ScenarioArgs) {
+    let lacks_charts = outcome.caveats.gaps.iter().any(|gap| !gap.accepted && gap.fix == SUPPLY_CHART);
+    if lacks_charts && outcome.verdict == Verdict::Undecided {
+        let input = ScenarioArgs { sources: input.sources.pulling_charts(), ..input.clone() };
+        let command = [vec!["rollproof".to_owned(), "run".to_owned()], source::to_argv(&input)].concat();
+        outcome.next = vec![format!("Download and render the charts: {}", reproduce(&command))];
+        outcome.next_command = command;
+    }
+}
 
 pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let scenario = load_scenario(&run.input, terminal)?;
@@ -55,6 +69,7 @@ pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result
         outcome.next_command = advise::suggested_command(&run.input);
         outcome.next = vec![format!("Test and write the fixes: {}", reproduce(&outcome.next_command))];
     }
+    suggest_charts(outcome, &run.input);
     let folder = (!run.no_out).then(|| OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, seed));
     let input: Arc<[String]> = match &folder {
         Some(Ok(folder)) => source::rerun_args(&run.input, folder).into(),

@@ -91,7 +91,11 @@ impl Invocation<'_> {
             lines.push(format!("note: --full shows {}", counted(omitted as u64, "more warning")));
         }
         let lacks_objects = error.messages.iter().any(|it| it.is_error && it.code == NO_OBJECT);
-        if lacks_objects && !self.sources.render && files.has_gitops_objects() {
+        if lacks_objects && files.lacks_charts() {
+            let paths = self.paths.iter().map(|it| shown(it)).collect_vec();
+            let command = self.command_line(paths, &self.sources.pulling_charts());
+            lines.push(format!("to download and render the charts:\n  {command}"));
+        } else if lacks_objects && !self.sources.render && files.has_gitops_objects() {
             let sources = ManifestInputArgs { render: true, ..self.sources.clone() };
             let command = self.command_line(self.paths.iter().map(|it| shown(it)).collect_vec(), &sources);
             lines.push(format!("to follow the Argo CD or Flux objects:\n  {command}"));

@@ -14,6 +14,8 @@ use crate::cli::output::terminal::Terminal;
 pub(crate) fn import_input(paths: Vec<PathBuf>, sources: &ManifestInputArgs) -> Input {
     let mut input = Input::default();
     (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);
+    input.charts.clone_from(&sources.charts);
+    input.pull_charts = sources.pull_charts;
     input.exclude.clone_from(&sources.exclude);
     input.values.clone_from(&sources.values);
     input.release_name.clone_from(&sources.release_name);
@@ -66,6 +68,8 @@ pub(crate) fn input_flags(sources: &ManifestInputArgs) -> Vec<String> {
     let excluded = sources.exclude.iter().flat_map(|it| ["--exclude".to_owned(), it.as_str().to_owned()]);
     context
         .chain(sources.render.then(|| "--render".to_owned()))
+        .chain(sources.charts.iter().flat_map(|path| option("--charts", path)))
+        .chain(sources.pull_charts.then(|| "--pull-charts".to_owned()))
         .chain(excluded)
         .chain(values)
         .chain(release)

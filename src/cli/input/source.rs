@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Component, Path, PathBuf};
 
+use crate::api::idle_acceptances;
 use crate::base::{Collect, Version};
 use rollproof::import::{self, Imported, InputFiles, ObjectFilter, Options, import, is_manifests};
 use rollproof::report::figures::counted;
@@ -241,7 +242,8 @@ impl ScenarioSource {
                 Self::BuiltIn(one) => scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy),
                 Self::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),
             };
-            read.and_then(|scenario| scenario.accepting(&scenario_args.accept)).map_err(|refused| {
+            let accepting = read.and_then(|scenario| scenario.accepting(&scenario_args.accept));
+            accepting.map(idle_acceptances::revoke).map_err(|refused| {
                 let text = format!("{refused:#}{}", self.missing_file_help());
                 Failure::InvalidScenario { text, problems: refused.records() }
             })

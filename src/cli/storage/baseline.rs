@@ -6,14 +6,14 @@ use std::path::Path;
 
 use crate::base::Collect;
 use rollproof::prove::baseline::format_options;
-use rollproof::prove::decision::{self, DEFAULT_FAIL_ON, Terms};
+use rollproof::prove::decision::{self, DEFAULT_FAIL_ON, Terms, layout};
 use rollproof::prove::policy::Policy;
-use rollproof::prove::table::{Table, plan_key};
-use rollproof::report::json;
+use rollproof::prove::table::{Table, plan_key, unnamed_plan_key};
 use rollproof::report::safe::wrap_verbatim;
 use rollproof::sim::result::gate::Gate;
 use rollproof::{BaselineError, BaselineFile, ProveOptions, Scenario};
 
+use super::conflict;
 use super::files::{OutputDir, parent_dir, read_text};
 use crate::cli::args::GateArgs;
 use crate::cli::exit::Failure;
@@ -41,7 +41,7 @@ impl<'a> Gatekeeper<'a> {
     ) -> Result<Option<Gatekeeper<'a>>, Failure> {
         let file = args.baseline.as_deref();
         let baseline = match file {
-            Some(file) if args.update_baseline => Some(read_for_update(file)?),
+            Some(file) if args.update_baseline => Some(read_for_update(file)?.0),
             Some(file) => Some(read_for_comparison(file, scenario, proof)?),
             None => None,
         };
@@ -61,24 +61,38 @@ impl<'a> Gatekeeper<'a> {
     /// If the baseline cannot be read or written.
     pub(crate) fn judge(&self, table: &Table, record: &dyn Fn(&mut BaselineFile)) -> Result<Gate, Failure> {
         if let Some(file) = self.file.filter(|_| self.terms.is_update) {
-            // The file is read again under the lock, so that concurrent commands lose no update.
-            let _lock = lock_baseline(file).map_err(|error| Failure::from_output_write_error(file, &error))?;
-            let mut baseline = read_for_update(file)?;
-            record(&mut baseline);
-            let name = file.file_name().unwrap_or_default().to_string_lossy();
-            OutputDir::from_path_unchecked(parent_dir(file)).write(&name, json::render(&baseline).as_bytes())?;
+            update(file, record)?;
         }
         Ok(decision::decide(table, &self.policy, &self.terms))
     }
 }
 
-fn read_for_update(file: &Path) -> Result<BaselineFile, Failure> {
+fn update(file: &Path, record: &dyn Fn(&mut BaselineFile)) -> Result<(), Failure> {
+    // A symbolic link stays, and its target is replaced.
+    let target = file.canonicalize().ok().filter(|_| file.is_symlink());
+    let file = target.as_deref().unwrap_or(file);
+    // The file is read again under the lock, so that concurrent commands lose no update.
+    let _lock = lock_baseline(file).map_err(|error| Failure::from_output_write_error(file, &error))?;
+    let (mut baseline, previous) = read_for_update(file)?;
+    record(&mut baseline);
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    OutputDir::from_path_unchecked(parent_dir(file)).write(&name, layout::render(&baseline, &previous).as_bytes())
+}
+
+/// The baseline and its text. Of a merge conflict, the first side that is valid is kept.
+fn read_for_update(file: &Path) -> Result<(BaselineFile, String), Failure> {
     let folder = parent_dir(file);
     if !folder.is_dir() {
         let reason = format!("directory `{}` does not exist", folder.display());
         return Err(Failure::from_output_write_error(file, &reason));
     }
-    if file.exists() { read_baseline(file) } else { Ok(BaselineFile::default()) }
+    if !file.exists() {
+        return Ok(Default::default());
+    }
+    let text = read(file)?;
+    let mut sides = conflict::sides(&text).into_iter().flatten();
+    let repaired = sides.find_map(|side| Some((BaselineFile::from_json(&side).ok()?, side)));
+    repaired.map_or_else(|| Ok((parse(file, &text)?, text)), Ok)
 }
 
 fn read_for_comparison(
@@ -86,10 +100,11 @@ fn read_for_comparison(
     scenario: &Scenario,
     proof: Option<&ProveOptions>,
 ) -> Result<BaselineFile, Failure> {
-    let baseline = read_baseline(file)?;
+    let baseline = parse(file, &read(file)?)?;
     if let Some(options) = proof {
-        let checked =
-            baseline.check_options(&plan_key(&scenario.name, scenario.strategy.name()), &format_options(options));
+        let own = plan_key(&scenario.name, scenario.strategy.name());
+        let inherited = unnamed_plan_key(scenario).filter(|_| !baseline.has_plan(&own));
+        let checked = baseline.check_options(&inherited.unwrap_or(own), &format_options(options));
         checked.map_err(|error| unusable_baseline_error(file, &error))?;
     }
     Ok(baseline)
@@ -111,10 +126,20 @@ fn lock_baseline(file: &Path) -> io::Result<File> {
     Ok(lock_file)
 }
 
-fn read_baseline(file: &Path) -> Result<BaselineFile, Failure> {
+fn read(file: &Path) -> Result<String, Failure> {
     let help = "use --update-baseline to create the baseline from the current result";
-    let text = read_text(file).map_err(|why| Failure::unusable_path(file, &why, help))?;
-    BaselineFile::from_json(&text).map_err(|error| unusable_baseline_error(file, &error))
+    read_text(file).map_err(|why| Failure::unusable_path(file, &why, help))
+}
+
+fn parse(file: &Path, text: &str) -> Result<BaselineFile, Failure> {
+    BaselineFile::from_json(text).map_err(|error| match conflict::sides(text) {
+        Some(_) => {
+            let help = "merge the manifests, then run this command with --update-baseline; if that fails too, keep \
+                        either side of the conflict first";
+            Failure::unusable_path(file, "it has an unresolved merge conflict", help)
+        }
+        None => unusable_baseline_error(file, &error),
+    })
 }
 
 fn unusable_baseline_error(file: &Path, error: &BaselineError) -> Failure {

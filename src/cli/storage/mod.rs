@@ -2,6 +2,7 @@
 //! (baselines).
 
 pub(super) mod baseline;
+mod conflict;
 pub(super) mod files;
 pub(super) mod index;
 pub(super) mod journal;

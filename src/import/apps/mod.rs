@@ -8,6 +8,7 @@ pub(super) mod lifecycle;
 pub(super) mod network;
 pub(super) mod operator_workloads;
 pub(super) mod pdbs;
+pub(super) mod proportional_scaling;
 mod queue_workers;
 pub(super) mod role_evidence;
 pub(super) mod rollout;
@@ -161,7 +162,14 @@ impl<'a> App<'a> {
     pub(super) fn set_name(&mut self, name: String) {
         self.table = ScenarioTable::new(Header::App(name.clone()));
         self.table.object = Some(self.qualified_name());
+        self.table.program = Some(self.program());
         self.name = name;
+    }
+
+    fn program(&self) -> String {
+        let images = self.containers().filter_map(|it| it.text_at("image")).map(crate::import::products::repository);
+        let ports = self.containers().flat_map(|it| it.items_at("ports")).filter_map(|it| it.text_at("containerPort"));
+        Vec::from_iter(images.chain(ports)).join(" ")
     }
 
     /// Formats the workload as `KIND NAMESPACE/NAME`.

@@ -119,6 +119,29 @@ fn operator_pdb_gap(
     Some(UnsimulatedInput::for_object(UnsimulatedInputKind::OperatorPods, pdb, message, fix))
 }
 
+/// The gaps for the PodDisruptionBudgets that select no pods in `cluster`, and may block those of an unread release.
+/// `unread` has the namespaces of such releases, where `None` stands for any.
+pub(crate) fn unread_pod_gaps(
+    objects: &[Object<'_>],
+    cluster: &ScenarioTable,
+    unread: &[Option<String>],
+) -> Vec<UnsimulatedInput> {
+    let idle = cluster.idle_objects.iter().map(|(object, _)| *object).collect_set();
+    let may_block = |pdb: &&Object<'_>| {
+        let is_near = unread.contains(&None) || unread.contains(&Some(pdb.namespace.to_owned()));
+        let allows_one = pdb_bound_of(pdb, "spec.maxUnavailable", 1) > Some(0)
+            || pdb_bound_of(pdb, "spec.minAvailable", 1) == Some(0);
+        is_near && !allows_one && pdb.yaml.get("spec.selector").is_some()
+    };
+    let gap = |pdb: &Object<'_>| {
+        let message = format!("{} may block the pods of a release that is not read", pdb.display_name());
+        let fix = "add that release with --render --charts DIR, or use `maxUnavailable: 1`";
+        UnsimulatedInput::for_object(UnsimulatedInputKind::Reference, pdb, message, fix)
+    };
+    let budgets = objects.iter().filter(|it| it.kind == Kind::Pdb && idle.contains(&it.definition()));
+    budgets.filter(may_block).map(gap).collect_vec()
+}
+
 /// Returns the limit to simulate for a PodDisruptionBudget, or the reason why it cannot be simulated.
 fn pdb_limit_to_simulate(
     pdb: &Object<'_>,

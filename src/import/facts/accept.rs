@@ -1,67 +1,61 @@
 //! Copies the problems that the user accepts (`[accept]` in `rollproof-facts.toml`) to the scenario's `accept` list.
 
-use super::{FactsFile, MAX_HINTS, did_you_mean_hint};
-use crate::base::Collect;
-use crate::config::matches_wildcard;
+use super::FactsFile;
+use crate::base::{Collect, VecSet};
 use crate::import::message::Message;
 use crate::import::output::UnsimulatedInputWithFileAndLine;
-use crate::import::output::tables::{LineValue, ScenarioTable};
-use crate::observe::laws::ACCEPTABLE_INVARIANTS;
-
-/// The id prefixes of the findings that a pattern can accept.
-const FINDING_PREFIXES: [&str; 4] = ["blocks", "outage", "errors", "connections"];
+use crate::import::output::tables::{Header, LineValue, ScenarioTable};
+use crate::scenario::ObjectName;
+use crate::scenario::ids::{Refusal, Resolver};
 
 impl FactsFile {
-    /// Whether `id` is `violation:NAME` or `violation:NAME@OBJECT` for an invariant of this file.
-    fn is_invariant(&self, id: &str) -> bool {
-        let name = id.strip_prefix("violation:").and_then(|claim| claim.split('@').next());
-        self.invariants.iter().any(|invariant| Some(invariant.name.as_str()) == name)
+    /// What follows `violation:` in the accepted ids that name an invariant of this file, as `NAME` or `NAME@OBJECT`.
+    fn accepted_invariants(&self) -> VecSet<String> {
+        let claims = self.accepted_issues.iter().filter_map(|entry| entry.id.strip_prefix("violation:"));
+        let is_stated = |claim: &&str| self.invariants.iter().any(|it| claim.split('@').next() == Some(&it.name));
+        claims.filter(is_stated).map(str::to_owned).collect_set()
     }
 
-    /// Sets `accept` in the scenario's top-level table. `workloads` are given as `NAMESPACE/NAME`.
+    /// Sets `accept` in the first of the scenario's `tables`, which is the top level.
     ///
-    /// Returns a warning for each id or pattern that matches nothing. Unlike with `--accept`, that is not an error:
-    /// fixing an accepted problem must not fail the next run.
+    /// Returns a warning for each id or pattern that accepts nothing. Unlike with `--accept`, a misspelt one is no error.
     pub(crate) fn write_accepted(
         &self,
-        top_level_table: &mut ScenarioTable,
-        unsimulated_inputs: &[UnsimulatedInputWithFileAndLine],
-        workloads: &[String],
+        tables: &mut [ScenarioTable],
+        gaps: &[UnsimulatedInputWithFileAndLine],
     ) -> Vec<Message> {
         let Some(first) = self.accepted_issues.first() else { return Vec::new() };
-        let findings = workloads.iter().flat_map(|name| FINDING_PREFIXES.map(|prefix| format!("{prefix}:{name}")));
-        let known = unsimulated_inputs.iter().map(|gap| gap.id.clone()).chain(findings).collect_set();
-        let violations = workloads.iter().map(|name| format!("violation:{name}"));
-        let exact_only = violations.chain(ACCEPTABLE_INVARIANTS.map(|(id, _)| id.to_owned())).collect_set();
-        let (mut accepted, mut warnings) = (Vec::new(), Vec::new());
+        let ids = gaps.iter().flat_map(|gap| std::iter::once(gap.id.as_str()).chain(gap.old_id.as_deref()));
+        let resolver = Resolver::new(tables.iter().filter_map(workload_of), ids, self.accepted_invariants());
+        let all = self.accepted_issues.iter().map(|entry| entry.id.as_str()).collect_vec();
+        let mut accepted = Vec::new();
+        let mut warnings = Vec::new();
         for entry in &self.accepted_issues {
-            let is_pattern = entry.id.contains('*');
-            let is_known = known.contains(&entry.id) || exact_only.contains(&entry.id) || self.is_invariant(&entry.id);
-            if is_known || is_pattern && known.iter().any(|id| matches_wildcard(&entry.id, id)) {
-                accepted.push((entry.id.clone(), entry.reason.clone()));
-                continue;
+            match resolver.resolve(&entry.id, &all) {
+                Ok(_) => accepted.push((entry.id.clone(), entry.reason.clone())),
+                Err(refusal) => warnings.push(self.unused_override_warning(
+                    entry.location,
+                    describe(&entry.id, &refusal),
+                    refusal.help,
+                )),
             }
-            // Exclude findings of another type (id prefix) from the "did you mean" candidates. The unknown id may
-            // belong to a warning about unsimulated input that has since been fixed, so such a suggestion would
-            // mislead.
-            let prefix = entry.id.split(':').next();
-            let is_finding = |id: &str| FINDING_PREFIXES.iter().any(|prefix| id.split(':').next() == Some(prefix));
-            let similar =
-                known.iter().map(String::as_str).filter(|id| id.split(':').next() == prefix || !is_finding(id));
-            let meant = (warnings.len() < MAX_HINTS).then(|| did_you_mean_hint(&entry.id, similar));
-            let help = meant.flatten().unwrap_or_else(|| {
-                format!(
-                    "remove the entry, or use the id of a gap or of a finding (KIND:NAMESPACE/NAME, where KIND is one \
-                     of {})",
-                    FINDING_PREFIXES.join(", ")
-                )
-            });
-            let text = format!("\"{}\" matches no gap or workload of the input, so it accepts nothing", entry.id);
-            warnings.push(self.unused_override_warning(entry.location, text, help));
         }
-        if !accepted.is_empty() {
-            top_level_table.add_from_input("accept", LineValue::Commented(accepted), first.location);
+        if let Some(top_level) = tables.first_mut().filter(|_| !accepted.is_empty()) {
+            top_level.add_from_input("accept", LineValue::Commented(accepted), first.location);
         }
         warnings
+    }
+}
+
+/// The object of a workload's table, with its name in the scenario.
+fn workload_of(table: &ScenarioTable) -> Option<(ObjectName, Vec<&str>)> {
+    let Header::App(name) = &table.header else { return None };
+    Some((ObjectName::parse(table.object.as_ref()?)?, vec![name.as_str()]))
+}
+
+fn describe(id: &str, refusal: &Refusal) -> String {
+    match refusal.is_stale {
+        true => format!("\"{id}\" matches no gap or workload of the input, so it accepts nothing"),
+        false => format!("\"{id}\" accepts nothing: {}", refusal.problem),
     }
 }

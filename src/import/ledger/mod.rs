@@ -197,12 +197,16 @@ impl Account<'_, '_> {
         let in_tables = self.tables.iter().flat_map(|table| &table.unsimulated_inputs).rev();
         let gaps = in_tables.filter_map(|gap| Some((gap.object?, *by_id.get(&gap.id)?))).collect_map();
         let imported = self.imported.iter().map(|object| (object.definition(), object)).collect_map();
+        let by_place = self.gaps.iter().filter_map(|gap| Some((gap.location.as_ref()?, gap))).collect_map();
         let mut unknown_kinds = VecSet::new();
         for object in FlattenedObjects::from_documents(&self.files.documents).objects {
             let file = &*self.files.file_names[object.yaml.file_index as usize];
             let (definition, file_gap) = (object.definition(), file_gaps.get(file).copied());
             let ((status, reason), gap) = match imported.get(&definition) {
-                Some(object) if object.kind == Kind::ManifestGenerator => (self.usage.status(object), file_gap),
+                Some(object) if object.kind == Kind::ManifestGenerator => {
+                    let own = by_place.get(&format!("{file}:{}", object.yaml.node.line)).copied();
+                    (self.usage.status(object), own.or(file_gap.filter(|gap| gap.old_id.is_none())))
+                }
                 Some(object) => (self.usage.status(object), gaps.get(&definition).copied()),
                 None if !self.filter.includes_object(&object, file) => {
                     ((Status::Irrelevant, "left out by --namespace, --selector or --exclude"), None)

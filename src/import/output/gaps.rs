@@ -4,6 +4,7 @@
 //! are edited or nodes are replaced.
 
 use std::fmt::Write;
+use std::path::Path;
 
 use serde::Serialize;
 
@@ -58,6 +59,30 @@ pub(crate) struct UnsimulatedInput<L = Location> {
     /// The workloads whose requests the input may affect, unless the id names them.
     #[serde(skip)]
     pub(crate) concerns: Vec<String>,
+    /// The id of earlier releases, if it was another.
+    #[serde(skip)]
+    pub(crate) old_id: Option<String>,
+    /// A hash of the unread input.
+    #[serde(skip)]
+    pub(crate) content: Option<String>,
+}
+
+impl<L> UnsimulatedInput<L> {
+    /// A gap that may concern the procedure or the control plane.
+    pub(crate) fn new(id: &str, message: String, fix: &str, location: L) -> Self {
+        Self {
+            id: sanitize_id(id),
+            message,
+            fix: fix.to_owned(),
+            location,
+            object: None,
+            objects: 0,
+            restricts: Vec::new(),
+            concerns: Vec::new(),
+            old_id: None,
+            content: None,
+        }
+    }
 }
 
 /// A gap whose location is formatted for output.
@@ -89,14 +114,9 @@ impl UnsimulatedInput {
             }
         };
         Self {
-            id: sanitize_id(&id),
-            message,
-            fix: fix.to_owned(),
-            location: object.yaml.location(),
             object: Some(object.definition()),
             objects: u32::from(unmodelled::concerns_only_workloads(object)),
-            restricts: Vec::new(),
-            concerns: Vec::new(),
+            ..Self::new(&id, message, fix, object.yaml.location())
         }
     }
 
@@ -106,17 +126,8 @@ impl UnsimulatedInput {
     }
 
     pub(crate) fn for_pool_setting(pool: &str, setting: &UnsupportedField, fix: &str) -> Self {
-        let id = sanitize_id(&format!("pool:{pool}:{}", setting.field.replace(' ', "-")));
-        Self {
-            id,
-            message: setting.reason.clone(),
-            fix: fix.to_owned(),
-            location: setting.location,
-            object: None,
-            objects: 0,
-            restricts: Vec::new(),
-            concerns: Vec::new(),
-        }
+        let id = format!("pool:{pool}:{}", setting.field.replace(' ', "-"));
+        Self::new(&id, setting.reason.clone(), fix, setting.location)
     }
 
     /// Creates the gap for an entry of the facts file that matches nothing. `name` is what the entry names.
@@ -125,17 +136,7 @@ impl UnsimulatedInput {
     }
 
     pub(crate) fn for_unused_fact(name: &str, message: String, fix: &str, location: Location) -> Self {
-        let id = sanitize_id(&format!("facts:{name}"));
-        Self {
-            id,
-            message,
-            fix: fix.to_owned(),
-            location,
-            object: None,
-            objects: 0,
-            restricts: Vec::new(),
-            concerns: Vec::new(),
-        }
+        Self::new(&format!("facts:{name}"), message, fix, location)
     }
 
     /// Replaces the reported location, to point at a field instead of the start of its object.
@@ -173,20 +174,40 @@ pub(crate) fn gap_id_prefix(message: &Message) -> Option<&'static str> {
     }
 }
 
-fn gap_from_warning(message: &Message) -> Option<UnsimulatedInputWithFileAndLine> {
-    let subject = strip_line_and_column(&message.place).trim_start_matches("./").trim_end_matches('/');
-    let hides_pdbs = message.code == code::DENIED && subject.starts_with("PodDisruptionBudget");
+/// What is known of the unread input that a warning is about.
+pub(crate) struct UnreadInput {
+    /// The end of the gap's id, if that is not the path.
+    pub(crate) subject: Option<String>,
+    /// A hash of the input.
+    pub(crate) content: Option<String>,
+}
+
+type Identify<'a> = &'a dyn Fn(&Message) -> UnreadInput;
+
+fn gap_from_warning(message: &Message, identify: Identify<'_>) -> Option<UnsimulatedInputWithFileAndLine> {
+    let prefix = gap_id_prefix(message)?;
+    let file = strip_line_and_column(&message.place);
+    let typed = file.trim_start_matches("./").trim_end_matches('/');
+    let UnreadInput { subject, content } = identify(message);
+    let subject = subject.unwrap_or_else(|| from_working_directory(typed));
+    let hides_pdbs = message.code == code::DENIED && typed.starts_with("PodDisruptionBudget");
+    // A warning about a kind that RBAC denied has no file location: its `place` is the name of the kind.
+    let location = (message.code != code::DENIED).then(|| message.place.clone());
+    let fix = message.help.as_deref().unwrap_or_default();
     Some(UnsimulatedInput {
-        id: sanitize_id(&format!("{}:{subject}", gap_id_prefix(message)?)),
-        message: message.text.clone(),
-        fix: message.help.clone().unwrap_or_default(),
-        // A warning about a kind that RBAC denied has no file location: its `place` is the name of the kind.
-        location: (message.code != code::DENIED).then(|| message.place.clone()),
-        object: None,
         objects: u32::from(message.code == code::NOT_RENDERED),
         restricts: Vec::from_iter(hides_pdbs.then(|| "*".to_owned())),
-        concerns: Vec::new(),
+        old_id: (subject != typed).then(|| sanitize_id(&format!("{prefix}:{typed}"))),
+        content,
+        ..UnsimulatedInput::new(&format!("{prefix}:{subject}"), message.text.clone(), fix, location)
     })
+}
+
+/// An absolute path below the working directory as a relative one, so that an id is the same in every checkout.
+fn from_working_directory(path: &str) -> String {
+    let here = Path::new(".").canonicalize().unwrap_or_default();
+    let below = Path::new(path).strip_prefix(here).ok().map(|rest| rest.display().to_string());
+    below.filter(|rest| !rest.is_empty()).unwrap_or_else(|| path.to_owned())
 }
 
 /// Removes the line and column from `FILE:LINE:COLUMN`.
@@ -202,6 +223,7 @@ pub(crate) fn collect_unsimulated_inputs(
     messages: &[Message],
     tables: &[ScenarioTable],
     file_names: &FileNames,
+    identify: Identify<'_>,
     filters: &ObjectFilter,
 ) -> Vec<UnsimulatedInputWithFileAndLine> {
     // `--selector` omits workloads on purpose but keeps the objects that refer to them.
@@ -212,12 +234,14 @@ pub(crate) fn collect_unsimulated_inputs(
         table.unsimulated_inputs.iter().filter(is_wanted).map(move |gap| gap.clone().concerning_workload_of(table))
     });
     let located = |gap: UnsimulatedInput| {
-        let UnsimulatedInput { id, message, fix, location, object, objects, restricts, concerns } = gap;
+        let UnsimulatedInput { id, message, fix, location, object, objects, restricts, concerns, old_id, content } =
+            gap;
         let location = Some(location.format(file_names));
-        UnsimulatedInput { id, message, fix, location, object, objects, restricts, concerns }
+        UnsimulatedInput { id, message, fix, location, object, objects, restricts, concerns, old_id, content }
     };
     let mut by_id: VecMap<String, (UnsimulatedInputWithFileAndLine, usize)> = VecMap::new();
-    for gap in messages.iter().filter_map(gap_from_warning).chain(in_objects.map(located)) {
+    let in_files = messages.iter().filter_map(|message| gap_from_warning(message, identify));
+    for gap in in_files.chain(in_objects.map(located)) {
         let Some((first, more)) = by_id.get_mut(&gap.id) else {
             by_id.insert(gap.id.clone(), (gap, 0));
             continue;
@@ -237,11 +261,16 @@ pub(crate) fn collect_unsimulated_inputs(
 /// Renders the unsimulated input as `[[gap]]` tables in TOML.
 pub(crate) fn render_gaps(gaps: &[UnsimulatedInputWithFileAndLine]) -> String {
     let mut text = String::new();
-    for UnsimulatedInput { id, message, fix, location, objects, restricts, concerns, .. } in gaps {
+    for UnsimulatedInput { id, message, fix, location, objects, restricts, concerns, old_id, content, .. } in gaps {
         text.push_str("\n[[gap]]\n");
-        for (key, value) in
-            [("id", Some(id)), ("message", Some(message)), ("fix", Some(fix)), ("location", location.as_ref())]
-        {
+        for (key, value) in [
+            ("id", Some(id)),
+            ("message", Some(message)),
+            ("fix", Some(fix)),
+            ("location", location.as_ref()),
+            ("old_id", old_id.as_ref()),
+            ("content", content.as_ref()),
+        ] {
             if let Some(value) = value {
                 let _ = writeln!(text, "{key} = {}", printed_string(value));
             }

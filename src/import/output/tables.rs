@@ -197,12 +197,16 @@ pub(crate) struct ScenarioTable {
     pub(crate) header: Header,
     /// The Kubernetes object that a workload's table stands for, as `KIND NAMESPACE/NAME`.
     pub(crate) object: Option<String>,
+    /// The repositories of that workload's images, and its ports.
+    pub(crate) program: Option<String>,
     pub(crate) lines: Vec<TomlLine>,
     pub(crate) unsupported_fields: Vec<UnsupportedField>,
     /// Input that is not simulated and could hide an upgrade failure. It is listed at the end of the scenario file.
     pub(crate) unsimulated_inputs: Vec<UnsimulatedInput>,
     /// Objects that have no effect on the simulation, each with a phrase that says why.
     pub(crate) idle_objects: Vec<(Definition, &'static str)>,
+    /// What the input refers to and lacks, although that is no gap. One phrase each.
+    pub(crate) left_out: Vec<String>,
     /// The port on which the workload is assumed to have clients, although no Service selects it.
     pub(crate) assumed_port: Option<LineValue>,
     /// The `pre_stop` keys of the hooks that run a program which the image may lack.

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use super::tables::{Header, LineValue, Origin, ScenarioTable, TomlLine, UnsupportedField, toml_array};
+use crate::base::Collect;
 use crate::config::escaped;
 use crate::config::printed::printed_string;
 use crate::import::syntax::file_names::FileNames;
@@ -24,10 +25,18 @@ schema = 1
 ";
 
 /// Renders all tables as TOML. Locations index into `file_names`.
-pub(crate) fn render_scenario(tables: &[ScenarioTable], unused: &[String], file_names: &FileNames) -> String {
+pub(crate) fn render_scenario(
+    tables: &[ScenarioTable],
+    unused: &[String],
+    mut left_out: Vec<String>,
+    file_names: &FileNames,
+) -> String {
     let mut text = SCENARIO_FILE_HEADER_TEXT.to_owned();
-    if !unused.is_empty() {
-        let _ = writeln!(text, "unused = {}", toml_array(unused.iter().map(|name| escaped(name).into_owned())));
+    left_out.extend(tables.iter().flat_map(|table| &table.left_out).cloned().collect_set());
+    for (key, items) in [("unused", unused), ("left_out", &left_out)] {
+        if !items.is_empty() {
+            let _ = writeln!(text, "{key} = {}", toml_array(items.iter().map(|item| escaped(item).into_owned())));
+        }
     }
     for table in tables {
         if table.header != Header::TopLevel {

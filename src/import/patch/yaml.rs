@@ -139,6 +139,20 @@ impl Yaml {
         }
     }
 
+    /// Formats the value in flow style, without its comments.
+    #[cfg(feature = "cli")]
+    pub(super) fn render_flow(&self) -> String {
+        match self {
+            Yaml::List(items) => format!("[{}]", items.iter().map(Yaml::render_flow).collect_vec().join(", ")),
+            Yaml::Map(entries) => {
+                let entry =
+                    |it: &CommentedMapEntry| format!("{}: {}", format_yaml_scalar(&it.key), it.value.render_flow());
+                format!("{{{}}}", entries.iter().map(entry).collect_vec().join(", "))
+            }
+            Yaml::Null | Yaml::Bool(_) | Yaml::Integer(_) | Yaml::Text(_) => self.render_inline().unwrap_or_default(),
+        }
+    }
+
     /// Formats whole lines of plain text as a literal block at column `indent`.
     fn render_literal(&self, indent: usize) -> Option<String> {
         let Yaml::Text(text) = self else { return None };

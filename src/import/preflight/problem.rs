@@ -104,6 +104,8 @@ impl Problems {
                 objects: 0,
                 restricts: Vec::new(),
                 concerns: Vec::new(),
+                old_id: None,
+                content: None,
             }
         };
         let acceptable = problems.into_iter().map(write).collect_vec();

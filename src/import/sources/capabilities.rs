@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use super::archive::PackedChart;
 use super::disk::{list, read_text};
 use crate::base::{Collect, VecSet, Version};
 use crate::import::objects::FlattenedObjects;
@@ -70,7 +71,8 @@ fn asked_apis(template: &str) -> impl Iterator<Item = &str> {
 
 impl Questions {
     pub(super) fn of_chart(chart: &Path) -> Questions {
-        let mut templates = Vec::new();
+        let packed = PackedChart::read(chart).unwrap_or_default();
+        let mut templates = packed.templates(true).map(str::to_owned).collect_vec();
         let mut has_packed_chart = false;
         let mut pending = list(chart);
         while let Some(path) = pending.pop() {

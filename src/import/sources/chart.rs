@@ -3,14 +3,11 @@
 use std::collections::VecDeque;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
 
+use super::archive::PackedChart;
 use super::disk::{CHART_FILE, list, read_text};
 use super::files::InputFiles;
-use super::helm::{helm_command, local_path};
 use super::kustomize::normalize_path;
-use super::render::RENDER_TIMEOUT;
-use super::subprocess::run_with_timeout;
 use crate::base::{Collect, DynSort, VecMap};
 use crate::import::syntax::file_names::{Origin, TemplatePath};
 use crate::import::syntax::tree::YamlNode;
@@ -38,6 +35,16 @@ impl Chart {
         self.metadata.root().text_at("name").unwrap_or_default()
     }
 
+    pub(super) fn version(&self) -> &str {
+        self.metadata.root().text_at("version").unwrap_or_default()
+    }
+
+    /// Whether it has neither templates nor dependencies, and so deploys nothing.
+    pub(super) fn is_empty(&self) -> bool {
+        let has_files = ["templates", "charts"].iter().any(|name| !list(&self.directory.join(name)).is_empty());
+        !has_files && self.metadata.root().items_at("dependencies").next().is_none()
+    }
+
     /// The name and repository of the dependency that this chart calls `alias`.
     fn dependency<'a>(&'a self, alias: &'a str) -> (&'a str, Option<&'a str>) {
         let mut dependencies = self.metadata.root().items_at("dependencies");
@@ -58,22 +65,30 @@ impl Chart {
         template.subcharts.iter().try_fold(self.clone(), |chart, alias| chart.subchart(alias))
     }
 
-    /// The default values of the subchart that holds a template, if that is an archive in an unpacked chart.
-    pub(crate) fn packed_values(&self, template: &TemplatePath) -> Option<String> {
-        let (alias, parents) = template.subcharts.split_last()?;
-        let parent = parents.iter().try_fold(self.clone(), |chart, alias| chart.subchart(alias))?;
-        let is_archive = |path: &PathBuf| {
-            let version = path.file_name().and_then(|name| name.to_str()?.strip_prefix(parent.dependency(alias).0));
-            version.is_some_and(|it| it.trim_start_matches(['-', 'v']).starts_with(|c: char| c.is_ascii_digit()))
-        };
-        let archive = list(&parent.directory.join("charts")).into_iter().find(is_archive)?;
-        let mut helm = helm_command();
-        helm.args(["show", "values", &local_path(&archive)]);
-        String::from_utf8(run_with_timeout(&mut helm, RENDER_TIMEOUT, &AtomicBool::new(false)).ok()?.stdout).ok()
+    /// The subchart at the end of `aliases`, if it or one of its parents is an archive.
+    fn packed_subchart(&self, aliases: &[String]) -> Option<PackedChart> {
+        let (alias, rest) = aliases.split_first()?;
+        if let Some(unpacked) = self.subchart(alias) {
+            return unpacked.packed_subchart(rest);
+        }
+        let name = self.dependency(alias).0;
+        let mut archives = list(&self.directory.join("charts"));
+        archives.retain(|path| path.file_name().is_some_and(|it| it.to_string_lossy().starts_with(name)));
+        let packed =
+            archives.iter().filter_map(|it| PackedChart::read(it)).find(|it| it.name().as_deref() == Some(name));
+        rest.iter().try_fold(packed?, |chart, alias| chart.subchart(alias))
     }
 
     fn file_of(&self, template: &TemplatePath) -> Option<PathBuf> {
         Some(self.owner_of(template)?.directory.join(&template.file)).filter(|file| file.is_file())
+    }
+}
+
+/// The chart or subchart of the release at `chart` that holds a template, if that is in an archive.
+pub(crate) fn packed_owner(chart: &Path, template: &TemplatePath) -> Option<PackedChart> {
+    match Chart::open(chart) {
+        Some(unpacked) => unpacked.packed_subchart(&template.subcharts),
+        None => template.subcharts.iter().try_fold(PackedChart::read(chart)?, |chart, alias| chart.subchart(alias)),
     }
 }
 

@@ -1,12 +1,13 @@
 //! [`InputFiles`], the parsed input to which every source adds its documents and messages.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 pub use super::disk::MAX_BYTES;
 use super::gitops_resource::Resource;
 use super::helm::RenderedChart;
 use super::kustomize::{Kustomization, KustomizeRole};
-use crate::base::{VecMap, VecSet, Version};
+use super::render::RENDERED_SUFFIX;
+use crate::base::{Collect, VecMap, VecSet, Version};
 use crate::import::facts::FactsFile;
 use crate::import::message::Message;
 use crate::import::profiles::ProductProfiles;
@@ -39,6 +40,10 @@ pub struct InputFiles {
     pub(super) followed_files: VecSet<u32>,
     /// The charts that were met in input directories.
     pub(in crate::import) unrendered_charts: Vec<PathBuf>,
+    /// The hidden directories with workloads that were met in input directories.
+    pub(super) hidden_directories: Vec<PathBuf>,
+    /// A hash of each template and kustomization, by its file name.
+    pub(in crate::import) unread_contents: VecMap<String, String>,
     pub(in crate::import) kustomizations: Vec<Kustomization>,
     /// How the kustomizations use each input file, by file index. Known only after all files are read.
     pub(super) kustomize_roles: Vec<KustomizeRole>,
@@ -56,6 +61,18 @@ impl InputFiles {
     /// are none.
     pub fn cluster_role(&self) -> Option<&str> {
         self.live_cluster.as_ref()?.cluster_role.as_deref()
+    }
+
+    /// What the input names or holds and a verdict does not cover, one phrase each.
+    pub(crate) fn left_out(&self) -> Vec<String> {
+        let is_read = |directory: &&PathBuf| {
+            let canonical = directory.canonicalize().unwrap_or_default();
+            let mut names = self.file_names.iter().map(|name| Path::new(name.trim_end_matches(RENDERED_SUFFIX)));
+            names.any(|name| name.canonicalize().is_ok_and(|path| path.starts_with(&canonical)))
+        };
+        let hidden = self.hidden_directories.iter().filter(|directory| !is_read(directory));
+        let hidden = hidden.map(|it| format!("`{}` is hidden, and is read only as an argument", it.display()));
+        self.release_coverage().into_iter().chain(hidden).collect_vec()
     }
 
     /// Formats the location of a value as `FILE:LINE`.

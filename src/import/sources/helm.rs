@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::capabilities::{Questions, relevant_objects};
 use super::files::InputFiles;
+use super::gitops_resource::ValuesField;
 use super::render::{RENDER_TIMEOUT, manifests_from_output, rendered_label};
 use super::subprocess::{self, ProgramOutput};
 use crate::base::{Collect, VecSet, Version};
@@ -36,7 +37,7 @@ const SERVED_KINDS: [(&str, u16); 12] = [
 /// A local chart, with what it is installed with.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Release {
-    /// The chart's directory.
+    /// The chart's directory or archive.
     pub(crate) chart: PathBuf,
     /// Values files. A later one overrides an earlier one.
     pub(crate) values_files: Vec<PathBuf>,
@@ -46,6 +47,8 @@ pub(crate) struct Release {
     pub(crate) parameters: Vec<String>,
     pub(crate) name: Option<String>,
     pub(crate) namespace: Option<String>,
+    /// Set if a HelmRelease or an Application installs it.
+    pub(crate) values_field: Option<ValuesField>,
 }
 
 /// A chart whose rendering is one of the input files.

@@ -29,7 +29,7 @@ pub struct Input {
     /// The kubeconfig context of a live cluster to read with `kubectl`.
     pub context: Option<String>,
     /// Whether to render paths that are kustomizations or Helm charts with `kustomize` or `helm`, and to follow
-    /// Argo CD Applications and Flux Kustomizations to paths in their repository.
+    /// the objects of Argo CD and Flux to paths in their repository, and to `charts`.
     pub render: bool,
     /// The facts file, with user-supplied values that manifests lack. Without one, a
     /// [`FACTS_FILE`](crate::import::FACTS_FILE) among `paths`, in their directories or beside them is read.
@@ -47,6 +47,11 @@ pub struct Input {
     pub values: Vec<PathBuf>,
     /// The release name for the one chart among `paths`.
     pub release_name: Option<String>,
+    /// The directory with the charts of the remote releases that `render` follows, each as `NAME-VERSION.tgz` or
+    /// unpacked as `NAME/`.
+    pub charts: Option<PathBuf>,
+    /// Whether `helm` may download the pinned charts that `charts` lacks into that directory.
+    pub pull_charts: bool,
     /// Manifests in memory, each with its path. Their directory among `paths` is not opened.
     pub(crate) embedded: Vec<(PathBuf, &'static str)>,
 }
@@ -58,6 +63,7 @@ impl Input {
     /// Lists each source that cannot be read. A kind that the cluster refuses to list is a warning, not an error.
     pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<InputFiles, UnusableInput> {
         self.check_chart_options()?;
+        self.check_chart_store()?;
         let is_facts = |path: &PathBuf| discovery::is_facts_file(path) || self.facts.as_ref() == Some(path);
         let (mut plain, mut renderable, mut seen) = (Vec::new(), Vec::new(), VecSet::new());
         for path in self.paths.iter().filter(|path| !is_facts(path) && seen.insert(*path)) {
@@ -149,6 +155,21 @@ impl Input {
     fn release(&self, chart: PathBuf) -> Release {
         let (name, namespace) = (self.release_name.clone(), self.default_namespace.clone());
         Release { chart, values_files: self.values.clone(), name, namespace, ..Release::default() }
+    }
+
+    /// Fails if `charts` or `pull_charts` would have no effect.
+    fn check_chart_store(&self) -> Result<(), UnusableInput> {
+        let (text, help) = match &self.charts {
+            None if self.pull_charts => ("--pull-charts needs a directory".to_owned(), "add --charts DIR"),
+            Some(_) if !self.render => {
+                ("--charts has no effect unless releases are rendered".to_owned(), "add --render")
+            }
+            Some(directory) if !directory.is_dir() && (directory.exists() || !self.pull_charts) => {
+                (format!("`{}` is not a directory", directory.display()), "correct --charts, or add --pull-charts")
+            }
+            Some(_) | None => return Ok(()),
+        };
+        Err(UnusableInput { messages: vec![Message::error(code::OPTION, "", text).with_help(help)] })
     }
 
     /// Fails if there are values or a release name, but not exactly one chart to render with them.

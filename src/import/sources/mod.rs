@@ -1,14 +1,16 @@
 //! Reads the input from files, directories, Helm, kustomize, Terraform output or a live cluster.
 
+pub(super) mod archive;
 mod capabilities;
 pub(super) mod chart;
+mod chart_store;
 #[cfg(feature = "cli")]
 pub(super) mod declaration;
 mod discovery;
 pub(super) mod disk;
 pub(super) mod files;
-mod gitops;
-mod gitops_resource;
+pub(super) mod gitops;
+pub(super) mod gitops_resource;
 pub(super) mod helm;
 pub(super) mod input;
 pub(super) mod kustomize;
@@ -19,4 +21,5 @@ pub(super) mod render;
 pub(super) mod subprocess;
 pub(super) mod terraform;
 mod title;
+pub(super) mod values;
 pub(super) mod walk;

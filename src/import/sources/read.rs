@@ -6,6 +6,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use super::files::{BlockStyleYamlLastLine, InputFiles, MAX_BYTES, SkippedFile};
+use super::gitops::unread::content_hash;
 use super::kustomize::{self, Kustomization, KustomizeRole};
 use super::render::RENDERED_SUFFIX;
 use super::terraform;
@@ -78,6 +79,7 @@ impl InputFiles {
     /// Runs the checks that need all files, and fails if any file had an error.
     pub(crate) fn run_cross_file_checks(mut self) -> Result<Self, UnusableInput> {
         self.remove_kustomize_patches();
+        self.close_rendered_releases();
         self.set_default_namespace();
         let mut errors = Vec::new();
         for documents in self.documents.chunk_by(|a, b| a.file_index == b.file_index) {
@@ -188,6 +190,7 @@ impl InputFiles {
                         .with_help("restore the missing file, or remove the link");
                     self.messages.push(Message { is_error: *is_manifest, ..message });
                 }
+                WalkEntry::HiddenManifests(path) => self.hidden_directories.push(path.clone()),
                 WalkEntry::DirectorySymlink(path) => {
                     let text = "skipped this symbolic link to a directory";
                     let help = "if the linked directory contains manifests, pass it as a separate argument";
@@ -199,10 +202,13 @@ impl InputFiles {
                 }
             }
         }
-        if entries.iter().all(|entry| matches!(entry, WalkEntry::DirectorySymlink(_) | WalkEntry::Facts(_)))
-            && exclude.is_empty()
-        {
-            let help = "pass a directory that contains .yaml, .yml or .json files, or pass the files directly";
+        let is_unread = |entry: &WalkEntry| {
+            matches!(entry, WalkEntry::DirectorySymlink(_) | WalkEntry::Facts(_) | WalkEntry::HiddenManifests(_))
+        };
+        if entries.iter().all(is_unread) && exclude.is_empty() {
+            let usual = "pass a directory that contains .yaml, .yml or .json files, or pass the files directly";
+            let hidden = self.hidden_directories.last().map(|it| format!("pass the hidden `{}` itself", it.display()));
+            let help = hidden.as_deref().unwrap_or(usual);
             self.push_error(code::NO_OBJECT, &name, "the directory contains no YAML or JSON files", help);
         }
     }
@@ -338,6 +344,7 @@ impl InputFiles {
             let reason = "a template of objects that do not affect an upgrade";
             self.skipped.push(SkippedFile { name, reason, is_noteworthy: false });
         } else {
+            self.unread_contents.insert(name, content_hash(text));
             self.messages.push(warning);
         }
     }
@@ -370,6 +377,7 @@ impl InputFiles {
             }
             if let Some(kustomization) = Kustomization::from_document(node.root(), &name, text) {
                 self.kustomizations.push(kustomization);
+                self.unread_contents.insert(name.clone(), content_hash(text));
                 continue;
             }
             self.documents.push(Document { file_index: file, node });

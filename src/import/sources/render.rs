@@ -168,7 +168,7 @@ pub(super) fn manifests_from_output(output: ProgramOutput, command: &str, place:
         let cause = KNOWN_RENDER_ERROR_CAUSES.iter().find(|(phrase, _)| output.stderr.contains(phrase));
         let cause = cause.map(|(_, cause)| format!(": {cause}")).unwrap_or_default();
         return Err(error(format!("`{command}` failed{cause}")).with_help(
-            "run that command to see its error, which is hidden here because it can quote configuration values;\n\
+            "run that command to see its error, which is hidden here because it can quote configuration values; \
              if it needs more flags, pipe its output to rollproof and pass `-` instead of the directory",
         ));
     }

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::discovery::is_facts_file;
+use super::disk::{list, read_text};
 use super::kustomize;
 use super::terraform::has_terraform_extension;
 use crate::base::DynSort;
@@ -15,6 +16,12 @@ use crate::import::syntax::unrendered::has_template_extension;
 pub const MAX_ENTRIES: usize = 100_000;
 /// The maximum nesting depth of directories.
 pub const MAX_LEVELS: usize = 32;
+/// The most entries of a hidden directory that are searched for workloads. An estimate.
+const MAX_HIDDEN_ENTRIES: usize = 1000;
+/// The hidden directories in which tools keep their own files.
+const TOOL_DIRECTORIES: [&str; 6] = [".cache", ".git", ".terraform", ".terragrunt-cache", ".tox", ".venv"];
+const DEPLOYING_KINDS: [&str; 6] =
+    ["Application", "DaemonSet", "Deployment", "HelmRelease", "PodDisruptionBudget", "StatefulSet"];
 
 /// A file to read or a problem to report, found while listing a directory.
 #[derive(Debug)]
@@ -24,6 +31,8 @@ pub(crate) enum WalkEntry {
     Facts(PathBuf),
     /// The directory of a Helm chart, whose files are templates.
     HelmChart(PathBuf),
+    /// A hidden directory that has workloads. It is not read, since its name often means that it is not deployed.
+    HiddenManifests(PathBuf),
     /// A symbolic link to a directory. It is not followed, because it may form a cycle.
     DirectorySymlink(PathBuf),
     /// A path whose metadata cannot be read, usually a dangling symbolic link.
@@ -92,7 +101,11 @@ impl DirectoryWalker<'_> {
             self.entries.push(WalkEntry::HelmChart(folder.to_owned()));
             return Ok(());
         }
-        for path in inside.into_iter().filter(|path| !is_hidden(path)) {
+        for path in inside {
+            if is_hidden(&path) {
+                self.entries.extend(hides_workloads(&path).then_some(WalkEntry::HiddenManifests(path)));
+                continue;
+            }
             // `fs::metadata` follows symbolic links, which is needed because the files of a mounted ConfigMap are
             // links.
             let metadata = match fs::metadata(&path) {
@@ -119,6 +132,26 @@ impl DirectoryWalker<'_> {
 
 fn is_hidden(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.to_string_lossy().starts_with('.'))
+}
+
+/// Whether a hidden path is a directory with the manifest of a workload among its first files.
+fn hides_workloads(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    // A mounted ConfigMap has its files in `..data`.
+    if name.starts_with("..") || TOOL_DIRECTORIES.contains(&&*name) || path.is_symlink() {
+        return false;
+    }
+    let mut pending = list(path);
+    for _ in 0..MAX_HIDDEN_ENTRIES {
+        let Some(next) = pending.pop() else { break };
+        let text = has_manifest_file_name(&next).then(|| read_text(&next)).flatten().unwrap_or_default();
+        let mut kinds = text.split("kind").skip(1).map(|rest| rest.trim_start_matches([':', ' ', '"', '\'']));
+        if kinds.any(|rest| DEPLOYING_KINDS.iter().any(|kind| rest.starts_with(kind))) {
+            return true;
+        }
+        pending.extend((!next.is_symlink()).then(|| list(&next)).into_iter().flatten());
+    }
+    false
 }
 
 fn has_importable_file_name(path: &Path) -> bool {

@@ -101,6 +101,21 @@ fn parse_segment(segment: FileSegment<'_>) -> Result<ParsedFile, YamlParseError>
     })
 }
 
+/// Names what copying from a web page leaves behind. The parser often fails one line after a no-break space.
+fn syntax_help(text: &str, line_start: usize) -> &'static str {
+    let line = text[line_start..].lines().next().unwrap_or_default();
+    let previous = text[..line_start].lines().next_back().unwrap_or_default();
+    if line.starts_with("```") {
+        "this line is a Markdown code fence; keep only the YAML between the fences"
+    } else if line.contains('\u{a0}') {
+        "this line contains a no-break space (U+00A0); replace it with a regular space"
+    } else if previous.contains('\u{a0}') {
+        "the line before contains a no-break space (U+00A0); replace it with a regular space"
+    } else {
+        "fix the syntax at or near this line; if the file is truncated, restore it"
+    }
+}
+
 /// Converts a parse error at byte `offset` of the file into a message, or recognizes the file as a template.
 fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &YamlParseError) -> FileParseFailure {
     let offset = (0..=offset.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
@@ -128,11 +143,7 @@ fn describe_parse_error(file_name: &str, text: &str, offset: usize, error: &Yaml
             Message::error(config_code::SYNTAX, place, text)
         }
         YamlParseError::Syntax { message, .. } => {
-            // Text copied from a web page often contains no-break spaces, which look like indentation.
-            let help = match text[line_start..].lines().next().is_some_and(|line| line.contains('\u{a0}')) {
-                true => "this line contains a no-break space (U+00A0); replace it with a regular space",
-                false => "fix the syntax at or near this line; if the file is truncated, restore it",
-            };
+            let help = syntax_help(text, line_start);
             Message::error(config_code::SYNTAX, place, format!("invalid YAML: {message}")).with_help(help)
         }
     })

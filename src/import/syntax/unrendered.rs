@@ -5,6 +5,10 @@ use crate::base::Collect;
 use crate::config::escape::shell_quote;
 use crate::import::message::{Message, code};
 
+/// The fix for a release whose chart is not on disk.
+pub(crate) const SUPPLY_CHART: &str = "pass --render --charts DIR --pull-charts, so that helm downloads the chart; or \
+    add the output of `helm template`, or read the live cluster with --context";
+
 fn unrendered_warning(place: &str, text: &str, help: impl Into<String>) -> Message {
     Message::warning(code::NOT_RENDERED, place, text).with_help(help)
 }
@@ -110,10 +114,11 @@ pub(crate) fn compose_file_warning(document: &YamlNode, place: &str) -> Option<M
 pub(crate) fn gitops_resource_warning(document: &YamlNode, place: &str) -> Option<Message> {
     let text = |key: &str| document.child(key).and_then(YamlNode::text);
     let is_exported = document.root().get("metadata.uid").is_some();
+    let mut sources = document.root().items_at("spec.sources").chain(document.root().get("spec.source"));
+    let has_remote_chart = sources.any(|source| source.field("chart").is_some());
     let (resource, help) = match (text("apiVersion")?.rsplit_once('/')?.0, text("kind")?) {
-        ("helm.toolkit.fluxcd.io", "HelmRelease") => {
-            ("Flux HelmRelease", "render the chart with `helm template`, or read the live cluster with --context")
-        }
+        ("helm.toolkit.fluxcd.io", "HelmRelease") => ("Flux HelmRelease", SUPPLY_CHART),
+        ("argoproj.io", "Application") if has_remote_chart => ("Argo CD Application", SUPPLY_CHART),
         ("kustomize.toolkit.fluxcd.io", "Kustomization") => (
             "Flux Kustomization",
             "pass --render if its path is in this repository, or read the live cluster with --context",

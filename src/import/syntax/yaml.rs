@@ -39,8 +39,8 @@ const DROPPED_MANIFEST_KEYS: [&str; 6] =
 /// The longest value of a mapping key that is kept, in bytes. A longer one, such as an embedded dashboard, becomes an
 /// empty string. List items have no limit, because a container's or hook's `command` can hold a whole script.
 const MAX_SCALAR_BYTES: usize = 4096;
-/// The keys whose values are kept at any length. In a ConfigMap, they hold the configuration of a service mesh.
-const UNLIMITED_SCALAR_KEYS: [&str; 2] = ["mesh", "values"];
+/// The keys whose values are kept at any length. In a ConfigMap, they configure a service mesh or a release.
+const UNLIMITED_SCALAR_KEYS: [&str; 3] = ["mesh", "values", "values.yaml"];
 /// The annotation in which `kubectl apply` stores the manifest as JSON. A long one keeps its first entry.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
-use super::snapshot::{Snapshot, stored_key};
-use crate::base::{Collect, DynSort};
-use crate::prove::assess::risk::{Risk, StoredRisk};
+use super::snapshot::Snapshot;
+use crate::base::Collect;
+use crate::prove::assess::risk::StoredRisk;
 use crate::prove::options::SearchOptions;
 use crate::prove::report::Scope;
-use crate::prove::table::{Key, Table, plan_key};
+use crate::prove::table::plan_key;
 use crate::prove::{Proof, ProveOptions};
 use crate::sim::outcome::Verdict;
 
@@ -50,8 +50,10 @@ pub struct AcceptedResult {
 #[non_exhaustive]
 pub struct AcceptedRisks {
     /// The accepted flaws (avoidable harm from faults), by upgrade plan.
+    #[serde(deserialize_with = "risks_by_plan")]
     pub flaws: BTreeMap<String, Vec<StoredRisk>>,
     /// The accepted residual risks (unavoidable harm from faults), by upgrade plan.
+    #[serde(deserialize_with = "risks_by_plan")]
     pub residual_risks: BTreeMap<String, Vec<StoredRisk>>,
 }
 
@@ -75,38 +77,19 @@ impl BaselineFile {
         BaselineFile { baseline, risks, findings: BTreeMap::new() }
     }
 
-    /// Adds or replaces the accepted result for the proof's scenario and strategy.
-    pub fn accept(&mut self, proof: &Proof) {
-        self.record(&proof.table);
-        let plan = &proof.table.plan;
-        // A flaw within the risk budget is not stored as known, so that it is new once it is over budget.
-        let flaws = if proof.risks.are_accepted() { &[] } else { proof.risks.flaws.as_slice() };
-        self.baseline.plans.insert(plan.clone(), AcceptedResult::of(proof));
-        self.risks.flaws.insert(plan.clone(), stored_risks(flaws));
-        self.risks.residual_risks.insert(plan.clone(), stored_risks(&proof.risks.residual_risks));
-    }
-
-    /// Adds or replaces a plan's findings and gaps. Its flaws and residual risks stay.
-    pub(crate) fn record(&mut self, table: &Table) {
-        let mut snapshot = Snapshot::new(table);
-        if let Some(old) = self.findings.get(&table.plan) {
-            snapshot.keep_figures_of(old);
-        }
-        self.findings.insert(table.plan.clone(), snapshot);
-    }
-
     pub(crate) fn has_plan(&self, key: &str) -> bool {
         self.findings.contains_key(key) || self.baseline.plans.contains_key(key)
     }
 }
 
-fn stored_risks(risks: &[Risk]) -> Vec<StoredRisk> {
-    let mut stored = StoredRisk::from_risks(risks);
-    for (stored, risk) in stored.iter_mut().zip(risks).filter(|(_, risk)| risk.object.is_some()) {
-        stored.key = Some(stored_key(&Key::of_flaw(risk)));
+/// Reads the risks of each plan, without the names that only hold a workload's place in the file.
+fn risks_by_plan<'de, D: Deserializer<'de>>(input: D) -> Result<BTreeMap<String, Vec<StoredRisk>>, D::Error> {
+    let mut plans = BTreeMap::new();
+    for (plan, items) in BTreeMap::<String, Vec<serde_json::Value>>::deserialize(input)? {
+        let risks = items.into_iter().filter(|item| !item.is_string()).map(serde_json::from_value);
+        plans.insert(plan, risks.collect::<Result<_, _>>().map_err(serde::de::Error::custom)?);
     }
-    stored.dyn_sort_by(|one, other| one.id.cmp(&other.id));
-    stored
+    Ok(plans)
 }
 
 /// Separates the proof options from the model version in `AcceptedResult::asked`. Entries of model version 1 lack this

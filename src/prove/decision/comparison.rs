@@ -4,15 +4,16 @@
 //! to the input moves them by chance.
 
 use super::baseline::{AcceptedResult, BaselineFile};
+use super::causes::{self, Relation};
 use super::entries::{Entries, Entry};
-use super::snapshot::{Figures, Snapshot, conditions};
-use super::{open_harms, severity};
-use crate::base::Collect;
-use crate::base::words::{format_duration, listed};
-use crate::prove::policy::Policy;
+use super::open_harms;
+use super::snapshot::{Figures, NOISE, Snapshot, conditions, id_of, stored_key, subject_of};
+use crate::base::words::{abbreviated_list, counted, format_duration, listed};
+use crate::base::{Collect, VecSet};
+use crate::prove::rules;
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::{Digest, Input};
-use crate::prove::table::{Column, Harm, Table};
+use crate::prove::table::{Column, Harm, Origin, Table};
 use crate::scenario::{Gap, Severity};
 use crate::sim::MODEL_VERSION;
 use crate::sim::result::gate::{GateFinding, Status};
@@ -31,12 +32,16 @@ const SIGNIFICANCE: f64 = 0.01;
 const MAX_RARE_SHARE: f64 = 0.25;
 /// The first model whose proofs went on to sample faults after they had found a flaw.
 const FIRST_MODEL_PAST_FLAWS: u32 = 20;
+/// The most workloads or gaps that one sentence names.
+pub(super) const MAX_NAMED: usize = 3;
 
+const RARE: &str = "it was always rare";
 const UPDATE: &str = "--update-baseline";
 
 pub(super) struct Comparison<'a> {
     table: &'a Table,
-    policy: &'a Policy,
+    /// Whether residual risks refute the plan.
+    is_strict: bool,
     file: &'a BaselineFile,
     /// `None` in a file of a release that stored no findings.
     snapshot: Option<&'a Snapshot>,
@@ -46,24 +51,35 @@ pub(super) struct Comparison<'a> {
 }
 
 impl<'a> Comparison<'a> {
-    pub(super) fn new(table: &'a Table, policy: &'a Policy, file: &'a BaselineFile) -> Comparison<'a> {
+    pub(super) fn new(table: &'a Table, is_strict: bool, file: &'a BaselineFile) -> Comparison<'a> {
         let snapshot = file.findings.get(&table.plan);
         let proved = file.baseline.plans.get(&table.plan);
-        Comparison { table, policy, file, snapshot, proved, entries: Entries::new(table, file) }
+        Comparison { table, is_strict, file, snapshot, proved, entries: Entries::new(table, file) }
     }
 
     /// The status of the harm, and what to say about it.
     pub(super) fn compare(&self, harm: &Harm) -> (Status, String) {
         let now = Figures::new(harm, self.table);
         let summary = harm.summary.clone();
+        if self.was_cut_short(harm) {
+            return (Status::Known, summary);
+        }
         if let Some(before) = self.entries.get(harm) {
-            return match self.growth(harm, &now, before) {
+            let growth = self.growth(harm, &now, before).or_else(|| self.new_cause(harm, &now, &before.figures));
+            return match growth.or_else(|| self.new_victims(harm)) {
                 Some(growth) => (Status::Worse, growth),
                 None => (Status::Known, summary),
             };
         }
         if self.entries.get_worse(harm).is_some_and(|worse| now.share <= worse.figures.share * GROWTH_FACTOR) {
-            return (Status::Known, format!("{summary}, where the baseline has an outage"));
+            let known = || (Status::Known, format!("{summary}, where the baseline has an outage"));
+            return self.new_victims(harm).map_or_else(known, |growth| (Status::Worse, growth));
+        }
+        if self.was_waived(harm) {
+            return (Status::Known, format!("{summary}, where the baseline has that harm without a fault"));
+        }
+        if self.was_behind_blocker(harm) {
+            return (Status::Known, format!("{summary}, where the baseline has a blocked drain"));
         }
         if self.is_rare(harm) {
             return (
@@ -86,17 +102,16 @@ impl<'a> Comparison<'a> {
         {
             return Some(format!("it missed its limit by {before}, and now by {now}"));
         }
+        if self.was_behind_blocker(harm) || self.was_behind_caller(harm, before) {
+            return None;
+        }
         let runs = self.earlier_cases().min(self.table.totals.cases) as f64;
         let is_noisy = self.is_unchanged_for(harm) && before.share.min(now.share) * runs < MIN_SAMPLE;
-        if let (Some(before), Some(now)) = (before.seconds, now.seconds)
-            && !is_noisy
-            && has_grown(before, now, GROWTH_SECONDS)
-        {
-            let figure = if harm.workload.is_some() { "time at risk" } else { "duration" };
-            return Some(format!("its {figure} was {}, and is now {}", format_duration(before), format_duration(now)));
-        }
         // Runs that had an outage may now have only errors.
         let worse = self.entries.get_worse(harm).map(|worse| &worse.figures);
+        if let Some(growth) = longer(harm, now, before, worse).filter(|_| !is_noisy) {
+            return Some(growth);
+        }
         let share = before.share + worse.map_or(0.0, |worse| worse.share);
         if runs >= MIN_SAMPLE && has_grown(share, now.share, GROWTH_SHARE) {
             return Some(format!(
@@ -110,6 +125,119 @@ impl<'a> Comparison<'a> {
         let earlier = condition.among(self.earlier_cases());
         (chance_of_all_hits_in(hits, hits, earlier) < SIGNIFICANCE)
             .then(|| format!("it now occurs in all {hits} {condition} runs, and did in none of {earlier}"))
+    }
+
+    /// Whether faults harm a workload whose own blocker is now fixed. The stored proof moved its pods by hand.
+    fn was_behind_blocker(&self, harm: &Harm) -> bool {
+        let object = harm.key.row.object().filter(|_| harm.origin.is_under_faults());
+        object.is_some_and(|object| self.is_fixed(Severity::Blocks, &object.qualified()))
+    }
+
+    /// Whether an unchanged workload has a caller whose outage is now fixed. That sent no requests while it was down.
+    fn was_behind_caller(&self, harm: &Harm, before: &Figures) -> bool {
+        self.is_untouched(harm) && before.affects.iter().any(|caller| self.is_fixed(Severity::Outage, caller))
+    }
+
+    /// Whether only the baseline has this finding of `NAMESPACE/NAME`.
+    fn is_fixed(&self, severity: Severity, object: &str) -> bool {
+        let id = format!("{}:{object}", severity.name());
+        self.entries.missing_from(self.table).iter().any(|entry| id_of(entry.key) == id)
+    }
+
+    /// The stored findings about the requests or the drain of the harmed workload.
+    fn related(&self, harm: &Harm) -> impl Iterator<Item = &Figures> {
+        let entries = [self.entries.get(harm), self.entries.get_worse(harm), self.entries.get_milder(harm)];
+        entries.into_iter().flatten().map(|entry| &entry.figures)
+    }
+
+    /// Names a cause that the baseline lacks, unless a fix has only uncovered it or an outage outweighs it.
+    fn new_cause(&self, harm: &Harm, now: &Figures, before: &Figures) -> Option<String> {
+        let known = self.related(harm).flat_map(|figures| &figures.causes).map(String::as_str).collect_set();
+        let gone: VecSet<&str> = known.iter().copied().filter(|cause| !harm.causes.contains_key(cause)).collect_set();
+        let has_shrunk = before.at_risk_s.zip(now.at_risk_s).is_some_and(|(old, new)| new < old * (1.0 - NOISE));
+        let is_regression = |cause: &str| match causes::relation(cause, &gone) {
+            Relation::Uncovered => false,
+            Relation::Replacing => !has_shrunk,
+            Relation::Unrelated => true,
+        };
+        let mut new = harm.causes.iter().filter(|(cause, _)| !before.causes.is_empty() && !known.contains(*cause));
+        let (cause, _) = new.find(|(cause, hits)| {
+            !is_outweighed(cause, harm) && is_regression(cause) && !self.may_have_missed(**hits, harm)
+        })?;
+        Some(format!("it has the new cause `{cause}`"))
+    }
+
+    /// Whether the baseline's search may have missed something that this one saw in `hits` runs.
+    fn may_have_missed(&self, hits: u64, harm: &Harm) -> bool {
+        let runs = self.table.runs_for(harm);
+        hits as f64 <= runs as f64 * MAX_RARE_SHARE
+            && chance_of_all_hits_in(hits, runs, self.earlier_cases()) >= SIGNIFICANCE
+    }
+
+    /// Names the callers and backends that a change has exposed to known harm.
+    fn new_victims(&self, harm: &Harm) -> Option<String> {
+        let (before, now) = self.inputs()?;
+        self.related(harm).find(|figures| !figures.causes.is_empty())?;
+        let known = self.related(harm).flat_map(|figures| &figures.affects).collect_set();
+        let is_chance = |name: &str| self.is_unchanged_for(harm) && now.has_unchanged(name, before);
+        let new = harm.affects.iter().filter(|name| !known.contains(name) && !is_chance(name)).collect_vec();
+        (!new.is_empty()).then(|| format!("it now also affects {}", abbreviated_list(&new, MAX_NAMED, "more workload")))
+    }
+
+    /// Whether the baseline has this unchanged workload's harm only as far as a blocked upgrade got, as releases before
+    /// model 32 stored it.
+    fn was_cut_short(&self, harm: &Harm) -> bool {
+        let is_old = self.related(harm).next().is_some_and(|figures| figures.causes.is_empty());
+        is_old && !harm.causes.is_empty() && self.entries.has_blocker() && self.is_unchanged_for(harm)
+    }
+
+    /// Whether faults do harm that the stored proof did not look for, because the workload had it without faults.
+    fn was_waived(&self, harm: &Harm) -> bool {
+        let member = self.table.input.as_ref().zip(harm.workload.as_ref()).and_then(|(it, name)| it.members.get(name));
+        let is_traffic = matches!(harm.severity, Severity::Outage | Severity::Errors);
+        let is_covered = member.is_some_and(|member| self.entries.has_waived(&member.object, harm.severity));
+        harm.origin.is_under_faults() && is_traffic && is_covered
+    }
+
+    /// The key of the stored errors of a workload for which the table has only this outage.
+    pub(super) fn absorbed_key(&self, harm: &Harm) -> Option<&'a str> {
+        let key = self.entries.get_milder(harm)?.key;
+        self.table.harms().all(|other| stored_key(&other.key) != key).then_some(key)
+    }
+
+    pub(super) fn has_entry(&self, harm: &Harm) -> bool {
+        self.entries.get(harm).is_some()
+    }
+
+    /// Whether the baseline knows as much about the harm as the table does. If nothing at all has changed, the user
+    /// wants new figures.
+    pub(super) fn is_settled(&self, harm: &Harm) -> bool {
+        let is_current = self.snapshot.is_some_and(|snapshot| snapshot.model == MODEL_VERSION);
+        let is_bystander = self.is_unchanged_for(harm) || self.is_untouched(harm) && !self.has_halved(harm);
+        is_current && (!self.table.is_complete() || is_bystander && !self.is_unchanged())
+    }
+
+    fn has_halved(&self, harm: &Harm) -> bool {
+        let before = self.entries.get(harm).and_then(|entry| entry.figures.at_risk_s);
+        let now = Figures::new(harm, self.table).at_risk_s;
+        before.zip(now).is_some_and(|(before, now)| has_grown(now, before, GROWTH_SECONDS))
+    }
+
+    /// Whether the harmed workload is unchanged, whatever happened to its neighbors.
+    pub(super) fn is_untouched(&self, harm: &Harm) -> bool {
+        let both = self.inputs().zip(harm.workload.as_deref());
+        both.is_some_and(|((before, now), workload)| now.is_untouched(workload, before))
+    }
+
+    /// The keys of the stored harm that may still exist although the table does not have it.
+    pub(super) fn untested_keys(&self) -> impl Iterator<Item = &'a str> {
+        let is_new_blocker = |harm: &Harm| harm.severity == Severity::Blocks && !self.has_entry(harm);
+        let has_new_blocker = open_harms(self.table).any(is_new_blocker);
+        let is_untested = move |entry: &&Entry<'a>| match self.reason_to_miss(entry, has_new_blocker) {
+            Some(RARE) => self.inputs().is_some_and(|(before, now)| now.has_unchanged(subject_of(entry.key), before)),
+            reason => reason.is_some(),
+        };
+        self.entries.missing_from(self.table).into_iter().filter(is_untested).map(|entry| entry.key)
     }
 
     /// The conditions under which each of several cases showed the harm, with the number of those cases.
@@ -155,7 +283,8 @@ impl<'a> Comparison<'a> {
             true => self.has_unlisted_flaws(),
             false => self.unlisted_findings().is_some_and(|proved| proved.exposed_s > 0.0 || !drops_requests(harm)),
         };
-        is_unlisted && severity(harm, self.policy) != Severity::Blocks
+        let only_warns = harm.origin == Origin::ResidualRisk && !self.is_strict;
+        is_unlisted && (only_warns || harm.severity != Severity::Blocks)
     }
 
     /// The stored result, if it failed without faults and the file does not say with which findings.
@@ -225,7 +354,7 @@ impl<'a> Comparison<'a> {
         } else if has_new_gap || !is_complete {
             Some("the result is incomplete")
         } else if libm::pow(1.0 - entry.figures.share, table.totals.cases as f64) >= SIGNIFICANCE {
-            Some("it was always rare")
+            Some(RARE)
         } else {
             None
         }
@@ -258,7 +387,7 @@ impl<'a> Comparison<'a> {
         let Some(model) = self.snapshot.map(|it| it.model.as_str()).or(self.proved.map(|it| it.model_version())) else {
             return vec![self.missing_plan_note()];
         };
-        let mut notes = Vec::new();
+        let mut notes = Vec::from_iter(self.gap_note());
         if self.unlisted_findings().is_some() || self.has_unlisted_flaws() {
             notes.push(format!(
                 "the baseline is from a release that did not list its findings, so every blocker counts as new, and \
@@ -293,6 +422,25 @@ impl<'a> Comparison<'a> {
         notes
     }
 
+    /// Names the known gaps whose input has changed, or else the first one, since the report leaves them out.
+    fn gap_note(&self) -> Option<String> {
+        let contents = &self.snapshot?.gap_contents;
+        let known = self.table.gaps.iter().filter(|gap| !gap.accepted && self.has_gap(gap)).collect_vec();
+        let has_changed = |gap: &&&Gap| contents.get(&gap.id).is_some_and(|old| gap.content.as_ref() != Some(old));
+        let changed = known.iter().filter(has_changed).map(|gap| &gap.id).collect_vec();
+        if !changed.is_empty() {
+            let ids = abbreviated_list(&changed, MAX_NAMED, "more gap");
+            return Some(format!("the input behind {ids} has changed, and that change is not checked"));
+        }
+        let first = known.first()?;
+        let others = if known.len() > 1 {
+            format!(" and {}", counted(known.len() as u64 - 1, "other gap"))
+        } else {
+            String::new()
+        };
+        Some(format!("not checked: {}{others}; {}", first.location.as_ref().unwrap_or(&first.id), first.fix))
+    }
+
     /// A rare finding has no size either, but an update would not add one.
     fn lacks_size(&self, harm: &Harm) -> bool {
         let entry = self.entries.get(harm).filter(|entry| entry.figures.share > MAX_RARE_SHARE);
@@ -305,6 +453,27 @@ impl<'a> Comparison<'a> {
         let only = if others.is_empty() { String::new() } else { format!(", only for {}", listed(&others)) };
         format!("the baseline has no entry for `{}`{only}; add one with {UPDATE}", self.table.plan)
     }
+}
+
+/// Says how much longer the harm lasts, if that is a regression. `worse` is the stored outage of a workload with errors.
+fn longer(harm: &Harm, now: &Figures, before: &Figures, worse: Option<&Figures>) -> Option<String> {
+    let sizes = before.seconds.zip(now.seconds);
+    let is_each_longer = sizes.is_some_and(|(before, now)| has_grown(before, now, GROWTH_SECONDS));
+    let (before, now) = match before.at_risk_s.zip(now.at_risk_s) {
+        Some((own, now)) => (own + worse.and_then(|it| it.at_risk_s).unwrap_or(0.0), now),
+        None => sizes.map(|(old, new)| (old * before.share, new * now.share))?,
+    };
+    // The total of rare harm is small however long it lasts.
+    let margin = if is_each_longer { 0.0 } else { GROWTH_SECONDS };
+    let figure = if harm.workload.is_some() { "time at risk" } else { "duration" };
+    has_grown(before, now, margin)
+        .then(|| format!("its {figure} was {}, and is now {}", format_duration(before), format_duration(now)))
+}
+
+/// Whether the cause only adds dropped requests to an outage.
+fn is_outweighed(cause: &str, harm: &Harm) -> bool {
+    let usual = rules::all().find(|rule| rule.id() == cause).and_then(|rule| rule.severity);
+    harm.severity == Severity::Outage && usual > Some(Severity::Outage)
 }
 
 fn drops_requests(harm: &Harm) -> bool {

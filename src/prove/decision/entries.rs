@@ -7,14 +7,16 @@ use super::snapshot::{Figures, id_of, stored_key};
 use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::prove::assess::risk::StoredRisk;
 use crate::prove::table::input::Digest;
-use crate::prove::table::{Column, Harm, Origin, Row, Table};
-use crate::scenario::Severity;
+use crate::prove::table::{Column, Harm, Key, Origin, Row, Table};
+use crate::scenario::{ObjectName, Severity};
 
 /// The starts of the ids of the same workload's harm, the milder one first: as findings, and as flaws.
 const MILDER_AND_WORSE: [(&str, &str); 2] = [("errors:", "outage:"), ("time-at-risk/", "total-outage/")];
 
 /// A stored finding, flaw or residual risk.
 pub(super) struct Entry<'a> {
+    /// The name under which it is stored.
+    pub(super) key: &'a str,
     pub(super) id: &'a str,
     pub(super) figures: Figures,
     pub(super) is_under_faults: bool,
@@ -34,7 +36,7 @@ impl<'a> Entries<'a> {
         for (key, figures) in file.findings.get(&table.plan).into_iter().flat_map(|it| &it.findings) {
             let has_key = figures.kind.is_some();
             let entry =
-                Entry { id: id_of(key), figures: figures.clone(), is_under_faults: false, has_key, owner: None };
+                Entry { key, id: id_of(key), figures: figures.clone(), is_under_faults: false, has_key, owner: None };
             entries.0.insert(key, entry);
         }
         if table.is_promised(Column::Seeds) {
@@ -54,11 +56,15 @@ impl<'a> Entries<'a> {
                 share: 1.0,
                 seen: None,
                 seconds: Some(risk.harm_s),
+                at_risk_s: None,
+                causes: VecSet::new(),
+                affects: VecSet::new(),
                 excess: risk.excess,
             };
+            let key = risk.key.as_ref().unwrap_or(&risk.id);
             let entry =
-                Entry { id: &risk.id, figures, is_under_faults: true, has_key: risk.key.is_some(), owner: None };
-            self.0.insert(risk.key.as_ref().unwrap_or(&risk.id), entry);
+                Entry { key, id: &risk.id, figures, is_under_faults: true, has_key: risk.key.is_some(), owner: None };
+            self.0.insert(key, entry);
         }
     }
 
@@ -98,6 +104,24 @@ impl<'a> Entries<'a> {
     /// The same workload's outage, if `harm` is about dropped requests.
     pub(super) fn get_worse(&self, harm: &Harm) -> Option<&Entry<'a>> {
         self.0.get(self.name_of(harm, worse_name)?)
+    }
+
+    /// The same workload's dropped requests, if `harm` is an outage.
+    pub(super) fn get_milder(&self, harm: &Harm) -> Option<&Entry<'a>> {
+        self.0.get(self.name_of(harm, milder_name)?)
+    }
+
+    /// Whether the workload has a stored finding that a proof accepted, so that it hid harm of this severity.
+    pub(super) fn has_waived(&self, object: &ObjectName, severity: Severity) -> bool {
+        let covering = [Severity::Outage, Severity::Errors].into_iter().filter(|it| *it <= severity);
+        covering.map(|it| format!("{}:{}", it.name(), object.qualified())).any(|name| {
+            let key = Key { row: Row::Object(object.clone()), name, is_accepted: false };
+            self.0.contains_key(stored_key(&key).as_str())
+        })
+    }
+
+    pub(super) fn has_blocker(&self) -> bool {
+        self.0.values().any(|entry| entry.figures.severity == Severity::Blocks)
     }
 
     /// The entries that the table has neither as they are nor as worse harm.

@@ -5,11 +5,16 @@
 
 pub mod baseline;
 mod budget;
+mod causes;
 mod comparison;
 mod entries;
+#[cfg(feature = "cli")]
+pub(crate) mod layout;
+mod renames;
 pub(crate) mod snapshot;
 #[cfg(test)]
 mod tests;
+mod update;
 #[cfg(feature = "cli")]
 pub(crate) mod variants;
 mod wording;
@@ -43,7 +48,8 @@ impl Terms {
 pub(crate) type Waive<'a> = &'a dyn Fn(&Table) -> Option<Vec<String>>;
 
 pub(crate) fn decide(table: &Table, policy: &Policy, terms: &Terms) -> Gate {
-    let comparison = terms.baseline.as_ref().map(|file| Comparison::new(table, policy, file));
+    let baseline = terms.baseline.as_ref().map(|file| file.adapted_to(table));
+    let comparison = baseline.as_ref().map(|file| Comparison::new(table, policy.counts_residual_risks(), file));
     let mut findings = judge_harms(table, policy, terms, comparison.as_ref());
     findings.dyn_sort_by_key(|it| (!it.fails, it.status, it.severity, it.id.clone()));
     let doubts = Doubts::new(table, policy, terms, comparison.as_ref());
@@ -64,6 +70,7 @@ pub(crate) fn decide(table: &Table, policy: &Policy, terms: &Terms) -> Gate {
         known_gaps: doubts.known_gaps,
         undecided: doubts.open,
         notes: Vec::new(),
+        is_partial_update: terms.is_update && table.untested().next().is_some(),
     };
     wording::add_notes(&mut gate, table, terms, comparison.as_ref());
     gate

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::open_harms;
+use crate::base::placeholders::skip_nulls;
 use crate::base::{Collect, VecMap, VecSet};
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::Digest;
@@ -11,7 +12,7 @@ use crate::scenario::Severity;
 
 /// An update leaves a stored figure alone unless it has changed by more than this fraction, so that the file's diff
 /// shows changes and not noise. An estimate.
-const NOISE: f64 = 0.25;
+pub(super) const NOISE: f64 = 0.25;
 /// The kind that stored keys leave out.
 const USUAL_KIND: &str = "Deployment";
 
@@ -23,10 +24,14 @@ pub(crate) struct Snapshot {
     pub(super) runs: u64,
     pub(super) etcd_tolerance: Option<i64>,
     /// By [`stored_key`].
+    #[serde(deserialize_with = "skip_nulls")]
     pub(super) findings: VecMap<String, Figures>,
     /// The number of objects that each known gap covers, by its id.
-    #[serde(default, skip_serializing_if = "VecMap::is_empty")]
+    #[serde(default, skip_serializing_if = "VecMap::is_empty", deserialize_with = "skip_nulls")]
     pub(super) gaps: VecMap<String, u32>,
+    /// A hash of the input behind a known gap, if it has one, by the gap's id.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty", deserialize_with = "skip_nulls")]
+    pub(super) gap_contents: VecMap<String, String>,
     /// `None` in some entries of earlier releases.
     pub(super) input: Option<Digest>,
 }
@@ -45,6 +50,15 @@ pub(super) struct Figures {
     /// The size of the harm. See [`Harm::size`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) seconds: Option<f64>,
+    /// See [`Table::time_at_risk`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) at_risk_s: Option<f64>,
+    /// The causes of a workload's finding. Empty in the files of releases before model 32.
+    #[serde(default, skip_serializing_if = "VecSet::is_empty")]
+    pub(super) causes: VecSet<String>,
+    /// The callers and backends that suffer too, as `NAMESPACE/NAME`.
+    #[serde(default, skip_serializing_if = "VecSet::is_empty")]
+    pub(super) affects: VecSet<String>,
     /// How far the worst run was beyond a limit that the user states.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) excess: Option<u32>,
@@ -59,7 +73,8 @@ impl Snapshot {
             runs: table.totals.cases,
             etcd_tolerance: table.totals.etcd_tolerance,
             findings: findings.map(|harm| (stored_key(&harm.key), Figures::new(harm, table))).collect_map(),
-            gaps: gaps.map(|gap| (gap.id.clone(), gap.objects)).collect_map(),
+            gaps: gaps.clone().map(|gap| (gap.id.clone(), gap.objects)).collect_map(),
+            gap_contents: gaps.filter_map(|gap| Some((gap.id.clone(), gap.content.clone()?))).collect_map(),
             input: table.input.as_ref().map(|input| input.digest.clone()),
         }
     }
@@ -82,6 +97,9 @@ impl Snapshot {
             if old.seconds.zip(new.seconds).is_some_and(|(old, new)| is_close(old, new)) {
                 new.seconds = old.seconds;
             }
+            if old.at_risk_s.zip(new.at_risk_s).is_some_and(|(old, new)| is_close(old, new)) {
+                new.at_risk_s = old.at_risk_s;
+            }
         }
     }
 }
@@ -96,6 +114,9 @@ impl Figures {
             share: rounded(share),
             seen: is_occasional.then(|| conditions(harm).map(|(condition, _)| condition).collect_set()),
             seconds: harm.size().map(rounded),
+            at_risk_s: table.time_at_risk(harm).map(rounded),
+            causes: harm.causes.keys().map(|cause| (*cause).to_owned()).collect_set(),
+            affects: harm.affects.clone(),
             excess: harm.excess,
         }
     }
@@ -125,6 +146,14 @@ pub(super) fn stored_key(key: &Key) -> String {
 /// The id of the finding that is stored under `key`.
 pub(super) fn id_of(key: &str) -> &str {
     key.rsplit_once(" (").map_or(key, |(id, _)| id)
+}
+
+/// The object that the finding or flaw with this key harms, as `NAMESPACE/NAME`, or else the invariant.
+pub(super) fn subject_of(key: &str) -> &str {
+    let id = id_of(key);
+    let Some((_, subject)) = id.split_once([':', '/']) else { return id };
+    let subject = subject.rsplit_once('/').filter(|(_, last)| last.ends_with("-faults")).map_or(subject, |it| it.0);
+    subject.trim_end_matches("/control-plane")
 }
 
 fn is_close(old: f64, new: f64) -> bool {

@@ -49,7 +49,8 @@ impl Fixture {
     /// A finding of `web` that lasts 10 s in every run.
     fn finding(&self, severity: Severity) -> Planted {
         let real = self.outcome.findings.iter().find(|it| it.workload.as_deref() == Some("web")).unwrap();
-        let finding = Finding { id: format!("{}:web", severity.name()), severity, size_s: 10.0, ..real.clone() };
+        let finding =
+            Finding { id: format!("{}:web", severity.name()), severity, size_s: 10.0, at_risk_s: 10.0, ..real.clone() };
         Planted { finding, seeds: |_| true }
     }
 
@@ -204,6 +205,7 @@ fn known_harm_fails_once_it_lasts_twice_as_long() {
     for (seconds, expected) in [(19.0, Passes), (20.0, Fails)] {
         let mut longer = fixture.outage(|_| true);
         longer.finding.size_s = seconds;
+        longer.finding.at_risk_s = seconds;
         assert_eq!(fixture.judge(&[longer], &known), expected);
     }
 }

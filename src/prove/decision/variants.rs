@@ -25,8 +25,16 @@ pub(crate) fn decide_each(variants: &[Judged<'_>], terms: &Terms) -> (Gate, Vec<
     }
     let result = results.iter().copied().max_by_key(|result| gravity(*result)).unwrap_or(GateResult::Undecided);
     let reason = reason(result, &results, terms);
-    let gate =
-        Gate { result, reason, fail_on: terms.fail_on, findings, known_gaps: Vec::new(), undecided, notes: Vec::new() };
+    let gate = Gate {
+        is_partial_update: false,
+        result,
+        reason,
+        fail_on: terms.fail_on,
+        findings,
+        known_gaps: Vec::new(),
+        undecided,
+        notes: Vec::new(),
+    };
     (gate, results)
 }
 

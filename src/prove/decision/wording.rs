@@ -70,6 +70,12 @@ pub(super) fn add_notes(gate: &mut Gate, table: &Table, terms: &Terms, baseline:
         let undecided = gate.undecided.drain(..).filter(|line| line != UNTESTED_CHANGE);
         gate.notes = undecided.map(|line| format!("a baseline does not cover this: {line}")).collect_vec();
     }
+    if let Some(baseline) = baseline.filter(|_| terms.is_update) {
+        let kept = counted(baseline.untested_keys().count() as u64, "finding");
+        let has_kept = baseline.untested_keys().next().is_some();
+        gate.notes.splice(..0, has_kept.then(|| format!("the baseline keeps {kept} that this result did not test")));
+    }
+    gate.notes.extend(terms.baseline.as_ref().and_then(|file| file.rename_note(table)));
     if table.stops_early() {
         gate.notes.push("the upgrade stops early, which can hide other findings".to_owned());
     }

@@ -5,6 +5,7 @@
 
 mod diagnosis;
 mod guesses;
+mod location;
 mod operators;
 mod preflight;
 mod runbook;
@@ -107,7 +108,7 @@ pub(super) fn add_findings(
         };
         problems.retain(|problem| !problem.subject.target().is_some_and(lost_pdb) && !lost_member_pdb(problem));
         is_blocked = blockers.extend(&problems);
-        problems.retain(|problem| !report.reported.contains(&topic(problem)));
+        problems.retain(|problem| report.make_room(problem));
         for name in problems.iter().filter_map(|problem| Some(&problem.breach.as_ref()?.claim.name)) {
             finished.outcome.stated.margins.insert(name, &again.outcome.stated.margins.0[name]);
         }
@@ -135,6 +136,13 @@ fn size_of(finding: &Finding, outcome: &Outcome) -> f64 {
 /// evicted, which is a second finding.
 fn topic(problem: &DiagnosedProblem) -> (AffectedObject, bool) {
     (problem.subject.clone(), problem.severity == Severity::Blocks)
+}
+
+/// Whether two findings of one workload both block the drain, or both concern its requests.
+fn is_comparable(one: &Finding, other: &Finding) -> bool {
+    let drops_requests = |it: &Finding| matches!(it.severity, Severity::Outage | Severity::Errors);
+    let is_simulated = !one.is_preflight() && one.breach.is_none();
+    is_simulated && (one.severity == other.severity || drops_requests(one) && drops_requests(other))
 }
 
 /// The workloads that have blocked a drain.
@@ -202,6 +210,29 @@ impl FindingCollector<'_> {
             self.findings.push(Finding { size_s, after_unblocking, ..found });
             self.reported.insert(topic(problem));
         }
+    }
+
+    /// Whether a problem of a rerun needs a finding of its own. The blocked run saw only part of the upgrade, so its
+    /// finding on the same topic gives way to a more severe one, and otherwise gains what the rerun adds.
+    fn make_room(&mut self, problem: &DiagnosedProblem) -> bool {
+        if !self.reported.contains(&topic(problem)) {
+            return true;
+        }
+        if problem.subject.workload().is_none() {
+            return false;
+        }
+        let later = describe_problem(self.index, self.original_scenario, problem, None);
+        let has_topic = |it: &Finding| it.workload == later.workload && is_comparable(it, &later);
+        let Some(position) = self.findings.iter().position(has_topic) else { return false };
+        let earlier = &mut self.findings[position];
+        if later.severity < earlier.severity || earlier.accepted && !later.accepted {
+            self.findings.remove(position);
+            return true;
+        }
+        earlier.at_risk_s = earlier.at_risk_s.max(later.at_risk_s);
+        earlier.causes = Vec::from_iter(earlier.causes.iter().chain(&later.causes).copied().collect_set());
+        earlier.affects = Vec::from_iter(earlier.affects.drain(..).chain(later.affects).collect_set());
+        false
     }
 
     /// Reports the DNS queries that were only delayed. They count as time at risk, because an application with a short

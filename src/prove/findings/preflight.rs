@@ -28,13 +28,15 @@ pub(super) fn describe(
 ) -> Finding {
     let problem = &scenario.preflight[index];
     let rule = rules::for_preflight(problem.rule);
+    let location = problem.location.clone().or_else(|| original.workload_source_location(problem.app?));
     Finding {
         id: problem.id.clone(),
         severity: diagnosed.severity,
         invariant: PREFLIGHT.to_owned(),
         object: problem.object.clone(),
         workload: problem.app.map(|app| scenario.spec.apps[app].name.clone()),
-        location: problem.location.clone().or_else(|| original.workload_source_location(problem.app?)),
+        cause_location: location.clone(),
+        location,
         runbook: None,
         problem: scenario.preflight_text(problem),
         cause: rule.id(),
@@ -48,6 +50,8 @@ pub(super) fn describe(
         affects: Vec::new(),
         seconds: 0.0,
         size_s: 0.0,
+        at_risk_s: 0.0,
+        causes: Vec::new(),
         lost: 0,
         at_s: None,
         chain: Vec::new(),

@@ -17,10 +17,12 @@ pub(super) fn describe(finding: Finding, breach: &Breach, original: &Scenario, t
     };
     let traced = trace.zip(breach.cause);
     let trigger = traced.map(|(trace, cause)| trigger(trace, &cause));
+    let location = original.invariant_location(&claim.name).or(finding.location);
     Finding {
         object,
         workload: claim.target.workload().map(|app| original.spec.apps[app].name.clone()),
-        location: original.invariant_location(&claim.name).or(finding.location),
+        cause_location: location.clone(),
+        location,
         problem: breach.problem.clone(),
         details: trigger.into_iter().chain(finding.details).reduce(|text, next| format!("{text} {next}")),
         chain: traced.map(|(trace, cause)| tell::causal_chain_to(trace, &cause)).unwrap_or_default(),

@@ -55,12 +55,11 @@ fn build_finding(
     let (began, reason) = (problem_start_event(problem), problem.cluster_violation.as_ref());
     let runbook_line = problem.runbook.as_ref();
     let runbook_location = runbook_line.filter(|it| it.is_cause).map(|it| it.line.location.clone());
-    let remedy = match runbook_line.and_then(|runbook_line| runbook_line.fix.clone()) {
-        Some(fix) => Remedy::with_only_manual_steps(fix),
-        None => index.remedy_for_causes(problem.subject.target(), &problem.causes),
-    };
+    let remedy = remedy_for(index, problem);
     let details = app.map_or_else(|| describe_subnet_usage(index, problem), |app| problem_details(index, app, problem));
     let guesses = app.map(|app| super::guesses::find(index, app, problem)).unwrap_or_default();
+    let field = super::location::of_cause(original_scenario, app, rule.cause, &remedy);
+    let own_location = app.and_then(|app| original_scenario.workload_source_location(app));
     let guessed = guesses.iter().map(|(_, sentence)| Some(sentence.clone()));
     Finding {
         id: format!("{}:{subject}", problem.severity.name()),
@@ -69,12 +68,10 @@ fn build_finding(
         object,
         workload: app.map(|app| index.app(app).name.clone()),
         group: app.and_then(|app| scenario.workload_group(app)),
-        location: runbook_location.or_else(|| original_scenario.workload_source_location(app?)),
+        cause_location: runbook_location.clone().or(field).or_else(|| own_location.clone()),
+        location: runbook_location.or(own_location),
         runbook: runbook_line.map(|runbook_line| runbook_line.line.clone()),
-        problem: match (app, reason) {
-            (Some(app), _) => problem_headline(index, app, problem),
-            (None, reason) => reason.map(|reason| reason.message.clone()).unwrap_or_default(),
-        },
+        problem: headline(index, problem),
         cause: rule.id(),
         explanation: rule.explanation,
         details: sentences([describe_fault(problem), details].into_iter().chain(guessed)),
@@ -86,6 +83,8 @@ fn build_finding(
         affects: app.map(|app| affected_workloads(index, app, problem)).unwrap_or_default(),
         seconds: harm_duration(problem).as_secs_f64(),
         size_s: 0.0,
+        at_risk_s: time_at_risk(problem).as_secs_f64(),
+        causes: problem.causes.iter().filter(|_| app.is_some()).map(|cause| cause.rule().id()).collect_vec(),
         lost: evidence.lost_requests,
         at_s: began.map(|began| began.at.secs_f64()).or(reason.map(|reason| reason.at_s)),
         chain: chain_of(problem, trace),
@@ -102,6 +101,20 @@ fn build_finding(
         needs: Default::default(),
         guesses: guesses.iter().map(|(guess, _)| *guess).collect_vec(),
         can_scale: app.is_some_and(|app| !index.cannot_spare_a_pod(app)),
+    }
+}
+
+fn remedy_for(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Remedy {
+    match problem.runbook.as_ref().and_then(|line| line.fix.clone()) {
+        Some(fix) => Remedy::with_only_manual_steps(fix),
+        None => index.remedy_for_causes(problem.subject.target(), &problem.causes),
+    }
+}
+
+fn headline(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> String {
+    match problem.subject.workload() {
+        Some(app) => problem_headline(index, app, problem),
+        None => problem.cluster_violation.as_ref().map(|reason| reason.message.clone()).unwrap_or_default(),
     }
 }
 
@@ -124,6 +137,14 @@ fn harm_duration(problem: &DiagnosedProblem) -> Span {
     let without_quorum = problem.evidence.quorum_loss.map(|(_, lost)| lost);
     let without_pods = unserved_period(problem).map(|down| down.duration);
     without_quorum.or(without_pods).unwrap_or(problem.evidence.time_at_risk)
+}
+
+/// Unlike [`harm_duration`], this includes the time in which a Ready pod did not listen.
+fn time_at_risk(problem: &DiagnosedProblem) -> Span {
+    match problem.severity {
+        Severity::Outage | Severity::Errors => problem.evidence.time_at_risk.max(harm_duration(problem)),
+        Severity::Blocks | Severity::Violation | Severity::Warning => Span::ZERO,
+    }
 }
 
 fn violated_invariant(problem: &DiagnosedProblem) -> &str {

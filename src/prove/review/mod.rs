@@ -354,6 +354,7 @@ impl AssumptionReview {
         Ok(Caveats {
             gaps: scenario.gaps.clone(),
             unused: scenario.unused.clone(),
+            left_out: scenario.left_out.clone(),
             failed_commands: Vec::new(),
             assumptions,
             estimates: Vec::new(),

@@ -92,10 +92,7 @@ pub(super) fn with_worse_assumed_values(
         AssumedValueKind::Sigterm | AssumedValueKind::ContainerSigterm => update_string(table, "on_sigterm", "exit"),
         AssumedValueKind::CloseNotice => update_string(table, "on_sigterm", "close-idle"),
         AssumedValueKind::StartUp => slow_down(name, table),
-        AssumedValueKind::ContainerStart => {
-            let assumed = table.get("start_up").and_then(|time| span(time.as_str()?).ok()).unwrap_or_default();
-            update_string(table, "start_up", &(assumed + SLOW_START_UP).to_string())
-        }
+        AssumedValueKind::ContainerStart => delay_start(table),
         // A probe that does not wait for the application matters most if that starts slowly.
         AssumedValueKind::Probed => {
             if apps.get(name).is_some_and(|app| index.is_start_up_time_assumed(*app)) {
@@ -126,6 +123,11 @@ pub(super) fn with_worse_assumed_values(
             application.is_some_and(|application| worsen_replication_setting(table, topic, application))
         }
     })
+}
+
+fn delay_start(container: &mut Table) -> bool {
+    let assumed = container.get("start_up").and_then(|time| span(time.as_str()?).ok()).unwrap_or_default();
+    update_string(container, "start_up", &(assumed + SLOW_START_UP).to_string())
 }
 
 /// `topic`, and an assumption that matters only if that one is false.

@@ -20,15 +20,8 @@ impl Table {
         let name = policy.ambiguous_name(row.app, harm.severity)?;
         let harmed = accepted.iter().filter_map(|other| other.key.row.object());
         let namesakes = harmed.filter(|other| other.qualified() == name).collect_set();
-        (namesakes.len() != 1).then(|| Gap {
-            id: harm.severity.id_for(object),
-            message: format!("the finding of {object} is accepted as `{name}`, which also names another workload"),
-            fix: "name the workload that you mean with its kind and namespace".to_owned(),
-            location: None,
-            accepted: false,
-            objects: 0,
-            restricts: Vec::new(),
-            concerns: Vec::new(),
-        })
+        let message = format!("the finding of {object} is accepted as `{name}`, which also names another workload");
+        let fix = "name the workload that you mean with its kind and namespace";
+        (namesakes.len() != 1).then(|| Gap::new(harm.severity.id_for(object), message, fix))
     }
 }

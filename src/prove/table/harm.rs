@@ -104,7 +104,11 @@ pub(in crate::prove) struct Harm {
     /// Whether the workload's PodDisruptionBudget was violated in a run with the harm.
     pub(in crate::prove) violates_pdb: bool,
     /// The callers and backends that suffer too, as `NAMESPACE/NAME`.
-    pub(super) affects: VecSet<String>,
+    pub(in crate::prove) affects: VecSet<String>,
+    /// The number of runs that showed each cause of a workload's finding.
+    pub(in crate::prove) causes: VecMap<&'static str, u64>,
+    /// The workload's time at risk, summed over the measured runs, in seconds.
+    pub(super) at_risk_s: f64,
     /// The case that shows the harm with the fewest conditions.
     pub(in crate::prove) mildest: Case,
     /// The conditions that all runs with the harm had.
@@ -133,6 +137,8 @@ impl Harm {
             is_tolerated: finding.is_tolerated,
             violates_pdb: finding.violates_pdb,
             affects: finding.affects.iter().cloned().collect_set(),
+            causes: finding.causes.iter().map(|cause| (*cause, 1)).collect_map(),
+            at_risk_s: 0.0,
             mildest: case,
             needs: case.stress,
             sizes: Vec::new(),
@@ -142,7 +148,8 @@ impl Harm {
     }
 
     pub(super) fn with_size(self, finding: &Finding) -> Harm {
-        Harm { sizes: vec![finding.size_s], excess: finding.breach.as_ref().and_then(Breach::excess), ..self }
+        let excess = finding.breach.as_ref().and_then(Breach::excess);
+        Harm { sizes: vec![finding.size_s], at_risk_s: finding.at_risk_s, excess, ..self }
     }
 
     /// `is_accepted` says that the flaw is within the risk budget.
@@ -182,6 +189,8 @@ impl Harm {
             is_tolerated: false,
             violates_pdb: false,
             affects: VecSet::new(),
+            causes: VecMap::new(),
+            at_risk_s: 0.0,
             mildest: Case { stress: risk.example.stress, seed: risk.example.seed },
             needs: risk.example.stress,
             sizes: vec![risk.worst.harm_s],
@@ -205,6 +214,10 @@ impl Harm {
         self.needs = self.needs.and(other.needs);
         self.violates_pdb |= other.violates_pdb;
         self.affects.extend(other.affects);
+        for (cause, hits) in other.causes {
+            *self.causes.entry(cause).or_default() += hits;
+        }
+        self.at_risk_s += other.at_risk_s;
         self.sizes.extend(other.sizes);
         self.excess = self.excess.max(other.excess);
     }

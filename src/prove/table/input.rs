@@ -2,10 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::shape;
+use crate::base::placeholders::skip_nulls;
 use crate::base::{Collect, VecMap, VecSet};
 use crate::config::{Table, Value};
-use crate::scenario::Scenario;
 use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::{ObjectName, Scenario};
 use crate::world::ids::AppId;
 use crate::world::spec::ClientPlacement;
 
@@ -14,8 +16,8 @@ const HASH_BYTES: usize = 4;
 /// The scenario's lists whose entries each concern the workloads that they name.
 const WORKLOAD_LISTS: [&str; 3] = ["budget", "rollout", "webhook"];
 /// The other keys of a scenario that adding a workload changes, and those that do not affect a run.
-const NON_CLUSTER_KEYS: [&str; 9] =
-    ["app", "about", "accept", "assumed", "gap", "name", "preflight", "strict", "unused"];
+const NON_CLUSTER_KEYS: [&str; 10] =
+    ["app", "about", "accept", "assumed", "gap", "left_out", "name", "preflight", "strict", "unused"];
 
 /// Hashes of a scenario's settings, as a baseline stores them.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -24,23 +26,74 @@ pub(in crate::prove) struct Digest {
     pub(in crate::prove) upgrade: String,
     /// A hash of the settings that belong to no workload.
     cluster: String,
-    /// A hash of each workload's settings, by its name in the scenario.
-    workloads: VecMap<String, String>,
+    /// By the workload's name in the scenario.
+    #[serde(deserialize_with = "skip_nulls")]
+    pub(in crate::prove) workloads: VecMap<String, Settings>,
+}
+
+/// What a baseline knows of one workload.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(in crate::prove) enum Settings {
+    Shape {
+        /// As `KIND NAMESPACE/NAME`.
+        object: String,
+        /// A hash of its settings without any names.
+        shape: String,
+        /// Its images and ports, if it was imported.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        program: Option<String>,
+    },
+    /// A hash of its settings with their names, as releases before model 32 stored it.
+    Named(String),
 }
 
 impl Digest {
-    fn new(scenario: &Scenario) -> Digest {
-        let root = &*scenario.expanded_table();
-        let plane = &scenario.spec.control_plane;
-        let mut workloads = VecMap::new();
-        for (key, own) in root.child_table("app").into_iter().flat_map(|apps| &apps.entries) {
-            workloads.insert(key.name.clone(), workload_hash(root, &key.name, own));
-        }
-        Digest { upgrade: format!("{} to {}", plane.from, plane.to), cluster: cluster_hash(scenario), workloads }
-    }
-
     pub(in crate::prove) fn has_workload(&self, name: &str) -> bool {
         self.workloads.contains_key(name)
+    }
+}
+
+/// A workload of the current scenario.
+#[derive(Clone, Debug, PartialEq)]
+pub(in crate::prove) struct Member {
+    pub(in crate::prove) object: ObjectName,
+    pub(in crate::prove) shape: String,
+    pub(in crate::prove) program: Option<String>,
+    named_hash: String,
+}
+
+impl Member {
+    fn all(scenario: &Scenario) -> VecMap<String, Member> {
+        let root = &*scenario.expanded_table();
+        let apps = scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
+        let names = apps.keys().copied().collect_set();
+        let mut members = VecMap::new();
+        for (key, own) in root.child_table("app").into_iter().flat_map(|apps| &apps.entries) {
+            let Some(app) = apps.get(key.name.as_str()) else { continue };
+            let shared = shared_tables(root, &key.name);
+            let unnamed =
+                [("own", shape::without_names(own, &names)), ("shared", shape::unordered(shared.iter(), &names))];
+            let member = Member {
+                object: scenario.workload_object_name(*app).clone(),
+                shape: hash(&Table::of(unnamed)),
+                program: scenario.programs.get(&key.name).cloned(),
+                named_hash: hash(&Table::of([("own", own.clone()), ("shared", Value::array(shared))])),
+            };
+            members.insert(key.name.clone(), member);
+        }
+        members
+    }
+
+    fn settings(&self) -> Settings {
+        Settings::Shape { object: self.object.to_string(), shape: self.shape.clone(), program: self.program.clone() }
+    }
+
+    fn has(&self, settings: &Settings) -> bool {
+        match settings {
+            Settings::Shape { shape, .. } => *shape == self.shape,
+            Settings::Named(hash) => *hash == self.named_hash,
+        }
     }
 }
 
@@ -48,6 +101,8 @@ impl Digest {
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::prove) struct Input {
     pub(in crate::prove) digest: Digest,
+    /// By name in the scenario.
+    pub(in crate::prove) members: VecMap<String, Member>,
     /// For each workload, those whose settings can change what the upgrade does to it.
     neighbors: VecMap<String, VecSet<String>>,
     /// The workloads whose objects have the same name, by that name.
@@ -66,7 +121,14 @@ impl Input {
             namesakes.entry(scenario.workload_object_name(app).name.clone()).or_default().push(spec.name.clone());
         }
         namesakes.retain(|_, workloads| workloads.len() > 1);
-        Input { digest: Digest::new(scenario), neighbors, namesakes }
+        let plane = &scenario.spec.control_plane;
+        let members = Member::all(scenario);
+        let digest = Digest {
+            upgrade: format!("{} to {}", plane.from, plane.to),
+            cluster: cluster_hash(scenario),
+            workloads: members.iter().map(|(name, member)| (name.clone(), member.settings())).collect_map(),
+        };
+        Input { digest, members, neighbors, namesakes }
     }
 
     /// Whether it is unknown which name the workload had in `before`. A new namesake can take over a name in the
@@ -74,7 +136,8 @@ impl Input {
     pub(in crate::prove) fn has_unknown_past(&self, workload: &str, before: &Digest) -> bool {
         let group = self.namesakes.values().find(|group| group.iter().any(|name| name == workload));
         let has_new_namesake = group.into_iter().flatten().any(|name| !before.has_workload(name));
-        has_new_namesake && !before.workloads.values().any(|hash| Some(hash) == self.digest.workloads.get(workload))
+        let is_own = |settings: &Settings| self.members.get(workload).is_some_and(|member| member.has(settings));
+        has_new_namesake && !before.workloads.values().any(is_own)
     }
 
     /// Whether nothing was added or changed since `before`.
@@ -89,8 +152,20 @@ impl Input {
         self.digest.cluster == before.cluster && concerned.all(|name| self.is_same(name, before))
     }
 
+    /// Whether the cluster and the workload itself are unchanged since `before`.
+    pub(in crate::prove) fn is_untouched(&self, workload: &str, before: &Digest) -> bool {
+        self.digest.cluster == before.cluster && self.is_same(workload, before)
+    }
+
+    /// Whether the workloads that are called `NAMESPACE/NAME` are unchanged since `before`.
+    pub(in crate::prove) fn has_unchanged(&self, qualified: &str, before: &Digest) -> bool {
+        let mut named = self.members.iter().filter(|(_, member)| member.object.qualified() == qualified).peekable();
+        named.peek().is_some() && named.all(|(name, _)| self.is_unchanged_for(Some(name), before))
+    }
+
     fn is_same(&self, workload: &str, before: &Digest) -> bool {
-        before.has_workload(workload) && before.workloads.get(workload) == self.digest.workloads.get(workload)
+        let both = self.members.get(workload).zip(before.workloads.get(workload));
+        both.is_some_and(|(member, settings)| member.has(settings))
     }
 }
 
@@ -144,10 +219,10 @@ fn cluster_hash(scenario: &Scenario) -> String {
     hash(&Table::of(entries))
 }
 
-fn workload_hash(root: &Table, name: &str, own: &Value) -> String {
+/// The entries of [`WORKLOAD_LISTS`] that concern the workload `name`.
+fn shared_tables(root: &Table, name: &str) -> Vec<Value> {
     let lists = WORKLOAD_LISTS.into_iter().flat_map(|list| root.tables_in_array(list));
-    let shared = Value::array(lists.filter(|table| mentions(table, name)).cloned());
-    hash(&Table::of([("own", own.clone()), ("shared", shared)]))
+    lists.filter(|table| mentions(table, name)).map(|table| table.clone().into()).collect_vec()
 }
 
 /// Whether a value of the table is `name`, or is a list that contains it.

@@ -8,6 +8,7 @@ mod ambiguity;
 mod harm;
 pub(crate) mod input;
 mod sample;
+mod shape;
 mod workloads;
 
 pub(super) use harm::{Harm, Key, Origin, Row};
@@ -18,6 +19,7 @@ use self::workloads::WorkloadRow;
 use super::findings::finding_sort_key;
 use super::runs::cases::Condition;
 use crate::base::{Collect, DynSort, VecMap, VecSet};
+use crate::import::UNNAMED_CLUSTER;
 use crate::scenario::{Gap, Scenario, Severity};
 use crate::sim::caveats::Assumption;
 use crate::sim::findings::{Finding, Replay};
@@ -90,6 +92,8 @@ impl Totals {
 pub(crate) struct Table {
     /// The key of the plan's entries in a baseline.
     pub(super) plan: String,
+    /// See [`unnamed_plan_key`].
+    pub(crate) unnamed_plan: Option<String>,
     workloads: Vec<WorkloadRow>,
     columns: VecMap<Column, Coverage>,
     harms: VecMap<Key, Harm>,
@@ -118,6 +122,7 @@ impl Table {
     pub(super) fn new(scenario: &Scenario) -> Table {
         let mut table = Table {
             plan: plan_key(&scenario.name, scenario.strategy.name()),
+            unnamed_plan: None,
             workloads: WorkloadRow::all(scenario),
             columns: VecMap::new(),
             harms: VecMap::new(),
@@ -142,6 +147,7 @@ impl Table {
     /// Records which settings the results belong to. `scenario` is the unmodified input.
     pub(crate) fn describe_input(&mut self, scenario: &Scenario) {
         self.input = Some(Input::new(scenario));
+        self.unnamed_plan = unnamed_plan_key(scenario);
     }
 
     pub(super) fn promise(&mut self, column: Column) {
@@ -267,6 +273,19 @@ impl Table {
         }
     }
 
+    /// The mean time at risk from the harm in all measured runs, also those without it, in seconds. `None` if the harm
+    /// has no such time.
+    pub(super) fn time_at_risk(&self, harm: &Harm) -> Option<f64> {
+        let is_timed = harm.origin == Origin::Run && matches!(harm.severity, Severity::Outage | Severity::Errors);
+        let runs = self.totals.exposed_s.len().max(1);
+        (is_timed && !harm.causes.is_empty()).then(|| harm.at_risk_s / runs as f64)
+    }
+
+    /// Whether all promised runs were made, to the end of the upgrade.
+    pub(super) fn is_complete(&self) -> bool {
+        self.untested().next().is_none() && !self.stops_early()
+    }
+
     /// Whether the upgrade stops for a reason that the search cannot remove, so that the rest of it is not simulated.
     pub(super) fn stops_early(&self) -> bool {
         let is_stop = |harm: &&Harm| harm.origin == Origin::Run && harm.severity == Severity::Blocks;
@@ -312,4 +331,9 @@ impl Table {
 
 pub(crate) fn plan_key(scenario: &str, strategy: &str) -> String {
     format!("{scenario} {strategy}")
+}
+
+/// The key that manifests had in a baseline before they named their cluster. `None` for a scenario file.
+pub(crate) fn unnamed_plan_key(scenario: &Scenario) -> Option<String> {
+    scenario.manifest_locations.as_ref().map(|_| plan_key(UNNAMED_CLUSTER, scenario.strategy.name()))
 }

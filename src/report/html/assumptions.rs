@@ -25,6 +25,7 @@ pub(in crate::report) fn render(caveats: &Caveats, existing_problems: &[String])
         ("Assumed, and not tested with a worse value", assumed(None)),
         ("Not simulated, and accepted", gaps(true).map(|gap| gap.located_message()).collect_vec()),
         ("Not judged", Vec::from_iter(coverage(caveats.coverage))),
+        ("Coverage", caveats.left_out.clone()),
         ("Input that was not used", caveats.unused.clone()),
         ("Commands that failed without stopping the runbook", caveats.failed_commands.clone()),
         ("Problems before the upgrade", existing_problems.to_vec()),

@@ -17,16 +17,15 @@ const MAX_LISTED_PROBLEMS: usize = 5;
 const MAX_LISTED_ITEMS: usize = 8;
 /// A report's note about manifest fields that are not simulated lists at most this many of their ids.
 const MAX_LISTED_IDS: usize = 5;
+/// The most phrases of the coverage line in a short report.
+const MAX_LEFT_OUT: usize = 2;
 
 /// Tells the user what to do if the verdict is undecided because some input is not simulated, or because a missing
 /// setting was guessed. `None` if neither is the case.
 pub(crate) fn undecided_advice(caveats: &Caveats) -> Option<&'static str> {
     caveats.objection()?;
     Some(match caveats.open_gaps().next() {
-        Some(_) => {
-            "Supply the input that each GAP line above asks for, or ignore it with --accept ID, and run the command \
-             again."
-        }
+        Some(_) => "Supply the input that each gap asks for, or ignore it with --accept ID, and run the command again.",
         None => "Set the real value of each assumption listed above, or run the command without --strict.",
     })
 }
@@ -64,7 +63,8 @@ pub(crate) fn print_with_gaps(
 }
 
 fn print_scope(page: &mut Page, caveats: &Caveats, form: Form) {
-    let mut notes = Vec::from_iter(coverage_note(caveats));
+    let mut notes = Vec::from_iter(left_out_note(caveats, page.is_full()));
+    notes.extend(coverage_note(caveats));
     let most = if form == Form::Long { MAX_LISTED_ITEMS } else { 0 };
     notes.extend(item_notes(caveats, most));
     if form == Form::Line {
@@ -138,6 +138,13 @@ fn scope_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
             .push(format!("{gaps} (input that is not simulated) could hide more violations: {}{more}", ids.join(", ")));
     }
     notes
+}
+
+fn left_out_note(caveats: &Caveats, is_full: bool) -> Option<String> {
+    let shown = if is_full { caveats.left_out.len() } else { caveats.left_out.len().min(MAX_LEFT_OUT) };
+    let more = (shown < caveats.left_out.len()).then(|| format!("{} more", caveats.left_out.len() - shown));
+    let phrases = caveats.left_out[..shown].iter().cloned().chain(more).collect_vec();
+    (shown > 0).then(|| format!("coverage: {}", phrases.join("; ")))
 }
 
 fn coverage_note(caveats: &Caveats) -> Option<String> {

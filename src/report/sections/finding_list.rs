@@ -162,7 +162,7 @@ pub(super) fn print_finding(page: &mut Page, finding: &Finding, listing: Finding
     let is_brief = !page.is_full() && listing.kind == ListKind::Fixed;
     let title = if is_brief && finding.workload.is_some() { brief_title(finding) } else { finding.title() };
     let title = title + &lost_suffix(finding, listing);
-    page.title(tone, label, &title, finding.location.as_deref());
+    page.title(tone, label, &title, finding.cause_location.as_deref());
     if finding.accepted && !finding.is_tolerated {
         let note = format!("Accepted as {}, so it does not affect the verdict.", finding.key());
         let note = finding.affected().into_iter().fold(note, |note, affected| format!("{note} {affected}"));
@@ -251,5 +251,5 @@ pub(super) fn print_member(page: &mut Page, finding: &Finding, listing: FindingL
     let share = finding.share().filter(|_| page.is_full() || is_occasional(finding));
     let share = share.map(|share| format!(", {share}")).unwrap_or_default();
     let title = format!("{}{lost}{share}", brief_title(finding));
-    page.title(ColorRole::Dim, MEMBER_PREFIX, &title, finding.location.as_deref());
+    page.title(ColorRole::Dim, MEMBER_PREFIX, &title, finding.cause_location.as_deref());
 }

@@ -105,6 +105,7 @@ fn kind_of(gap: &Gap) -> String {
         "gateway" => "Gateways without proxies".to_owned(),
         "no-pods" => "Services without pods".to_owned(),
         "reference" => "references to missing objects".to_owned(),
+        "unrendered" if gap.old_id.is_some() && gap.id.matches(':').count() > 1 => format!("unread {kind}s"),
         "unrendered" => "unrendered files".to_owned(),
         "unread" => "unread files".to_owned(),
         "denied" => "kinds that RBAC denied".to_owned(),

@@ -20,9 +20,12 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
     let is_assumed = |kind: AssumedValueKind| caveats.assumptions.iter().any(|it| it.id == kind.id());
     let upgrade = upgrade(measured, is_assumed(AssumedValueKind::NodeCount));
     let rates = if is_assumed(AssumedValueKind::RequestRate) { " at assumed rates" } else { "" };
+    // Findings can come from a rerun without the blocker.
+    let is_blocked = matches!(measured.result, UpgradeResult::Failed | UpgradeResult::Stalled);
+    let until = if is_blocked && measured.lost == 0 { " until then" } else { "" };
     let requests = match measured.sent {
         0 => "no requests sent".to_owned(),
-        sent => format!("{} of {} lost{rates}", format_count(measured.lost), counted(sent, "request")),
+        sent => format!("{} of {} lost{rates}{until}", format_count(measured.lost), counted(sent, "request")),
     };
     let plane = control_plane(measured);
     page.paragraph("  ", &format!("{condition}seed {}: {upgrade}; {requests}; {plane}", measured.seed));

@@ -189,7 +189,7 @@ fn print_briefly(page: &mut Page, finding: &Finding, form: Form, listing: Findin
     if form == Form::Line {
         return page.styled_paragraph(tone, label, &page.clip(&title, label, 2));
     }
-    let location = finding.location.as_deref().filter(|it| columns(it) <= page.columns());
+    let location = finding.cause_location.as_deref().filter(|it| columns(it) <= page.columns());
     page.title(tone, label, &page.clip(&title, label, MAX_PARAGRAPH_LINES), location);
     if listing.kind != ListKind::Fixed {
         page.paragraph(INDENT, finding.explanation);

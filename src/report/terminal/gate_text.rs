@@ -42,6 +42,7 @@ pub(crate) fn render(gate: &Gate, style: TerminalStyle, detail: Detail) -> Strin
     page.append_omitted_count("        ", listed.len().saturating_sub(most), " in the JSON result");
     print_remarks(&mut page, gate, detail);
     let (tone, label) = match gate.result {
+        GateResult::Passes if gate.is_partial_update => (ColorRole::Warning, "? NOT FULLY TESTED: "),
         GateResult::Passes => (ColorRole::Success, "✓ GATE PASSES: "),
         GateResult::Fails => (ColorRole::Failure, "✗ GATE FAILS: "),
         GateResult::Undecided => (ColorRole::Warning, "? GATE UNDECIDED: "),

@@ -9,7 +9,7 @@ use super::advise_text::failed_seeds_text;
 use crate::base::Collect;
 use crate::base::words::abbreviated_list;
 use crate::config::escape::shell_quote;
-use crate::import::patch::diff::{DIFF_FILE, SourceDiff};
+use crate::import::patch::diff::SourceDiff;
 use crate::import::patch::helm::HelmPatch;
 use crate::prove::patch::{Patch, PatchTrial, PatchVerdicts};
 use crate::report::figures::counted;
@@ -82,12 +82,11 @@ impl<'p> WrittenPatch<'p> {
         }
     }
 
-    /// The diff and its path, if it was written. A Helm release takes precedence.
-    fn main_diff(&self) -> Option<(&'p SourceDiff, String)> {
+    /// The diff and the command that applies it, if it was written. A Helm release takes precedence.
+    fn main_diff(&self) -> Option<(&'p SourceDiff, Vec<String>)> {
         let is_release = self.helm.is_some_and(|helm| helm.release.is_some());
         let diff = self.diff.filter(|diff| !diff.files.is_empty() && !is_release)?;
-        let path = Path::new(self.folder.as_ref()?).join(DIFF_FILE).display().to_string();
-        Some((diff, if path.starts_with('-') { format!("./{path}") } else { path }))
+        Some((diff, diff.command(Path::new(self.folder.as_ref()?))))
     }
 }
 
@@ -144,10 +143,10 @@ fn print_result(page: &mut Page, written: &WrittenPatch<'_>) {
         None => format!("{share} can be written as a patch, with --patch DIR"),
     };
     match written.main_diff().filter(|_| !page.is_full()) {
-        Some((_, path)) => {
+        Some((_, words)) => {
             page.blank_line();
             // A command is never wrapped, so that it can be copied.
-            let command = format!("  git apply {}", shell_quote(&path));
+            let command = format!("  {}", words.iter().map(|word| shell_quote(word)).collect_vec().join(" "));
             page.spans(&[(Some(ColorRole::Heading), "PATCH".to_owned()), (None, command)]);
         }
         None => page.heading("PATCH", &summary),
@@ -195,11 +194,15 @@ fn print_first_steps(page: &mut Page, written: &WrittenPatch<'_>, room: usize) {
     shown.iter().for_each(|step| page.paragraph("  - ", step));
 }
 
-/// Sums up the review notes and the restarts, in at most three lines.
+/// Sums up the review notes and the restarts, and says why there is no diff.
 fn print_reminders(page: &mut Page, written: &WrittenPatch<'_>) {
     let patch = written.patch;
     if written.folder.is_none() {
         return;
+    }
+    if let Some(edit) = written.diff.filter(|diff| diff.files.is_empty()).and_then(|diff| diff.manual.first()) {
+        let text = format!("No diff for {}. {}", edit.object, edit.reason);
+        page.paragraph("  ", &page.clip(&text, "  ", 2));
     }
     let scaled = patch.scaled_from_one();
     let others = patch.notes.len().saturating_sub(usize::from(!scaled.is_empty())) as u64;

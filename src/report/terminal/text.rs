@@ -94,6 +94,9 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
     }
     match outcome.next_command.as_slice() {
         [] => page.next_steps(&hints::suggested_next_steps(outcome), &[]),
+        command if outcome.verdict == Verdict::Undecided => {
+            page.next_steps(&["Download and render the charts:".to_owned()], command);
+        }
         command => page.next_steps(&["Test and write the fixes:".to_owned()], command),
     }
     if !page.is_full() {

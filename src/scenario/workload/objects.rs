@@ -45,7 +45,8 @@ impl ObjectName {
         ObjectName { kind: kind.to_owned(), namespace: None, name: app.name.clone() }
     }
 
-    fn parse(text: &str) -> Option<ObjectName> {
+    /// Reads `KIND NAMESPACE/NAME`.
+    pub(crate) fn parse(text: &str) -> Option<ObjectName> {
         let (kind, qualified) = text.split_once(' ')?;
         let (namespace, name) = qualified.split_once('/')?;
         let object = ObjectName { kind: kind.to_owned(), namespace: Some(namespace.to_owned()), name: name.to_owned() };
@@ -113,6 +114,28 @@ impl Scenario {
         self.spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten().collect_set()
     }
 
+    /// Adds the `FILE:LINE` from which a key of a workload's table was imported, each with the workload and the key.
+    pub(crate) fn add_field_locations<'a>(&mut self, fields: impl Iterator<Item = (&'a str, &'a str, String)>) {
+        let locations = Arc::make_mut(self.manifest_locations.get_or_insert_default());
+        locations.extend(fields.map(|(workload, key, place)| (field_key(workload, key), place)));
+    }
+
+    /// The `FILE:LINE` at which the input sets `key` for a workload.
+    pub(crate) fn field_location(&self, app: AppId, key: &str) -> Option<String> {
+        if let Some(locations) = &self.manifest_locations {
+            return locations.get(&field_key(&self.spec.apps[app].name, key)).cloned();
+        }
+        let table = self.table.child_table("app")?.child_table(self.table_name(app))?;
+        self.warnings.format_file_and_line(table.entry(key)?.0.place)
+    }
+
+    /// The `FILE:LINE` of a dotted key in the scenario file.
+    pub(crate) fn key_location(&self, path: &str) -> Option<String> {
+        let (parents, key) = path.rsplit_once('.').filter(|_| self.manifest_locations.is_none())?;
+        let table = parents.split('.').try_fold(&self.table, |table, name| table.child_table(name))?;
+        self.warnings.format_file_and_line(table.entry(key)?.0.place)
+    }
+
     /// The `FILE:LINE` of a workload's manifest if `with_locations` was called, or else of its table in the scenario
     /// file.
     pub(crate) fn workload_source_location(&self, app: AppId) -> Option<String> {
@@ -122,4 +145,9 @@ impl Scenario {
         }
         self.warnings.format_file_and_line(self.table.child_table("app")?.entry(self.table_name(app))?.0.place)
     }
+}
+
+/// Names a field among the locations of workloads, whose own names have no space.
+fn field_key(workload: &str, key: &str) -> String {
+    format!("{workload} {key}")
 }

@@ -25,6 +25,10 @@ pub struct Caveats {
     /// Files, kinds and objects that the import did not use. Unlike a gap, they do not affect the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unused: Vec<String>,
+    /// What the input refers to but lacks, such as `13 of 31 Applications judged`. The wording may change between
+    /// releases. Absent if there is nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) left_out: Vec<String>,
     /// The runbook's commands that failed without stopping it, because of `|| true`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_commands: Vec<String>,

@@ -20,7 +20,7 @@ pub(crate) const ACCEPT_OUTAGE_ADVICE: &str = "plan for the outage and accept th
 
 /// A problem of one workload, or of the cluster as a whole, with its cause and its fix.
 ///
-/// Equality ignores `location`, because the layout of the input is not part of a result.
+/// Equality ignores the locations, because the layout of the input is not part of a result.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -41,6 +41,10 @@ pub struct Finding {
     pub group: Option<String>,
     /// Where to fix the problem, as `FILE:LINE`: the workload's definition, or the line of a runbook. Null if unknown.
     pub location: Option<String>,
+    /// The `FILE:LINE` of the field that causes the problem, such as a PodDisruptionBudget's `minAvailable`. It equals
+    /// `location` if the cause is a missing field.
+    #[serde(default)]
+    pub cause_location: Option<String>,
     /// The runbook command that stopped the upgrade, or the last disruptive one before the problem began. Absent if the
     /// strategy is not a runbook.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -74,6 +78,12 @@ pub struct Finding {
     /// The figure by which a baseline tells that the problem has grown, in seconds. 0 if there is none.
     #[serde(skip)]
     pub(crate) size_s: f64,
+    /// How long the workload's requests could fail in the whole upgrade, in seconds. 0 for other problems.
+    #[serde(skip)]
+    pub(crate) at_risk_s: f64,
+    /// The names of all causes of a workload's problem, in the whole upgrade.
+    #[serde(skip)]
+    pub(crate) causes: Vec<&'static str>,
     /// Number of requests that were lost because of this problem.
     pub lost: u64,
     /// When the problem began, in seconds since the start of the run. Null if it has no moment in this run.
@@ -177,14 +187,14 @@ impl PartialEq for Finding {
         macro_rules! equal {
             ($($field:ident)*) => {{
                 // The pattern stops compiling if a new field is not listed.
-                let Finding { location: _, scene: _, estimate: _, $($field),* } = self;
+                let Finding { location: _, cause_location: _, scene: _, estimate: _, $($field),* } = self;
                 $(*$field == other.$field)&&*
             }};
         }
         equal!(
             id severity invariant object workload group runbook problem cause explanation details fix fix_status
-            fix_assumes fix_overrides affects seconds size_s lost at_s chain after_unblocking accepted is_tolerated runs_affected
-            violates_pdb replay runs needs is_testable guesses can_scale breach
+            fix_assumes fix_overrides affects seconds size_s at_risk_s causes lost at_s chain after_unblocking accepted
+            is_tolerated runs_affected violates_pdb replay runs needs is_testable guesses can_scale breach
         )
     }
 }

@@ -24,6 +24,9 @@ pub(crate) struct Gate {
     pub(crate) undecided: Vec<String>,
     /// Remarks that do not affect the result.
     pub(crate) notes: Vec<String>,
+    /// Whether the baseline was updated with a result that left part of the upgrade untested.
+    #[serde(skip)]
+    pub(crate) is_partial_update: bool,
 }
 
 /// The result of a gate: exit code 0, 1 or 3.

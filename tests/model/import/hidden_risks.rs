@@ -439,8 +439,8 @@ fn resources_that_generate_other_objects_are_reported_as_not_simulated() {
             &(deployment_yaml("", "") + &flow_style_manifest(api, kind, metadata, "spec: {a: b}")),
         ))
     };
-    assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a"), ["unrendered:all.yaml"]);
-    assert_eq!(with("template.openshift.io/v1", "Template", "name: a"), ["unrendered:all.yaml"]);
+    assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a"), ["unrendered:default/a:HelmChart"]);
+    assert_eq!(with("template.openshift.io/v1", "Template", "name: a"), ["unrendered:default/a:Template"]);
     assert_eq!(with("helm.cattle.io/v1", "HelmChart", "name: a, uid: b"), [""; 0]);
     assert_eq!(with("flagger.app/v1beta1", "Canary", "name: a"), ["operator:default/a:Canary"]);
 }

@@ -76,7 +76,8 @@ fn traefik_is_ready_before_it_has_routes_and_does_not_retry() {
         deployment_yaml("", "").replace("name: web}", "name: traefik}").replace("app: web", "app: ingress"),
     ];
     let router = scenario_value(&import_yaml_text(&manifests.concat()), "[app.traefik]", "router");
-    let expected = "{ preset = \"nginx\", sync_gap = \"2s\", apply = \"50ms\", ready_early = true, next_tries = 0 }";
+    let expected = "{ preset = \"nginx\", sync_gap = \"2s\", apply = \"50ms\", ready_early = true, ignores_spare = true, \
+                    next_tries = 0 }";
     assert_eq!(router.as_deref(), Some(expected));
 }
 

@@ -8,7 +8,6 @@ use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind, image_name, pdbs, queue_workers};
 use crate::import::output::UnsimulatedInput;
 use crate::import::products::Trait;
-use crate::import::syntax::tree::YamlRef;
 
 /// Labels with which distributions mark the add-ons that they manage.
 const MANAGED_ADD_ON_LABELS: [&str; 4] = [
@@ -25,6 +24,7 @@ pub(crate) enum NoClientsReason {
     AggregatedApi,
     Monitoring,
     ControlPlane,
+    Reconciler,
     NodeAgent,
     AddOn,
     ReplicatedStore,
@@ -39,6 +39,7 @@ impl NoClientsReason {
             NoClientsReason::AggregatedApi => "only the API server calls this aggregated API",
             NoClientsReason::Monitoring => "its Service has only metrics and health ports",
             NoClientsReason::ControlPlane => "the proxies and agents that it configures keep working without it",
+            NoClientsReason::Reconciler => "applications keep running while this GitOps controller restarts",
             NoClientsReason::NodeAgent => "this DaemonSet serves only its own node",
             NoClientsReason::AddOn => "this cluster add-on does not serve application requests",
             NoClientsReason::QueueWorker => "this queue worker declares and probes no port",
@@ -71,6 +72,8 @@ pub(crate) fn no_clients_reason(app: &App<'_>, service: &Service<'_>) -> Option<
         Some(NoClientsReason::ControlPlane)
     } else if service.service_type() == "LoadBalancer" {
         None
+    } else if service.service_type() == "ClusterIP" && has_trait(app, Trait::Reconciler) {
+        Some(NoClientsReason::Reconciler)
     } else if is_node_agent(app, service) {
         Some(NoClientsReason::NodeAgent)
     } else if service.service_type() == "ClusterIP" && queue_workers::command(app).is_some() && !may_listen(app) {
@@ -97,11 +100,13 @@ pub(super) fn idle_endpoints_gap(service: &Service<'_>, apps: &[App<'_>]) -> Opt
 
 /// Whether the workload only configures proxies or agents, so that no request passes through it.
 pub(crate) fn is_proxy_control_plane(app: &App<'_>) -> bool {
-    let is_known =
-        |container: YamlRef<'_>| container.text_at("image").is_some_and(|it| Trait::ProxyControlPlane.has_image(it));
     // A pod with an Envoy container is a proxy, even if it has a helper container with the control plane's image, as in
     // Contour and Envoy Gateway.
-    app.containers().any(is_known) && !app.containers().any(|container| image_name(container) == "envoy")
+    has_trait(app, Trait::ProxyControlPlane) && !app.containers().any(|container| image_name(container) == "envoy")
+}
+
+fn has_trait(app: &App<'_>, wanted: Trait) -> bool {
+    app.containers().filter_map(|container| container.text_at("image")).any(|image| wanted.has_image(image))
 }
 
 /// Whether a container declares a port, or has a probe that connects to one.

@@ -93,6 +93,10 @@ impl<'a> RouteResolver<'_, 'a> {
             let frontends = self.frontends_serving_route(object);
             cluster.unsimulated_inputs.extend(traefik_backend_gap(object));
             cluster.unsimulated_inputs.extend(alb_actions::gap(object));
+            let absent = self.istio_gateways(object).filter(|(_, proxy)| proxy.is_none());
+            cluster
+                .left_out
+                .extend(absent.map(|(name, _)| format!("the pods of Istio Gateway {name} are not in the input")));
             gateways.extend(self.gateways_without_proxies(object).into_iter().map(|it| ((it.namespace, it.name), it)));
             for ((namespace, name), port) in backends(object, object.namespace).into_iter().collect_map() {
                 if let Some(backend) = by_name.get(&(namespace, name)).filter(|it| !it.apps.is_empty()) {
@@ -123,19 +127,23 @@ impl<'a> RouteResolver<'_, 'a> {
             // A binding that the controller made only repeats an Ingress, a route or a Service.
             Vec::from_iter((!is_made_by_controller(route)).then_some(RouteFrontend::TargetGroup))
         } else if route.kind_name == "VirtualService" {
-            let gateways =
-                route.yaml.items_at("spec.gateways").filter_map(YamlRef::text).filter(|name| *name != "mesh");
-            let frontend = |reference: &str| {
-                let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
-                let gateway = self.object_index.get("Gateway", namespace, name);
-                self.proxies.find_istio_gateway_proxy(gateway).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
-            };
-            gateways.map(frontend).collect_vec()
+            let proxies = self.istio_gateways(route).map(|(_, proxy)| proxy);
+            proxies.map(|proxy| proxy.map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)).collect_vec()
         } else {
             let parents =
                 route.yaml.items_at("spec.parentRefs").filter(|parent| parent.text_at("kind") != Some("Service"));
             parents.map(|parent| self.gateway_frontend(parent, route.namespace)).collect_vec()
         }
+    }
+
+    /// The Gateways of a VirtualService, each as `NAMESPACE/NAME` with its proxy.
+    fn istio_gateways(&self, route: &Object<'a>) -> impl Iterator<Item = (String, Option<ProxyWorkload>)> {
+        let references = route.yaml.items_at("spec.gateways").filter(|_| route.kind_name == "VirtualService");
+        references.filter_map(YamlRef::text).filter(|name| *name != "mesh").map(|reference| {
+            let (namespace, name) = reference.split_once('/').unwrap_or((route.namespace, reference));
+            let gateway = self.object_index.get("Gateway", namespace, name);
+            (format!("{namespace}/{name}"), self.proxies.find_istio_gateway_proxy(gateway))
+        })
     }
 
     fn ingress_frontend(&self, ingress: &Object<'a>) -> RouteFrontend<'a> {

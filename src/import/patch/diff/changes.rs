@@ -19,6 +19,8 @@ pub(in crate::import::patch) struct ObjectChange {
     pub(super) pdb: Option<(String, YamlNode)>,
     /// The titles of the workloads for whose sake the object changes.
     pub(super) subjects: VecSet<String>,
+    /// How to make the change by hand, if no patch file has it.
+    pub(super) instruction: Option<String>,
 }
 
 pub(in crate::import::patch) fn object_changes(
@@ -39,6 +41,7 @@ pub(in crate::import::patch) fn object_changes(
             keys: Vec::new(),
             pdb: None,
             subjects: VecSet::new(),
+            instruction: None,
         }
     };
     let mut changes = VecMap::new();

@@ -4,10 +4,13 @@
 //! The edits for one workload are included together or not at all: a PDB without its second replica blocks a drain.
 
 mod changes;
+mod counts;
 mod editor;
 mod merge;
+mod neighbors;
 mod obstacle;
 mod overlays;
+mod releases;
 mod unified;
 
 use std::fs;
@@ -17,6 +20,7 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::PlannedPatches;
+use super::helm::Limits;
 use super::yaml::format_yaml_comment;
 use crate::base::{Collect, VecMap};
 use crate::import::checks::duplicates::{are_equal_values, is_same_definition};
@@ -34,6 +38,8 @@ use unified::WorkDir;
 pub(crate) const DIFF_FILE: &str = "fixes.diff";
 
 const BASE_NOTE: &str = "the diff edits a kustomize base, so check the other overlays that use it.";
+const NEW_OBJECT_NOTE: &str = "the diff appends this new object to its workload's file, so check that your pipeline \
+    applies every document of that file.";
 /// Fields that another overlay can set to its own value, whatever the base has.
 const INDEPENDENT_KEYS: [&str; 2] = ["replicas", "terminationGracePeriodSeconds"];
 
@@ -51,15 +57,32 @@ pub(crate) struct SourceDiff {
     pub(crate) edited: Vec<String>,
     #[serde(skip)]
     hunks: String,
+    /// The current directory's path in the checkout, if git must apply the diff from the checkout's top.
+    #[serde(skip)]
+    prefix: Option<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct ManualEdit {
-    object: String,
+    pub(crate) object: String,
     pub(crate) instruction: String,
+    /// Why the diff lacks the edit.
+    #[serde(skip)]
+    pub(crate) reason: String,
 }
 
 impl SourceDiff {
+    /// The command that applies the diff in `folder`.
+    pub(crate) fn command(&self, folder: &Path) -> Vec<String> {
+        let file = Path::new(self.prefix.as_deref().unwrap_or_default()).join(folder).join(DIFF_FILE);
+        let file = file.display().to_string();
+        let top = self.prefix.as_ref().map(|prefix| vec![".."; prefix.matches('/').count()].join("/"));
+        let mut words = vec!["git".to_owned()];
+        words.extend(top.into_iter().flat_map(|top| ["-C".to_owned(), top]));
+        words.extend(["apply".to_owned(), if file.starts_with('-') { format!("./{file}") } else { file }]);
+        words
+    }
+
     /// The contents of [`DIFF_FILE`], which starts with `remarks` as comments. `None` if it would edit nothing.
     pub(crate) fn render(&self, remarks: &[String]) -> Option<String> {
         let comments: String = remarks.iter().map(|remark| format_yaml_comment(remark, 0)).collect();
@@ -69,8 +92,9 @@ impl SourceDiff {
 
 impl PlannedPatches {
     /// Plans the diff of `files`, from which the patches were made, unless no patched object comes from a file.
-    pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, stop: &AtomicBool) {
-        let Some(workspace) = Workspace::open(files, &self.changes, stop) else { return };
+    pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, limits: Limits<'_>) {
+        releases::move_into_values(&mut self.changes, &self.fixes, files, limits);
+        let Some(workspace) = Workspace::open(files, &self.changes, limits.stop) else { return };
         let mut refused = VecMap::new();
         let mut edits = Vec::new();
         for (index, change) in self.changes.iter().enumerate() {
@@ -79,7 +103,8 @@ impl PlannedPatches {
                 Err(obstacle) => drop(refused.insert(index, obstacle)),
             }
         }
-        if edits.is_empty() && refused.values().all(|obstacle| *obstacle == Obstacle::NoFile) {
+        let has_values = self.changes.iter().any(|change| change.instruction.is_some());
+        if edits.is_empty() && !has_values && refused.values().all(|obstacle| *obstacle == Obstacle::NoFile) {
             return;
         }
         let texts = loop {
@@ -92,23 +117,34 @@ impl PlannedPatches {
         };
         let in_bases = edits.iter().filter(|edit| edit.is_in_base).map(|edit| self.changes[edit.change].title.clone());
         let in_bases = Vec::from_iter(in_bases.collect_set());
-        let manual = refused.iter().filter_map(|(index, obstacle)| self.manual_edit(*index, *obstacle, files));
+        let manual = refused
+            .iter()
+            .filter_map(|(index, obstacle)| self.manual_edit(*index, workspace.explain(*obstacle), files));
         let diff = SourceDiff { complete: refused.is_empty(), manual: manual.collect_vec(), ..workspace.diff(&texts) };
-        self.diff = Some(diff);
-        if !in_bases.is_empty() {
-            self.objects_by_review_note.insert(BASE_NOTE.to_owned(), in_bases);
+        let added = edits.iter().filter_map(|edit| Some(self.changes[edit.change].pdb.as_ref()?.0.clone()));
+        let notes = [(BASE_NOTE, in_bases), (NEW_OBJECT_NOTE, Vec::from_iter(added.collect_set()))];
+        for (note, objects) in notes.into_iter().filter(|(_, objects)| !objects.is_empty()) {
+            self.objects_by_review_note.insert(note.to_owned(), objects);
         }
+        if has_values && diff.complete {
+            self.objects_by_review_note.remove(super::planner::HELM_NOTE);
+        }
+        self.diff = Some(diff);
     }
 
     /// `None` if the change is delivered through helm.
-    fn manual_edit(&self, index: usize, obstacle: Obstacle, files: &InputFiles) -> Option<ManualEdit> {
+    fn manual_edit(&self, index: usize, reason: String, files: &InputFiles) -> Option<ManualEdit> {
         let change = &self.changes[index];
+        let step = change.instruction.clone().or_else(|| self.copy_instruction(change, files))?;
+        Some(ManualEdit { object: change.title.clone(), instruction: format!("{step}. {reason}"), reason })
+    }
+
+    fn copy_instruction(&self, change: &ObjectChange, files: &InputFiles) -> Option<String> {
         let is_pdb = |title: &String| change.pdb.as_ref().is_some_and(|(pdb, _)| pdb == title);
         let patches = self.files.iter().filter(|file| file.title == change.title || is_pdb(&file.title)).collect_vec();
         let place = patches.first()?.location.format(&files.file_names);
         let names = patches.iter().map(|file| file.name.as_str()).collect_vec().join(" and ");
-        let instruction = format!("{} ({place}): copy the changes from {names}. {obstacle}", change.title);
-        Some(ManualEdit { object: change.title.clone(), instruction })
+        Some(format!("{} ({place}): copy the changes from {names}", change.title))
     }
 }
 
@@ -156,6 +192,11 @@ impl Origin {
             Origin::Built(overlay) => &overlay.resources,
         }
     }
+
+    /// The files that an edit may change: those of [`Origin::paths`], and those that override a replica count.
+    fn editable_paths(&self) -> impl Iterator<Item = &PathBuf> {
+        self.paths().iter().chain(self.overlay().into_iter().flat_map(|overlay| &overlay.own_patches))
+    }
 }
 
 /// The edit of the source of one definition of an object.
@@ -194,7 +235,7 @@ impl<'a> Workspace<'a> {
         let changed =
             changes.iter().flat_map(|it| &it.copies).map(|copy| &objects[*copy]).filter(|it| is_own(it, files));
         let changed = changed.filter_map(|object| origins.get(&object.yaml.file_index));
-        let paths = changed.flat_map(Origin::paths).collect_set();
+        let paths = changed.flat_map(Origin::editable_paths).collect_set();
         let read = |path: &&PathBuf| Some(((*path).clone(), Source::parse(fs::read_to_string(path).ok()?)?));
         let sources = paths.iter().filter_map(read).collect_map();
         let folders = paths.iter().filter_map(|path| path.parent()).chain(files.kustomization_folders());
@@ -212,16 +253,29 @@ impl<'a> Workspace<'a> {
         if change.copies.is_empty() {
             return Err(Obstacle::NoFile);
         }
-        change.copies.iter().map(|copy| self.plan_copy(index, *copy)).collect()
+        let mut edits = Vec::new();
+        for &copy in &change.copies {
+            match self.plan_count(index, copy) {
+                Some((count, rest)) => edits.extend([self.plan_copy(index, copy, &rest)?, count]),
+                None => edits.push(self.plan_copy(index, copy, &change.patched)?),
+            }
+        }
+        Ok(edits)
     }
 
-    fn plan_copy(&self, index: usize, copy: usize) -> Result<SourceEdit<'_>, Obstacle> {
+    /// Plans the edit of an object's source that turns the object into `patched`.
+    fn plan_copy(&self, index: usize, copy: usize, patched: &YamlNode) -> Result<SourceEdit<'_>, Obstacle> {
         let change = &self.changes[index];
         let object = &self.objects[copy];
         let origin = self.origins.get(&object.yaml.file_index).filter(|_| is_own(object, self.files));
-        let origin = origin.ok_or(Obstacle::NoFile)?;
+        let mut releases = self.files.charts.iter().filter(|chart| chart.release.values_field.is_some());
+        let is_in_release = releases.any(|chart| chart.file_index == object.yaml.file_index);
+        let origin = origin.ok_or(if is_in_release { Obstacle::NoValues } else { Obstacle::NoFile })?;
         let (path, own) = self.locate(object, origin)?;
         self.directory.name(path)?;
+        if self.sources[path].is_generated() {
+            return Err(Obstacle::Generated);
+        }
         let overrides = |it: &Overlay| it.uses(path) && change.keys.iter().any(|key| it.may_override(object.name, key));
         if origin.overlay().is_none() && self.overlays.iter().any(overrides) {
             return Err(Obstacle::Overridden);
@@ -233,7 +287,7 @@ impl<'a> Workspace<'a> {
         let is_in_base = overlays.any(|overlay| overlay.uses(path) && !path.starts_with(&overlay.root));
         let conflict = if origin.overlay().is_some() { Obstacle::Overridden } else { Obstacle::Mismatch };
         let merge = Merge { imported: object.yaml, source: own.yaml };
-        let new = merge.edited(&change.patched).ok_or(conflict)?;
+        let new = merge.edited(patched).ok_or(conflict)?;
         let added = change.pdb.as_ref().map(|(_, pdb)| merge.pdb(pdb).ok_or(conflict)).transpose()?;
         let rewrite = Rewrite { old: own.yaml.node, new, added };
         self.sources[path].check(&rewrite)?;
@@ -269,20 +323,28 @@ impl<'a> Workspace<'a> {
 
     /// Returns the new text of each edited file, or at least one more change to refuse.
     fn apply<'e>(&self, edits: &[SourceEdit<'e>]) -> Result<VecMap<&'e Path, String>, Refused> {
-        let mut texts = VecMap::new();
-        for path in edits.iter().map(|edit| edit.path).collect_set() {
-            let own = edits.iter().filter(|edit| edit.path == path).collect_vec();
-            texts.insert(path, self.edit_file(&self.sources[path], &own)?);
-        }
+        let texts = self.edit_files(&edits.iter().collect_vec())?;
         let mut refused = Refused::new();
         for (index, origin) in &self.origins {
-            let affects = |edit: &&SourceEdit<'_>| origin.paths().iter().any(|path| path == edit.path);
+            let affects = |edit: &&SourceEdit<'_>| origin.editable_paths().any(|path| path == edit.path);
             let affecting = edits.iter().filter(affects).collect_vec();
             if !affecting.is_empty() {
                 refused.extend(self.verify(*index, origin, &texts, &affecting));
             }
         }
+        if refused.is_empty() {
+            refused = self.check_neighbors(edits, &texts);
+        }
         if refused.is_empty() { Ok(texts) } else { Err(refused) }
+    }
+
+    fn edit_files<'e>(&self, edits: &[&SourceEdit<'e>]) -> Result<VecMap<&'e Path, String>, Refused> {
+        let mut texts = VecMap::new();
+        for path in edits.iter().map(|edit| edit.path).collect_set() {
+            let own = edits.iter().copied().filter(|edit| edit.path == path).collect_vec();
+            texts.insert(path, self.edit_file(&self.sources[path], &own)?);
+        }
+        Ok(texts)
     }
 
     fn edit_file(&self, source: &Source, edits: &[&SourceEdit<'_>]) -> Result<String, Refused> {
@@ -327,8 +389,10 @@ impl<'a> Workspace<'a> {
             let old = self.sources[*path].original.as_str();
             files.extend(self.directory.name(path).ok().filter(|_| old != new).map(|name| (name, old, new.as_str())));
         }
+        let names = files.iter().map(|(name, ..)| name.clone()).collect_vec();
         SourceDiff {
-            files: files.iter().map(|(name, ..)| name.clone()).collect_vec(),
+            prefix: self.directory.prefix_for(&names),
+            files: names,
             edited: files.iter().map(|(.., new)| (*new).to_owned()).collect_vec(),
             hunks: self.directory.diff(&files),
             ..SourceDiff::default()

@@ -5,8 +5,12 @@
 pub(super) enum Obstacle {
     #[error("It was not read from a file that defines it.")]
     NoFile,
-    #[error("Its file is outside the current directory.")]
+    #[error("Its file is outside the Git checkout or, without one, the current directory.")]
     Outside,
+    #[error("Its file is generated, so the edit would be overwritten: change its source, or patch it in an overlay.")]
+    Generated,
+    #[error("Its chart lacks a value for one of these changes, or a parameter or `targetPath` overrides that value.")]
+    NoValues,
     #[error("The name of its file needs quoting in a diff.")]
     FileName,
     #[error("Its file is not plain YAML in UTF-8.")]
@@ -25,6 +29,9 @@ pub(super) enum Obstacle {
     Overridden,
     #[error("Another overlay of its file has a PDB for the pods, or sets the same field.")]
     OtherOverlay,
+    /// Has the overlay's index among the neighbors, whose name follows the message.
+    #[error("The API server would then reject another overlay of its file:")]
+    Breaks(usize),
     #[error("The kustomization does not build the tested object from an edited file.")]
     Build,
     #[error("The edited file does not read back as the tested object.")]

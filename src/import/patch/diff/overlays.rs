@@ -28,6 +28,8 @@ pub(super) struct Overlay {
     pub(super) folders: Vec<PathBuf>,
     /// The files that are listed as resources.
     pub(super) resources: Vec<PathBuf>,
+    /// Its own kustomization file, and the patch files that this names.
+    pub(super) own_patches: Vec<PathBuf>,
     overrides: Vec<Override>,
 }
 
@@ -44,10 +46,11 @@ impl Overlay {
     /// `None` if `root` has no kustomization.
     pub(super) fn read(root: &Path) -> Option<Overlay> {
         let root = root.canonicalize().ok()?;
-        read_kustomization(&root)?;
+        let own_patches = own_patches(&root, read_kustomization(&root)?.root());
         let bases = local_bases(&root).into_iter().filter_map(|base| base.canonicalize().ok());
         let folders = bases.chain([root.clone()]).collect_vec();
-        let mut overlay = Overlay { root, folders: folders.clone(), resources: Vec::new(), overrides: Vec::new() };
+        let mut overlay =
+            Overlay { root, folders: folders.clone(), resources: Vec::new(), own_patches, overrides: Vec::new() };
         for folder in folders {
             let Some(node) = read_kustomization(&folder) else { continue };
             let fields = node.root();
@@ -118,6 +121,13 @@ impl Override {
         };
         Override { is_broad: is_broad || text.contains("fieldPaths"), text }
     }
+}
+
+fn own_patches(root: &Path, kustomization: YamlRef<'_>) -> Vec<PathBuf> {
+    let entries = ["patches", "patchesStrategicMerge"].into_iter().flat_map(|field| kustomization.items_at(field));
+    let patches = entries.filter_map(|entry| entry.text().or_else(|| entry.text_at("path")));
+    let paths = KUSTOMIZATION_FILE_NAMES.into_iter().chain(patches).filter_map(|it| root.join(it).canonicalize().ok());
+    paths.filter(|path| path.starts_with(root)).collect_vec()
 }
 
 fn read_kustomization(folder: &Path) -> Option<YamlNode> {

@@ -26,13 +26,28 @@ impl WorkDir {
         Some(WorkDir { path, top, prefix })
     }
 
-    /// The name of a canonical path in the diff.
+    /// The name of a canonical path in the checkout, relative to this directory.
     pub(super) fn name(&self, file: &Path) -> Result<String, Obstacle> {
-        let relative = file.strip_prefix(&self.path).map_err(|_| Obstacle::Outside)?;
+        let mut parents = self.path.ancestors().take_while(|it| it.starts_with(&self.top)).enumerate();
+        let below = |(levels, parent)| Some(PathBuf::from("../".repeat(levels)).join(file.strip_prefix(parent).ok()?));
+        let relative = parents.find_map(below).ok_or(Obstacle::Outside)?;
         let parts = relative.iter().map(|part| part.to_str()).collect::<Option<Vec<_>>>();
         let name = parts.ok_or(Obstacle::FileName)?.join("/");
         let needs_quotes = name.contains(|it| is_unsafe(it) || matches!(it, '"' | '\\'));
         if needs_quotes { Err(Obstacle::FileName) } else { Ok(name) }
+    }
+
+    /// This directory's path below the top of the checkout, if git must run there. It skips the files outside its own
+    /// directory without a word.
+    pub(super) fn prefix_for(&self, names: &[String]) -> Option<String> {
+        names.iter().any(|name| name.starts_with("../")).then(|| self.prefix.clone())
+    }
+
+    fn name_from_top(&self, name: &str) -> String {
+        let rest = name.trim_start_matches("../");
+        let levels = (name.len() - rest.len()) / "../".len();
+        let folders = self.prefix.split_inclusive('/').collect_vec();
+        folders[..folders.len().saturating_sub(levels)].concat() + rest
     }
 
     /// The diff of files, each with its name, old text and new text.
@@ -42,9 +57,10 @@ impl WorkDir {
     /// Source: git `apply.c`, `guess_p_value` and `prefix_patch`.
     pub(super) fn diff(&self, files: &[(String, &str, &str)]) -> String {
         let misleads = |name: &str| ["", "a/", "b/"].iter().any(|it| format!("{it}{name}").starts_with(&self.prefix));
-        let is_from_top = !self.prefix.is_empty() && files.iter().any(|(name, ..)| misleads(name));
+        let is_from_top =
+            !self.prefix.is_empty() && files.iter().any(|(name, ..)| misleads(name) || name.starts_with("../"));
         let section = |(name, old, new): &(String, &str, &str)| {
-            let name = if is_from_top { format!("{}{name}", self.prefix) } else { name.clone() };
+            let name = if is_from_top { self.name_from_top(name) } else { name.clone() };
             let header = if is_from_top { format!("diff --git a/{name} b/{name}\n") } else { String::new() };
             // A tab marks the end of a name that has spaces.
             let name = if name.contains(' ') { name + "\t" } else { name };

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use crate::base::{Collect, VecMap, VecSet};
-use crate::import::sources::chart::Chart;
+use crate::import::sources::chart::{Chart, packed_owner};
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::helm::Release;
+use crate::import::sources::values;
 use crate::import::syntax::file_names::TemplatePath;
 use crate::import::syntax::tree::{YamlNode, YamlRef};
 use crate::import::syntax::yaml::parse_whole;
@@ -66,12 +67,15 @@ impl Keys {
             keys.used.extend(references(&read_text(&directory.join(&template.file)).unwrap_or_default(), prefix));
             read_yaml(&directory.join("values.schema.json")).iter().for_each(|it| keys.add_schema(it.root(), prefix));
             read_yaml(&directory.join("values.yaml")).iter().for_each(|it| keys.add_values(it.root(), prefix));
-        } else if let Some(values) = root.and_then(|chart| chart.packed_values(template)) {
-            let documents = parse_whole(&values).unwrap_or_default().0;
-            documents.iter().for_each(|values| keys.add_values(values.root(), prefix));
+        } else if let Some(chart) = packed_owner(&release.chart, template) {
+            chart.templates(false).for_each(|text| keys.add_template(text, prefix));
+            keys.used.extend(references(chart.file(&template.file).unwrap_or_default(), prefix));
+            chart.yaml("values.schema.json").iter().for_each(|it| keys.add_schema(it.root(), prefix));
+            chart.yaml("values.yaml").iter().for_each(|it| keys.add_values(it.root(), prefix));
         }
         let files = [release.chart.join("values.yaml")].into_iter().chain(release.values_files.iter().cloned());
-        files.filter_map(|file| read_yaml(&file)).for_each(|values| keys.add_values(values.root(), &[]));
+        let inline = release.inline_values.as_deref().and_then(values::parse);
+        files.filter_map(|file| read_yaml(&file)).chain(inline).for_each(|values| keys.add_values(values.root(), &[]));
         keys.known.retain(|key, _| key.len() > prefix.len() && key.starts_with(prefix));
         keys
     }
@@ -81,9 +85,13 @@ impl Keys {
             if levels > 0 && path.is_dir() {
                 self.add_templates(&path, prefix, levels - 1);
             }
-            for key in references(&read_text(&path).unwrap_or_default(), prefix) {
-                self.known.extend((1..=key.len()).map(|length| (key[..length].to_vec(), false)));
-            }
+            self.add_template(&read_text(&path).unwrap_or_default(), prefix);
+        }
+    }
+
+    fn add_template(&mut self, text: &str, prefix: &[String]) {
+        for key in references(text, prefix) {
+            self.known.extend((1..=key.len()).map(|length| (key[..length].to_vec(), false)));
         }
     }
 

@@ -2,6 +2,8 @@
 
 mod keys;
 mod output;
+#[cfg(feature = "cli")]
+pub(super) mod releases;
 mod rendering;
 mod search;
 
@@ -56,6 +58,8 @@ pub(super) struct Fix {
     name: String,
     namespace: String,
     title: String,
+    /// The index of the file that has the object.
+    file_index: u32,
     /// `None` if helm did not render the object.
     template: Option<TemplatePath>,
     /// The workload's name in the scenario, if the fix sets its `spec.replicas`.
@@ -95,6 +99,7 @@ pub(super) fn fixes(planner: &PatchPlanner<'_, '_>, files: &InputFiles) -> Vec<F
         name: object.name.to_owned(),
         namespace: object.namespace.to_owned(),
         title: object.display_name(),
+        file_index: object.yaml.file_index,
         template: files.file_names.origin(object.yaml.location()).map(|origin| origin.template.clone()),
         goal,
     };
@@ -121,7 +126,7 @@ impl PlannedPatches {
         limits: Limits<'_>,
     ) -> Result<(), UnusableInput> {
         if files.follows_gitops() {
-            // Argo CD renders charts itself, so there is no release to upgrade.
+            // Argo CD and Flux render charts themselves, so the diff edits their values.
             return Ok(());
         }
         let origins =

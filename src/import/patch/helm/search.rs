@@ -7,8 +7,10 @@ use super::rendering::{Noise, Rendering};
 use super::{Fix, Goal, Limits};
 use crate::base::{Collect, DynSort};
 use crate::import::patch::yaml::Yaml;
+use crate::import::sources::helm::Release;
 use crate::import::sources::helm::RenderedChart;
 use crate::import::sources::render::TEMPLATE_REFUSAL;
+use crate::import::sources::values;
 
 /// The most renderings for one fix. An estimate: the right key nearly always ranks among the first three.
 const MAX_TRIALS_PER_FIX: usize = 6;
@@ -55,10 +57,9 @@ struct Candidate {
 }
 
 impl<'a> Search<'a> {
-    /// `None` if the chart cannot be rendered again, or if its inline values occupy helm's standard input.
+    /// `None` if the chart cannot be rendered again.
     pub(super) fn run(chart: &'a RenderedChart, fixes: &'a [Fix], limits: Limits<'a>) -> Option<Found> {
-        let manifests = chart.release.render(chart.version, limits.stop).ok();
-        let manifests = manifests.filter(|_| chart.release.inline_values.is_none())?;
+        let manifests = chart.release.render(chart.version, limits.stop).ok()?;
         let original = Rendering::parse(&manifests)?;
         let found = Found {
             values: Yaml::Map(Vec::new()),
@@ -76,7 +77,11 @@ impl<'a> Search<'a> {
         let fix = &self.fixes[index];
         let Some(template) = fix.template.as_ref().filter(|_| !self.found.made[index]) else { return };
         let (mut doubt, limits) = (None, self.limits);
-        let candidates = self.candidates(fix, &Keys::read(&self.chart.release, template));
+        let mut candidates = self.candidates(fix, &Keys::read(&self.chart.release, template));
+        if self.chart.release.values_field.is_some() {
+            // A null in a custom resource may be pruned before it reaches helm.
+            candidates.retain(|it| it.assignments.iter().all(|(_, value)| *value != Yaml::Null));
+        }
         let mut is_refused = false;
         for candidate in candidates.iter().take(MAX_TRIALS_PER_FIX).take_while(|_| !(limits.is_out_of_time)()) {
             let problem = match self.try_value(index, candidate) {
@@ -107,7 +112,9 @@ impl<'a> Search<'a> {
         for (below, value) in &candidate.assignments {
             values.set(&[&candidate.key[..], below].concat(), value.clone());
         }
-        let Ok(output) = release.template(*version, Some(&values.render()), stop) else { return Trial::Useless };
+        let Ok(output) = release.template(*version, Some(&with_own_values(release, &values)), stop) else {
+            return Trial::Useless;
+        };
         let Some(new) = output.succeeded.then(|| Rendering::parse(&output.stdout)).flatten() else {
             return if output.stderr.contains(TEMPLATE_REFUSAL) { Trial::Refused } else { Trial::Useless };
         };
@@ -203,4 +210,11 @@ fn spellings(key: Key, mut assignments: Vec<(Key, Yaml)>, keys: &Keys) -> Vec<Ca
         all.insert(0, vec![(Vec::new(), whole.render().into())]);
     }
     all.into_iter().map(|assignments| Candidate { key: key.clone(), assignments }).collect_vec()
+}
+
+/// The text of `values` on top of the release's inline values, since helm has only one standard input.
+fn with_own_values(release: &Release, values: &Yaml) -> String {
+    let Some(mut all) = release.inline_values.as_deref().and_then(values::parse) else { return values.render() };
+    values::merge(&mut all, &values.to_node(1));
+    values::flow_style(&all)
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use super::plan::check_fields;
 use super::repository::{Refusal, Repository};
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::walk::MAX_LEVELS;
 use crate::import::syntax::pattern::GlobPattern;
@@ -70,11 +70,11 @@ fn generate_from_git(git: YamlRef<'_>, syntax: Syntax, repository: &Repository) 
     };
     let mut all = Vec::new();
     if git.items_at("directories").next().is_some() {
-        for directory in select(git, Entry::Directory, &repository.root)? {
+        for directory in select(git, Entry::Directory, repository)? {
             all.push(syntax.path_parameters(&prefix, &directory));
         }
     } else {
-        for file in select(git, Entry::File, &repository.root)? {
+        for file in select(git, Entry::File, repository)? {
             all.extend(file_parameters(&file, &prefix, syntax, repository)?);
         }
     }
@@ -119,6 +119,15 @@ impl Entry {
         GlobPattern::new(pattern).fits(path) && (self == Entry::File || is_as_deep)
     }
 
+    fn list_once(self, repository: &Repository) -> &[String] {
+        repository.listings[self as usize].get_or_init(|| {
+            let mut paths = Vec::new();
+            self.collect(&repository.root, "", MAX_LEVELS, &mut paths);
+            paths.dyn_sort();
+            paths
+        })
+    }
+
     /// Collects the paths below `directory`, each after `prefix`. Links to directories are not followed.
     fn collect(self, directory: &Path, prefix: &str, levels: usize, found: &mut Vec<String>) {
         let Some(levels) = levels.checked_sub(1) else { return };
@@ -136,7 +145,7 @@ impl Entry {
 }
 
 /// The paths from the repository's root that a rule includes and none excludes.
-fn select(git: YamlRef<'_>, entry: Entry, root: &Path) -> Result<Vec<String>, Refusal> {
+fn select(git: YamlRef<'_>, entry: Entry, repository: &Repository) -> Result<Vec<String>, Refusal> {
     let key = if entry == Entry::File { "files" } else { "directories" };
     let (mut included, mut excluded) = (Vec::new(), Vec::new());
     for rule in git.items_at(key) {
@@ -146,11 +155,14 @@ fn select(git: YamlRef<'_>, entry: Entry, root: &Path) -> Result<Vec<String>, Re
         }
         if rule.is_true_at("exclude") { excluded.push(pattern) } else { included.push(pattern) }
     }
-    let mut paths = Vec::new();
-    entry.collect(root, "", MAX_LEVELS, &mut paths);
-    paths.retain(|path| included.iter().any(|it| entry.fits(it, path)));
-    paths.retain(|path| !excluded.iter().any(|it| entry.fits(it, path)));
-    Ok(paths)
+    let all = entry.list_once(repository);
+    let mut paths = VecSet::new();
+    for pattern in included {
+        let start = pattern.split('*').next().unwrap_or_default();
+        let candidates = all[all.partition_point(|path| path.as_str() < start)..].iter();
+        paths.extend(candidates.take_while(|path| path.starts_with(start)).filter(|path| entry.fits(pattern, path)));
+    }
+    Ok(paths.into_iter().filter(|path| !excluded.iter().any(|it| entry.fits(it, path))).cloned().collect_vec())
 }
 
 fn flatten(values: YamlRef<'_>) -> Parameters {

@@ -1,44 +1,55 @@
-//! `--render`: follows Argo CD Applications, ApplicationSets and Flux Kustomizations to paths in their own repository.
+//! `--render`: follows the objects of Argo CD and Flux to paths in their own repository, and to the charts of `--charts`.
 //!
-//! Each is followed completely or stays a gap. What it deploys replaces what the arguments gave for the same files.
+//! Each source is followed completely or stays a gap. What it deploys replaces what the arguments gave for the same files.
 
 mod application_set;
 mod plan;
+mod releases;
 mod repository;
+pub(in crate::import) mod unread;
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use self::plan::{Part, Plan, flow_style};
+use self::plan::{ChartSource, Deployment, Part, Plan};
 pub(super) use self::repository::checkout_root;
 use self::repository::{Refusal, Repository, relative};
+use self::unread::Renderings;
+use super::chart::Chart;
+use super::chart_store::ChartStore;
 use super::files::InputFiles;
-use super::gitops_resource::{Resource, Role};
+use super::gitops_resource::{Resource, Role, ValuesField};
+use super::helm::Release;
 use super::input::Input;
 use super::render::{RENDERED_SUFFIX, build_kustomization, rendered_label};
+use super::values::flow_style;
 use crate::base::{Collect, VecMap, VecSet, Version};
 use crate::import::message::{Message, code};
 use crate::import::namespaces;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Definition, FlattenedObjects, Object, is_workload_kind};
 use crate::import::output::gaps::strip_line_and_column;
-use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
-use crate::import::syntax::unrendered::gitops_resource_warning;
+use crate::import::syntax::tree::{Document, Location, YamlNode, YamlValue};
+use crate::import::syntax::unrendered::{SUPPLY_CHART, gitops_resource_warning};
 use crate::import::syntax::yaml::parse_whole;
 
 /// The most Applications and Kustomizations that are followed. An estimate. It ends a chart that generates ever new
 /// Applications.
 const MAX_FOLLOWED: usize = 2000;
+const CANNOT_FOLLOW: &str = "rollproof cannot follow ";
 const RENDER_IT_YOURSELF: &str = "add the output of `helm template`, `argocd app manifests` or `flux build` in its place, or read the live cluster \
      with --context";
+const ADD_CHART: &str = "put the chart into the directory of --charts, as NAME-VERSION.tgz or unpacked as NAME/";
 /// Source: Argo CD, docs/user-guide/sync-waves.md.
 const HOOK_ANNOTATION: &str = "argocd.argoproj.io/hook";
 
 impl Resource {
-    /// What two copies of the object have in common. A kustomization may have changed the namespace.
+    /// What two copies of the object have in common. A kustomization may have changed the namespace, which only tells
+    /// releases apart.
     fn key(&self) -> (Role, String, String) {
         let text = |path| self.node.root().get(path).map(|it| flow_style(it.node)).unwrap_or_default();
-        (self.role, text("metadata.name").replace('"', ""), text("spec").replace('"', ""))
+        let namespace = if self.role == Role::HelmRelease { self.namespace() } else { "" };
+        (self.role, format!("{namespace}/{}", self.name()), text("spec").replace('"', ""))
     }
 
     /// An Application that this ApplicationSet generates.
@@ -51,6 +62,8 @@ impl Resource {
             role: Role::Application,
             file_index: self.file_index,
             node,
+            namespace: self.namespace.clone(),
+            is_generated: true,
             title,
             place: self.place.clone(),
             gap_place,
@@ -58,8 +71,19 @@ impl Resource {
     }
 
     fn gap(&self, reason: &str) -> Message {
-        let text = format!("rollproof cannot follow {}: {reason}", self.title);
+        let text = format!("{CANNOT_FOLLOW}{}: {reason}", self.title);
         Message::warning(code::NOT_RENDERED, &self.gap_place, text).with_help(RENDER_IT_YOURSELF)
+    }
+
+    /// Whether the message comes from [`Resource::gap`].
+    fn is_named_in(&self, message: &Message) -> bool {
+        let rest = message.text.strip_prefix(CANNOT_FOLLOW).and_then(|rest| rest.strip_prefix(&self.title));
+        rest.is_some_and(|rest| rest.starts_with(':'))
+    }
+
+    fn values_field(&self, path: Vec<String>) -> ValuesField {
+        let location = (!self.is_generated).then_some(Location { file: self.file_index, line: self.node.line });
+        ValuesField { owner: self.title.clone(), place: self.place.clone(), location, path }
     }
 }
 
@@ -80,9 +104,15 @@ impl InputFiles {
         let whole = parse_whole(text).into_iter().flat_map(|(nodes, _)| nodes);
         let whole = whole.map(|node| Document { file_index, node }).collect_vec();
         for object in FlattenedObjects::from_documents(&whole).objects {
-            self.gitops_resources.extend(Role::of(&object).map(|role| {
-                let (node, title) = (object.yaml.node.clone(), object.display_name());
-                Resource { role, file_index, place: place(&node), gap_place: place(&node), node, title }
+            self.gitops_resources.extend(Role::of(&object).map(|role| Resource {
+                role,
+                file_index,
+                node: object.yaml.node.clone(),
+                namespace: object.yaml.text_at("metadata.namespace").map(str::to_owned),
+                is_generated: false,
+                title: object.display_name(),
+                place: place(object.yaml.node),
+                gap_place: place(object.yaml.node),
             }));
         }
     }
@@ -90,7 +120,13 @@ impl InputFiles {
     /// Whether `--render` has something to follow.
     #[cfg(feature = "cli")]
     pub(crate) fn has_gitops_objects(&self) -> bool {
-        self.gitops_resources.iter().any(|it| it.role != Role::GitRepository)
+        self.gitops_resources.iter().any(|it| it.role.is_followed())
+    }
+
+    /// Whether a gap asks for `--charts`.
+    #[cfg(feature = "cli")]
+    pub(crate) fn lacks_charts(&self) -> bool {
+        self.messages.iter().any(|message| message.help.as_deref() == Some(SUPPLY_CHART))
     }
 
     /// Whether `--render` followed an Application or a Flux Kustomization.
@@ -113,6 +149,13 @@ pub(super) struct Follower<'a> {
     /// The canonical files, kustomizations and charts that followed sources consist of.
     covered: VecSet<PathBuf>,
     directories: VecSet<PathBuf>,
+    /// The checkouts that ApplicationSets have listed, by their root.
+    checkouts: VecMap<PathBuf, Repository>,
+    charts: Option<ChartStore<'a>>,
+    /// Whether HelmReleases are followed. They come last, because any other source may hold what they refer to.
+    follows_releases: bool,
+    /// The releases whose output is in the input. `None` until a remote chart is met.
+    renderings: Option<Renderings>,
     /// The destination of the first source that had objects to simulate.
     cluster: Option<String>,
     /// The messages about followed sources, which stay when those about the arguments' copies are removed.
@@ -125,17 +168,21 @@ fn origin(place: &str) -> Option<PathBuf> {
 }
 
 impl Part {
-    fn path(&self) -> &Path {
+    fn path(&self) -> Option<&Path> {
         match self {
-            Part::File(path) | Part::Kustomization(path, _) => path,
-            Part::Chart(release) => &release.chart,
+            Part::File(path) | Part::Kustomization(path, _) => Some(path),
+            Part::Chart(deployment) => match &deployment.source {
+                ChartSource::Local(path) => Some(path),
+                ChartSource::Remote(_) => None,
+            },
+            Part::Unread(_) => None,
         }
     }
 
     fn covered_paths(&self) -> Vec<PathBuf> {
         match self {
             Part::Kustomization(_, paths) => paths.clone(),
-            Part::File(_) | Part::Chart(_) => self.path().canonicalize().into_iter().collect_vec(),
+            Part::File(_) | Part::Chart(_) | Part::Unread(_) => Vec::from_iter(self.path().map(Path::to_owned)),
         }
     }
 }
@@ -155,6 +202,10 @@ impl<'a> Follower<'a> {
             followed,
             covered,
             directories,
+            checkouts: VecMap::new(),
+            charts: input.charts.as_deref().map(|directory| ChartStore::new(directory, input.pull_charts)),
+            follows_releases: false,
+            renderings: None,
             cluster,
             messages,
         }
@@ -186,9 +237,10 @@ impl<'a> Follower<'a> {
             let mut refusals = VecSet::new();
             match self.repository_of(set) {
                 Ok(repository) => {
-                    for result in application_set::expand(set.node.root(), &repository) {
+                    let repository = self.checkouts.entry(repository.root.clone()).or_insert(repository);
+                    for result in application_set::expand(set.node.root(), repository) {
                         match result {
-                            Ok(node) => generated.push(set.application(node, &repository)),
+                            Ok(node) => generated.push(set.application(node, repository)),
                             Err(refusal) => refusals.extend([refusal]),
                         }
                     }
@@ -206,13 +258,21 @@ impl<'a> Follower<'a> {
         let current = current.filter(|(_, it)| !self.is_replaced(files, it.file_index)).collect_vec();
         let sources = current.iter().filter(|(_, it)| it.role == Role::GitRepository);
         let sources = sources.map(|(_, it)| it.node.root()).collect_vec();
+        let resources = current.iter().map(|(_, it)| *it).collect_vec();
+        let config_maps = if self.follows_releases { self.config_maps(files) } else { Vec::new() };
+        let context = releases::Context { resources: &resources, config_maps: &config_maps };
         let plan = |resource: &Resource| {
             let repository = self.repository_of(resource);
             let root = resource.node.root();
             match resource.role {
                 Role::Application => Some(repository.and_then(|it| Plan::of_application(root, &it))),
                 Role::Kustomization => Some(repository.and_then(|it| Plan::of_kustomization(root, &sources, &it))),
-                Role::ApplicationSet | Role::GitRepository => None,
+                Role::HelmRelease => self.follows_releases.then(|| context.plan(resource, repository)),
+                Role::ApplicationSet
+                | Role::OtherDeployer
+                | Role::GitRepository
+                | Role::HelmRepository
+                | Role::OciRepository => None,
             }
         };
         let open = current.iter().filter(|(index, _)| !self.settled.contains(index));
@@ -220,6 +280,12 @@ impl<'a> Follower<'a> {
         // An equal Kustomization in another namespace can have another GitRepository.
         let is_copy = |index: usize| self.followed.contains(&files.gitops_resources[index].key());
         plans.filter(|(index, plan)| plan.is_err() || !is_copy(*index)).collect_vec()
+    }
+
+    fn config_maps<'f>(&self, files: &'f InputFiles) -> Vec<Object<'f>> {
+        let mut objects = FlattenedObjects::from_documents(&files.documents).objects;
+        objects.retain(|it| it.kind_name == "ConfigMap" && !self.is_replaced(files, it.yaml.file_index));
+        objects
     }
 
     /// Follows all that can be followed so far. A parent goes before the resources in its files, which it may patch.
@@ -245,7 +311,7 @@ impl<'a> Follower<'a> {
                     continue;
                 }
                 self.settled.insert(index);
-                if self.cluster.as_ref().is_some_and(|cluster| *cluster != plan.cluster) {
+                if resource.role != Role::HelmRelease && self.cluster.as_ref().is_some_and(|it| *it != plan.cluster) {
                     let help = "pass the Applications of one cluster at a time";
                     self.messages.push(resource.gap("its `destination` is another cluster").with_help(help));
                 } else if self.followed.len() >= MAX_FOLLOWED {
@@ -262,20 +328,11 @@ impl<'a> Follower<'a> {
     fn read(&mut self, files: &mut InputFiles, resource: &Resource, plan: Plan) {
         let (first_file, first_document) = (files.file_names.len() as u32, files.documents.len());
         let first_message = files.messages.len();
+        let first_resource = files.gitops_resources.len();
         let mut source_starts = Vec::new();
         for (index, part) in plan.parts.into_iter().enumerate() {
             source_starts.extend(plan.source_starts.contains(&index).then_some(files.file_names.len() as u32));
-            let path = part.path().canonicalize().map_or_else(|_| part.path().to_owned(), |it| relative(&it));
-            let name = format!("{}{}", path.display(), if path.is_dir() { "/" } else { "" });
-            match part {
-                _ if self.input.exclude.iter().any(|pattern| pattern.fits_path(&name)) => {}
-                Part::File(_) => files.read_file(&path, false),
-                Part::Chart(release) => files.add_release(release, self.version, self.stop),
-                Part::Kustomization(..) => match build_kustomization(&path, &plan.root, self.stop) {
-                    Ok(manifests) => files.parse_file_contents(rendered_label(&path), manifests, true),
-                    Err(error) => files.messages.push(error),
-                },
-            }
+            self.read_part(files, resource, part, &plan.root);
         }
         files.followed_files.extend(first_file..files.file_names.len() as u32);
         // One source that cannot be rendered must not hide the findings in the others.
@@ -292,6 +349,10 @@ impl<'a> Follower<'a> {
                 documents.iter_mut().for_each(|document| replace_namespace(&mut document.node, namespace));
             }
             namespaces::set_default(documents, namespace);
+            for added in &mut files.gitops_resources[first_resource..] {
+                let own = added.namespace.take().filter(|_| !plan.overrides_namespace);
+                added.namespace = own.or_else(|| Some(namespace.clone()));
+            }
         }
         if resource.role == Role::Application {
             self.remove_unapplied(files, first_document, &source_starts);
@@ -302,8 +363,65 @@ impl<'a> Follower<'a> {
             !matches!(it.kind, Kind::ManifestGenerator | Kind::Irrelevant | Kind::Namespace)
                 && it.kind_name != "AppProject"
         };
-        if FlattenedObjects::from_documents(documents).objects.iter().any(is_simulated) {
+        let has_simulated = FlattenedObjects::from_documents(documents).objects.iter().any(is_simulated);
+        if has_simulated && resource.role != Role::HelmRelease {
             self.cluster = Some(plan.cluster);
+        }
+    }
+
+    fn read_part(&mut self, files: &mut InputFiles, resource: &Resource, part: Part, root: &Path) {
+        let path = part.path().map(relative).unwrap_or_default();
+        let name = format!("{}{}", path.display(), if path.is_dir() { "/" } else { "" });
+        if part.path().is_some() && self.input.exclude.iter().any(|pattern| pattern.fits_path(&name)) {
+            return;
+        }
+        match part {
+            Part::File(_) => files.read_file(&path, false),
+            Part::Chart(deployment) => self.read_chart(files, resource, *deployment),
+            Part::Kustomization(..) => match build_kustomization(&path, root, self.stop) {
+                Ok(manifests) => files.parse_file_contents(rendered_label(&path), manifests, true),
+                Err(error) => files.messages.push(error),
+            },
+            Part::Unread(refusal) => files.messages.push(resource.gap(&refusal)),
+        }
+    }
+
+    fn read_chart(&mut self, files: &mut InputFiles, resource: &Resource, deployment: Deployment) {
+        let Deployment { source, release, values_path } = deployment;
+        let chart = match &source {
+            ChartSource::Local(directory) => Ok(relative(directory)),
+            ChartSource::Remote(chart) => {
+                if self.renderings.get_or_insert_with(|| Renderings::of(files)).has(chart, &release) {
+                    return;
+                }
+                let absent = || Err("its chart is in a remote repository".to_owned());
+                self.charts.as_mut().map_or_else(absent, |store| store.get(chart, self.stop))
+            }
+        };
+        let chart = match chart {
+            Ok(chart) => chart,
+            Err(refusal) => {
+                let help = if self.input.pull_charts { ADD_CHART } else { SUPPLY_CHART };
+                return files.messages.push(resource.gap(&refusal).with_help(help));
+            }
+        };
+        self.covered.extend(chart.canonicalize());
+        let values_field = Some(resource.values_field(values_path));
+        let first_chart = files.charts.len();
+        let first_message = files.messages.len();
+        let is_empty = Chart::open(&chart).is_some_and(|it| it.is_empty());
+        files.add_release(Release { chart, values_field, ..release }, self.version, self.stop);
+        if is_empty && files.charts.len() == first_chart {
+            return files.messages.truncate(first_message);
+        }
+        // A name that helm refuses is a mistake of the release, and not of the command line.
+        files.messages[first_message..]
+            .iter_mut()
+            .filter(|it| it.code == code::OPTION)
+            .for_each(|it| it.code = code::PROGRAM);
+        if let (ChartSource::Remote(_), Some(rendered)) = (source, files.charts.get(first_chart)) {
+            let place = (files.file_names[resource.file_index as usize].clone(), resource.node.line);
+            files.file_names.origins_mut(rendered.file_index).iter_mut().for_each(|it| it.place = Some(place.clone()));
         }
     }
 
@@ -348,6 +466,8 @@ impl<'a> Follower<'a> {
 
     /// Removes what followed sources replace, and leaves a gap for all that was not followed.
     pub(super) fn finish(mut self, files: &mut InputFiles) {
+        self.follows_releases = true;
+        self.follow(files);
         let indexes = 0..files.file_names.len() as u32;
         let replaced = indexes.filter(|index| self.is_replaced(files, *index)).collect_set();
         let refused = self.pending(files).into_iter().map(|(index, plan)| {
@@ -362,7 +482,8 @@ impl<'a> Follower<'a> {
         let current = resources.iter().filter(|it| !replaced.contains(&it.file_index)).map(Resource::key).collect_set();
         let outdated = self.settled.iter().map(|index| &resources[*index]).filter(|it| !current.contains(&it.key()));
         gaps.extend(outdated.map(|it| it.gap("what deploys its file also changes or removes it")));
-        let general = resources.iter().filter_map(|it| gitops_resource_warning(&it.node, &it.place));
+        let followed = resources.iter().filter(|it| it.role.is_followed());
+        let general = followed.filter_map(|it| gitops_resource_warning(&it.node, &it.place));
         let general = general.map(|it| (it.place, it.text)).collect_set();
         files.messages.retain(|message| !self.covers(&message.place));
         files.messages.append(&mut self.messages);

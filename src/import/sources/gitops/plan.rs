@@ -5,17 +5,19 @@ use std::path::{Path, PathBuf};
 
 use super::repository::{Refusal, Repository, relative};
 use crate::base::Collect;
+use crate::import::sources::chart_store::RemoteChart;
 use crate::import::sources::disk::CHART_FILE;
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::helm::Release;
 use crate::import::sources::kustomize::{BuildInputs, KUSTOMIZATION_FILE_NAMES};
+use crate::import::sources::values::flow_style;
 use crate::import::sources::walk::MAX_LEVELS;
-use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
+use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 const APPLICATION_FIELDS: &str =
     "source sources destination project syncPolicy ignoreDifferences info revisionHistoryLimit";
 const SYNC_POLICY_FIELDS: &str = "automated syncOptions retry";
-const SOURCE_FIELDS: &str = "repoURL targetRevision path ref name directory helm kustomize";
+const SOURCE_FIELDS: &str = "repoURL targetRevision chart path ref name directory helm kustomize";
 const HELM_FIELDS: &str = "valueFiles ignoreMissingValueFiles values valuesObject parameters releaseName version \
                            passCredentials skipCrds skipTests skipSchemaValidation";
 const KUSTOMIZATION_FIELDS: &str = "path sourceRef targetNamespace interval retryInterval timeout prune wait force \
@@ -28,12 +30,27 @@ const OWN_CLUSTER: [&str; 2] = ["in-cluster", "https://kubernetes.default.svc"];
 /// Source: Argo CD, docs/user-guide/directory.md.
 const SKIP_DIRECTIVE: &str = "+argocd:skip-file-rendering";
 
-/// One thing to read. Paths are canonical, except in a release.
+/// One thing to read. Paths are canonical, except those of values files.
 pub(super) enum Part {
     File(PathBuf),
     /// A directory, and all the paths that it is built from.
     Kustomization(PathBuf, Vec<PathBuf>),
-    Chart(Release),
+    Chart(Box<Deployment>),
+    /// A source that cannot be read, beside others that can.
+    Unread(Refusal),
+}
+
+/// A release, whose `chart` is yet to be set from `source`.
+pub(super) struct Deployment {
+    pub(super) source: ChartSource,
+    pub(super) release: Release,
+    /// The keys and list indexes that lead to the release's own values in its object.
+    pub(super) values_path: Vec<String>,
+}
+
+pub(super) enum ChartSource {
+    Local(PathBuf),
+    Remote(RemoteChart),
 }
 
 #[derive(Default)]
@@ -96,41 +113,41 @@ impl Plan {
             root: repository.root.clone(),
             ..Plan::default()
         };
-        let mut sources = application.items_at("spec.sources").collect_vec();
-        if sources.is_empty() {
-            sources.extend(application.get("spec.source"));
-        }
+        let sources = all_sources(application);
         for source in &sources {
-            if text_of(*source, "chart").is_some() {
-                return Err("its chart is in a remote repository".to_owned());
-            }
             let [url, revision] = ["repoURL", "targetRevision"].map(|key| source.text_at(key).unwrap_or_default());
-            repository.check_origin(url, revision, "targetRevision")?;
-            check_fields(*source, "", SOURCE_FIELDS)?;
-            if source.get("plugin").is_some() {
-                return Err("it does not apply `plugin`".to_owned());
+            if remote_chart(*source).is_none() {
+                repository.check_origin(url, revision, "targetRevision")?;
+                check_source(*source)?;
             }
-            check_fields(*source, "kustomize", "")?;
-            check_fields(*source, "directory", "recurse")?;
-            check_fields(*source, "helm", HELM_FIELDS)?;
         }
-        let name = application.text_at("metadata.name").unwrap_or_default();
-        let references = sources.iter().filter_map(|source| source.text_at("ref")).collect_vec();
-        for source in sources.iter().filter(|it| text_of(**it, "path").is_some() || it.get("ref").is_none()) {
+        for source in sources_of(application) {
             plan.source_starts.push(plan.parts.len());
-            plan.add_source(*source, name, &references, repository)?;
+            match remote_chart(source) {
+                Some(chart) => {
+                    let remote = ChartSource::Remote(chart);
+                    let part = check_source(source).and_then(|()| chart_part(application, source, remote, repository));
+                    plan.parts.push(part.unwrap_or_else(Part::Unread));
+                }
+                None => plan.add_source(application, source, repository)?,
+            }
         }
         plan.unless_empty()
+    }
+
+    /// A HelmRelease is installed in the cluster that has it.
+    pub(super) fn of_release(part: Part) -> Plan {
+        Plan { parts: vec![part], ..Plan::default() }
     }
 
     /// Source: `GetAppSourceType` and `mergeSourceParameters` in Argo CD's repository server.
     fn add_source(
         &mut self,
+        application: YamlRef<'_>,
         source: YamlRef<'_>,
-        name: &str,
-        references: &[&str],
         repository: &Repository,
     ) -> Result<(), Refusal> {
+        let name = application.text_at("metadata.name").unwrap_or_default();
         let directory = repository.directory(source.text_at("path").unwrap_or_default())?;
         let names = list(&directory).into_iter().filter_map(|it| Some(it.file_name()?.to_str()?.to_owned()));
         let is_own = |file: &str| file.starts_with(".argocd-source-") && file.ends_with(&format!("{name}.yaml"));
@@ -140,15 +157,7 @@ impl Plan {
         let stated = ["helm", "kustomize", "directory"].into_iter().filter(|key| source.get(key).is_some_and(is_set));
         match (&stated.collect_vec()[..], directory.join(CHART_FILE).is_file(), is_kustomization(&directory)) {
             (["helm"], true, _) | ([], true, false) => {
-                let release = Release {
-                    chart: relative(&directory),
-                    values_files: values_files(source, &directory, references, repository)?,
-                    inline_values: inline_values(source),
-                    parameters: source.items_at("helm.parameters").map(parameter).collect::<Result<_, _>>()?,
-                    name: text_of(source, "helm.releaseName").or_else(|| Some(name.to_owned())),
-                    namespace: self.namespace.clone(),
-                };
-                self.parts.push(Part::Chart(release));
+                self.parts.push(chart_part(application, source, ChartSource::Local(directory.clone()), repository)?);
             }
             ([], false, true) => self.add_kustomization(&directory, repository)?,
             ([] | ["directory"], false, false) => {
@@ -181,11 +190,7 @@ impl Plan {
             return Err(format!("the GitRepository `{name}` is not in the input"));
         }
         for source in sources {
-            let [url, branch] = ["spec.url", "spec.ref.branch"].map(|path| source.text_at(path).unwrap_or_default());
-            repository.check_origin(url, branch, "spec.ref.branch")?;
-            check_fields(*source, "spec", GIT_REPOSITORY_FIELDS)
-                .and_then(|()| check_fields(*source, "spec.ref", "branch"))
-                .map_err(|refusal| format!("{refusal} of the GitRepository"))?;
+            check_git_repository(*source, repository)?;
         }
         check_fields(kustomization, "spec", KUSTOMIZATION_FIELDS)?;
         let directory = repository.directory(kustomization.text_at("spec.path").unwrap_or_default())?;
@@ -247,10 +252,83 @@ impl Plan {
     }
 }
 
+pub(super) fn check_git_repository(source: YamlRef<'_>, repository: &Repository) -> Result<(), Refusal> {
+    let [url, branch] = ["spec.url", "spec.ref.branch"].map(|path| source.text_at(path).unwrap_or_default());
+    repository.check_origin(url, branch, "spec.ref.branch")?;
+    check_fields(source, "spec", GIT_REPOSITORY_FIELDS)
+        .and_then(|()| check_fields(source, "spec.ref", "branch"))
+        .map_err(|refusal| format!("{refusal} of the GitRepository"))
+}
+
+fn all_sources(application: YamlRef<'_>) -> Vec<YamlRef<'_>> {
+    let mut sources = application.items_at("spec.sources").collect_vec();
+    if sources.is_empty() {
+        sources.extend(application.get("spec.source"));
+    }
+    sources
+}
+
+/// The sources of an Application that deploy something, as opposed to supplying values files.
+pub(super) fn sources_of(application: YamlRef<'_>) -> Vec<YamlRef<'_>> {
+    let mut sources = all_sources(application);
+    sources.retain(|it| text_of(*it, "path").is_some() || it.get("ref").is_none());
+    sources
+}
+
+fn check_source(source: YamlRef<'_>) -> Result<(), Refusal> {
+    check_fields(source, "", SOURCE_FIELDS)?;
+    if source.get("plugin").is_some() {
+        return Err("it does not apply `plugin`".to_owned());
+    }
+    check_fields(source, "kustomize", "")?;
+    check_fields(source, "directory", "recurse")?;
+    check_fields(source, "helm", HELM_FIELDS)
+}
+
+/// An address without a scheme is that of an OCI registry. Source: Argo CD, docs/user-guide/helm.md.
+pub(super) fn remote_chart(source: YamlRef<'_>) -> Option<RemoteChart> {
+    let with_scheme = |url: String| if url.contains("://") { url } else { format!("oci://{url}") };
+    Some(RemoteChart {
+        name: text_of(source, "chart")?,
+        version: text_of(source, "targetRevision").unwrap_or_default(),
+        repository: text_of(source, "repoURL").map(with_scheme),
+    })
+}
+
+/// The name and the namespace under which an Application renders the chart of `source`.
+pub(super) fn application_release(application: YamlRef<'_>, source: YamlRef<'_>) -> Release {
+    Release {
+        name: text_of(source, "helm.releaseName").or_else(|| text_of(application, "metadata.name")),
+        namespace: text_of(application, "spec.destination.namespace"),
+        ..Release::default()
+    }
+}
+
+fn chart_part(
+    application: YamlRef<'_>,
+    source: YamlRef<'_>,
+    chart: ChartSource,
+    repository: &Repository,
+) -> Result<Part, Refusal> {
+    let references = all_sources(application).into_iter().filter_map(|it| it.text_at("ref")).collect_vec();
+    let release = Release {
+        values_files: values_files(source, &chart, &references, repository)?,
+        inline_values: inline_values(source),
+        parameters: source.items_at("helm.parameters").map(parameter).collect::<Result<_, _>>()?,
+        ..application_release(application, source)
+    };
+    let index = application.items_at("spec.sources").position(|it| std::ptr::eq(it.node, source.node));
+    let own = index.map_or_else(|| "source".to_owned(), |index| format!("sources.{index}"));
+    let is_text = source.get("helm.valuesObject").is_none() && text_of(source, "helm.values").is_some();
+    let path = format!("spec.{own}.helm.{}", if is_text { "values" } else { "valuesObject" });
+    let values_path = path.split('.').map(str::to_owned).collect_vec();
+    Ok(Part::Chart(Box::new(Deployment { source: chart, release, values_path })))
+}
+
 /// A path is relative to the chart, unless it starts with `/` or with `$` and the `ref` of another source.
 fn values_files(
     source: YamlRef<'_>,
-    chart: &Path,
+    chart: &ChartSource,
     references: &[&str],
     repository: &Repository,
 ) -> Result<Vec<PathBuf>, Refusal> {
@@ -258,7 +336,14 @@ fn values_files(
     for name in source.items_at("helm.valueFiles").filter_map(YamlRef::text) {
         let is_root = |first: &str| first.is_empty() || references.iter().any(|it| first.strip_prefix('$') == Some(it));
         let from_root = name.split_once('/').filter(|(first, _)| is_root(first));
-        let (base, name) = from_root.map_or((chart, name), |(_, rest)| (&repository.root, rest));
+        let (base, name) = match (from_root, chart) {
+            (Some(("", _)) | None, ChartSource::Remote(_)) if name == "values.yaml" && files.is_empty() => continue,
+            (Some(("", _)) | None, ChartSource::Remote(_)) => {
+                return Err("it does not apply the `helm.valueFiles` inside a remote chart".to_owned());
+            }
+            (Some((_, rest)), _) => (&repository.root, rest),
+            (None, ChartSource::Local(directory)) => (directory, name),
+        };
         if name.contains(['$', '*', '?', '[', ':']) {
             return Err("it does not apply a URL, a variable or a pattern in `helm.valueFiles`".to_owned());
         }
@@ -284,21 +369,4 @@ fn parameter(parameter: YamlRef<'_>) -> Result<String, Refusal> {
     let is_list = value.starts_with('{') && value.ends_with('}');
     let value = if is_list { value.to_owned() } else { value.replace("\\,", ",").replace(',', "\\,") };
     Ok(format!("--set{}={name}={value}", if parameter.is_true_at("forceString") { "-string" } else { "" }))
-}
-
-/// Writes a value as one line of YAML with sorted keys, in which each scalar keeps its type.
-pub(super) fn flow_style(node: &YamlNode) -> String {
-    let quote = |text: &str| serde_json::Value::from(text).to_string();
-    match &node.value {
-        YamlValue::Scalar { .. } if node.is_null() => "null".to_owned(),
-        YamlValue::Scalar { text, quoted } => {
-            let is_word = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".+-_".contains(&byte));
-            if is_word && !quoted { text.to_string() } else { quote(text) }
-        }
-        YamlValue::List(items) => format!("[{}]", items.iter().map(flow_style).collect_vec().join(", ")),
-        YamlValue::Map(entries) => {
-            let entries = entries.iter().map(|(key, value)| format!("{}: {}", quote(key), flow_style(value)));
-            format!("{{{}}}", entries.collect_set().into_iter().collect_vec().join(", "))
-        }
-    }
 }

@@ -1,5 +1,6 @@
 //! The Git checkout that holds a manifest. Only files are read: git is not run, and no remote is contacted.
 
+use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 
 use crate::base::Collect;
@@ -17,6 +18,8 @@ pub(super) struct Repository {
     remotes: Vec<String>,
     /// The branch that is checked out, and the default branch of `origin`.
     branches: Vec<String>,
+    /// The sorted paths of its directories and of its files, once they are listed.
+    pub(super) listings: [OnceCell<Vec<String>>; 2],
 }
 
 impl Repository {
@@ -24,7 +27,7 @@ impl Repository {
     pub(super) fn around(path: &Path, directories: &[PathBuf]) -> Option<Repository> {
         let Some(root) = path.ancestors().find(|it| it.join(".git").exists()) else {
             let root = directories.iter().filter(|it| path.starts_with(it)).min()?.clone();
-            return Some(Repository { root, remotes: Vec::new(), branches: Vec::new() });
+            return Some(Repository { root, remotes: Vec::new(), branches: Vec::new(), listings: Default::default() });
         };
         // In a worktree or a submodule, `.git` is a file that names the directory.
         let pointer = |file: PathBuf, prefix: &str| Some(read_text(&file)?.strip_prefix(prefix)?.trim().to_owned());
@@ -35,7 +38,8 @@ impl Repository {
             pointer(common.join("refs/remotes/origin/HEAD"), "ref: refs/remotes/origin/"),
         ];
         let remotes = remotes(&read_text(&common.join("config")).unwrap_or_default());
-        Some(Repository { root: root.to_owned(), remotes, branches: branches.into_iter().flatten().collect_vec() })
+        let branches = branches.into_iter().flatten().collect_vec();
+        Some(Repository { root: root.to_owned(), remotes, branches, listings: Default::default() })
     }
 
     /// Checks that the checkout stands for a branch of the repository at `url`. `field` is where the branch is set.

@@ -35,6 +35,9 @@ const CLUSTER_TF_RESOURCE_SUFFIXES: [&str; 12] = [
     "rancher2_cluster_v2",
 ];
 
+/// How the word for a managed Kubernetes service starts in the name of a resource type.
+const KUBERNETES_SERVICES: [&str; 6] = ["k8s", "kubernetes", "cce", "mks", "ske", "sks"];
+
 /// Substrings of the `source` (registry or Git) of public Terraform modules that create a cluster.
 const CLUSTER_MODULES: [&str; 6] = [
     "terraform-aws-modules/eks/aws",
@@ -118,5 +121,15 @@ fn declares_cluster(line: &str) -> bool {
     }
     let is_cluster_type = |word: &str| CLUSTER_TF_RESOURCE_SUFFIXES.iter().any(|ending| word.ends_with(ending));
     let may_declare_resource = line.starts_with("resource") || line.starts_with(['{', '"']);
-    may_declare_resource && strings.any(|word| is_cluster_type(word) && !word.contains('.'))
+    let mut types = line.split("\"type\"").skip(1).chain(line.strip_prefix("resource"));
+    let has_other_type = types.any(|rest| rest.split('"').nth(1).is_some_and(resembles_cluster_type));
+    may_declare_resource && (has_other_type || strings.any(|word| is_cluster_type(word) && !word.contains('.')))
+}
+
+/// Whether a resource type of an unknown provider names a Kubernetes service, or its cluster or nodes.
+fn resembles_cluster_type(name: &str) -> bool {
+    let is_service = |word: &str| KUBERNETES_SERVICES.iter().any(|it| word.starts_with(it));
+    let words = name.split('_').skip(1).collect_vec();
+    let is_whole = words.last().is_some_and(|last| is_service(last) || ["cluster", "nodepool", "pool"].contains(last));
+    is_whole && words.iter().any(|word| is_service(word)) && !name.starts_with("kubernetes_")
 }

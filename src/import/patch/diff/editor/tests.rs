@@ -38,13 +38,17 @@ fn only_the_changed_fields_differ() {
 }
 
 #[test]
+fn an_entry_is_added_in_flow_style() {
+    assert_eq!(edit("a: {b: 1}\n", "{a: {b: 1, c: 2}}").as_deref(), Ok("a: {b: 1, c: 2}\n"));
+}
+
+#[test]
 fn an_edit_that_could_change_something_else_is_refused() {
     for (text, wanted, obstacle) in [
         ("a: &x 1\nb: *x\n", "{a: 2, b: 1}", Obstacle::Anchor),
         ("a: &x {c: 1}\nb: *x\n", "{a: {c: 1}, b: {c: 2}}", Obstacle::Anchor),
         ("a: &x {c: 1}\nb:\n  <<: *x\n", "{a: {c: 1}, b: {c: 2}}", Obstacle::Anchor),
         ("a: &x {c: 1}\nb:\n  <<: *x\n  c: 2\n  d: 1\n", "{a: {c: 1}, b: {d: 1}}", Obstacle::Mismatch),
-        ("a: {b: 1}\n", "{a: {b: 1, c: 2}}", Obstacle::Flow),
         ("{\"a\": 1}\n", "{a: 2}", Obstacle::Flow),
         ("a: 1\na: 2\n", "{a: 3}", Obstacle::Layout),
         ("a:\n  # Why.\n  b: 1\nc: 1\n", "{c: 1}", Obstacle::Comment),

@@ -1,0 +1,215 @@
+//! `--charts` and `--pull-charts`: the directory that supplies the charts of remote releases.
+
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::{fs, io};
+
+use semver::{Version, VersionReq};
+
+use super::archive::PackedChart;
+use super::chart::Chart;
+use super::disk::{list, read_text};
+use super::helm::{helm_command, local_path};
+use super::render::RENDER_TIMEOUT;
+use super::subprocess::run_with_timeout;
+use crate::base::{Collect, VecMap};
+
+/// The most characters of helm's error that a gap quotes. An estimate of three lines.
+const MAX_REASON_CHARS: usize = 240;
+
+/// A chart in a Helm repository or an OCI registry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct RemoteChart {
+    pub(super) name: String,
+    /// May be a range, or empty.
+    pub(super) version: String,
+    /// The address of the repository, if the input has it. It may hold a password, so it is never shown.
+    pub(super) repository: Option<String>,
+}
+
+impl RemoteChart {
+    /// The version without a leading `v`, if it is exact.
+    pub(super) fn pinned(&self) -> Option<&str> {
+        let version = self.version.trim_start_matches('v');
+        let core = version.split(['-', '+']).next().unwrap_or_default();
+        let is_exact = core.split('.').count() == 3 && core.split('.').all(|part| part.parse::<u64>().is_ok());
+        (is_exact && is_file_name(version)).then_some(version)
+    }
+
+    /// The repository's address without credentials, as a line of text.
+    fn origin(&self) -> Option<String> {
+        self.repository.as_deref().map(|url| format!("{}\n", without_secrets(url).trim_end_matches('/')))
+    }
+
+    /// Whether the archive is not known to come from another repository.
+    fn may_be(&self, archive: &Path) -> bool {
+        read_text(&origin_file(archive)).zip(self.origin()).is_none_or(|(found, own)| found.trim() == own.trim())
+    }
+
+    /// The arguments that name the chart for `helm pull`.
+    fn reference(&self) -> Result<Vec<String>, String> {
+        let url = self.repository.as_deref().ok_or("the repository of its chart is not in the input")?;
+        match url.split_once("://") {
+            Some(("http" | "https", _)) => Ok(vec![self.name.clone(), format!("--repo={url}")]),
+            Some(("oci", _)) => Ok(vec![format!("{}/{}", url.trim_end_matches('/'), self.name)]),
+            Some(_) | None => Err("the repository of its chart is neither HTTP nor OCI".to_owned()),
+        }
+    }
+}
+
+/// Whether helm can take the text for neither a flag nor a path.
+fn is_file_name(text: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_alphanumeric();
+    text.starts_with(is_plain) && text.chars().all(|c| is_plain(c) || "-_.+".contains(c))
+}
+
+pub(super) struct ChartStore<'a> {
+    directory: &'a Path,
+    may_pull: bool,
+    /// By name and version.
+    found: VecMap<(String, String), Lookup>,
+}
+
+struct Lookup {
+    /// The first one that was asked for the chart.
+    repository: Option<String>,
+    result: Result<PathBuf, String>,
+}
+
+impl<'a> ChartStore<'a> {
+    pub(super) const fn new(directory: &'a Path, may_pull: bool) -> ChartStore<'a> {
+        ChartStore { directory, may_pull, found: VecMap::new() }
+    }
+
+    /// The archive or directory of the chart. The error is a clause about the release.
+    pub(super) fn get(&mut self, chart: &RemoteChart, stop: &AtomicBool) -> Result<PathBuf, String> {
+        let key = (chart.name.clone(), chart.version.clone());
+        let repository = chart.repository.as_deref().map(|url| url.trim_end_matches('/').to_owned());
+        if let Some(Lookup { repository: first, result }) = self.found.get(&key) {
+            let is_other = first.is_some() && repository.is_some() && *first != repository;
+            let clash = || format!("another release has a chart `{}` of that version from elsewhere", chart.name);
+            return if is_other { Err(clash()) } else { result.clone() };
+        }
+        let result = self.find_or_pull(chart, stop);
+        self.found.insert(key, Lookup { repository, result: result.clone() });
+        result
+    }
+
+    fn find_or_pull(&self, chart: &RemoteChart, stop: &AtomicBool) -> Result<PathBuf, String> {
+        if !is_file_name(&chart.name) {
+            return Err("the name of its chart is not a plain word".to_owned());
+        }
+        let unpacked = self.directory.join(&chart.name);
+        let version = Chart::open(&unpacked).map(|it| it.version().trim_start_matches('v').to_owned());
+        let Some(pinned) = chart.pinned() else {
+            let fits = version.is_some_and(|it| is_in_range(&it, &chart.version));
+            let refusal =
+                || format!("its chart has a range of versions, and `{}` has none of them", unpacked.display());
+            return fits.then(|| unpacked.clone()).ok_or_else(refusal);
+        };
+        let [plain, prefixed] = ["", "v"].map(|v| self.directory.join(format!("{}-{v}{pinned}.tgz", chart.name)));
+        if let Some(archive) = [&plain, &prefixed].into_iter().find(|it| it.is_file() && chart.may_be(it)) {
+            Ok(archive.clone())
+        } else if version.as_deref() == Some(pinned) {
+            Ok(unpacked)
+        } else if self.may_pull {
+            self.pull(chart, &plain, stop).map(|()| plain)
+        } else if plain.is_file() {
+            Err(format!("`{}` was pulled from another repository", plain.display()))
+        } else {
+            Err(format!("`{}` is missing", plain.display()))
+        }
+    }
+
+    /// Downloads into a temporary directory, so that `target` is whole or absent.
+    fn pull(&self, chart: &RemoteChart, target: &Path, stop: &AtomicBool) -> Result<(), String> {
+        let reference = chart.reference()?;
+        let temporary = self.directory.join(format!(".pull.{}.tmp", std::process::id()));
+        let unwritable = |error| format!("`{}` cannot be written: {error}", self.directory.display());
+        fs::create_dir_all(&temporary).map_err(unwritable)?;
+        let pulled = download(&reference, &chart.version, &temporary, stop);
+        let moved = pulled.and_then(|archive| keep(&archive, target, chart).map_err(unwritable));
+        let _ = fs::remove_dir_all(&temporary);
+        moved
+    }
+}
+
+/// The file beside a pulled archive that names its repository.
+fn origin_file(archive: &Path) -> PathBuf {
+    archive.with_extension("origin")
+}
+
+/// Moves a download to `target`. An archive never lies beside the origin of another.
+fn keep(download: &Path, target: &Path, chart: &RemoteChart) -> io::Result<()> {
+    if target.exists() {
+        fs::remove_file(target)?;
+    }
+    fs::write(origin_file(target), chart.origin().unwrap_or_default())?;
+    fs::rename(download, target)
+}
+
+/// Whether a version meets a constraint of Helm. One that is not understood is not met.
+fn is_in_range(version: &str, range: &str) -> bool {
+    let Ok(version) = Version::parse(version) else { return range.is_empty() };
+    let mut alternatives = range.split("||").filter_map(|it| VersionReq::parse(&in_cargo_syntax(it)).ok());
+    alternatives.any(|it| it.matches(&version))
+}
+
+/// Helm also separates comparisons by spaces, and reads a bare version as an equality, where Cargo implies `^`.
+fn in_cargo_syntax(range: &str) -> String {
+    let mut comparisons = Vec::new();
+    let mut operator = "";
+    for word in range.split([' ', ',']).filter(|word| !word.is_empty()) {
+        let version = word.trim_start_matches(['<', '>', '=', '~', '^', '!']);
+        if version.len() < word.len() {
+            operator = &word[..word.len() - version.len()];
+        }
+        if !["", "*"].contains(&version) {
+            let sign = if operator.is_empty() { "=" } else { operator };
+            comparisons.push(format!("{sign}{}", version.trim_start_matches('v')));
+            operator = "";
+        }
+    }
+    if comparisons.is_empty() { "*".to_owned() } else { comparisons.join(",") }
+}
+
+fn download(reference: &[String], version: &str, directory: &Path, stop: &AtomicBool) -> Result<PathBuf, String> {
+    let mut helm = helm_command();
+    helm.arg("pull").args(reference);
+    helm.args([format!("--version={version}"), format!("--destination={}", local_path(directory))]);
+    let output = run_with_timeout(&mut helm, RENDER_TIMEOUT, stop).map_err(|it| it.to_message("helm", "").text)?;
+    if !output.succeeded {
+        return Err(format!("`helm pull` failed: {}", reason(&output.stderr)));
+    }
+    let archive = list(directory).into_iter().find(|file| PackedChart::read(file).is_some());
+    archive.ok_or_else(|| "what `helm pull` downloaded is not a chart".to_owned())
+}
+
+/// helm's error, without the credentials and queries of the URLs in it.
+fn reason(stderr: &str) -> String {
+    let line = stderr.lines().find(|line| line.starts_with("Error")).or(stderr.lines().last()).unwrap_or_default();
+    let words = line.trim_start_matches("Error: ").split(' ').map(without_secrets).collect_vec();
+    words.join(" ").chars().take(MAX_REASON_CHARS).collect()
+}
+
+fn without_secrets(word: &str) -> String {
+    let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
+    let address = rest.rsplit('@').next().and_then(|it| it.split('?').next());
+    format!("{scheme}://{}", address.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_in_range;
+
+    #[test]
+    fn a_range_is_read_as_helm_reads_it() {
+        for range in ["", "*", "1.x", "1.4.*", "1.4", ">=1.0.0 <2.0.0", ">= 1.0, < 2", "^1.2", "~1.4.0", "3.x || v1.x"]
+        {
+            assert!(is_in_range("1.4.2", range), "{range}");
+        }
+        for range in ["2.x", "1.3", ">=2.0.0", "~1.3.0", ">1.0 <1.4", "!=1.4.2", "1.5 - 1.9", "latest"] {
+            assert!(!is_in_range("1.4.2", range), "{range}");
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! The chart and the values of a Flux HelmRelease. Source: fluxcd/helm-controller, `docs/spec/v2/helmreleases.md`.
+
+use super::plan::{ChartSource, Deployment, Part, Plan, check_fields, check_git_repository};
+use super::repository::{Refusal, Repository};
+use crate::import::objects::Object;
+use crate::import::sources::chart_store::RemoteChart;
+use crate::import::sources::gitops_resource::{Resource, Role};
+use crate::import::sources::helm::Release;
+use crate::import::sources::values;
+use crate::import::syntax::tree::{YamlNode, YamlRef};
+
+const RELEASE_FIELDS: &str = "chart chartRef interval releaseName targetNamespace storageNamespace dependsOn timeout \
+    maxHistory serviceAccountName persistentClient driftDetection install upgrade test rollback uninstall valuesFrom \
+    values commonMetadata postRenderStrategy waitStrategy healthCheckExprs";
+const CHART_FIELDS: &str = "chart version sourceRef interval reconcileStrategy ignoreMissingValuesFiles verify";
+const DEFAULT_VALUES_KEY: &str = "values.yaml";
+/// The endings of the values that hold a credential, in lower case. No simulated field depends on one.
+const CREDENTIALS: [&str; 7] = ["password", "token", "secret", "key", "crt", "username", "clientid"];
+
+/// What a HelmRelease can refer to.
+pub(super) struct Context<'a> {
+    pub(super) resources: &'a [&'a Resource],
+    pub(super) config_maps: &'a [Object<'a>],
+}
+
+/// The name and the namespace under which a HelmRelease installs its chart.
+pub(super) fn identity(release: &Resource) -> Release {
+    let target = release.text("spec.targetNamespace");
+    let default = || target.map_or_else(|| release.name().to_owned(), |it| format!("{it}-{}", release.name()));
+    Release {
+        name: Some(release.text("spec.releaseName").map_or_else(default, str::to_owned)),
+        namespace: Some(target.unwrap_or(release.namespace()).to_owned()),
+        ..Release::default()
+    }
+}
+
+/// The chart that a HelmRelease names itself, without its repository.
+pub(super) fn named_chart(release: &Resource) -> Option<RemoteChart> {
+    let version = release.text("spec.chart.spec.version").unwrap_or_default().to_owned();
+    Some(RemoteChart { name: release.text("spec.chart.spec.chart")?.to_owned(), version, repository: None })
+}
+
+impl Context<'_> {
+    pub(super) fn plan(&self, release: &Resource, repository: Result<Repository, Refusal>) -> Result<Plan, Refusal> {
+        let root = release.node.root();
+        check_fields(root, "spec", RELEASE_FIELDS)?;
+        check_fields(root, "spec.chart.spec", CHART_FIELDS)?;
+        let source = self.chart(release, repository)?;
+        let mut installed = identity(release);
+        let mut merged = values::empty();
+        for reference in root.items_at("spec.valuesFrom") {
+            self.add_values(reference, release.namespace(), &mut merged, &mut installed.parameters)?;
+        }
+        root.get("spec.values").into_iter().for_each(|own| values::merge(&mut merged, own.node));
+        installed.inline_values = Some(values::flow_style(&merged));
+        let values_path = vec!["spec".to_owned(), "values".to_owned()];
+        Ok(Plan::of_release(Part::Chart(Box::new(Deployment { source, release: installed, values_path }))))
+    }
+
+    fn chart(&self, release: &Resource, repository: Result<Repository, Refusal>) -> Result<ChartSource, Refusal> {
+        let root = release.node.root();
+        let reference = root.get("spec.chartRef").or(root.get("spec.chart.spec.sourceRef"));
+        let reference = reference.ok_or("it names no source of its chart")?;
+        let missing = || format!("its source `{}` is not in the input", reference.text_at("name").unwrap_or_default());
+        let source = |role| self.find(role, reference, release.namespace());
+        match (reference.text_at("kind"), named_chart(release)) {
+            (Some("HelmRepository"), Some(chart)) => {
+                let repository = source(Role::HelmRepository).and_then(|it| it.text("spec.url")).map(str::to_owned);
+                Ok(ChartSource::Remote(RemoteChart { repository, ..chart }))
+            }
+            (Some("OCIRepository"), None) => oci_chart(source(Role::OciRepository).ok_or_else(missing)?),
+            (Some("GitRepository"), Some(chart)) => {
+                let repository = repository?;
+                check_git_repository(source(Role::GitRepository).ok_or_else(missing)?.node.root(), &repository)?;
+                repository.directory(&chart.name).map(ChartSource::Local)
+            }
+            _ => Err("its chart is not from a HelmRepository, an OCIRepository or a GitRepository".to_owned()),
+        }
+    }
+
+    fn find(&self, role: Role, reference: YamlRef<'_>, namespace: &str) -> Option<&Resource> {
+        let namespace = reference.text_at("namespace").unwrap_or(namespace);
+        let is_named = |it: &&Resource| it.role == role && Some(it.name()) == reference.text_at("name");
+        self.resources
+            .iter()
+            .copied()
+            .filter(is_named)
+            .find(|it| it.namespace.as_ref().is_none_or(|own| own == namespace))
+    }
+
+    /// Applies one entry of `valuesFrom`. One with a `targetPath` overrides all other values, as `--set` does.
+    fn add_values(
+        &self,
+        reference: YamlRef<'_>,
+        namespace: &str,
+        merged: &mut YamlNode,
+        parameters: &mut Vec<String>,
+    ) -> Result<(), Refusal> {
+        let [kind, name] = ["kind", "name"].map(|key| reference.text_at(key).unwrap_or_default());
+        let is_meant = |it: &&Object<'_>| kind == "ConfigMap" && it.name == name && it.namespace == namespace;
+        let key = reference.text_at("valuesKey").unwrap_or(DEFAULT_VALUES_KEY);
+        let data = self.config_maps.iter().find(is_meant).and_then(|it| it.yaml.field("data")?.field(key)?.text());
+        // A long value under another key was dropped when the file was read.
+        let data = data.filter(|text| !text.is_empty() || key == DEFAULT_VALUES_KEY);
+        match (data, reference.text_at("targetPath")) {
+            (Some(text), None) => {
+                let parsed = values::parse(text).ok_or_else(|| format!("the values in `{name}` are not a mapping"))?;
+                values::merge(merged, &parsed);
+            }
+            (Some(text), Some(path)) if !reference.is_true_at("literal") => {
+                parameters.push(format!("--set={path}={text}"))
+            }
+            (_, Some(path)) if CREDENTIALS.iter().any(|word| path.to_lowercase().ends_with(word)) => {
+                parameters.push(format!("--set-string={path}=placeholder"));
+            }
+            (None, _) | (Some(_), Some(_)) => return Err(format!("it cannot read the values in the {kind} `{name}`")),
+        }
+        Ok(())
+    }
+}
+
+fn oci_chart(source: &Resource) -> Result<ChartSource, Refusal> {
+    check_fields(source.node.root(), "spec.ref", "tag semver").map_err(|it| format!("{it} of the OCIRepository"))?;
+    let address = source.text("spec.url").and_then(|url| url.trim_end_matches('/').rsplit_once('/'));
+    let (registry, name) = address.ok_or("its OCIRepository has no URL")?;
+    let version = source.text("spec.ref.semver").or(source.text("spec.ref.tag")).unwrap_or_default().to_owned();
+    Ok(ChartSource::Remote(RemoteChart { name: name.to_owned(), version, repository: Some(registry.to_owned()) }))
+}

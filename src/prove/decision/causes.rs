@@ -1,0 +1,82 @@
+//! Tells a new cause of a known finding from one that a fix has only uncovered.
+
+use crate::base::VecSet;
+use crate::prove::rules::RootCause;
+
+/// Causes of the same harm. In each chain, a cause hides those after it, and is the more basic mistake.
+const CHAINS: [&[RootCause]; 4] = [
+    &[
+        RootCause::BarePod,
+        RootCause::PdbOverlap,
+        RootCause::PdbAllowsNoEviction,
+        RootCause::OperatorPdbClosed,
+        RootCause::OperatorPdbLeader,
+        RootCause::LeaderNodeSkipped,
+        RootCause::OperatorPdbWaits,
+        RootCause::EmptyDir,
+        RootCause::DoNotDisrupt,
+        RootCause::PdbAwaitsLocalVolume,
+        RootCause::PdbAwaitsQuota,
+        RootCause::PdbAwaitsPending,
+        RootCause::PdbAwaitsReady,
+        RootCause::DrainQueue,
+        RootCause::DrainTimeout,
+        RootCause::ToleratesCordon,
+    ],
+    &[
+        RootCause::NotRecreated,
+        RootCause::SingleReplica,
+        RootCause::QuorumTooSmall,
+        RootCause::Recreate,
+        RootCause::SharedVolume,
+        RootCause::PdbBypassed,
+        RootCause::AllPodsOnOneNode,
+        RootCause::NoPdb,
+        RootCause::QuorumUnprotected,
+        RootCause::SharedNode,
+        RootCause::NoLocalPod,
+        RootCause::NoLoadBalancerTargets,
+        RootCause::NotEvicted,
+        RootCause::ReadyBeforeInSync,
+        RootCause::LeaderChange,
+    ],
+    &[
+        RootCause::SidecarStopsFirst,
+        RootCause::ContainerStopsFirst,
+        RootCause::IgnoresSigterm,
+        RootCause::NoPreStop,
+        RootCause::PreStopUsesUpGracePeriod,
+        RootCause::ShortPreStop,
+        RootCause::ShortLameduck,
+        RootCause::ShortGrace,
+        RootCause::ShutdownTimeout,
+        RootCause::CutConnections,
+        RootCause::SidecarOutlivesApplication,
+        RootCause::CachedAddresses,
+        RootCause::StaleDnsConntrack,
+        RootCause::TransitNodeDown,
+    ],
+    &[RootCause::NoReadinessProbe, RootCause::UnprobedContainer, RootCause::EarlyReadiness],
+];
+
+/// How a cause that a baseline lacks relates to the stored causes that no longer occur.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Relation {
+    /// One of them hid it.
+    Uncovered,
+    /// It took the place of a lesser mistake.
+    Replacing,
+    Unrelated,
+}
+
+pub(super) fn relation(cause: &str, gone: &VecSet<&str>) -> Relation {
+    let position = |chain: &[RootCause], id: &str| chain.iter().position(|it| it.rule().id() == id);
+    let Some((chain, own)) = CHAINS.iter().find_map(|chain| Some((chain, position(chain, cause)?))) else {
+        return Relation::Unrelated;
+    };
+    match gone.iter().filter_map(|id| position(chain, id)).min() {
+        Some(first) if first < own => Relation::Uncovered,
+        Some(_) => Relation::Replacing,
+        None => Relation::Unrelated,
+    }
+}

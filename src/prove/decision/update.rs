@@ -1,0 +1,110 @@
+//! Writes a result into a baseline. Entries that the result does not bear on stay as they are, so that nothing untested
+//! is forgotten, and so that the updates of two branches for different workloads can be merged.
+
+use super::baseline::{AcceptedResult, BaselineFile};
+use super::comparison::Comparison;
+use super::open_harms;
+use super::snapshot::{Snapshot, stored_key};
+use crate::base::{Collect, DynSort, VecSet};
+use crate::prove::Proof;
+use crate::prove::assess::risk::{Risk, StoredRisk};
+use crate::prove::table::{Key, Table};
+use crate::sim::result::gate::Status;
+
+/// The stored keys for which an update does not write what the table has.
+struct Kept(VecSet<String>);
+
+impl Kept {
+    fn find(table: &Table, old: &BaselineFile) -> Kept {
+        let comparison = Comparison::new(table, false, old);
+        let mut keys = comparison.untested_keys().map(str::to_owned).collect_set();
+        for harm in open_harms(table).filter(|harm| comparison.is_settled(harm)) {
+            let is_kept = match comparison.compare(harm).0 {
+                Status::Known => comparison.has_entry(harm) || table.is_complete() && comparison.is_untouched(harm),
+                Status::Rare => true,
+                Status::Open | Status::New | Status::Worse | Status::Fixed | Status::Unseen => false,
+            };
+            if is_kept {
+                keys.insert(stored_key(&harm.key));
+                keys.extend(comparison.absorbed_key(harm).map(str::to_owned));
+            }
+        }
+        Kept(keys)
+    }
+
+    fn restore_findings(&self, new: &mut Snapshot, old: &Snapshot) {
+        for key in &self.0 {
+            match old.findings.get(key) {
+                Some(figures) => new.findings.insert(key.clone(), figures.clone()),
+                None => new.findings.remove(key),
+            };
+        }
+    }
+
+    fn merge_risks(&self, new: &[Risk], old: Option<&Vec<StoredRisk>>) -> Vec<StoredRisk> {
+        let is_kept = |risk: &StoredRisk| self.0.contains(risk.key.as_ref().unwrap_or(&risk.id));
+        let mut risks = stored_risks(new);
+        risks.retain(|risk| !is_kept(risk));
+        risks.extend(old.into_iter().flatten().filter(|risk| is_kept(risk)).cloned());
+        risks.dyn_sort_by(|one, other| one.id.cmp(&other.id));
+        risks
+    }
+}
+
+impl BaselineFile {
+    /// Adds or replaces the accepted result for the proof's scenario and strategy. Findings and flaws that the proof
+    /// did not test stay.
+    pub fn accept(&mut self, proof: &Proof) {
+        let plan = &proof.table.plan;
+        let kept = self.record_findings(&proof.table);
+        // A flaw within the risk budget is not stored as known, so that it is new once it is over budget.
+        let flaws = if proof.risks.are_accepted() { &[] } else { proof.risks.flaws.as_slice() };
+        let flaws = kept.merge_risks(flaws, self.risks.flaws.get(plan));
+        let residual_risks = kept.merge_risks(&proof.risks.residual_risks, self.risks.residual_risks.get(plan));
+        self.baseline.plans.insert(plan.clone(), AcceptedResult::of(proof));
+        self.risks.flaws.insert(plan.clone(), flaws);
+        self.risks.residual_risks.insert(plan.clone(), residual_risks);
+    }
+
+    /// Like [`BaselineFile::accept`], but keeps the totals of a like proof. No gate reads them, and they change with
+    /// every workload.
+    #[cfg(feature = "cli")]
+    pub(crate) fn record_proof(&mut self, proof: &Proof) {
+        let before = self.baseline.plans.get(&proof.table.plan).cloned();
+        self.accept(proof);
+        let Some((before, now)) = before.zip(self.baseline.plans.get_mut(&proof.table.plan)) else { return };
+        if before.asked == now.asked && before.refuted == now.refuted && before.refuting.keys().eq(now.refuting.keys())
+        {
+            *now = AcceptedResult { margin: now.margin, unfinished: now.unfinished, ..before };
+        }
+    }
+
+    /// Adds or replaces a plan's findings and gaps. Its flaws and residual risks stay.
+    #[cfg(any(test, feature = "cli"))]
+    pub(crate) fn record(&mut self, table: &Table) {
+        self.record_findings(table);
+    }
+
+    fn record_findings(&mut self, table: &Table) -> Kept {
+        *self = self.adapted_to(table);
+        let kept = Kept::find(table, self);
+        let mut snapshot = Snapshot::new(table);
+        if let Some(old) = self.findings.get(&table.plan) {
+            snapshot.keep_figures_of(old);
+            kept.restore_findings(&mut snapshot, old);
+            if !table.is_complete() {
+                snapshot.etcd_tolerance = snapshot.etcd_tolerance.into_iter().chain(old.etcd_tolerance).min();
+            }
+        }
+        self.findings.insert(table.plan.clone(), snapshot);
+        kept
+    }
+}
+
+fn stored_risks(risks: &[Risk]) -> Vec<StoredRisk> {
+    let mut stored = StoredRisk::from_risks(risks);
+    for (stored, risk) in stored.iter_mut().zip(risks).filter(|(_, risk)| risk.object.is_some()) {
+        stored.key = Some(stored_key(&Key::of_flaw(risk)));
+    }
+    stored
+}

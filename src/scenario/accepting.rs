@@ -1,0 +1,47 @@
+//! Changes the `accept` list of a scenario that is already loaded.
+
+use super::load::{from_table, insert_or_replace_key};
+use super::{Scenario, ScenarioError};
+use crate::base::Collect;
+use crate::config::{Diagnostic, InputLocation, Value, code};
+
+impl Scenario {
+    /// Returns this scenario with `ids` added to its `accept` list. Each id names a finding, such as
+    /// `outage:shop/redis`, or a [`Gap`](super::Gap). Accepted ones are still listed, but do not affect the verdict.
+    ///
+    /// # Errors
+    /// If an id is malformed or probably misspelt. One that only matches nothing adds a warning.
+    pub fn accepting(self, ids: &[String]) -> Result<Scenario, ScenarioError> {
+        if ids.is_empty() {
+            return Ok(self);
+        }
+        let accepted = self.table.get("accept").and_then(Value::as_array).into_iter().flatten();
+        let all = accepted.filter_map(Value::as_str).chain(ids.iter().map(String::as_str)).collect_set();
+        let all = Value::array(all);
+        self.with_accept_list(all)
+    }
+
+    /// Returns this scenario without these entries of its `accept` list.
+    pub(crate) fn revoking(self, ids: &[&String]) -> Result<Scenario, ScenarioError> {
+        let accepted = self.table.get("accept").and_then(Value::as_array).into_iter().flatten();
+        let rest = Value::array(accepted.filter_map(Value::as_str).filter(|id| ids.iter().all(|gone| gone != id)));
+        self.with_accept_list(rest)
+    }
+
+    fn with_accept_list(self, accept: Value) -> Result<Scenario, ScenarioError> {
+        let mut table = self.table.clone();
+        insert_or_replace_key(&mut table, "accept", accept);
+        let mut changed = from_table(&self.name, table, &self.own)?;
+        let Scenario { mut warnings, manifest_locations, programs, input_title, .. } = self;
+        for problem in changed.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_CHOICE) {
+            if warnings.messages().all(|known| known != problem.message) {
+                warnings.problems.push(Diagnostic { place: InputLocation::Nowhere, ..problem.clone() });
+            }
+        }
+        changed.warnings = warnings;
+        changed.manifest_locations = manifest_locations;
+        changed.programs = programs;
+        changed.input_title = input_title;
+        Ok(changed)
+    }
+}
