@@ -20,7 +20,7 @@ from .scoring import score
 ROOT = Path(__file__).resolve().parents[2]
 DEFAULT_SEEDS = list(range(1, 13))
 #: The modules that check one feature each.
-CHECKS = ("context", "patches", "pod_security", "runbooks", "validation")
+CHECKS = ("context", "patches", "pod_security", "releases", "runbooks", "validation")
 
 
 def seed_list(text: str) -> list[int]:
