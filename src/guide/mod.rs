@@ -1,4 +1,4 @@
-//! The user manual, embedded from `docs/`. `rollproof guide PAGE` prints one page.
+//! The user manual, embedded from `docs/` and from the pages that those link to. `rollproof guide PAGE` prints one page.
 //!
 //! Links between pages are relative file paths, so they work in `docs/` but not in the API reference.
 
@@ -8,7 +8,7 @@ pub(crate) mod sections;
 /// A page of the manual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Page {
-    /// The page's name on the command line, which is its file name without `.md`.
+    /// The page's name on the command line, which in `docs/` is its file name without `.md`.
     pub name: &'static str,
     /// A summary of the manual page in a few words.
     pub about: &'static str,
@@ -16,13 +16,17 @@ pub struct Page {
     pub text: &'static str,
 }
 
-/// Defines [`PAGES`] and one module per page. The modules make the pages' Rust examples doctests.
+/// Defines [`PAGES`], and a module for each page of the first list. The modules make their Rust examples doctests.
 macro_rules! pages {
-    ($($(#[$attribute:meta])* $module:ident, $folder:literal $name:literal, $about:literal;)*) => {
+    (
+        $($(#[$attribute:meta])* $module:ident, $folder:literal $name:literal, $about:literal;)*
+        => $($file:literal as $alias:literal, $summary:literal;)*
+    ) => {
         /// All pages of the user manual, in reading order.
-        pub static PAGES: &[Page] = &[$(
-            Page { name: $name, about: $about, text: include_str!(concat!("../../", $folder, $name, ".md")) }
-        ),*];
+        pub static PAGES: &[Page] = &[
+            $(Page { name: $name, about: $about, text: include_str!(concat!("../../", $folder, $name, ".md")) },)*
+            $(Page { name: $alias, about: $summary, text: include_str!(concat!("../../", $file)) },)*
+        ];
 
         $(
             $(#[$attribute])*
@@ -62,6 +66,12 @@ pages! {
     scenario_reference, "docs/" "scenario-reference", "every scenario key, with its default";
     glossary, "docs/" "glossary", "terms, and their names in keys and JSON";
     contributing, "" "CONTRIBUTING", "architecture, tests and releases";
+    =>
+    "src/import/README.md" as "import-rules", "special cases of the import, and of diffs";
+    "src/prove/README.md" as "search-rules", "exact rules of searches, baselines and advice";
+    "src/world/README.md" as "model-details", "timings and special cases of the model";
+    "src/strategy/differences.md" as "differences", "how the upgrade strategies differ, in one table";
+    "tests/measured/RESULTS.md" as "measurements", "methods and figures of the validation";
 }
 
 /// Other names of pages and sections: a page with an optional `#anchor`, and its names.
@@ -72,6 +82,7 @@ const TOPICS: &[(&str, &[&str])] = &[
     ("installation#compatibility", &["compatibility", "stability"]),
     ("your-cluster", &["import", "manifests", "kustomize"]),
     ("your-cluster#helm", &["helm"]),
+    ("your-cluster#argo-cd-and-flux", &["gitops", "argo-cd", "flux", "HelmRelease"]),
     ("your-cluster#terraform", &["terraform"]),
     ("facts#measuring-a-server", &["measure", "measuring"]),
     ("facts#containers", &["containers"]),
@@ -92,6 +103,11 @@ const TOPICS: &[(&str, &[&str])] = &[
     ("validation", &["fidelity"]),
     ("commands#output-files", &["output", "output/README"]),
     ("CONTRIBUTING#architecture", &["architecture"]),
+    ("import-rules", &["src/import/README"]),
+    ("search-rules", &["src/prove/README"]),
+    ("model-details", &["src/world/README"]),
+    ("differences", &["src/strategy/differences"]),
+    ("measurements", &["tests/measured/RESULTS"]),
 ];
 
 /// Finds a page by its name (`getting-started`), its file (`docs/getting-started.md`) or a topic that it covers

@@ -81,3 +81,14 @@ fn search_lists_sections_with_matching_headings_first() {
     dir.run(&format!("guide {first}")).assert_stdout_has("--kinds zone-outage");
     assert_eq!(dir.run("guide --search zone zzyzx").assert_code(1).stdout, "");
 }
+
+#[test]
+fn no_link_to_another_page_leads_out_of_the_guide() {
+    for page in PAGES.iter().filter(|page| !["CONTRIBUTING", "measurements"].contains(&page.name)) {
+        let links = page.text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+        for link in links.filter(|link| link.contains(".md") && !link.contains("://")) {
+            assert!(find(link).is_some(), "{}: {link}", page.name);
+        }
+    }
+    TestDir::new().run("guide --search postBuild").assert_stdout_has("import-rules#argo-cd-and-flux");
+}
