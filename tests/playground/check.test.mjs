@@ -31,7 +31,7 @@ test("shop is refuted as by the command, and holds with the advice", async (t) =
   const { findings } = JSON.parse(native(["run", ...SHOP, "--no-out", "-o", "json"], dir).stdout);
   const titles = findings.map(({ severity, object, problem }) => `${severity} shop/${object.name}: ${problem}`);
   assert.deepEqual(await page.locator("#findings .title").allTextContents(), titles);
-  for (const [name, field] of [["search", "minAvailable: 2"], ["cart", "replicas: 1"], ["web", "containers:"]]) {
+  for (const [name, field] of [["search", "minAvailable: 2"], ["cart", "replicas: 1"], ["web", "apiVersion: apps/v1"]]) {
     await page.locator("#findings").getByRole("button", { name: `${name}.yaml:` }).click();
     assert.equal((await page.textContent(".marked")).trim(), field);
   }
