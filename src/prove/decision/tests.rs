@@ -216,6 +216,10 @@ fn known_harm_fails_once_it_is_much_more_frequent() {
     let known = fixture.baseline(&[fixture.outage(|seed| seed > 180)]);
     assert_eq!(fixture.judge(&[fixture.outage(|seed| seed > 120)], &known), Passes);
     assert_eq!(fixture.judge(&[fixture.outage(|seed| seed > 60)], &known), Fails);
+    let mut shorter = fixture.outage(|seed| seed > 60);
+    shorter.finding.size_s = 1.0;
+    shorter.finding.at_risk_s = 1.0;
+    assert_eq!(fixture.judge(&[shorter], &known), Fails);
 }
 
 #[test]
