@@ -95,18 +95,7 @@ impl Problems {
             if problem.certain {
                 toml.push_str("certain = true\n");
             }
-            UnsimulatedInputWithFileAndLine {
-                id,
-                message: problem.text,
-                fix: problem.fix,
-                location,
-                object: None,
-                objects: 0,
-                restricts: Vec::new(),
-                concerns: Vec::new(),
-                old_id: None,
-                content: None,
-            }
+            UnsimulatedInputWithFileAndLine::new(&id, problem.text, &problem.fix, location)
         };
         let acceptable = problems.into_iter().map(write).collect_vec();
         Problems { toml, acceptable }

@@ -17,7 +17,7 @@ const MAX_LISTED_PROBLEMS: usize = 5;
 const MAX_LISTED_ITEMS: usize = 8;
 /// A report's note about manifest fields that are not simulated lists at most this many of their ids.
 const MAX_LISTED_IDS: usize = 5;
-/// The most phrases of the coverage line in a short report.
+/// The most phrases of the coverage line in a short report. An estimate of what fits.
 const MAX_LEFT_OUT: usize = 2;
 
 /// Tells the user what to do if the verdict is undecided because some input is not simulated, or because a missing

@@ -15,7 +15,7 @@ use crate::import::sources::values::flow_style;
 /// The labels with which charts mark their objects, now and in the past. Source: Helm, "Labels and Annotations".
 const CHART_LABELS: [&str; 2] = ["helm.sh/chart", "chart"];
 const RELEASE_LABELS: [&str; 2] = ["app.kubernetes.io/instance", "release"];
-/// The hexadecimal digits of a hash of content. It only has to differ from a few others.
+/// The hexadecimal digits of a hash of content. An estimate: it only has to differ from a few others.
 const HASH_DIGITS: usize = 8;
 
 pub(crate) fn content_hash(text: &str) -> String {
