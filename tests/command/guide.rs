@@ -280,7 +280,6 @@ fn relative_links_resolve() {
         "tests/measured/RESULTS.md",
         "tests/released/README.md",
         "src/import/README.md",
-        "src/measure/README.md",
         "src/prove/README.md",
         "src/world/README.md",
     ];

@@ -84,11 +84,17 @@ fn search_lists_sections_with_matching_headings_first() {
 
 #[test]
 fn no_link_to_another_page_leads_out_of_the_guide() {
-    for page in PAGES.iter().filter(|page| !["CONTRIBUTING", "measurements"].contains(&page.name)) {
+    for page in PAGES {
         let links = page.text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         for link in links.filter(|link| link.contains(".md") && !link.contains("://")) {
             assert!(find(link).is_some(), "{}: {link}", page.name);
         }
     }
     TestDir::new().run("guide --search postBuild").assert_stdout_has("import-rules#argo-cd-and-flux");
+}
+
+#[test]
+fn the_manual_states_the_current_model_version() {
+    let sentence = format!("It is currently {}.", rollproof::sim::MODEL_VERSION);
+    TestDir::new().run("guide installation").assert_says(&sentence);
 }
