@@ -20,6 +20,7 @@ const NAMES: [&str; 6] = ["web", "api", "cart", "search", "auth", "orders"];
 const PROBE: &str = "readinessProbe: {httpGet: {port: 8080}, periodSeconds: 2}";
 const RUN: &str = "run --no-out --seeds 40";
 const PROVE: &str = "prove --kinds pod-crash --bound 0.5 --out .out";
+const BRANCHES: [&str; 2] = ["ours.json", "theirs.json"];
 const UPDATE: &str = "--update-baseline";
 
 #[derive(Clone)]
@@ -189,21 +190,34 @@ impl Repository {
     fn fixes_merge(&self) -> Option<String> {
         let [first, second, ..] = self.harmed()[..] else { return None };
         let fixes = [first, second].map(|index| (index, self.workloads[index].fixed()));
-        for (fix, branch) in fixes.iter().zip(["ours.json", "theirs.json"]) {
+        for (fix, branch) in fixes.iter().zip(BRANCHES) {
             self.judge(&self.with(std::slice::from_ref(fix)), UPDATE).assert_code(0);
+            if let Some(violation) = unless_exits(0, "a fix with its updated baseline", &self.judge_files("")) {
+                return Some(violation);
+            }
             self.home.write(branch, self.home.read("known.json"));
             self.home.write("known.json", &self.baseline);
         }
-        let merged = self.git(&["merge-file", "--stdout", "ours.json", "known.json", "theirs.json"]);
+        let merged = self.git(&["merge-file", "--stdout", BRANCHES[0], "known.json", BRANCHES[1]]);
         self.home.write("known.json", &merged.stdout);
         if merged.code != Some(0) {
-            // A fix for one end of a call can change the entries of both, and only an update can then repair the file.
-            if self.workloads[0].calls.is_none() || [first, second] != [0, 1] {
+            if !self.both_changed_the_callee() {
                 return Some(format!("two fixes conflict:\n{}\nbefore:\n{}", merged.stdout, self.baseline));
             }
             self.judge(&self.with(&fixes), UPDATE).assert_code(0);
         }
         unless_exits(0, "the merge of two fixes", &self.judge(&self.with(&fixes), ""))
+    }
+
+    /// A caller sends no requests while it is down, so its fix can change the entries of the workload that it calls.
+    fn both_changed_the_callee(&self) -> bool {
+        let callee = format!("shop/{}", self.workloads[1].server.name);
+        let entries = |text: &str| -> Vec<String> {
+            let lines = text.lines().filter(|line| line.contains(&callee));
+            lines.map(|line| line.trim_end_matches(',').to_owned()).collect()
+        };
+        let has_changed = |branch: &&str| entries(&self.home.read(branch)) != entries(&self.baseline);
+        self.workloads[0].calls.is_some() && BRANCHES.iter().all(has_changed)
     }
 
     fn git(&self, arguments: &[&str]) -> CommandOutput {

@@ -3,8 +3,10 @@
 use crate::base::VecSet;
 use crate::prove::rules::RootCause;
 
-/// Causes of the same harm. In each chain, a cause hides those after it, and is the more basic mistake.
-const CHAINS: [&[RootCause]; 4] = [
+/// Causes of the same harm. In each chain, a cause hides those after it, and is the more basic mistake. The first
+/// chain that has two causes orders them.
+const CHAINS: [&[RootCause]; 5] = [
+    &[RootCause::IgnoresSigterm, RootCause::NoPreStop],
     &[
         RootCause::BarePod,
         RootCause::PdbOverlap,
@@ -41,10 +43,11 @@ const CHAINS: [&[RootCause]; 4] = [
         RootCause::LeaderChange,
     ],
     &[
+        // Another container can only stop first if the application delays its own stop.
+        RootCause::NoPreStop,
         RootCause::SidecarStopsFirst,
         RootCause::ContainerStopsFirst,
         RootCause::IgnoresSigterm,
-        RootCause::NoPreStop,
         RootCause::PreStopUsesUpGracePeriod,
         RootCause::ShortPreStop,
         RootCause::ShortLameduck,
@@ -70,13 +73,11 @@ pub(super) enum Relation {
 }
 
 pub(super) fn relation(cause: &str, gone: &VecSet<&str>) -> Relation {
-    let position = |chain: &[RootCause], id: &str| chain.iter().position(|it| it.rule().id() == id);
-    let Some((chain, own)) = CHAINS.iter().find_map(|chain| Some((chain, position(chain, cause)?))) else {
-        return Relation::Unrelated;
-    };
-    match gone.iter().filter_map(|id| position(chain, id)).min() {
-        Some(first) if first < own => Relation::Uncovered,
-        Some(_) => Relation::Replacing,
-        None => Relation::Unrelated,
-    }
+    let relations = gone.iter().filter_map(|old| CHAINS.iter().find_map(|chain| relation_in(chain, cause, old)));
+    relations.min().unwrap_or(Relation::Unrelated)
+}
+
+fn relation_in(chain: &[RootCause], cause: &str, old: &str) -> Option<Relation> {
+    let position = |id: &str| chain.iter().position(|it| it.rule().id() == id);
+    Some(if position(old)? < position(cause)? { Relation::Uncovered } else { Relation::Replacing })
 }

@@ -309,3 +309,40 @@ fn a_search_goes_on_past_exempt_harm_only() {
     assert_eq!(waivers(&table, &policy, &lenient).unwrap(), ["errors:Deployment web"]);
     assert_eq!(waivers(&table, &policy, &Terms::NONE), None);
 }
+
+#[test]
+fn a_sleep_may_uncover_a_container_that_stops_first_but_removing_it_is_a_regression() {
+    let fixture = Fixture::new(&[]);
+    let errors = |cause| {
+        let mut planted = fixture.finding(Severity::Errors);
+        planted.finding.causes = vec![cause];
+        [planted]
+    };
+    for cause in ["container-first", "sidecar-first"] {
+        assert_eq!(fixture.judge(&errors(cause), &fixture.baseline(&errors("no-pre-stop"))), Passes);
+        assert_eq!(fixture.judge(&errors("no-pre-stop"), &fixture.baseline(&errors(cause))), Fails);
+    }
+    assert_eq!(fixture.judge(&errors("no-pre-stop"), &fixture.baseline(&errors("ignores-sigterm"))), Passes);
+}
+
+#[test]
+fn an_update_records_the_growth_that_fixing_a_caller_has_uncovered() {
+    let before = Fixture::new(&[]);
+    let callee = |at_risk_s| {
+        let mut planted = before.finding(Severity::Outage);
+        planted.finding.affects = vec!["other".to_owned()];
+        planted.finding.at_risk_s = at_risk_s;
+        planted
+    };
+    let mut caller = before.finding(Severity::Outage);
+    caller.finding.id = "outage:other".to_owned();
+    caller.finding.object.name = "other".to_owned();
+    caller.finding.workload = Some("other".to_owned());
+    let mut known = before.baseline(&[callee(10.0), caller]);
+
+    let after = Fixture::new(&["app.other.replicas=3"]);
+    let table = after.table(&[callee(40.0)]);
+    assert_eq!(after.result(&table, &known), Passes);
+    known.baseline.as_mut().unwrap().record(&table);
+    assert_eq!(after.result(&table, &known), Passes);
+}

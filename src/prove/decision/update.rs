@@ -4,7 +4,7 @@
 use super::baseline::{AcceptedResult, BaselineFile};
 use super::comparison::Comparison;
 use super::open_harms;
-use super::snapshot::{Snapshot, stored_key};
+use super::snapshot::{Figures, Snapshot, stored_key};
 use crate::base::{Collect, DynSort, VecSet};
 use crate::prove::Proof;
 use crate::prove::assess::risk::{Risk, StoredRisk};
@@ -97,7 +97,20 @@ impl BaselineFile {
             }
         }
         self.findings.insert(table.plan.clone(), snapshot);
+        self.replace_outgrown(table);
         kept
+    }
+
+    /// Replaces the kept figures that the table would fail against. Growth that a fix has uncovered passes only while
+    /// the file still has the fixed finding.
+    fn replace_outgrown(&mut self, table: &Table) {
+        let comparison = Comparison::new(table, false, self);
+        let findings = open_harms(table).filter(|harm| !harm.origin.is_under_faults());
+        let outgrown = findings.filter(|harm| comparison.compare(harm).0.counts()).collect_vec();
+        let Some(snapshot) = self.findings.get_mut(&table.plan) else { return };
+        for harm in outgrown {
+            snapshot.findings.insert(stored_key(&harm.key), Figures::new(harm, table));
+        }
     }
 }
 
