@@ -175,6 +175,15 @@ fn a_baseline_with_sizes_and_gaps_passes_until_a_harm_grows_or_a_gap_is_new() {
 }
 
 #[test]
+fn a_baseline_with_causes_passes_until_a_cause_is_new() {
+    let home = with_gate_files(&["base.yaml", "causes.json"]);
+    let run = "run base.yaml --to 1.34 --seeds 12 --no-out --baseline causes.json";
+    home.run(run).assert_code(0).assert_says("2 findings are in the baseline");
+    home.write("base.yaml", home.read("base.yaml").replace("readinessProbe", "livenessProbe"));
+    home.run(run).assert_code(1).assert_says("WORSE errors:default/web");
+}
+
+#[test]
 fn a_baseline_with_the_size_of_a_flaw_passes_until_the_flaw_grows() {
     let home = with_gate_files(&["pair.yaml", "flaw-sizes.json"]);
     let prove = "prove pair.yaml --to 1.34 --kinds pod-crash --bound 0.5 --baseline flaw-sizes.json";
