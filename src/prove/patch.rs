@@ -57,7 +57,7 @@ use crate::config::table::value_of;
 #[cfg(feature = "cli")]
 use crate::import::patch::diff::{DIFF_FILE, SourceDiff};
 #[cfg(feature = "cli")]
-use crate::import::patch::helm::{HelmPatch, Limits};
+use crate::import::patch::helm::{HelmPatch, Limits, margins::Margin};
 use crate::import::patch::{
     APPLY_SCRIPT_FILE_NAME, PatchOutcome, PlannedPatches, SettingChangeRequest, patch_folder_files, plan_patches,
 };
@@ -251,6 +251,20 @@ impl Patch {
     pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, exec: &ExecOptions<'_>) {
         self.draft.deliver_as_diff(files, Limits { stop: exec.stop, is_out_of_time: exec.over });
         self.notes = review_notes(&self.draft);
+    }
+
+    /// The margins of `advice` that are all that keeps a chart's values from making a fix.
+    #[cfg(feature = "cli")]
+    pub(crate) fn unsettable_margins(&self, advice: &Advice) -> Vec<Margin> {
+        self.draft.unsettable_margins(&advice.margins)
+    }
+
+    /// Notes those of `margins` that this patch omits. Returns whether there are any.
+    #[cfg(feature = "cli")]
+    pub(crate) fn note_omitted(&mut self, margins: Vec<Margin>) -> bool {
+        let omits_any = self.draft.note_omitted(margins);
+        self.notes = review_notes(&self.draft);
+        omits_any
     }
 
     #[cfg(feature = "cli")]

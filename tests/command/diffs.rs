@@ -155,18 +155,52 @@ fn a_base_gets_no_pdb_if_an_overlay_outside_the_input_has_one() {
     assert_eq!((&diff["files"], &diff["manual"][0]["object"]), (&json!([]), &json!("Deployment web")));
 }
 
+/// Runs `advise`, with `script` standing in for kustomize.
+#[cfg(unix)]
+fn advise_with_kustomize(dir: &TestDir, input: &str, script: &str) -> Value {
+    use std::os::unix::fs::PermissionsExt;
+    let program = dir.write("bin/kustomize", format!("#!/bin/sh\n{script}\n"));
+    std::fs::set_permissions(program, PermissionsExt::from_mode(0o755)).expect("the script exists");
+    let mut command = dir.command(&format!("advise {input} --seeds 1 --patch fixes -o json"));
+    output_of(command.env("PATH", format!("{}:/usr/bin:/bin", dir.join("bin").display()))).json()
+}
+
+#[cfg(unix)]
+#[test]
+fn a_base_gets_no_sleep_that_exceeds_the_grace_period_of_another_overlay() {
+    let dir = TestDir::with_files(&[("base/web.yaml", &app("web"))]);
+    dir.write("base/kustomization.yaml", "resources: [web.yaml]");
+    dir.write("dev/kustomization.yaml", "resources: [../base]");
+    let script = r#"case $2 in *base) exec cat "$2/web.yaml" ;; esac
+awk '/containers:/ { print "      terminationGracePeriodSeconds: 5" } 1' "$2/../base/web.yaml""#;
+    let diff = &advise_with_kustomize(&dir, "base --to 1.36", script)["patch"]["diff"];
+    assert_eq!(diff["files"], json!([]));
+    assert_contains(&diff["manual"].to_string(), "would then reject another overlay of its file: dev");
+}
+
+#[cfg(unix)]
+#[test]
+fn a_replica_count_is_raised_in_the_overlay_that_sets_it() {
+    let dir = TestDir::with_files(&[("base/web.yaml", &app("web"))]);
+    dir.write("base/kustomization.yaml", "resources: [web.yaml]");
+    dir.write("prod/kustomization.yaml", "resources: [../base]\nreplicas:\n- name: web\n  count: 1\n");
+    let script = r#"count=$(sed -n 's/.*count: //p' "$2/kustomization.yaml")
+sed "s/replicas: .*/replicas: ${count:-1}/" "$2/../base/web.yaml""#;
+    assert_eq!(advise_with_kustomize(&dir, "prod --render", script)["patch"]["diff"]["complete"], true);
+    apply(dir.path());
+    assert_contains(&dir.read("prod/kustomization.yaml"), "count: 2");
+    assert_contains(&dir.read("base/web.yaml"), "replicas: 1");
+}
+
 #[cfg(unix)]
 #[test]
 fn an_edit_of_a_built_kustomization_is_confirmed_by_another_build() {
-    use std::os::unix::fs::PermissionsExt;
     // The script stands in for kustomize: it adds a prefix to each object's name, and then applies `overlay`.
     for (overlay, files) in [("", json!(["k8s/web.yaml"])), ("s/replicas: .*/replicas: 1/", json!([]))] {
         let dir = TestDir::with_files(&[("k8s/web.yaml", &app("web"))]);
         dir.write("k8s/kustomization.yaml", "resources: [web.yaml]\nnamePrefix: prod-\n");
-        let script = format!("#!/bin/sh\nsed -e 's/^  name: /&prod-/' -e '{overlay}' \"$2/web.yaml\"\n");
-        std::fs::set_permissions(dir.write("bin/kustomize", script), PermissionsExt::from_mode(0o755)).unwrap();
-        let mut command = dir.command("advise k8s --render --seeds 1 --patch fixes -o json");
-        let result = output_of(command.env("PATH", format!("{}:/usr/bin:/bin", dir.join("bin").display()))).json();
+        let script = format!("sed -e 's/^  name: /&prod-/' -e '{overlay}' \"$2/web.yaml\"");
+        let result = advise_with_kustomize(&dir, "k8s --render", &script);
         assert_eq!(result["patch"]["diff"]["files"], files, "{result}");
         if overlay.is_empty() {
             assert_contains(&dir.read("fixes/fixes.diff"), "+kind: PodDisruptionBudget\n+metadata:\n+  name: web\n");

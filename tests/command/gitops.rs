@@ -579,3 +579,94 @@ fn a_chart_outside_the_range_or_from_another_repository_is_not_used() {
         assert_eq!(import(&dir, "apps --render --charts charts").1.contains("range of versions"), is_gap);
     }
 }
+
+#[test]
+fn only_the_output_of_the_same_chart_version_and_release_closes_a_gap() {
+    let dir = checkout_with_release();
+    for (version, release, is_closed) in [("1.2.3", "cart", true), ("1.2.4", "cart", false), ("1.2.3", "other", false)]
+    {
+        let labels = format!("labels: {{helm.sh/chart: chart-{version}, app.kubernetes.io/instance: {release}}}");
+        dir.write("apps/cart.yaml", workload("cart").replace("{name: cart}", &format!("{{name: cart, {labels}}}")));
+        assert_eq!(import(&dir, "apps").1.is_empty(), is_closed, "{labels}");
+    }
+}
+
+#[test]
+fn a_namesake_of_another_releases_chart_must_be_rendered_by_hand() {
+    let dir = checkout_with_release();
+    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+    dir.write("apps/other.yaml", dir.read("apps/all.yaml").replace("charts", "mirror").replace("cart", "other"));
+    let gaps = import(&dir, "apps --render --charts charts").1;
+    assert!(gaps.contains("from elsewhere") && gaps.contains("add the output of `helm template`"), "{gaps}");
+}
+
+/// Makes the chart render `manifests`, unless the shell commands in `script` answer first.
+fn render_as(dir: &TestDir, manifests: &str, script: &str) {
+    dir.write("chart.txt", format!("---\n{manifests}").replace("---\n", "---\n# Source: chart/templates/all.yaml\n"));
+    dir.write("render.sh", format!("{script}\ncat chart.txt\n"));
+}
+
+/// The diff with which `input` holds.
+fn advised_diff(dir: &TestDir, input: &str) -> String {
+    run(dir, &format!("advise {input} --render --to 1.36 --seeds 1 --patch fixes")).assert_code(0);
+    dir.read("fixes/fixes.diff")
+}
+
+#[test]
+fn a_release_without_a_diff_names_the_fields_that_its_values_cannot_set() {
+    let dir = checkout_with_release();
+    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+    render_as(&dir, &Server { sleep: 0, ..Server::sound("cart") }.yaml(), "");
+    run(&dir, "advise apps --render --charts charts --to 1.36 --seeds 1 --patch fixes")
+        .assert_says("No diff for Deployment shop/cart. No edit of its release's values sets lifecycle.preStop");
+}
+
+#[test]
+fn new_values_go_into_the_overlays_patch_of_a_release() {
+    let dir = checkout_with_release();
+    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+    dir.write("apps/kustomization.yaml", "resources: [all.yaml]\n");
+    dir.write("prod/kustomization.yaml", "resources: [../apps]\npatches: [{path: cart.yaml}]\n");
+    dir.write("prod/cart.yaml", helm_release("cart", "{replicas: 1}"));
+    let script = r#"[ "$1" = build ] && exec cat "$2/cart.yaml"
+has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
+    render_as(&dir, &Server { replicas: 1, ..Server::sound("cart") }.yaml(), script);
+    let diff = advised_diff(&dir, "prod --charts charts");
+    assert!(diff.contains("+++ b/prod/cart.yaml") && diff.contains("+  values: {replicas: 2}"), "{diff}");
+    assert!(!diff.contains("apps/all.yaml"), "{diff}");
+}
+
+#[test]
+fn a_parameter_is_edited_and_a_startup_probe_without_a_value_becomes_a_note() {
+    let dir = checkout();
+    dir.write("chart/values.yaml", "replicas: 3\n");
+    dir.write("app.yaml", application("shop", "path: chart, helm: {parameters: [{name: replicas, value: '1'}]}"));
+    let server = Server { replicas: 1, ..Server::sound("cart") }.yaml();
+    let server = server.replace("readinessProbe", "livenessProbe: {httpGet: {port: 8080}}, readinessProbe");
+    render_as(&dir, &server, "case $* in *--set=replicas=2*) exec sed 's/replicas: 1/replicas: 2/' chart.txt ;; esac");
+    let diff = advised_diff(&dir, "app.yaml");
+    assert!(diff.contains(r#"helm: {parameters: [{name: replicas, value: "2"}]}"#), "{diff}");
+    assert!(diff.replace("\n#", "").contains("the chart has no value for a startup probe"), "{diff}");
+}
+
+#[test]
+fn a_value_that_excludes_the_fix_is_removed_from_the_release() {
+    let dir = checkout_with_release();
+    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+    dir.write("apps/all.yaml", helm_release("cart", "{pdb: {minAvailable: 3}}"));
+    let script = r#"has '"pdb":{"maxUnavailable":1}' && exec sed 's/minAvailable: 3/maxUnavailable: 1/' chart.txt"#;
+    render_as(&dir, &Server { pdb: Some("minAvailable: 3"), ..Server::sound("cart") }.yaml(), script);
+    let diff = advised_diff(&dir, "apps --charts charts");
+    assert!(diff.contains("+  values: {pdb: {maxUnavailable: 1}}"), "{diff}");
+}
+
+#[test]
+fn the_values_file_of_a_release_is_not_reported_as_unused() {
+    let dir = checkout();
+    dir.write("apps/values/cart.yaml", "replicaCount: 2\nimage: {repository: cart}\n");
+    dir.write("apps/web.yaml", workload("web"));
+    let report = || run(&dir, "run apps --render --seed 1 --no-out").text();
+    assert!(report().contains("values/cart.yaml"));
+    dir.write("apps/app.yaml", application("shop", "path: chart, helm: {valueFiles: [/apps/values/cart.yaml]}"));
+    assert!(!report().contains("values/cart.yaml"));
+}

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::process::Command;
 
+use crate::common::servers::Server;
 use crate::common::{TestDir, repository_root};
 use crate::harness::{CommandOutput, output_of};
 
@@ -162,6 +164,47 @@ fn a_value_is_advised_only_if_it_changes_nothing_but_the_fix() {
     assert!(patch["apply"][0].to_string().contains(r#""--values=./prod.yaml","--values=./fixes/values.yaml""#));
     assert!(!dir.read("calls").contains("post-renderer") && !dir.read("fixes/values.yaml").contains("hunter2"));
     dir.run("import rendered.yaml fixes").assert_code(0).assert_stdout_has("replicas = 1");
+}
+
+/// Makes the stand-in render `web`, which lacks only a preStop sleep. Its chart has a value for nothing else.
+fn with_lifecycle_value(dir: &TestDir, grace: u32) {
+    let server = Server { sleep: 0, ..Server::sound("web") }.yaml();
+    let server = server.replace("Seconds: 30", &format!("Seconds: {grace}"));
+    dir.write("rendered.yaml", format!("---\n{server}").replace("---\n", "---\n# Source: shop/templates/all.yaml\n"));
+    dir.write("deploy/chart/templates/all.yaml", "{{ toJson .Values.lifecycle }}\n");
+    dir.write(
+        "render.sh",
+        r#"has lifecycle:preStop:sleep:seconds:10 && hook='lifecycle: {preStop: {sleep: {seconds: 10}}},'
+sed "s/readinessProbe/$hook &/" rendered.yaml
+"#,
+    );
+}
+
+#[test]
+fn a_longer_grace_period_forces_a_post_renderer_only_if_the_sleep_needs_it() {
+    for (grace, is_needed) in [(25, false), (12, true)] {
+        let dir = shop();
+        with_lifecycle_value(&dir, grace);
+        let line = "advise deploy/chart --render --to 1.36 --seeds 1 --patch fixes -o json";
+        let result = run(&dir, line).assert_code(0).json();
+        assert!(dir.read("fixes/values.yaml").contains("preStop"));
+        assert_eq!(dir.join("fixes/post-renderer").exists(), is_needed, "{result}");
+        assert_eq!(result["changes"].to_string().contains("app.web.grace"), is_needed);
+        assert_eq!(result["patch"]["notes"].to_string().contains("less time to shut down"), !is_needed);
+    }
+}
+
+#[test]
+fn a_value_is_found_in_the_templates_of_a_packed_dependency() {
+    let dir = shop();
+    dir.write("rendered.yaml", workload("shop/charts/cache", "stock"));
+    dir.write("deploy/chart/charts/vendored/templates/all.yaml", "replicas: {{ .Values.replicaCount }}\n");
+    dir.write("render.sh", "n=1\nhas cache:replicaCount:2 && n=2\nsed \"s/replicas: 1/replicas: $n/\" rendered.yaml\n");
+    let charts = dir.join("deploy/chart/charts");
+    output_of(Command::new("tar").args(["-czf", "redis-1.0.0.tgz", "vendored"]).current_dir(&charts)).assert_code(0);
+    fs::remove_dir_all(charts.join("vendored")).unwrap();
+    let result = run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").json();
+    assert_eq!(result["patch"]["helm"]["values"], "cache:\n  replicaCount: 2\n");
 }
 
 #[test]

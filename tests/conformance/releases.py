@@ -7,6 +7,7 @@ import argparse
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -63,9 +64,9 @@ def chart_repository(folder: Path) -> Iterator[str]:
 
 
 def check_out(case: Path, folder: Path, address: str) -> None:
-    folder.mkdir()
-    for file in case.iterdir():
-        (folder / file.name).write_text(file.read_text().replace(ADDRESS, address))
+    shutil.copytree(case, folder)
+    for file in folder.rglob("*.yaml"):
+        file.write_text(file.read_text().replace(ADDRESS, address))
     execute(["git", "init", "--quiet"], folder)
 
 
@@ -94,7 +95,7 @@ def follow(folder: Path) -> None:
 
 def fail_to_pull(folder: Path) -> None:
     """Ask for a version that the repository lacks."""
-    for file in folder.glob("*.yaml"):
+    for file in folder.rglob("*.yaml"):
         file.write_text(file.read_text().replace("1.2.3", "9.9.9"))
     before = sorted((folder / ".charts").iterdir())
     done = execute([*FIRST_COMMAND, "--render", "--charts", ".charts", "--pull-charts"], folder)
@@ -105,7 +106,7 @@ def fail_to_pull(folder: Path) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--tools", type=Path, required=True, help="the folder with helm")
+    parser.add_argument("--tools", type=Path, required=True, help="the folder with helm and kustomize")
     parser.add_argument("--rollproof", type=Path, required=True)
     arguments = parser.parse_args()
     cases = sorted(case for case in CASES.iterdir() if case.name != "chart")

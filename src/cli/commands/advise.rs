@@ -4,7 +4,7 @@ use std::path::Path;
 
 use rollproof::Scenario;
 use rollproof::prove::advise::{Advice, AdviseOptions, SHORT_RUN, quick_advice};
-use rollproof::prove::patch::PatchVerdicts;
+use rollproof::prove::patch::{Patch, PatchVerdicts};
 use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::report::look::Detail;
 use rollproof::report::patch_text::{self, WrittenPatch};
@@ -15,7 +15,7 @@ use super::init;
 use crate::cli::args::{AdviseArgs, Args, ScenarioArgs};
 use crate::cli::commands::patch;
 use crate::cli::exit::{Exit, Failure};
-use crate::cli::input::source::{self, ScenarioSource};
+use crate::cli::input::source::{self, ImportedManifests, ScenarioSource};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result;
@@ -58,13 +58,8 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         Some(seeds) => advise_options.seeds = seeds,
         None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
     }
-    let advice = scenario.advise_with(&advise_options, &mut exec_options)?;
-    let needs_patch = options.patch.is_some() || !advice.changes.is_empty();
-    let plan = |manifests| patch::patch_from_advice(&advice, &scenario, manifests, &exec_options);
-    let mut patch = manifests.filter(|_| needs_patch).map(plan).transpose()?;
-    if let Some((patch, manifests)) = patch.as_mut().zip(manifests).filter(|_| options.patch.is_some()) {
-        patch.deliver_as_diff(&manifests.files, &exec_options);
-    }
+    let adviser = Adviser { scenario: &scenario, manifests, writes_patch: options.patch.is_some() };
+    let Proposal { advice, patch } = adviser.best_proposal(advise_options, &mut exec_options)?;
     let to_verify = manifests.filter(|it| options.patch.is_some() || it.imported.apps <= AUTO_TEST_WORKLOAD_LIMIT);
     let verify = |(patch, manifests)| {
         patch::simulate_patched_manifests(patch, manifests, &options.input, advice.after.seeds, &mut exec_options)
@@ -81,6 +76,53 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     }
     let delivery = patch.as_ref().map(|patch| WrittenPatch::new(patch, verified.as_ref()));
     report_advice(args, options, &source, advice, delivery, terminal)
+}
+
+struct Adviser<'a> {
+    scenario: &'a Scenario,
+    manifests: Option<&'a ImportedManifests>,
+    writes_patch: bool,
+}
+
+struct Proposal {
+    advice: Advice,
+    patch: Option<Patch>,
+}
+
+impl Adviser<'_> {
+    /// Searches a second time if only a margin keeps a chart's values from making a fix.
+    fn best_proposal(&self, mut options: AdviseOptions, exec: &mut ExecOptions<'_>) -> Result<Proposal, Failure> {
+        let full = self.propose(&options, exec)?;
+        let margins = full.patch.as_ref().map(|patch| patch.unsettable_margins(&full.advice)).unwrap_or_default();
+        if margins.is_empty() || (exec.over)() {
+            return Ok(full);
+        }
+        options.keep.extend(margins.iter().map(|margin| margin.key.clone()));
+        let mut lean = self.propose(&options, exec)?;
+        let omits_any = lean.patch.as_mut().is_some_and(|patch| patch.note_omitted(margins));
+        Ok(if omits_any && is_as_safe(&lean.advice, &full.advice) { lean } else { full })
+    }
+
+    fn propose(&self, options: &AdviseOptions, exec: &mut ExecOptions<'_>) -> Result<Proposal, Failure> {
+        let advice = self.scenario.advise_with(options, exec)?;
+        let needs_patch = self.writes_patch || !advice.changes.is_empty();
+        let Some(manifests) = self.manifests.filter(|_| needs_patch) else {
+            return Ok(Proposal { advice, patch: None });
+        };
+        let mut patch = patch::patch_from_advice(&advice, self.scenario, manifests, exec)?;
+        if self.writes_patch {
+            patch.deliver_as_diff(&manifests.files, exec);
+        }
+        Ok(Proposal { advice, patch: Some(patch) })
+    }
+}
+
+fn is_as_safe(advice: &Advice, other: &Advice) -> bool {
+    let adds_finding = advice.findings.iter().any(|own| other.findings.iter().all(|it| it.id != own.id));
+    advice.verdict == other.verdict
+        && advice.slow_start.failing <= other.slow_start.failing
+        && !adds_finding
+        && !advice.out_of_time
 }
 
 #[derive(Serialize)]

@@ -102,6 +102,46 @@ impl Yaml {
         *self = Yaml::Map(entries);
     }
 
+    /// Removes the number or boolean at a dotted path, with the mappings that then are empty, and returns its text.
+    pub(super) fn take_scalar(&mut self, path: &str) -> Option<String> {
+        let Yaml::Map(entries) = self else { return None };
+        let (key, rest) = path.split_once('.').unwrap_or((path, ""));
+        let index = entries.iter().position(|entry| entry.key == key)?;
+        let text = match &mut entries[index].value {
+            Yaml::Bool(flag) if rest.is_empty() => flag.to_string(),
+            Yaml::Integer(number) if rest.is_empty() => number.to_string(),
+            inner @ Yaml::Map(_) => inner.take_scalar(rest)?,
+            Yaml::Null | Yaml::Bool(_) | Yaml::Integer(_) | Yaml::Text(_) | Yaml::List(_) => return None,
+        };
+        if rest.is_empty() || entries[index].value.is_empty_map() {
+            entries.remove(index);
+        }
+        Some(text)
+    }
+
+    pub(super) fn is_empty_map(&self) -> bool {
+        matches!(self, Yaml::Map(entries) if entries.is_empty())
+    }
+
+    /// Merges this value into `target`. As in a JSON merge patch, a null removes its key.
+    pub(super) fn merge_into(&self, target: &mut YamlNode) {
+        let line = target.line;
+        let Yaml::Map(changes) = self else { return *target = self.to_node(line) };
+        let mut entries = if let YamlValue::Map(own) = &mut target.value { std::mem::take(own) } else { Vec::new() };
+        for CommentedMapEntry { key, value, .. } in changes {
+            if *value == Yaml::Null {
+                entries.retain(|(own, _)| **own != **key);
+                continue;
+            }
+            let index = entries.iter().position(|(own, _)| **own == **key).unwrap_or(entries.len());
+            if index == entries.len() {
+                entries.push((key.as_str().into(), Yaml::Null.to_node(line)));
+            }
+            value.merge_into(&mut entries[index].1);
+        }
+        target.value = YamlValue::Map(entries);
+    }
+
     pub(super) fn to_node(&self, line: u32) -> YamlNode {
         let scalar = |text: &str, quoted| YamlValue::Scalar { text: text.into(), quoted };
         let value = match self {

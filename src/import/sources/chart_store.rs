@@ -36,6 +36,10 @@ impl RemoteChart {
         (is_exact && is_file_name(version)).then_some(version)
     }
 
+    fn key(&self) -> (String, String) {
+        (self.name.clone(), self.version.clone())
+    }
+
     /// The repository's address without credentials, as a line of text.
     fn origin(&self) -> Option<String> {
         self.repository.as_deref().map(|url| format!("{}\n", without_secrets(url).trim_end_matches('/')))
@@ -71,8 +75,8 @@ pub(super) struct ChartStore<'a> {
 }
 
 struct Lookup {
-    /// The first one that was asked for the chart.
-    repository: Option<String>,
+    /// The first repository that was asked for the chart.
+    origin: Option<String>,
     result: Result<PathBuf, String>,
 }
 
@@ -83,16 +87,21 @@ impl<'a> ChartStore<'a> {
 
     /// The archive or directory of the chart. The error is a clause about the release.
     pub(super) fn get(&mut self, chart: &RemoteChart, stop: &AtomicBool) -> Result<PathBuf, String> {
-        let key = (chart.name.clone(), chart.version.clone());
-        let repository = chart.repository.as_deref().map(|url| url.trim_end_matches('/').to_owned());
-        if let Some(Lookup { repository: first, result }) = self.found.get(&key) {
-            let is_other = first.is_some() && repository.is_some() && *first != repository;
-            let clash = || format!("another release has a chart `{}` of that version from elsewhere", chart.name);
-            return if is_other { Err(clash()) } else { result.clone() };
+        if self.has_namesake(chart) {
+            return Err(format!("another release has a chart `{}` of that version from elsewhere", chart.name));
+        }
+        if let Some(lookup) = self.found.get(&chart.key()) {
+            return lookup.result.clone();
         }
         let result = self.find_or_pull(chart, stop);
-        self.found.insert(key, Lookup { repository, result: result.clone() });
+        self.found.insert(chart.key(), Lookup { origin: chart.origin(), result: result.clone() });
         result
+    }
+
+    /// Whether a chart of another repository has this one's place in the directory.
+    pub(super) fn has_namesake(&self, chart: &RemoteChart) -> bool {
+        let first = self.found.get(&chart.key()).and_then(|lookup| lookup.origin.as_ref());
+        first.zip(chart.origin()).is_some_and(|(first, own)| *first != own)
     }
 
     fn find_or_pull(&self, chart: &RemoteChart, stop: &AtomicBool) -> Result<PathBuf, String> {

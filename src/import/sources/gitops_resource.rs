@@ -85,4 +85,6 @@ pub(crate) struct ValuesField {
     pub(crate) location: Option<Location>,
     /// The keys and list indexes that lead to the values. They are a mapping, or the text of one.
     pub(crate) path: Vec<String>,
+    /// Whether the object itself has all inline values and parameters, so that an edit can change or remove each.
+    pub(crate) is_complete: bool,
 }

@@ -71,18 +71,14 @@ impl Release {
 
     /// Returns the manifests for a cluster at `version`.
     pub(crate) fn render(&self, version: Version, stop: &AtomicBool) -> Result<Vec<u8>, Message> {
-        let output = self.template(version, self.inline_values.as_deref(), stop)?;
+        let output = self.template(version, stop)?;
         let shown = self.arguments().iter().map(|word| shell_quote(word)).collect_vec().join(" ");
         manifests_from_output(output, &format!("helm template {shown}"), &self.chart.display().to_string())
     }
 
-    /// Runs `helm template`, with `values` in place of the inline values.
-    pub(crate) fn template(
-        &self,
-        version: Version,
-        values: Option<&str>,
-        stop: &AtomicBool,
-    ) -> Result<ProgramOutput, Message> {
+    /// Runs `helm template`.
+    pub(crate) fn template(&self, version: Version, stop: &AtomicBool) -> Result<ProgramOutput, Message> {
+        let values = self.inline_values.as_deref();
         let served = SERVED_KINDS.iter().filter(|(_, since)| version.at_least(1, *since)).map(|(kind, _)| *kind);
         let mut helm = helm_command();
         // Test hooks are bare pods that never run in production.

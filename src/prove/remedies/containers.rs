@@ -109,7 +109,8 @@ impl<'p> ScenarioIndex<'p> {
         let needed = (new + lameduck + grace.saturating_sub(old + lameduck).clamp(least, most)).max(longest + least);
         let sleeps_longer = changes.iter().any(|change| change.setting == change::PRE_STOP_SETTING);
         if grace < needed && (sleeps_longer || longest >= grace) {
-            changes.push(set(change::GRACE_PERIOD_SETTING, needed, "grace period"));
+            let change = set(change::GRACE_PERIOD_SETTING, needed, "grace period");
+            changes.push(SettingChange { is_margin: grace >= longest + least, ..change });
         }
         changes
     }

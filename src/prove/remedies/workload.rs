@@ -133,7 +133,8 @@ impl ScenarioIndex<'_> {
         changes.extend(self.readiness_probe_changes(app));
         if self.is_start_up_time_assumed(app) && self.needs_startup_probe(app) && !spec.is_daemon() {
             let summary = "a startup probe";
-            changes.push(self.workload_setting_change(app, change::STARTUP_PROBE_SETTING, STARTUP_PROBE_TOML, summary));
+            let probe = self.workload_setting_change(app, change::STARTUP_PROBE_SETTING, STARTUP_PROBE_TOML, summary);
+            changes.push(SettingChange { is_margin: true, ..probe });
         }
         changes
     }

@@ -4,12 +4,12 @@
 //! The edits for one workload are included together or not at all: a PDB without its second replica blocks a drain.
 
 mod changes;
-mod counts;
 mod editor;
 mod merge;
 mod neighbors;
 mod obstacle;
 mod overlays;
+mod overrides;
 mod releases;
 mod unified;
 
@@ -20,8 +20,9 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::PlannedPatches;
-use super::helm::Limits;
+use super::helm::{Fix, Limits};
 use super::yaml::format_yaml_comment;
+use crate::base::words::listed;
 use crate::base::{Collect, VecMap};
 use crate::import::checks::duplicates::{are_equal_values, is_same_definition};
 use crate::import::objects::{FlattenedObjects, Object};
@@ -93,7 +94,8 @@ impl SourceDiff {
 impl PlannedPatches {
     /// Plans the diff of `files`, from which the patches were made, unless no patched object comes from a file.
     pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, limits: Limits<'_>) {
-        releases::move_into_values(&mut self.changes, &self.fixes, files, limits);
+        let missing = releases::move_into_values(&mut self.changes, &self.fixes, files, limits);
+        self.missing_values.extend(missing);
         let Some(workspace) = Workspace::open(files, &self.changes, limits.stop) else { return };
         let mut refused = VecMap::new();
         let mut edits = Vec::new();
@@ -135,6 +137,11 @@ impl PlannedPatches {
     /// `None` if the change is delivered through helm.
     fn manual_edit(&self, index: usize, reason: String, files: &InputFiles) -> Option<ManualEdit> {
         let change = &self.changes[index];
+        let missing = self.missing_values.iter().flatten().filter(|fix| fix.title == change.title);
+        let reason = match &missing.map(Fix::field).collect_vec()[..] {
+            [] => reason,
+            fields => format!("No edit of its release's values sets {}.", listed(fields)),
+        };
         let step = change.instruction.clone().or_else(|| self.copy_instruction(change, files))?;
         Some(ManualEdit { object: change.title.clone(), instruction: format!("{step}. {reason}"), reason })
     }
@@ -193,7 +200,7 @@ impl Origin {
         }
     }
 
-    /// The files that an edit may change: those of [`Origin::paths`], and those that override a replica count.
+    /// The files that an edit may change: those of [`Origin::paths`], and an overlay's own patches.
     fn editable_paths(&self) -> impl Iterator<Item = &PathBuf> {
         self.paths().iter().chain(self.overlay().into_iter().flat_map(|overlay| &overlay.own_patches))
     }
@@ -255,6 +262,10 @@ impl<'a> Workspace<'a> {
         }
         let mut edits = Vec::new();
         for &copy in &change.copies {
+            if let Some(edit) = self.plan_values(index, copy) {
+                edits.push(edit);
+                continue;
+            }
             match self.plan_count(index, copy) {
                 Some((count, rest)) => edits.extend([self.plan_copy(index, copy, &rest)?, count]),
                 None => edits.push(self.plan_copy(index, copy, &change.patched)?),

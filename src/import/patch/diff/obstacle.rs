@@ -9,7 +9,7 @@ pub(super) enum Obstacle {
     Outside,
     #[error("Its file is generated, so the edit would be overwritten: change its source, or patch it in an overlay.")]
     Generated,
-    #[error("Its chart lacks a value for one of these changes, or a parameter or `targetPath` overrides that value.")]
+    #[error("The values of its release cannot make all the changes for this workload.")]
     NoValues,
     #[error("The name of its file needs quoting in a diff.")]
     FileName,

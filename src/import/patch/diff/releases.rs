@@ -2,7 +2,7 @@
 
 use super::changes::ObjectChange;
 use super::editor::{Rewrite, Source};
-use crate::base::{Collect, VecSet};
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::patch::helm::releases::{ValuesEdit, find_values};
 use crate::import::patch::helm::{Fix, Limits};
@@ -11,11 +11,18 @@ use crate::import::sources::files::InputFiles;
 use crate::import::sources::values;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
-/// Replaces those of `changes` that the values of a release can make.
-pub(super) fn move_into_values(changes: &mut Vec<ObjectChange>, fixes: &[Fix], files: &InputFiles, limits: Limits<'_>) {
+/// Replaces those of `changes` that the values of a release can make. Returns the fixes without a value, by object.
+pub(super) fn move_into_values(
+    changes: &mut Vec<ObjectChange>,
+    fixes: &[Fix],
+    files: &InputFiles,
+    limits: Limits<'_>,
+) -> Vec<Vec<Fix>> {
     let objects = FlattenedObjects::from_documents(&files.documents).objects;
+    let mut missing = Vec::new();
     for chart in &files.charts {
-        let Some(edit) = find_values(chart, fixes, &|titles| with_dependents(changes, titles), limits) else {
+        let Some(edit) = find_values(chart, fixes, &|titles| with_dependents(changes, titles), limits, &mut missing)
+        else {
             continue;
         };
         let (made, rest): (Vec<_>, _) =
@@ -24,6 +31,11 @@ pub(super) fn move_into_values(changes: &mut Vec<ObjectChange>, fixes: &[Fix], f
         let subjects = made.into_iter().flat_map(|change| change.subjects).collect_set();
         add_change(changes, &edit, subjects, &objects);
     }
+    let mut by_object: VecMap<String, Vec<Fix>> = VecMap::new();
+    for fix in missing {
+        by_object.entry(fix.title.clone()).or_default().push(fix);
+    }
+    by_object.into_values().collect_vec()
 }
 
 /// These objects, and all whose changes are for the sake of the same workloads.
@@ -58,10 +70,11 @@ fn add_change(
         subjects: VecSet::new(),
         instruction: None,
     });
-    if set_values(&mut change.patched, &field.path, &edit.values).is_none() {
+    if edit_release(&mut change.patched, &field.path, edit.values.clone()).is_none() {
         change.copies.clear();
     }
-    let step = format!("add {} to `{}`", edit.values.render_flow(), field.path.join("."));
+    let caveat = if edit.has_parameters { ", in place of any parameter for those keys" } else { "" };
+    let step = format!("merge {} into `{}`{caveat}", edit.values.render_flow(), field.path.join("."));
     change.instruction = Some(match change.instruction {
         Some(earlier) => format!("{earlier}, and {step}"),
         None => format!("{} ({}): {step}", field.owner, field.place),
@@ -70,33 +83,57 @@ fn add_change(
     changes.push(change);
 }
 
-/// Merges `added` into the mapping at `path`, or into the text of one. `None` if that text cannot be edited.
-fn set_values(node: &mut YamlNode, path: &[String], added: &Yaml) -> Option<()> {
-    let line = node.line;
+/// Merges `added` into the values at `path`, which are a mapping or the text of one. `None` if they cannot be edited.
+fn edit_release(object: &mut YamlNode, path: &[String], mut added: Yaml) -> Option<()> {
+    let (key, parents) = path.split_last()?;
+    let parent = parents.iter().try_fold(object, |node, step| entry(node, step))?;
+    if parent.root().items_at("parameters").next().is_some() {
+        edit_parameters(entry(parent, "parameters")?, &mut added);
+    }
+    if added.is_empty_map() {
+        return Some(());
+    }
+    let own = entry(parent, key)?;
+    let is_null = own.is_null();
+    match &mut own.value {
+        YamlValue::Scalar { text, .. } if !is_null => *text = edited_text(text, &added)?.into(),
+        YamlValue::Scalar { .. } | YamlValue::Map(_) => added.merge_into(own),
+        YamlValue::List(_) => return None,
+    }
+    Some(())
+}
+
+/// Moves the values that an Application's parameters would override from `added` into those parameters.
+fn edit_parameters(parameters: &mut YamlNode, added: &mut Yaml) {
+    let YamlValue::List(items) = &mut parameters.value else { return };
+    for item in items {
+        if let Some(value) = item.root().text_at("name").and_then(|name| added.take_scalar(name)) {
+            Yaml::map([("value", value.into())]).merge_into(item);
+        }
+    }
+}
+
+/// The item of a list at an index, or the value of a key, which is added if it is missing.
+pub(super) fn entry<'n>(node: &'n mut YamlNode, step: &str) -> Option<&'n mut YamlNode> {
     if node.is_null() {
         node.value = values::empty().value;
     }
-    match (&mut node.value, path.split_first()) {
-        (YamlValue::Scalar { text, .. }, None) => *text = edited_text(text, added)?.into(),
-        (YamlValue::Map(_), None) => values::merge(node, &added.to_node(line)),
-        (YamlValue::List(items), Some((index, rest))) => {
-            set_values(items.get_mut(index.parse::<usize>().ok()?)?, rest, added)?
-        }
-        (YamlValue::Map(entries), Some((key, rest))) => {
-            if entries.iter().all(|(own, _)| **own != **key) {
-                entries.push((key.as_str().into(), values::empty()));
+    match &mut node.value {
+        YamlValue::List(items) => items.get_mut(step.parse::<usize>().ok()?),
+        YamlValue::Map(entries) => {
+            if entries.iter().all(|(key, _)| **key != *step) {
+                entries.push((step.into(), values::empty()));
             }
-            set_values(&mut entries.iter_mut().find(|(own, _)| **own == **key)?.1, rest, added)?;
+            entries.iter_mut().find(|(key, _)| **key == *step).map(|(_, value)| value)
         }
-        (YamlValue::Scalar { .. }, Some(_)) | (YamlValue::List(_), None) => return None,
+        YamlValue::Scalar { .. } => None,
     }
-    Some(())
 }
 
 fn edited_text(text: &str, added: &Yaml) -> Option<String> {
     let source = Source::parse(text.to_owned())?;
     let old = &source.documents.first()?.node;
     let mut new = old.clone();
-    values::merge(&mut new, &added.to_node(old.line));
+    added.merge_into(&mut new);
     source.edit(&[&Rewrite { old, new, added: None }]).ok()
 }

@@ -1,6 +1,7 @@
 //! Delivers patches to a Helm release: as values where the chart has them, and the rest as a post-renderer.
 
 mod keys;
+pub(crate) mod margins;
 mod output;
 #[cfg(feature = "cli")]
 pub(super) mod releases;
@@ -57,13 +58,13 @@ pub(super) struct Fix {
     kind: String,
     name: String,
     namespace: String,
-    title: String,
+    pub(super) title: String,
     /// The index of the file that has the object.
     file_index: u32,
     /// `None` if helm did not render the object.
     template: Option<TemplatePath>,
-    /// The workload's name in the scenario, if the fix sets its `spec.replicas`.
-    scaled_app: Option<String>,
+    /// The object's name in the scenario, if it is a workload.
+    app: Option<String>,
     goal: Goal,
 }
 
@@ -79,22 +80,28 @@ impl Fix {
     }
 
     fn describe(&self) -> String {
+        format!("{}: {}", self.title, self.field())
+    }
+
+    pub(super) fn field(&self) -> String {
         match &self.goal {
-            Goal::Edits(edits) => format!("{}: {}", self.title, edits[0].path.setting().join(".")),
-            Goal::Pdb { .. } => format!("{}: PodDisruptionBudget", self.title),
+            Goal::Edits(edits) => edits[0].path.setting().join("."),
+            Goal::Pdb { .. } => "PodDisruptionBudget".to_owned(),
         }
+    }
+
+    /// The scenario key, if the fix sets a workload's replica count.
+    fn replicas_key(&self) -> Option<String> {
+        let scales = matches!(&self.goal, Goal::Edits(edits) if edits[0].path == FieldPath::new("spec.replicas"));
+        self.app.as_ref().filter(|_| scales).map(|app| format!("app.{app}.replicas"))
     }
 }
 
 /// The planned changes. PDBs come last, because charts often render one only for several replicas.
 pub(super) fn fixes(planner: &PatchPlanner<'_, '_>, files: &InputFiles) -> Vec<Fix> {
-    let scaled_app = |object: &Object<'_>, goal: &Goal| {
-        let scales = matches!(goal, Goal::Edits(edits) if edits[0].path == FieldPath::new("spec.replicas"));
-        let app = planner.input.apps.iter().find(|app| scales && app.object.identity() == object.identity());
-        app.map(|app| app.name.clone())
-    };
+    let apps = planner.input.apps.iter().map(|app| (app.object.identity(), &app.name)).collect_map();
     let fix = |object: &Object<'_>, goal: Goal| Fix {
-        scaled_app: scaled_app(object, &goal),
+        app: apps.get(&object.identity()).map(|name| (*name).clone()),
         kind: object.kind_name.to_owned(),
         name: object.name.to_owned(),
         namespace: object.namespace.to_owned(),
@@ -139,7 +146,7 @@ impl PlannedPatches {
             for (note, title) in found.notes {
                 self.objects_by_review_note.entry(note).or_default().push(title);
             }
-            let key = |fix: &Fix| Some((format!("app.{}.replicas", fix.scaled_app.as_ref()?), fix.title.clone()));
+            let key = |fix: &Fix| Some((fix.replicas_key()?, fix.title.clone()));
             let withheld = found.refused.iter().filter_map(|index| key(&self.fixes[*index])).collect_vec();
             let wanted = self.fixes.iter().cloned().enumerate().filter(|(index, _)| !found.refused.contains(index));
             let (made, rest): (Vec<_>, Vec<_>) = wanted.partition(|(index, _)| found.made[*index]);
@@ -152,6 +159,7 @@ impl PlannedPatches {
         let names = &self.patched_input.file_names;
         let patches = self.files.iter().filter(|it| names.origin(it.location).is_some()).cloned().collect_vec();
         if chart.is_some() {
+            self.missing_values.push(self.fixes.iter().filter(|it| it.template.is_some()).cloned().collect_vec());
             self.files.retain(|file| names.origin(file.location).is_none());
         }
         self.objects_by_review_note.remove(super::planner::HELM_NOTE);

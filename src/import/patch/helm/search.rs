@@ -78,8 +78,8 @@ impl<'a> Search<'a> {
         let Some(template) = fix.template.as_ref().filter(|_| !self.found.made[index]) else { return };
         let (mut doubt, limits) = (None, self.limits);
         let mut candidates = self.candidates(fix, &Keys::read(&self.chart.release, template));
-        if self.chart.release.values_field.is_some() {
-            // A null in a custom resource may be pruned before it reaches helm.
+        if self.chart.release.values_field.as_ref().is_some_and(|field| !field.is_complete) {
+            // The key to remove may be in another object.
             candidates.retain(|it| it.assignments.iter().all(|(_, value)| *value != Yaml::Null));
         }
         let mut is_refused = false;
@@ -95,7 +95,7 @@ impl<'a> Search<'a> {
             };
             doubt.get_or_insert_with(|| (candidate.key.join("."), problem));
         }
-        if is_refused && fix.scaled_app.is_some() {
+        if is_refused && fix.replicas_key().is_some() {
             return self.found.refused.push(index);
         }
         self.found.notes.extend(doubt.map(|(key, problem)| {
@@ -112,7 +112,8 @@ impl<'a> Search<'a> {
         for (below, value) in &candidate.assignments {
             values.set(&[&candidate.key[..], below].concat(), value.clone());
         }
-        let Ok(output) = release.template(*version, Some(&with_own_values(release, &values)), stop) else {
+        let edited = with_values(release, values.clone());
+        let Ok(output) = edited.template(*version, stop) else {
             return Trial::Useless;
         };
         let Some(new) = output.succeeded.then(|| Rendering::parse(&output.stdout)).flatten() else {
@@ -212,9 +213,19 @@ fn spellings(key: Key, mut assignments: Vec<(Key, Yaml)>, keys: &Keys) -> Vec<Ca
     all.into_iter().map(|assignments| Candidate { key: key.clone(), assignments }).collect_vec()
 }
 
-/// The text of `values` on top of the release's inline values, since helm has only one standard input.
-fn with_own_values(release: &Release, values: &Yaml) -> String {
-    let Some(mut all) = release.inline_values.as_deref().and_then(values::parse) else { return values.render() };
-    values::merge(&mut all, &values.to_node(1));
-    values::flow_style(&all)
+/// The release once the patch has delivered `added`: as a file, or as an edit of its object. In that object, a null
+/// could be pruned before it reaches helm, so it removes the key instead.
+fn with_values(release: &Release, mut added: Yaml) -> Release {
+    let mut edited = release.clone();
+    let Some(field) = &release.values_field else { return Release { inline_values: Some(added.render()), ..edited } };
+    for parameter in edited.parameters.iter_mut().filter(|_| field.is_complete) {
+        if let [flag, name, _] = parameter.splitn(3, '=').collect_vec()[..]
+            && let Some(value) = added.take_scalar(name)
+        {
+            *parameter = format!("{flag}={name}={value}");
+        }
+    }
+    let mut all = release.inline_values.as_deref().and_then(values::parse).unwrap_or_else(values::empty);
+    added.merge_into(&mut all);
+    Release { inline_values: Some(values::flow_style(&all)), ..edited }
 }

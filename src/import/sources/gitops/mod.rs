@@ -83,7 +83,8 @@ impl Resource {
 
     fn values_field(&self, path: Vec<String>) -> ValuesField {
         let location = (!self.is_generated).then_some(Location { file: self.file_index, line: self.node.line });
-        ValuesField { owner: self.title.clone(), place: self.place.clone(), location, path }
+        let is_complete = self.node.root().items_at("spec.valuesFrom").next().is_none();
+        ValuesField { owner: self.title.clone(), place: self.place.clone(), location, path, is_complete }
     }
 }
 
@@ -400,12 +401,10 @@ impl<'a> Follower<'a> {
         };
         let chart = match chart {
             Ok(chart) => chart,
-            Err(refusal) => {
-                let help = if self.input.pull_charts { ADD_CHART } else { SUPPLY_CHART };
-                return files.messages.push(resource.gap(&refusal).with_help(help));
-            }
+            Err(refusal) => return files.messages.push(resource.gap(&refusal).with_help(self.help_for(&source))),
         };
         self.covered.extend(chart.canonicalize());
+        self.covered.extend(release.values_files.iter().filter_map(|file| file.canonicalize().ok()));
         let values_field = Some(resource.values_field(values_path));
         let first_chart = files.charts.len();
         let first_message = files.messages.len();
@@ -423,6 +422,16 @@ impl<'a> Follower<'a> {
             let place = (files.file_names[resource.file_index as usize].clone(), resource.node.line);
             files.file_names.origins_mut(rendered.file_index).iter_mut().for_each(|it| it.place = Some(place.clone()));
         }
+    }
+
+    /// How to close the gap of a release whose chart is not at hand.
+    fn help_for(&self, source: &ChartSource) -> &'static str {
+        if let (ChartSource::Remote(chart), Some(store)) = (source, &self.charts)
+            && store.has_namesake(chart)
+        {
+            return RENDER_IT_YOURSELF;
+        }
+        if self.input.pull_charts { ADD_CHART } else { SUPPLY_CHART }
     }
 
     /// Removes the objects of an Application that have the hook `Skip`, or that a later source defines again.

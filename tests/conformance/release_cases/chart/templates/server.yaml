@@ -19,6 +19,9 @@ spec:
             - containerPort: 8080
           readinessProbe:
             httpGet: {path: /ready, port: 8080}
+          {{- with .Values.livenessProbe }}
+          livenessProbe: {{- toYaml . | nindent 12 }}
+          {{- end }}
           {{- with .Values.lifecycle }}
           lifecycle: {{- toYaml . | nindent 12 }}
           {{- end }}
