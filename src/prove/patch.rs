@@ -259,12 +259,12 @@ impl Patch {
         self.draft.unsettable_margins(&advice.margins)
     }
 
-    /// Notes those of `margins` that this patch omits. Returns whether there are any.
+    /// Notes those of `margins` that this patch omits. Returns whether that saves the user a step.
     #[cfg(feature = "cli")]
     pub(crate) fn note_omitted(&mut self, margins: Vec<Margin>) -> bool {
-        let omits_any = self.draft.note_omitted(margins);
+        let is_of_use = self.draft.note_omitted(margins);
         self.notes = review_notes(&self.draft);
-        omits_any
+        is_of_use
     }
 
     #[cfg(feature = "cli")]

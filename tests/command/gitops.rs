@@ -634,6 +634,10 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
     let diff = advised_diff(&dir, "prod --charts charts");
     assert!(diff.contains("+++ b/prod/cart.yaml") && diff.contains("+  values: {replicas: 2}"), "{diff}");
     assert!(!diff.contains("apps/all.yaml"), "{diff}");
+
+    dir.write("prod-eu/kustomization.yaml", "resources: [../prod]\n");
+    run(&dir, "advise prod --charts charts --render --to 1.36 --seeds 1 --patch again")
+        .assert_says("No diff for HelmRelease shop/cart");
 }
 
 #[test]

@@ -99,8 +99,8 @@ impl Adviser<'_> {
         }
         options.keep.extend(margins.iter().map(|margin| margin.key.clone()));
         let mut lean = self.propose(&options, exec)?;
-        let omits_any = lean.patch.as_mut().is_some_and(|patch| patch.note_omitted(margins));
-        Ok(if omits_any && is_as_safe(&lean.advice, &full.advice) { lean } else { full })
+        let is_of_use = lean.patch.as_mut().is_some_and(|patch| patch.note_omitted(margins));
+        Ok(if is_of_use && is_as_safe(&lean.advice, &full.advice) { lean } else { full })
     }
 
     fn propose(&self, options: &AdviseOptions, exec: &mut ExecOptions<'_>) -> Result<Proposal, Failure> {
@@ -117,12 +117,13 @@ impl Adviser<'_> {
     }
 }
 
-fn is_as_safe(advice: &Advice, other: &Advice) -> bool {
-    let adds_finding = advice.findings.iter().any(|own| other.findings.iter().all(|it| it.id != own.id));
-    advice.verdict == other.verdict
-        && advice.slow_start.failing <= other.slow_start.failing
-        && !adds_finding
-        && !advice.out_of_time
+/// Whether `lean` lacks only margins of `full`, and did as well in its tests.
+fn is_as_safe(lean: &Advice, full: &Advice) -> bool {
+    let mut needed = full.changes.iter().filter(|change| !full.margins.contains(&change.path));
+    let has_needed = needed.all(|it| lean.changes.iter().any(|own| own.path == it.path && own.value == it.value));
+    let adds_finding = lean.findings.iter().any(|own| full.findings.iter().all(|it| it.id != own.id));
+    let fails_more = lean.after.failing > full.after.failing || lean.slow_start.failing > full.slow_start.failing;
+    lean.verdict == full.verdict && has_needed && !adds_finding && !fails_more && !lean.out_of_time
 }
 
 #[derive(Serialize)]

@@ -30,11 +30,12 @@ impl Workspace<'_> {
     }
 
     /// Adds a HelmRelease's new values to its overlay's patch of it, where they reach no other environment. `None`
-    /// without such a patch.
+    /// without such a patch, or if another overlay builds on this one.
     pub(super) fn plan_values(&self, change: usize, copy: usize) -> Option<SourceEdit<'_>> {
         let release = Some(&self.objects[copy]).filter(|object| object.kind_name == "HelmRelease")?;
         let patched = &self.changes[change].patched;
-        self.plan_in_overlay(change, copy, &|document| rewrite_release(document, release, patched))
+        let edit = self.plan_in_overlay(change, copy, &|document| rewrite_release(document, release, patched));
+        edit.filter(|edit| !edit.is_in_base)
     }
 
     /// Edits the first document of the overlay's own files that `rewrite` accepts.
@@ -45,12 +46,14 @@ impl Workspace<'_> {
         rewrite: &dyn Fn(&YamlNode) -> Option<Rewrite<'_>>,
     ) -> Option<SourceEdit<'_>> {
         let overlay = self.origins.get(&self.objects[copy].yaml.file_index)?.overlay()?;
+        let mut others = self.neighbors.iter().chain(&self.overlays).filter(|other| other.root != overlay.root);
+        let is_in_base = others.any(|other| other.folders.contains(&overlay.root));
         overlay.own_patches.iter().find_map(|path| {
             let (path, source) = self.sources.get_key_value(path)?;
             let rewrite = source.documents.iter().find_map(|document| rewrite(&document.node))?;
             let is_editable =
                 source.check(&rewrite).is_ok() && !source.is_generated() && self.directory.name(path).is_ok();
-            is_editable.then_some(SourceEdit { change, copy, path, rewrite, is_in_base: false })
+            is_editable.then_some(SourceEdit { change, copy, path, rewrite, is_in_base })
         })
     }
 }

@@ -73,8 +73,7 @@ fn add_change(
     if edit_release(&mut change.patched, &field.path, edit.values.clone()).is_none() {
         change.copies.clear();
     }
-    let caveat = if edit.has_parameters { ", in place of any parameter for those keys" } else { "" };
-    let step = format!("merge {} into `{}`{caveat}", edit.values.render_flow(), field.path.join("."));
+    let step = edit.instruction();
     change.instruction = Some(match change.instruction {
         Some(earlier) => format!("{earlier}, and {step}"),
         None => format!("{} ({}): {step}", field.owner, field.place),

@@ -43,13 +43,15 @@ impl PlannedPatches {
         groups.flatten().flatten().collect_vec()
     }
 
-    /// Adds a review note for each of `margins` that these patches omit. Returns whether there was one.
+    /// Adds a review note for each of `margins` that these patches omit. Returns whether the values now
+    /// make the whole fix of such a workload.
     pub(crate) fn note_omitted(&mut self, mut margins: Vec<Margin>) -> bool {
         let needed = self.missing_values.iter().flatten().filter_map(Margin::of).collect_vec();
         margins.retain(|margin| !needed.contains(margin));
         for margin in &margins {
             self.objects_by_review_note.entry(margin.note.to_owned()).or_default().push(margin.title.clone());
         }
-        !margins.is_empty()
+        let by_hand = self.diff.iter().flat_map(|diff| &diff.manual).map(|edit| &edit.object).collect_set();
+        margins.iter().any(|margin| !by_hand.contains(&margin.title))
     }
 }

@@ -1,6 +1,7 @@
 //! Delivers patches to a Helm release: as values where the chart has them, and the rest as a post-renderer.
 
 mod keys;
+#[cfg(feature = "cli")]
 pub(crate) mod margins;
 mod output;
 #[cfg(feature = "cli")]

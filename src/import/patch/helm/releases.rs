@@ -11,9 +11,28 @@ use crate::import::sources::helm::RenderedChart;
 pub(in crate::import::patch) struct ValuesEdit<'a> {
     pub(in crate::import::patch) field: &'a ValuesField,
     pub(in crate::import::patch) values: Yaml,
-    pub(in crate::import::patch) has_parameters: bool,
+    has_parameters: bool,
     /// The objects that get all their fixes from the values, by title.
     pub(in crate::import::patch) fixed: VecSet<String>,
+}
+
+impl ValuesEdit<'_> {
+    /// How to make the edit by hand.
+    pub(in crate::import::patch) fn instruction(&self) -> String {
+        let mut text = format!("merge {} into `{}`", self.values.render_flow(), self.field.path.join("."));
+        if has_null(&self.values) {
+            text += ", deleting each key that is null there";
+        }
+        if self.has_parameters {
+            text += ", in place of any parameter for those keys";
+        }
+        text
+    }
+}
+
+fn has_null(values: &Yaml) -> bool {
+    let Yaml::Map(entries) = values else { return *values == Yaml::Null };
+    entries.iter().any(|entry| has_null(&entry.value))
 }
 
 /// Returns the values for the objects of `chart` whose fixes they all make. `with_dependents` adds to some objects
