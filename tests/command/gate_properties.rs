@@ -201,7 +201,7 @@ impl Repository {
         let merged = self.git(&["merge-file", "--stdout", BRANCHES[0], "known.json", BRANCHES[1]]);
         self.home.write("known.json", &merged.stdout);
         if merged.code != Some(0) {
-            if !self.both_changed_the_callee() {
+            if [first, second] != [0, 1] || !self.both_changed_the_callee() {
                 return Some(format!("two fixes conflict:\n{}\nbefore:\n{}", merged.stdout, self.baseline));
             }
             self.judge(&self.with(&fixes), UPDATE).assert_code(0);
