@@ -149,6 +149,8 @@ pub(super) struct Follower<'a> {
     followed: VecSet<(Role, String, String)>,
     /// The canonical files, kustomizations and charts that followed sources consist of.
     covered: VecSet<PathBuf>,
+    /// The canonical values files of the rendered releases.
+    values_files: VecSet<PathBuf>,
     directories: VecSet<PathBuf>,
     /// The checkouts that ApplicationSets have listed, by their root.
     checkouts: VecMap<PathBuf, Repository>,
@@ -202,6 +204,7 @@ impl<'a> Follower<'a> {
             expanded,
             followed,
             covered,
+            values_files: VecSet::new(),
             directories,
             checkouts: VecMap::new(),
             charts: input.charts.as_deref().map(|directory| ChartStore::new(directory, input.pull_charts)),
@@ -404,7 +407,7 @@ impl<'a> Follower<'a> {
             Err(refusal) => return files.messages.push(resource.gap(&refusal).with_help(self.help_for(&source))),
         };
         self.covered.extend(chart.canonicalize());
-        self.covered.extend(release.values_files.iter().filter_map(|file| file.canonicalize().ok()));
+        self.values_files.extend(release.values_files.iter().filter_map(|file| file.canonicalize().ok()));
         let values_field = Some(resource.values_field(values_path));
         let first_chart = files.charts.len();
         let first_message = files.messages.len();
@@ -473,10 +476,24 @@ impl<'a> Follower<'a> {
         }
     }
 
+    /// Counts the values files as part of their releases, except those that are also manifests.
+    fn cover_values_files(&mut self, files: &InputFiles) {
+        if self.values_files.is_empty() {
+            return;
+        }
+        let objects = FlattenedObjects::from_documents(&files.documents).objects;
+        // Some charts take `apiVersion` and `kind` as values.
+        let named = objects.iter().filter(|object| !object.name.is_empty());
+        let indexes = named.map(|object| object.yaml.file_index as usize).collect_set();
+        let manifests = indexes.into_iter().filter_map(|index| origin(&files.file_names[index])).collect_set();
+        self.covered.extend(self.values_files.iter().filter(|file| !manifests.contains(*file)).cloned());
+    }
+
     /// Removes what followed sources replace, and leaves a gap for all that was not followed.
     pub(super) fn finish(mut self, files: &mut InputFiles) {
         self.follows_releases = true;
         self.follow(files);
+        self.cover_values_files(files);
         let indexes = 0..files.file_names.len() as u32;
         let replaced = indexes.filter(|index| self.is_replaced(files, *index)).collect_set();
         let refused = self.pending(files).into_iter().map(|(index, plan)| {
