@@ -161,7 +161,7 @@ impl Patch {
     ) -> Result<Patch, UnusableInput> {
         let requests =
             advice.changes.iter().map(|change| to_setting_change_request(change.path.clone(), change)).collect_vec();
-        let draft = plan_patches(files, options, scenario.spec.control_plane.from, &requests)?;
+        let draft = plan_patches(files, options, scenario.spec.control_plane.from, &requests, &advice.kept)?;
         Ok(Patch::from_planned_patches(advice, draft))
     }
 
@@ -179,7 +179,7 @@ impl Patch {
         let requests = advice.changes.iter().map(request).collect_vec();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
         let options = Options { to: Some(next), ..Options::default() };
-        Patch::from_planned_patches(advice, plan_patches(files, &options, version, &requests).unwrap_or_default())
+        Patch::from_planned_patches(advice, plan_patches(files, &options, version, &requests, &[]).unwrap_or_default())
     }
 
     fn from_planned_patches(advice: &Advice, draft: PlannedPatches) -> Patch {
@@ -270,6 +270,12 @@ impl Patch {
     #[cfg(feature = "cli")]
     pub(crate) const fn diff(&self) -> Option<&SourceDiff> {
         self.draft.diff.as_ref()
+    }
+
+    /// Whether Flux or Argo CD deploys the objects, so that a sync can undo a change in the cluster.
+    #[cfg(feature = "cli")]
+    pub(crate) fn is_synced(&self) -> bool {
+        self.draft.patched_input.follows_gitops()
     }
 
     /// The new replica count of each workload that had one replica, by title. The first of `notes` names them.

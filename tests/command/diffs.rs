@@ -343,3 +343,20 @@ fn a_file_elsewhere_in_the_checkout_is_edited_from_its_top() {
     git(dir.path(), &["apply", "prod/fixes/fixes.diff"]);
     assert_contains(&dir.read("base/app.yaml"), "replicas: 2");
 }
+
+#[test]
+fn a_sleep_that_needs_a_longer_grace_period_is_left_out_if_that_period_is_kept() {
+    let hook = "        lifecycle:
+          preStop:
+            exec:
+              command: [sh, -c, nginx -s quit]
+";
+    let dir = TestDir::with_files(&[("web.yaml", &format!("{DEPLOYMENT}{hook}---\n{SERVICE}"))]);
+    let advise = "advise web.yaml --to 1.36 --seeds 1 --full";
+    dir.run(&format!("{advise} --patch free")).assert_code(0);
+    assert_contains(&dir.read("free/fixes.diff"), "terminationGracePeriodSeconds: 40");
+
+    let kept = dir.run(&format!("{advise} --patch kept --keep app.web.grace"));
+    kept.assert_code(1).assert_says("That needs a grace period of 40 s, which --keep rules out.");
+    assert!(!dir.read("kept/fixes.diff").contains("terminationGracePeriodSeconds"));
+}

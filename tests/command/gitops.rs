@@ -618,7 +618,8 @@ fn a_release_without_a_diff_names_the_fields_that_its_values_cannot_set() {
     dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
     render_as(&dir, &Server { sleep: 0, ..Server::sound("cart") }.yaml(), "");
     run(&dir, "advise apps --render --charts charts --to 1.36 --seeds 1 --patch fixes")
-        .assert_says("No diff for Deployment shop/cart. No edit of its release's values sets lifecycle.preStop");
+        .assert_says("No diff for Deployment shop/cart. No edit of its release's values sets lifecycle.preStop")
+        .assert_says("Make the changes in Git by hand.");
 }
 
 #[test]
@@ -673,4 +674,12 @@ fn the_values_file_of_a_release_is_not_reported_as_unused() {
     assert!(report().contains("values/cart.yaml"));
     dir.write("apps/app.yaml", application("shop", "path: chart, helm: {valueFiles: [/apps/values/cart.yaml]}"));
     assert!(!report().contains("values/cart.yaml"));
+}
+
+#[test]
+fn a_manifest_that_is_also_a_values_file_keeps_its_objects() {
+    let dir = checkout();
+    dir.write("apps/web.yaml", workload("web"));
+    dir.write("apps/app.yaml", application("shop", "path: chart, helm: {valueFiles: [/apps/web.yaml]}"));
+    run(&dir, "run apps --render --seed 1 --no-out --full").assert_says("Deployment default/web");
 }

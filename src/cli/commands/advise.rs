@@ -92,19 +92,22 @@ struct Proposal {
 impl Adviser<'_> {
     /// Searches a second time if only a margin keeps a chart's values from making a fix.
     fn best_proposal(&self, mut options: AdviseOptions, exec: &mut ExecOptions<'_>) -> Result<Proposal, Failure> {
-        let full = self.propose(&options, exec)?;
+        let advice = self.scenario.advise_with(&options, exec)?;
+        let full = self.propose(advice, exec)?;
         let margins = full.patch.as_ref().map(|patch| patch.unsettable_margins(&full.advice)).unwrap_or_default();
         if margins.is_empty() || (exec.over)() {
             return Ok(full);
         }
         options.keep.extend(margins.iter().map(|margin| margin.key.clone()));
-        let mut lean = self.propose(&options, exec)?;
+        let mut advice = self.scenario.advise_with(&options, exec)?;
+        // The user has not forbidden the margins, so the patch may still add one that a hook needs.
+        advice.kept.clone_from(&full.advice.kept);
+        let mut lean = self.propose(advice, exec)?;
         let is_of_use = lean.patch.as_mut().is_some_and(|patch| patch.note_omitted(margins));
         Ok(if is_of_use && is_as_safe(&lean.advice, &full.advice) { lean } else { full })
     }
 
-    fn propose(&self, options: &AdviseOptions, exec: &mut ExecOptions<'_>) -> Result<Proposal, Failure> {
-        let advice = self.scenario.advise_with(options, exec)?;
+    fn propose(&self, advice: Advice, exec: &ExecOptions<'_>) -> Result<Proposal, Failure> {
         let needs_patch = self.writes_patch || !advice.changes.is_empty();
         let Some(manifests) = self.manifests.filter(|_| needs_patch) else {
             return Ok(Proposal { advice, patch: None });

@@ -142,6 +142,9 @@ fn steps_without_helm(patch: &Patch, folder: &Path, scenario_args: &ScenarioArgs
     let ScenarioArgs { scenario, more, sources, .. } = scenario_args;
     let context = sources.context.iter().flat_map(|name| ["--context".to_owned(), name.clone()]);
     commands.iter_mut().for_each(|command| command.extend(context.clone()));
+    if patch.is_synced() {
+        return vec![PatchProcedure::new("To try the patch in the cluster, where a sync can undo it:", commands)];
+    }
     if patch.sources().is_empty() {
         return vec![PatchProcedure::new("Apply the patch to the cluster, and copy it into your manifests:", commands)];
     }

@@ -83,7 +83,8 @@ pub(crate) struct PlannedPatches {
     changes: Vec<diff::ObjectChange>,
 }
 
-/// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`.
+/// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`, and
+/// change none of the scenario keys in `kept`.
 ///
 /// # Errors
 /// If the input cannot be imported.
@@ -92,10 +93,12 @@ pub(crate) fn plan_patches(
     options: &Options,
     version: Version,
     requests: &[SettingChangeRequest],
+    kept: &[String],
 ) -> Result<PlannedPatches, UnusableInput> {
     let mut draft = PlannedPatches::default();
     import_with(files, options, &mut |input| {
         let mut planner = PatchPlanner::new(input, version);
+        planner.kept = kept.to_vec();
         let outcomes = planner.plan_all(requests);
         draft = PlannedPatches {
             outcomes,

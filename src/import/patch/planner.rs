@@ -75,6 +75,8 @@ pub(super) struct PatchPlanner<'r, 'a> {
     pub(super) input: &'r ImportedObjects<'r, 'a>,
     /// The oldest version among the API server and the kubelets.
     pub(super) oldest_version: Version,
+    /// The scenario keys that must not change.
+    pub(super) kept: Vec<String>,
     objects_by_kind: VecMap<(Kind, &'a str), Vec<Object<'a>>>,
     pub(super) pdbs: Vec<Object<'a>>,
     pub(super) apps_by_namespace: VecMap<&'a str, Vec<&'r App<'a>>>,
@@ -92,6 +94,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         let mut planner = PatchPlanner {
             input,
             oldest_version: kubelets.fold(version.min(input.current_version), Ord::min),
+            kept: Vec::new(),
             objects_by_kind: VecMap::new(),
             pdbs: input.objects.iter().filter(|object| object.kind == Kind::Pdb).copied().collect_vec(),
             apps_by_namespace: VecMap::new(),
@@ -173,7 +176,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
             WorkloadChange::MaxReplicas(count) => self.plan_max_replicas_increase(app, *count),
             WorkloadChange::Pdb(fields) => self.plan_pdb_add_or_update(app, fields),
             WorkloadChange::GracePeriod(seconds) => {
-                Ok(PlannedEdits::for_object(app.object, self.raise_grace_period(app, *seconds)))
+                Ok(PlannedEdits::for_object(app.object, self.raise_grace_period(app, *seconds)?))
             }
             WorkloadChange::PreStopSleep(name, seconds) => {
                 self.plan_pre_stop_sleep(app, subject.container(name.as_deref())?, *seconds)

@@ -110,11 +110,16 @@ impl<'a> PatchPlanner<'_, 'a> {
             .unwrap_or(DEFAULT_GRACE_PERIOD_SECONDS)
     }
 
-    /// Raises the termination grace period to at least `seconds`.
-    pub(super) fn raise_grace_period(&self, app: &App<'a>, seconds: u64) -> Option<Edit> {
+    /// Raises the termination grace period to at least `seconds`. Fails if that is necessary and the user forbids it.
+    pub(super) fn raise_grace_period(&self, app: &App<'a>, seconds: u64) -> Result<Option<Edit>, ManualChangeReason> {
+        if self.current_grace_period(app) >= seconds {
+            return Ok(None);
+        }
+        if self.kept.contains(&format!("app.{}.grace", app.name)) {
+            return Err(format!("That needs a grace period of {seconds} s, which --keep rules out."));
+        }
         let reason = "Covers the preStop hook and the time that the server needs to shut down.";
-        (self.current_grace_period(app) < seconds)
-            .then(|| Edit::set(FieldPath::in_pod_spec("terminationGracePeriodSeconds"), seconds, reason))
+        Ok(Some(Edit::set(FieldPath::in_pod_spec("terminationGracePeriodSeconds"), seconds, reason)))
     }
 
     /// Makes a container's preStop hook sleep for `seconds`. Also raises the grace period if necessary, because the API
@@ -133,7 +138,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             "the preStop hook runs `sleep` in the container. Check that the image has it; distroless and scratch \
              images do not, and the hook then has no effect.",
         );
-        let edits = self.raise_grace_period(app, grace).into_iter().chain(hook.edits);
+        let edits = self.raise_grace_period(app, grace)?.into_iter().chain(hook.edits);
         Ok(PlannedEdits::for_object(app.object, edits).with_note_for_reviewer(note))
     }
 
@@ -284,7 +289,7 @@ impl<'a> PatchPlanner<'_, 'a> {
             }
             None => Edit::set(istio_config, format!("terminationDrainDuration: {seconds}s"), reason),
         };
-        let edits = self.raise_grace_period(app, seconds + MIN_SHUTDOWN_SECONDS).into_iter().chain([edit]);
+        let edits = self.raise_grace_period(app, seconds + MIN_SHUTDOWN_SECONDS)?.into_iter().chain([edit]);
         Ok(PlannedEdits::for_object(app.object, edits))
     }
 }

@@ -117,6 +117,9 @@ pub struct Advice {
     /// The paths of the changes that only add a safety margin.
     #[serde(skip)]
     pub(crate) margins: Vec<String>,
+    /// The paths that a patch must not change either (`--keep`).
+    #[serde(skip)]
+    pub(crate) kept: Vec<String>,
     /// The advised changes, grouped by the problem that they fix.
     pub fixes: Vec<Fix>,
     /// For the surge and the parallel drains of each node pool, the values that hold with the other changes. Empty
@@ -239,6 +242,7 @@ impl FixSearch<'_, '_> {
             under_faults: Evidence::default(),
             changes,
             margins: margins.map(SettingChange::path).collect_vec(),
+            kept: self.protected_keys.to_vec(),
             fixes,
             ranges: Vec::new(),
             unsearched: Vec::new(),

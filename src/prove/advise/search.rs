@@ -84,7 +84,7 @@ pub(super) struct FixSearch<'p, 'w> {
     pub(super) trial_runner: CandidateFixRunner<'p, 'w>,
     pub(super) index: ScenarioIndex<'p>,
     /// The scenario keys that must not change (`--keep`).
-    protected_keys: &'p [String],
+    pub(super) protected_keys: &'p [String],
     /// Whether fixes are also tested with slow start-ups that no case of a `run` has.
     pub(super) slows_pods: bool,
     /// The only subjects that get fixes. `None` means all.

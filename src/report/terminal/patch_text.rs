@@ -247,6 +247,7 @@ pub(super) fn print_next_step(page: &mut Page, written: &WrittenPatch<'_>) {
     let step = match written.main_diff() {
         _ if page.is_full() => return,
         Some(_) => "Apply the diff, review it and deploy.",
+        None if written.patch.is_synced() => "Make the changes in Git by hand.",
         None => &first.purpose,
     };
     page.next_step(step, &format!("see {}", Path::new(folder).join(REPORT_FILE).display()));
