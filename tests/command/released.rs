@@ -57,6 +57,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("long-tail.json", 29, "no-pre-stop-repaired holds"),
         ("instant-balancer.json", 30, "no-pre-stop-repaired holds"),
         ("spare-connections.json", 31, "no-pre-stop-repaired holds"),
+        ("instant-retry.json", 32, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)

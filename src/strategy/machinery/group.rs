@@ -74,8 +74,8 @@ enum NodeGroupState {
     AwaitingSurgeNodes(RunningHealthCheck),
     MarkingOldNodes(NodeApiRequestBatch),
     Rolling,
-    /// Waiting between two batches of node upgrades until this time.
-    BatchSoak(Time),
+    /// No node upgrade starts until this time: between two batches, or after a node was put back.
+    Paused(Time),
     /// About to start the finishing step with this index in `Stage::finish`.
     StartFinishStep(usize),
     FinishSoak {
@@ -102,7 +102,7 @@ impl NodeGroupState {
     fn is_upgrading(&self) -> bool {
         match self {
             Rolling
-            | BatchSoak(_)
+            | Paused(_)
             | StartFinishStep(_)
             | FinishSoak { .. }
             | PostUpgradeCheck(..)
@@ -289,7 +289,7 @@ impl NodeGroupUpgrade {
                 Some(failed.unwrap_or_else(|| self.after_marking(stage, turn)))
             }
             Rolling => self.roll_nodes(stage, window_open, turn),
-            BatchSoak(until) => (turn.now() >= *until).then_some(Rolling),
+            Paused(until) => (turn.now() >= *until).then_some(Rolling),
             &mut StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
             &mut FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
                 turn.end(self.group.unit(), StepPhase::Soak);
@@ -409,7 +409,7 @@ impl NodeGroupUpgrade {
             && self.running_node_upgrades.is_empty()
             && !soak.is_zero()
         {
-            return Some(BatchSoak(turn.now() + soak));
+            return Some(Paused(turn.now() + soak));
         }
         let startable_count = if is_maintenance_window_open { self.startable_count(stage, turn) } else { 0 };
         let waited = stage.limit.is_some_and(|limit| limit.waited) && self.start_time.is_none();
@@ -434,7 +434,7 @@ impl NodeGroupUpgrade {
     }
 
     /// Removes finished node upgrades from `running_node_upgrades` and handles their failures. Returns the next state
-    /// if a failure ends the group's upgrade.
+    /// if a failure ends or pauses the group's upgrade.
     fn collect_finished(&mut self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) -> Option<NodeGroupState> {
         let mut failed: Vec<(NodeId, NodeUpgradeFailure)> = Vec::new();
         for upgrade in &self.running_node_upgrades {
@@ -443,6 +443,7 @@ impl NodeGroupUpgrade {
             }
         }
         self.running_node_upgrades.retain(|upgrade| upgrade.result().is_none());
+        let mut needs_pause = false;
         for (node, failure) in failed {
             match stage.on_error.of(failure.error_class) {
                 ErrorAction::Quarantine(most) if self.quarantined_nodes < most.of(self.initial_size).max(1) => {
@@ -457,6 +458,8 @@ impl NodeGroupUpgrade {
                         turn.give(Command::IncludeInBalancers(node));
                     }
                     self.pending_nodes.push_back(node);
+                    // A launch takes time to fail, but the API can reject an eviction at once.
+                    needs_pause |= failure.error_class != ErrorClass::Provision && !concurrency::has_own_pause(stage);
                 }
                 ErrorAction::StopRun
                 | ErrorAction::StopGroup
@@ -469,7 +472,7 @@ impl NodeGroupUpgrade {
                 }
             }
         }
-        None
+        needs_pause.then(|| Paused(turn.now() + RETRY_DELAY))
     }
 
     fn run_post_upgrade_step(
@@ -562,7 +565,7 @@ impl NodeGroupUpgrade {
             }
             MarkingOldNodes(batch) | RollbackUncordon(batch) => batch.register_wakeups(turn),
             Rolling if window_open => self.register_pending_wakeups(stage, turn),
-            BatchSoak(until) | FinishSoak { until, .. } => turn.pause_until(*until),
+            Paused(until) | FinishSoak { until, .. } => turn.pause_until(*until),
             PostUpgradeCheck(at, check) => {
                 if let Some(FinalStep::Gate(gate)) = stage.finish.get(*at) {
                     check.register_wakeups(gate, scope, turn);

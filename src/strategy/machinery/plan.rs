@@ -485,6 +485,9 @@ pub enum ErrorClass {
     Quorum,
 }
 
+/// How long a custom plan waits after an error whose action is "retry" or "put-back". An estimate.
+pub(super) const RETRY_DELAY: Span = Span::secs(10);
+
 /// What the upgrade tool does after an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorAction {

@@ -12,8 +12,6 @@ use crate::world::messages::{ControlPlaneProcess, StepPhase};
 
 /// Upper limit on counts in a custom upgrade plan, such as surge nodes per zone or consecutive health check successes.
 const MAX_COUNT: u32 = 1_000_000;
-/// Retry interval of a custom upgrade plan whose `on_error` setting is "retry".
-const RETRY_DELAY: Span = Span::secs(10);
 
 settings! { pub(in crate::strategy) static CUSTOM_PLAN_SETTINGS = [
     START,

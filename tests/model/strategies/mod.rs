@@ -154,6 +154,32 @@ fn single_replica_has_an_outage_and_a_long_prestop_hook_prevents_loss() {
 }
 
 #[test]
+fn a_node_that_is_put_back_is_retried_after_a_pause() {
+    let text = r#"
+        schema = 1
+        name = "put-back"
+        limits.horizon = "10m"
+        cluster.version = { from = "1.33.0", to = "1.33.1" }
+        node_pool = [{ name = "workers", count = 1 }]
+        app.web = { replicas = 1, pdb = { max_unavailable = 1 } }
+        budget = [{ name = "overlapping", apps = ["web"], max_unavailable = 1 }]
+
+        [strategy]
+        name = "plan"
+
+        [[strategy.stage]]
+        groups = "workers"
+        steps = ["cordon", { drain = { timeout = "5m" } }, "reimage", { gate = ["node-ready"] }, "uncordon"]
+        on_error = { drain = "put-back" }
+    "#;
+    let outcome = run(&parse("put-back.toml", text, &[]), 1);
+    let drains = outcome.upgrade.steps.iter().filter(|step| step.phase == "draining");
+    let starts: Vec<f64> = drains.map(|step| step.start_s).collect();
+    assert!(starts.len() > 1);
+    assert!(starts.windows(2).all(|pair| pair[1] - pair[0] >= 10.0), "{starts:?}");
+}
+
+#[test]
 fn custom_plan_passes_and_invalid_edits_of_it_are_rejected() {
     let text = std::fs::read_to_string(path("own-plan")).expect("the built-in scenario exists");
     let scenario = parse("own-plan.toml", &text, &[]);

@@ -182,6 +182,15 @@ impl NodeGroupUpgrade {
     }
 }
 
+/// Whether the stage always waits before it starts a node again.
+pub(super) fn has_own_pause(stage: &Stage) -> bool {
+    match stage.pace {
+        Concurrency::Lock { .. } => true,
+        Concurrency::Batches { soak, .. } => !soak.is_zero(),
+        Concurrency::Window { .. } | Concurrency::Surge { .. } | Concurrency::Budget { .. } => false,
+    }
+}
+
 /// Returns the schedule on which the tool checks whether PodDisruptionBudgets allow a node's pods to be evicted, if it
 /// checks at all.
 fn pdb_check_schedule(stage: &Stage) -> Option<Poll> {
