@@ -63,11 +63,12 @@ impl Etcd {
         let state = &self.members[to];
         let follows =
             state.role == RaftRole::Follower && state.leader == Some(from as u8) && state.hard_state.term == term;
-        // Like its log entries, the last heartbeat of a former leader arrives even if a link fails afterwards.
-        let wired = state.is_running() && (self.has_network_path(from, to) || state.orphaned_in == Some(term));
-        let unheard =
-            self.members[from].leader_state.as_ref().is_some_and(|leading| !leading.streams[to].delivers_heartbeats());
-        if !follows || !wired || unheard {
+        let arrives = match &self.members[from].leader_state {
+            Some(leading) => leading.streams[to].delivers_heartbeats() && self.has_network_path(from, to),
+            // Like its log entries, the last heartbeat of a former leader arrives unless its link failed first.
+            None => state.orphaned_in == Some(term),
+        };
+        if !follows || !state.is_running() || !arrives {
             return;
         }
         self.members[to].reset_election_timer(ctx.now);

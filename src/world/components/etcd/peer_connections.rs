@@ -173,7 +173,8 @@ impl Etcd {
             return;
         }
         let replicates = leading.streams[follower].state == ReplicationStreamState::Replicating;
-        if leading.streams[follower].delivers_heartbeats() && !self.simulates_every_tick {
+        let has_heartbeats = leading.streams[follower].delivers_heartbeats();
+        if has_heartbeats && !self.simulates_every_tick {
             let heard = self.last_leader_contact(leader, follower, close_reason, ctx);
             let active = self.last_response_at(leader, follower, close_reason, ctx);
             self.members[follower].reset_election_timer(heard);
@@ -181,7 +182,7 @@ impl Etcd {
                 leading.streams[follower].last_response_at = active;
             }
         }
-        if self.simulates_every_tick && close_reason == LeaderGone {
+        if has_heartbeats && self.simulates_every_tick && close_reason == LeaderGone {
             self.members[follower].orphaned_in = Some(self.members[follower].hard_state.term);
         }
         // On any other stream, the entries in transit to the follower come from another leader.
@@ -190,7 +191,7 @@ impl Etcd {
         }
         if let Some(leading) = &mut self.members[leader].leader_state {
             let stream = &mut leading.streams[follower];
-            if stream.delivers_heartbeats() {
+            if has_heartbeats {
                 stream.follower_died = close_reason == FollowerDied;
             }
             stream.state = ReplicationStreamState::Disconnected;

@@ -65,6 +65,21 @@ fn both_modes_deliver_the_last_heartbeat_of_a_leader_whose_link_then_fails() -> 
 }
 
 #[test]
+fn both_modes_lose_the_last_heartbeat_of_a_leader_whose_link_failed_first() -> Result<(), TestCaseError> {
+    /// Member 1 leads, and its heartbeat is on the way to member 2.
+    const SEED: u64 = 9_622_492_381_390_077_867;
+    let zone_delay = Some(Dist::Fixed(Span::millis(45)));
+    let setup = HarnessConfig { zone_delay, ..HarnessConfig::new(3, ETCD_WITH_PRE_VOTE) };
+    let cut = (154_530_873, 2, MemberAction::Disconnect);
+    let kill = (1, 1, MemberAction::Kill);
+    let mend = (1, 2, MemberAction::Reconnect);
+    for script in [vec![cut, kill, mend], vec![cut, mend, kill]] {
+        assert_fast_and_full_simulation_match(setup, SEED, &script)?;
+    }
+    Ok(())
+}
+
+#[test]
 fn both_modes_deliver_the_last_answer_of_a_follower_whose_link_then_fails() -> Result<(), TestCaseError> {
     const SEED: u64 = 1_229_401_418_952_619_741;
     let zone_delay = Some(Dist::Fixed(Span::millis(45)));
