@@ -83,8 +83,10 @@ pub(crate) struct PlannedPatches {
     changes: Vec<diff::ObjectChange>,
 }
 
-/// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`, and
-/// change none of the scenario keys in `kept`.
+/// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`.
+///
+/// A patch does not extend a grace period whose scenario key is in `kept`. The caller must leave requests for kept
+/// keys out of `requests`.
 ///
 /// # Errors
 /// If the input cannot be imported.
