@@ -58,6 +58,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("instant-balancer.json", 30, "no-pre-stop-repaired holds"),
         ("spare-connections.json", 31, "no-pre-stop-repaired holds"),
         ("instant-retry.json", 32, "no-pre-stop-repaired holds"),
+        ("endless-retry.json", 33, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)

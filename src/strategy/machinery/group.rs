@@ -445,13 +445,15 @@ impl NodeGroupUpgrade {
         self.running_node_upgrades.retain(|upgrade| upgrade.result().is_none());
         let mut needs_pause = false;
         for (node, failure) in failed {
+            // Another attempt at a deleted instance would fail at once, unless the stage skips such nodes.
+            let can_retry = turn.seen.instance(node).running || stage.skips_gone;
             match stage.on_error.of(failure.error_class) {
                 ErrorAction::Quarantine(most) if self.quarantined_nodes < most.of(self.initial_size).max(1) => {
                     self.quarantined_nodes += 1;
                     let why = failure.message;
                     turn.remark(format!("skipping (quarantining) the failed node and continuing the upgrade: {why}"));
                 }
-                ErrorAction::PutBack => {
+                ErrorAction::PutBack if can_retry => {
                     turn.remark(format!("uncordoning the node to retry it later: {}", failure.message));
                     turn.give(Command::Uncordon(node));
                     if stage.steps.iter().any(|step| matches!(step, Step::Exclude)) {
@@ -465,6 +467,7 @@ impl NodeGroupUpgrade {
                 | ErrorAction::StopGroup
                 | ErrorAction::Quarantine(_)
                 | ErrorAction::Retry(_)
+                | ErrorAction::PutBack
                 | ErrorAction::Hold
                 | ErrorAction::Ignore
                 | ErrorAction::RollBack => {

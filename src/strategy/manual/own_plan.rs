@@ -47,8 +47,8 @@ static CUSTOM_PLAN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
               \x20 rollback_drain: drain options to use during a rollback\n\
               \x20 on_error = { drain, provision, gate, swap, api, quorum }: the action for each kind of error; \
               \"stop-run\" (the default), \"stop-group\", \"quarantine\" or { quarantine = 1 } (skip the node), \
-              \"retry\" or { retry = \"30s\" }, \"put-back\" (uncordon the node and retry it later), \"hold\" \
-              (wait indefinitely), \"ignore\" or \"roll-back\"\n\n\
+              \"retry\" or { retry = \"30s\" }, \"put-back\" (uncordon the node and retry it later; stops the run \
+              if its instance was deleted), \"hold\" (wait indefinitely), \"ignore\" or \"roll-back\"\n\n\
               To set a stage's concurrency, use one of:\n\
               \x20 at_once = 1 or \"25%\": nodes in progress at a time; with brake = true, nodes that are not \
               Ready also count\n\

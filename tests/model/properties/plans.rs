@@ -324,7 +324,7 @@ const WORKER_STAGE_SETTINGS: &[&[&str]] = &[
     &["before = { gate = [\"api\", \"group-ready\"], deadline = \"5m\" }"],
 ];
 const ON_ERROR_SETTING_CHOICES: &[&[&str]] = &[&[
-    "on_error = { drain = \"put-back\", api = { retry = \"5s\" } }",
+    "on_error = { drain = \"put-back\", provision = \"put-back\", gate = \"put-back\", api = { retry = \"5s\" } }",
     "on_error = { drain = { quarantine = 1 }, gate = \"ignore\" }",
     "on_error = { drain = \"stop-group\", provision = \"retry\", gate = \"hold\" }",
     "on_error = { drain = \"ignore\", api = \"ignore\", gate = \"ignore\" }",

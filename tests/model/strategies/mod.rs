@@ -180,6 +180,33 @@ fn a_node_that_is_put_back_is_retried_after_a_pause() {
 }
 
 #[test]
+fn a_deleted_node_is_not_put_back() {
+    let text = r#"
+        schema = 1
+        name = "put-back"
+        cluster.version = { from = "1.33.0", to = "1.33.1" }
+        node_pool = [{ name = "workers", count = 3 }]
+        app.web = { replicas = 3 }
+
+        [strategy]
+        name = "plan"
+
+        [[strategy.stage]]
+        groups = "workers"
+        steps = [{ wait = "5m" }, "terminate", { gate = ["validation"], deadline = "6m" }]
+        on_error = { provision = "put-back", gate = "put-back" }
+    "#;
+    let reclaimed = "actor = [{ name = 'ec2-spot', first = '1m', notice = '30s', every = '20h' }]";
+    let not_replaced = "fault = [{ kind = 'quota-refused', at = '0s', lasting = '30m' }]";
+    for (trouble, cause) in [(reclaimed, "deleted by something other"), (not_replaced, "quota is exhausted")] {
+        let outcome = run(&parse("put-back.toml", &format!("{trouble}{text}"), &[]), 1);
+        assert_eq!(outcome.verdict, Verdict::Refuted, "{trouble}");
+        let reasons = format!("{:?}", outcome.reasons);
+        assert!(reasons.contains(cause), "{reasons}");
+    }
+}
+
+#[test]
 fn custom_plan_passes_and_invalid_edits_of_it_are_rejected() {
     let text = std::fs::read_to_string(path("own-plan")).expect("the built-in scenario exists");
     let scenario = parse("own-plan.toml", &text, &[]);
