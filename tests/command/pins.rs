@@ -17,8 +17,9 @@ fn output(command_line: &str, stdin: &[u8]) -> String {
 }
 
 fn without_versions(text: &str) -> String {
-    let model = format!("\"model_version\": \"{}\"", rollproof::MODEL_VERSION);
-    text.replace(env!("CARGO_PKG_VERSION"), "").replace(&model, "")
+    let model_key = format!("\"model_version\": \"{}\"", rollproof::MODEL_VERSION);
+    let model_phrase = format!("and model version {}", rollproof::MODEL_VERSION);
+    text.replace(env!("CARGO_PKG_VERSION"), "").replace(&model_key, "").replace(&model_phrase, "")
 }
 
 fn pin(command_line: &str) -> String {
