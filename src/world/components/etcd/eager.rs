@@ -36,12 +36,19 @@ impl Etcd {
                 state.election_elapsed_ticks = 0;
                 self.check_quorum(member, ctx);
             }
-        } else if state.election_elapsed_ticks >= state.election_timeout_ticks
-            && self.membership_known_to(member).is_voter(member)
-        {
-            self.start_election(member, ctx);
+        } else {
+            self.campaign_if_due(member, ctx);
         }
         self.schedule_tick(member, ctx);
+    }
+
+    /// Starts an election if the member's timer has expired, and the member knows that it is a voter.
+    pub(super) fn campaign_if_due(&mut self, member: usize, ctx: &mut Ctx<'_>) {
+        let state = &self.members[member];
+        let is_due = state.election_elapsed_ticks >= state.election_timeout_ticks;
+        if is_due && self.membership_known_to(member).is_voter(member) {
+            self.start_election(member, ctx);
+        }
     }
 
     fn send_heartbeats(&mut self, leader: usize, ctx: &mut Ctx<'_>) {

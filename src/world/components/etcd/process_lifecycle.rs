@@ -222,12 +222,16 @@ impl Etcd {
         if state.start_count != start_count || !state.is_running() || state.is_leader() {
             return;
         }
+        // A reset in the future is the last message of a former leader, which is on its way and undoes the advance.
+        if state.election_timer_reset_at > ctx.now {
+            return;
+        }
         // Advance the election timer. If the member has a leader, the next heartbeat resets the timer and undoes this.
         state.fast_forwarded_ticks += ticks;
         state.fast_forwarded_at = ctx.now;
         state.election_elapsed_ticks += ticks;
-        if self.simulates_every_tick && state.election_elapsed_ticks >= state.election_timeout_ticks {
-            self.start_election(member, ctx);
+        if self.simulates_every_tick {
+            self.campaign_if_due(member, ctx);
         }
         self.reschedule_election_timer(member, ctx);
     }

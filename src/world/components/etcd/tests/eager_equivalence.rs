@@ -113,6 +113,41 @@ fn both_modes_agree_on_a_member_that_is_isolated_when_it_fast_forwards() -> Resu
     assert_fast_and_full_simulation_match(HarnessConfig::new(3, ETCD_WITHOUT_PRE_VOTE), SEED, &script)
 }
 
+#[test]
+fn both_modes_undo_a_fast_forward_with_the_last_heartbeat_of_a_dead_leader() -> Result<(), TestCaseError> {
+    /// Member 1 leads. Member 2 fast-forwards while the last heartbeat is on the way.
+    const SEED: u64 = 424_331_601_748_032_366;
+    let zone_delay = Some(Dist::Fixed(Span::millis(45)));
+    let setup = HarnessConfig { zone_delay, ..HarnessConfig::new(3, ETCD_WITH_PRE_VOTE) };
+    let script = vec![
+        (854_564_814, 0, MemberAction::Kill),
+        (2_320_420_695, 2, MemberAction::Kill),
+        (202_492_278, 1, MemberAction::Write),
+        (1_065_857_551, 2, MemberAction::Start),
+        (184_387_230, 0, MemberAction::Start),
+        (1_387_887, 1, MemberAction::Kill),
+    ];
+    assert_fast_and_full_simulation_match(setup, SEED, &script)
+}
+
+#[test]
+fn in_neither_mode_does_a_fast_forward_make_a_member_campaign_before_it_has_joined() -> Result<(), TestCaseError> {
+    /// Member 3 starts while there is no leader to tell it that it is a voter.
+    const SEED: u64 = 2_048_676_546_811_222_940;
+    let script = vec![
+        (1, 0, MemberAction::Add { learner: false }),
+        (2_475_104_245, 0, MemberAction::Disconnect),
+        (6_707_113_868, 0, MemberAction::Write),
+        (1_811_340_932, 1, MemberAction::Kill),
+        (3_987_356_933, 3, MemberAction::Start),
+        (207_663_499, 2, MemberAction::Terminate),
+        (1_563_409_510, 1, MemberAction::Start),
+        (78_926_991, 0, MemberAction::Reconnect),
+        (1, 0, MemberAction::Kill),
+    ];
+    assert_fast_and_full_simulation_match(HarnessConfig::new(3, ETCD_WITHOUT_PRE_VOTE), SEED, &script)
+}
+
 fn assert_fast_and_full_simulation_match(
     setup: HarnessConfig,
     seed: u64,
