@@ -43,6 +43,24 @@ pub fn scaled<T>(quick: T, thorough: T) -> T {
     if std::env::var_os("THOROUGH").is_some() { thorough } else { quick }
 }
 
+/// The number in the environment variable `name`, if it is set.
+pub fn env_number(name: &str) -> Option<u64> {
+    let text = std::env::var(name).ok()?;
+    Some(text.parse().unwrap_or_else(|_| panic!("{name} is not a number: {text:?}")))
+}
+
+/// The indices of the generated manifest sets to test: `MANIFEST_SETS` of them, or else `count`, from `FIRST_SET` on.
+pub fn set_indices(count: u64) -> std::ops::Range<u64> {
+    let first = env_number("FIRST_SET").unwrap_or(0);
+    first..first + env_number("MANIFEST_SETS").unwrap_or(count)
+}
+
+/// Whether `FIRST_SET` selects the sets, as in `.ci/soak`. Such a sample may lack any kind of set, so a test must not
+/// require one.
+pub fn is_sample() -> bool {
+    env_number("FIRST_SET").is_some()
+}
+
 pub fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
