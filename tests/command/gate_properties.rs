@@ -1,6 +1,6 @@
 //! What a pull request may and may not do to a baseline, on generated manifests.
 //!
-//! `SETS` and `PROOF_SETS` raise the number of sets for `run` and for `prove`. `FIRST_SET` skips to one.
+//! `FIRST_SET` and `MANIFEST_SETS` select other sets, as `.ci/soak` does.
 
 use std::collections::BTreeSet;
 use std::process::Command;
@@ -11,8 +11,8 @@ use rand_chacha::ChaCha8Rng;
 use rayon::prelude::*;
 use serde_json::Value as Json;
 
-use crate::common::TestDir;
 use crate::common::servers::Server;
+use crate::common::{TestDir, set_indices};
 use crate::harness::{CommandOutput, output_of};
 
 const STRATEGIES: [&str; 5] = ["eks-managed", "gke-surge", "aks-rolling", "kubeadm", "karpenter-drift"];
@@ -237,11 +237,8 @@ fn unless_exits(code: i32, change: &str, output: &CommandOutput) -> Option<Strin
     (output.code != Some(code)).then(|| format!("{change} exits {:?}: {}", output.code, output.json()["gate"]))
 }
 
-/// Checks as many sets as the environment variable `count` says, or else `default`.
-fn check_sets(count: &str, default: u64, command: &'static str) {
-    let number_in = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
-    let first = number_in("FIRST_SET").unwrap_or(0);
-    let found = (first..first + number_in(count).unwrap_or(default)).into_par_iter().flat_map_iter(|number| {
+fn check_sets(default: u64, command: &'static str) {
+    let found = set_indices(default).into_par_iter().flat_map_iter(|number| {
         let violations = Repository::generate(number, command).violations();
         violations.into_iter().map(move |violation| format!("set {number}: {violation}"))
     });
@@ -251,10 +248,10 @@ fn check_sets(count: &str, default: u64, command: &'static str) {
 
 #[test]
 fn the_gate_of_run_passes_fixes_renames_and_merges_but_no_new_cause() {
-    check_sets("SETS", 4, RUN);
+    check_sets(4, RUN);
 }
 
 #[test]
 fn the_gate_of_prove_passes_fixes_renames_and_merges_but_no_new_cause() {
-    check_sets("PROOF_SETS", 1, PROVE);
+    check_sets(1, PROVE);
 }

@@ -1,6 +1,6 @@
 //! Properties of the exit code and the findings, on generated manifests under each gate option.
 //!
-//! `SETS` and `PROOF_SETS` raise the number of sets for `run` and for the other commands.
+//! `FIRST_SET` and `MANIFEST_SETS` select other sets, as `.ci/soak` does.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use rayon::prelude::*;
 use serde_json::Value as Json;
 
 use crate::common::servers::{SPREAD, Server, manifests, shared_pdb};
-use crate::common::{TestDir, scaled};
+use crate::common::{TestDir, scaled, set_indices};
 
 const STRATEGIES: [&str; 6] = ["eks-managed", "eksctl", "gke-surge", "aks-rolling", "kubeadm", "karpenter-drift"];
 const NAMES: [&str; 6] = ["web", "api", "cart", "search", "auth", "orders"];
@@ -158,10 +158,9 @@ fn key(finding: &Json) -> Key {
     (text(&finding["object"]["kind"]).to_owned(), text(&finding["id"]).to_owned())
 }
 
-/// Checks as many sets as the environment variable `count` says, or else `default`. Each keeps its first `servers`.
-fn check_sets(count: &str, default: u64, servers: usize, violations: impl Fn(&Set) -> Vec<String> + Sync) {
-    let count = std::env::var(count).map_or(default, |count| count.parse().expect("a number"));
-    let found = (0..count).into_par_iter().map(Set::generate).flat_map_iter(|mut set| {
+/// Checks the sets of `set_indices(default)`. Each keeps its first `servers`.
+fn check_sets(default: u64, servers: usize, violations: impl Fn(&Set) -> Vec<String> + Sync) {
+    let found = set_indices(default).into_par_iter().map(Set::generate).flat_map_iter(|mut set| {
         set.servers.truncate(servers);
         let context = format!("set {} ({} {})", set.number, set.strategy, set.gate);
         violations(&set).into_iter().map(move |violation| format!("{context}: {violation}"))
@@ -172,15 +171,15 @@ fn check_sets(count: &str, default: u64, servers: usize, violations: impl Fn(&Se
 
 #[test]
 fn no_workload_changes_what_run_says_about_another() {
-    check_sets("SETS", GATES.len() as u64, MAX_SERVERS, |set| set.violations(RUN));
+    check_sets(GATES.len() as u64, MAX_SERVERS, |set| set.violations(RUN));
 }
 
 #[test]
 fn no_workload_changes_what_prove_says_about_another() {
-    check_sets("PROOF_SETS", 1, scaled(2, MAX_SERVERS), |set| set.violations(PROVE));
+    check_sets(1, scaled(2, MAX_SERVERS), |set| set.violations(PROVE));
 }
 
 #[test]
 fn every_command_lists_the_findings_of_run() {
-    check_sets("PROOF_SETS", 2, MAX_SERVERS, Set::omissions);
+    check_sets(2, MAX_SERVERS, Set::omissions);
 }

@@ -44,7 +44,7 @@ pub fn scaled<T>(quick: T, thorough: T) -> T {
 }
 
 /// The number in the environment variable `name`, if it is set.
-pub fn env_number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is not a number: {text:?}")))
 }

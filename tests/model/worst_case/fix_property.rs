@@ -5,6 +5,7 @@ use rollproof::{Finding, FixStatus, Scenario};
 
 use super::sets::ManifestSet;
 use super::{search, sets};
+use crate::common::is_sample;
 
 /// The strategies that do nothing, or that need steps of their own.
 const INCOMPLETE: [&str; 3] = ["none", "plan", "runbook"];
@@ -14,8 +15,9 @@ const LONGER_SEARCHES: [u64; 2] = [2_000, 20_000];
 /// The sets with one more hazard each. The strategies take turns.
 fn hazardous_sets() -> impl Iterator<Item = (u64, ManifestSet)> {
     let names = CATALOG.iter().map(|strategy| strategy.entry.name).filter(|name| !INCOMPLETE.contains(name));
-    let count = names.clone().count() as u64;
-    sets(count).zip(names.cycle()).map(|((index, set), strategy)| (index, set.with_hazard(index, strategy)))
+    let names: Vec<_> = names.collect();
+    let count = names.len() as u64;
+    sets(count).map(move |(index, set)| (index, set.with_hazard(index, names[(index % count) as usize])))
 }
 
 /// Whether a longer search shows `finding` without the fix too. A fix moves the timings, and with them the seeds on
@@ -80,7 +82,8 @@ fn assert_fixes_work(
         }
     }
     eprintln!("{applied} fixes applied, {tested} of them tested");
-    assert!(applied > 0 && broken.is_empty(), "{broken:#?}");
+    assert!(applied > 0 || is_sample(), "no set has a fix");
+    assert!(broken.is_empty(), "{broken:#?}");
 }
 
 #[test]

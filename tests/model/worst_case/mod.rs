@@ -1,5 +1,5 @@
 //! The search for the worst case, on generated manifests: its verdict survives more seeds, other names and the other
-//! commands. `MANIFEST_SETS` sets the number of sets, and `.ci/soak` raises it.
+//! commands. `FIRST_SET` and `MANIFEST_SETS` select other sets, as `.ci/soak` does.
 
 mod conditions;
 mod fix_property;
@@ -15,15 +15,20 @@ use rollproof::sim::sweep;
 use rollproof::{AdviseOptions, Outcome, ProveOptions, Scenario, Variant, Verdict};
 use sets::{Class, ManifestSet};
 
-use crate::common::{exec_options, parse, scaled};
+use crate::common::{exec_options, is_sample, parse, scaled, set_indices};
 
 /// The seeds with which a set that holds is tested again. No search reaches them.
 const FURTHER_SEEDS: std::ops::Range<u64> = 1001..1201;
 
-/// The first `default` sets, or as many as `MANIFEST_SETS` says.
 fn sets(default: u64) -> impl Iterator<Item = (u64, ManifestSet)> {
-    let count = std::env::var("MANIFEST_SETS").ok().and_then(|count| count.parse().ok()).unwrap_or(default);
-    (0..count).map(|index| (index, ManifestSet::generate(index)))
+    sets_where(default, |_| true)
+}
+
+/// As many sets as `set_indices` selects. Later sets replace those that `keep` rejects.
+fn sets_where(default: u64, keep: fn(&ManifestSet) -> bool) -> impl Iterator<Item = (u64, ManifestSet)> {
+    let indices = set_indices(default);
+    let all = (indices.start..).map(|index| (index, ManifestSet::generate(index)));
+    all.filter(move |(_, set)| keep(set)).take(indices.count())
 }
 
 fn search(scenario: &Scenario) -> Outcome {
@@ -47,10 +52,10 @@ fn generated_verdicts_replay_and_survive_more_seeds_and_other_names() {
         unstable.extend((fails_later || depends_on_name).then_some((index, fails_later, depends_on_name)));
     }
     eprintln!("{holding} sets hold; (set, fails on a further seed, depends on a name): {unstable:?}");
-    assert!(
-        holding > 0 && unstable.len() * 100 <= holding,
-        "{holding} sets hold, but these are unstable: {unstable:?}"
-    );
+    assert!(holding > 0 || is_sample(), "no set holds");
+    // One set in 100 may be unstable, which a small sample can exceed by chance. `.ci/soak thorough` tests 300 sets.
+    let allowed = if is_sample() { 1 + holding / 10 } else { holding / 100 };
+    assert!(unstable.len() <= allowed, "{holding} sets hold, but these are unstable: {unstable:?}");
 }
 
 fn assert_replays(scenario: &Scenario, outcome: &rollproof::Outcome, context: &str) {
@@ -84,14 +89,14 @@ fn advice_that_holds_also_holds_under_run_and_prove() {
     let mut options = AdviseOptions::default();
     options.seeds = 4;
     let mut fixed = 0;
-    for (index, set) in sets(3).filter(|(_, set)| set.class != Class::Sound) {
+    for (index, set) in sets_where(2, |set| set.class != Class::Sound) {
         let advice = set.scenario(&[]).advise(&options).expect("advice");
         if advice.holds() {
             fixed += usize::from(!advice.changes.is_empty());
             assert_safe(&parse("advised.toml", &advice.document, &[]), options.seeds, &format!("set {index}"));
         }
     }
-    assert!(fixed > 0, "no set needed a fix");
+    assert!(fixed > 0 || is_sample(), "no set needed a fix");
 }
 
 #[test]
@@ -99,9 +104,8 @@ fn advice_against_a_fault_agrees_with_a_proof_of_the_same_scope() {
     let mut options = AdviseOptions::default();
     (options.seeds, options.faults) = (4, 1);
     let is_small = |set: &ManifestSet| set.workloads.len() == 1 && set.strategy.starts_with(['e', 'g']);
-    let sets = (0..).map(ManifestSet::generate).filter(is_small).take(sets(9).count() / 9);
     let mut fixed = 0;
-    for (index, mut set) in sets.enumerate() {
+    for (index, mut set) in sets_where(1, is_small) {
         // The cost of a proof grows with the steps of the upgrade, and each fix for a fault needs another proof.
         set.strategy = scaled("gke-surge", set.strategy);
         let advice = set.scenario(scaled(&["app.*.replicas=3"], &[])).advise(&options).expect("advice");
@@ -114,13 +118,13 @@ fn advice_against_a_fault_agrees_with_a_proof_of_the_same_scope() {
         assert_eq!(advice.verdict, proof.verdict, "set {index} with {}:\n{}", set.strategy, set.yaml());
         fixed += usize::from(advice.holds() && !advice.changes.is_empty());
     }
-    assert!(fixed > 0, "no advice made its set hold");
+    assert!(fixed > 0 || is_sample(), "no advice made its set hold");
 }
 
 #[test]
 fn a_variant_that_passes_a_comparison_also_holds_under_run_and_prove() {
     let (mut passed, mut failed) = (0, 0);
-    for (index, set) in sets(3).filter(|(_, set)| set.class != Class::Sound) {
+    for (index, set) in sets_where(2, |set| set.class != Class::Sound) {
         let variant = |strategy: &'static str| {
             let mut set = set.clone();
             set.strategy = strategy;
@@ -139,7 +143,7 @@ fn a_variant_that_passes_a_comparison_also_holds_under_run_and_prove() {
             assert_safe(&variant.plan, 4, &format!("set {index} with {}", row.name));
         }
     }
-    assert!(passed > 0 && failed > 0, "{passed} passed and {failed} failed");
+    assert!((passed > 0 && failed > 0) || is_sample(), "{passed} passed and {failed} failed");
 }
 
 #[test]
