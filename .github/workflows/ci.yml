@@ -91,7 +91,7 @@ jobs:
   soak:
     if: github.event_name == 'schedule'
     runs-on: ubuntu-24.04
-    timeout-minutes: 300
+    timeout-minutes: 70
     steps:
       - uses: actions/checkout@v6
       - run: .ci/soak
