@@ -51,8 +51,6 @@ mod tests {
     use super::*;
 
     proptest::proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn loop_collect_matches_the_standard_collect(keys in proptest::collection::vec(0..8_u8, 0..60)) {
             let pairs = || keys.iter().copied().zip(0_u32..);

@@ -34,21 +34,5 @@ pub(crate) use vec_map::VecMap;
 pub(crate) use vec_set::VecSet;
 pub use version::Version;
 
-/// Returns `default_cases` times `CASE_FACTOR`, which `.ci/soak` sets. `PROPTEST_CASES` cannot scale the tests, because
-/// `proptest!` gives that number to every test, however slow its cases are.
-#[cfg(test)]
-pub(crate) fn scaled_proptest_case_count(default_cases: u32) -> u32 {
-    let factor = std::env::var("CASE_FACTOR").map_or(1, |factor| factor.parse().expect("CASE_FACTOR is a number"));
-    default_cases.saturating_mul(factor)
-}
-
-/// proptest's default configuration, with a [scaled](scaled_proptest_case_count) number of cases.
-#[cfg(test)]
-pub(crate) fn scaled_proptest_config() -> proptest::test_runner::Config {
-    let mut config = proptest::test_runner::Config::default();
-    config.cases = scaled_proptest_case_count(config.cases);
-    config
-}
-
 // Names from earlier releases.
 pub use self::SlotPool as Pool;

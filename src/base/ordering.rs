@@ -65,8 +65,6 @@ mod tests {
     use super::*;
 
     proptest::proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn dyn_sort_is_stable_like_the_standard_sort(keys in proptest::collection::vec(0..8_u8, 0..60)) {
             let pairs: Vec<(u8, usize)> = keys.into_iter().zip(0..).collect();

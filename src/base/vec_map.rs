@@ -328,8 +328,6 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn a_vec_map_behaves_like_a_btree_map(steps in prop::collection::vec((0..8_u8, 0..24_u8, 0..100_u32), 0..200)) {
             let mut map = VecMap::new();

@@ -150,8 +150,6 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn vec_sets_compare_like_btree_sets(lists in prop::array::uniform2(prop::collection::vec(0..8_u8, 0..8))) {
             let [left, right] = lists.clone().map(VecSet::from_iter);

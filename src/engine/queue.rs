@@ -520,8 +520,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn events_pop_by_time_then_insertion_order(steps in prop::collection::vec(any_queue_operation(), 1..120)) {
             let mut pair = QueueWithReference::new();

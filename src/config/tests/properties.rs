@@ -2,7 +2,6 @@
 
 use proptest::prelude::*;
 
-use crate::base::scaled_proptest_case_count;
 use crate::config::printed::printed;
 use crate::config::*;
 
@@ -83,7 +82,7 @@ fn has_no_invalid_values(table: &Table) -> bool {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: scaled_proptest_case_count(1500), failure_persistence: None, ..ProptestConfig::default()
+        cases: 1500, failure_persistence: None, ..ProptestConfig::default()
     })]
 
     #[test]

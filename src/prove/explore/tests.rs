@@ -161,7 +161,7 @@ fn runs_that_share_a_prefix_equal_runs_of_their_own() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(3)))]
+    #![proptest_config(ProptestConfig::with_cases(3))]
 
     #[test]
     fn the_fast_search_and_the_plain_one_find_the_same_flaws(

@@ -317,8 +317,6 @@ mod tests {
     }
 
     proptest::proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn an_encoded_png_decodes_to_the_same_pixels(
             rows in proptest::collection::vec(proptest::array::uniform12(proptest::num::u8::ANY), 1..20),

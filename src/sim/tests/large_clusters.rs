@@ -134,7 +134,7 @@ fn assert_close(text: &str, seeds: u64) {
     assert!(is_close(fast.seconds, plain.seconds) && is_close(fast.lost, plain.lost), "{fast:?} {plain:?}");
 }
 
-/// `.ci/soak` sets `LARGE_CLUSTERS` to the number of clusters.
+/// `.ci/soak thorough` sets `LARGE_CLUSTERS` to the number of clusters.
 #[test]
 fn following_some_nodes_finds_the_same_harm_as_following_all() {
     let soak = std::env::var("LARGE_CLUSTERS").ok().map(|count| count.parse::<u64>().expect("a number"));

@@ -151,7 +151,7 @@ fn run_with_modified_world(scenario: &Scenario, seed: u64, modify_world: fn(&mut
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(24)))]
+    #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
     fn lazy_watch_delivery_to_kube_proxy_does_not_change_the_run(

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use crate::base::{Time, scaled_proptest_case_count};
+use crate::base::Time;
 use crate::observe::laws::UpgradeEnding;
 use crate::scenario;
 use crate::sim::{RunOptions, Simulation};
@@ -39,7 +39,7 @@ fn progress(simulation: &Simulation) -> (Time, bool) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(scaled_proptest_case_count(400)))]
+    #![proptest_config(ProptestConfig::with_cases(400))]
 
     #[test]
     fn no_stall_disappears_when_the_tool_is_woken_once_more(

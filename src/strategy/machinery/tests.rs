@@ -373,7 +373,7 @@ fn a_tool_polls_again_after_an_api_outage_during_a_drain() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(48)))]
+    #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
     fn polling_only_after_changes_matches_polling_at_every_tick(

@@ -457,7 +457,7 @@ mod tests {
     }
 
     proptest::proptest! {
-        #![proptest_config(proptest::test_runner::Config::with_cases(crate::base::scaled_proptest_case_count(4)))]
+        #![proptest_config(proptest::test_runner::Config::with_cases(4))]
 
         #[test]
         fn watchers_read_past_pod_states_and_see_freed_pods_as_removed(seed: u64) {

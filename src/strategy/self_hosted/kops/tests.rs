@@ -295,7 +295,7 @@ fn a_cloned_rolling_update_continues_exactly_like_the_original() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(48)))]
+    #![proptest_config(ProptestConfig::with_cases(48))]
 
     #[test]
     fn polling_only_after_changes_matches_polling_at_every_tick(

@@ -145,8 +145,6 @@ mod tests {
     const TEST_LB_TARGET_COUNT: u32 = 5;
 
     proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn published_targets_equal_the_active_ones_and_every_change_is_reported(
             fail_open: bool,

@@ -168,8 +168,6 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn computed_thresholds_match_running_every_probe_attempt(
             mut change_times in proptest::collection::vec(0_u64..2_000, 0..40),

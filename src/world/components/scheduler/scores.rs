@@ -52,8 +52,6 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn bit_sliced_best_score_matches_a_linear_scan(
             node_scores in

@@ -170,8 +170,6 @@ mod tests {
     use super::*;
 
     proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn node_blocks_and_random_picks_follow_the_search_order(
             zones in prop::collection::vec(prop::option::of(prop_oneof![0..5_u32, Just(2)]), 0..300),

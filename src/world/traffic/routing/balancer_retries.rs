@@ -181,8 +181,6 @@ mod tests {
     }
 
     proptest::proptest! {
-        #![proptest_config(crate::base::scaled_proptest_config())]
-
         #[test]
         fn grouping_targets_with_equal_failure_odds_matches_enumeration(
             kinds in proptest::collection::vec(0_usize..4, 1..7),

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group};
-use crate::base::{Ratio, Span, scaled_proptest_case_count};
+use crate::base::{Ratio, Span};
 use crate::engine::Dist;
 use crate::world::ids::AppId;
 use crate::world::spec::{Arrivals, Connections, OnSigterm, RequestModel, Spec};
@@ -91,7 +91,7 @@ fn apply_cluster_action(harness: &mut Harness, now: u64, action: ClusterAction) 
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: scaled_proptest_case_count(96), failure_persistence: None, ..ProptestConfig::default()
+        cases: 96, failure_persistence: None, ..ProptestConfig::default()
     })]
 
     /// Also relies on `Harness`, which asserts after every event that sent = answered + lost + abandoned + in flight.

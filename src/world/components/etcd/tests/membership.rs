@@ -276,7 +276,7 @@ fn needs_removed_voter(etcd: &Etcd) -> bool {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: scaled_proptest_case_count(300), failure_persistence: None, ..ProptestConfig::default()
+        cases: 300, failure_persistence: None, ..ProptestConfig::default()
     })]
 
     // `EtcdHarness::collect_outputs` checks all Raft safety properties after every event.

@@ -11,7 +11,7 @@ mod transcript;
 
 use std::sync::Arc;
 
-use crate::base::{Span, Time, Version, scaled_proptest_case_count};
+use crate::base::{Span, Time, Version};
 use crate::engine::Dist;
 use crate::world::components::etcd::{Etcd, EtcdEvent, EtcdNotice};
 use crate::world::ids::{MasterId, RequestId};

@@ -7,7 +7,7 @@ use crate::world::components::etcd::{RaftViolation, VoteKind};
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: scaled_proptest_case_count(300), failure_persistence: None, ..ProptestConfig::default()
+        cases: 300, failure_persistence: None, ..ProptestConfig::default()
     })]
 
     // `EtcdHarness::collect_outputs` checks all Raft safety properties after every event.

@@ -109,7 +109,7 @@ fn running_pod(harness: &Harness, pod_index: usize) -> Option<PodId> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::base::scaled_proptest_case_count(300)))]
+    #![proptest_config(ProptestConfig::with_cases(300))]
 
     #[test]
     fn pods_converge_to_the_api_state_after_any_sequence_of_faults(
