@@ -151,6 +151,7 @@ pub mod results {
         ApiFigures, Cost, EtcdFigures, FiredFault, Latency, NodeCount, PodFigures, ProbeFigures, Reason, Remark,
         Requests, RestoreFigures, ScenarioId, Share, Step, Upgrade, UpgradeResult,
     };
+    pub use crate::sim::result::downtime::Downtime;
     pub use crate::sim::result::invariants::InvariantResult;
     pub use crate::sim::result::pools::PoolTime;
     pub use crate::sim::result::rollback::RollbackFigures;

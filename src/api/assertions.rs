@@ -5,6 +5,7 @@ use std::fmt;
 use crate::base::Collect;
 use crate::base::debug_as_display;
 use crate::config::escaped;
+use crate::scenario::MINOR_DOWNTIME;
 use crate::sim::result::invariants::InvariantResult;
 use crate::sim::result::status::Workload;
 use crate::{Finding, Outcome, Proof, Verdict};
@@ -65,7 +66,7 @@ impl Outcome {
         let reasons = reasons.chain(warnings(&self.invariants));
         let sets = self.overrides.iter().map(|set| format!(" and {set}")).collect::<String>();
         let subject = format!("the run with seed {}{sets}", self.seed);
-        error_unless_verdict_holds(self.verdict, &subject, reasons.collect_vec(), &self.findings)
+        error_unless_verdict_holds(self.verdict, self.minor, &subject, reasons.collect_vec(), &self.findings)
     }
 }
 
@@ -94,7 +95,7 @@ impl Proof {
             .chain(open)
             .chain(warnings(&self.invariants))
             .collect_vec();
-        error_unless_verdict_holds(self.verdict, "the upgrade", reasons, &self.findings)
+        error_unless_verdict_holds(self.verdict, self.minor, "the upgrade", reasons, &self.findings)
     }
 }
 
@@ -106,12 +107,16 @@ fn warnings(results: &[InvariantResult]) -> impl Iterator<Item = String> {
 
 fn error_unless_verdict_holds(
     verdict: Verdict,
+    is_minor: bool,
     subject: &str,
     reasons: Vec<String>,
     findings: &[Finding],
 ) -> Result<(), VerdictError> {
     let mut report = match verdict {
         Verdict::Holds => return Ok(()),
+        Verdict::Refuted if is_minor => {
+            format!("{subject} is REFUTED, but minor: objective.max_downtime = \"{MINOR_DOWNTIME}\" would allow it")
+        }
         Verdict::Refuted => format!("{subject} is REFUTED"),
         Verdict::Undecided => format!("{subject} is UNDECIDED"),
     };

@@ -104,6 +104,10 @@ impl Span {
     pub fn as_secs_f64(self) -> f64 {
         self.0 as f64 / NANOS_PER_SEC as f64
     }
+    /// Rounds to the nearest nanosecond. A negative duration becomes zero.
+    pub(crate) fn from_secs_f64(seconds: f64) -> Span {
+        Span((seconds * NANOS_PER_SEC as f64).round() as u64)
+    }
     /// Returns whether the duration is zero.
     pub const fn is_zero(self) -> bool {
         self.0 == 0

@@ -36,13 +36,14 @@ const ENV_OVERRIDDEN_BY: [(&str, &str); 11] = [
 ];
 
 /// The clap ids of the command-line options that change the scenario.
-const SCENARIO_OPTION_IDS: [&str; 13] = [
+const SCENARIO_OPTION_IDS: [&str; 14] = [
     "from",
     "to",
     "overrides",
     "strategy",
     "runbook",
     "load",
+    "max_downtime",
     "accept",
     "facts",
     "profiles",

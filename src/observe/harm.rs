@@ -9,11 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::ObservedEvent;
 use super::covered::IntervalUnion;
 use super::figures::RunStatistics;
-use crate::base::{IdVec, Span, Time};
+use crate::base::{IdVec, Span, Time, VecMap};
+use crate::world::cluster::World;
 use crate::world::ids::{AppId, GroupId, PodId};
 use crate::world::messages::{Fact, LossCause};
 use crate::world::spec::Spec;
 use crate::world::store::Store;
+use crate::world::traffic::Traffic;
 
 /// The way in which client requests to a workload fail, such as a Service without endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,17 +52,16 @@ pub(crate) enum PodStartupStage {
 
 /// A period in which a workload has no Ready pod.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct WorkloadDowntime {
+pub(crate) struct UnreadyPeriod {
     /// The trace event with which the last pod stopped being Ready or began terminating.
     pub(crate) start_event: ObservedEvent,
     pub(crate) duration: Span,
-    /// The trace events that completed each start-up stage of the pod that ended the downtime. Empty if no pod ended
-    /// it.
+    /// The trace events that completed each start-up stage of the pod that ended the period. Empty if none did.
     pub(crate) recovery_stages: Vec<(PodStartupStage, ObservedEvent)>,
 }
 
-impl WorkloadDowntime {
-    /// Whether the pod that ended the downtime was running throughout, and had only been marked as not Ready.
+impl UnreadyPeriod {
+    /// Whether the pod that ended the period was running throughout, and had only been marked as not Ready.
     pub(crate) fn was_readiness_failure_only(&self) -> bool {
         let began_unready = matches!(self.start_event.fact, Fact::PodReady { .. });
         began_unready && matches!(self.recovery_stages[..], [(PodStartupStage::Readiness, _)])
@@ -89,22 +90,22 @@ pub(crate) struct WorkloadImpact {
     pub(crate) client_groups: BTreeSet<GroupId>,
     /// The first deletion that violated one of the workload's PodDisruptionBudgets.
     pub(crate) pdb_violation: Option<ObservedEvent>,
-    longest_downtime: Option<WorkloadDowntime>,
+    longest_unready: Option<UnreadyPeriod>,
     /// The ongoing period in which the workload has no Ready pod, with the start-up stages that its pods have
     /// completed.
-    current_downtime: Option<WorkloadDowntime>,
+    current_unready: Option<UnreadyPeriod>,
 }
 
 impl WorkloadImpact {
     /// The longest period without a Ready pod, including one that still lasts at `now`.
-    pub(crate) fn longest_downtime(&self, now: Time) -> Option<WorkloadDowntime> {
-        let open = |down: &WorkloadDowntime| WorkloadDowntime {
+    pub(crate) fn longest_unready(&self, now: Time) -> Option<UnreadyPeriod> {
+        let open = |down: &UnreadyPeriod| UnreadyPeriod {
             start_event: down.start_event,
             duration: now.since(down.start_event.at),
             recovery_stages: vec![],
         };
-        let current = self.current_downtime.as_ref().map(open);
-        self.longest_downtime.clone().into_iter().chain(current).max_by_key(|down| down.duration)
+        let current = self.current_unready.as_ref().map(open);
+        self.longest_unready.clone().into_iter().chain(current).max_by_key(|down| down.duration)
     }
 }
 
@@ -129,17 +130,27 @@ pub(crate) struct WorkloadImpactTracker {
     /// The workload and symptom blamed for each kind of request failure, recorded when the failure began. The lost
     /// requests are reported later, when the pod's state may have changed.
     attributed_failures: BTreeMap<ClientPodAndFailureCause, (AppId, RequestFailureSymptom)>,
+    /// For each client group, the workloads that were blamed in turn for missing endpoints. Each comes with the
+    /// group's downtime of that kind until then, in seconds.
+    endpoint_blame: BTreeMap<GroupId, Vec<(AppId, f64)>>,
     /// Whether a pod's process is running but not listening yet.
     is_starting: IdVec<PodId, bool>,
     pdb_violations: u64,
 }
 
-/// The scenario, the API objects and the run's statistics, which already include the trace event being observed.
+/// The scenario, the API objects, the traffic and the run's statistics, which already include the trace event being observed.
 #[derive(Clone, Copy)]
 pub(crate) struct RunState<'a> {
     pub(crate) spec: &'a Spec,
     pub(crate) store: &'a Store,
     pub(crate) statistics: &'a RunStatistics,
+    pub(crate) traffic: &'a Traffic,
+}
+
+impl<'a> RunState<'a> {
+    pub(crate) fn new(world: &'a World, statistics: &'a RunStatistics) -> RunState<'a> {
+        RunState { spec: world.spec(), store: world.store(), statistics, traffic: world.traffic() }
+    }
 }
 
 impl WorkloadImpactTracker {
@@ -205,6 +216,9 @@ impl WorkloadImpactTracker {
         let known = self.attributed_failures.get(&failure_path).copied();
         let (app, symptom) = known.unwrap_or_else(|| self.blame_workload_for_failure(failure_path, state));
         self.attributed_failures.insert(failure_path, (app, symptom));
+        if known.is_none() && failure_path.2 == LossCause::NoEndpoint {
+            self.blame_for_endpoints(failure_path.0, app, state.traffic);
+        }
         let harm = self.workloads.entry(app).or_default();
         harm.client_groups.insert(failure_path.0);
         harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
@@ -212,6 +226,29 @@ impl WorkloadImpactTracker {
             lost: 0,
             first_event: *trace_event,
         })
+    }
+
+    fn blame_for_endpoints(&mut self, group: GroupId, app: AppId, traffic: &Traffic) {
+        let turns = self.endpoint_blame.entry(group).or_default();
+        if turns.last().is_none_or(|(last, _)| *last != app) {
+            turns.push((app, traffic.downtime(group).seconds_of(LossCause::NoEndpoint)));
+        }
+    }
+
+    /// The group's downtime in seconds, by the workload that causes it.
+    pub(crate) fn downtime_by_cause(&self, group: GroupId, state: RunState<'_>) -> VecMap<AppId, f64> {
+        let downtime = state.traffic.downtime(group);
+        let turns = self.endpoint_blame.get(&group).map_or(&[][..], Vec::as_slice);
+        let mut parts = VecMap::new();
+        for part in downtime.parts().iter().filter(|part| part.loss != LossCause::NoEndpoint || turns.is_empty()) {
+            *parts.entry(culprit(group, part.owner, part.loss, state)).or_default() += part.seconds;
+        }
+        let mut until = downtime.seconds_of(LossCause::NoEndpoint);
+        for (index, &(app, since)) in turns.iter().enumerate().rev() {
+            *parts.entry(app).or_default() += if index == 0 { until } else { until - since };
+            until = since;
+        }
+        parts
     }
 
     fn blame_workload_for_failure(
@@ -246,14 +283,13 @@ impl WorkloadImpactTracker {
             }
             (LossCause::Dns, Some(_)) => Symptom::StaleDnsConntrack,
             (LossCause::Dns, None) => {
-                let Some(&dns) = network.dns_apps.first() else { return (clients.app, Symptom::Dns) };
-                let is_down = state.statistics.apps[dns].healthy == 0;
-                return (dns, if is_down { Symptom::NoEndpoints } else { Symptom::Dns });
+                let is_down = network.dns_apps.first().is_some_and(|dns| state.statistics.apps[*dns].healthy == 0);
+                if is_down { Symptom::NoEndpoints } else { Symptom::Dns }
             }
-            (LossCause::Overload, _) => return (owner.unwrap_or(clients.app), Symptom::Overload),
+            (LossCause::Overload, _) => Symptom::Overload,
             (LossCause::ServerError, Some(pod)) if lacks_container(pod) && is_live(pod) => Symptom::PodNotListening,
             (LossCause::ServerError, Some(pod)) if lacks_container(pod) => Symptom::DeletedPodStopped,
-            (LossCause::ServerError, _) => return (owner.unwrap_or(clients.app), Symptom::ServerError),
+            (LossCause::ServerError, _) => Symptom::ServerError,
             (LossCause::NoTarget, _) => Symptom::NoHealthyTargets,
             (Refused | Reset | BlackHole | StreamDropped, None) => Symptom::NodeOrLoadBalancer,
             (Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => Symptom::PodNotListening,
@@ -261,10 +297,10 @@ impl WorkloadImpactTracker {
             (Refused | BlackHole, Some(_)) => Symptom::DeletedPodStopped,
             (Reset | StreamDropped, Some(_)) => Symptom::ConnectionsClosed,
         };
-        (owner.unwrap_or(entry), symptom)
+        (culprit(group, owner, loss, state), symptom)
     }
 
-    /// Records a PDB violation or the workload's downtime, if the event caused one.
+    /// Records a PDB violation or the loss of the workload's last Ready pod, if the event caused one.
     fn record_disruption(&mut self, app: AppId, trace_event: &ObservedEvent, figures: &RunStatistics) {
         if figures.budget.0 > self.pdb_violations {
             self.pdb_violations = figures.budget.0;
@@ -272,9 +308,9 @@ impl WorkloadImpactTracker {
         }
         let pods = &figures.apps[app];
         if pods.healthy == 0 && pods.fell.is_some_and(|fell| fell.event == trace_event.event) {
-            let down = &mut self.workloads.entry(app).or_default().current_downtime;
+            let down = &mut self.workloads.entry(app).or_default().current_unready;
             let start_event = *trace_event;
-            down.get_or_insert(WorkloadDowntime { start_event, duration: Span::ZERO, recovery_stages: Vec::new() });
+            down.get_or_insert(UnreadyPeriod { start_event, duration: Span::ZERO, recovery_stages: Vec::new() });
         }
     }
 
@@ -290,14 +326,25 @@ impl WorkloadImpactTracker {
         }
         let app = state.store.pods().app(pod);
         let Some(harm) = self.workloads.get_mut(&app) else { return };
-        harm.current_downtime.iter_mut().for_each(|down| down.recovery_stages.push((stage, *trace_event)));
-        let Some(mut down) = harm.current_downtime.take_if(|_| state.statistics.apps[app].healthy > 0) else { return };
+        harm.current_unready.iter_mut().for_each(|down| down.recovery_stages.push((stage, *trace_event)));
+        let Some(mut down) = harm.current_unready.take_if(|_| state.statistics.apps[app].healthy > 0) else { return };
         down.duration = trace_event.at.since(down.start_event.at);
         down.recovery_stages.retain(|(_, step)| completed_startup_stage(step.fact).is_some_and(|(of, _)| of == pod));
-        if harm.longest_downtime.as_ref().is_none_or(|longest| longest.duration < down.duration) {
-            harm.longest_downtime = Some(down);
+        if harm.longest_unready.as_ref().is_none_or(|longest| longest.duration < down.duration) {
+            harm.longest_unready = Some(down);
         }
     }
+}
+
+/// The workload that causes a failure. `owner` is that of the pod at which the request fails, if it reaches one.
+fn culprit(group: GroupId, owner: Option<AppId>, loss: LossCause, state: RunState<'_>) -> AppId {
+    use LossCause::{BlackHole, Dns, NoEndpoint, NoTarget, Overload, Refused, Reset, ServerError, StreamDropped};
+    let clients = &state.spec.groups[group];
+    owner.unwrap_or_else(|| match loss {
+        Dns => state.store.ext().network.dns_apps.first().copied().unwrap_or(clients.app),
+        Overload | ServerError => clients.app,
+        Refused | Reset | BlackHole | StreamDropped | NoEndpoint | NoTarget => clients.via.unwrap_or(clients.app),
+    })
 }
 
 fn completed_startup_stage(fact: Fact) -> Option<(PodId, PodStartupStage)> {

@@ -58,6 +58,8 @@ pub use runs::{batch, drawn, sweep, tally};
 pub use ask::{ProveOptions, UnknownFaultKind, UnknownInvariant};
 pub use assess::violations::Violations;
 pub(crate) use explore::screening::SampleFaultsBeforeFullSearch;
+#[cfg(feature = "cli")]
+pub(crate) use findings::finding_sort_key;
 pub use options::{InjectionCoverage, SearchOptions, Shard};
 pub(crate) use proof::search::prove_screened;
 pub use proof::search::{prove, prove_within};

@@ -64,6 +64,9 @@ pub struct Proof {
     pub(crate) measured: Option<crate::sim::result::measured::Measured>,
     /// The overall verdict of the search over seeds and faults: whether the upgrade plan is safe.
     pub verdict: Verdict,
+    /// Whether the verdict is `refuted` only by a few requests, which `--max-downtime 5s` would allow. False if the
+    /// proof stopped before its last stage.
+    pub minor: bool,
     /// The decision of `--baseline` and `--fail-on`, which then sets the exit code. Omitted without them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) gate: Option<crate::sim::result::gate::Gate>,

@@ -384,9 +384,9 @@ impl Runs<'_> {
             sample: Sample::new(column, case, seed <= MEASURED_CASES, outcome, examination.safe),
             totals: RunSummary::of(outcome, &[], &self.original.spec),
             figures: SeedResults { exposed_s: examination.exposed_s, ..SeedResults::from_run(outcome) },
-            lows: outcome.lows(),
+            lows: outcome.lows(&self.original.spec),
             replay: Replay::new(seed, &self.overrides_of(seed)),
-            affected: review::workloads_at_risk(outcome),
+            affected: review::workloads_at_risk(self.original, outcome),
             kept: None,
         }
     }

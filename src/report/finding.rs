@@ -6,6 +6,7 @@ use crate::observe::laws::API_PATH;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::{DURATION, LIMIT, PREFLIGHT, Reason, UpgradeResult, Verdict};
+use crate::sim::result::downtime::Usage;
 use crate::world::messages::Fact;
 
 /// Summarizes the run's result, such as `no requests lost` or `41 of 1,204,331 requests lost`.
@@ -22,9 +23,10 @@ fn summary(outcome: &Outcome) -> String {
     if let Some(objection) = outcome.caveats.objection().filter(|_| is_conclusive) {
         return objection;
     }
-    let mut parts = Vec::new();
     let requests = &outcome.requests;
-    if requests.lost > 0 {
+    let margin = outcome.worst.closest.as_ref().filter(|_| outcome.verdict == Verdict::Holds);
+    let mut parts = Vec::from_iter(margin.map(Usage::describe_margin));
+    if requests.lost > 0 && margin.is_none() {
         let within = if outcome.verdict == Verdict::Holds { ", within the objective" } else { "" };
         parts.push(format!("{} of {} lost{within}", format_count(requests.lost), counted(requests.sent, "request")));
     }
@@ -50,9 +52,12 @@ fn summary(outcome: &Outcome) -> String {
     if let Some((name, figures)) = outcome.applications.iter().find(|(_, figures)| figures.quorum_breaks > 0) {
         parts.push(format!("{name} lost quorum for {}", format_duration(figures.quorum_lost_s)));
     }
-    if requests.lost == 0 && requests.exposed_s > 0.0 {
-        let at_risk = format_duration(requests.exposed_s);
-        parts.push(format!("no requests lost with this seed, but at risk of dropping requests for {at_risk}"));
+    if requests.lost == 0 && requests.exposed_s > 0.0 && margin.is_none() {
+        let harm = match requests.most_downtime_s().filter(|downtime| *downtime > 0.0) {
+            Some(downtime) => format!("{} of downtime", format_duration(downtime)),
+            None => format!("at risk of dropping requests for {}", format_duration(requests.exposed_s)),
+        };
+        parts.push(format!("no requests lost with this seed, but {harm}"));
     }
     if outcome.pdb_violations > 0 && outcome.verdict == Verdict::Refuted {
         parts.push(counted(outcome.pdb_violations, "PodDisruptionBudget violation"));

@@ -45,6 +45,8 @@ pub use export::{class_csv, fixed_scenario, kustomize, lab_json};
 #[cfg(feature = "cli")]
 pub use layout::look;
 #[cfg(feature = "cli")]
+pub(crate) use sections::hints;
+#[cfg(feature = "cli")]
 pub use terminal::{
     advise_text, class_text, compare_text, explain_text, fidelity_text, findings_text, lab_text, patch_text,
     prove_text, rare_text, text,

@@ -114,6 +114,11 @@ impl Gap {
         parts.next() == Some("denied") || parts.next() == Some(&workload.qualified())
     }
 
+    /// Like [`Gap::may_concern`], and also if the gap lists `name`, the workload's name in the scenario.
+    pub(crate) fn is_about(&self, workload: &super::ObjectName, name: &String) -> bool {
+        self.may_concern(workload) || self.concerns.contains(name)
+    }
+
     pub(crate) fn located_message(&self) -> String {
         self.location.as_ref().map_or_else(|| self.message.clone(), |location| format!("{location}: {}", self.message))
     }

@@ -95,6 +95,8 @@ impl Scenario {
         let unlimited = printed_string(UNLIMITED_THRESHOLD_KEYWORD);
         let limits = entries_with_share(&self.objective, self.max_lost_share.get()).filter(|(_, it)| *it != unlimited);
         let limits = limits.chain(self.max_duration.map(|most| ("max_duration", printed_string(&most.to_string()))));
+        let allowance = self.allowances.default.map(|most| ("max_downtime", printed_string(&most.to_string())));
+        let limits = allowance.into_iter().chain(limits);
         let faults = self.table.get("fault").and_then(|faults| faults.as_array());
         Inputs {
             from: plane.from,

@@ -86,6 +86,7 @@ pub struct Scenario {
     pub(crate) injected_faults: u32,
     pub(crate) risk_budget: super::upgrade::objective::RiskBudget,
     pub(crate) max_lost_share: super::upgrade::objective::LostShares,
+    pub(crate) allowances: super::upgrade::allowance::Allowances,
     /// The node pools that set `price_per_hour`, each with that price.
     pub(crate) prices: Vec<(PoolId, f64)>,
     pub(crate) ext: Arc<SpecExtension>,
@@ -528,6 +529,7 @@ fn build_scenario(
         injected_faults: 0,
         risk_budget: parsed_parts.objectives.risk_budget,
         max_lost_share: parsed_parts.objectives.max_lost_share,
+        allowances: parsed_parts.objectives.allowances,
         prices: parsed_parts.prices,
         objective: parsed_parts.objectives.without_faults,
         objective_with_faults: parsed_parts.objectives.by_fault_count,

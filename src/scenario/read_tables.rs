@@ -23,7 +23,7 @@ use super::upgrade::rollback::{RollbackSpec, read_rollback};
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{etcd_versions, fault, intermediate_versions, invariant, objective, probe, strategy};
 use super::workload::parsed::ParsedWorkload;
-use super::workload::workload_limit::collect_risk_limits;
+use super::workload::workload_limit::{collect_allowances, collect_risk_limits};
 use super::workload::{app, count, network, operators, pdb, rollout, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
@@ -262,7 +262,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let mut strategy = strategy::read_strategy_table(&mut ctx, &reader.get(keys::STRATEGY), &pools);
     let rollback = read_rollback(&mut ctx, &reader.get(keys::ROLLBACK));
     let rollouts = rollout::read_rollouts(&mut ctx, &reader.get(keys::ROLLOUT), &mut apps);
-    let objectives = objective::read_objectives(&mut ctx, &reader.get(keys::OBJECTIVE));
+    let objectives = objective::read_objectives(&mut ctx, &reader.get(keys::OBJECTIVE), collect_allowances(&apps));
     let limits = objective::read_limits_table(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration);
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
     let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
@@ -299,7 +299,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
         stress: cluster.stress,
         object_names: objects,
         accept_list,
-        time_at_risk_limits: collect_risk_limits(&apps, objectives.without_faults.max_exposed, problems),
+        time_at_risk_limits: collect_risk_limits(&apps, &objectives, problems),
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         runbook,

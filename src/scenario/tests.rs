@@ -366,7 +366,7 @@ fn client_groups_pdbs_and_workload_options_are_parsed() {
 }
 
 #[test]
-fn setting_only_max_lost_removes_the_max_exposed_limit_but_not_the_reverse() {
+fn setting_only_max_lost_or_only_max_exposed_removes_the_other_limit() {
     let zero = parse_or_panic("").objective;
     assert_eq!((zero.max_lost, zero.max_exposed, zero.quorum_breaks), (Some(0), Some(Span::ZERO), Some(0)));
     assert!(
@@ -379,7 +379,7 @@ fn setting_only_max_lost_removes_the_max_exposed_limit_but_not_the_reverse() {
     let exposed = parse_or_panic(
         "[objective]\nmax_exposed = \"3s\"\ncompletion = \"may-stop-safely\"\nlaws = [\"no-exposure\"]\n",
     );
-    assert_eq!((exposed.objective.max_lost, exposed.objective.max_exposed), (Some(0), Some(Span::secs(3))));
+    assert_eq!((exposed.objective.max_lost, exposed.objective.max_exposed), (None, Some(Span::secs(3))));
     assert!(exposed.objective.laws.contains(&"no-exposure") && !exposed.objective.laws.contains(&"budget"));
     let again = parse("again.toml", resolved(&exposed), &[], None).expect("sound");
     assert_eq!(again.objective, exposed.objective);

@@ -17,7 +17,7 @@ impl Simulation {
     /// When to stop a run whose upgrade ended at `upgrade_end`, unless the cluster changes before that.
     ///
     /// The tail follows the upgrade and the last fault. A cluster that may still recover gets longer. Clients have no
-    /// say in this, so that adding one does not change what the cluster does.
+    /// say in this unless their downtime is limited, so that adding one does not change what the cluster does.
     pub(super) fn stop_time(&self, scenario: &Scenario, upgrade_end: Time) -> Time {
         let is_harmed = self.is_failing() || !self.is_available();
         // Waiting for a repair beyond the time limit leaves a run undecided, which only harm justifies.
@@ -71,13 +71,23 @@ impl Simulation {
     /// Whether a permanent fault, or an application that stays down, still uses up what the objective allows, so that a
     /// longer run could exceed it.
     pub(super) fn has_endless_harm(&self, scenario: &Scenario) -> bool {
+        let is_degraded = self.faults.has_permanent() && self.statistics.api_degraded.is_true();
+        self.has_endless_risk() && has_error_budget(scenario)
+            || is_degraded && scenario.objective.max_api_degraded.is_some()
+    }
+
+    /// Whether a permanent fault, or an application that stays down, still puts requests at risk.
+    pub(super) fn has_endless_risk(&self) -> bool {
         if !self.faults.has_permanent() {
-            return self.is_application_down() && self.statistics.exposed.is_open() && has_error_budget(scenario);
+            return self.is_application_down() && self.statistics.exposed.is_open();
         }
         let recurs = self.was_exposed_late() && self.faults.flaps_forever(&self.world);
-        let is_exposed = recurs || self.statistics.exposed.is_open();
-        let is_degraded = self.statistics.api_degraded.is_true();
-        is_exposed && has_error_budget(scenario) || is_degraded && scenario.objective.max_api_degraded.is_some()
+        recurs || self.statistics.exposed.is_open()
+    }
+
+    /// Whether downtime that an allowance limits still grows. A proof compares its faults with control runs instead.
+    fn uses_allowance(&self, scenario: &Scenario) -> bool {
+        scenario.allowances.is_set() && scenario.injected_faults == 0 && self.statistics.exposed.is_open()
     }
 
     /// Whether `kubectl scale` has left pods starting or terminating, which can still lose requests.
@@ -129,6 +139,9 @@ impl Simulation {
         if self.awaits_applications(scenario) && self.is_application_down() || self.has_pending_count() {
             return true;
         }
+        if self.uses_allowance(scenario) {
+            return true;
+        }
         if !self.awaits_pods(scenario) {
             return false;
         }
@@ -173,7 +186,7 @@ pub(super) fn has_error_budget(scenario: &Scenario) -> bool {
     scenario.objective.max_exposed > Some(Span::ZERO)
         || scenario.objective.max_lost > Some(0)
         || scenario.max_lost_share.get().is_some()
-        || !scenario.time_at_risk_limits().is_empty()
+        || scenario.limits_workloads()
 }
 
 /// Whether the objective allows some losses of quorum, each of which must end.

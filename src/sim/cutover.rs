@@ -14,7 +14,7 @@ use crate::world::cluster::World;
 use crate::world::ids::GroupId;
 use crate::world::messages::{Fact, LossCause};
 use crate::world::spec::{ClientGroupSpec, ClientPlacement, Connections, Spec};
-use crate::world::traffic::RequestTotals;
+use crate::world::traffic::{DowntimePart, RequestTotals, gap_s};
 
 /// The number of slices in which a period's losses are summed. An estimate that keeps the error below 1%.
 const SLICES: u64 = 200;
@@ -27,6 +27,7 @@ struct Loss {
     from: Time,
     to: Time,
     expected: f64,
+    downtime_s: f64,
     /// For how long all requests fail.
     outage: Span,
 }
@@ -78,12 +79,15 @@ impl<'a> Clients<'a> {
 
     /// The requests between `from` and `to`, of which the share `failing` is lost.
     fn loss(&self, cause: LossCause, from: Time, to: Time, failing: &dyn Fn(Time) -> f64) -> Option<Loss> {
-        let mut loss = Loss { group: self.id, cause, from, to, expected: 0.0, outage: Span::ZERO };
+        let mut loss = Loss { group: self.id, cause, from, to, expected: 0.0, downtime_s: 0.0, outage: Span::ZERO };
         let width = to.since(from) / SLICES;
         for slice in (0..SLICES).filter(|_| from < to) {
             let middle = from + width * slice + width / 2;
             let share = failing(middle);
-            loss.expected += share * self.group.rate_at(middle).as_f64() * width.as_secs_f64();
+            let rate = self.group.rate_at(middle);
+            let expected = share * rate.as_f64() * width.as_secs_f64();
+            loss.expected += expected;
+            loss.downtime_s += expected * gap_s(rate);
             loss.outage += if share >= 1.0 { width } else { Span::ZERO };
         }
         (from < to).then_some(loss)
@@ -125,12 +129,14 @@ impl<'a> Clients<'a> {
         };
         let to = cutover.retired_at;
         let from = to - self.group.timeout;
+        let each_s = if self.group.has_streams() { 0.0 } else { gap_s(self.group.rate_at(to)) };
         (share > 0.0).then_some(Loss {
             group: self.id,
             cause,
             from,
             to,
             expected: share * connections,
+            downtime_s: share * connections * each_s,
             outage: Span::ZERO,
         })
     }
@@ -205,6 +211,8 @@ impl CutoverLosses {
         for loss in &self.reported {
             let totals = world.ledger_mut(loss.group);
             loss.add_to(totals);
+            let part = DowntimePart { owner: None, loss: loss.cause, seconds: loss.downtime_s };
+            world.downtime_mut(loss.group).add(part);
         }
         for (group, losses) in self.by_group() {
             world.ledger_mut(group).exposed += covered_time(losses);

@@ -2,22 +2,24 @@
 
 use std::collections::BTreeMap;
 
+use super::downtime::{self, Downtimes};
 use super::evidence::RequestLossesNotAcceptedByUser;
 use super::invariants::Judge;
 use super::result::backdrop::Backdrop;
 use super::result::caveats::Caveats;
 use super::result::commands::{RunbookFailureCause, command_results};
+use super::result::downtime::RunDowntime;
 use super::result::invariants::Stated;
 use super::result::outcome::*;
 use super::result::workloads::ProblemsByWorkload;
 use super::result::worst::Worst;
 use super::simulation::{Simulation, SimulationLimitReached};
-use super::undecided::{cutover_question, endless_harm_reason, unfinished_reasons};
+use super::undecided::{cutover_question, endless_harm_reason, has_unfinished_harm, unfinished_reasons};
 use super::{end_state, evidence, preflight, rollback};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
-use crate::observe::laws::{self, InvariantViolation, RunEvidence, UpgradeEnding};
+use crate::observe::laws::{self, InvariantViolation, Objective, RunEvidence, UpgradeEnding};
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::scenario::{Scenario, Severity};
@@ -37,9 +39,18 @@ pub(super) fn build_outcome(
     trace: Option<&Trace>,
 ) -> Outcome {
     let requests = collect_request_statistics(run);
-    let workloads = evidence::collect_workload_problems(run, ending, limit);
+    let mut workloads = evidence::collect_workload_problems(run, ending, limit);
+    let downtimes = Downtimes::measure(run);
+    let downtime = downtimes.record(scenario, &mut workloads);
     let charged = evidence::unaccepted_request_losses(scenario, run, &workloads, requests.lost);
-    let mut reasons = violated_invariants(scenario, run, ending, &requests, &charged, trace);
+    let objective = scenario.objective_for(run.judged_requests(scenario, requests.sent));
+    let mut reasons = violated_invariants(scenario, &objective, run, ending, &requests, &charged, trace);
+    downtime::add_total_excesses(scenario, &objective, &charged, &reasons, &mut workloads);
+    if let Some((law, violation)) = downtime::violation(scenario, &workloads)
+        && reasons.iter().all(|reason| reason.law != law)
+    {
+        reasons.push(violation_reason(law, violation, trace));
+    }
     reasons.retain(|reason| can_judge(&reason.law, limit));
     let judge = run.monitors.as_deref().map(|monitors| Judge {
         monitors,
@@ -59,12 +70,14 @@ pub(super) fn build_outcome(
     open.extend(rollback::open_question(scenario, run));
     open.extend(cutover_question(scenario, run));
     if reasons.is_empty() && open.is_empty() {
-        open.extend(endless_harm_reason(scenario, run));
+        open.extend(endless_harm_reason(scenario, run, &workloads));
     }
     let verdict = conclude(&mut reasons, open);
     let figures = outcome_with_figures(scenario, run, verdict, upgrade, requests);
     let backdrop = trace.map(|_| Backdrop::new(scenario, &run.world)).unwrap_or_default();
-    let mut outcome = Outcome { backdrop, reasons, accepted, problems: workloads, preflight, stated, ..figures };
+    let mut outcome =
+        Outcome { backdrop, reasons, accepted, problems: workloads, downtime, preflight, stated, ..figures };
+    outcome.minor = is_minor(scenario, run, &outcome, &downtimes);
     outcome.upgrade.has_hit_limit = limit != SimulationLimitReached::None;
     if let Some(losses) = &run.cutover {
         losses.add_figures(scenario, &mut outcome);
@@ -73,6 +86,18 @@ pub(super) fn build_outcome(
         add_invariants(&mut outcome, &judge, trace.is_some());
     }
     outcome
+}
+
+/// Whether the run is refuted, but would hold with the allowance of a minor result.
+fn is_minor(scenario: &Scenario, run: &Simulation, outcome: &Outcome, downtimes: &Downtimes) -> bool {
+    let is_of_requests = |reason: &Reason| reason.law == laws::NO_LOSS || reason.law == laws::NO_EXPOSURE;
+    outcome.verdict == Verdict::Refuted
+        && run.impact_tracker.is_some()
+        && !scenario.states_request_limit()
+        && outcome.reasons.iter().all(is_of_requests)
+        && outcome.stated.breaches.iter().all(|breach| breach.is_accepted)
+        && !has_unfinished_harm(scenario, run, &outcome.problems)
+        && downtimes.are_minor(scenario, &outcome.problems)
 }
 
 /// An outcome without the evidence for its verdict.
@@ -103,6 +128,8 @@ fn outcome_with_figures(
         backdrop: Backdrop::default(),
         impact: run.collect_client_impact(),
         verdict,
+        minor: false,
+        downtime: RunDowntime::default(),
         reasons: Vec::new(),
         accepted: AcceptedHarm::default(),
         invariants: Vec::new(),
@@ -241,6 +268,7 @@ fn violation_reason(invariant: &str, violation: InvariantViolation, trace: Optio
 /// The violations of the built-in invariants that the scenario checks.
 fn violated_invariants(
     scenario: &Scenario,
+    objective: &Objective,
     run: &Simulation,
     ending: &UpgradeEnding,
     requests: &Requests,
@@ -256,13 +284,12 @@ fn violated_invariants(
         etcd_visible: !scenario.spec.control_plane.managed,
         spec: &scenario.spec,
     };
-    let objective = scenario.objective_for(run.judged_requests(scenario, requests.sent));
     let asked = laws::CATALOG.iter().filter(|law| scenario.objective.laws.contains(&law.name()));
     let judge = |law: &laws::BuiltinInvariant| match law.name() {
         laws::APP_QUORUM => laws::check_app_quorum(&evidence, &scenario.objective, |app| {
             scenario.accept_list.covers(app, Severity::Outage)
         }),
-        _ => (law.judge)(&evidence, &objective),
+        _ => (law.judge)(&evidence, objective),
     };
     let mut reasons = asked
         .filter_map(|law| judge(law).map(|breach| (law, breach)))
@@ -327,7 +354,12 @@ fn collect_request_statistics(run: &Simulation) -> Requests {
         }
         if !run.totals_only {
             add_request_counts(all.by_app.entry(app.name.clone()).or_default(), &share);
-            all.by_client.insert(format!("{}/{}", app.name, asked.name), share);
+            let client = format!("{}/{}", app.name, asked.name);
+            if !asked.has_streams() {
+                let downtime = Span::from_secs_f64(run.world.traffic().downtime(group).seconds());
+                all.downtime_s.insert(client.clone(), downtime.as_secs_f64());
+            }
+            all.by_client.insert(client, share);
         }
     }
     all.exposed_s = run.statistics.exposed.total(run.world.now()).as_secs_f64();

@@ -94,7 +94,8 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
         had_outage: has_no_backend || at_risk >= MIN_OUTAGE_DURATION && harm.client_groups.iter().any(fails_completely),
         symptoms: symptoms.into_iter().map(|(symptom, effect)| (*symptom, effect.first_event)).collect_vec(),
         client_groups_at_risk: harm.client_groups.iter().copied().collect_vec(),
-        downtime: harm.longest_downtime(now),
+        is_ongoing: harm.symptoms.values().any(|effect| effect.at_risk.is_open()),
+        unready: harm.longest_unready(now),
         pdb_violation: harm.pdb_violation,
         ..ObservedWorkloadProblems::default()
     }

@@ -28,9 +28,11 @@ impl Simulation {
             let of_dns = ClientDisruption {
                 time_at_risk: harm.time_at_risk.min(outages().sum()),
                 longest_outage: harm.longest_outage.min(longest),
+                downtime: harm.downtime.min(outages().sum()),
             };
             workloads.entry(dns).or_default().merge_max(of_dns);
             harm.time_at_risk -= of_dns.time_at_risk;
+            harm.downtime -= of_dns.downtime;
             harm.longest_outage = if harm.longest_outage > longest { harm.longest_outage } else { Span::ZERO };
         }
         if harm != ClientDisruption::default() {
@@ -44,7 +46,9 @@ impl Simulation {
         let now = self.world.now();
         let mut workloads: VecMap<AppId, ClientDisruption> = VecMap::new();
         for (group, ledger) in self.world.traffic().ledgers().entries() {
-            let harm = ClientDisruption { time_at_risk: ledger.exposed, longest_outage: ledger.longest_outage };
+            let downtime = Span::from_secs_f64(self.world.traffic().downtime(group).seconds());
+            let harm =
+                ClientDisruption { time_at_risk: ledger.exposed, longest_outage: ledger.longest_outage, downtime };
             if harm != ClientDisruption::default() {
                 self.attribute_failures(group, harm, &mut workloads);
             }

@@ -8,6 +8,7 @@ mod actors;
 mod aftermath;
 mod complete;
 mod cutover;
+mod downtime;
 mod early_stop;
 mod end_state;
 mod evaluate;
@@ -48,7 +49,7 @@ pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "34";
+pub const MODEL_VERSION: &str = "35";
 
 // Names from earlier releases.
 pub use self::{

@@ -212,7 +212,7 @@ impl Simulation {
             faults,
             statistics: figures,
             impact_tracker: Some(Box::default()),
-            accepts_findings: scenario.accept_list.names_workloads() || !scenario.time_at_risk_limits().is_empty(),
+            accepts_findings: scenario.accept_list.names_workloads() || scenario.limits_workloads(),
             monitors: None,
             cutover: CutoverLosses::new(scenario).map(Box::new),
             invariants: SelfChecks::new(&spec),
@@ -419,9 +419,7 @@ impl Simulation {
             self.invariants.hear(&observed, self.world.store()).map_err(|broken| self.self_check_error(broken))?;
             self.statistics.hear(&observed, self.world.store(), &self.pdb_requirements);
             if let Some(harms) = &mut self.impact_tracker {
-                let state =
-                    RunState { spec: self.world.spec(), store: self.world.store(), statistics: &self.statistics };
-                harms.observe(&observed, state);
+                harms.observe(&observed, RunState::new(&self.world, &self.statistics));
             }
             if let Some(monitors) = &mut self.monitors {
                 monitors.observe(&observed, &facts[index + 1..], &self.world, &self.statistics);

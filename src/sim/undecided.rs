@@ -2,10 +2,12 @@
 
 use super::aftermath::has_error_budget;
 use super::result::outcome::{LIMIT, Reason};
+use super::result::workloads::ProblemsByWorkload;
 use super::simulation::{Simulation, SimulationLimitReached, observes_until_limit};
 use crate::observe::laws::UpgradeEnding;
 use crate::scenario::Scenario;
 use crate::strategy::cutover;
+use crate::world::ids::AppId;
 
 /// Why the run does not show the whole upgrade.
 pub(super) fn unfinished_reasons(
@@ -56,10 +58,24 @@ fn simulation_limit_reason(
 }
 
 /// Harm that goes on when the run ends, so that its figures are only lower bounds.
-pub(super) fn endless_harm_reason(scenario: &Scenario, run: &Simulation) -> Option<Reason> {
+pub(super) fn endless_harm_reason(
+    scenario: &Scenario,
+    run: &Simulation,
+    problems: &ProblemsByWorkload,
+) -> Option<Reason> {
+    let is_endless = run.has_endless_harm(scenario);
+    let ongoing = ongoing_culprits(scenario, problems).find(|app| scenario.allowance(*app).is_some());
     // A proof measures its faults against control runs, which have the scenario's permanent faults too.
-    if scenario.injected_faults > 0 || observes_until_limit(scenario) || !run.has_endless_harm(scenario) {
+    if scenario.injected_faults > 0 || observes_until_limit(scenario) || !is_endless && ongoing.is_none() {
         return None;
+    }
+    if let Some(app) = ongoing.filter(|_| !is_endless) {
+        let name = scenario.workload_object_name(app).qualified();
+        let message = format!(
+            "requests to {name} can still fail when the run ends, so its downtime is at least what this run shows; \
+             fix that, or raise `limits.tail`"
+        );
+        return Some(open_question(run, message));
     }
     let message = if run.faults.has_permanent() {
         "a fault that never ends still does harm, so the harm is at least what this run shows; set its `lasting` to the \
@@ -68,6 +84,21 @@ pub(super) fn endless_harm_reason(scenario: &Scenario, run: &Simulation) -> Opti
         "an application still has no quorum or leader, so the harm is at least what this run shows; raise `limits.tail`"
     };
     Some(open_question(run, message.to_owned()))
+}
+
+/// The workloads that still put requests at risk when the run ends, without those whose harm is accepted.
+fn ongoing_culprits(scenario: &Scenario, problems: &ProblemsByWorkload) -> impl Iterator<Item = AppId> {
+    problems.iter().filter(|(_, problems)| problems.is_ongoing).filter_map(|(app, problems)| {
+        let severity = problems.request_failure_severity()?;
+        (!scenario.accept_list.covers(*app, severity)).then_some(*app)
+    })
+}
+
+/// Whether a longer run could have more downtime, so that an allowance would leave this one undecided.
+pub(super) fn has_unfinished_harm(scenario: &Scenario, run: &Simulation, problems: &ProblemsByWorkload) -> bool {
+    let strands_clients = run.cutover.as_ref().is_some_and(|losses| losses.cutover.strands_clients());
+    let goes_on = run.has_endless_risk() || ongoing_culprits(scenario, problems).next().is_some();
+    strands_clients || goes_on && !observes_until_limit(scenario)
 }
 
 fn outgrows_quota(run: &Simulation) -> bool {

@@ -31,7 +31,9 @@ fn a_failing_proof_passes_against_its_baseline_until_the_result_gets_worse() {
     run_short_proof(&home, &REMOVE_PRESTOP).assert_code(0);
     run_short_proof(&home, &[]).assert_code(0).assert_says("FIXED errors:web");
     let with = |setting| run_short_proof(&home, &[&REMOVE_PRESTOP[..], &["--set", setting]].concat());
-    with("app.web.traffic.new.rps=500").assert_code(1).assert_says("WORSE errors:web");
+    // The higher rate multiplies the time at risk, but hardly changes the share of requests that fail.
+    with("app.web.traffic.new.rps=500").assert_code(0);
+    with("app.web.readiness='none'").assert_code(1).assert_says("WORSE errors:web");
     with("app.web.pdb.max_unavailable=0").assert_code(1);
 }
 

@@ -84,7 +84,7 @@ fn chrome_trace_has_all_event_types_and_valid_times() {
 #[test]
 fn markdown_summary_has_the_violation_and_reproduce_command() {
     let text = render_format("markdown");
-    assert!(text.starts_with("### no-prestop: ❌ refuted\n"), "{text}");
+    assert!(text.starts_with("### no-prestop: ❌ refuted, but minor\n"), "{text}");
     assert!(
         text.contains("- **no-loss** at ") && text.ends_with("    rollproof run 'no pre stop.toml' --seed 2\n"),
         "{text}"

@@ -138,7 +138,7 @@ fn prove_judges_a_finding_that_its_own_failing_run_does_not_show() {
 fn a_known_finding_is_a_regression_if_it_becomes_much_longer_or_more_frequent() {
     let repository = Repository::with_run_baseline();
     repository.check(RUN, "--set app.admin.start_up=10s").assert_code(0);
-    repository.check(RUN, "--set app.admin.start_up=3m").assert_code(1).assert_says("its time at risk was");
+    repository.check(RUN, "--set app.admin.start_up=3m").assert_code(1).assert_says("its mean downtime was");
     repository.edit_baseline(|plan| plan["findings"]["errors:default/web"]["share"] = json!(0.1));
     repository.check(RUN, "").assert_code(1).assert_says("it occurred in 10% of the runs, and now in 100%");
     repository.edit_baseline(|plan| plan["findings"]["outage:default/admin"]["severity"] = json!("warning"));

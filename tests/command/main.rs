@@ -18,6 +18,7 @@ mod counts;
 mod coverage;
 mod damaged_input;
 mod diffs;
+mod downtime;
 mod estimates;
 mod everyday;
 mod facts;

@@ -59,6 +59,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("spare-connections.json", 31, "no-pre-stop-repaired holds"),
         ("instant-retry.json", 32, "no-pre-stop-repaired holds"),
         ("endless-retry.json", 33, "no-pre-stop-repaired holds"),
+        ("no-downtime.json", 34, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)
@@ -183,6 +184,17 @@ fn a_baseline_with_causes_passes_until_a_cause_is_new() {
     home.run(run).assert_code(0).assert_says("2 findings are in the baseline");
     home.write("base.yaml", home.read("base.yaml").replace("readinessProbe", "livenessProbe"));
     home.run(run).assert_code(1).assert_says("WORSE errors:default/web");
+}
+
+#[test]
+fn a_baseline_without_downtime_is_compared_by_time_at_risk_until_it_is_updated() {
+    let home = with_gate_files(&["base.yaml", "callers.json"]);
+    let run = "run base.yaml --to 1.34 --seeds 12 --no-out --baseline callers.json";
+    let slower = format!("{run} --set app.admin.start_up=5m");
+    home.run(run).assert_code(0).assert_says("2 findings are in the baseline").assert_says("model version 34");
+    home.run(&slower).assert_code(1).assert_says("its time at risk was");
+    home.run(&format!("{run} --update-baseline")).assert_code(0);
+    home.run(&slower).assert_code(1).assert_says("its mean downtime was");
 }
 
 #[test]

@@ -84,15 +84,16 @@ proptest! {
 }
 
 #[test]
-fn surprises_come_first_and_single_replicas_fold_into_two_groups() {
+fn larger_harm_comes_first_and_single_replicas_fold_into_two_groups() {
     let mut servers = vec![without_hook("hasty"), blocker("stuck"), store("redis"), store("postgres")];
     servers.extend((1..=6).map(|index| Server::single(&format!("web-{index}"))));
-    let report = run(&manifests(&servers), "").assert_code(1).stdout;
+    let slow_stores = "--set app.redis.start_up=5m --set app.postgres.start_up=5m";
+    let report = run(&manifests(&servers), slow_stores).assert_code(1).stdout;
     let headings = [
         "BLOCKS  Deployment shop/stuck",
-        "ERRORS  Deployment shop/hasty",
-        "OUTAGE  6 workloads have one replica, and can have a second.",
         "OUTAGE  2 workloads have one replica, and cannot safely have a second.",
+        "OUTAGE  6 workloads have one replica, and can have a second.",
+        "ERRORS  Deployment shop/hasty",
     ];
     let places = headings.map(|heading| report.find(heading).unwrap_or_else(|| panic!("{heading}\n{report}")));
     assert!(places.is_sorted(), "{report}");
@@ -203,7 +204,7 @@ fn a_gate_spells_out_only_what_has_changed() {
     dir.write("in.yaml", manifests(&servers));
     let changed = dir.run(&gate).assert_code(1).assert_stdout_has("OUTAGE  Deployment shop/new");
     assert!(!changed.stdout.contains("shop/web"), "{}", changed.stdout);
-    dir.run(&format!("{gate} --full")).assert_stdout_has("shop/web-1: no ready pod");
+    dir.run(&format!("{gate} --full")).assert_stdout_has("- shop/web-1: ");
 }
 
 #[test]

@@ -22,6 +22,12 @@ const LARGE_LOSS: u64 = 20;
 const MIN_ROWS: usize = 60;
 const MIN_ROWS_WITH_LOSSES: usize = 20;
 const MIN_FIXES: usize = 10;
+/// The rows of this model version and later ones were recorded after the limits on downtime below were chosen.
+const FIRST_DOWNTIME_MODEL: u32 = 34;
+const MIN_DOWNTIME_ROWS: usize = 100;
+const ALLOWANCE_S: f64 = 5.0;
+/// No client with more real downtime may pass the allowance.
+const SERIOUS_DOWNTIME_S: f64 = 10.0;
 
 /// The manifests of each case, by their id.
 type Manifests = BTreeMap<String, Vec<Value>>;
@@ -56,6 +62,7 @@ struct Row {
     /// The workloads on the path that a patch of `advise` changed.
     #[serde(default)]
     fixed: Vec<String>,
+    rps: f64,
     lost: u64,
     model_version: u32,
     /// Whether it was recorded only after that version of the model was complete.
@@ -109,6 +116,10 @@ impl Row {
         let assumed: Vec<&str> = assumption.values.values().map(|value| value.trim_matches('"')).collect();
         let subjects = assumption.of.iter().filter_map(|subject| subject.split('/').next());
         subjects.filter_map(|subject| real.get(subject)).any(|value| !assumed.contains(&value.as_str()))
+    }
+
+    fn real_downtime_s(&self) -> f64 {
+        self.lost as f64 / self.rps
     }
 
     fn is_predicted_within_a_factor_of_two(&self, scenario: &Scenario) -> bool {
@@ -202,6 +213,48 @@ fn manifests_alone_warn_of_every_real_loss() {
         }
     }
     assert!(missed.is_empty(), "these hold, with no ASSUMED line that the row contradicts: {missed:#?}");
+}
+
+/// Checks the allowance against real downtime, and returns the share of the rows without losses that exceed it.
+fn score_downtime(input: fn(&Row) -> &Input) -> f64 {
+    let manifests = manifests();
+    let mut rows = rows(true);
+    rows.retain(|row| row.model_version >= FIRST_DOWNTIME_MODEL);
+    assert!(rows.len() >= MIN_DOWNTIME_ROWS, "only {} rows", rows.len());
+    let mut passing = Vec::new();
+    let mut alarms = 0;
+    let mut bounded = 0;
+    for row in &rows {
+        let scenario = row.scenario(input(row), &manifests).to_builder();
+        let scenario = scenario.set(&format!("objective.max_downtime='{ALLOWANCE_S}s'")).build().expect("a scenario");
+        let outcome = scenario.search_runs(SEARCH_RUNS).expect("the search runs");
+        let workload = outcome.workloads.iter().find(|it| it.object.name == row.workload).expect("the workload");
+        let worst = workload.downtime_s.map_or(0.0, |downtime| downtime.worst);
+        if row.real_downtime_s() > SERIOUS_DOWNTIME_S && row.verdict(&outcome) == Verdict::Holds {
+            passing.push(format!("{}: {} s, predicted {worst} s", row.label(), row.real_downtime_s()));
+        }
+        alarms += usize::from(row.lost == 0 && worst > ALLOWANCE_S);
+        bounded += usize::from(row.lost > 0 && row.real_downtime_s() <= 2.0 * worst);
+    }
+    let clean = rows.iter().filter(|row| row.lost == 0).count();
+    let serious = rows.iter().filter(|row| row.real_downtime_s() > SERIOUS_DOWNTIME_S).count();
+    eprintln!("{} of {serious} rows with over {SERIOUS_DOWNTIME_S} s of downtime pass", passing.len());
+    eprintln!("{alarms} of {clean} rows without losses exceed {ALLOWANCE_S} s");
+    eprintln!("{bounded} of {} rows with losses have at most twice the worst downtime", rows.len() - clean);
+    assert!(serious > 0 && passing.is_empty(), "{passing:#?}");
+    alarms as f64 / clean as f64
+}
+
+#[test]
+fn with_true_facts_the_allowance_separates_real_downtime_from_none() {
+    let alarms = score_downtime(|row| &row.informed);
+    assert!(alarms <= 0.05, "{alarms}");
+}
+
+#[test]
+fn from_manifests_the_allowance_separates_real_downtime_from_none() {
+    let alarms = score_downtime(|row| &row.plain);
+    assert!(alarms <= 0.2, "{alarms}");
 }
 
 #[test]

@@ -23,8 +23,8 @@ const USUAL_GLOBAL_OPTIONS: [&str; 2] = ["output", "full"];
 
 /// The other long options that `-h` lists, by command. A command without a row lists all of its own.
 const USUAL_OPTIONS_BY_COMMAND: [(&str, &[&str]); 9] = [
-    ("run", &["accept", "baseline", "seed", "write"]),
-    ("advise", &["keep", "apply", "patch"]),
+    ("run", &["max-downtime", "accept", "baseline", "seed", "write"]),
+    ("advise", &["max-downtime", "keep", "apply", "patch"]),
     ("compare", &["strategies", "vary", "seeds", "write"]),
     ("prove", &["faults", "kinds", "bound", "max-chance", "time-budget", "write"]),
     ("import", &["namespace", "print-command"]),

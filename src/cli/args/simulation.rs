@@ -78,6 +78,14 @@ pub(crate) struct ScenarioArgs {
     )]
     pub(crate) load: Option<f64>,
 
+    /// Allow each workload this much downtime, such as 5s
+    ///
+    /// Downtime is the share of requests that fail, integrated over time: 10 s in which a tenth fail are 1 s. Sets
+    /// `objective.max_downtime`.
+    #[arg(long, env = "ROLLPROOF_MAX_DOWNTIME", value_name = "TIME", value_parser = rollproof::config::quantity::span)]
+    #[arg(help_heading = VERDICT_HELP_HEADING)]
+    pub(crate) max_downtime: Option<rollproof::base::Span>,
+
     /// Accept a finding or a gap, such as 'outage:dev/*'
     ///
     /// It stays listed, but does not affect the verdict. A gap is input that cannot be simulated. Can be repeated.

@@ -30,6 +30,7 @@ use crate::cli::storage::baseline::Gatekeeper;
 use crate::cli::storage::files::OutputDir;
 use crate::cli::storage::index;
 use crate::import::SUPPLY_CHART;
+use crate::report::hints;
 use crate::sim::Outcome;
 
 /// Above this many pods, tracing is off unless `--write` is given. At about 2 KB per pod, a trace would take gigabytes.
@@ -67,7 +68,7 @@ pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result
     let needs_advice = outcome.findings.iter().any(|finding| !finding.accepted && !finding.is_preflight());
     if outcome.verdict == Verdict::Refuted && needs_advice {
         outcome.next_command = advise::suggested_command(&run.input);
-        outcome.next = vec![format!("Test and write the fixes: {}", reproduce(&outcome.next_command))];
+        outcome.next = vec![format!("{} {}", hints::before_advice(outcome.minor), reproduce(&outcome.next_command))];
     }
     suggest_charts(outcome, &run.input);
     let folder = (!run.no_out).then(|| OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, seed));
@@ -194,6 +195,7 @@ mod tests {
                 strategy: Some("kops".to_owned()),
                 runbook: Vec::new(),
                 load: None,
+                max_downtime: None,
                 accept: Vec::new(),
                 strict: false,
             };

@@ -234,6 +234,7 @@ impl ScenarioSource {
                 overrides.splice(0..0, version.map(|version| format!("cluster.version.{key}=\"{version}\"")));
             }
         }
+        overrides.extend(scenario_args.max_downtime.map(|most| format!("objective.max_downtime=\"{most}\"")));
         overrides.extend(scenario_args.strict.then(|| "strict=true".to_owned()));
         let read = |overrides: &[String]| {
             let read = match self {
@@ -363,6 +364,7 @@ fn override_args(scenario_args: &ScenarioArgs) -> Vec<String> {
     scenario_args.strategy.iter().for_each(|name| option("--strategy", name));
     scenario_args.runbook.iter().for_each(|path| option("--runbook", &path.to_string_lossy()));
     scenario_args.load.iter().for_each(|factor| option("--load", &factor.to_string()));
+    scenario_args.max_downtime.iter().for_each(|most| option("--max-downtime", &most.to_string()));
     scenario_args.accept.iter().for_each(|id| option("--accept", id));
     words.extend(scenario_args.strict.then(|| "--strict".to_owned()));
     words

@@ -60,6 +60,7 @@ const WORKLOAD_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("probed", SettingValueType::Bool),
     ("latency", SettingValueType::Distribution),
     ("image_pull", SettingValueType::Distribution),
+    ("max_downtime", DURATION_TYPE),
     ("max_exposed", DURATION_TYPE),
 ];
 const CONTAINER_SETTING_TYPES: &[(&str, SettingValueType)] = &[
@@ -125,6 +126,7 @@ const OBJECTIVE_KEY_TYPES: &[(&str, SettingValueType)] = &[
 ];
 /// The keys that `[objective]` has, but `[objective.faults.N]` does not.
 const WHOLE_UPGRADE_OBJECTIVE_KEYS: &[(&str, SettingValueType)] = &[
+    ("max_downtime", DURATION_TYPE),
     ("max_duration", SettingValueType::OrUnlimited(&POSITIVE_DURATION_SETTING_TYPE)),
     ("max_chance", SettingValueType::Ratio),
     ("mtbf", POSITIVE_DURATION_SETTING_TYPE),

@@ -22,7 +22,7 @@ pub use result::{Advice, AdvisedChange, Fix, RemainingProblem};
 pub use super::runs::seeds::SeedResults;
 
 use super::decision;
-use super::findings::{AffectedObject, DiagnosedProblem};
+use super::findings::{AffectedObject, DiagnosedProblem, finding_sort_key};
 use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
 use super::review::{self, ProgressAndCancellation};
@@ -138,6 +138,7 @@ pub fn advise(
     advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
     advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
     advice.original_findings = survey.findings_without_replays();
+    advice.size_fixes();
     let mut advice = match changed.filter(|_| !state.steps.is_empty()) {
         Some(changed) => conclude(advice, Survey::under(survey.review, &changed, request, &runner)?, &changed, &runner),
         None => conclude(advice, survey, scenario, &runner),
@@ -160,6 +161,9 @@ fn conclude(
         advice.findings = survey.findings_without_replays();
         advice.findings.retain(|finding| !finding.accepted);
         advice.remains.extend(advice.findings.iter().map(RemainingProblem::from_finding));
+    } else {
+        result::copy_sizes(advice.findings.iter_mut(), &survey.table.findings());
+        advice.findings.dyn_sort_by_key(finding_sort_key);
     }
     if let Some(reason) = survey.why_idle() {
         advice.remains.iter_mut().filter(|it| it.of == LIMIT).for_each(|it| reason.clone_into(&mut it.why));
@@ -168,6 +172,7 @@ fn conclude(
     let table = &mut survey.table;
     advice.findings.iter().for_each(|finding| table.quote(finding.clone()));
     table.has_unexplained_failure |= evidence.violated && advice.findings.iter().all(|it| it.accepted);
+    advice.minor = table.is_minor() && !advice.out_of_time && advice.under_faults == Evidence::default();
     if evidence.incomplete {
         table.leave_untested(Column::Seeds, "the changes were not confirmed");
     }

@@ -33,6 +33,7 @@ pub(super) fn infer_problems(
         matches!(problem.severity, Severity::Outage | Severity::Errors)
             && problem.evidence.ready_pods_if_unavailable.is_none()
     };
+    let allowances = scenario.tightest_allowances();
     let mut examples = VecMap::new();
     for problem in observed.values().filter(is_transient) {
         if let Some(app) = problem.subject.workload() {
@@ -43,7 +44,8 @@ pub(super) fn infer_problems(
         let (subject, &(observed_in, example)) = (AffectedObject::Workload(app), examples.get(&class(app))?);
         let is_exposed = index.has_clients(app) && !index.policy.exempts(app, example.severity);
         let has_same_role = scenario.workload_role(app) == scenario.workload_role(observed_in);
-        (is_exposed && has_same_role && !observed.contains_key(&subject)).then(|| ProblemInferredFromSimilarWorkload {
+        let is_alike = has_same_role && allowances.get(&app) == allowances.get(&observed_in);
+        (is_exposed && is_alike && !observed.contains_key(&subject)).then(|| ProblemInferredFromSimilarWorkload {
             problem: DiagnosedProblem { subject, evidence: ObservedWorkloadProblems::default(), ..example.clone() },
             observed_in,
         })

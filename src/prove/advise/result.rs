@@ -13,7 +13,7 @@ use crate::prove::runs::batch::SearchFailure;
 use crate::prove::runs::seeds::SeedResults;
 use crate::scenario::{ObjectName, Scenario};
 use crate::sim::caveats::Caveats;
-use crate::sim::findings::{Finding, FixStatus};
+use crate::sim::findings::{Finding, FixStatus, Magnitude};
 use crate::sim::outcome::{LIMIT, ScenarioId, Verdict};
 use crate::sim::{Evidence, MODEL_VERSION};
 
@@ -67,7 +67,7 @@ pub struct RemainingProblem {
 impl RemainingProblem {
     pub(in crate::prove) fn from_finding(finding: &Finding) -> RemainingProblem {
         let invariant = || finding.id.rsplit(':').next().unwrap_or_default().to_owned();
-        let why = format!("{}. {} Fix: {}", finding.problem, finding.description(), finding.fix);
+        let why = format!("{}. {} Fix: {}", finding.harm(), finding.description(), finding.fix);
         RemainingProblem { of: finding.workload.clone().unwrap_or_else(invariant), why }
     }
 }
@@ -93,6 +93,8 @@ pub struct Advice {
     pub(crate) measured: Option<crate::sim::result::measured::Measured>,
     /// The verdict on the scenario with the changes.
     pub verdict: Verdict,
+    /// Whether that verdict is `refuted` only by a few requests, which `--max-downtime 5s` would allow.
+    pub minor: bool,
     /// What the verdict does not cover: manifest contents that could not be simulated, and values that were assumed.
     #[serde(flatten)]
     pub caveats: Caveats,
@@ -157,6 +159,28 @@ impl Advice {
     /// Whether the scenario passes with the advised changes ([`Advice::verdict`] is `holds`).
     pub fn holds(&self) -> bool {
         self.verdict == Verdict::Holds
+    }
+
+    /// Gives each fixed problem its size in `original_findings`, and restores the order.
+    pub(super) fn size_fixes(&mut self) {
+        copy_sizes(self.fixes.iter_mut().map(|fix| &mut fix.finding), &self.original_findings);
+        self.fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, findings::finding_sort_key(&fix.finding)));
+        let paths = self.fixes.iter().flat_map(|fix| &fix.paths).collect_vec();
+        let places = paths.into_iter().enumerate().rev().map(|(place, path)| (path, place)).collect_map();
+        self.changes.dyn_sort_by_key(|change| places.get(&change.path).copied());
+    }
+}
+
+/// Gives each finding the downtime of its workload's largest one in a survey, which has more runs than a search for
+/// fixes. `surveyed` must be in order.
+pub(super) fn copy_sizes<'a>(findings: impl Iterator<Item = &'a mut Finding>, surveyed: &[Finding]) {
+    let sized = surveyed.iter().rev().filter(|finding| finding.downtime_s.is_some());
+    let largest = sized.map(|finding| (&finding.object, finding)).collect_map();
+    for finding in findings.filter(|finding| finding.downtime_s.is_some()) {
+        if let Some(largest) = largest.get(&finding.object) {
+            finding.downtime_s = largest.downtime_s;
+            finding.magnitude = Magnitude { other: None, ..largest.magnitude.clone() };
+        }
     }
 }
 
@@ -233,6 +257,7 @@ impl FixSearch<'_, '_> {
                 incomplete: after.failing > 0 || out_of_time,
             }
             .simulated(),
+            minor: false,
             caveats: Caveats::default(),
             existing_problems: Vec::new(),
             before: if changes.is_empty() { after } else { unchanged.normal_start.totals },

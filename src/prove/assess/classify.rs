@@ -44,6 +44,8 @@ pub(crate) struct HarmClassifier {
     policy: Policy,
     /// Per-workload limits on the time at risk of dropping requests, for the workloads that set one.
     at_risk_time_limits: VecMap<AppId, Span>,
+    /// The downtime that the upgrade may add to that of the control runs, for the workloads with an allowance.
+    allowances: VecMap<AppId, Span>,
     provider: Option<ProviderPlane>,
     /// The conditions that the search added to the scenario.
     pub(crate) stress: Stress,
@@ -64,6 +66,8 @@ struct HarmBeyondNoUpgradeRuns {
     app: Option<AppId>,
     measure: HarmMetric,
     observed: Span,
+    /// The downtime of the workload's clients.
+    downtime: Span,
 }
 
 impl HarmBeyondNoUpgradeRuns {
@@ -103,6 +107,7 @@ impl HarmClassifier {
             explicitly_limited_invariants: limited_invariants(scenario, faults),
             policy: Policy::of(scenario),
             at_risk_time_limits: scenario.time_at_risk_limits().clone(),
+            allowances: scenario.tightest_allowances(),
             provider: ProviderPlane::of(scenario),
             stress: Stress::NONE,
         }
@@ -125,6 +130,7 @@ impl HarmClassifier {
             explicitly_limited_invariants: self.explicitly_limited_invariants.clone(),
             policy: Policy::of(scenario),
             at_risk_time_limits: scenario.time_at_risk_limits().clone(),
+            allowances: scenario.tightest_allowances(),
             provider: self.provider.clone(),
             ..*self
         }
@@ -220,8 +226,11 @@ impl HarmClassifier {
     fn excess_harm(&self, outcome: &Outcome, controls: &WorstHarmWithoutUpgrade) -> Vec<HarmBeyondNoUpgradeRuns> {
         let mut all: Vec<HarmBeyondNoUpgradeRuns> = Vec::new();
         for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
-            let excess =
-                |app, measure, observed| HarmBeyondNoUpgradeRuns { invariant: law.clone(), app, measure, observed };
+            let excess = |app: Option<AppId>, measure, observed| {
+                let harm = app.and_then(|app| outcome.impact.workloads.get(&app));
+                let downtime = harm.map_or(Span::ZERO, |harm| harm.downtime);
+                HarmBeyondNoUpgradeRuns { invariant: law.clone(), app, measure, observed, downtime }
+            };
             let at_risk = Span::nanos(to_nanos(outcome.requests.exposed_s));
             if law == laws::NO_EXPOSURE && self.uses_controls(law) {
                 let exceeds = |excess: &HarmBeyondNoUpgradeRuns| self.exceeds_controls(excess, controls);
@@ -254,7 +263,7 @@ impl HarmClassifier {
         harm_with_upgrade: &HarmBeyondNoUpgradeRuns,
         worst_without_upgrade: &WorstHarmWithoutUpgrade,
     ) -> bool {
-        let HarmBeyondNoUpgradeRuns { ref invariant, app, measure, observed } = *harm_with_upgrade;
+        let HarmBeyondNoUpgradeRuns { ref invariant, app, measure, observed, downtime } = *harm_with_upgrade;
         if measure == HarmMetric::Invariant {
             return !worst_without_upgrade.cluster_harm.laws.contains(invariant);
         }
@@ -264,9 +273,18 @@ impl HarmClassifier {
         let control = harm_with_upgrade.worst_in(worst_without_upgrade);
         let never_recovers = worst_without_upgrade.cluster_harm.lasts && !control.is_zero();
         let own = app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
-        let limit =
-            own.or(self.objective.max_exposed).unwrap_or_default() + Span::nanos(with_tolerance_ns(control.as_nanos()));
-        !never_recovers && observed > limit
+        let ordinary = with_tolerance(control);
+        let is_too_long = own.or(self.objective.max_exposed).is_some_and(|limit| observed > limit + ordinary);
+        let is_too_large = app.is_some_and(|app| self.exceeds_allowance(app, downtime, worst_without_upgrade));
+        !never_recovers && (is_too_long || observed > ordinary && is_too_large)
+    }
+
+    fn exceeds_allowance(&self, app: AppId, downtime: Span, controls: &WorstHarmWithoutUpgrade) -> bool {
+        let control = controls.harm_to_workload(app);
+        // The tolerance is a duration, in which the same share of the requests fails as in the control runs.
+        let share = control.downtime.as_secs_f64() / control.time_at_risk.as_secs_f64().max(f64::MIN_POSITIVE);
+        let ordinary = Span::from_secs_f64(with_tolerance(control.time_at_risk).as_secs_f64() * share.min(1.0));
+        self.allowances.get(&app).is_some_and(|allowed| allowed.is_zero() || downtime > *allowed + ordinary)
     }
 
     /// The time at risk of the whole cluster is exempt if it includes a workload that is, or that has its own limit.
@@ -274,7 +292,9 @@ impl HarmClassifier {
         let severity = if measure == HarmMetric::TimeAtRisk { Severity::Errors } else { Severity::Outage };
         match app {
             Some(app) => self.policy.exempts(app, severity),
-            None => self.policy.exempts_traffic() || !self.at_risk_time_limits.is_empty(),
+            None => {
+                self.policy.exempts_traffic() || !self.at_risk_time_limits.is_empty() || !self.allowances.is_empty()
+            }
         }
     }
 
@@ -380,6 +400,10 @@ impl HarmClassifier {
             }
         }
     }
+}
+
+fn with_tolerance(control: Span) -> Span {
+    Span::nanos(with_tolerance_ns(control.as_nanos()))
 }
 
 /// Selects, from the runs with the same faults but no upgrade, those that harmed the workload most. They are then

@@ -1,9 +1,10 @@
 //! The objective (limits and invariants) that an upgrade plan is checked against, for each number of faults.
 
+use super::classify::limits_time_at_risk;
 use super::outage::OutageDelay;
 use crate::observe::laws::{self, Completion, Objective};
 use crate::prove::ask::ProveOptions;
-use crate::scenario::{Scenario, default_with_faults};
+use crate::scenario::{Allowances, Scenario, default_with_faults};
 
 /// Returns the pass criteria for runs with this number of faults. If the scenario sets none for that number, those for
 /// the closest lower number of faults apply, or else the defaults.
@@ -31,13 +32,19 @@ pub fn with_objective_for(scenario: &Scenario, ask: &ProveOptions, faults: u32, 
     held.max_duration = scenario.max_duration.filter(|_| faults == 0);
     held.max_lost_share = scenario.max_lost_share.with_faults(faults);
     held.injected_faults = faults;
+    if faults > 0 && limits_time_at_risk(scenario, faults) {
+        held.allowances = Allowances::default();
+    }
     held
 }
 
 /// Whether `plain` limits lost requests, while `faulted`, its copy for runs with faults, does not judge requests.
 pub(in crate::prove) fn ignores_requests(plain: &Scenario, faulted: &Scenario) -> bool {
     let limits_loss = |it: &Scenario| it.objective.max_lost.is_some() || it.max_lost_share.get().is_some();
-    limits_loss(plain) && !limits_loss(faulted) && faulted.objective.max_exposed.is_none()
+    limits_loss(plain)
+        && !limits_loss(faulted)
+        && faulted.objective.max_exposed.is_none()
+        && !faulted.allowances.is_set()
 }
 
 /// Describes each pass criterion of a scenario (its `[objective]` table).
@@ -63,6 +70,7 @@ pub(in crate::prove) fn describe_pass_criteria(
         let most = crate::base::Span::millis(most.as_nanos().div_ceil(1_000_000));
         clauses.push(format!("at risk of dropping requests for at most {most}"));
     }
+    clauses.extend(describe_allowances(scenario).filter(|_| asks(laws::NO_EXPOSURE)));
     if let Some(most) = objective.quorum_breaks.filter(|_| asks(laws::ETCD_QUORUM)) {
         clauses.push(format!("etcd loses quorum at most {most} times"));
     }
@@ -85,6 +93,16 @@ pub(in crate::prove) fn describe_pass_criteria(
     clauses.extend(others.map(|law| format!("invariant {law} holds")));
     clauses.extend(scenario.invariant_names().map(|name| format!("invariant {name} holds")));
     clauses
+}
+
+fn describe_allowances(scenario: &Scenario) -> Option<String> {
+    let allowances = Some(&scenario.allowances).filter(|allowances| allowances.is_set())?;
+    let limit = match allowances.default.filter(|_| allowances.own.is_empty()) {
+        Some(most) => most.to_string(),
+        None => "its max_downtime".to_owned(),
+    };
+    let control = if scenario.injected_faults > 0 { " beyond that of a control run" } else { "" };
+    Some(format!("each workload has at most {limit} of downtime{control}"))
 }
 
 // Names from earlier releases.

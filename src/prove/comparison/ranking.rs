@@ -41,16 +41,19 @@ pub enum ComparedMetric {
     ResidualChance,
     /// Whether the longest API outage is clearly longer than another variant's.
     ApiOutage,
-    /// Whether faults cause clearly more downtime than in another variant.
+    /// Whether faults do clearly more harm than in another variant.
     FaultDowntime,
     /// The time from the start of a rollback until all workers run the old version, in seconds.
     RollbackTime,
+    /// The number of requests that a run is expected to lose.
+    Loss,
 }
 
 /// The most important metric comes first.
-const RANKING_METRICS: [ComparedMetric; 9] = [
+const RANKING_METRICS: [ComparedMetric; 10] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,
+    ComparedMetric::Loss,
     ComparedMetric::Exposure,
     ComparedMetric::ApiOutage,
     ComparedMetric::FaultDowntime,
@@ -60,8 +63,13 @@ const RANKING_METRICS: [ComparedMetric; 9] = [
     ComparedMetric::Length,
 ];
 /// If a variant ties with the top-ranked one, a significant difference in any of these metrics is still reported.
-const REPORTED_ON_TIE: [ComparedMetric; 4] =
-    [ComparedMetric::Exposure, ComparedMetric::RollbackTime, ComparedMetric::Length, ComparedMetric::ExtraNodeHours];
+const REPORTED_ON_TIE: [ComparedMetric; 5] = [
+    ComparedMetric::Loss,
+    ComparedMetric::Exposure,
+    ComparedMetric::RollbackTime,
+    ComparedMetric::Length,
+    ComparedMetric::ExtraNodeHours,
+];
 /// A downtime is clearly longer than another if it exceeds this multiple of it, plus a margin. An estimate.
 const CLEAR_FACTOR: f64 = 2.0;
 /// The margin for the longest API outage, in seconds. An estimate: an etcd election is shorter.
@@ -155,6 +163,7 @@ impl ComparedMetric {
         match self {
             Self::Refuted => Success(|_, run| run.holds),
             Self::Completed => Success(|row, run| run.is_completed() && !row.skips_upgrade),
+            Self::Loss => Amount(|run| Some(to_nanos(run.expected_lost()).min(i64::MAX as u64))),
             Self::Exposure => Amount(|run| Some(run.exposed)),
             Self::Length => Amount(|run| run.duration),
             Self::RollbackTime => Amount(|run| run.rollback.map(|way| way.nanos)),
@@ -174,6 +183,7 @@ impl ComparedMetric {
                 other.holds.cmp(&one.holds).then(doubts(one).cmp(&doubts(other)))
             }
             ComparedMetric::Completed => other.upgraded_seeds().cmp(&one.upgraded_seeds()),
+            ComparedMetric::Loss => to_nanos(one.expected_lost).cmp(&to_nanos(other.expected_lost)),
             ComparedMetric::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
             ComparedMetric::Length => by(|row| row.seconds.median),
             ComparedMetric::RollbackTime => match one.rollback.zip(other.rollback) {

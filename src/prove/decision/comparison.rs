@@ -22,6 +22,8 @@ use crate::sim::result::gate::{GateFinding, Status};
 const GROWTH_FACTOR: f64 = 2.0;
 /// The margin for a size, in seconds. An estimate.
 const GROWTH_SECONDS: f64 = 5.0;
+/// The margin for the downtime of one occurrence, in seconds. It varies less than time at risk does. An estimate.
+const GROWTH_DOWNTIME: f64 = 1.0;
 /// The margin for the fraction of runs that show a finding. An estimate.
 const GROWTH_SHARE: f64 = 0.5;
 /// The fewest runs whose share or mean time is compared if the input gives no reason for a change. An estimate.
@@ -109,7 +111,7 @@ impl<'a> Comparison<'a> {
         let is_noisy = self.is_unchanged_for(harm) && before.share.min(now.share) * runs < MIN_SAMPLE;
         // Runs that had an outage may now have only errors.
         let worse = self.entries.get_worse(harm).map(|worse| &worse.figures);
-        if let Some(growth) = longer(harm, now, before, worse).filter(|_| !is_noisy) {
+        if let Some(growth) = growth(harm, now, before, worse).filter(|_| !is_noisy) {
             return Some(growth);
         }
         let share = before.share + worse.map_or(0.0, |worse| worse.share);
@@ -154,7 +156,7 @@ impl<'a> Comparison<'a> {
     fn new_cause(&self, harm: &Harm, now: &Figures, before: &Figures) -> Option<String> {
         let known = self.related(harm).flat_map(|figures| &figures.causes).map(String::as_str).collect_set();
         let gone: VecSet<&str> = known.iter().copied().filter(|cause| !harm.causes.contains_key(cause)).collect_set();
-        let has_shrunk = before.at_risk_s.zip(now.at_risk_s).is_some_and(|(old, new)| new < old * (1.0 - NOISE));
+        let has_shrunk = before.sizes_with(now).is_some_and(|(old, new)| new < old * (1.0 - NOISE));
         let is_regression = |cause: &str| match causes::relation(cause, &gone) {
             Relation::Uncovered => false,
             Relation::Replacing => !has_shrunk,
@@ -218,9 +220,8 @@ impl<'a> Comparison<'a> {
     }
 
     fn has_halved(&self, harm: &Harm) -> bool {
-        let before = self.entries.get(harm).and_then(|entry| entry.figures.at_risk_s);
-        let now = Figures::new(harm, self.table).at_risk_s;
-        before.zip(now).is_some_and(|(before, now)| has_grown(now, before, GROWTH_SECONDS))
+        let sizes = self.entries.get(harm).and_then(|entry| entry.figures.sizes_with(&Figures::new(harm, self.table)));
+        sizes.is_some_and(|(before, now)| has_grown(now, before, GROWTH_SECONDS))
     }
 
     /// Whether the harmed workload is unchanged, whatever happened to its neighbors.
@@ -455,7 +456,32 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// Says how much longer the harm lasts, if that is a regression. `worse` is the stored outage of a workload with errors.
+/// Says how the harm has grown, if that is a regression. `worse` is the stored outage of a workload with errors.
+fn growth(harm: &Harm, now: &Figures, before: &Figures, worse: Option<&Figures>) -> Option<String> {
+    if before.downtime_s.is_none() || now.downtime_s.is_none() {
+        return longer(harm, now, before, worse);
+    }
+    let did_cut = before.cuts_streams || worse.is_some_and(|worse| worse.cuts_streams);
+    match (did_cut, now.cuts_streams) {
+        (false, true) => Some("it now interrupts long-lived streams".to_owned()),
+        // Downtime does not measure streams.
+        (true, true) => larger(now, before, worse).or_else(|| longer(harm, now, before, worse)),
+        (_, false) => larger(now, before, worse),
+    }
+}
+
+/// Says how much more downtime the harm causes, if that is a regression.
+fn larger(now: &Figures, before: &Figures, worse: Option<&Figures>) -> Option<String> {
+    let (old, new) = before.downtime_s.zip(now.downtime_s)?;
+    // The total of rare harm is small however large it is.
+    let is_each_larger = old > 0.0 && has_grown(old / before.share, new / now.share, GROWTH_DOWNTIME);
+    let margin = if is_each_larger { 0.0 } else { GROWTH_SECONDS };
+    let old = old + worse.and_then(|worse| worse.downtime_s).unwrap_or(0.0);
+    has_grown(old, new, margin)
+        .then(|| format!("its mean downtime was {}, and is now {}", format_duration(old), format_duration(new)))
+}
+
+/// Like [`larger`], for harm whose downtime is not known.
 fn longer(harm: &Harm, now: &Figures, before: &Figures, worse: Option<&Figures>) -> Option<String> {
     let sizes = before.seconds.zip(now.seconds);
     let is_each_longer = sizes.is_some_and(|(before, now)| has_grown(before, now, GROWTH_SECONDS));

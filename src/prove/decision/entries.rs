@@ -57,6 +57,8 @@ impl<'a> Entries<'a> {
                 seen: None,
                 seconds: Some(risk.harm_s),
                 at_risk_s: None,
+                downtime_s: None,
+                cuts_streams: false,
                 causes: VecSet::new(),
                 affects: VecSet::new(),
                 excess: risk.excess,

@@ -53,6 +53,12 @@ pub(super) struct Figures {
     /// See [`Table::time_at_risk`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) at_risk_s: Option<f64>,
+    /// See [`Table::mean_downtime`]. Releases before model 35 did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) downtime_s: Option<f64>,
+    /// Whether a finding with a downtime also interrupts streams.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) cuts_streams: bool,
     /// The causes of a workload's finding. Empty in the files of releases before model 32.
     #[serde(default, skip_serializing_if = "VecSet::is_empty")]
     pub(super) causes: VecSet<String>,
@@ -100,6 +106,9 @@ impl Snapshot {
             if old.at_risk_s.zip(new.at_risk_s).is_some_and(|(old, new)| is_close(old, new)) {
                 new.at_risk_s = old.at_risk_s;
             }
+            if old.downtime_s.zip(new.downtime_s).is_some_and(|(old, new)| is_close(old, new)) {
+                new.downtime_s = old.downtime_s;
+            }
         }
     }
 }
@@ -115,10 +124,17 @@ impl Figures {
             seen: is_occasional.then(|| conditions(harm).map(|(condition, _)| condition).collect_set()),
             seconds: harm.size().map(rounded),
             at_risk_s: table.time_at_risk(harm).map(rounded),
+            downtime_s: table.mean_downtime(harm).map(rounded),
+            cuts_streams: harm.magnitude.cuts_streams && table.mean_downtime(harm).is_some(),
             causes: harm.causes.keys().map(|cause| (*cause).to_owned()).collect_set(),
             affects: harm.affects.clone(),
             excess: harm.excess,
         }
+    }
+
+    /// The mean size of the harm here and in `other`: the downtime if both have one, and else the time at risk.
+    pub(super) fn sizes_with(&self, other: &Figures) -> Option<(f64, f64)> {
+        self.downtime_s.zip(other.downtime_s).or(self.at_risk_s.zip(other.at_risk_s))
     }
 
     /// Whether no run with this condition showed the finding.

@@ -49,8 +49,8 @@ impl Fixture {
     /// A finding of `web` that lasts 10 s in every run.
     fn finding(&self, severity: Severity) -> Planted {
         let real = self.outcome.findings.iter().find(|it| it.workload.as_deref() == Some("web")).unwrap();
-        let finding =
-            Finding { id: format!("{}:web", severity.name()), severity, size_s: 10.0, at_risk_s: 10.0, ..real.clone() };
+        let id = format!("{}:web", severity.name());
+        let finding = Finding { id, severity, size_s: 10.0, at_risk_s: 10.0, downtime_s: Some(10.0), ..real.clone() };
         Planted { finding, seeds: |_| true }
     }
 
@@ -206,6 +206,7 @@ fn known_harm_fails_once_it_lasts_twice_as_long() {
         let mut longer = fixture.outage(|_| true);
         longer.finding.size_s = seconds;
         longer.finding.at_risk_s = seconds;
+        longer.finding.downtime_s = Some(seconds);
         assert_eq!(fixture.judge(&[longer], &known), expected);
     }
 }
@@ -219,6 +220,7 @@ fn known_harm_fails_once_it_is_much_more_frequent() {
     let mut shorter = fixture.outage(|seed| seed > 60);
     shorter.finding.size_s = 1.0;
     shorter.finding.at_risk_s = 1.0;
+    shorter.finding.downtime_s = Some(1.0);
     assert_eq!(fixture.judge(&[shorter], &known), Fails);
 }
 
@@ -332,6 +334,7 @@ fn an_update_records_the_growth_that_fixing_a_caller_has_uncovered() {
         let mut planted = before.finding(Severity::Outage);
         planted.finding.affects = vec!["other".to_owned()];
         planted.finding.at_risk_s = at_risk_s;
+        planted.finding.downtime_s = Some(at_risk_s);
         planted
     };
     let mut caller = before.finding(Severity::Outage);

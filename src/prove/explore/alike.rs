@@ -275,10 +275,11 @@ impl FaultInjectionDeduplicator {
 pub(in crate::prove) fn classes(scenario: &Scenario) -> IdVec<AppId, u32> {
     let policy = Policy::of(scenario);
     let by_settings = workload_classes(&scenario.spec, &scenario.ext);
+    let allowances = scenario.tightest_allowances();
     let mut known = BTreeMap::new();
     let class = |(app, settings): (AppId, &u32)| {
         let exempt = [Severity::Outage, Severity::Errors, Severity::Violation].map(|it| policy.exempts(app, it));
-        intern(&mut known, (*settings, exempt, scenario.time_at_risk_limits().get(&app)))
+        intern(&mut known, (*settings, exempt, scenario.time_at_risk_limits().get(&app), allowances.get(&app)))
     };
     by_settings.entries().map(class).collect()
 }

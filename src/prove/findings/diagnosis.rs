@@ -3,7 +3,7 @@
 use super::runbook::ResponsibleRunbookLine;
 use super::{operators, preflight};
 use crate::base::{Collect, DynSort, Span};
-use crate::observe::harm::{RequestFailureSymptom, WorkloadDowntime};
+use crate::observe::harm::{RequestFailureSymptom, UnreadyPeriod};
 use crate::observe::{ObservedEvent, laws};
 use crate::prove::remedies::ScenarioIndex;
 use crate::prove::rules::{self, RootCause};
@@ -306,8 +306,7 @@ fn traffic_problem(
     let accepted = index.policy.exempts(app, severity)
         || !breaks_quorum && evidence.is_loss_accepted(index.scenario, app, severity);
     let counts = breaks_quorum
-        || evidence.lost_requests > 0 && violates(laws::NO_LOSS)
-        || evidence.time_at_risk > Span::ZERO && violates(laws::NO_EXPOSURE)
+        || evidence.excess.is_some() && (violates(laws::NO_LOSS) || violates(laws::NO_EXPOSURE))
         || evidence.ready_pods_if_unavailable.is_some() && violates(laws::AVAILABILITY);
     let mut causes =
         Vec::from_iter(evidence.ready_pods_if_unavailable.map(|_| unavailability_cause(index, app, evidence)));
@@ -373,7 +372,7 @@ fn cause_of_symptom(
     if let Some(cause) = operators::request_failure_cause(index, app, evidence, symptom) {
         return cause;
     }
-    let lacks_pods = symptom == NoHealthyTargets && evidence.downtime.is_some();
+    let lacks_pods = symptom == NoHealthyTargets && evidence.unready.is_some();
     if let Some(cause) = rules::for_failure(index, app, symptom).filter(|_| !lacks_pods) {
         return cause;
     }
@@ -405,7 +404,7 @@ fn cause_of_symptom(
 /// Whether a workload's pods ran throughout its outage, and were unready only because their kubelets had no API.
 fn lost_only_its_kubelets(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> bool {
     let scenario = index.scenario;
-    evidence.downtime.as_ref().is_some_and(WorkloadDowntime::was_readiness_failure_only)
+    evidence.unready.as_ref().is_some_and(UnreadyPeriod::was_readiness_failure_only)
         && scenario.faults.is_empty()
         && scenario.strategy.descriptor().uses_kubeadm
         && scenario.spec.control_plane.load_balancer.on_down == OnDown::Keep
@@ -415,7 +414,7 @@ fn lost_only_its_kubelets(index: &ScenarioIndex<'_>, app: AppId, evidence: &Obse
 fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> RootCause {
     let spec = index.app(app);
     let was_deleted =
-        evidence.downtime.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));
+        evidence.unready.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));
     match () {
         () if lost_only_its_kubelets(index, app, evidence) => RootCause::KubeletsOnFailedApiServer,
         () if spec.keeper == PodController::Nobody => RootCause::NotRecreated,

@@ -19,11 +19,12 @@ pub(super) use wording::describe_problem;
 
 use super::remedies::ScenarioIndex;
 use super::rules::RootCause;
-use crate::base::{Collect, DynSort, VecSet};
+use crate::base::{Collect, DynSort, Span, VecSet};
 use crate::observe::laws;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{DURATION, UpgradeResult};
+use crate::sim::result::downtime::RunDowntime;
 use crate::sim::result::scene;
 use crate::sim::{self, FinishedRun, Outcome, RunError, RunOptions};
 use crate::world::ids::AppId;
@@ -107,6 +108,7 @@ pub(super) fn add_findings(
             problem.evidence.quorum_loss.is_some() && application.is_some_and(|it| it.workloads().any(lost_pdb))
         };
         problems.retain(|problem| !problem.subject.target().is_some_and(lost_pdb) && !lost_member_pdb(problem));
+        finished.outcome.downtime.replace(&again.outcome.downtime, &|app| !lost_pdb(app));
         is_blocked = blockers.extend(&problems);
         problems.retain(|problem| report.make_room(problem));
         for name in problems.iter().filter_map(|problem| Some(&problem.breach.as_ref()?.claim.name)) {
@@ -115,6 +117,7 @@ pub(super) fn add_findings(
         let known = report.findings.len();
         report.add_problems(&problems, &again, true);
         safe = report.unharmed_workloads(&again).or(safe);
+        report.keep_downtimes(&mut finished.outcome.downtime);
         scene::attach(&mut report.findings[known..], again.outcome, again.trace);
     }
     finished.outcome.findings = report.findings;
@@ -175,11 +178,13 @@ impl Blockers {
     }
 }
 
-/// The sort key that puts the worst finding first and the accepted findings last. Lost data is the worst, because
-/// it does not come back.
-pub(super) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
+/// The order of findings: blockers, those without a downtime, those with one by its size, and then the accepted ones
+/// and the warnings. Lost data leads its kind, because it does not come back.
+pub(crate) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
     let keeps_data = finding.accepted || finding.cause != RootCause::DataLoss.rule().id();
-    (finding.accepted, keeps_data, finding.severity, finding.workload.is_some(), Reverse(finding.seconds.to_bits()))
+    let standing = (finding.accepted, finding.severity == Severity::Warning, finding.severity != Severity::Blocks);
+    let downtime = finding.downtime_s.map(|seconds| Reverse(seconds.to_bits()));
+    (standing, downtime, keeps_data, finding.severity, finding.workload.is_some(), Reverse(finding.seconds.to_bits()))
 }
 
 /// Returns a problem, marked as accepted, for each workload that the user allows to block drains. No run shows these
@@ -229,10 +234,25 @@ impl FindingCollector<'_> {
             self.findings.remove(position);
             return true;
         }
+        if later.downtime_s.is_some() && later.severity == earlier.severity {
+            earlier.downtime_s = later.downtime_s;
+            earlier.magnitude = later.magnitude;
+        }
         earlier.at_risk_s = earlier.at_risk_s.max(later.at_risk_s);
         earlier.causes = Vec::from_iter(earlier.causes.iter().chain(&later.causes).copied().collect_set());
         earlier.affects = Vec::from_iter(earlier.affects.drain(..).chain(later.affects).collect_set());
         false
+    }
+
+    /// Raises the figures of a rerun to the findings that only the blocked run has.
+    fn keep_downtimes(&self, figures: &mut RunDowntime) {
+        let earlier = self.findings.iter().filter(|finding| !finding.after_unblocking);
+        let sizes = earlier.filter_map(|finding| finding.workload.as_ref().zip(finding.downtime_s)).collect_map();
+        for (app, spec) in self.index.scenario.spec.apps.entries() {
+            if let Some(seconds) = sizes.get(&spec.name) {
+                figures.add_cause(app, Span::from_secs_f64(*seconds));
+            }
+        }
     }
 
     /// Reports the DNS queries that were only delayed. They count as time at risk, because an application with a short

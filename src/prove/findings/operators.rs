@@ -82,7 +82,7 @@ pub(super) fn request_failure_cause(
     let leader_change = application.leader.as_ref().filter(|_| members > 1).map(|_| RootCause::LeaderChange);
     match symptom {
         ServerError if members == 1 => Some(RootCause::SingleReplica),
-        ServerError if evidence.downtime.is_some() && evidence.quorum_loss.is_none() => {
+        ServerError if evidence.unready.is_some() && evidence.quorum_loss.is_none() => {
             Some(if index.pdb_protects_a_pod(app) { RootCause::NotEvicted } else { RootCause::NoPdb })
         }
         ServerError => quorum_loss_cause(index, app, evidence)
@@ -90,7 +90,7 @@ pub(super) fn request_failure_cause(
             .or_else(|| quorum_risk(index, application))
             .or(Some(RootCause::NotEvicted)),
         NoEndpoints | NoHealthyTargets | DeletedPodStopped | ConnectionsClosed => leader_change.filter(|_| {
-            application.roles_selected_by_service() == PodsSelectedByService::Leader && evidence.downtime.is_none()
+            application.roles_selected_by_service() == PodsSelectedByService::Leader && evidence.unready.is_none()
         }),
         PodNotListening | PodFailed | NodeOrLoadBalancer | Overload | StaleDnsConntrack | StaleDnsCache | Dns => None,
     }

@@ -48,6 +48,8 @@ pub(super) fn describe(
         fix_overrides: Vec::new(),
         is_testable: false,
         affects: Vec::new(),
+        downtime_s: None,
+        magnitude: Default::default(),
         seconds: 0.0,
         size_s: 0.0,
         at_risk_s: 0.0,

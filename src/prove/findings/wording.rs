@@ -3,13 +3,13 @@
 use super::{AffectedObject, DiagnosedProblem};
 use crate::base::words::format_duration;
 use crate::base::{Collect, Span};
-use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, WorkloadDowntime};
+use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, UnreadyPeriod};
 use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, laws, tell};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange};
 use crate::prove::rules::RootCause;
 use crate::scenario::{ObjectName, Scenario, Severity, WorkloadRole};
-use crate::sim::findings::{Finding, FixStatus};
+use crate::sim::findings::{Finding, FixStatus, Magnitude};
 use crate::sim::outcome::PREFLIGHT;
 use crate::sim::result::invariants::Claim;
 use crate::world::behaviour::preflight::PreflightRule::DataLoss;
@@ -81,6 +81,8 @@ fn build_finding(
         fix_overrides: remedy.derived.iter().map(SettingChange::to_cli_override).collect_vec(),
         is_testable: remedy.changes().next().is_some() || rule.cause == RootCause::TooSlow,
         affects: app.map(|app| affected_workloads(index, app, problem)).unwrap_or_default(),
+        downtime_s: downtime_s(scenario, problem),
+        magnitude: magnitude(scenario, problem),
         seconds: harm_duration(problem).as_secs_f64(),
         size_s: 0.0,
         at_risk_s: time_at_risk(problem).as_secs_f64(),
@@ -101,6 +103,30 @@ fn build_finding(
         needs: Default::default(),
         guesses: guesses.iter().map(|(guess, _)| *guess).collect_vec(),
         can_scale: app.is_some_and(|app| !index.cannot_spare_a_pod(app)),
+    }
+}
+
+const fn is_of_requests(problem: &DiagnosedProblem) -> bool {
+    matches!(problem.severity, Severity::Outage | Severity::Errors)
+}
+
+fn downtime_s(scenario: &Scenario, problem: &DiagnosedProblem) -> Option<f64> {
+    let fails_requests = is_of_requests(problem) && problem.evidence.has_requests_at_risk(&scenario.spec);
+    fails_requests.then(|| problem.evidence.downtime.as_secs_f64())
+}
+
+/// The magnitude of a problem in its own run.
+fn magnitude(scenario: &Scenario, problem: &DiagnosedProblem) -> Magnitude {
+    if !is_of_requests(problem) {
+        return Magnitude::default();
+    }
+    let evidence = &problem.evidence;
+    Magnitude {
+        usual_s: evidence.downtime.as_secs_f64(),
+        unready_s: unserved_period(problem).map_or(0.0, |period| period.duration.as_secs_f64()),
+        cuts_streams: evidence.has_streams_at_risk(&scenario.spec),
+        excess: evidence.excess.clone(),
+        other: None,
     }
 }
 
@@ -131,7 +157,7 @@ fn describe_fault(problem: &DiagnosedProblem) -> Option<String> {
 
 /// How long an outage or the time at risk lasted. Zero for other problems.
 fn harm_duration(problem: &DiagnosedProblem) -> Span {
-    if !matches!(problem.severity, Severity::Outage | Severity::Errors) {
+    if !is_of_requests(problem) {
         return Span::ZERO;
     }
     let without_quorum = problem.evidence.quorum_loss.map(|(_, lost)| lost);
@@ -163,14 +189,14 @@ fn violated_invariant(problem: &DiagnosedProblem) -> &str {
 
 /// Returns the period in which the workload had no Ready pod, if the problem is an outage for lack of Ready pods or
 /// healthy load balancer targets.
-pub(super) fn unserved_period(problem: &DiagnosedProblem) -> Option<&WorkloadDowntime> {
+pub(super) fn unserved_period(problem: &DiagnosedProblem) -> Option<&UnreadyPeriod> {
     let evidence = &problem.evidence;
     let lacked_pods = evidence.ready_pods_if_unavailable.is_some()
         || evidence
             .symptoms
             .iter()
             .any(|it| matches!(it.0, RequestFailureSymptom::NoEndpoints | RequestFailureSymptom::NoHealthyTargets));
-    evidence.downtime.as_ref().filter(|_| problem.severity == Severity::Outage && lacked_pods)
+    evidence.unready.as_ref().filter(|_| problem.severity == Severity::Outage && lacked_pods)
 }
 
 pub(super) fn problem_start_event(problem: &DiagnosedProblem) -> Option<ObservedEvent> {
@@ -265,7 +291,7 @@ fn sentences(parts: impl IntoIterator<Item = Option<String>>) -> Option<String> 
 }
 
 /// What the pod that ended an outage was waiting for during most of that outage.
-fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &WorkloadDowntime) -> Option<String> {
+fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &UnreadyPeriod) -> Option<String> {
     let (stage, span) = downtime.slowest_startup_stage().filter(|_| !downtime.was_readiness_failure_only())?;
     let (spec, time) = (index.app(app), format_duration(span.as_secs_f64()));
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);

@@ -184,6 +184,7 @@ fn pass_criteria_table(scenario: &Scenario) -> Value {
         ("laws", Value::array(objective.laws.iter().copied())),
     ];
     keys.extend(scenario.max_duration.map(|most| ("max_duration", span(Some(most)))));
+    keys.extend(scenario.allowances.default.map(|most| ("max_downtime", span(Some(most)))));
     Table::of(keys).into()
 }
 

@@ -6,7 +6,7 @@ use super::config::{FaultAnalysisDepth, FaultSearchConfig};
 use super::stages::search_for_violation;
 use crate::base::{Collect, VecMap, VecSet};
 use crate::fault::{self, FaultEntry, FaultTargetKind};
-use crate::observe::harm::WorkloadDowntime;
+use crate::observe::harm::UnreadyPeriod;
 use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
 use crate::prove::assess::objective::with_objective_for;
@@ -93,7 +93,7 @@ fn problem_explaining_flaw(
     let avoids_control_plane =
         |app| !index.scenario.ext.layout.node_group_allows_workload(&index.scenario.spec, app, None);
     let kubelets_lost_api = flaw.control_plane
-        && problem.evidence.downtime.as_ref().is_some_and(WorkloadDowntime::was_readiness_failure_only)
+        && problem.evidence.unready.as_ref().is_some_and(UnreadyPeriod::was_readiness_failure_only)
         && problem.subject.workload().is_some_and(avoids_control_plane);
     let main = match example.measure {
         HarmMetric::Invariant if has(&[RootCause::EtcdZones]) => None,

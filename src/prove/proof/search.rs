@@ -14,7 +14,7 @@ use crate::prove::decision::{self, Waive};
 use crate::prove::explore::screening::SampleFaultsBeforeFullSearch;
 use crate::prove::findings::examine;
 use crate::prove::options::SearchOptions;
-use crate::prove::report::{Proof, SearchMethod};
+use crate::prove::report::{Proof, ProofStage, SearchMethod};
 use crate::prove::review::ProgressAndCancellation;
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailure, catch_enumerated_failure};
 use crate::prove::survey::{Extent, Request, Survey};
@@ -185,6 +185,7 @@ impl<'a> Prover<'a> {
         let overrides = [self.survey.review.overrides(&self.simulated), stress.overrides()].concat();
         let replay = Replay::new(failing.seed, &overrides);
         let table = &mut self.survey.table;
+        table.is_mild &= run.outcome.minor;
         table.has_unexplained_failure |= run.outcome.findings.iter().all(|finding| finding.accepted);
         for finding in run.outcome.findings {
             if !finding.accepted && !table.has_harm(&Key::of_finding(&finding)) {
@@ -240,6 +241,7 @@ impl<'a> Prover<'a> {
         if proof.verdict == Verdict::Undecided {
             proof.undecided.extend(survey.table.margins.unreached().map(|(_, why)| why));
         }
+        proof.minor = survey.table.is_minor() && has_finished(&proof);
         proof.invariants = survey.invariants();
         proof.levels = verdicts_by_fault_count(&proof);
         proof.existing_problems = sim::pre_upgrade_problems(&survey.scenario, ENUMERATED_SEED);
@@ -249,6 +251,12 @@ impl<'a> Prover<'a> {
         proof.table = survey.table;
         Ok(proof)
     }
+}
+
+/// Whether the proof got through its last stage, which samples seeds with the most faults.
+fn has_finished(proof: &Proof) -> bool {
+    let is_last = |stage: &&ProofStage| stage.faults == proof.scope.faults && stage.method == SearchMethod::Sampled;
+    proof.stages.iter().rfind(is_last).is_some_and(|stage| stage.complete && stage.tally.refuted == 0)
 }
 
 /// Calls `run` so that the user can cancel it but the time limit cannot: after a timeout, it is called again with a flag

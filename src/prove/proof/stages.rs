@@ -518,6 +518,7 @@ impl<'a> ProofSearch<'a, '_> {
         let without_target = without_target.map(|kind| kind.entry.name).collect_vec();
         let outage = outage::terms(scenario);
         Proof {
+            minor: false,
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
             input_title: scenario.input_title.clone(),

@@ -338,7 +338,7 @@ impl ScenarioIndex<'_> {
         let grace = seconds_rounded_up(spec.pre_stop + slowest(&spec.latency)) + SHUTDOWN_RANGE_S.end();
         let longer = self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
         let outlast = (self.request_secs(app) > 0).then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
-        let retry = "make clients retry a request whose connection closes, or allow that race with `max_exposed`";
+        let retry = "make clients retry a request whose connection closes, or allow that race with `max_downtime`";
         Remedy::or_else(retry)
             .in_words(if self.is_graceful_product(app) { retry } else { "" })
             .with_best_practice_changes(self.missing_best_practices(app))

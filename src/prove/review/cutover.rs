@@ -57,7 +57,7 @@ impl Guess {
         let outcome = trial.worst_run(&worse, options)?;
         let flips_verdict = outcome.as_ref().map(|outcome| outcome.verdict != Verdict::Holds);
         let failed = outcome.filter(|_| flips_verdict == Some(true));
-        let affected = failed.as_ref().map(workloads_at_risk).unwrap_or_default().into_iter().collect_vec();
+        let affected = failed.iter().flat_map(|outcome| workloads_at_risk(scenario, outcome)).collect_vec();
         let failure = failed.map(|outcome| super::wording::describe_run_failure(&outcome, &affected));
         Ok(Assumption {
             id: self.id,

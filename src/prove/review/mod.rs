@@ -91,7 +91,7 @@ pub(crate) fn run_seed(
     let (mut run, examination) = examine(scenario, scenario, seed, run_options)?;
     let mut table = table_of_one(scenario, &run.outcome, examination);
     let mut review = AssumptionReview::default();
-    let affected = workloads_at_risk(&run.outcome);
+    let affected = workloads_at_risk(scenario, &run.outcome);
     let is_blamed = !table.has_accepted_harm() && review.blame(scenario, &run, &affected, monitor)?;
     let effective = review.scenario_to_simulate(scenario);
     if is_blamed {
@@ -102,7 +102,7 @@ pub(crate) fn run_seed(
     run.outcome.findings = table.findings();
     let overrides = review.overrides(&effective);
     run.outcome.invariants = table.invariants(&effective, &overrides);
-    run.outcome.worst.add(run.outcome.lows(), &Replay::new(seed, &overrides));
+    run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &overrides));
     let holds = run.outcome.verdict == Verdict::Holds;
     let caveats = review.caveats(&effective, if holds { Trial::Seed(seed) } else { Trial::Cases(0) }, monitor)?;
     table.add_assumptions(&caveats.assumptions, u64::from(holds));
@@ -127,6 +127,7 @@ fn table_of_one(scenario: &Scenario, outcome: &Outcome, examination: Examination
 pub(super) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, caveats: Caveats) -> Concluded {
     let outcome = &mut run.outcome;
     outcome.verdict = decision::verdict(&table, &Policy::of(scenario));
+    outcome.minor = table.is_minor();
     outcome.workloads = table.workloads();
     let safe = outcome.workloads.iter().filter(|workload| workload.status == WorkloadStatus::Safe);
     outcome.safe_workloads = safe.map(|workload| workload.object.clone()).collect_vec();
@@ -157,8 +158,14 @@ pub(super) fn guesses_infrastructure(scenario: &Scenario) -> bool {
     scenario.assumed.iter().any(|assumed| INFRASTRUCTURE_GUESSES.contains(&assumed.topic))
 }
 
-/// The workloads whose clients lost requests in the run, or could have.
-pub(super) fn workloads_at_risk(outcome: &Outcome) -> VecSet<String> {
+/// The workloads whose clients lost requests in a run of `scenario`, or could have, beyond what an allowance covers.
+pub(super) fn workloads_at_risk(scenario: &Scenario, outcome: &Outcome) -> VecSet<String> {
+    if scenario.allowances.is_set() {
+        let spec = &scenario.spec;
+        let exceeding = outcome.problems.values().filter(|problems| problems.excess.is_some());
+        let groups = exceeding.flat_map(|problems| &problems.client_groups_at_risk);
+        return groups.map(|group| spec.apps[spec.groups[*group].app].name.clone()).collect_set();
+    }
     let at_risk = outcome.requests.by_app.iter().filter(|(_, share)| share.lost > 0 || share.exposed_s > 0.0);
     at_risk.map(|(name, _)| name.clone()).collect_set()
 }
@@ -377,11 +384,11 @@ impl RunWithAlteredAssumptions {
         let Some(worse) = variants::with_worse_assumed_values(scenario, assumption_kind) else {
             return Ok(RunWithAlteredAssumptions::default());
         };
-        let outcome = match &worse.scenario {
-            Ok(scenario) => trial.worst_run(scenario, run_options)?,
-            Err(_) => None,
+        let Ok(scenario) = &worse.scenario else {
+            return Ok(Self { changed_objects: worse.changed_objects, ..Self::default() });
         };
-        let affected = outcome.as_ref().map(workloads_at_risk).unwrap_or_default();
+        let outcome = trial.worst_run(scenario, run_options)?;
+        let affected = outcome.as_ref().map(|outcome| workloads_at_risk(scenario, outcome)).unwrap_or_default();
         Ok(Self { changed_objects: worse.changed_objects, outcome, affected })
     }
 

@@ -287,6 +287,7 @@ fn edit_guesses(
         varied.objective.clone_from(&scenario.objective);
         varied.max_duration = scenario.max_duration;
         varied.max_lost_share.clone_from(&scenario.max_lost_share);
+        varied.allowances.clone_from(&scenario.allowances);
         varied.assumed.clone_from(&scenario.assumed);
         varied
     });

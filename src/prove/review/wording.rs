@@ -168,12 +168,14 @@ fn describe_worst_balancer(scenario: &Scenario, assumed: &GuessedSettingValues) 
 
 /// Says why an upgrade did not pass, as the end of a sentence, such as `the upgrade does not complete`.
 pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> String {
+    let exceeds_allowance = outcome.problems.values().any(|problems| problems.exceeds_allowance);
+    let harm = if exceeds_allowance { "can exceed max_downtime" } else { "can drop requests" };
     match (outcome.upgrade.result, affected, outcome.reasons.first()) {
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
             "the upgrade does not complete".to_owned()
         }
         (UpgradeResult::Completed, [], Some(reason)) => format!("the upgrade fails the `{}` check", reason.law),
-        (UpgradeResult::Completed, ..) => format!("{} can drop requests", format_name_list("workload", affected)),
+        (UpgradeResult::Completed, ..) => format!("{} {harm}", format_name_list("workload", affected)),
     }
 }
 

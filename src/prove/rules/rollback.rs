@@ -12,7 +12,7 @@ const MANUAL: &str = "rollproof guide scenarios, \"Rollback\"";
 rules! {
     FaultyNodes "faulty-nodes" Errors {
         explanation: "Pods on new nodes fail some of their requests, as `rollback.error_rate` states.",
-        fix: "roll back sooner, use a strategy that keeps the old nodes, or allow the loss with objective.max_lost",
+        fix: "roll back sooner, use a strategy that keeps the old nodes, or allow the loss with max_downtime",
         source: MANUAL,
         signal: Failure(|index, _, symptom| symptom == ServerError && index.scenario.ext.new_node_errors > Ratio::ZERO),
     }

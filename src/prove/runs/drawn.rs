@@ -105,6 +105,9 @@ pub struct RunMetrics {
     /// `None` unless the scenario's rollback finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(in crate::prove) rollback: Option<WayBack>,
+    /// `None` in the shards of releases before model 35.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    expected_lost_bits: Option<u64>,
 }
 
 /// [`RollbackFigures`] in integers.
@@ -164,6 +167,7 @@ impl RunMetrics {
             api_degraded: to_nanos(outcome.api.degraded_s),
             most_moves: outcome.pods.max_moves_of_one,
             rollback: outcome.rollback.and_then(WayBack::of),
+            expected_lost_bits: Some(outcome.requests.expected_lost.to_bits()),
         }
     }
 
@@ -173,6 +177,11 @@ impl RunMetrics {
 
     pub(crate) fn is_completed(&self) -> bool {
         self.ending == RunEnding::Completed
+    }
+
+    /// The lost requests, averaged over the times at which requests could have arrived.
+    pub(crate) fn expected_lost(&self) -> f64 {
+        self.expected_lost_bits.map_or(self.lost as f64, f64::from_bits)
     }
 
     pub(crate) fn extra_node_hours(&self) -> f64 {

@@ -6,7 +6,7 @@ use crate::observe::laws;
 use crate::prove::assess::risk::{HarmMetric, Risk};
 use crate::scenario::stress::Stress;
 use crate::scenario::{ObjectName, Severity};
-use crate::sim::findings::Finding;
+use crate::sim::findings::{Finding, Magnitude};
 use crate::sim::result::invariants::Breach;
 
 /// What can be harmed.
@@ -109,6 +109,12 @@ pub(in crate::prove) struct Harm {
     pub(in crate::prove) causes: VecMap<&'static str, u64>,
     /// The workload's time at risk, summed over the measured runs, in seconds.
     pub(super) at_risk_s: f64,
+    /// The finding's downtime, summed over the measured runs, in seconds.
+    pub(super) downtime_s: f64,
+    /// Its most in any run. `None` if the harm fails no requests.
+    pub(super) worst_downtime_s: Option<f64>,
+    /// The worst of all runs.
+    pub(in crate::prove) magnitude: Magnitude,
     /// The case that shows the harm with the fewest conditions.
     pub(in crate::prove) mildest: Case,
     /// The conditions that all runs with the harm had.
@@ -139,6 +145,9 @@ impl Harm {
             affects: finding.affects.iter().cloned().collect_set(),
             causes: finding.causes.iter().map(|cause| (*cause, 1)).collect_map(),
             at_risk_s: 0.0,
+            downtime_s: 0.0,
+            worst_downtime_s: finding.downtime_s,
+            magnitude: finding.magnitude.clone(),
             mildest: case,
             needs: case.stress,
             sizes: Vec::new(),
@@ -149,7 +158,8 @@ impl Harm {
 
     pub(super) fn with_size(self, finding: &Finding) -> Harm {
         let excess = finding.breach.as_ref().and_then(Breach::excess);
-        Harm { sizes: vec![finding.size_s], at_risk_s: finding.at_risk_s, excess, ..self }
+        let downtime_s = finding.downtime_s.unwrap_or_default();
+        Harm { sizes: vec![finding.size_s], at_risk_s: finding.at_risk_s, downtime_s, excess, ..self }
     }
 
     /// `is_accepted` says that the flaw is within the risk budget.
@@ -191,6 +201,9 @@ impl Harm {
             affects: VecSet::new(),
             causes: VecMap::new(),
             at_risk_s: 0.0,
+            downtime_s: 0.0,
+            worst_downtime_s: None,
+            magnitude: Magnitude::default(),
             mildest: Case { stress: risk.example.stress, seed: risk.example.seed },
             needs: risk.example.stress,
             sizes: vec![risk.worst.harm_s],
@@ -218,6 +231,9 @@ impl Harm {
             *self.causes.entry(cause).or_default() += hits;
         }
         self.at_risk_s += other.at_risk_s;
+        self.downtime_s += other.downtime_s;
+        self.worst_downtime_s = self.worst_downtime_s.into_iter().chain(other.worst_downtime_s).reduce(f64::max);
+        self.magnitude.raise(other.magnitude);
         self.sizes.extend(other.sizes);
         self.excess = self.excess.max(other.excess);
     }

@@ -5,6 +5,7 @@
 //! skips can never count as clean.
 
 mod ambiguity;
+mod downtimes;
 mod harm;
 pub(crate) mod input;
 mod sample;
@@ -14,16 +15,18 @@ mod workloads;
 pub(super) use harm::{Harm, Key, Origin, Row};
 pub(super) use sample::{Case, Sample};
 
+use self::downtimes::Downtimes;
 use self::input::Input;
 use self::workloads::WorkloadRow;
 use super::findings::finding_sort_key;
 use super::runs::cases::Condition;
-use crate::base::{Collect, DynSort, VecMap, VecSet};
+use crate::base::{Collect, DynSort, Span, VecMap, VecSet};
 use crate::import::UNNAMED_CLUSTER;
-use crate::scenario::{Gap, Scenario, Severity};
+use crate::scenario::{Gap, MINOR_DOWNTIME, Scenario, Severity};
 use crate::sim::caveats::Assumption;
-use crate::sim::findings::{Finding, Replay};
+use crate::sim::findings::{Finding, Magnitude, Replay};
 use crate::sim::result::invariants::{InvariantResult, Margins};
+use crate::world::ids::AppId;
 
 /// Sizes are measured on the cases up to this seed. These include every case with unfavorable conditions, so those have
 /// the same weight however many more cases a search can afford.
@@ -104,6 +107,11 @@ pub(crate) struct Table {
     /// A warning for each assumption whose worse value fails or cannot be simulated.
     pub(super) sensitive_assumptions: Vec<String>,
     pub(super) totals: Totals,
+    downtimes: Downtimes,
+    /// The workloads by their names in the scenario.
+    apps: VecMap<String, AppId>,
+    /// Whether each run without faults holds, or is refuted only by minor harm.
+    pub(super) is_mild: bool,
     /// The worst that any run did to each invariant that the user states.
     pub(super) margins: Margins,
     /// The `--set` arguments without which a replay would replace a guess that the search kept.
@@ -130,6 +138,9 @@ impl Table {
             gaps: scenario.gaps.clone(),
             sensitive_assumptions: Vec::new(),
             totals: Totals::default(),
+            downtimes: Downtimes::default(),
+            apps: scenario.spec.apps.entries().map(|(app, spec)| (spec.name.clone(), app)).collect_map(),
+            is_mild: true,
             margins: Margins::default(),
             pins: Vec::new(),
             input: None,
@@ -184,6 +195,8 @@ impl Table {
         self.add_runs(sample.column, 1);
         self.totals.cases += 1;
         self.margins.add(&sample.margins);
+        self.downtimes.add(&sample.downtime, sample.is_usual);
+        self.is_mild &= sample.is_mild;
         if let Some(reason) = &sample.cut_short {
             self.leave_untested(sample.column, reason);
         }
@@ -208,10 +221,16 @@ impl Table {
         }
     }
 
-    /// Keeps a finding for the report. One that no case has shown counts as harm on a further seed.
-    pub(super) fn quote(&mut self, finding: Finding) {
+    /// Keeps a finding for the report, with its size in all runs. One that no case has shown counts as harm on a
+    /// further seed.
+    pub(super) fn quote(&mut self, mut finding: Finding) {
         let harm = Harm::of_finding(&finding, Column::Seeds, Case::default());
-        self.harms.entry(harm.key.clone()).or_insert(harm).summary.clone_from(&finding.problem);
+        let app = finding.workload.as_ref().and_then(|name| self.apps.get(name));
+        let usual = app.map_or(Span::ZERO, |app| self.downtimes.usually_caused(*app));
+        let harm = self.harms.entry(harm.key.clone()).or_insert(harm);
+        finding.downtime_s = harm.worst_downtime_s;
+        finding.magnitude = Magnitude { usual_s: usual.as_secs_f64(), other: None, ..harm.magnitude.clone() };
+        harm.summary = finding.harm();
         self.examples.push(finding);
     }
 
@@ -281,6 +300,21 @@ impl Table {
         (is_timed && !harm.causes.is_empty()).then(|| harm.at_risk_s / runs as f64)
     }
 
+    /// Like [`Table::time_at_risk`], for its downtime.
+    pub(super) fn mean_downtime(&self, harm: &Harm) -> Option<f64> {
+        let runs = self.totals.exposed_s.len().max(1);
+        harm.worst_downtime_s.map(|_| harm.downtime_s / runs as f64)
+    }
+
+    /// Whether all harm that refutes the plan is minor, and nothing could hide more.
+    pub(super) fn is_minor(&self) -> bool {
+        let open = self.harms().filter(|harm| harm.is_real() && !harm.key.is_accepted).collect_vec();
+        let is_small = |harm: &&Harm| harm.worst_downtime_s.is_some_and(|worst| worst <= MINOR_DOWNTIME.as_secs_f64());
+        let has_doubt = self.gaps.iter().any(|gap| !gap.accepted) || self.margins.unreached().next().is_some();
+        let is_explained = !open.is_empty() && !self.has_unexplained_failure;
+        self.is_mild && is_explained && open.iter().all(is_small) && self.is_complete() && !has_doubt
+    }
+
     /// Whether all promised runs were made, to the end of the upgrade.
     pub(super) fn is_complete(&self) -> bool {
         self.untested().next().is_none() && !self.stops_early()
@@ -325,7 +359,24 @@ impl Table {
             }
         }
         findings.dyn_sort_by_key(finding_sort_key);
+        link_alternatives(&mut findings);
         findings
+    }
+}
+
+/// Tells a workload's largest finding about the one that its other runs have. A short report shows only the former.
+fn link_alternatives(findings: &mut [Finding]) {
+    let mut largest = VecMap::new();
+    for index in 0..findings.len() {
+        let finding = &findings[index];
+        if finding.accepted || finding.downtime_s.is_none() {
+            continue;
+        }
+        let other = finding.runs_affected.map(|runs| (runs, finding.explanation));
+        let first = *largest.entry(finding.object.clone()).or_insert(index);
+        if first != index {
+            findings[first].magnitude.other = other;
+        }
     }
 }
 

@@ -6,6 +6,7 @@ use crate::scenario::Severity;
 use crate::scenario::stress::Stress;
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, UpgradeResult, Verdict};
+use crate::sim::result::downtime::RunDowntime;
 use crate::sim::result::invariants::Margins;
 use crate::world::ids::AppId;
 
@@ -29,6 +30,11 @@ pub(in crate::prove) struct Sample {
     pub(super) etcd_tolerance: Option<i64>,
     pub(super) exposed_s: f64,
     pub(super) margins: Margins,
+    pub(super) downtime: RunDowntime,
+    /// Whether the search added no unfavorable condition. A random order of the nodes is none.
+    pub(super) is_usual: bool,
+    /// Whether the run holds, or is refuted only by minor harm.
+    pub(super) is_mild: bool,
 }
 
 impl Sample {
@@ -58,6 +64,9 @@ impl Sample {
             etcd_tolerance: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             exposed_s: outcome.requests.exposed_s,
             margins: outcome.stated.margins.clone().under(case.stress),
+            downtime: outcome.downtime.clone(),
+            is_usual: Stress { shuffle_order: false, ..case.stress }.is_none(),
+            is_mild: outcome.verdict == Verdict::Holds || outcome.minor,
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::{Harm, Table};
 use crate::base::{Collect, DynSort, VecMap};
 use crate::scenario::{Gap, ObjectName, Scenario};
+use crate::sim::result::downtime::Downtime;
 use crate::sim::result::status::{Workload, WorkloadStatus};
 use crate::world::ids::AppId;
 
@@ -12,6 +13,8 @@ pub(super) struct WorkloadRow {
     pub(super) object: ObjectName,
     group: Option<String>,
     has_clients: bool,
+    /// Whether some of its clients send requests, and do not only hold streams.
+    has_requests: bool,
     /// The workload and the proxies that its requests pass, each with its name in the scenario.
     path: Vec<(ObjectName, String)>,
     /// Whether it served all requests in each run that completed.
@@ -21,6 +24,8 @@ pub(super) struct WorkloadRow {
 impl WorkloadRow {
     pub(super) fn all(scenario: &Scenario) -> Vec<WorkloadRow> {
         let served = scenario.served_workloads();
+        let senders = scenario.spec.groups.iter().filter(|group| !group.has_streams());
+        let requested = senders.flat_map(|group| [Some(group.app), group.via]).flatten().collect_set();
         let proxies = scenario.spec.groups.iter().filter_map(|group| Some((group.app, group.via?))).collect_set();
         let mut paths = scenario.spec.apps.ids().map(|app| (app, vec![app])).collect_map();
         proxies.iter().for_each(|(app, proxy)| paths.entry(*app).or_default().push(*proxy));
@@ -30,7 +35,9 @@ impl WorkloadRow {
             let object = scenario.workload_object_name(app).clone();
             let group = scenario.workload_group(app);
             let path = paths[&app].iter().map(named).collect_vec();
-            rows.push(WorkloadRow { app, object, group, has_clients: served.contains(&app), path, is_clean: true });
+            let has_clients = served.contains(&app);
+            let has_requests = requested.contains(&app);
+            rows.push(WorkloadRow { app, object, group, has_clients, has_requests, path, is_clean: true });
         }
         rows
     }
@@ -62,10 +69,16 @@ impl Table {
                 object: row.object.clone(),
                 group: row.group.clone(),
                 status,
+                downtime_s: self.downtime(row),
                 findings,
             });
         }
         workloads
+    }
+
+    fn downtime(&self, row: &WorkloadRow) -> Option<Downtime> {
+        let is_measured = row.has_requests && self.totals.cases > 0;
+        self.downtimes.suffered(row.app).or(is_measured.then_some(Downtime { usual: 0.0, worst: 0.0 }))
     }
 
     fn status(&self, row: &WorkloadRow, harms: &[&Harm]) -> WorkloadStatus {
@@ -84,8 +97,7 @@ impl Table {
     }
 
     fn is_tested(&self, row: &WorkloadRow) -> bool {
-        let is_on_path =
-            |gap: &Gap| row.path.iter().any(|(object, name)| gap.may_concern(object) || gap.concerns.contains(name));
+        let is_on_path = |gap: &Gap| row.path.iter().any(|(object, name)| gap.is_about(object, name));
         let has_gap = self.gaps.iter().any(|gap| !gap.accepted && is_on_path(gap));
         self.has_completed() && !has_gap && self.untested().next().is_none()
     }

@@ -63,6 +63,7 @@ fn per_seed_runs_csv(comparison: &Comparison) -> String {
         "extra_node_hours",
         "extra_cost",
         "digest",
+        "expected_lost",
     ];
     let rows = comparison.rows.iter();
     let runs = rows.flat_map(|row| row.runs.iter().zip(1..).map(|(run, seed)| seed_csv_row(&row.name, seed, run)));
@@ -70,7 +71,7 @@ fn per_seed_runs_csv(comparison: &Comparison) -> String {
     csv_text(head, runs).unwrap_or_default()
 }
 
-fn seed_csv_row(variant: &str, seed: u64, run: &RunMetrics) -> [CsvCell; 14] {
+fn seed_csv_row(variant: &str, seed: u64, run: &RunMetrics) -> [CsvCell; 15] {
     let verdict = match (run.holds, run.refuted) {
         (true, _) => "holds",
         (false, true) => "refuted",
@@ -91,5 +92,6 @@ fn seed_csv_row(variant: &str, seed: u64, run: &RunMetrics) -> [CsvCell; 14] {
         CsvCell::seconds(Some(run.extra_node_hours())),
         CsvCell::seconds(run.cost_of_extra_node_hours()),
         CsvCell::text(&run.digest),
+        CsvCell::seconds(Some(run.expected_lost())),
     ]
 }

@@ -4,6 +4,7 @@ use super::{Format, RenderedResult, ResultOrigin};
 use crate::base::Collect;
 use crate::prove::Proof;
 use crate::report::figures::{format_count, format_duration, instant, reformat_timestamp};
+use crate::report::layout::page::minor_suffix;
 use crate::report::rows::{Row, Rows, Standing};
 use crate::report::safe::escaped;
 use crate::report::sections::end_state::upgrade_result_label;
@@ -52,6 +53,7 @@ type Part = Vec<String>;
 struct Summary<'a> {
     name: &'a str,
     verdict: Verdict,
+    is_minor: bool,
     /// The result in one sentence.
     sentence: Option<String>,
     rows: Rows<'a>,
@@ -61,10 +63,13 @@ struct Summary<'a> {
 
 impl<'a> Summary<'a> {
     fn of_run(outcome: &'a Outcome) -> Summary<'a> {
+        let closest = outcome.worst.closest.as_ref().filter(|_| outcome.verdict == Verdict::Holds);
+        let margin = closest.map(|usage| escape_md(&usage.describe_margin()));
         Summary {
             name: outcome.title(),
             verdict: outcome.verdict,
-            sentence: finding_list::workload_summary(outcome).map(|sentence| format!("{sentence}.")),
+            is_minor: outcome.minor,
+            sentence: finding_list::workload_summary(outcome).or(margin).map(|sentence| format!("{sentence}.")),
             rows: Rows::of_run(outcome),
             caveats: fitted(caveat_lines(&outcome.caveats, outcome.verdict), PART_BYTES),
             details: run_detail_lines(outcome),
@@ -75,6 +80,7 @@ impl<'a> Summary<'a> {
         Summary {
             name: proof.title(),
             verdict: proof.verdict,
+            is_minor: proof.minor,
             sentence: Some(escape_md(&proof.finding)),
             rows: Rows::of_proof(proof),
             caveats: fitted(caveat_lines(&proof.caveats, proof.verdict), PART_BYTES),
@@ -90,7 +96,7 @@ impl<'a> Summary<'a> {
         };
         let rows = self.rows.findings().map(|(row, finding)| harm_row(row, finding.label(), &row.problem));
         vec![
-            vec![format!("### {}: {word}", escape_md(self.name))],
+            vec![format!("### {}: {word}{}", escape_md(self.name), minor_suffix(self.is_minor))],
             Vec::from_iter(self.sentence.clone()),
             table(rows.collect_vec()),
             self.caveats.clone(),
@@ -127,7 +133,7 @@ impl<'a> Summary<'a> {
         let heading =
             |title: &str, count: usize| Vec::from_iter((count > 0).then(|| format!("#### {title} ({count})")));
         vec![
-            vec![format!("### {}: {result}; the plan {verdict}", escape_md(self.name))],
+            vec![format!("### {}: {result}; the plan {verdict}{}", escape_md(self.name), minor_suffix(self.is_minor))],
             vec![format!("**Gate**: {}.", escape_md(&gate.reason))],
             fitted(remarks.collect_vec(), PART_BYTES),
             heading(title, new.len()),
@@ -200,7 +206,9 @@ fn run_detail_lines(outcome: &Outcome) -> Vec<String> {
     let result = upgrade_result_label(outcome.upgrade.result);
     row("Upgrade", format!("{result} after {}", format_duration(outcome.upgrade.seconds)));
     row("Requests", format!("{} sent, {} lost", format_count(requests.sent), format_count(requests.lost)));
-    row("Time at risk of dropping requests", format_duration(requests.exposed_s));
+    if let Some(seconds) = requests.most_downtime_s() {
+        row("Downtime", format_duration(seconds));
+    }
     for (cause, lost) in &requests.by_cause {
         row(&format!("Lost: {}", escape_md(cause)), format_count(*lost));
     }
@@ -265,7 +273,7 @@ fn proof_risk_markdown_lines(proof: &Proof) -> Vec<String> {
     for level in &proof.levels {
         lines.push(item(&risk_text::fault_count_label(level.faults), &risk_text::fault_count_result_summary(level)));
     }
-    lines.extend(risk_text::total_chance(proof).map(|text| item(risk_text::total_label(proof), &text)));
+    lines.extend(risk_text::total_chance(proof).map(|text| item(&risk_text::total_label(proof), &text)));
     lines.extend(risk_text::standing_risks(proof).map(|text| item("Even without an upgrade", &text)));
     lines.extend(risk_text::skipped_faults_note(proof).map(|note| item("Scope", &note)));
     for (label, risks) in [("Flaw", &proof.risks.merged_flaws()), ("Residual risk", &proof.risks.residual_risks)] {

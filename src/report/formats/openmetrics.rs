@@ -38,6 +38,11 @@ fn render_openmetrics(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) -> 
     for (client, share) in &outcome.requests.by_client {
         page.write_sample("rollproof_exposed_seconds", &[("client", client)], share.exposed_s, end);
     }
+    let help = "Share of requests that fail, integrated over time.";
+    page.write_metric_family_header("rollproof_downtime_seconds", "gauge", help);
+    for (client, seconds) in &outcome.requests.downtime_s {
+        page.write_sample("rollproof_downtime_seconds", &[("client", client)], *seconds, end);
+    }
     page.write_metric_family_header("rollproof_upgrade_seconds", "gauge", "Duration of the upgrade.");
     page.write_sample("rollproof_upgrade_seconds", &[("strategy", &outcome.strategy)], outcome.upgrade.seconds, end);
     if let Some(trace) = trace {

@@ -15,12 +15,14 @@ fn render_requests_csv(run_or_proof: RenderedResult<'_>, _: ResultOrigin<'_>) ->
     let RenderedResult::Run(outcome, _) = run_or_proof else { return None };
     let rows = outcome.requests.by_client.iter().flat_map(|(client, share)| {
         let (sent, lost) = (CsvCell::count(share.sent), CsvCell::count(share.lost));
-        let whole = [CsvCell::text(client), CsvCell::text(""), sent, lost, CsvCell::seconds(Some(share.exposed_s))];
+        let exposed = CsvCell::seconds(Some(share.exposed_s));
+        let downtime = CsvCell::seconds(outcome.requests.downtime_s.get(client).copied());
+        let whole = [CsvCell::text(client), CsvCell::text(""), sent, lost, exposed, downtime];
         let cause = move |(cause, lost): (&String, &u64)| {
-            let none = CsvCell::seconds(None);
-            [CsvCell::text(client), CsvCell::text(cause), CsvCell::text(""), CsvCell::count(*lost), none]
+            let none = || CsvCell::seconds(None);
+            [CsvCell::text(client), CsvCell::text(cause), CsvCell::text(""), CsvCell::count(*lost), none(), none()]
         };
         std::iter::once(whole).chain(share.by_cause.iter().map(cause))
     });
-    csv_text(["client", "cause", "sent", "lost", "exposed_s"], rows)
+    csv_text(["client", "cause", "sent", "lost", "exposed_s", "downtime_s"], rows)
 }

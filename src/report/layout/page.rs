@@ -54,6 +54,11 @@ pub(crate) const fn verdict_tone_and_label(verdict: Verdict) -> (ColorRole, &'st
     }
 }
 
+/// What follows the label of a verdict.
+pub(crate) const fn minor_suffix(is_minor: bool) -> &'static str {
+    if is_minor { ", but minor" } else { "" }
+}
+
 /// A text report under construction.
 #[derive(Debug)]
 pub(crate) struct Page {

@@ -297,17 +297,25 @@ fn summary_tables(outcome: &Outcome) -> Vec<HtmlReplaySummaryTable> {
     let row = |cells: &[&str]| cells.iter().map(|cell| (*cell).to_owned()).collect_vec();
     let share = |(name, share): (&String, &Share)| {
         let at_risk = format!("{:.3} s", share.exposed_s);
-        vec![escape_control_chars(name), format_count(share.sent), format_count(share.lost), at_risk]
+        let downtime = outcome.requests.downtime_s.get(name).map(|seconds| format!("{seconds:.3} s"));
+        let downtime = downtime.unwrap_or_default();
+        vec![escape_control_chars(name), format_count(share.sent), format_count(share.lost), downtime, at_risk]
     };
     let requests = &outcome.requests;
-    let mut users = vec![row(&["client group", "sent", "lost", "time at risk"])];
+    let mut users = vec![row(&["client group", "sent", "lost", "downtime", "time at risk"])];
     let mut groups = requests.by_client.iter().collect_vec();
     groups.dyn_sort_by(|(_, a), (_, b)| b.exposed_s.total_cmp(&a.exposed_s));
     let more = groups.split_off(groups.len().min(MAX_LISTED_CLIENT_GROUPS));
     users.extend(groups.into_iter().map(share));
     if !more.is_empty() {
         let sum = |of: fn(&Share) -> u64| format_count(more.iter().map(|(_, share)| of(share)).sum());
-        users.push(vec![format!("{} more", more.len()), sum(|it| it.sent), sum(|it| it.lost), String::new()]);
+        users.push(vec![
+            format!("{} more", more.len()),
+            sum(|it| it.sent),
+            sum(|it| it.lost),
+            String::new(),
+            String::new(),
+        ]);
     }
     let mut causes = vec![row(&["cause", "requests"])];
     causes.extend(requests.by_cause.iter().map(|(cause, lost)| vec![escape_control_chars(cause), format_count(*lost)]));

@@ -54,7 +54,8 @@ pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String>
         section("reproduce", "Reproduce", &html::command(command)),
     ];
     let Outcome { scenario, strategy, seed, model_version, digest, .. } = outcome;
-    let title = format!("{}: {}", outcome.title(), workload_summary(outcome).unwrap_or_else(|| finding(outcome)));
+    let summary = workload_summary(outcome).unwrap_or_else(|| finding(outcome));
+    let title = format!("{}: {summary}{}", outcome.title(), if outcome.minor { " (minor)" } else { "" });
     let shown = match outcome.runs {
         1 => format!("One run, with seed {seed}"),
         runs => format!("{}; the figures are those of seed {seed}", counted(runs, "run")),

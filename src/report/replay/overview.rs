@@ -67,7 +67,8 @@ fn cost(outcome: &Outcome) -> Tile {
 fn requests(outcome: &Outcome) -> Option<Tile> {
     let requests = Some(&outcome.requests).filter(|requests| requests.sent > 0)?;
     let how = if outcome.upgrade.calculated { ", calculated" } else { "" };
-    let note = format!("of {}{how}; at risk for {}", format_count(requests.sent), format_duration(requests.exposed_s));
+    let downtime = requests.most_downtime_s().map(|seconds| format!("; {} of downtime", format_duration(seconds)));
+    let note = format!("of {}{how}{}", format_count(requests.sent), downtime.unwrap_or_default());
     Some(Tile { label: "Requests lost", value: format_count(requests.lost), note })
 }
 

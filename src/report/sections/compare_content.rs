@@ -58,6 +58,7 @@ impl VariantStatus {
             VariantStatus::Safe => "safe",
             VariantStatus::Unsafe if row.violations.keys().eq([crate::sim::outcome::DURATION]) => "too slow",
             VariantStatus::Unsafe if row.verdict != Verdict::Refuted => "unsafe with one fault",
+            VariantStatus::Unsafe if row.minor => "minor loss",
             VariantStatus::Unsafe => "unsafe",
             VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",
             VariantStatus::Inconclusive if row.ignores_rollback => "no rollback",
@@ -136,7 +137,7 @@ pub(crate) fn format_total(row: &VariantResult, amount: f64) -> String {
 
 /// The one table of the short report, and further columns for it, the most useful first.
 pub(crate) fn summary_table(comparison: &Comparison) -> (MetricTable, Vec<MetricColumn>) {
-    const HEADINGS: [&str; 6] = ["duration", "lost", "at risk", "API gap", "tolerance", "cost"];
+    const HEADINGS: [&str; 6] = ["duration", "lost", "downtime", "API gap", "tolerance", "cost"];
     let mut all = wide_table(comparison).columns;
     all.extend(safety_margins_table(comparison).columns);
     all.extend(disruption_table(comparison).columns);
@@ -173,7 +174,7 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
     let labels = MetricColumnLabels::new;
     let (rows, of_seeds) = (&comparison.rows, |some: u64| Some(format!("{some}/{}", comparison.seeds)));
     let failed = labels("failed", "Failed", "counts the seeds that violate an objective");
-    let at_risk = labels("at risk", "Time at risk", "is how long a request could have been lost");
+    let downtime = labels("downtime", "Downtime", "is the usual downtime of the workload that has the most");
     let p95 = labels("p95", "p95", "is the 95th percentile of the duration");
     let faults = labels("faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds");
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
@@ -182,7 +183,7 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
         labels("complete", "Completed", "").column_if_not_empty(rows, |row| of_seeds(row.completed)),
         faults.column_if_not_empty(rows, |row| has_faults.then(|| format_count(row.faults_fired))),
         labels("lost", "Requests lost", "").column_if_not_empty(rows, |row| Some(format_count(row.lost.median as u64))),
-        at_risk.column_if_not_empty(rows, |row| Some(short_length(row.exposed_s.median))),
+        downtime.column_if_not_empty(rows, |row| row.usual_downtime().map(short_length)),
         labels("duration", "Duration", "").column_if_not_empty(rows, |row| Some(median_duration_text(row))),
         p95.column_if_not_empty(rows, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
     ];
@@ -215,8 +216,8 @@ pub(crate) fn risk_table(comparison: &Comparison) -> MetricTable {
     let of_flaw = labels("flaw chance", "Chance of a flaw", "is the chance of such harm per upgrade");
     let residual = labels("residual chance", "Chance of a residual risk", "is that of harm that no plan avoids");
     let downtime = labels(
-        "downtime",
-        "Downtime",
+        "fault harm",
+        "Fault harm",
         "is the time without the API or traffic, summed over all targets of all kinds of fault",
     );
     let columns = vec![
@@ -268,6 +269,7 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
         "etcd tolerance",
         "is the lowest number of further etcd members that could have failed (negative if quorum was lost)",
     );
+    let at_risk = labels("at risk", "Time at risk", "is the median time in which a request could have been lost");
     let gap = labels("API gap", "API gap", "is the longest API server outage");
     let ready = labels("min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload");
     let no_return = labels(
@@ -279,6 +281,7 @@ pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
     let columns = vec![
         hidden_if_managed(tolerance)
             .column_if_not_empty(rows, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
+        at_risk.column_if_not_empty(rows, |row| Some(short_length(row.exposed_s.median))),
         gap.column_if_not_empty(rows, |row| row.api_gap_s.map(short_length)),
         ready
             .column_if_not_empty(rows, |row| row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))),
@@ -338,10 +341,10 @@ impl MetricTable {
 pub(crate) fn ranking_method_text(comparison: &Comparison) -> String {
     format!(
         "Each variant was simulated with the same {} and model version {}. Variants are ranked by objectives met, \
-         then completed upgrades, then time at risk of dropping requests, then API outage, {}{}then duration.",
+         then completed upgrades, then expected lost requests, then time at risk, then API outage, {}{}then duration.",
         counted(comparison.seeds, "seed"),
         comparison.model_version,
-        comparison.failure_rate.map_or("", |_| "then downtime and the chances of harm under one fault, "),
+        comparison.failure_rate.map_or("", |_| "then fault harm and the chances of harm under one fault, "),
         if comparison.rows.iter().any(|row| row.rollback.is_some()) { "then the time back, " } else { "" }
     )
 }

@@ -6,11 +6,14 @@ use std::borrow::Cow;
 use crate::base::{Collect, VecMap};
 use crate::observe::laws::ETCD_QUORUM;
 use crate::prove::rules::RootCause;
-use crate::report::figures::{counted, format_count, listed};
+use crate::report::figures::{counted, format_count, format_duration, listed};
 use crate::report::finding::violated_invariants;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::columns;
+use crate::scenario::MINOR_DOWNTIME;
+use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
+use crate::sim::caveats::Caveats;
 use crate::sim::findings::{Finding, ObjectName, Severity};
 use crate::sim::outcome::DURATION;
 
@@ -32,6 +35,13 @@ pub(crate) struct FindingListOptions {
     pub(crate) kind: ListKind,
 }
 
+impl FindingListOptions {
+    pub(crate) fn new(kind: ListKind, caveats: &Caveats) -> FindingListOptions {
+        let is_rate_assumed = caveats.assumptions.iter().any(|it| it.id == AssumedValueKind::RequestRate.id());
+        FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: false, kind }
+    }
+}
+
 /// What a list of findings is about.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum ListKind {
@@ -46,18 +56,24 @@ pub(crate) enum ListKind {
     Other,
 }
 
-/// Counts the workloads by their worst finding: `1 workload blocks the upgrade, 2 lose traffic, 9 are safe`. `None` if
-/// no workload has a finding that refutes the upgrade.
+/// Counts the workloads by their most severe finding, as in `1 workload blocks the upgrade, 2 have up to 40 s of
+/// downtime, 9 are safe`. `None` if no workload has a finding that refutes the upgrade.
 pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
     let mut worst: VecMap<&str, Severity> = VecMap::new();
-    for finding in outcome.findings.iter().rev().filter(|finding| !finding.accepted && finding.breach.is_none()) {
-        worst.extend(finding.workload.as_deref().map(|workload| (workload, finding.severity)));
+    let open = outcome.findings.iter().filter(|finding| !finding.accepted && finding.breach.is_none());
+    for finding in open.clone() {
+        let Some(workload) = &finding.workload else { continue };
+        let severity = worst.entry(workload).or_insert(finding.severity);
+        *severity = finding.severity.min(*severity);
     }
     worst.iter().next()?;
+    let is_losing = |name: &str| matches!(worst.get(name), Some(Severity::Outage | Severity::Errors));
+    let losing = open.filter(|finding| finding.workload.as_deref().is_some_and(is_losing));
+    let (loses, lose) = loss_phrases(outcome, losing.collect_vec());
     let count_with = |severities: &[Severity]| worst.values().filter(|severity| severities.contains(severity)).count();
     let parts = [
         (count_with(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
-        (count_with(&[Severity::Outage, Severity::Errors]), "loses traffic", "lose traffic"),
+        (count_with(&[Severity::Outage, Severity::Errors]), &*loses, &*lose),
         (count_with(&[Severity::Violation]), "has its PDB violated", "have their PDBs violated"),
         (outcome.safe_workloads.len(), "is safe", "are safe"),
     ];
@@ -69,6 +85,23 @@ pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
     let counts = [counts].into_iter().chain(violated_invariants(outcome)).collect_vec().join("; ");
     let loses_quorum = outcome.reasons.iter().any(|reason| reason.law == ETCD_QUORUM);
     Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
+}
+
+/// What one workload with these findings does, and what several do.
+fn loss_phrases(outcome: &Outcome, findings: Vec<&Finding>) -> (String, String) {
+    // The downtime of a few requests would play down a lost quorum, an interrupted stream or a late upgrade.
+    let is_sized = findings.iter().all(|finding| finding.severity > Severity::Errors || finding.is_sized());
+    let mut open = outcome.findings.iter().filter(|finding| !finding.accepted);
+    let is_measured = is_sized && open.all(|finding| finding.workload.is_some() && finding.breach.is_none());
+    let most = findings.iter().filter_map(|finding| finding.downtime_s).reduce(f64::max);
+    match most.filter(|most| *most > 0.0 && (is_measured || *most > MINOR_DOWNTIME.as_secs_f64())) {
+        _ if outcome.minor => ("drops a few requests".to_owned(), "drop a few requests".to_owned()),
+        Some(most) => {
+            let size = format!("up to {} of downtime", format_duration(most));
+            (format!("has {size}"), format!("have {size}"))
+        }
+        None => ("loses traffic".to_owned(), "lose traffic".to_owned()),
+    }
 }
 
 /// The name under which a report lists `count` equal workloads, of which `first` is one.
@@ -118,7 +151,12 @@ pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], lis
             (finding.seen(None), finding.replay_options()),
         );
         let key = (is_separate.then_some(index), kind, (&finding.fix, finding.fix_status), run);
-        let group_index = *group_index_by_key.entry(key).or_insert(groups.len());
+        let group_index = group_index_by_key.entry(key).or_insert(groups.len());
+        // Unless the list is long, a finding does not overtake one with more downtime to join its group.
+        if finding.downtime_s.is_some() && weighty <= MAX_FINDINGS_LISTED_IN_FULL && *group_index + 1 < groups.len() {
+            *group_index = groups.len();
+        }
+        let group_index = *group_index;
         groups.resize_with(groups.len().max(group_index + 1), Vec::new);
         groups[group_index].push(finding);
     }
@@ -152,7 +190,10 @@ pub(crate) fn severity_label(finding: &Finding) -> (ColorRole, &'static str) {
 
 fn lost_suffix(finding: &Finding, listing: FindingListOptions) -> String {
     match finding.lost {
-        1.. if listing.shows_lost_requests => format!(" ({} lost)", format_count(finding.lost)),
+        1.. if listing.shows_lost_requests => {
+            let scope = if finding.runs == 1 { "" } else { " in one run" };
+            format!(" ({} lost{scope})", format_count(finding.lost))
+        }
         _ => String::new(),
     }
 }
@@ -170,10 +211,21 @@ pub(super) fn print_finding(page: &mut Page, finding: &Finding, listing: Finding
         return print_occurrence(page, &[finding], finding.share());
     }
     if !is_brief {
-        page.paragraph(INDENT, &finding.diagnosis());
+        let example = finding.example().filter(|_| page.is_full());
+        page.paragraph(INDENT, &[finding.diagnosis()].into_iter().chain(example).collect_vec().join(" "));
     }
     page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(&[finding], listing)));
     print_occurrence(page, &[finding], finding.share());
+    print_other_runs(page, finding);
+}
+
+/// Prints the cause of the workload's other finding, which a short report does not list.
+fn print_other_runs(page: &mut Page, finding: &Finding) {
+    if let Some((runs, explanation)) = finding.magnitude.other.filter(|_| !page.is_full()) {
+        let cause =
+            if explanation == finding.explanation { "Less downtime, from the same cause." } else { explanation };
+        page.paragraph(INDENT, &format!("In {}: {cause}", counted(runs, "other run")));
+    }
 }
 
 /// The name of a finding's object, without the kind if it is a workload.

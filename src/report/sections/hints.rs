@@ -1,6 +1,7 @@
 //! Suggested next steps after a run. The fixes themselves are part of the run's findings.
 
 use super::{caveats, reasons};
+use crate::scenario::MINOR_DOWNTIME;
 use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, PREFLIGHT, Verdict};
@@ -10,9 +11,25 @@ pub(crate) fn suggested_next_steps(outcome: &Outcome) -> Vec<String> {
     if !outcome.next.is_empty() {
         return outcome.next.clone();
     }
+    if outcome.minor {
+        return vec![format!("{} {}", hint_for_verdict(outcome), allow_minor())];
+    }
     let caveat =
         caveats::undecided_advice(&outcome.caveats).filter(|_| reasons::reasons_without_caveats(outcome).is_empty());
     vec![caveat.unwrap_or_else(|| hint_for_verdict(outcome)).to_owned()]
+}
+
+/// The words that lead to the `advise` command.
+pub(crate) fn before_advice(is_minor: bool) -> String {
+    match is_minor {
+        true => format!("Pass --max-downtime {MINOR_DOWNTIME}, or write the fixes:"),
+        false => "Test and write the fixes:".to_owned(),
+    }
+}
+
+/// The step that tolerates a minor result.
+pub(crate) fn allow_minor() -> String {
+    format!("To allow these few requests, pass --max-downtime {MINOR_DOWNTIME}.")
 }
 
 fn hint_for_verdict(outcome: &Outcome) -> &'static str {

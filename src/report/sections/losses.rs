@@ -38,7 +38,9 @@ pub(crate) fn print_requests_section(page: &mut Page, outcome: &Outcome) {
     }
     let (exposed, outage) = (format_duration(requests.exposed_s), format_duration(requests.longest_outage_s));
     let average = expected(requests.expected_lost);
-    page.paragraph("  ", &format!("at risk for {exposed}; expected loss {average} requests; longest outage {outage}"));
+    let downtime = requests.most_downtime_s().map(|seconds| format!("downtime {}; ", format_duration(seconds)));
+    let figures = format!("at risk for {exposed}; expected loss {average} requests; longest outage {outage}");
+    page.paragraph("  ", &(downtime.unwrap_or_default() + &figures));
     print_loss_breakdown(page, "by workload", &requests.by_app);
     if requests.by_client.len() > 1 {
         print_loss_breakdown(page, "by client", &requests.by_client);

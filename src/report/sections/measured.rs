@@ -7,9 +7,10 @@ use crate::report::figures::{counted, format_count, format_duration, rough_durat
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};
 use crate::scenario::assumed::AssumedValueKind;
+use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::{Finding, ObjectName};
-use crate::sim::outcome::UpgradeResult;
+use crate::sim::outcome::{UpgradeResult, Verdict};
 use crate::sim::result::measured::Measured;
 use crate::sim::result::status::{Workload, WorkloadStatus};
 use crate::strategy::descriptor::StrategyEvidence;
@@ -46,6 +47,30 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
     for line in worse_figures(measured) {
         page.paragraph("  ", &line);
     }
+}
+
+/// Prints how far the downtime of a plan that holds stays below its allowance.
+pub(crate) fn print_margin(page: &mut Page, measured: &Measured, verdict: Verdict) {
+    if let Some(usage) = measured.worst.closest.as_ref().filter(|_| verdict == Verdict::Holds) {
+        page.paragraph("  ", &usage.describe_margin());
+    }
+}
+
+/// Prints, in a full report, how to repeat the runs with the most downtime.
+pub(crate) fn print_worst_runs(page: &mut Page, outcome: &Outcome) {
+    /// The most workloads that are listed.
+    const MAX_LISTED: usize = 5;
+    let worst = &outcome.worst;
+    if !page.is_full() || outcome.runs == 1 || worst.downtime_s.is_empty() {
+        return;
+    }
+    let mut runs = worst.downtime_s.iter().zip(worst.replays.downtime_s.values()).collect_vec();
+    runs.dyn_sort_by(|((_, one), _), ((_, other), _)| other.total_cmp(one));
+    page.heading("DOWNTIME", "in each workload's worst run");
+    for ((name, seconds), replay) in runs.iter().take(MAX_LISTED) {
+        page.title(ColorRole::Dim, "  ", &format!("{name}: {}", format_duration(**seconds)), Some(&replay.options()));
+    }
+    page.append_omitted_count("  ", runs.len().saturating_sub(MAX_LISTED), " in the JSON result");
 }
 
 fn upgrade(measured: &Measured, is_count_assumed: bool) -> String {
@@ -111,7 +136,7 @@ pub(crate) fn print_workloads(
     }
 }
 
-/// A workload with its worst finding.
+/// A workload with its most severe finding.
 pub(crate) struct WorkloadLine<'a> {
     pub(crate) workload: &'a Workload,
     pub(crate) worst: Option<&'a Finding>,
@@ -139,7 +164,9 @@ impl WorkloadLine<'_> {
 
 /// The workloads, worst first. `findings` must be in that order too.
 pub(crate) fn workload_lines<'a>(workloads: &'a [Workload], findings: &'a [Finding]) -> Vec<WorkloadLine<'a>> {
-    let places = findings.iter().enumerate().rev().map(|(place, it)| (&it.object, place)).collect_map();
+    let mut by_severity = findings.iter().enumerate().collect_vec();
+    by_severity.dyn_sort_by_key(|(_, finding)| (finding.accepted, finding.severity));
+    let places = by_severity.into_iter().rev().map(|(place, it)| (&it.object, place)).collect_map();
     let place = |workload: &Workload| places.get(&workload.object).copied();
     let mut sorted = workloads.iter().collect_vec();
     sorted.dyn_sort_by_key(|it| (status_rank(it.status), place(it).unwrap_or(usize::MAX)));

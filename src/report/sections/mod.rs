@@ -7,7 +7,7 @@ pub(super) mod compare_content;
 pub(super) mod end_state;
 pub(super) mod finding_list;
 mod gaps;
-pub(super) mod hints;
+pub(crate) mod hints;
 pub(super) mod invariants;
 pub(super) mod losses;
 pub(super) mod measured;

@@ -60,8 +60,15 @@ pub(crate) fn print_levels(page: &mut Page, proof: &Proof) {
 }
 
 /// The name of [`total_chance`], which leaves out the standing risks.
-pub(crate) fn total_label(proof: &Proof) -> &'static str {
-    if proof.risks.standing_risks.is_empty() { "Total chance per upgrade" } else { "Chance that the upgrade adds" }
+pub(crate) fn total_label(proof: &Proof) -> String {
+    let risks = &proof.risks;
+    let harm = match (risks.flaws.is_empty(), risks.residual_risks.is_empty()) {
+        (true, false) => "a residual risk",
+        (false, true) => "a flaw",
+        (true, true) | (false, false) => "a flaw or residual risk",
+    };
+    let scope = if risks.standing_risks.is_empty() { "per upgrade" } else { "that the upgrade adds" };
+    format!("Chance of {harm} {scope}")
 }
 
 /// Each invariant that a fault violates even without an upgrade, and the chance of that while the upgrade lasts.
@@ -87,7 +94,11 @@ pub(crate) fn total_chance(proof: &Proof) -> Option<String> {
         _ => format_odds(total.chance),
     };
     let judged = proof.risks.budget.and_then(|budget| {
-        let ([low, high], most) = (budget.spent?.chance_interval, format_odds(budget.max_chance));
+        let most = format_odds(budget.max_chance);
+        if budget.spent.is_none() && proof.risks.flaws.is_empty() && !proof.caveats.strict {
+            return Some(format!("; no flaw counts against the budget of {most}"));
+        }
+        let [low, high] = budget.spent?.chance_interval;
         let what = if proof.caveats.strict { "at worst" } else { "flaws" };
         Some(match (budget.accepted, budget.is_open()) {
             (true, _) => format!("; {what} at most {}, within the budget of {most}", format_odds(high)),

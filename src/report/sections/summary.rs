@@ -1,16 +1,17 @@
-//! The findings of a short report: each workload once, grouped by root cause, with the surprising ones first.
+//! The findings of a short report: each workload once, worst first, and grouped by root cause.
 
 use super::finding_list::{
     FindingListOptions, INDENT, ListKind, MEMBER_PREFIX, fix_sentence, print_finding, print_member, print_occurrence,
     severity_label, subject,
 };
 use crate::base::words::abbreviated_list;
-use crate::base::{Collect, DynSort, VecMap, VecSet};
+use crate::base::{Collect, VecMap, VecSet};
 use crate::prove::rules::RootCause;
 use crate::report::figures::counted;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};
 use crate::report::safe::columns;
+use crate::scenario::MINOR_DOWNTIME;
 use crate::sim::findings::{Finding, Guess, ObjectName, Severity};
 
 /// The most members of a group that each get a line, and their own fix.
@@ -22,31 +23,31 @@ const MAX_KINDS: usize = 4;
 /// The most lines of one paragraph in a short form.
 const MAX_PARAGRAPH_LINES: usize = 4;
 
-/// The place of a group in the report.
+/// The most entries with which findings keep their exact order. An estimate of what fits into a short report.
+const MAX_ORDERED_GROUPS: usize = 8;
+
+/// How a group is introduced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
+enum Kind {
     /// It stops the upgrade, or loses data.
     Blocker,
-    ControlPlane,
-    /// The workload looks redundant, but is not.
-    Redundant,
+    /// A single replica that can have a second.
     Scalable,
     Unscalable,
+    Other,
 }
 
-impl Rank {
-    fn of(finding: &Finding) -> Rank {
+impl Kind {
+    fn of(finding: &Finding) -> Kind {
         let is_single = finding.cause == RootCause::SingleReplica.rule().id();
         if finding.severity == Severity::Blocks || finding.cause == RootCause::DataLoss.rule().id() {
-            Rank::Blocker
-        } else if finding.workload.is_none() && !finding.is_preflight() {
-            Rank::ControlPlane
+            Kind::Blocker
         } else if !is_single {
-            Rank::Redundant
+            Kind::Other
         } else if finding.can_scale {
-            Rank::Scalable
+            Kind::Scalable
         } else {
-            Rank::Unscalable
+            Kind::Unscalable
         }
     }
 }
@@ -56,14 +57,12 @@ struct Group<'a>(Vec<&'a Finding>);
 
 /// Prints the findings, which must be sorted worst first.
 pub(super) fn print(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
-    let mut listed = VecSet::new();
-    let mut open = findings.iter().copied().filter(|it| !it.accepted).collect_vec();
-    open.retain(|it| it.workload.is_none() || it.breach.is_some() || listed.insert(&it.object));
-    let mut groups = Group::by_cause(&open);
-    groups.dyn_sort_by_key(|group| Rank::of(group.first()));
-    for (index, group) in groups.iter().enumerate() {
+    let open = leading_findings(findings);
+    let of_workloads = open.iter().filter(|it| it.workload.is_some() && it.breach.is_none());
+    let listed = of_workloads.map(|it| &it.object).collect_set();
+    for (index, group) in Group::in_order(&open).iter().enumerate() {
         let is_main = matches!(listing.kind, ListKind::Found | ListKind::Remaining);
-        let is_lead = index == 0 && (is_main || Rank::of(group.first()) == Rank::Blocker);
+        let is_lead = index == 0 && (is_main || Kind::of(group.first()) == Kind::Blocker);
         let weight = if is_lead { Weight::Lead } else { Weight::Findings(group.0.len()) };
         page.part(weight, |page, form| group.print(page, form, listing));
     }
@@ -73,17 +72,50 @@ pub(super) fn print(page: &mut Page, findings: &[&Finding], listing: FindingList
     page.part(Weight::Note, |page, form| print_accepted(page, &accepted, form, listing));
 }
 
+/// The open findings, with only one for each workload: its blocker, or else the one with the most downtime. A
+/// pre-flight finding hides no downtime.
+fn leading_findings<'a>(findings: &[&'a Finding]) -> Vec<&'a Finding> {
+    let mut open = findings.iter().copied().filter(|it| !it.accepted).collect_vec();
+    let losing = open.iter().filter(|it| it.downtime_s.is_some()).map(|it| &it.object).collect_set();
+    let mut listed = VecSet::new();
+    open.retain(|finding| {
+        if finding.workload.is_none() || finding.breach.is_some() {
+            return true;
+        }
+        let precedes_downtime = finding.downtime_s.is_none() && losing.contains(&finding.object);
+        if precedes_downtime && finding.severity != Severity::Blocks {
+            return finding.is_preflight();
+        }
+        listed.insert(&finding.object)
+    });
+    open
+}
+
 impl<'a> Group<'a> {
+    /// Joins only neighbors among the findings with a downtime, unless that leaves too many groups. Even then, a few
+    /// dropped requests do not overtake a larger harm.
+    fn in_order(findings: &[&'a Finding]) -> Vec<Group<'a>> {
+        let (unmeasured, sized) = findings.split_at(findings.partition_point(|it| it.downtime_s.is_none()));
+        let mut groups = Group::by_cause(unmeasured);
+        let neighbors = sized.chunk_by(|one, next| likeness(one) == likeness(next));
+        if groups.len() + neighbors.clone().count() <= MAX_ORDERED_GROUPS {
+            groups.extend(neighbors.map(|members| Group(members.to_vec())));
+        } else {
+            let is_large = |it: &&Finding| it.downtime_s > Some(MINOR_DOWNTIME.as_secs_f64());
+            let (large, small) = sized.split_at(sized.partition_point(is_large));
+            groups.extend(Group::by_cause(large));
+            groups.extend(Group::by_cause(small));
+        }
+        groups
+    }
+
     /// A finding about the cluster stays alone, because each has its own message.
     fn by_cause(findings: &[&'a Finding]) -> Vec<Group<'a>> {
         let mut groups: Vec<Group<'a>> = Vec::new();
         let mut places = VecMap::new();
         for finding in findings {
             let alone = (finding.workload.is_none() && !finding.is_preflight()).then_some(groups.len());
-            let stated = finding.breach.as_ref().map(|breach| &breach.claim.name);
-            let rank = Rank::of(finding);
-            let severity = (rank < Rank::Scalable).then_some(finding.severity);
-            let place = *places.entry((finding.cause, rank, severity, alone, stated)).or_insert(groups.len());
+            let place = *places.entry((likeness(finding), alone)).or_insert(groups.len());
             match groups.get_mut(place) {
                 Some(group) => group.0.push(finding),
                 None => groups.push(Group(vec![finding])),
@@ -110,24 +142,21 @@ impl<'a> Group<'a> {
         let first = self.first();
         let noun = if self.0.iter().all(|it| it.workload.is_some()) { "workload" } else { "object" };
         let count = counted(self.0.len() as u64, noun);
-        let text = match Rank::of(first) {
-            Rank::Scalable => format!("{count} have one replica, and can have a second."),
-            Rank::Unscalable => format!("{count} have one replica, and cannot safely have a second."),
-            Rank::Blocker | Rank::ControlPlane | Rank::Redundant => format!("{count}. {}", first.explanation),
+        let text = match Kind::of(first) {
+            Kind::Scalable => format!("{count} have one replica, and can have a second."),
+            Kind::Unscalable => format!("{count} have one replica, and cannot safely have a second."),
+            Kind::Blocker | Kind::Other => format!("{count}. {}", first.explanation),
         };
         let (tone, label) = severity_label(first);
         page.styled_paragraph(tone, label, &page.clip(&text, label, lines));
     }
 
-    /// Prints each member, and each fix after the members that share it.
+    /// Prints each member, and each fix after the consecutive members that share it.
     fn print_each(&self, page: &mut Page, listing: FindingListOptions) {
         self.print_heading(page, usize::MAX);
-        let mut rest = self.0.clone();
-        while let Some(&next) = rest.first() {
-            let alike;
-            (alike, rest) = rest.iter().partition::<Vec<_>, _>(|it| have_same_fix(it, next));
+        for alike in self.0.chunk_by(|one, next| have_same_fix(one, next)) {
             alike.iter().for_each(|finding| print_member(page, finding, listing));
-            page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(&alike, listing)));
+            page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(alike, listing)));
         }
         if self.0.iter().all(|it| it.needs == self.first().needs && it.replay == self.first().replay) {
             print_occurrence(page, &self.0, None);
@@ -138,7 +167,7 @@ impl<'a> Group<'a> {
     fn print_worst(&self, page: &mut Page, form: Form, listing: FindingListOptions) {
         let first = self.first();
         self.print_heading(page, MAX_PARAGRAPH_LINES);
-        if form == Form::Long || Rank::of(first) == Rank::Blocker {
+        if form == Form::Long || Kind::of(first) == Kind::Blocker {
             print_member(page, first, listing);
         } else {
             let title = format!("{}: {}", subject(first), first.headline());
@@ -177,6 +206,16 @@ impl<'a> Group<'a> {
         let goes_beyond_first = self.0[1..].iter().any(|it| !it.guesses.is_empty());
         goes_beyond_first.then(|| format!("Assumed: {}.", phrases.join(", ")))
     }
+}
+
+/// What the members of a group have in common.
+fn likeness(finding: &Finding) -> (&str, Kind, Option<Severity>, Option<&String>) {
+    let kind = Kind::of(finding);
+    let severity = match kind {
+        Kind::Blocker | Kind::Other => Some(finding.severity),
+        Kind::Scalable | Kind::Unscalable => None,
+    };
+    (finding.cause, kind, severity, finding.breach.as_ref().map(|breach| &breach.claim.name))
 }
 
 fn have_same_fix(one: &Finding, other: &Finding) -> bool {
@@ -218,15 +257,10 @@ fn print_warnings(
     for kind in &kinds {
         kind.print(page, if form == Form::Long { form } else { Form::Line }, listing);
     }
-    match repeated.as_slice() {
-        [] => {}
-        [only] => {
-            page.styled_paragraph(tone, label, &page.clip(&format!("A workload above: {}", only.problem), label, 2))
-        }
-        _ => {
-            let counts = abbreviated(&count_by_cause(&repeated), MAX_KINDS);
-            page.styled_paragraph(tone, label, &format!("{} about workloads above: {counts}", repeated.len()));
-        }
+    if let Some((first, others)) = repeated.split_first() {
+        let more = (!others.is_empty()).then(|| format!(" (and {})", counted(others.len() as u64, "more warning")));
+        let text = format!("{}{}: {}", subject(first), more.unwrap_or_default(), first.problem);
+        page.styled_paragraph(tone, label, &page.clip(&text, label, 2));
     }
 }
 

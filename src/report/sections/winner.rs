@@ -2,15 +2,15 @@
 
 use crate::base::Collect;
 use crate::base::words::abbreviated_list;
-use crate::prove::compare::{Comparison, DifferenceKind, VariantResult, VariantRisk};
+use crate::prove::compare::{Comparison, DifferenceKind, PairedComparison, VariantResult, VariantRisk};
 use crate::prove::drawn::RunEnding;
 use crate::prove::ranking::ComparedMetric::{
-    ApiOutage, Completed, Exposure, ExtraNodeHours, FaultDowntime, FlawChance, Length, Refuted, ResidualChance,
+    ApiOutage, Completed, Exposure, ExtraNodeHours, FaultDowntime, FlawChance, Length, Loss, Refuted, ResidualChance,
     RollbackTime,
 };
 use crate::prove::ranking::{ComparedMetric, Difference, NoWinner, Tie};
 use crate::prove::risk::Chance;
-use crate::report::figures::{counted, format_count, listed, short_length};
+use crate::report::figures::{counted, expected, format_count, listed, short_length};
 use crate::report::sections::{pool_times, risk_text};
 use crate::sim::outcome::Verdict;
 use crate::strategy::descriptor::Descriptor;
@@ -25,7 +25,8 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
     let (all, first) = (comparison.rows.len(), comparison.rows.first().map_or("", |row| row.name.as_str()));
     let reason = match comparison.no_winner {
         None => {
-            return format!("{first} is the best of {all} variants{}", upset_clause(comparison).unwrap_or_default());
+            let clauses = [risk_clause(comparison), upset_clause(comparison)].map(Option::unwrap_or_default).concat();
+            return format!("{first} is the best of {all} variants{clauses}");
         }
         Some(NoWinner::FaultMissed) => "a fault did not fire in the top-ranked variant".to_owned(),
         Some(NoWinner::NotCompleted) if comparison.rows.iter().all(|row| row.upgraded_seeds() == 0) => {
@@ -44,6 +45,15 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(fit) => format!("{fit} fits with the fewest extra nodes; the first {reason}"),
         None => format!("no winner among {all} variants: {reason}"),
     }
+}
+
+/// Names a rival that loses more requests than the winner, although they are at risk for a clearly shorter time.
+fn risk_clause(comparison: &Comparison) -> Option<String> {
+    let (first, others) = comparison.rows.split_first()?;
+    let is_briefer = |pair: &PairedComparison| pair.exposed_s.is_some_and(|(_, high)| high < 0.0);
+    let mut rivals = others.iter().zip(&comparison.pairs).filter(|(row, _)| row.could_win());
+    let (rival, _) = rivals.find(|(row, pair)| row.expected_lost > first.expected_lost && is_briefer(pair))?;
+    Some(format!("; {} has less time at risk, but loses more requests", rival.name))
 }
 
 /// Names the first estimate that the win rests on.
@@ -244,7 +254,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         Refuted if row.holds == seeds => Some("is refuted by `rollproof run`".to_owned()),
         Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
-        Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(lead),
+        Loss | Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(lead),
         ApiOutage | FaultDowntime => describe_shortfall(row, lead.figure),
         FlawChance => {
             let risk = row.risk.as_ref()?;
@@ -261,7 +271,7 @@ fn describe_shortfall(row: &VariantResult, metric: ComparedMetric) -> Option<Str
     if metric == ApiOutage {
         return Some(format!("has an API outage of {}", short_length(row.api_gap_s?)));
     }
-    Some(format!("has far more downtime under faults, {} in all", short_length(row.risk.as_ref()?.downtime_s)))
+    Some(format!("has far more fault harm, {} in all", short_length(row.risk.as_ref()?.downtime_s)))
 }
 
 fn format_flaws(risk: &VariantRisk, chance: Chance) -> String {
@@ -326,7 +336,9 @@ fn describe_insignificant(difference: &Difference) -> String {
             return "their chances of a residual risk do not differ significantly".to_owned();
         }
         ApiOutage => "API outage",
-        FaultDowntime => "downtime under faults",
+        FaultDowntime => "fault harm",
+        Loss if difference.interval.is_some() => return "their lost requests do not differ significantly".to_owned(),
+        Loss => "lost requests",
         Exposure => "time at risk",
         Length => "duration",
         RollbackTime => "time back",
@@ -349,6 +361,7 @@ fn describe_significant(difference: &Difference) -> Option<String> {
     Some(match difference.figure {
         Refuted | Completed | FlawChance | ResidualChance | ApiOutage | FaultDowntime => return None,
         ExtraNodeHours if most < MIN_NODE_HOURS => return None,
+        Loss => format!("loses {} {} requests", range([least, most].map(expected)), word("more", "fewer")),
         Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Length => format!("is {} by {times}", word("slower", "faster")),
         RollbackTime => format!("is back {times} {}", word("later", "sooner")),

@@ -8,11 +8,11 @@ use crate::base::words::abbreviated_list;
 use crate::prove::advise::{Advice, AdvisedChange, SeedResults};
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
-use crate::report::layout::page::{ColorRole, Page};
+use crate::report::layout::page::{ColorRole, Page, minor_suffix};
 use crate::report::layout::parts::Weight;
 use crate::report::safe;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
-use crate::report::sections::{caveats, invariants, measured, ranges};
+use crate::report::sections::{caveats, hints, invariants, measured, ranges};
 use crate::sim::findings::ObjectName;
 use crate::sim::outcome::{LIMIT, Verdict};
 
@@ -58,6 +58,7 @@ fn next_step(advice: &Advice, patch: Option<&WrittenPatch<'_>>, applied: Option<
     let undecided = caveats::undecided_advice(&advice.caveats);
     let step = match (advice.verdict, patch, applied) {
         (Verdict::Undecided, ..) => undecided.unwrap_or("Resolve the problem named above, and run the command again."),
+        (Verdict::Refuted, ..) if advice.changes.is_empty() && advice.minor => return hints::allow_minor(),
         (Verdict::Refuted, ..) if advice.changes.is_empty() => {
             "Resolve the remaining problems by hand, or accept them with --accept ID."
         }
@@ -84,7 +85,7 @@ fn print_advice(page: &mut Page, advice: &Advice) {
                 false => page.styled_line(ColorRole::Heading, "CHANGE", &format!("  {about}")),
             }
             let findings = fixes.iter().map(|fix| &fix.finding).collect_vec();
-            let listing = FindingListOptions { kind: ListKind::Fixed, ..FindingListOptions::default() };
+            let listing = FindingListOptions::new(ListKind::Fixed, &advice.caveats);
             finding_list::print_findings_section(page, &findings, listing);
         }
     }
@@ -95,7 +96,15 @@ fn print_advice(page: &mut Page, advice: &Advice) {
         print_shutdown_advice(page, &advice.application_changes);
         print_effects(page, &advice.changes);
     }
-    page.block(|page| caveats::print_caveats_section(page, &advice.caveats, &advice.existing_problems, advice.verdict));
+    // A blank line would push the usual short report off the screen.
+    match page.is_full() {
+        true => page.block(|page| print_caveats(page, advice)),
+        false => print_caveats(page, advice),
+    }
+}
+
+fn print_caveats(page: &mut Page, advice: &Advice) {
+    caveats::print_caveats_section(page, &advice.caveats, &advice.existing_problems, advice.verdict);
 }
 
 fn print_fixed_verdict(page: &mut Page, advice: &Advice) {
@@ -104,11 +113,14 @@ fn print_fixed_verdict(page: &mut Page, advice: &Advice) {
         count => format!("with {}", counted(count as u64, "change")),
     };
     let remaining = counted(advice.findings.len() as u64, "problem");
+    let minor = minor_suffix(advice.minor);
     let (tone, head) = match (advice.verdict, advice.changes.is_empty()) {
         (Verdict::Holds, _) => (ColorRole::Success, format!("✓ HOLDS {with_changes}: ")),
         (Verdict::Undecided, _) => (ColorRole::Warning, format!("? UNDECIDED {with_changes}: ")),
-        (Verdict::Refuted, true) => (ColorRole::Failure, format!("✗ NO FIX FOUND for {remaining}: ")),
-        (Verdict::Refuted, false) => (ColorRole::Failure, format!("✗ REFUTED {with_changes}, {remaining} left: ")),
+        (Verdict::Refuted, true) => (ColorRole::Failure, format!("✗ NO FIX FOUND for {remaining}{minor}: ")),
+        (Verdict::Refuted, false) => {
+            (ColorRole::Failure, format!("✗ REFUTED {with_changes}, {remaining} left{minor}: "))
+        }
     };
     page.verdict(tone, &head, &format!("{}, {}", advice.title(), advice.strategy));
     if let Some(objection) = advice.caveats.objection().filter(|_| advice.verdict == Verdict::Undecided) {
@@ -117,6 +129,7 @@ fn print_fixed_verdict(page: &mut Page, advice: &Advice) {
     print_seeds(page, advice);
     if let Some(figures) = &advice.measured {
         measured::print_figures(page, figures, &advice.caveats, "");
+        measured::print_margin(page, figures, advice.verdict);
     }
     invariants::print(page, &advice.invariants);
     if advice.slow_start.seeds > 0 && advice.after.failing == 0 && (page.is_full() || advice.slow_start.failing > 0) {
@@ -172,7 +185,7 @@ fn print_remaining_problems(page: &mut Page, advice: &Advice) {
     finding_list::print_findings_section(
         page,
         &advice.findings.iter().collect_vec(),
-        FindingListOptions { kind: ListKind::Remaining, ..FindingListOptions::default() },
+        FindingListOptions::new(ListKind::Remaining, &advice.caveats),
     );
     for limit in advice.remains.iter().filter(|remains| remains.of == LIMIT) {
         page.paragraph("  ", &limit.why);
@@ -190,11 +203,7 @@ fn print_other_findings(page: &mut Page, advice: &Advice) {
     if !others.is_empty() {
         page.heading("ALSO", "found without the changes");
     }
-    finding_list::print_findings_section(
-        page,
-        &others,
-        FindingListOptions { kind: ListKind::Other, ..Default::default() },
-    );
+    finding_list::print_findings_section(page, &others, FindingListOptions::new(ListKind::Other, &advice.caveats));
 }
 
 fn print_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {

@@ -2,9 +2,10 @@
 
 use super::gate_text;
 use crate::base::words::abbreviated_list;
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::observe::laws;
 use crate::prove::compare::{Comparison, VariantResult};
+use crate::prove::finding_sort_key;
 use crate::prove::ranking::NoWinner;
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
 use crate::report::layout::page::{ColorRole, Page};
@@ -114,12 +115,17 @@ fn print_findings<'c>(page: &mut Page, comparison: &'c Comparison) {
             let is_stop = finding.invariant == laws::COMPLETION && finding.workload.is_none();
             let error = Some(&finding.problem).filter(|_| is_stop || finding.breach.is_some());
             let key = (finding.accepted, finding.severity, &finding.id, &finding.object, error);
-            let (_, labels) = variants.entry(key).or_insert((finding, Vec::new()));
+            let (largest, labels) = variants.entry(key).or_insert((finding, Vec::new()));
+            if finding.downtime_s > largest.downtime_s {
+                *largest = finding;
+            }
             labels.push(&row.label);
             labels.dedup();
         }
     }
-    let (open, mild): (Vec<_>, Vec<_>) = variants.into_values().partition(|(finding, _)| !finding.accepted);
+    let mut entries = variants.into_values().collect_vec();
+    entries.dyn_sort_by_key(|(finding, _)| finding_sort_key(finding));
+    let (open, mild): (Vec<_>, Vec<_>) = entries.into_iter().partition(|(finding, _)| !finding.accepted);
     for group in [open, mild] {
         for (finding, labels) in group.iter().take(MAX_LISTED_FINDINGS) {
             let (tone, label) = finding_list::severity_label(finding);

@@ -10,11 +10,11 @@ use crate::prove::report::{ProofStage, SearchMethod};
 use crate::prove::shortcuts::ShortcutChecks;
 use crate::report::figures::{counted, format_count, format_duration, instant, reformat_timestamp};
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
-use crate::report::layout::page::{ColorRole, Page, verdict_tone_and_label};
+use crate::report::layout::page::{ColorRole, Page, minor_suffix, verdict_tone_and_label};
 use crate::report::layout::parts::Weight;
 use crate::report::rows::Rows;
 use crate::report::sections::finding_list::{self, FindingListOptions};
-use crate::report::sections::{caveats, invariants, measured, risk_text};
+use crate::report::sections::{caveats, hints, invariants, measured, risk_text};
 use crate::sim::outcome::PREFLIGHT;
 use crate::sim::outcome::Verdict;
 
@@ -114,12 +114,16 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
              --baseline FILE."
         }
     };
-    vec![next.to_owned()]
+    vec![if proof.minor { format!("{next} {}", hints::allow_minor()) } else { next.to_owned() }]
 }
 
 fn print_proof_verdict(page: &mut Page, proof: &Proof) {
     let (tone, label) = verdict_tone_and_label(proof.verdict);
-    page.verdict(tone, &format!("{label}: "), &format!("{}, {}", proof.title(), proof.strategy));
+    page.verdict(
+        tone,
+        &format!("{label}{}: ", minor_suffix(proof.minor)),
+        &format!("{}, {}", proof.title(), proof.strategy),
+    );
     // Print the proof's one-sentence summary only if it is undecided or has no results per number of faults (`levels`).
     // Otherwise the sections below explain the verdict.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {
@@ -131,6 +135,7 @@ fn print_proof_verdict(page: &mut Page, proof: &Proof) {
     }
     if let Some(figures) = &proof.measured {
         measured::print_figures(page, figures, &proof.caveats, "no fault, ");
+        measured::print_margin(page, figures, proof.verdict);
     }
     invariants::print(page, &proof.invariants);
 }

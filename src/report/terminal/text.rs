@@ -7,7 +7,7 @@ use crate::observe::trace::Trace;
 use crate::report::figures::{counted, format_count, format_duration, instant};
 use crate::report::finding::{finding, version_change_suffix};
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
-use crate::report::layout::page::{Page, verdict_tone_and_label};
+use crate::report::layout::page::{Page, minor_suffix, verdict_tone_and_label};
 use crate::report::layout::parts::Weight;
 use crate::report::rows::Rows;
 use crate::report::safe::escaped;
@@ -16,7 +16,6 @@ use crate::report::sections::{
     caveats, end_state, hints, invariants, losses, measured, phase_timeline, pool_times, reasons, runs,
     synthetic_probes, versions,
 };
-use crate::scenario::assumed::AssumedValueKind;
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, Share, UpgradeResult, Verdict};
 use crate::sim::result::measured::Measured;
@@ -83,6 +82,7 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
         true => page.block(|page| print_run_findings(page, outcome, &rows, to)),
         false => print_run_findings(page, outcome, &rows, to),
     }
+    measured::print_worst_runs(page, outcome);
     if rows.listed_findings(false).is_empty() && !page.is_full() {
         print_run_caveats(page, outcome, &rows);
     } else {
@@ -97,7 +97,7 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
         command if outcome.verdict == Verdict::Undecided => {
             page.next_steps(&["Download and render the charts:".to_owned()], command);
         }
-        command => page.next_steps(&["Test and write the fixes:".to_owned()], command),
+        command => page.next_steps(&[hints::before_advice(outcome.minor)], command),
     }
     if !page.is_full() {
         return;
@@ -133,7 +133,11 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
 fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let (tone, label) = verdict_tone_and_label(outcome.verdict);
     let tally = finding_list::workload_summary(outcome);
-    page.verdict(tone, &format!("{label}: "), &tally.unwrap_or_else(|| finding(outcome)));
+    page.verdict(
+        tone,
+        &format!("{label}{}: ", minor_suffix(outcome.minor)),
+        &tally.unwrap_or_else(|| finding(outcome)),
+    );
     let (name, versions) = (outcome.title(), version_change_suffix(outcome, trace));
     page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
     measured::print_figures(page, &Measured::of(outcome), &outcome.caveats, "");
@@ -141,8 +145,10 @@ fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) 
     // A limit on all requests can hide the outage of a quiet workload.
     let share = |it: &Share| it.lost as f64 / it.sent.max(1) as f64;
     let worst = outcome.requests.by_app.iter().max_by(|(_, one), (_, other)| share(one).total_cmp(&share(other)));
-    let is_tolerated =
-        outcome.verdict == Verdict::Holds && outcome.findings.is_empty() && outcome.requests.by_app.len() > 1;
+    let is_tolerated = outcome.verdict == Verdict::Holds
+        && outcome.findings.is_empty()
+        && outcome.requests.by_app.len() > 1
+        && outcome.worst.closest.is_none();
     if let Some((name, worst)) = worst.filter(|(_, worst)| is_tolerated && worst.lost > 0) {
         let (lost, sent) = (format_count(worst.lost), format_count(worst.sent));
         page.paragraph("  ", &format!("most affected: {name} lost {lost} of {sent} ({:.1}%)", share(worst) * 100.0));
@@ -160,12 +166,9 @@ fn print_described_run(page: &mut Page, outcome: &Outcome) {
 }
 
 fn print_run_findings(page: &mut Page, outcome: &Outcome, rows: &Rows<'_>, destination: ReportDestination) {
-    let is_rate_assumed =
-        outcome.caveats.assumptions.iter().any(|assumed| assumed.id == AssumedValueKind::RequestRate.id());
     let listing = FindingListOptions {
-        shows_lost_requests: !is_rate_assumed,
         lists_all: destination == ReportDestination::File,
-        kind: ListKind::Found,
+        ..FindingListOptions::new(ListKind::Found, &outcome.caveats)
     };
     finding_list::print_findings_section(page, &rows.listed_findings(page.is_full()), listing);
 }

@@ -9,6 +9,8 @@ use crate::sim::outcome::*;
 
 fn empty_outcome() -> Outcome {
     Outcome {
+        minor: false,
+        downtime: Default::default(),
         invariants: Vec::new(),
         stated: Default::default(),
         worst: Default::default(),

@@ -2,6 +2,7 @@
 //! and the API server, and pass criteria.
 
 pub(super) mod actors;
+pub(crate) mod allowance;
 pub(super) mod etcd_versions;
 pub(super) mod fault;
 pub(super) mod intermediate_versions;

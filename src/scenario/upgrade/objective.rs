@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
+use super::allowance::Allowances;
 use super::strategy::SelectedStrategy;
-use crate::base::{Collect, DynSort, Ratio, Span};
+use crate::base::{Collect, DynSort, Ratio, Span, VecMap};
 use crate::config::constructors::{count_setting, define_table, duration_setting, interval_setting, setting};
 use crate::config::printed::printed_string;
 use crate::config::quantity::MAX_DURATION;
@@ -15,6 +16,7 @@ use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, optional};
 use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition, resolve_name};
 use crate::strategy::second_cluster;
+use crate::world::ids::AppId;
 
 /// Limits on the length of a simulation run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +38,7 @@ pub const EXPOSED_KEY: &str = MAX_EXPOSED.key;
 
 pub(crate) static OBJECTIVE_TABLE: TomlTableDefinition = PASS_CRITERIA_TABLE
     .with_keys(&[CRITERIA_KEYS, OBJECTIVE_KEYS])
-    .with_parts(&[&UPGRADE_TIME_LIMIT_TABLE, &RISK_BUDGET_TABLE]);
+    .with_parts(&[&ALLOWANCE_TABLE, &UPGRADE_TIME_LIMIT_TABLE, &RISK_BUDGET_TABLE]);
 keys! { static OBJECTIVE_KEYS = [
     FAULTS = optional("faults", Shape::Schema(faults_schema))
         .about("Downtime limits for runs with injected faults, keyed by the number of faults."),
@@ -85,16 +87,18 @@ const MAX_LOST: Optional<u64> = count_setting(
     0..=i64::MAX as u64,
     "0",
     "Maximum number of client requests that may be lost, or a percentage of those sent during the upgrade, such as \
-     \"0.1%\". `any` means no limit.",
+     \"0.1%\". `any` means no limit, and is the default if you set `max_downtime`, or `max_exposed` above 0.",
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )
 .enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD)
 .or_percentage();
+/// A higher percentage in `max_lost` is probably an availability. rollproof's choice.
+const MAX_PLAUSIBLE_LOSS: Ratio = Ratio::from_ppm(500_000);
 const MAX_EXPOSED: Optional<Span> = duration_setting(
     "max_exposed",
     "\"0s\"",
     "Maximum time that workloads may be at risk of dropping requests, even if none is dropped. Unlimited (`any`) \
-     if you set only `max_lost`.",
+     by default if you set `max_downtime` or `max_lost`.",
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )
 .enabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
@@ -122,6 +126,23 @@ const MAX_API_DEGRADED: Optional<Span> = duration_setting(
     ZERO_DOWNTIME_DEFAULT_CITATION,
 )
 .disabled_by_default(UNLIMITED_THRESHOLD_KEYWORD);
+
+/// Defines `objective.max_downtime`. `[objective.faults.N]` has no such key.
+static ALLOWANCE_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
+    "allowance",
+    "The downtime that each workload may have.",
+    &[],
+    &[ZERO_DOWNTIME_DEFAULT_CITATION],
+))
+.with_optional_keys(&[&MAX_DOWNTIME.setting]);
+const MAX_DOWNTIME: Optional<Span> = duration_setting(
+    "max_downtime",
+    "\"5s\"",
+    "The downtime that each workload may have: the share of its requests that fail, integrated over time. It lifts the \
+     defaults of `max_lost` and `max_exposed`. `none` means no allowance.",
+    ZERO_DOWNTIME_DEFAULT_CITATION,
+)
+.disabled_by_default("none");
 
 /// Defines `objective.max_duration`, the time limit for the whole upgrade. `[objective.faults.N]` has no such key.
 pub(crate) static UPGRADE_TIME_LIMIT_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -220,6 +241,7 @@ pub(crate) struct PassCriteriaByFaultCount {
     pub(crate) max_duration: Option<Span>,
     pub(crate) risk_budget: RiskBudget,
     pub(crate) max_lost_share: LostShares,
+    pub(crate) allowances: Allowances,
 }
 
 /// `max_lost` as a percentage, which [`Objective`] cannot hold, by the number of faults of each objective.
@@ -245,19 +267,35 @@ impl LostShares {
 pub(crate) const MAX_OBJECTIVE_FAULTS: u32 = 9;
 
 /// Reads the upgrade's pass criteria: `[objective]`, and any `[objective.faults.N]` for runs with N faults.
-pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> PassCriteriaByFaultCount {
+/// `own` has the allowance of each workload that states one.
+pub(crate) fn read_objectives(
+    ctx: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    own: VecMap<AppId, Span>,
+) -> PassCriteriaByFaultCount {
     let Some(mut reader) = item.table() else {
-        let without_faults = build_base_objective(ctx, &TableValues::defaults(&PASS_CRITERIA_TABLE), None);
-        let (by_fault_count, max_duration, max_lost_share, risk_budget) = Default::default();
-        return PassCriteriaByFaultCount { without_faults, by_fault_count, max_duration, max_lost_share, risk_budget };
+        let fields = TableValues::defaults(&PASS_CRITERIA_TABLE);
+        let allowances = build_allowances(&fields, None, own);
+        return PassCriteriaByFaultCount {
+            without_faults: build_base_objective(ctx, &fields, None, &allowances),
+            by_fault_count: Vec::new(),
+            max_duration: None,
+            max_lost_share: LostShares::default(),
+            risk_budget: RiskBudget::default(),
+            allowances,
+        };
     };
     let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
     let named = read_invariant_names(ctx, &reader.get(LAWS));
+    let allowance = TableValues::read(&ALLOWANCE_TABLE, &mut reader);
     let duration = TableValues::read(&UPGRADE_TIME_LIMIT_TABLE, &mut reader);
     let risk = TableValues::read(&RISK_BUDGET_TABLE, &mut reader);
     let by_number = reader.get(FAULTS);
     reader.finish();
-    let plain = build_base_objective(ctx, &fields, named);
+    let allowances = build_allowances(&fields, allowance.optional(MAX_DOWNTIME), own);
+    let plain = build_base_objective(ctx, &fields, named, &allowances);
+    check_allowance(ctx, &allowance, &plain);
+    check_loss_share(ctx, &fields);
     let max_duration = read_max_duration(ctx, &duration, &plain);
     let risk_budget = RiskBudget { max_chance: risk.optional(MAX_CHANCE), mtbf: risk.optional(MTBF) };
     if risk_budget.max_chance.is_some() || risk_budget.mtbf.is_some() {
@@ -278,6 +316,7 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
         let fields = TableValues::read(&PASS_CRITERIA_TABLE, &mut reader);
         let named = read_invariant_names(ctx, &reader.get(LAWS));
         reader.finish();
+        check_loss_share(ctx, &fields);
         shares.insert(number, fields.percentage(MAX_LOST.key));
         faults.push((number, build_fault_objective(ctx, number, &fields, named, &plain)));
     }
@@ -289,7 +328,32 @@ pub(crate) fn read_objectives(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Pas
         max_duration,
         max_lost_share,
         risk_budget,
+        allowances,
     }
+}
+
+/// If only some workloads have an allowance, the others keep the default of zero, unless a stated limit judges them.
+fn build_allowances(fields: &TableValues, stated: Option<Span>, own: VecMap<AppId, Span>) -> Allowances {
+    let has_stated_limit = [MAX_LOST.key, MAX_EXPOSED.key].iter().any(|key| fields.location_if_set(key).is_some());
+    let implied = (!own.is_empty() && !has_stated_limit).then_some(Span::ZERO);
+    Allowances { default: stated.or(implied), own, has_stated_limit }
+}
+
+fn check_allowance(ctx: &ReadContext<'_>, fields: &TableValues, objective: &Objective) {
+    let is_judged = objective.laws.contains(&laws::NO_EXPOSURE) || objective.laws.contains(&laws::NO_LOSS);
+    if let Some(place) = fields.location_if_set(MAX_DOWNTIME.key).filter(|_| !is_judged) {
+        let message = "`objective.max_downtime` has no effect unless `objective.laws` includes \"no-exposure\"";
+        ctx.problems.report(Diagnostic::warning(code::VALUE, message, place));
+    }
+}
+
+fn check_loss_share(ctx: &ReadContext<'_>, fields: &TableValues) {
+    let Some(share) = fields.percentage(MAX_LOST.key).filter(|share| *share > MAX_PLAUSIBLE_LOSS) else { return };
+    let Some(place) = fields.location_if_set(MAX_LOST.key) else { return };
+    let rest = Ratio::from_ppm(Ratio::ONE.ppm().saturating_sub(share.ppm()));
+    let message = format!("`max_lost` allows {share} of the requests to be lost");
+    let help = format!("for an availability of {share}, write \"{rest}\", or use --max-downtime");
+    ctx.problems.report(Diagnostic::warning(code::VALUE, message, place).help(help));
 }
 
 fn read_max_duration(ctx: &mut ReadContext<'_>, fields: &TableValues, objective: &Objective) -> Option<Span> {
@@ -375,13 +439,9 @@ pub(crate) fn entries_with_share(
 
 /// Builds the pass criteria from an `[objective]` table. `invariant_names` defaults to every invariant.
 fn pass_criteria_from_fields(fields: &TableValues, invariant_names: Option<Vec<&'static str>>) -> Objective {
-    // If the user sets only `max_lost` (allowed lost requests), drop the limit on the time at risk of losing requests
-    // (`max_exposed`). Its default of 0 s would otherwise fail any run that loses a request.
-    let sets_only_max_lost =
-        fields.location_if_set(MAX_LOST.key).is_some() && fields.location_if_set(MAX_EXPOSED.key).is_none();
     Objective {
         max_lost: fields.optional(MAX_LOST),
-        max_exposed: fields.optional(MAX_EXPOSED).filter(|_| !sets_only_max_lost),
+        max_exposed: fields.optional(MAX_EXPOSED),
         quorum_breaks: fields.optional(QUORUM_BREAKS),
         max_api_gap: fields.optional(MAX_API_GAP),
         max_api_degraded: fields.optional(MAX_API_DEGRADED),
@@ -398,17 +458,28 @@ fn build_base_objective(
     ctx: &mut ReadContext<'_>,
     fields: &TableValues,
     invariant_names: Option<Vec<&'static str>>,
+    allowances: &Allowances,
 ) -> Objective {
     let laws_given = invariant_names.is_some();
-    let objective = pass_criteria_from_fields(fields, invariant_names);
+    let mut objective = pass_criteria_from_fields(fields, invariant_names);
+    let is_given = |key: &str| fields.location_if_set(key).is_some();
+    // A default of zero would fail any run that uses what another key allows.
+    let allows_risk = objective.max_exposed > Some(Span::ZERO) && objective.laws.contains(&laws::NO_EXPOSURE);
+    let lifts_lost = !is_given(MAX_LOST.key) && (allowances.default.is_some() || allows_risk);
+    let lifts_exposed = !is_given(EXPOSED_KEY) && (allowances.default.is_some() || is_given(MAX_LOST.key));
+    objective.max_lost.take_if(|_| lifts_lost);
+    objective.max_exposed.take_if(|_| lifts_exposed);
+    let unlimited = |key: &str| format!("{key} = \"{UNLIMITED_THRESHOLD_KEYWORD}\"");
     let lines = fields.to_toml_lines().into_iter().map(|line| match line.split(' ').next() {
-        Some(EXPOSED_KEY) if objective.max_exposed.is_none() => {
-            format!("{EXPOSED_KEY} = \"{UNLIMITED_THRESHOLD_KEYWORD}\"")
-        }
+        Some(EXPOSED_KEY) if objective.max_exposed.is_none() => unlimited(EXPOSED_KEY),
+        Some(key) if key == MAX_LOST.key && lifts_lost => unlimited(key),
         Some(_) | None => line,
     });
     ctx.resolved_toml.write_table("[objective]", &lines.collect_vec());
     write_invariants(ctx, &objective, laws_given);
+    if let Some(allowance) = allowances.default {
+        ctx.resolved_toml.write_line(&format!("{} = \"{allowance}\"", MAX_DOWNTIME.key));
+    }
     objective
 }
 

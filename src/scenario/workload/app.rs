@@ -112,7 +112,7 @@ fn read_workload_table<'a>(
     let _ = reader.get(keys::COUNT);
     let object = ctx.read_and_record(&mut reader, keys::OBJECT);
     let object = super::objects::read_kubernetes_object_ref(ctx, &object);
-    let limit = super::workload_limit::read_risk_limit(ctx, &mut reader);
+    let limits = super::workload_limit::read(ctx, &mut reader);
     let mut ext = AppExtension::PLAIN;
     let mut network = ParsedAnnouncement::read(ctx, &mut reader, &mut ext);
     let probed = containers::read_application(ctx, &mut reader, &mut ext);
@@ -160,7 +160,7 @@ fn read_workload_table<'a>(
         network,
         role,
         object_name: object,
-        time_at_risk_limit: limit,
+        limits,
         place: key.place,
         hpa_metrics_provider: metrics,
     }

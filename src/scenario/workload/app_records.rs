@@ -52,6 +52,10 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
         "The Kubernetes object that the workload stands for, such as \"Deployment shop/web\". Findings use this name. \
          It does not affect the simulation.",
     ),
+    MAX_DOWNTIME = optional("max_downtime", Shape::Text).about(
+        "The downtime that this workload may have, such as \"60s\". It replaces `objective.max_downtime`, and also \
+         limits the downtime of the calls that the workload makes.",
+    ),
     MAX_EXPOSED = optional("max_exposed", Shape::Text).about(
         "How long this workload may be at risk of dropping requests, such as \"60s\". Within that time its finding is \
          accepted. Beyond it, all of its harm counts against `[objective]`.",

@@ -24,7 +24,7 @@ pub(crate) struct ParsedWorkload<'a> {
     pub(crate) network: ParsedAnnouncement<'a>,
     pub(crate) role: Option<WorkloadRole>,
     pub(crate) object_name: ObjectName,
-    pub(crate) time_at_risk_limit: Option<MaxTimeAtRiskOfRequestLoss>,
+    pub(crate) limits: WorkloadLimits,
     pub(crate) place: InputLocation,
     /// The name of the workload that serves this workload's HPA metrics, and the location of that name.
     pub(super) hpa_metrics_provider: Option<(String, InputLocation)>,
@@ -35,6 +35,12 @@ impl ParsedWorkload<'_> {
     pub(crate) fn key_location(&self, key: &str) -> InputLocation {
         self.fields.location_if_set(key).unwrap_or(self.place)
     }
+}
+
+/// A workload's own `max_downtime` and `max_exposed`.
+pub(crate) struct WorkloadLimits {
+    pub(crate) downtime: Option<Span>,
+    pub(crate) time_at_risk: Option<MaxTimeAtRiskOfRequestLoss>,
 }
 
 /// A parsed PodDisruptionBudget. `toml_lines` holds its keys as TOML, with defaults filled in.

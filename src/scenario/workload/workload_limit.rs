@@ -1,35 +1,42 @@
-//! `app.NAME.max_exposed`: how long one workload may be in a state in which requests to it could fail.
+//! The limits of one workload: `app.NAME.max_downtime` and `app.NAME.max_exposed`.
 
 use super::app_records as keys;
-use super::parsed::{MaxTimeAtRiskOfRequestLoss, ParsedWorkload};
-use crate::base::{Id, Span, VecMap};
+use super::parsed::{MaxTimeAtRiskOfRequestLoss, ParsedWorkload, WorkloadLimits};
+use crate::base::{Collect, Id, Span, VecMap};
 use crate::config::{Diagnostic, Diagnostics, Reader, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
+use crate::scenario::upgrade::objective::PassCriteriaByFaultCount;
 use crate::world::ids::AppId;
 
 const MAX_TIME_AT_RISK_TOML_KEY: &str = keys::MAX_EXPOSED.name;
 
-pub(crate) fn read_risk_limit(
-    ctx: &mut ReadContext<'_>,
-    reader: &mut Reader<'_>,
-) -> Option<MaxTimeAtRiskOfRequestLoss> {
+pub(crate) fn read(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>) -> WorkloadLimits {
+    let downtime = ctx.read_and_record(reader, keys::MAX_DOWNTIME).span();
     let item = ctx.read_and_record(reader, keys::MAX_EXPOSED);
-    Some(MaxTimeAtRiskOfRequestLoss { max_duration: item.span()?, place: item.place() })
+    let time_at_risk = item.span().map(|max_duration| MaxTimeAtRiskOfRequestLoss { max_duration, place: item.place() });
+    WorkloadLimits { downtime, time_at_risk }
 }
 
-/// Collects each workload's own `max_exposed`. It is an error if `scenario_wide_limit` is higher or unlimited (`None`),
-/// because the value would have no effect: a workload that exceeds its own limit still passes if it stays within the
-/// scenario-wide one.
+pub(crate) fn collect_allowances(apps: &[ParsedWorkload<'_>]) -> VecMap<AppId, Span> {
+    apps.iter()
+        .enumerate()
+        .filter_map(|(index, app)| Some((AppId::from_index(index), app.limits.downtime?)))
+        .collect_map()
+}
+
+/// Collects each workload's own `max_exposed`. Without an allowance, it is an error if the objective's is higher or
+/// unlimited, because a workload that exceeds its own limit would still pass.
 pub(crate) fn collect_risk_limits(
     apps: &[ParsedWorkload<'_>],
-    scenario_wide_limit: Option<Span>,
+    objectives: &PassCriteriaByFaultCount,
     problems: &Diagnostics,
 ) -> VecMap<AppId, Span> {
     let mut limits = VecMap::new();
     for (index, app) in apps.iter().enumerate() {
-        let Some(limit) = app.time_at_risk_limit else { continue };
-        if scenario_wide_limit.is_none_or(|scenario_wide_limit| scenario_wide_limit > limit.max_duration) {
+        let Some(limit) = app.limits.time_at_risk else { continue };
+        let is_looser = objectives.without_faults.max_exposed.is_none_or(|most| most > limit.max_duration);
+        if is_looser && !objectives.allowances.is_set() {
             let message = format!(
                 "`{}.{MAX_TIME_AT_RISK_TOML_KEY}` has no effect, because `objective.{MAX_TIME_AT_RISK_TOML_KEY}` \
                  allows more",

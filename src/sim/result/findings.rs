@@ -3,14 +3,16 @@
 use serde::Serialize;
 
 use super::commands::RunbookLine;
+use super::downtime::{Downtime, Excess};
 use super::invariants::Breach;
 use super::outcome::PREFLIGHT;
 pub use super::replay::Replay;
 use super::scene::Scene;
 use crate::base::Collect;
-use crate::base::words::counted;
-use crate::base::words::listed;
+use crate::base::words::{counted, format_duration, listed};
+use crate::observe::laws::{NO_EXPOSURE, NO_LOSS};
 use crate::observe::own::Target;
+use crate::scenario::MINOR_DOWNTIME;
 use crate::scenario::assumed::AssumedValueKind;
 use crate::scenario::stress::Stress;
 pub use crate::scenario::{ObjectName, Severity};
@@ -49,7 +51,7 @@ pub struct Finding {
     /// strategy is not a runbook.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runbook: Option<RunbookLine>,
-    /// What happens during the upgrade, such as `no ready pod for 31 s`. The wording may change between releases.
+    /// What happens in one run, such as `no ready pod for 31 s`. The wording may change between releases.
     pub problem: String,
     /// Stable name of the problem's root cause, such as `single-replica` or `no-pre-stop`.
     pub cause: &'static str,
@@ -73,6 +75,12 @@ pub struct Finding {
     pub(crate) is_testable: bool,
     /// The other workloads that this problem affects: callers, or the backends of an ingress controller.
     pub affects: Vec<String>,
+    /// The most downtime that the problem causes for the workload or a caller in any run, in seconds. Null if it fails
+    /// no requests.
+    #[serde(default)]
+    pub downtime_s: Option<f64>,
+    #[serde(skip)]
+    pub(crate) magnitude: Magnitude,
     /// Duration of an outage, or time at risk of dropping requests, in seconds. 0 for other problems.
     pub seconds: f64,
     /// The figure by which a baseline tells that the problem has grown, in seconds. 0 if there is none.
@@ -134,6 +142,32 @@ pub struct Finding {
     pub(crate) breach: Option<Breach>,
 }
 
+/// A downtime of this many times the longest outage has other parts worth knowing. rollproof's choice.
+const SEVERAL_OUTAGES: f64 = 1.5;
+
+/// What a report says about the size of a finding, besides its worst downtime.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Magnitude {
+    /// The downtime that the workload usually causes, through any of its findings, in seconds.
+    pub(crate) usual_s: f64,
+    /// The longest time in which the workload had no Ready pod, in seconds.
+    pub(crate) unready_s: f64,
+    pub(crate) cuts_streams: bool,
+    /// The most by which a run exceeded a limit on requests.
+    pub(crate) excess: Option<Excess>,
+    /// The workload's other finding about requests: the number of runs that showed it, and its explanation.
+    pub(crate) other: Option<(u64, &'static str)>,
+}
+
+impl Magnitude {
+    /// Keeps the worse of each figure that a single run has.
+    pub(crate) fn raise(&mut self, other: Magnitude) {
+        self.unready_s = self.unready_s.max(other.unready_s);
+        self.cuts_streams |= other.cuts_streams;
+        self.excess = Excess::larger(self.excess.take(), other.excess);
+    }
+}
+
 /// A value that the import had to guess.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Guess {
@@ -193,8 +227,9 @@ impl PartialEq for Finding {
         }
         equal!(
             id severity invariant object workload group runbook problem cause explanation details fix fix_status
-            fix_assumes fix_overrides affects seconds size_s at_risk_s causes lost at_s chain after_unblocking accepted
-            is_tolerated runs_affected violates_pdb replay runs needs is_testable guesses can_scale breach
+            fix_assumes fix_overrides affects downtime_s magnitude seconds size_s at_risk_s causes lost at_s chain
+            after_unblocking accepted is_tolerated runs_affected violates_pdb replay runs needs is_testable guesses
+            can_scale breach
         )
     }
 }
@@ -222,14 +257,51 @@ impl Finding {
         self.workload.is_some() || self.is_preflight() || has_target
     }
 
-    /// The problem, and the guesses and estimates that it depends on.
+    /// The harm in all runs, and the limit that it exceeds. A problem that fails no requests is that of one run.
+    pub(crate) fn harm(&self) -> String {
+        let downtime = self.downtime_s.map(|worst| Downtime { usual: self.magnitude.usual_s, worst }.describe());
+        let streams = self.magnitude.cuts_streams.then(|| "interrupts long-lived streams".to_owned());
+        let excess = self.magnitude.excess.as_ref().filter(|_| !self.accepted);
+        let excess = excess.and_then(|excess| excess.describe(&self.object, self.downtime_s.unwrap_or_default()));
+        let problem = self.shows_problem().then(|| self.problem.clone());
+        [problem, streams, downtime, excess, self.longest_outage()].into_iter().flatten().collect_vec().join("; ")
+    }
+
+    /// The longest outage, if it is too short to explain the downtime, as when a pod is moved several times.
+    fn longest_outage(&self) -> Option<String> {
+        let longest = self.magnitude.unready_s;
+        let is_long = longest > MINOR_DOWNTIME.as_secs_f64();
+        let is_part = self.downtime_s? > longest * SEVERAL_OUTAGES;
+        let is_news = is_long && is_part && !self.shows_problem();
+        is_news.then(|| format!("no ready pod for up to {} at a time", format_duration(longest)))
+    }
+
+    /// Whether `problem` says more than how long requests fail.
+    fn shows_problem(&self) -> bool {
+        let is_of_requests = self.invariant == NO_LOSS || self.invariant == NO_EXPOSURE;
+        let is_sized = self.downtime_s.is_some() || self.magnitude.cuts_streams && self.severity == Severity::Errors;
+        !(is_of_requests && is_sized)
+    }
+
+    /// Whether the downtime is the whole harm.
+    #[cfg(feature = "cli")]
+    pub(crate) fn is_sized(&self) -> bool {
+        !self.shows_problem() && !self.magnitude.cuts_streams
+    }
+
+    /// A sentence with the problem of one run, unless the headline has it.
+    pub(crate) fn example(&self) -> Option<String> {
+        (!self.shows_problem()).then(|| format!("In one run: {}.", self.problem))
+    }
+
+    /// The harm, and the guesses and estimates that it depends on.
     pub(crate) fn headline(&self) -> String {
         // Only the fix depends on the role.
         let guesses = self.guesses.iter().filter(|guess| **guess != Guess::Role);
         let phrases = guesses.map(|guess| guess.phrase()).collect_vec();
         let assumed = (!phrases.is_empty()).then(|| format!(" (assumed: {})", phrases.join(", ")));
         let estimate = self.estimate.as_ref().map(|clause| format!("; {clause}"));
-        format!("{}{}{}", self.problem, assumed.unwrap_or_default(), estimate.unwrap_or_default())
+        format!("{}{}{}", self.harm(), assumed.unwrap_or_default(), estimate.unwrap_or_default())
     }
 
     /// Whether a pre-flight rule found the problem in the manifests, so that there is no run to replay.
@@ -267,7 +339,7 @@ impl Finding {
 
     /// The explanation, the details, the affected workloads and the runs that showed the problem, in one paragraph.
     pub fn description(&self) -> String {
-        [self.diagnosis()].into_iter().chain(self.occurrence()).collect_vec().join(" ")
+        [self.diagnosis()].into_iter().chain(self.example()).chain(self.occurrence()).collect_vec().join(" ")
     }
 
     /// The runs of a search that showed the problem, such as `in 3 of 40 runs`. `None` for a single run.

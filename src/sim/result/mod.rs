@@ -3,6 +3,7 @@
 pub(crate) mod backdrop;
 pub mod caveats;
 pub(super) mod commands;
+pub(crate) mod downtime;
 pub mod findings;
 pub(crate) mod gate;
 pub(crate) mod invariants;
@@ -10,6 +11,7 @@ pub(crate) mod measured;
 pub mod outcome;
 pub(crate) mod pools;
 pub(crate) mod replay;
+mod requests;
 pub(crate) mod rollback;
 pub(crate) mod scene;
 pub(crate) mod status;

@@ -7,13 +7,15 @@ use serde::Serialize;
 
 use super::caveats::{ASSUMPTION, Caveats, GAP};
 use super::commands::{CommandResult, RunbookFailureCause};
+use super::downtime::RunDowntime;
 use super::findings::{Finding, ObjectName};
 use super::invariants::{InvariantResult, Stated};
+pub use super::requests::{Latency, Requests, Share};
 use super::workloads::{ProblemsByWorkload, RunClientImpact};
 use super::worst::Worst;
 use crate::base::Collect;
 use crate::strategy::descriptor::StrategyEvidence;
-use crate::world::messages::LossCause;
+use crate::world::spec::Spec;
 
 /// The result of one simulated upgrade, or of a search for its worst case.
 ///
@@ -70,6 +72,12 @@ pub struct Outcome {
     pub(crate) impact: RunClientImpact,
     /// Whether the upgrade stayed within the scenario's limits on lost requests, API downtime and etcd quorum loss.
     pub verdict: Verdict,
+    /// Whether the verdict is `refuted` only by a few requests, which `--max-downtime 5s` would allow.
+    #[serde(default)]
+    pub minor: bool,
+    /// Behind a drain blocker, these are the figures of the run without it.
+    #[serde(skip)]
+    pub(crate) downtime: RunDowntime,
     /// The decision of `--baseline` and `--fail-on`, which then sets the exit code. Omitted without them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) gate: Option<super::gate::Gate>,
@@ -154,11 +162,15 @@ pub struct Outcome {
 
 impl Outcome {
     /// The figures of this run of which a search keeps the worst, without replays.
-    pub(crate) fn lows(&self) -> Worst {
+    pub(crate) fn lows(&self, spec: &Spec) -> Worst {
+        let suffered = self.downtime.suffered.iter();
+        let downtimes = suffered.map(|(app, downtime)| (spec.apps[*app].name.clone(), downtime.as_secs_f64()));
         let changes = self.applications.iter().map(|(name, figures)| (name.clone(), figures.leader_changes));
         Worst {
             min_ready: self.pods.min_ready.clone(),
             leader_changes: changes.collect_plain(),
+            downtime_s: downtimes.collect_plain(),
+            closest: self.downtime.closest.clone(),
             api_gap_s: self.api.longest_gap_s,
             etcd_margin: self.etcd.as_ref().map(|etcd| etcd.min_margin),
             ..Worst::default()
@@ -380,92 +392,6 @@ pub struct Step {
     pub start_s: f64,
     /// End of the phase, in seconds since the start of the run. Null if the run ended during this phase.
     pub end_s: Option<f64>,
-}
-
-/// Statistics for client requests to workloads. `sent = ok + lost + abandoned + in_flight`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct Requests {
-    /// Number of requests sent.
-    pub sent: u64,
-    /// Number of requests that succeeded before their timeout.
-    pub ok: u64,
-    /// Number of requests that failed or timed out.
-    pub lost: u64,
-    /// Number of requests that clients cancelled for reasons unrelated to the cluster.
-    pub abandoned: u64,
-    /// Number of requests still in flight when the run ended.
-    pub in_flight: u64,
-    /// Number of request attempts, including retries.
-    pub attempts: u64,
-    /// Expected number of lost requests, averaged over request arrival times for this run's cluster events.
-    pub expected_lost: f64,
-    /// Time at risk, in seconds: how long a request from any client group could have been lost, regardless of the
-    /// request rate.
-    pub exposed_s: f64,
-    /// Longest period in which all requests from one client group failed, in seconds.
-    pub longest_outage_s: f64,
-    /// Time at which the first lost request was recorded, in seconds since the start of the run. Null if none was lost.
-    pub first_lost_s: Option<f64>,
-    /// Number of lost requests by cause, such as `refused` or `no-endpoint`.
-    pub by_cause: BTreeMap<String, u64>,
-    /// Request statistics by workload name.
-    pub by_app: BTreeMap<String, Share>,
-    /// Request statistics by client group, keyed as `app/group`.
-    pub by_client: BTreeMap<String, Share>,
-    /// Latency of successful requests, in seconds. Each value is the highest among the client groups.
-    pub latency_s: Latency,
-}
-
-impl Requests {
-    /// The [`Reason::message`] for requests lost by this cause, if there were any.
-    pub(crate) fn lost_requests_message(&self, loss: LossCause) -> Option<String> {
-        let count = *self.by_cause.get(loss.name())?;
-        let lost = if count == 1 { "request was" } else { "requests were" };
-        Some(format!("{count} {lost} lost ({}); cause: {}", loss.description(), loss.name()))
-    }
-
-    /// Returns the cause of request loss that `reason`, a `no-loss` invariant violation of this run, reports.
-    pub(crate) fn loss_cause_of_violation(&self, reason: &Reason) -> Option<LossCause> {
-        LossCause::ALL.into_iter().find(|loss| self.lost_requests_message(*loss).as_ref() == Some(&reason.message))
-    }
-}
-
-/// Request statistics for one workload or client group.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
-pub struct Share {
-    /// Number of requests sent.
-    pub sent: u64,
-    /// Number of requests that succeeded before their timeout.
-    pub ok: u64,
-    /// Number of requests that failed or timed out.
-    pub lost: u64,
-    /// Number of requests that clients cancelled for reasons unrelated to the cluster.
-    pub abandoned: u64,
-    /// Number of requests still in flight when the run ended.
-    pub in_flight: u64,
-    /// Expected number of lost requests, averaged over request arrival times.
-    pub expected_lost: f64,
-    /// Time at risk of dropping requests, in seconds.
-    pub exposed_s: f64,
-    /// Longest period in which all requests from one client group failed, in seconds.
-    pub longest_outage_s: f64,
-    /// Number of lost requests by cause, such as `refused` or `no-endpoint`.
-    pub by_cause: BTreeMap<String, u64>,
-}
-
-/// Request latency, in seconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
-pub struct Latency {
-    /// Median latency.
-    pub p50: f64,
-    /// 99th percentile latency.
-    pub p99: f64,
-    /// Maximum latency.
-    pub max: f64,
 }
 
 /// etcd quorum and leadership statistics.

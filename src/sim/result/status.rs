@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::downtime::Downtime;
 use crate::scenario::ObjectName;
 
 /// What a result establishes about one workload.
@@ -18,6 +19,9 @@ pub struct Workload {
     pub group: Option<String>,
     /// Whether the upgrade harms the workload.
     pub status: WorkloadStatus,
+    /// Its downtime without faults. Null if no client sends it requests, or if no run measured it.
+    #[serde(default)]
+    pub downtime_s: Option<Downtime>,
     /// The ids of its findings, warnings and flaws, accepted ones included, worst first.
     pub findings: Vec<String>,
 }

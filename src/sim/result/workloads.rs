@@ -1,13 +1,15 @@
 //! What a run observed about each workload and its clients. Findings, advice and the comparison with runs without an
 //! upgrade are derived from it. It is not part of the JSON output.
 
+use super::downtime::Excess;
 use crate::base::{Span, Time, VecMap};
 use crate::observe::ObservedEvent;
 use crate::observe::applications::QuorumState;
 use crate::observe::failovers::ControlPlaneFailover;
-use crate::observe::harm::{RequestFailureSymptom, WorkloadDowntime};
+use crate::observe::harm::{RequestFailureSymptom, UnreadyPeriod};
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::{AppId, FaultId, GroupId};
+use crate::world::spec::Spec;
 
 /// The problems observed for one workload during a run, such as lost requests, downtime and blocked evictions.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -20,7 +22,15 @@ pub(crate) struct ObservedWorkloadProblems {
     /// Each way in which requests failed, with the first trace event that shows it, longest lasting first.
     pub(crate) symptoms: Vec<(RequestFailureSymptom, ObservedEvent)>,
     pub(crate) client_groups_at_risk: Vec<GroupId>,
-    pub(crate) downtime: Option<WorkloadDowntime>,
+    /// The most downtime that the workload causes for one client group.
+    pub(crate) downtime: Span,
+    /// Why its failed requests refute the run, unless they are accepted. `None` if all limits allow them.
+    pub(crate) excess: Option<Excess>,
+    pub(crate) exceeds_allowance: bool,
+    /// Whether its requests can still fail when the run ends.
+    pub(crate) is_ongoing: bool,
+    /// The longest period without a Ready pod.
+    pub(crate) unready: Option<UnreadyPeriod>,
     pub(crate) pdb_violation: Option<ObservedEvent>,
     /// How long kube-controller-manager had no leader, if that was while a pod stopped that still got requests.
     pub(crate) leaderless: Option<Span>,
@@ -84,7 +94,22 @@ impl ObservedWorkloadProblems {
     /// workload's own limit on time at risk.
     pub(crate) fn is_loss_accepted(&self, scenario: &Scenario, app: AppId, severity: Severity) -> bool {
         let is_within = |limit: &Span| self.ready_pods_if_unavailable.is_none() && self.time_at_risk <= *limit;
-        scenario.accept_list.covers(app, severity) || scenario.time_at_risk_limits().get(&app).is_some_and(is_within)
+        let limit = scenario.time_at_risk_limits().get(&app).filter(|_| !self.exceeds_allowance);
+        scenario.accept_list.covers(app, severity) || limit.is_some_and(is_within)
+    }
+
+    /// By how much the workload exceeds its own `max_exposed`, if it does.
+    pub(crate) fn own_excess(&self, scenario: &Scenario, app: AppId) -> Option<Excess> {
+        let allowed = *scenario.time_at_risk_limits().get(&app)?;
+        (self.time_at_risk > allowed).then_some(Excess::OwnRisk { time: self.time_at_risk, allowed })
+    }
+
+    pub(crate) fn has_streams_at_risk(&self, spec: &Spec) -> bool {
+        self.client_groups_at_risk.iter().any(|group| spec.groups[*group].has_streams())
+    }
+
+    pub(crate) fn has_requests_at_risk(&self, spec: &Spec) -> bool {
+        self.client_groups_at_risk.iter().any(|group| !spec.groups[*group].has_streams())
     }
 }
 
@@ -97,12 +122,14 @@ pub(crate) type ProblemsByWorkload = VecMap<AppId, ObservedWorkloadProblems>;
 pub(crate) struct ClientDisruption {
     pub(crate) time_at_risk: Span,
     pub(crate) longest_outage: Span,
+    pub(crate) downtime: Span,
 }
 
 impl ClientDisruption {
     pub(crate) fn merge_max(&mut self, other: ClientDisruption) {
         self.time_at_risk = self.time_at_risk.max(other.time_at_risk);
         self.longest_outage = self.longest_outage.max(other.longest_outage);
+        self.downtime = self.downtime.max(other.downtime);
     }
 }
 

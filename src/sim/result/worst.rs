@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::downtime::Usage;
 use super::replay::Replay;
 
 /// The worst figures of all runs, each with the first run that had it.
@@ -15,6 +16,12 @@ pub struct Worst {
     pub min_ready: BTreeMap<String, u64>,
     /// The most leader changes of each replicated application, by workload name.
     pub leader_changes: BTreeMap<String, u64>,
+    /// The most downtime in seconds, by the name of each workload that had some.
+    #[serde(default)]
+    pub downtime_s: BTreeMap<String, f64>,
+    /// The downtime that came closest to its allowance without exceeding it.
+    #[serde(skip)]
+    pub(crate) closest: Option<Usage>,
     /// The longest API outage, in seconds.
     pub api_gap_s: f64,
     /// The lowest etcd failure tolerance. Null if a managed control plane hides etcd.
@@ -34,6 +41,10 @@ pub struct WorstReplays {
     /// The run with the most leader changes, by workload name.
     #[cfg_attr(feature = "cli", schemars(with = "BTreeMap<String, String>"))]
     pub leader_changes: BTreeMap<String, Replay>,
+    /// The run with the most downtime, by workload name.
+    #[serde(default)]
+    #[cfg_attr(feature = "cli", schemars(with = "BTreeMap<String, String>"))]
+    pub downtime_s: BTreeMap<String, Replay>,
     /// The run with the longest API outage.
     #[cfg_attr(feature = "cli", schemars(with = "Option<String>"))]
     pub api_gap_s: Option<Replay>,
@@ -57,6 +68,13 @@ impl Worst {
                 self.leader_changes.insert(name, changes);
             }
         }
+        for (name, downtime) in run.downtime_s {
+            if self.downtime_s.get(&name).is_none_or(|known| downtime > *known) {
+                self.replays.downtime_s.insert(name.clone(), replay.clone());
+                self.downtime_s.insert(name, downtime);
+            }
+        }
+        self.closest = Usage::closer(self.closest.take(), run.closest);
         if self.replays.api_gap_s.is_none() || run.api_gap_s > self.api_gap_s {
             self.replays.api_gap_s = Some(replay.clone());
             self.api_gap_s = run.api_gap_s;
@@ -71,6 +89,6 @@ impl Worst {
 impl WorstReplays {
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Replay> {
         let by_workload = self.min_ready.values_mut().chain(self.leader_changes.values_mut());
-        by_workload.chain(&mut self.api_gap_s).chain(&mut self.etcd_margin)
+        by_workload.chain(self.downtime_s.values_mut()).chain(&mut self.api_gap_s).chain(&mut self.etcd_margin)
     }
 }

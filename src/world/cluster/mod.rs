@@ -398,6 +398,10 @@ impl World {
     pub(crate) fn ledger_mut(&mut self, group: GroupId) -> &mut RequestTotals {
         self.traffic.ledger_mut(group)
     }
+    /// Like [`World::ledger_mut`].
+    pub(crate) fn downtime_mut(&mut self, group: GroupId) -> &mut crate::world::traffic::GroupDowntime {
+        self.traffic.downtime_mut(group)
+    }
     /// Returns the shared state and output buffers that a component needs to handle an event, for code that extends the
     /// simulation.
     pub fn ctx(&mut self) -> Ctx<'_> {

@@ -125,6 +125,11 @@ impl ClientGroupSpec {
         Rate::from_micros((base.micros() as f64 * factor) as u64)
     }
 
+    /// Whether the clients hold long-lived streams, and so send no requests.
+    pub(crate) const fn has_streams(&self) -> bool {
+        matches!(self.connections, Connections::Stream { .. })
+    }
+
     /// The request rate at `now`.
     pub fn rate_at(&self, now: Time) -> Rate {
         let passed = self.steps.iter().filter(|step| Time::ZERO + step.at <= now);

@@ -29,6 +29,7 @@
 //! - A proxy (such as an ingress controller): its own latency is its median, and its backend is chosen at send time.
 //! - A load balancer with many nodes: while no connection can fail, each pod's share may lag by up to an eighth.
 //! - A large cluster's load balancers: a few healthy nodes stand for the others (`routing::aggregated`).
+//! - The downtime of individually simulated requests: sampled for retries, keep-alive pools, queues and interruptions.
 //! - Stale conntrack entries: tracked as expected values.
 //! - A resend after an interruption: counted with the next interval.
 //! - Service times that change mid-request: the request keeps the distribution that it was sent with.
@@ -46,6 +47,7 @@ mod tests;
 pub(crate) use changes::containers::schedule_container_stop;
 pub use changes::faults::TrafficDisturbance;
 pub use groups::downstream::PodRequestMetrics;
+pub(crate) use requests::downtime::{DowntimePart, GroupDowntime, gap_s};
 pub use requests::ledger::{Latency, RequestTotals};
 pub(crate) use routing::aggregated::aggregated_balancers;
 
@@ -300,6 +302,15 @@ impl Traffic {
 
     pub(crate) fn ledger_mut(&mut self, group: GroupId) -> &mut RequestTotals {
         &mut self.ledgers[group]
+    }
+
+    /// The group's downtime, up to the last change that affected it.
+    pub(crate) fn downtime(&self, group: GroupId) -> &GroupDowntime {
+        &self.groups[group].downtime
+    }
+
+    pub(crate) fn downtime_mut(&mut self, group: GroupId) -> &mut GroupDowntime {
+        &mut self.groups[group].downtime
     }
 
     /// Handles a traffic timer event.

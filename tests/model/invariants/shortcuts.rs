@@ -4,7 +4,7 @@ use rollproof::prove::{InjectionCoverage, SearchOptions, prove_within};
 use rollproof::{App, Invariant, Pool, Proof, Scenario, ScenarioBuilder, Verdict};
 
 use super::one_fault;
-use crate::common::{exec_options, scaled};
+use crate::common::{exec_options, scaled, set_indices};
 
 /// Enough equal workloads for a search with classes.
 fn fleet(strategy: &str, workloads: usize, replicas: u32) -> ScenarioBuilder {
@@ -52,7 +52,8 @@ fn assert_agreement(set: usize, fleet: ScenarioBuilder, kind: &str) {
 fn a_search_with_classes_finds_the_worst_values_of_an_exhaustive_one() {
     // Just enough pods for classes, because the cost of the exhaustive search grows with their cube.
     let sizes = [(19, 4), (16, 5), (14, 6), (25, 3), (37, 2)];
-    for set in 0..scaled(1, 30) {
+    for set in set_indices(scaled(1, 30)) {
+        let set = set as usize;
         let strategy = ["gke-surge", "kubeadm", "aks-rolling"][set % 3];
         let (workloads, replicas) = sizes[set % sizes.len()];
         let kind = ["pod-delete", "pod-crash"][set % 2];

@@ -3,9 +3,9 @@
 use rollproof::strategy::CATALOG;
 use rollproof::{Finding, FixStatus, Scenario};
 
-use super::sets::ManifestSet;
 use super::{search, sets};
 use crate::common::is_sample;
+use crate::sets::ManifestSet;
 
 /// The strategies that do nothing, or that need steps of their own.
 const INCOMPLETE: [&str; 3] = ["none", "plan", "runbook"];

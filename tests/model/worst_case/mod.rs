@@ -6,16 +6,15 @@ mod fix_property;
 mod fixes;
 mod orders;
 mod providers;
-mod sets;
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rollproof::prove::{ExecOptions, advise::advise, prove};
 use rollproof::sim::sweep;
 use rollproof::{AdviseOptions, Outcome, ProveOptions, Scenario, Variant, Verdict};
-use sets::{Class, ManifestSet};
 
 use crate::common::{exec_options, is_sample, parse, scaled, set_indices};
+use crate::sets::{Class, ManifestSet};
 
 /// The seeds with which a set that holds is tested again. No search reaches them.
 const FURTHER_SEEDS: std::ops::Range<u64> = 1001..1201;

@@ -140,8 +140,8 @@ fn a_database_without_a_persistent_volume_does_not_hold() {
 fn no_fix_deletes_a_databases_empty_dir_until_the_loss_is_accepted() {
     let scenario = scenario("postgres", "volumes: [{name: data, emptyDir: {}}],", "", "kubeadm", &[]);
     let findings = scenario.run(1).unwrap().findings;
-    assert_eq!(findings[0].id, "data-loss:default/web");
-    assert_contains(&findings[1].fix, "move the data of default/web to a persistent volume");
+    assert_eq!(findings[1].id, "data-loss:default/web");
+    assert_contains(&findings[0].fix, "move the data of default/web to a persistent volume");
     let accepted = scenario.accepting(&owned_strings(&["data-loss:default/web"])).unwrap();
     assert_contains(&accepted.run(1).unwrap().findings[0].fix, "--delete-emptydir-data");
 }

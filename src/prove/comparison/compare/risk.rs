@@ -28,8 +28,8 @@ pub struct RiskOptions {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct VariantRisk {
-    /// The seconds of API outage and of lost traffic that one fault causes, summed over all its kinds and targets. It
-    /// includes the harm that the fault would do without an upgrade.
+    /// The fault harm: the seconds of API outage and of lost traffic that one fault causes, summed over all its kinds
+    /// and targets. It includes the harm that the fault would do without an upgrade.
     pub downtime_s: f64,
     /// The chance per upgrade that a fault causes avoidable harm (a flaw). `None` if no flaw was found.
     pub flaw_total: Option<Chance>,

@@ -75,6 +75,8 @@ pub struct VariantResult {
     pub warnings: Vec<String>,
     /// The verdict of `rollproof run` on the variant, or a worse one if a further seed does not hold.
     pub verdict: Verdict,
+    /// Whether that verdict is `refuted` only by a few requests, which `--max-downtime 5s` would allow.
+    pub minor: bool,
     /// The first seed that refutes the variant, or else the first that is undecided.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replay: Option<Replay>,
@@ -109,6 +111,8 @@ pub struct VariantResult {
     pub faults_missed: BTreeMap<String, u64>,
     /// Requests lost in a run.
     pub lost: MetricSpread,
+    /// The mean number of requests that a run is expected to lose: each client group's downtime times its rate.
+    pub expected_lost: f64,
     /// Lost requests of all runs, by cause.
     pub by_cause: BTreeMap<String, u64>,
     /// Time at risk of dropping requests in a run, in seconds.
@@ -219,6 +223,12 @@ impl VariantResult {
         self.risk.as_ref().is_some_and(|risk| !risk.flaws.is_empty())
     }
 
+    /// The usual downtime of the workload that has the most, in seconds. `None` if no workload gets requests.
+    #[cfg(feature = "cli")]
+    pub(crate) fn usual_downtime(&self) -> Option<f64> {
+        self.workloads.iter().filter_map(|workload| Some(workload.downtime_s?.usual)).reduce(f64::max)
+    }
+
     /// The median of the runs' longest API outages, in seconds.
     pub(crate) fn usual_api_gap(&self) -> f64 {
         percentiles(self.runs.iter().map(|run| run.api_gap), nanos_to_seconds).median
@@ -295,13 +305,10 @@ impl VariantRuns<'_> {
     /// Summarises the variant's runs. Simulates up to two seeds again to get details for the report.
     pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<VariantResult, SearchFailure> {
         let (Variant { name, plan: scenario }, runs) = (self.variant, self.runs);
-        let is_managed = scenario.spec.control_plane.managed;
         let mean = |sum: f64| sum / runs.len().max(1) as f64;
         let count = |keep: fn(&RunMetrics) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
         let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
         let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
-        let no_return =
-            quantiles::of_integers(&collect_ascending(runs.iter().filter_map(|run| run.no_return)), MEDIAN_QUANTILE);
         let mut sweep = SeedHistograms::default();
         runs.iter().for_each(|run| sweep.add(run.point));
         let refuted = self.first_seed_where(|run| run.refuted);
@@ -323,6 +330,7 @@ impl VariantRuns<'_> {
             faults_fired: runs.iter().map(|run| run.fired.len() as u64).sum(),
             faults_missed: self.unfired_faults(),
             lost: percentiles(runs.iter().map(|run| run.lost), |lost| lost as f64),
+            expected_lost: mean(runs.iter().map(RunMetrics::expected_lost).sum()),
             exposed_s: percentiles(runs.iter().map(|run| run.exposed), nanos_to_seconds),
             seconds: percentiles(runs.iter().filter_map(|run| run.duration), nanos_to_seconds),
             maintenance_windows: self.maintenance_windows_needed(),
@@ -333,7 +341,7 @@ impl VariantRuns<'_> {
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
             extra_node_hours: mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
             extra_cost: runs.iter().map(RunMetrics::cost_of_extra_node_hours).sum::<Option<f64>>().map(mean),
-            no_return_s: no_return.map(nanos_to_seconds).filter(|_| !is_managed),
+            no_return_s: self.no_return_s(),
             max_duration_s: scenario.max_duration.map(Span::as_secs_f64),
             rollback: self.rollback(),
             ignores_rollback: self.ignores_rollback(),
@@ -341,6 +349,7 @@ impl VariantRuns<'_> {
             lost_share: scenario.max_lost_share.get(),
             policy: Policy::of(scenario),
             verdict: Verdict::Undecided,
+            minor: false,
             replay: None,
             gate: None,
             search_runs: 0,
@@ -362,6 +371,12 @@ impl VariantRuns<'_> {
             own_gaps: Vec::new(),
             runs: runs.to_vec(),
         })
+    }
+
+    fn no_return_s(&self) -> Option<f64> {
+        let times = collect_ascending(self.runs.iter().filter_map(|run| run.no_return));
+        let is_managed = self.variant.plan.spec.control_plane.managed;
+        quantiles::of_integers(&times, MEDIAN_QUANTILE).map(nanos_to_seconds).filter(|_| !is_managed)
     }
 
     fn rollback(&self) -> Option<VariantRollback> {

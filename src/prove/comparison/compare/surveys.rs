@@ -107,6 +107,7 @@ impl VariantSurvey {
         }
         row.verdict = decision::verdict(&table, &policy);
         row.findings = table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec();
+        row.minor = table.is_minor();
         row.workloads = table.workloads();
         row.invariants.clone_from(&self.invariants);
         row.assumptions.clone_from(&self.caveats.assumptions);
@@ -138,6 +139,7 @@ fn add_seed(
     let (run, _) = catch_run_failure(seed, Vec::new, || examine(scenario, scenario, seed, options))?;
     let outcome = run.outcome;
     if outcome.verdict == Verdict::Refuted {
+        table.is_mild &= outcome.minor;
         table.has_unexplained_failure |= outcome.findings.iter().all(|finding| finding.accepted);
     } else if let Some(reason) = outcome.reasons.first() {
         table.leave_untested(Column::Seeds, &reason.message);

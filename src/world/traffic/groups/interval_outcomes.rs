@@ -5,7 +5,7 @@
 //! Missing or broken keep-alive connections are few, so each is simulated individually.
 
 use super::ClientGroup;
-use crate::base::Time;
+use crate::base::{Rate, Time};
 use crate::engine::Draw;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{Ctx, Fact, LossCause};
@@ -14,6 +14,7 @@ use crate::world::spec::Connections;
 use crate::world::traffic::clients::connections::SampledAndExpectedRequestCount;
 use crate::world::traffic::numeric::sum_adjacent_duplicates;
 use crate::world::traffic::requests::batches::{InFlightRequestBatch, RequestBatch, sample_losses_by_cause};
+use crate::world::traffic::requests::downtime::{DowntimePart, gap_s};
 use crate::world::traffic::requests::in_flight_outcome::failure_detection_delay;
 use crate::world::traffic::requests::ledger::RequestTotals;
 use crate::world::traffic::requests::mode::RequestMode;
@@ -54,6 +55,9 @@ impl ClientGroup {
         let (retries_left, is_cpu_contended) = (ctx.spec.groups[self.id].retries, backends.cpus_contended);
         let mut fresh = RequestBatch { from, to, retries_left, is_cpu_contended, ..RequestBatch::default() };
         if self.mode == RequestMode::PerRequest {
+            if self.integrates_failures(ctx) {
+                self.integrate_failures(from, to, backends, ctx);
+            }
             // Requests that are simulated one by one are counted when each completes. Here, record only which pods were
             // getting requests.
             return self.record_answered_batch(fresh);
@@ -68,6 +72,7 @@ impl ClientGroup {
         fresh.count =
             self.arrival_process.sample_request_count(ctx.spec.groups[self.id].arrivals, from, to, &mut arrivals);
         fresh.expected_count = self.arrival_process.expected_request_count(from, to);
+        fresh.gap_s = gap_s(self.arrival_process.rate);
         ledger.sent += fresh.count;
         ledger.attempts += fresh.count;
         self.count_batch_outcomes(fresh, &mut rngs, backends, ledger, ctx);
@@ -75,6 +80,33 @@ impl ClientGroup {
             ledger.attempts += if retried.is_resend { 0 } else { retried.count };
             ledger.in_flight -= retried.count;
             self.count_batch_outcomes(retried, &mut rngs, backends, ledger, ctx);
+        }
+    }
+
+    /// Whether the chance that a request fails when it is sent is known without simulating it. Downtime then does not
+    /// depend on when individually simulated requests arrive.
+    pub(crate) fn integrates_failures(&self, ctx: &Ctx<'_>) -> bool {
+        let spec = &ctx.spec.groups[self.id];
+        spec.connections == Connections::New && spec.retries == 0
+    }
+
+    /// Adds the downtime from the requests that fail when they are sent between `from` and `to`.
+    fn integrate_failures(&mut self, from: Time, to: Time, backends: &Backends, ctx: &Ctx<'_>) {
+        if self.arrival_process.rate == Rate::ZERO {
+            return;
+        }
+        let mut failures = self.connect_failures(from, to, backends);
+        let connected = 1.0 - failures.iter().map(|(_, share)| share).sum::<f64>().min(1.0);
+        failures.extend(self.downstream_losses.iter().map(|(risk, share)| (*risk, share * connected)));
+        for (risk, share) in failures {
+            self.add_downtime(risk, share * to.since(from).as_secs_f64(), ctx);
+        }
+    }
+
+    pub(crate) fn add_downtime(&mut self, (pod, loss): PodAndLossCause, seconds: f64, ctx: &Ctx<'_>) {
+        if seconds > 0.0 {
+            let owner = pod.map(|pod| ctx.store.pods().app(pod));
+            self.downtime.add(DowntimePart { owner, loss, seconds });
         }
     }
 
@@ -142,17 +174,12 @@ impl ClientGroup {
         backends: &Backends,
     ) -> Vec<(PodAndLossCause, u64, f64)> {
         let weight = 1.0 / self.clients.len() as f64;
-        let mut failures: Vec<(PodAndLossCause, f64)> =
-            self.outcome_totals.connect_failures().map(|(risk, part)| (risk, part * weight)).collect();
+        // Record stale conntrack entries first: those created in this time interval already affect its own requests.
         for location in self.outcome_totals.changing_clients() {
             let Ok(index) = self.find_client(location) else { continue };
-            let client = &mut self.clients[index];
-            // Record stale conntrack entries first: those created in this time interval already affect its own
-            // requests.
-            client.record_black_holed(batch, batch.expected_count * weight);
-            let outcomes = client.connect_outcomes_between(batch.from, batch.to, backends);
-            failures.extend(outcomes.failures.iter().map(|(risk, part)| (*risk, part * weight)));
+            self.clients[index].record_black_holed(batch, batch.expected_count * weight);
         }
+        let mut failures = self.connect_failures(batch.from, batch.to, backends);
         if batch.count == 0 {
             return expected_losses_by_cause(&failures, batch.expected_count);
         }
@@ -160,6 +187,19 @@ impl ClientGroup {
         sum_adjacent_duplicates(&mut failures);
         let all_fail = !self.outcome_totals.any_client_can_connect();
         sample_losses_by_cause(&failures, batch.count, batch.expected_count, all_fail, &mut rngs.outcomes)
+    }
+
+    /// The ways in which a new connection between `from` and `to` fails, each with its share of all connections.
+    fn connect_failures(&self, from: Time, to: Time, backends: &Backends) -> Vec<(PodAndLossCause, f64)> {
+        let weight = 1.0 / self.clients.len() as f64;
+        let mut failures: Vec<(PodAndLossCause, f64)> =
+            self.outcome_totals.connect_failures().map(|(risk, part)| (risk, part * weight)).collect();
+        for location in self.outcome_totals.changing_clients() {
+            let Ok(index) = self.find_client(location) else { continue };
+            let outcomes = self.clients[index].connect_outcomes_between(from, to, backends);
+            failures.extend(outcomes.failures.iter().map(|(risk, part)| (*risk, part * weight)));
+        }
+        failures
     }
 
     #[inline(never)]
@@ -240,15 +280,13 @@ impl ClientGroup {
                     == (again.from, again.to, again.retries_left, again.is_resend)
             };
             match self.retries.iter_mut().find(can_merge) {
-                Some(batch) => {
-                    batch.count += again.count;
-                    batch.expected_count += again.expected_count;
-                }
+                Some(batch) => batch.merge(&again),
                 None => self.retries.push(again),
             }
             return;
         }
         ledger.expected_lost += batch.expected_count;
+        self.add_downtime(pod_and_cause, batch.expected_count * batch.gap_s, ctx);
         if batch.count > 0 {
             ledger.lost[loss as usize] += batch.count;
             let (group, count, since) = (self.id, batch.count, batch.from);

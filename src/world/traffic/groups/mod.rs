@@ -26,6 +26,7 @@ use crate::world::traffic::clients::connections::ConnectionPool;
 use crate::world::traffic::clients::conntrack::StaleConntrack;
 use crate::world::traffic::requests::arrivals::ArrivalProcess;
 use crate::world::traffic::requests::batches::{InFlightRequestBatch, RequestBatch};
+use crate::world::traffic::requests::downtime::GroupDowntime;
 use crate::world::traffic::requests::ledger::RequestTotals;
 use crate::world::traffic::requests::mode::{RequestMode, request_simulation_mode};
 use crate::world::traffic::requests::request_table::PendingRequestTable;
@@ -90,6 +91,7 @@ pub(crate) struct ClientGroup {
     /// speed.
     pub(crate) timeout_fractions: [[f64; 2]; 2],
     pub(crate) time_at_risk: PeriodsAtRiskOfRequestLoss,
+    pub(crate) downtime: GroupDowntime,
     /// Start of the current total outage, in which every request fails.
     outage_start: Option<Time>,
     pub(crate) single_requests: PendingRequestTable,
@@ -136,6 +138,7 @@ impl ClientGroup {
             timeout_fractions: [false, true]
                 .map(|contended| [false, true].map(|warm| time(warm).for_cpu_contention(contended).timeout_fraction())),
             time_at_risk: PeriodsAtRiskOfRequestLoss::default(),
+            downtime: GroupDowntime::default(),
             outage_start: None,
             single_requests: PendingRequestTable::default(),
             addressing: addressing.map(|addressing| Box::new(ClientDnsState::new(*addressing))),

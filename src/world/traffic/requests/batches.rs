@@ -15,12 +15,25 @@ pub(crate) struct RequestBatch {
     pub(crate) to: Time,
     pub(crate) count: u64,
     pub(crate) expected_count: f64,
+    /// The mean time between two requests when these were first sent, in seconds. That is the downtime of losing one.
+    pub(crate) gap_s: f64,
     /// Retries left after this attempt.
     pub(crate) retries_left: u32,
     /// Whether this is a transparent resend by the client library, which does not count as an attempt.
     pub(crate) is_resend: bool,
     /// Whether the requests were sent during CPU contention, which makes pods answer more slowly.
     pub(crate) is_cpu_contended: bool,
+}
+
+impl RequestBatch {
+    /// Adds requests that have the same send times.
+    pub(crate) fn merge(&mut self, other: &RequestBatch) {
+        self.count += other.count;
+        self.expected_count += other.expected_count;
+        if self.expected_count > 0.0 {
+            self.gap_s += (other.gap_s - self.gap_s) * other.expected_count / self.expected_count;
+        }
+    }
 }
 
 /// Requests sent during one past time interval. They are counted as answered but may still be in flight.

@@ -2,6 +2,7 @@
 
 pub(super) mod arrivals;
 pub(super) mod batches;
+pub(super) mod downtime;
 pub(super) mod in_flight_outcome;
 pub(super) mod ledger;
 pub(super) mod mode;

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use super::downtime::gap_s;
 use super::in_flight_outcome::{
     ConnectionInterruption, InFlightOutcome, RequestStage, failure_detection_delay, in_flight_outcome,
 };
@@ -373,6 +374,10 @@ impl ClientGroup {
         }
         if request.retries_left > 0 {
             ledger.expected_lost += 1.0;
+        }
+        let is_integrated = self.integrates_failures(ctx) && request.state == IndividualRequestState::Failed;
+        if !is_integrated {
+            self.add_downtime(risk, gap_s(spec.rate_at(request.started_at)), ctx);
         }
         ledger.in_flight -= 1;
         ledger.lost[loss as usize] += 1;

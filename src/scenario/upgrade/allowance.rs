@@ -1,0 +1,75 @@
+//! `max_downtime`: the downtime that each workload may have.
+
+use crate::base::{Span, VecMap};
+use crate::scenario::Scenario;
+use crate::world::ids::AppId;
+use crate::world::spec::{ClientGroupSpec, ClientPlacement};
+
+/// The allowance that covers a minor result. rollproof's choice: 2% of a month's error budget at 99.99%.
+pub(crate) const MINOR_DOWNTIME: Span = Span::secs(5);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Allowances {
+    /// That of a workload without its own. `None` if only `max_lost` and `max_exposed` judge it.
+    pub(crate) default: Option<Span>,
+    pub(crate) own: VecMap<AppId, Span>,
+    /// Whether `[objective]` states `max_lost` or `max_exposed`, which an allowance then does not lift.
+    pub(crate) has_stated_limit: bool,
+}
+
+impl Allowances {
+    pub(crate) fn is_set(&self) -> bool {
+        self.default.is_some() || !self.own.is_empty()
+    }
+}
+
+impl ClientGroupSpec {
+    /// The workloads whose allowance limits the group's downtime: its target, and the workload that it runs in.
+    pub(crate) fn victims(&self) -> impl Iterator<Item = AppId> + use<> {
+        let caller = match self.place {
+            ClientPlacement::App(caller) => Some(caller),
+            ClientPlacement::Pool(_) | ClientPlacement::Outside => None,
+        };
+        std::iter::once(self.app).chain(caller)
+    }
+}
+
+impl Scenario {
+    /// The workload's allowance. Its own `max_exposed` replaces a default of zero.
+    pub(crate) fn allowance(&self, app: AppId) -> Option<Span> {
+        let is_replaced = |default: &Span| default.is_zero() && self.time_at_risk_limits().contains_key(&app);
+        let default = self.allowances.default.filter(|default| !is_replaced(default));
+        self.allowances.own.get(&app).copied().or(default)
+    }
+
+    /// For each workload with an allowance, the downtime that all its clients tolerate.
+    pub(crate) fn tightest_allowances(&self) -> VecMap<AppId, Span> {
+        let mut tightest = VecMap::new();
+        for app in self.spec.apps.ids() {
+            tightest
+                .extend(self.allowance(app).map(|own| (app, if self.has_open_gap(app) { Span::ZERO } else { own })));
+        }
+        for group in self.spec.groups.iter() {
+            let Some(least) = tightest.get_mut(&group.app) else { continue };
+            let limits = group.victims().filter_map(|victim| self.allowance(victim));
+            *least = if group.has_streams() { Span::ZERO } else { limits.fold(*least, Span::min) };
+        }
+        tightest
+    }
+
+    pub(crate) fn has_open_gap(&self, app: AppId) -> bool {
+        let object = self.workload_object_name(app);
+        self.gaps.iter().any(|gap| !gap.accepted && gap.is_about(object, &self.spec.apps[app].name))
+    }
+
+    /// Whether a limit applies to single workloads, so that the totals of the cluster do not decide the verdict.
+    pub(crate) fn limits_workloads(&self) -> bool {
+        self.allowances.is_set() || !self.time_at_risk_limits().is_empty()
+    }
+
+    /// Whether any key limits lost requests, time at risk or downtime.
+    pub(crate) fn states_request_limit(&self) -> bool {
+        let is_default = self.objective.max_lost == Some(0) && self.objective.max_exposed == Some(Span::ZERO);
+        !is_default || self.allowances.has_stated_limit || self.limits_workloads()
+    }
+}
