@@ -308,8 +308,18 @@ impl ScenarioIndex<'_> {
         changes
     }
 
+    /// Whether a pod's sleep may have to outlast the evictions of its siblings, whose duration only a test shows.
+    ///
     /// Under the Local policy, a node with several pods passes its health check until the last is evicted. It then
-    /// routes to all of them again, so the first one must also outlast the other evictions.
+    /// routes to all of them again.
+    pub(crate) fn waits_for_siblings(&self, app: AppId) -> bool {
+        let spec = self.app(app);
+        let may_share_node = spec.replicas > 1 && !spec.is_daemon() && spec.spread != Spread::OnePerHost;
+        let routes_to_nodes = spec.balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
+        may_share_node && routes_to_nodes && self.has_local_traffic_policy(app)
+    }
+
+    /// Under the Local policy, the longest sleep covers two evictions. See [`Self::waits_for_siblings`].
     fn doubled_sleep_changes(&self, app: AppId) -> Vec<SettingChange> {
         let doubled = (seconds_rounded_up(self.app(app).pre_stop) * 2).next_multiple_of(PRE_STOP_SLEEP_STEP_S);
         let for_shared_node = if self.has_local_traffic_policy(app) { 2 * self.needed_pre_stop_s(app) } else { 0 };
