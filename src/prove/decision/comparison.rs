@@ -15,8 +15,8 @@ use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::{Digest, Input};
 use crate::prove::table::{Column, Harm, Origin, Table};
 use crate::scenario::{Gap, Severity};
-use crate::sim::MODEL_VERSION;
 use crate::sim::result::gate::{GateFinding, Status};
+use crate::sim::{MIN_OUTAGE_DURATION, MODEL_VERSION};
 
 /// A figure is worse if it grows by more than this factor and by more than the margin for its kind. An estimate.
 const GROWTH_FACTOR: f64 = 2.0;
@@ -197,8 +197,17 @@ impl<'a> Comparison<'a> {
     fn was_waived(&self, harm: &Harm) -> bool {
         let member = self.table.input.as_ref().zip(harm.workload.as_ref()).and_then(|(it, name)| it.members.get(name));
         let is_traffic = matches!(harm.severity, Severity::Outage | Severity::Errors);
-        let is_covered = member.is_some_and(|member| self.entries.has_waived(&member.object, harm.severity));
+        let severity = if self.blends_with_errors(harm) { Severity::Errors } else { harm.severity };
+        let is_covered = member.is_some_and(|member| self.entries.has_waived(&member.object, severity));
         harm.origin.is_under_faults() && is_traffic && is_covered
+    }
+
+    /// Whether an outage is so brief that a run without faults would count it as errors, and the workload is either
+    /// unchanged or rid of its errors.
+    fn blends_with_errors(&self, harm: &Harm) -> bool {
+        let is_brief = harm.size().is_some_and(|seconds| seconds < MIN_OUTAGE_DURATION.as_secs_f64());
+        let object = harm.key.row.object().filter(|_| is_brief);
+        object.is_some_and(|object| self.is_untouched(harm) || self.is_fixed(Severity::Errors, &object.qualified()))
     }
 
     /// The key of the stored errors of a workload for which the table has only this outage.
