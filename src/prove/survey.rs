@@ -224,7 +224,8 @@ impl Survey {
         };
         let runs = if is_tested { self.cases_per_assumption(&policy) } else { 0 };
         let scenario = waived.as_ref().unwrap_or(&self.scenario);
-        let caveats = catch_enumerated_failure(|| self.review.caveats(scenario, Trial::Cases(runs), monitor))?;
+        let mut caveats = catch_enumerated_failure(|| self.review.caveats(scenario, Trial::Cases(runs), monitor))?;
+        caveats.assumptions.extend(review::calls::assumption(scenario, &self.table).filter(|_| is_tested));
         self.table.add_assumptions(&caveats.assumptions, runs);
         Ok(Caveats { gaps: self.table.gaps.clone(), ..caveats })
     }

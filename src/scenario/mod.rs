@@ -55,6 +55,7 @@ pub use scale_traffic::scaled_load_overrides;
 pub use schema::schema;
 pub use upgrade::actors::BackgroundActor;
 pub(crate) use upgrade::allowance::{Allowances, MINOR_DOWNTIME};
+pub(crate) use upgrade::calls::{CallGraph, SharedAllowance};
 pub(crate) use upgrade::fault::RUNBOOK_TRIGGER;
 pub use upgrade::objective::{Limits, default_with_faults};
 pub use upgrade::strategy::SelectedStrategy;

@@ -85,9 +85,9 @@ impl Simulation {
         recurs || self.statistics.exposed.is_open()
     }
 
-    /// Whether downtime that an allowance limits still grows. A proof compares its faults with control runs instead.
-    fn uses_allowance(&self, scenario: &Scenario) -> bool {
-        scenario.allowances.is_set() && scenario.injected_faults == 0 && self.statistics.exposed.is_open()
+    /// Whether downtime still grows. A proof compares its faults with control runs instead.
+    pub(super) fn has_open_downtime(&self, scenario: &Scenario) -> bool {
+        scenario.injected_faults == 0 && self.statistics.exposed.is_open()
     }
 
     /// Whether `kubectl scale` has left pods starting or terminating, which can still lose requests.
@@ -139,7 +139,7 @@ impl Simulation {
         if self.awaits_applications(scenario) && self.is_application_down() || self.has_pending_count() {
             return true;
         }
-        if self.uses_allowance(scenario) {
+        if (self.is_sequel || scenario.allowances.is_set()) && self.has_open_downtime(scenario) {
             return true;
         }
         if !self.awaits_pods(scenario) {

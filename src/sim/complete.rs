@@ -1,7 +1,7 @@
 //! Runs a simulation to its end and returns its outcome.
 
 use super::result::outcome::Outcome;
-use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
+use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached, Stop};
 use super::{evaluate, pool_times};
 use crate::base::{Collect, Time};
 use crate::observe::laws::UpgradeEnding;
@@ -79,8 +79,37 @@ impl Simulation {
     /// # Errors
     /// If a simulator self-check fails, or [`RunOptions::stop`] is set.
     pub fn complete(mut self, scenario: &Scenario, options: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-        let (ending, limit) = self.run_event_loop(scenario, options)?;
-        self.finish(scenario, &ending, limit)
+        let stop = self.run_to_stop(scenario, None, options)?;
+        let sequel = self.sequel(scenario, &stop, options)?;
+        self.end_run_at(stop.at)?;
+        let mut run = self.finish(scenario, &stop.ending, stop.limit)?;
+        if let Some(sequel) = sequel {
+            evaluate::adopt_downtime(&mut run.outcome, sequel);
+        }
+        Ok(run)
+    }
+
+    /// The outcome of a copy that goes on until requests stop failing, as a run with an allowance does. `None` if they
+    /// have stopped. The run itself must end, because its clients have no say in its length.
+    fn sequel(
+        &mut self,
+        scenario: &Scenario,
+        stop: &Stop,
+        options: RunOptions<'_>,
+    ) -> Result<Option<Outcome>, RunError> {
+        let is_measured = self.impact_tracker.is_some() && !self.totals_only;
+        let is_cut_off = !scenario.allowances.is_set() && self.has_open_downtime(scenario);
+        if !is_measured || !is_cut_off || stop.limit.cuts_run_short() {
+            return Ok(None);
+        }
+        let recorder = self.recorder.take();
+        let mut sequel = self.clone();
+        self.recorder = recorder;
+        sequel.is_sequel = true;
+        let ending = stop.upgrade_end.map(|at| (at, stop.ending.clone()));
+        let stop = sequel.run_to_stop(scenario, ending, options)?;
+        sequel.end_run_at(stop.at)?;
+        Ok(Some(evaluate::build_outcome(scenario, &sequel, &stop.ending, stop.limit, None)))
     }
 
     pub(super) fn finish(

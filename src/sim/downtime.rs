@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use super::evidence::RequestLossesNotAcceptedByUser;
-use super::result::downtime::{Downtime, Excess, RunDowntime, Usage};
+use super::result::downtime::{Downtime, Excess, RunDowntime, Usage, raise};
 use super::result::outcome::Reason;
 use super::result::workloads::ProblemsByWorkload;
 use super::simulation::Simulation;
@@ -11,7 +11,7 @@ use crate::base::{Collect, DynSort, Span, VecMap};
 use crate::observe::figures::Occurrence;
 use crate::observe::harm::RunState;
 use crate::observe::laws::{self, Objective};
-use crate::scenario::{MINOR_DOWNTIME, Scenario};
+use crate::scenario::{CallGraph, MINOR_DOWNTIME, Scenario};
 use crate::world::ids::{AppId, GroupId};
 
 /// The downtime that one workload causes for a client group.
@@ -22,7 +22,7 @@ struct Part {
 }
 
 /// The client groups that had downtime, each with its parts, largest first.
-pub(super) struct Downtimes(Vec<(GroupId, Vec<Part>)>);
+pub(super) struct Downtimes(VecMap<GroupId, Vec<Part>>);
 
 /// The result of comparing a run with the allowances.
 #[derive(Default)]
@@ -30,34 +30,34 @@ struct Judgement {
     /// The workloads whose failed requests no allowance covers.
     excesses: VecMap<AppId, Excess>,
     closest: Option<Usage>,
+    /// See [`RunDowntime::overdrawn`].
+    overdrawn: VecMap<AppId, Span>,
 }
 
 impl Downtimes {
     /// Empty if the run does not track which workload causes a failure.
     pub(super) fn measure(run: &Simulation) -> Downtimes {
-        let Some(tracker) = &run.impact_tracker else { return Downtimes(Vec::new()) };
+        let Some(tracker) = &run.impact_tracker else { return Downtimes(VecMap::new()) };
         let state = RunState::new(&run.world, &run.statistics);
-        let mut groups = Vec::new();
+        let mut groups = VecMap::new();
         for group in state.spec.groups.ids().filter(|group| !state.traffic.downtime(*group).parts().is_empty()) {
             let parts = tracker.downtime_by_cause(group, state).into_iter();
-            let mut parts =
-                parts.map(|(culprit, seconds)| Part { culprit, downtime: Span::from_secs_f64(seconds) }).collect_vec();
-            parts.dyn_sort_by_key(|part| Reverse(part.downtime));
-            groups.push((group, parts));
+            let parts = parts.map(|(culprit, seconds)| (culprit, Span::from_secs_f64(seconds)));
+            groups.insert(group, largest_first(parts));
         }
         Downtimes(groups)
     }
 
     /// Adds each workload's downtime, and its excess over the allowances, to its problems.
     pub(super) fn record(&self, scenario: &Scenario, problems: &mut ProblemsByWorkload) -> RunDowntime {
-        let Judgement { mut excesses, closest } = self.judge(scenario, problems);
+        let Judgement { mut excesses, closest, overdrawn } = self.judge(scenario, problems);
         let figures = self.by_workload(scenario);
         for (app, problems) in problems.iter_mut() {
             problems.downtime = figures.caused.get(app).copied().unwrap_or_default();
             problems.excess = excesses.remove(app);
             problems.exceeds_allowance = problems.excess.is_some();
         }
-        RunDowntime { closest, ..figures }
+        RunDowntime { closest, overdrawn, ..figures }
     }
 
     fn by_workload(&self, scenario: &Scenario) -> RunDowntime {
@@ -76,13 +76,22 @@ impl Downtimes {
         if !scenario.allowances.is_set() || allowance_law(scenario).is_none() {
             return Judgement::default();
         }
-        Judge { scenario, problems, allowance: &|app| scenario.allowance(app) }.judge(self)
+        let judge = Judge { scenario, problems, allowance: &|app| scenario.allowance(app) };
+        let mut judgement = judge.judge(self);
+        judge.judge_callers(self, &mut judgement);
+        judgement
     }
 
     /// Whether the allowance of a minor result would cover all failed requests.
     pub(super) fn are_minor(&self, scenario: &Scenario, problems: &ProblemsByWorkload) -> bool {
         Judge { scenario, problems, allowance: &|_| Some(MINOR_DOWNTIME) }.judge(self).excesses.is_empty()
     }
+}
+
+fn largest_first(parts: impl Iterator<Item = (AppId, Span)>) -> Vec<Part> {
+    let mut parts = parts.map(|(culprit, downtime)| Part { culprit, downtime }).collect_vec();
+    parts.dyn_sort_by_key(|part| Reverse(part.downtime));
+    parts
 }
 
 fn total(parts: &[Part]) -> Span {
@@ -106,11 +115,41 @@ impl Judge<'_> {
                 self.compare(part.culprit, false, std::slice::from_ref(part), &mut judgement);
             }
             let group = &self.scenario.spec.groups[*group];
-            for victim in group.victims() {
+            for victim in self.scenario.victims(group) {
                 self.compare(victim, victim != group.app, &parts, &mut judgement);
             }
         }
         judgement
+    }
+
+    /// Adds up the downtime of each caller and of the calls behind it, as if its requests needed them all. The model
+    /// does not know whether they do, so only the caller's own allowance makes the sum binding.
+    fn judge_callers(&self, downtimes: &Downtimes, judgement: &mut Judgement) {
+        let spec = &self.scenario.spec;
+        let graph = CallGraph::new(spec);
+        for caller in graph.callers() {
+            let mut groups = graph.calls_behind(caller);
+            groups.retain(|call| downtimes.0.contains_key(call));
+            if groups.is_empty() {
+                continue;
+            }
+            groups.extend(downtimes.0.keys().filter(|group| spec.groups[**group].app == caller));
+            let parts = self.parts_of(&groups, downtimes);
+            if self.scenario.allowances.own.contains_key(&caller) {
+                self.compare(caller, true, &parts, judgement);
+            } else if (self.allowance)(caller).is_some_and(|allowed| total(&parts) > allowed) {
+                judgement.overdrawn.insert(caller, total(&parts));
+            }
+        }
+    }
+
+    /// The most that each workload causes for one of the groups. Its outage hits them all at once.
+    fn parts_of(&self, groups: &[GroupId], downtimes: &Downtimes) -> Vec<Part> {
+        let mut most = VecMap::new();
+        for part in groups.iter().flat_map(|group| &downtimes.0[group]).filter(|part| self.counts(part.culprit)) {
+            raise(&mut most, part.culprit, part.downtime);
+        }
+        largest_first(most.into_iter())
     }
 
     /// Whether the workload put requests at risk, and the user has not accepted that.

@@ -90,14 +90,27 @@ pub(super) fn build_outcome(
 
 /// Whether the run is refuted, but would hold with the allowance of a minor result.
 fn is_minor(scenario: &Scenario, run: &Simulation, outcome: &Outcome, downtimes: &Downtimes) -> bool {
-    let is_of_requests = |reason: &Reason| reason.law == laws::NO_LOSS || reason.law == laws::NO_EXPOSURE;
-    outcome.verdict == Verdict::Refuted
+    is_refuted_by_requests(outcome)
         && run.impact_tracker.is_some()
         && !scenario.states_request_limit()
-        && outcome.reasons.iter().all(is_of_requests)
         && outcome.stated.breaches.iter().all(|breach| breach.is_accepted)
         && !has_unfinished_harm(scenario, run, &outcome.problems)
         && downtimes.are_minor(scenario, &outcome.problems)
+}
+
+fn is_refuted_by_requests(outcome: &Outcome) -> bool {
+    let is_of_requests = |reason: &Reason| reason.law == laws::NO_LOSS || reason.law == laws::NO_EXPOSURE;
+    outcome.verdict == Verdict::Refuted && outcome.reasons.iter().all(is_of_requests)
+}
+
+/// Replaces the downtime of a run that ended while requests still failed with that of its `sequel`.
+pub(super) fn adopt_downtime(outcome: &mut Outcome, sequel: Outcome) {
+    for (app, problems) in outcome.problems.iter_mut() {
+        problems.downtime = sequel.downtime.caused.get(app).copied().unwrap_or_default();
+    }
+    outcome.minor = sequel.minor && is_refuted_by_requests(outcome);
+    outcome.downtime = sequel.downtime;
+    outcome.requests.downtime_s = sequel.requests.downtime_s;
 }
 
 /// An outcome without the evidence for its verdict.

@@ -111,6 +111,15 @@ impl SimulationLimitReached {
     }
 }
 
+/// When and why the event loop has stopped.
+pub(super) struct Stop {
+    pub(super) at: Time,
+    pub(super) ending: UpgradeEnding,
+    /// `None` if the upgrade was still running.
+    pub(super) upgrade_end: Option<Time>,
+    pub(super) limit: SimulationLimitReached,
+}
+
 /// A simulation run in progress. Cloning it forks the run, so that alternative faults can be explored.
 #[derive(Clone, Debug)]
 pub struct Simulation {
@@ -135,6 +144,8 @@ pub struct Simulation {
     pub(super) stall_timeout: Span,
     /// Whether to compute only the totals that `rollproof prove` (a search over seeds and faults) aggregates.
     pub(super) totals_only: bool,
+    /// Whether this is a copy that goes on after the run's end, to measure the rest of its downtime.
+    pub(super) is_sequel: bool,
     name_hashes: Arc<ObjectNameHashes>,
     pub(super) event_count: u64,
     pub(super) seed: u64,
@@ -219,6 +230,7 @@ impl Simulation {
             digest: Digest::default(),
             recorder: trace.then(TraceRecorder::default),
             totals_only: false,
+            is_sequel: false,
             name_hashes: Arc::new(names),
             event_count: 0,
             seed,
@@ -243,9 +255,20 @@ impl Simulation {
         scenario: &Scenario,
         options: RunOptions<'_>,
     ) -> Result<(UpgradeEnding, SimulationLimitReached), RunError> {
+        let stop = self.run_to_stop(scenario, None, options)?;
+        self.end_run_at(stop.at)?;
+        Ok((stop.ending, stop.limit))
+    }
+
+    /// Processes events until the run is over. `ending` is when and how the upgrade ended, if it already has.
+    pub(super) fn run_to_stop(
+        &mut self,
+        scenario: &Scenario,
+        mut ending: Option<(Time, UpgradeEnding)>,
+        options: RunOptions<'_>,
+    ) -> Result<Stop, RunError> {
         let horizon = Time::ZERO + scenario.spec.horizon;
-        let mut end = Time::NEVER;
-        let mut ending = None;
+        let mut end = ending.as_ref().map_or(Time::NEVER, |(at, _)| *at + scenario.spec.tail);
         loop {
             let next = self.world.effects().queue.next_time().unwrap_or(Time::NEVER);
             if ending.is_none()
@@ -260,32 +283,28 @@ impl Simulation {
                 if next > last.min(horizon) || next == Time::NEVER {
                     // Nothing would change before `last`, so the state is final even at the time limit.
                     let is_final = next > last && !self.has_harm_after(last);
-                    let (ending, limit) = match ending {
-                        Some((_, ending)) if is_final || observes_until_limit(scenario) => {
-                            (ending, SimulationLimitReached::None)
-                        }
-                        Some((_, ending)) => (ending, SimulationLimitReached::SimulatedTime),
-                        None => (
-                            UpgradeEnding::Horizon(self.actors.describe_upgrade_blocker(&self.world)),
-                            SimulationLimitReached::SimulatedTime,
-                        ),
+                    let limit = match ending.is_some() && (is_final || observes_until_limit(scenario)) {
+                        true => SimulationLimitReached::None,
+                        false => SimulationLimitReached::SimulatedTime,
                     };
-                    self.end_run_at(last.min(horizon))?;
-                    return Ok((ending, limit));
+                    return Ok(self.stop(last.min(horizon), ending, limit));
                 }
             }
             if self.event_count >= scenario.limits.events {
-                let ending = ending.map(|(_, ending)| ending);
-                let ending =
-                    ending.unwrap_or_else(|| UpgradeEnding::Horizon(self.actors.describe_upgrade_blocker(&self.world)));
-                self.end_run_at(self.world.now())?;
-                return Ok((ending, SimulationLimitReached::EventCount));
+                return Ok(self.stop(self.world.now(), ending, SimulationLimitReached::EventCount));
             }
             self.process_next_event()?;
             if options.is_stop_requested() || self.event_count.is_multiple_of(EVENTS_PER_PROGRESS_REPORT) {
                 self.report_progress(options)?;
             }
         }
+    }
+
+    fn stop(&self, at: Time, ending: Option<(Time, UpgradeEnding)>, limit: SimulationLimitReached) -> Stop {
+        let (upgrade_end, ending) = ending.unzip();
+        let ending =
+            ending.unwrap_or_else(|| UpgradeEnding::Horizon(self.actors.describe_upgrade_blocker(&self.world)));
+        Stop { at, ending, upgrade_end, limit }
     }
 
     /// Reports the simulated time to the progress callback, and returns an error if the run was cancelled.

@@ -60,6 +60,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("instant-retry.json", 32, "no-pre-stop-repaired holds"),
         ("endless-retry.json", 33, "no-pre-stop-repaired holds"),
         ("no-downtime.json", 34, "no-pre-stop-repaired holds"),
+        ("cut-downtime.json", 35, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)

@@ -20,7 +20,7 @@ use crate::observe::failovers::{ControlPlaneFailover, ControlPlaneFailoverKind};
 use crate::observe::laws::{self, Objective};
 use crate::prove::policy::Policy;
 use crate::scenario::stress::Stress;
-use crate::scenario::{Scenario, Severity};
+use crate::scenario::{Scenario, Severity, SharedAllowance};
 use crate::sim::outcome::{LIMIT, Verdict};
 use crate::sim::{Outcome, RunError};
 use crate::world::ids::AppId;
@@ -28,6 +28,13 @@ use crate::world::ids::AppId;
 /// The most runs without an upgrade that are repeated with the upgrade's leader failovers and API reconnections added,
 /// to see whether those explain the harm. The most harmful runs are chosen.
 const MAX_FAILOVER_REPLAYS: usize = 3;
+
+/// The workload's downtime in the control runs. Their tolerance is a duration, in which as many requests fail.
+fn ordinary_downtime(app: AppId, controls: &WorstHarmWithoutUpgrade) -> Span {
+    let control = controls.harm_to_workload(app);
+    let share = control.downtime.as_secs_f64() / control.time_at_risk.as_secs_f64().max(f64::MIN_POSITIVE);
+    Span::from_secs_f64(with_tolerance(control.time_at_risk).as_secs_f64() * share.min(1.0))
+}
 
 /// Whether the scenario sets its own limit on the time at risk for this number of faults.
 pub(crate) fn limits_time_at_risk(scenario: &Scenario, fault_count: u32) -> bool {
@@ -46,6 +53,7 @@ pub(crate) struct HarmClassifier {
     at_risk_time_limits: VecMap<AppId, Span>,
     /// The downtime that the upgrade may add to that of the control runs, for the workloads with an allowance.
     allowances: VecMap<AppId, Span>,
+    shared_allowances: Vec<SharedAllowance>,
     provider: Option<ProviderPlane>,
     /// The conditions that the search added to the scenario.
     pub(crate) stress: Stress,
@@ -66,8 +74,8 @@ struct HarmBeyondNoUpgradeRuns {
     app: Option<AppId>,
     measure: HarmMetric,
     observed: Span,
-    /// The downtime of the workload's clients.
-    downtime: Span,
+    /// The downtime of the clients of this workload, and of those that share an allowance with it.
+    downtimes: VecMap<AppId, Span>,
 }
 
 impl HarmBeyondNoUpgradeRuns {
@@ -108,6 +116,7 @@ impl HarmClassifier {
             policy: Policy::of(scenario),
             at_risk_time_limits: scenario.time_at_risk_limits().clone(),
             allowances: scenario.tightest_allowances(),
+            shared_allowances: scenario.shared_allowances(),
             provider: ProviderPlane::of(scenario),
             stress: Stress::NONE,
         }
@@ -131,6 +140,7 @@ impl HarmClassifier {
             policy: Policy::of(scenario),
             at_risk_time_limits: scenario.time_at_risk_limits().clone(),
             allowances: scenario.tightest_allowances(),
+            shared_allowances: scenario.shared_allowances(),
             provider: self.provider.clone(),
             ..*self
         }
@@ -227,9 +237,8 @@ impl HarmClassifier {
         let mut all: Vec<HarmBeyondNoUpgradeRuns> = Vec::new();
         for law in outcome.reasons.iter().map(|reason| &reason.law).filter(|law| *law != LIMIT) {
             let excess = |app: Option<AppId>, measure, observed| {
-                let harm = app.and_then(|app| outcome.impact.workloads.get(&app));
-                let downtime = harm.map_or(Span::ZERO, |harm| harm.downtime);
-                HarmBeyondNoUpgradeRuns { invariant: law.clone(), app, measure, observed, downtime }
+                let downtimes = app.map(|app| self.downtimes(app, outcome)).unwrap_or_default();
+                HarmBeyondNoUpgradeRuns { invariant: law.clone(), app, measure, observed, downtimes }
             };
             let at_risk = Span::nanos(to_nanos(outcome.requests.exposed_s));
             if law == laws::NO_EXPOSURE && self.uses_controls(law) {
@@ -263,7 +272,7 @@ impl HarmClassifier {
         harm_with_upgrade: &HarmBeyondNoUpgradeRuns,
         worst_without_upgrade: &WorstHarmWithoutUpgrade,
     ) -> bool {
-        let HarmBeyondNoUpgradeRuns { ref invariant, app, measure, observed, downtime } = *harm_with_upgrade;
+        let HarmBeyondNoUpgradeRuns { ref invariant, app, measure, observed, ref downtimes } = *harm_with_upgrade;
         if measure == HarmMetric::Invariant {
             return !worst_without_upgrade.cluster_harm.laws.contains(invariant);
         }
@@ -275,16 +284,34 @@ impl HarmClassifier {
         let own = app.and_then(|app| self.at_risk_time_limits.get(&app).copied());
         let ordinary = with_tolerance(control);
         let is_too_long = own.or(self.objective.max_exposed).is_some_and(|limit| observed > limit + ordinary);
-        let is_too_large = app.is_some_and(|app| self.exceeds_allowance(app, downtime, worst_without_upgrade));
+        let is_too_large = app.is_some_and(|app| self.exceeds_allowance(app, downtimes, worst_without_upgrade));
         !never_recovers && (is_too_long || observed > ordinary && is_too_large)
     }
 
-    fn exceeds_allowance(&self, app: AppId, downtime: Span, controls: &WorstHarmWithoutUpgrade) -> bool {
-        let control = controls.harm_to_workload(app);
-        // The tolerance is a duration, in which the same share of the requests fails as in the control runs.
-        let share = control.downtime.as_secs_f64() / control.time_at_risk.as_secs_f64().max(f64::MIN_POSITIVE);
-        let ordinary = Span::from_secs_f64(with_tolerance(control.time_at_risk).as_secs_f64() * share.min(1.0));
-        self.allowances.get(&app).is_some_and(|allowed| allowed.is_zero() || downtime > *allowed + ordinary)
+    fn allowances_shared_by(&self, app: AppId) -> impl Iterator<Item = &SharedAllowance> {
+        self.shared_allowances.iter().filter(move |shared| shared.workloads.contains(&app))
+    }
+
+    /// The downtimes that count against the allowances of `app`.
+    fn downtimes(&self, app: AppId, outcome: &Outcome) -> VecMap<AppId, Span> {
+        let others = self.allowances_shared_by(app).flat_map(|shared| shared.workloads.iter());
+        let others = others.filter(|other| !self.policy.exempts(**other, Severity::Errors));
+        others.chain([&app]).filter_map(|app| Some((*app, outcome.impact.workloads.get(app)?.downtime))).collect_map()
+    }
+
+    fn exceeds_allowance(
+        &self,
+        app: AppId,
+        downtimes: &VecMap<AppId, Span>,
+        controls: &WorstHarmWithoutUpgrade,
+    ) -> bool {
+        let added = |app: &AppId| {
+            let downtime = downtimes.get(app).copied().unwrap_or_default();
+            downtime.saturating_sub(ordinary_downtime(*app, controls))
+        };
+        let is_overdrawn = |shared: &SharedAllowance| shared.workloads.iter().map(added).sum::<Span>() > shared.allowed;
+        self.allowances.get(&app).is_some_and(|allowed| allowed.is_zero() || added(&app) > *allowed)
+            || !added(&app).is_zero() && self.allowances_shared_by(app).any(is_overdrawn)
     }
 
     /// The time at risk of the whole cluster is exempt if it includes a workload that is, or that has its own limit.

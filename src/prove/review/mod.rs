@@ -8,6 +8,7 @@
 //!   draining instead, and tells the user so. A node pool grows only if neither its count nor its size is stated.
 //! - If the upgrade passes, it tests each kind of assumed setting with a plausible worse value.
 
+pub(super) mod calls;
 mod cutover;
 mod facts;
 mod variants;
@@ -104,7 +105,8 @@ pub(crate) fn run_seed(
     run.outcome.invariants = table.invariants(&effective, &overrides);
     run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &overrides));
     let holds = run.outcome.verdict == Verdict::Holds;
-    let caveats = review.caveats(&effective, if holds { Trial::Seed(seed) } else { Trial::Cases(0) }, monitor)?;
+    let mut caveats = review.caveats(&effective, if holds { Trial::Seed(seed) } else { Trial::Cases(0) }, monitor)?;
+    caveats.assumptions.extend(calls::assumption(&effective, &table).filter(|_| holds));
     table.add_assumptions(&caveats.assumptions, u64::from(holds));
     let mut concluded = conclude(run, table, &effective, caveats);
     estimates::review(&effective, &mut concluded.run.outcome, Runs::Seed(seed), run_options)?;

@@ -1,7 +1,7 @@
 //! The downtime of each workload over the runs without faults.
 
 use crate::base::{DynSort, Span, VecMap};
-use crate::sim::result::downtime::{Downtime, RunDowntime};
+use crate::sim::result::downtime::{Downtime, RunDowntime, raise};
 use crate::world::ids::AppId;
 
 /// One workload's downtime in many runs.
@@ -28,12 +28,17 @@ pub(super) struct Downtimes {
     usual_runs: usize,
     suffered: VecMap<AppId, Series>,
     caused: VecMap<AppId, Series>,
+    /// The largest value of [`RunDowntime::overdrawn`] in any run.
+    pub(super) overdrawn: VecMap<AppId, Span>,
 }
 
 impl Downtimes {
     /// `is_usual` says that the run has no unfavorable condition.
     pub(super) fn add(&mut self, run: &RunDowntime, is_usual: bool) {
         self.usual_runs += usize::from(is_usual);
+        for (app, downtime) in &run.overdrawn {
+            raise(&mut self.overdrawn, *app, *downtime);
+        }
         for (all, run) in [(&mut self.suffered, &run.suffered), (&mut self.caused, &run.caused)] {
             for (app, downtime) in run {
                 let series = all.entry(*app).or_default();

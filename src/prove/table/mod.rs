@@ -244,6 +244,11 @@ impl Table {
         }
     }
 
+    /// The callers that exceed the default allowance if the calls behind them add to their downtime.
+    pub(super) const fn overdrawn_callers(&self) -> &VecMap<AppId, Span> {
+        &self.downtimes.overdrawn
+    }
+
     pub(super) fn harms(&self) -> impl Iterator<Item = &Harm> {
         self.harms.values()
     }

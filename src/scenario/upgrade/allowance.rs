@@ -3,7 +3,7 @@
 use crate::base::{Span, VecMap};
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
-use crate::world::spec::{ClientGroupSpec, ClientPlacement};
+use crate::world::spec::ClientGroupSpec;
 
 /// The allowance that covers a minor result. rollproof's choice: 2% of a month's error budget at 99.99%.
 pub(crate) const MINOR_DOWNTIME: Span = Span::secs(5);
@@ -23,23 +23,19 @@ impl Allowances {
     }
 }
 
-impl ClientGroupSpec {
-    /// The workloads whose allowance limits the group's downtime: its target, and the workload that it runs in.
-    pub(crate) fn victims(&self) -> impl Iterator<Item = AppId> + use<> {
-        let caller = match self.place {
-            ClientPlacement::App(caller) => Some(caller),
-            ClientPlacement::Pool(_) | ClientPlacement::Outside => None,
-        };
-        std::iter::once(self.app).chain(caller)
-    }
-}
-
 impl Scenario {
     /// The workload's allowance. Its own `max_exposed` replaces a default of zero.
     pub(crate) fn allowance(&self, app: AppId) -> Option<Span> {
         let is_replaced = |default: &Span| default.is_zero() && self.time_at_risk_limits().contains_key(&app);
         let default = self.allowances.default.filter(|default| !is_replaced(default));
         self.allowances.own.get(&app).copied().or(default)
+    }
+
+    /// The workloads whose allowance limits the group's downtime: its target, the workload that it runs in, and a proxy
+    /// on its way that has its own.
+    pub(crate) fn victims(&self, group: &ClientGroupSpec) -> impl Iterator<Item = AppId> + use<> {
+        let proxy = group.via.filter(|proxy| self.allowances.own.contains_key(proxy));
+        std::iter::once(group.app).chain(group.caller()).chain(proxy)
     }
 
     /// For each workload with an allowance, the downtime that all its clients tolerate.
@@ -51,8 +47,13 @@ impl Scenario {
         }
         for group in self.spec.groups.iter() {
             let Some(least) = tightest.get_mut(&group.app) else { continue };
-            let limits = group.victims().filter_map(|victim| self.allowance(victim));
+            let limits = self.victims(group).filter_map(|victim| self.allowance(victim));
             *least = if group.has_streams() { Span::ZERO } else { limits.fold(*least, Span::min) };
+        }
+        for shared in self.shared_allowances() {
+            for app in shared.workloads.iter() {
+                tightest.entry(*app).and_modify(|least| *least = shared.allowed.min(*least));
+            }
         }
         tightest
     }

@@ -3,6 +3,7 @@
 
 pub(super) mod actors;
 pub(crate) mod allowance;
+pub(crate) mod calls;
 pub(super) mod etcd_versions;
 pub(super) mod fault;
 pub(super) mod intermediate_versions;

@@ -53,8 +53,8 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
          It does not affect the simulation.",
     ),
     MAX_DOWNTIME = optional("max_downtime", Shape::Text).about(
-        "The downtime that this workload may have, such as \"60s\". It replaces `objective.max_downtime`, and also \
-         limits the downtime of the calls that the workload makes.",
+        "The downtime that this workload may have, such as \"60s\". It replaces `objective.max_downtime`. The \
+         downtime of every workload that it calls, directly or through others, counts against it too.",
     ),
     MAX_EXPOSED = optional("max_exposed", Shape::Text).about(
         "How long this workload may be at risk of dropping requests, such as \"60s\". Within that time its finding is \

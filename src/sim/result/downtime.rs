@@ -48,6 +48,8 @@ pub(crate) struct RunDowntime {
     pub(crate) caused: VecMap<AppId, Span>,
     /// The downtime that comes closest to its allowance without exceeding it.
     pub(crate) closest: Option<Usage>,
+    /// The callers that exceed the default allowance if the calls behind them add to their downtime, with that sum.
+    pub(crate) overdrawn: VecMap<AppId, Span>,
 }
 
 impl RunDowntime {
@@ -72,7 +74,8 @@ impl RunDowntime {
     }
 }
 
-fn raise(downtimes: &mut VecMap<AppId, Span>, app: AppId, downtime: Span) {
+/// Keeps the larger downtime of the workload.
+pub(crate) fn raise(downtimes: &mut VecMap<AppId, Span>, app: AppId, downtime: Span) {
     if !downtime.is_zero() {
         let known = downtimes.entry(app).or_default();
         *known = downtime.max(*known);
@@ -83,7 +86,7 @@ fn raise(downtimes: &mut VecMap<AppId, Span>, app: AppId, downtime: Span) {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Usage {
     pub(crate) workload: ObjectName,
-    /// Whether the failed requests are the workload's own calls to another.
+    /// Whether the failed requests include calls that the workload depends on.
     pub(crate) is_caller: bool,
     pub(crate) downtime: Span,
     pub(crate) allowed: Span,
@@ -102,9 +105,9 @@ impl Usage {
     /// Such as `at worst 1.3 s of downtime (shop/web), 3.7 s below max_downtime`.
     pub(crate) fn describe_margin(&self) -> String {
         let name = self.workload.qualified();
-        let calls = if self.is_caller { "calls from " } else { "" };
+        let calls = if self.is_caller { " and its calls" } else { "" };
         let downtime = duration(self.downtime);
-        format!("at worst {downtime} of downtime ({calls}{name}), {} below max_downtime", duration(self.margin()))
+        format!("at worst {downtime} of downtime ({name}{calls}), {} below max_downtime", duration(self.margin()))
     }
 }
 

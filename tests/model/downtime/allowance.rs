@@ -7,6 +7,9 @@ use super::{CART, WEB, cluster, downtime, open_ids, search};
 use crate::common::{assert_contains, fault_toml};
 
 const FIVE_SECONDS: &str = "objective.max_downtime='5s'";
+/// A workload that loses nothing.
+const FRONT: &str = "[app.front]\nreplicas = 3\npdb.max_unavailable = 1\nreadiness.period = '2s'\npre_stop = '15s'\n\
+                     traffic.users.from = 'pool:clients'\n";
 
 fn title(outcome: &Outcome) -> String {
     outcome.findings[0].title()
@@ -58,6 +61,60 @@ fn a_caller_must_stay_within_its_own_allowance() {
     assert_eq!(search(&tables, &[&generous[..], &["app.web.max_downtime='5m'"]].concat()).verdict, Verdict::Holds);
 }
 
+/// A sound workload that calls three copies of `CART`.
+fn fan_out() -> String {
+    [FRONT, &CART.replace("pool:clients", "app:front").replace("replicas", "count = 3\nreplicas")].concat()
+}
+
+fn rests_on_failed_calls(outcome: &Outcome) -> bool {
+    outcome.caveats.assumptions.iter().any(|it| it.id == "failed-calls" && it.affected == ["front"])
+}
+
+#[test]
+fn the_calls_behind_a_workload_add_up_against_its_own_allowance() {
+    let tables = fan_out();
+    let strict = search(&tables, &[]);
+    let worst = ["cart-1", "cart-2", "cart-3"].map(|name| downtime(&strict, name).worst);
+    let each = format!("max_downtime='{}s'", worst.into_iter().fold(0.0, f64::max).ceil());
+    let default = format!("objective.{each}");
+    let assumed = search(&tables, &[&default]);
+    assert_eq!((assumed.verdict, rests_on_failed_calls(&assumed)), (Verdict::Holds, true));
+    assert_eq!(search(&tables, &[&default, "strict=true"]).verdict, Verdict::Undecided);
+
+    let bound = search(&tables, &[&default, &format!("app.front.{each}")]);
+    assert_eq!(bound.verdict, Verdict::Refuted);
+    assert_contains(&title(&bound), "over front's max_downtime");
+
+    let all = format!("app.front.max_downtime='{}s'", worst.iter().sum::<f64>().ceil());
+    let covered = search(&tables, &[&default, &all]);
+    assert_eq!((covered.verdict, rests_on_failed_calls(&covered)), (Verdict::Holds, false));
+}
+
+#[test]
+fn a_workloads_own_allowance_reaches_through_the_workloads_that_it_calls() {
+    let api = FRONT.replace("front", "api").replace("pool:clients", "app:front");
+    let tables = [FRONT, &api, &CART.replace("pool:clients", "app:api")].concat();
+    let generous = "objective.max_downtime='5m'";
+    let outcome = search(&tables, &[generous]);
+    assert_eq!((outcome.verdict, rests_on_failed_calls(&outcome)), (Verdict::Holds, false));
+    assert_eq!(open_ids(&search(&tables, &[generous, "app.front.max_downtime='1s'"])), ["outage:cart"]);
+    let unnamed = search(&tables, &[FIVE_SECONDS, "app.api.max_downtime='5m'", "app.cart.max_downtime='5m'"]);
+    assert_eq!((unnamed.verdict, rests_on_failed_calls(&unnamed)), (Verdict::Holds, true));
+}
+
+#[test]
+fn downtime_that_outlasts_the_tail_is_the_same_without_an_allowance() {
+    let unprobed = "[app.web]\nreplicas = 3\ntraffic.users.from = 'pool:clients'\n";
+    // The second start-up outlasts the simulation.
+    for start_up in ["app.web.start_up='200s'", "app.web.start_up='30h'"] {
+        let strict = cluster(unprobed, &[start_up]).run(1).expect("the run ends");
+        let allowed = cluster(unprobed, &[start_up, FIVE_SECONDS]).run(1).expect("the run ends");
+        assert!(strict.sim_seconds < allowed.sim_seconds);
+        assert_eq!(downtime(&strict, "web"), downtime(&allowed, "web"));
+        assert_eq!(strict.findings[0].downtime_s, allowed.findings[0].downtime_s);
+    }
+}
+
 #[test]
 fn the_outage_of_a_proxy_counts_for_its_backends_and_is_its_own_finding() {
     let proxy = "[app.door]\nreplicas = 1\nstart_up = '20s'\nreadiness.period = '2s'\n";
@@ -68,6 +125,15 @@ fn the_outage_of_a_proxy_counts_for_its_backends_and_is_its_own_finding() {
     assert!(downtime(&outcome, "web").worst >= downtime(&outcome, "door").worst);
     let accepted = cluster(&tables, &[FIVE_SECONDS, "accept=['outage:door']"]);
     assert_eq!(accepted.search_runs(6).expect("the search ends").verdict, Verdict::Holds);
+}
+
+#[test]
+fn the_outage_of_a_backend_counts_for_a_proxy_with_its_own_allowance() {
+    let tables = [FRONT, &CART.replace("rps = 10", "rps = 10, via = 'front'")].concat();
+    let generous = [FIVE_SECONDS, "app.cart.max_downtime='5m'"];
+    assert_eq!(search(&tables, &generous).verdict, Verdict::Holds);
+    let outcome = search(&tables, &[&generous[..], &["app.front.max_downtime='5s'"]].concat());
+    assert_contains(&title(&outcome), "over front's max_downtime of 5s");
 }
 
 #[test]

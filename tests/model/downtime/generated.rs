@@ -56,7 +56,6 @@ fn minor_results_and_allowances_agree_with_the_measured_downtime() {
     let mut refuted = 0;
     let mut minor = 0;
     let mut limited = 0;
-    let mut extended = 0;
     for index in set_indices(12) {
         let set = generate(index);
         let outcome = search(&set, None);
@@ -79,14 +78,11 @@ fn minor_results_and_allowances_agree_with_the_measured_downtime() {
         let is_of_requests = |it: &Finding| it.accepted || ["no-loss", "no-exposure"].contains(&it.invariant.as_str());
         if outcome.findings.iter().all(is_of_requests) && outcome.caveats.gaps.is_empty() {
             limited += 1;
-            // With an allowance, a run that ends while requests fail goes on, and so measures more downtime.
-            extended += u64::from(worst_downtime(&allowed) > worst_downtime(&outcome));
-            let worst = worst_downtime(&outcome).max(worst_downtime(&allowed));
+            let worst = worst_downtime(&outcome);
             assert_eq!(search(&set, Some(worst + 0.001)).verdict, Verdict::Holds, "set {index}, above {worst} s");
             assert!(is_refuted_or_assumed(&search(&set, Some(worst * 0.9))), "set {index}, below {worst} s");
         }
     }
     eprintln!("{refuted} sets are refuted: {minor} are minor, and {limited} only lose requests");
-    eprintln!("{extended} have more downtime with an allowance");
     assert!(crate::common::is_sample() || 0 < minor && minor < limited, "the sets test too little");
 }
