@@ -6,6 +6,7 @@ use crate::base::{Collect, Span};
 use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, UnreadyPeriod};
 use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, laws, tell};
+use crate::prove::remedies::change::PRE_STOP_SETTING;
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange};
 use crate::prove::rules::RootCause;
 use crate::scenario::{ObjectName, Scenario, Severity, WorkloadRole};
@@ -131,10 +132,16 @@ fn magnitude(scenario: &Scenario, problem: &DiagnosedProblem) -> Magnitude {
 }
 
 fn remedy_for(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Remedy {
-    match problem.runbook.as_ref().and_then(|line| line.fix.clone()) {
-        Some(fix) => Remedy::with_only_manual_steps(fix),
-        None => index.remedy_for_causes(problem.subject.target(), &problem.causes),
+    if let Some(fix) = problem.runbook.as_ref().and_then(|line| line.fix.clone()) {
+        return Remedy::with_only_manual_steps(fix);
     }
+    let app = problem.subject.target();
+    let mut remedy = index.remedy_for_causes(app, &problem.causes);
+    let sleeps = remedy.derived.iter().any(|change| change.setting.key == PRE_STOP_SETTING.key);
+    if sleeps && app.is_some_and(|app| index.waits_for_siblings(app)) {
+        remedy.derived.clear();
+    }
+    remedy
 }
 
 fn headline(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> String {

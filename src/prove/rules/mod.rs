@@ -17,7 +17,7 @@ mod traffic;
 
 pub(crate) use rule::{Check, RootCause, Rule};
 
-use super::remedies::change::{PRE_STOP_SETTING, REPLICAS_SETTING};
+use super::remedies::change::REPLICAS_SETTING;
 use super::remedies::{Remedy, ScenarioIndex, SettingChange};
 use crate::base::Collect;
 use crate::observe::harm::RequestFailureSymptom;
@@ -150,10 +150,6 @@ impl Rule {
         if remedy.best_practices.iter().all(|change| change.setting.key != REPLICAS_SETTING.key) {
             let follows = |change: &&SettingChange| self.derives.iter().any(|it| it.key == change.setting.key);
             remedy.derived = remedy.best_practices.iter().filter(follows).cloned().collect_vec();
-        }
-        let sleeps = remedy.derived.iter().any(|change| change.setting.key == PRE_STOP_SETTING.key);
-        if sleeps && app.is_some_and(|app| index.waits_for_siblings(app)) {
-            remedy.derived.clear();
         }
         remedy
     }
