@@ -258,6 +258,6 @@ fn the_gate_of_prove_passes_fixes_renames_and_merges_but_no_new_cause() {
 
 /// In this set, a pair of pods without a readiness probe has errors, and a crash can take both away for a moment.
 #[test]
-fn a_brief_outage_behind_known_errors_fails_no_fix() {
+fn an_outage_that_a_missing_probe_hid_fails_no_fix() {
     assert_eq!(Repository::generate(539_345_951, PROVE).violations(), [""; 0]);
 }
