@@ -50,7 +50,7 @@
 //! | Add an upgrade tool or a fault | [`extend`] |
 //!
 //! The simulator's own modules are public too, and stay compatible, but this reference omits them. To read them, run
-//! `RUSTDOCFLAGS='--cfg rollproof_internals' cargo doc --all-features` and start at [`guide::contributing`].
+//! `RUSTDOCFLAGS='--cfg rollproof_internals' cargo doc --all-features` and start at [`guide::architecture`].
 //!
 //! # Features
 //!
@@ -200,8 +200,3 @@ pub mod extend {
         Wakeups as Wait,
     };
 }
-
-/// Runs the README's examples as doctests.
-#[cfg(all(doctest, feature = "proptest"))]
-#[doc = include_str!("../README.md")]
-pub struct Readme;

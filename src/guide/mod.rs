@@ -65,7 +65,9 @@ pages! {
     #[allow(rustdoc::all, reason = "the page names TOML tables in brackets")]
     scenario_reference, "docs/" "scenario-reference", "every scenario key, with its default";
     glossary, "docs/" "glossary", "terms, and their names in keys and JSON";
-    contributing, "" "CONTRIBUTING", "architecture, tests and releases";
+    architecture, "docs/" "architecture", "the layers, the folders, and how to trace a verdict";
+    contributing, "" "CONTRIBUTING", "test a change; add a key, a rule or a strategy";
+    releasing, "docs/" "releasing", "make a release, and install one";
     =>
     "src/import/README.md" as "import-rules", "special cases of the import, and of diffs";
     "src/prove/README.md" as "search-rules", "exact rules of searches, baselines and advice";
@@ -102,7 +104,6 @@ const TOPICS: &[(&str, &[&str])] = &[
     ("model#networking", &["networking"]),
     ("validation", &["fidelity"]),
     ("commands#output-files", &["output", "output/README"]),
-    ("CONTRIBUTING#architecture", &["architecture"]),
     ("import-rules", &["src/import/README"]),
     ("search-rules", &["src/prove/README"]),
     ("model-details", &["src/world/README"]),
@@ -144,8 +145,8 @@ fn normalize(name: &str) -> String {
 // Names from earlier releases.
 #[cfg_attr(not(rollproof_internals), doc(hidden))]
 pub use self::{
-    advice as findings, advice as patches, contributing as architecture, facts as containers, facts as measure,
-    import as helm, import_reference as operators, installation as stability, labs as syllabus, labs as writing_labs,
+    advice as findings, advice as patches, facts as containers, facts as measure, import as helm,
+    import_reference as operators, installation as stability, labs as syllabus, labs as writing_labs,
     model as networking, proofs as statistics, scale as performance, scenarios as editor, scenarios as faults,
     scenarios as objective,
 };

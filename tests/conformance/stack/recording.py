@@ -1,4 +1,4 @@
-"""Stores one JSON line per row, and each case's manifests once. CONTRIBUTING.md describes the fields."""
+"""Stores one JSON line per row, and each case's manifests once. ../README.md describes the fields."""
 
 import hashlib
 import json

@@ -1,4 +1,4 @@
-"""Stores one JSON line per measured workload. CONTRIBUTING.md describes the fields."""
+"""Stores one JSON line per measured workload. ../README.md describes the fields."""
 
 import statistics
 
