@@ -227,6 +227,24 @@ fn a_proof_allows_the_downtime_beyond_that_of_its_control_runs() {
 }
 
 #[test]
+fn the_outages_of_one_fault_add_up_against_a_callers_own_allowance() {
+    let store = "replicas = 2\npool = 'workers'\npdb.max_unavailable = 1\nreadiness.period = '2s'\npre_stop = '15s'\n\
+                 traffic.users.from = 'app:front'\n";
+    let edge = "[[node_pool]]\nname = 'edge'\ncount = 2\nupgrade = false\n";
+    let tables = [edge, FRONT, "pool = 'edge'\n[app.db]\n", store, "[app.cache]\n", store].concat();
+    let verdict = |own: &[&str]| {
+        // A drain leaves both stores on the other worker, whose loss stops each for about 6 minutes.
+        let shared = ["node_pool.workers.count=2", "objective.laws=['no-exposure']", "objective.max_downtime='8m'"];
+        let kinds = vec![rollproof::fault::catalog::find("node-power-off").expect("it is built in")];
+        let options = ProveOptions { faults: 1, kinds, bound: 0.3, ..ProveOptions::default() };
+        cluster(&tables, &[&shared[..], own].concat()).prove(&options).expect("the proof ends").verdict
+    };
+    assert_eq!(verdict(&[]), Verdict::Holds);
+    assert_eq!(verdict(&["app.front.max_downtime='8m'"]), Verdict::Refuted);
+    assert_eq!(verdict(&["app.front.max_downtime='16m'"]), Verdict::Holds);
+}
+
+#[test]
 fn a_permanent_fault_leaves_the_allowance_undecided() {
     let fault = fault_toml("node-link-cut", "at = '10s'\ntarget = 'clients-1'\nlasting = 'never'");
     assert_eq!(search(&[WEB, &fault].concat(), &["objective.max_downtime='24h'"]).verdict, Verdict::Undecided);
