@@ -24,12 +24,20 @@ test("the page shows its licences", async (t) => {
   await page.getByText("==== @codemirror/view").waitFor();
 });
 
+/** The finding's title, with the words that the terminal prints between its object and its file. */
+function titleIn(report, { severity, object }) {
+  const name = `shop/${object.name}`;
+  const [, harm] = report.replace(/\s+/g, " ").match(new RegExp(`${name}: (.+?) ${name}\\.yaml:`));
+  return `${severity} ${name}: ${harm}`;
+}
+
 test("shop is refuted as by the command, and holds with the advice", async (t) => {
   const [page, dir] = [await open(t), tempDir(t)];
   cpSync("scenarios/shop", join(dir, "shop"), { recursive: true });
-  assert.ok((await result(page)).startsWith(native(["run", ...SHOP], dir).stdout));
+  const report = native(["run", ...SHOP], dir).stdout;
+  assert.ok((await result(page)).startsWith(report));
   const { findings } = JSON.parse(native(["run", ...SHOP, "--no-out", "-o", "json"], dir).stdout);
-  const titles = findings.map(({ severity, object, problem }) => `${severity} shop/${object.name}: ${problem}`);
+  const titles = findings.map((finding) => titleIn(report, finding));
   assert.deepEqual(await page.locator("#findings .title").allTextContents(), titles);
   for (const [name, field] of [["search", "minAvailable: 2"], ["cart", "replicas: 1"], ["web", "apiVersion: apps/v1"]]) {
     await page.locator("#findings").getByRole("button", { name: `${name}.yaml:` }).click();
@@ -55,6 +63,7 @@ test("the replay of each finding of shop pauses before its harm, and then shows 
   const [page, dir] = [await open(t), tempDir(t)];
   cpSync("scenarios/shop", join(dir, "shop"), { recursive: true });
   const { findings } = JSON.parse(native(["run", ...SHOP, "--no-out", "-o", "json"], dir).stdout);
+  const report = native(["run", ...SHOP, "--no-out"], dir).stdout;
   const harms = {
     blocks: ["#services", /eviction of search-\d+ rejected/],
     outage: ["#services", /no ready pod/],
@@ -66,7 +75,7 @@ test("the replay of each finding of shop pauses before its harm, and then shows 
   for (const { severity, object, problem, chain, lost } of findings) {
     await page.getByRole("button", { name: `Replay shop/${object.name}` }).press("Enter");
     const replay = await frame(page, "check-replay");
-    assert.equal(await replay.textContent("#scene-title"), `${severity} shop/${object.name}: ${problem}`);
+    assert.equal(await replay.textContent("#scene-title"), titleIn(report, { severity, object }));
     assert.deepEqual(await replay.locator("#scene li span").allTextContents(), chain.map((line) => line.split(" s ").slice(1).join(" s ")));
     const [group, harm] = harms[severity];
     const row = replay.locator(`${group} .row`).filter({ hasText: new RegExp(`^${object.name}`) });
