@@ -21,7 +21,7 @@ use crate::world::ids::{AppId, GroupId, PodId};
 
 /// If all requests from a group of clients fail for at least this long, that counts as an outage. An estimate, chosen
 /// to exceed a normal endpoint update, during which a client with a single connection also fails completely.
-pub(crate) const MIN_OUTAGE_DURATION: Span = Span::secs(5);
+const MIN_OUTAGE_DURATION: Span = Span::secs(5);
 
 /// Collects the problems observed for each workload. Empty if the run tracks no per-workload request failures.
 pub(super) fn collect_workload_problems(

@@ -39,7 +39,6 @@ pub use complete::{FinishedRun, run};
 pub(crate) use complete::{OutcomeDetailLevel, pre_upgrade_problems, run_with_detail_level};
 pub use early_stop::FaultFreeReference;
 pub(crate) use end_state::SKIPPED_POOL_REMEDY;
-pub(crate) use evidence::MIN_OUTAGE_DURATION;
 pub(crate) use faults::{PredeterminedFaultInjectionTimes, ReplayedFailoverChange};
 pub use fork::{PauseReason, StartedPhase};
 pub use result::outcome::Outcome;

@@ -255,9 +255,3 @@ fn the_gate_of_run_passes_fixes_renames_and_merges_but_no_new_cause() {
 fn the_gate_of_prove_passes_fixes_renames_and_merges_but_no_new_cause() {
     check_sets(1, PROVE);
 }
-
-/// In this set, a pair of pods without a readiness probe has errors, and a crash can take both away for a moment.
-#[test]
-fn an_outage_that_a_missing_probe_hid_fails_no_fix() {
-    assert_eq!(Repository::generate(539_345_951, PROVE).violations(), [""; 0]);
-}

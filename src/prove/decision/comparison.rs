@@ -15,8 +15,8 @@ use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::{Digest, Input};
 use crate::prove::table::{Column, Harm, Origin, Table};
 use crate::scenario::{Gap, Severity};
+use crate::sim::MODEL_VERSION;
 use crate::sim::result::gate::{GateFinding, Status};
-use crate::sim::{MIN_OUTAGE_DURATION, MODEL_VERSION};
 
 /// A figure is worse if it grows by more than this factor and by more than the margin for its kind. An estimate.
 const GROWTH_FACTOR: f64 = 2.0;
@@ -197,20 +197,8 @@ impl<'a> Comparison<'a> {
     fn was_waived(&self, harm: &Harm) -> bool {
         let member = self.table.input.as_ref().zip(harm.workload.as_ref()).and_then(|(it, name)| it.members.get(name));
         let is_traffic = matches!(harm.severity, Severity::Outage | Severity::Errors);
-        let severity = if self.looked_like_errors(harm) { Severity::Errors } else { harm.severity };
-        let is_covered = member.is_some_and(|member| self.entries.has_waived(&member.object, severity));
+        let is_covered = member.is_some_and(|member| self.entries.has_waived(&member.object, harm.severity));
         harm.origin.is_under_faults() && is_traffic && is_covered
-    }
-
-    /// Whether the stored proof saw an outage only as errors, because pods without a readiness probe are Ready at once.
-    /// That excuses any outage once the errors are fixed, and a brief one while the workload is unchanged.
-    fn looked_like_errors(&self, harm: &Harm) -> bool {
-        let Some(object) = harm.key.row.object() else { return false };
-        let errors = self.entries.finding(object, Severity::Errors);
-        let lacked_probe =
-            errors.is_some_and(|it| it.figures.causes.contains(rules::RootCause::NoReadinessProbe.rule().id()));
-        let is_brief = harm.size().is_some_and(|seconds| seconds < MIN_OUTAGE_DURATION.as_secs_f64());
-        lacked_probe && (self.is_fixed(Severity::Errors, &object.qualified()) || is_brief && self.is_untouched(harm))
     }
 
     /// The key of the stored errors of a workload for which the table has only this outage.

@@ -115,15 +115,11 @@ impl<'a> Entries<'a> {
 
     /// Whether the workload has a stored finding that a proof accepted, so that it hid harm of this severity.
     pub(super) fn has_waived(&self, object: &ObjectName, severity: Severity) -> bool {
-        let mut covering = [Severity::Outage, Severity::Errors].into_iter().filter(|it| *it <= severity);
-        covering.any(|it| self.finding(object, it).is_some())
-    }
-
-    /// The object's stored finding of this severity.
-    pub(super) fn finding(&self, object: &ObjectName, severity: Severity) -> Option<&Entry<'a>> {
-        let name = format!("{}:{}", severity.name(), object.qualified());
-        let key = Key { row: Row::Object(object.clone()), name, is_accepted: false };
-        self.0.get(stored_key(&key).as_str())
+        let covering = [Severity::Outage, Severity::Errors].into_iter().filter(|it| *it <= severity);
+        covering.map(|it| format!("{}:{}", it.name(), object.qualified())).any(|name| {
+            let key = Key { row: Row::Object(object.clone()), name, is_accepted: false };
+            self.0.contains_key(stored_key(&key).as_str())
+        })
     }
 
     pub(super) fn has_blocker(&self) -> bool {

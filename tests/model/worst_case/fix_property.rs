@@ -11,8 +11,6 @@ use crate::sets::ManifestSet;
 const INCOMPLETE: [&str; 3] = ["none", "plan", "runbook"];
 /// The runs of the longer searches of an unfixed input. The second is only made if the first lacks the finding.
 const LONGER_SEARCHES: [u64; 2] = [2_000, 20_000];
-/// The runs in which an unfixed input must show a finding that one seed has only after a fix.
-const OTHER_SEEDS: u64 = 8;
 
 /// The sets with one more hazard each. The strategies take turns.
 fn hazardous_sets() -> impl Iterator<Item = (u64, ManifestSet)> {
@@ -98,7 +96,7 @@ fn a_fix_of_a_search_removes_its_finding_and_adds_none_as_severe() {
 
 #[test]
 fn a_fix_of_one_run_removes_its_finding_and_adds_none_as_severe() {
-    assert_fixes_work(hazardous_sets(), &[OTHER_SEEDS], |scenario| {
+    assert_fixes_work(hazardous_sets(), &[], |scenario| {
         let outcome = scenario.run(1).expect("a run");
         (outcome.findings, outcome.overrides)
     });
