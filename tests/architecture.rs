@@ -192,6 +192,58 @@ fn only_the_decision_reads_the_policy_options() {
     assert!(wrong.is_empty(), "ask `Policy` or `decision` instead:\n{}", wrong.join("\n"));
 }
 
+/// The files that may search a message. The first two read those of `toml` and of kubectl. The others compare with the
+/// code that wrote the text, because a released type or signature carries nothing else.
+const MESSAGE_READERS: [&str; 6] = [
+    "config/syntax.rs",
+    "import/sources/live/kubectl.rs",
+    "import/sources/gitops/mod.rs",
+    "prove/progress.rs",
+    "sim/result/findings.rs",
+    "world/cluster/begin.rs",
+];
+
+/// Whether a line searches a string whose name suggests that it is a message.
+fn searches_message(line: &str) -> bool {
+    const NAMES: [&str; 12] = [
+        "message",
+        "message.text",
+        "error",
+        "why",
+        "blocker",
+        "reason",
+        "problem",
+        "note",
+        "warning",
+        "remark",
+        "fix",
+        "stage",
+    ];
+    const SEARCHES: [&str; 6] = ["contains", "starts_with", "ends_with", "strip_prefix", "strip_suffix", "split_once"];
+    let receivers = SEARCHES.iter().filter_map(|search| Some(line.split_once(&format!(".{search}("))?.0));
+    let ends_in = |receiver: &str, name: &str| {
+        receiver.strip_suffix(name).is_some_and(|before| !before.ends_with(char::is_alphanumeric))
+    };
+    receivers.into_iter().any(|receiver| NAMES.iter().any(|name| ends_in(receiver, name)))
+}
+
+#[test]
+fn no_decision_depends_on_the_wording_of_a_message() {
+    assert!(searches_message("let is_full = reason.message.contains(\"subnet\");"));
+    assert!(searches_message("tool_error.starts_with(CANCELED)"));
+    assert!(!searches_message("errors.contains(&id) || prefix.ends_with('/')"));
+    let all = read_source_files();
+    let is_checked = |path: &Path| !is_test_file(path, &all) && !MESSAGE_READERS.iter().any(|it| path == Path::new(it));
+    let mut wrong = Vec::new();
+    for (path, text) in all.iter().filter(|(path, _)| is_checked(path)) {
+        let code = without_inline_test_module(text).lines().filter(|line| !line.trim_start().starts_with("//"));
+        for line in code.filter(|line| searches_message(line) && !line.contains("assert")) {
+            wrong.push(format!("{}: {}", path.display(), line.trim()));
+        }
+    }
+    assert!(wrong.is_empty(), "carry the cause as a value, such as `Setback`:\n{}", wrong.join("\n"));
+}
+
 #[test]
 fn settings_are_read_through_their_handles() {
     let files = read_source_files();

@@ -16,6 +16,11 @@ pub fn format_duration(seconds: f64) -> String {
     }
 }
 
+/// Whether `text` already includes `part`, so that a report need not repeat it. Use it for nothing else.
+pub(crate) fn mentions(text: &str, part: &str) -> bool {
+    text.contains(part)
+}
+
 /// A number with thousands separators: `1,204,331`.
 pub fn format_count(n: u64) -> String {
     let digits = n.to_string();

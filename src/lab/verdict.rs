@@ -3,6 +3,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::definition::RUNBOOK_FILE;
+use crate::base::words::mentions;
 use crate::base::{Collect, VecSet};
 use crate::import::Message;
 use crate::prove::{ExecOptions, NoJournal, Proof, ProveOptions, SearchFailure, search, worst_case};
@@ -155,11 +156,11 @@ fn chain(outcome: &Outcome, reason: Option<&Reason>, finding: Option<&Finding>) 
     let of_finding = finding.map(|finding| &finding.chain).filter(|chain| !chain.is_empty());
     let steps = of_finding.or(reason.map(|reason| &reason.cause)).cloned().unwrap_or_default();
     let blocker = outcome.upgrade.blocker.as_deref();
-    let Some(blocker) = blocker.filter(|blocker| reason.is_some_and(|it| it.message.contains(blocker))) else {
+    let Some(blocker) = blocker.filter(|blocker| reason.is_some_and(|it| mentions(&it.message, blocker))) else {
         return steps;
     };
     if outcome.upgrade.result == UpgradeResult::Failed && !outcome.upgrade.commands.is_empty() {
         return Vec::new();
     }
-    steps.into_iter().filter(|step| !step.contains(blocker)).collect_vec()
+    steps.into_iter().filter(|step| !mentions(step, blocker)).collect_vec()
 }

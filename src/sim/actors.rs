@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::blocker::{append_root_causes, describe_wait_reason, describe_webhook_rejection, find_causes};
+use super::end_state;
 use super::pool_times::PdbWaits;
-use super::result::outcome::HowPdbsBlockedUpgrade;
-use super::{end_state, pre_upgrade_problems};
+use super::result::outcome::StopCauses;
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::figures::RunStatistics;
 use crate::scenario::Scenario;
@@ -14,14 +15,13 @@ use crate::strategy::machinery::Window;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::rollout_restart::RolloutRestart;
 use crate::strategy::runbook::RunbookRun;
+use crate::strategy::setback::Setback;
 use crate::strategy::{Actor, Orders, WaitReason, Wakeups};
 use crate::world::cluster::World;
-use crate::world::components::api::WebhookRejection;
-use crate::world::ids::{ActorId, AppId, ClientId, PodId, WebhookId};
+use crate::world::ids::{ActorId, ClientId};
 use crate::world::messages::{
-    ApiResult, CommandResponse, Disturbance, Event, Fact, LossCause, StaticPod, StepPhase, UpgradeUnit, VisibleChanges,
+    ApiResult, CommandResponse, Disturbance, Event, Fact, StaticPod, StepPhase, UpgradeUnit, VisibleChanges,
 };
-use crate::world::store::ApiError;
 
 /// The runtime state of one actor (an upgrade tool, rollout or autoscaler), including the condition that it waits for.
 #[derive(Clone, Debug)]
@@ -72,6 +72,10 @@ pub(super) struct ToolAndControllerRunners {
     pub(super) rollback: Option<RollbackStart>,
     /// `None` if the run needs no times by node pool.
     pub(super) pdb_waits: Option<PdbWaits>,
+    /// The failures that the upgrade tool has not overcome.
+    setbacks: Vec<Setback>,
+    /// What held the upgrade up when the tool failed. The cluster can recover afterwards.
+    failure: Option<StopCauses>,
 }
 
 /// The state of the cluster when the operator begins to roll back.
@@ -196,7 +200,8 @@ impl ToolAndControllerRunners {
         let more = if more > 0 { format!("; and {more} more") } else { String::new() };
         let command =
             self.runbook().and_then(RunbookRun::describe_running_command).map(|command| format!("{command} waits: "));
-        append_blocker_root_causes(format!("{}{}{more}", command.unwrap_or_default(), reasons.join("; ")), world)
+        let message = format!("{}{}{more}", command.unwrap_or_default(), reasons.join("; "));
+        append_root_causes(message, &self.stop_causes(world), world)
     }
 
     /// The conditions that the upgrade tool was last waiting for.
@@ -205,13 +210,14 @@ impl ToolAndControllerRunners {
         alive.into_iter().flat_map(|runner| &runner.wait_reasons).flat_map(WaitReason::each)
     }
 
-    /// How PodDisruptionBudgets block the eviction that the upgrade tool last waited for. `None` if they do not.
-    pub(super) fn pdb_blockage(&self) -> Option<HowPdbsBlockedUpgrade> {
-        self.wait_reasons().find_map(|reason| match reason {
-            WaitReason::BudgetSpent { .. } => Some(HowPdbsBlockedUpgrade::Exhausted),
-            WaitReason::SeveralBudgets { .. } => Some(HowPdbsBlockedUpgrade::Overlapping),
-            _ => None,
-        })
+    /// Why the upgrade tool has failed, or what it waits for.
+    pub(super) fn stop_causes(&self, world: &World) -> StopCauses {
+        // A requested rollback is the cause only once it is over.
+        let so_far = || StopCauses { is_requested: false, ..find_causes(&self.setbacks, world) };
+        let mut causes = self.failure.unwrap_or_else(so_far);
+        let is_pdb = |it: &WaitReason| matches!(it, WaitReason::BudgetSpent { .. } | WaitReason::SeveralBudgets { .. });
+        causes.has_pdb |= self.wait_reasons().any(is_pdb);
+        causes
     }
 
     pub(super) fn on_timer(&mut self, actor: ActorId, timer_generation: u32, world: &mut World) {
@@ -335,6 +341,9 @@ impl ToolAndControllerRunners {
         runner.polls_any_change = runner.wait.looks_at_anything();
         runner.last_acted_at = Some(world.now());
         let actor = ActorId::from_index(actor_index);
+        if actor_index == 0 {
+            update_setbacks(&mut self.setbacks, orders);
+        }
         if !orders.blocked.is_empty() || !orders.commands.is_empty() {
             runner.wait_reasons.clear();
             std::mem::swap(&mut runner.wait_reasons, &mut orders.blocked);
@@ -369,6 +378,9 @@ impl ToolAndControllerRunners {
             let ended =
                 ended.and_then(|()| if is_checked { end_state::check_all_nodes_upgraded(world) } else { Ok(()) });
             world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });
+            if actor_index == 0 && ended.is_err() {
+                self.failure = Some(find_causes(&self.setbacks, world));
+            }
             (runner.result, runner.ended_at) = (Some(ended), Some(world.now()));
         }
         self.reset_wakeup_timer(actor_index, world);
@@ -385,101 +397,15 @@ impl ToolAndControllerRunners {
     }
 }
 
-/// Describes which writes an admission webhook rejects, and why.
-fn describe_webhook_rejection(refusing: &WebhookRejection, world: &World) -> String {
-    let spec = &world.spec().webhooks[refusing.webhook];
-    let (operation, resource) = refusing.write;
-    let app = &world.spec().apps[spec.app].name;
-    let why = match refusing.loss {
-        LossCause::NoEndpoint => format!("its backend {app} has no ready pods"),
-        loss => format!("its backend {app} is not responding ({})", loss.name()),
-    };
-    format!("admission webhook {} (failurePolicy: Fail) rejects {operation} {resource}: {why}", spec.name)
-}
-
-/// A blocked upgrade's message lists failed instance launches for at most this many node groups.
-const MAX_NODE_GROUPS_IN_MESSAGE: usize = 2;
-
-/// Appends to `blocker_message`, which says why the upgrade is stuck, the root causes that it does not mention yet: a
-/// Pending pod, an exceeded quota, failed instance launches (one per node group) and rejecting admission webhooks.
-pub(super) fn append_blocker_root_causes(blocker_message: String, world: &World) -> String {
-    let refused = world.cloud().refused();
-    let first_of_its_group = |at: &usize| !refused[..*at].iter().any(|other| other.pool == refused[*at].pool);
-    let reason =
-        |at: usize| world.store().layout().describe_launch_failure(&refused[at], || world.cloud().instances().iter());
-    let is_unreported = |at: &usize| !blocker_message.contains(&reason(*at));
-    let told = |at: usize| {
-        let group = refused[at].pool.map_or("the control plane", |pool| &world.spec().pools[pool].name);
-        format!("; cannot launch a node for {group} in zone {}: {}", refused[at].zone.0 + 1, reason(at))
-    };
-    let unreported = (0..refused.len()).filter(first_of_its_group).filter(is_unreported);
-    let more: String = unreported.map(told).take(MAX_NODE_GROUPS_IN_MESSAGE).collect();
-    let waiting =
-        describe_first_pending_pod(world.spec().apps.ids(), world).filter(|pending| !blocker_message.contains(pending));
-    let hooks = world.api().refusing().map(|refusing| describe_webhook_rejection(refusing, world));
-    let hooks: String = hooks.filter(|hook| !blocker_message.contains(hook)).map(|hook| format!("; {hook}")).collect();
-    let quota = world.spec().apps.ids().find_map(|app| pre_upgrade_problems::describe_exceeded_quota(world, app));
-    let causes: String = waiting.into_iter().chain(quota).map(|cause| format!("; {cause}")).collect();
-    // Report a webhook's denial of an eviction only if it still matters: the pod still exists, or the upgrade tool's
-    // error names the denial.
-    let denial = world.denied_evictions().find_map(|(webhook, pod)| {
-        let label = world.store().pod_label(pod, world.spec());
-        let is_cause = world.store().pods().now(pod).is_live()
-            || blocker_message.contains(&format!("{label}: {}", ApiError::Webhook.name()));
-        is_cause.then(|| format!("; {} of pod {label}", describe_eviction_denial(webhook, world)))
+/// Moves the new setbacks out of `orders`, and forgets the failed drain of a node that the tool now takes down.
+fn update_setbacks(setbacks: &mut Vec<Setback>, orders: &mut Orders) {
+    orders.blocked.retain(|reason| {
+        let Some(setback) = reason.setback() else { return true };
+        if !setbacks.contains(&setback) {
+            setbacks.push(setback);
+        }
+        false
     });
-    blocker_message + &causes + &more + &hooks + &denial.unwrap_or_default()
-}
-
-/// Formats `admission webhook NAME denied the eviction`, the root cause that is added to a blocked upgrade's message.
-pub(super) fn describe_eviction_denial(webhook: WebhookId, world: &World) -> String {
-    format!("admission webhook {} denied the eviction", world.spec().webhooks[webhook].name)
-}
-
-/// Describes the first unschedulable pod of these workloads.
-fn describe_first_pending_pod(apps: impl Iterator<Item = AppId>, world: &World) -> Option<String> {
-    let mut pods = apps.flat_map(|app| world.store().pods_of(app).iter().copied());
-    let (pod, why) = pods.find_map(|pod| Some((pod, world.why_pending(pod)?)))?;
-    Some(format!("pod {} is Pending: {why}", world.store().pod_label(pod, world.spec())))
-}
-
-/// Returns ", because ..." to explain the first Pending pod under one of `app`'s PodDisruptionBudgets. Empty if there
-/// is no such pod.
-fn pending_pod_clause(app: AppId, world: &World) -> String {
-    let budgets = world.store().budgets_of(app).iter();
-    let apps = budgets.flat_map(|budget| world.spec().budgets[budget.index()].apps.iter().copied());
-    describe_first_pending_pod(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
-}
-
-fn describe_wait_reason(wait_reason: &WaitReason, world: &World) -> String {
-    let label = |pod: PodId| (world.store().pod_label(pod, world.spec()), world.store().pods().now(pod));
-    match wait_reason {
-        WaitReason::BudgetSpent { pod } => {
-            let is_operators = world.store().check_operator_pdb(*pod).is_err();
-            let (pod, object) = label(*pod);
-            if is_operators {
-                return format!("the operator's PodDisruptionBudget blocks eviction of pod {pod}");
-            } else if world.store().budgets_of(object.app).is_empty() {
-                return format!("the eviction of pod {pod} was refused");
-            }
-            let budgets = world.store().budgets_of(object.app).iter();
-            let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone()).collect_vec();
-            let pending = pending_pod_clause(object.app, world);
-            format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
-        }
-        WaitReason::SeveralBudgets { pod } => {
-            format!("pod {} cannot be evicted because more than one PodDisruptionBudget selects it", label(*pod).0)
-        }
-        WaitReason::Terminating { pod } => format!("pod {} is still terminating", label(*pod).0),
-        WaitReason::Gate(what) => format!("health check has not passed: {what}"),
-        WaitReason::Annotation(wait_reason) => wait_reason.clone(),
-        WaitReason::ApiSilent => "the API server is not responding".to_owned(),
-        WaitReason::Pause => "the upgrade tool is in a timed wait".to_owned(),
-        WaitReason::WindowClosed { opens } => {
-            format!("the maintenance window is closed until {} into the run", opens.since(Time::ZERO))
-        }
-        WaitReason::Several(part) => {
-            part.blocked().iter().map(|wait_reason| describe_wait_reason(wait_reason, world)).collect_vec().join("; ")
-        }
-    }
+    let takes_down = |node| orders.phases.contains(&(UpgradeUnit::Node(node), StepPhase::Transition, true));
+    setbacks.retain(|setback| !matches!(setback, Setback::Eviction(node, ..) if takes_down(*node)));
 }

@@ -23,12 +23,10 @@ use crate::observe::laws::{self, InvariantViolation, Objective, RunEvidence, Upg
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::scenario::{Scenario, Severity};
-use crate::strategy::checks::pdb_checks::unsatisfiable_pdb_error;
 use crate::strategy::none::NONE;
 use crate::world::ids::{MasterId, ProbeId};
 use crate::world::messages::{Fact, LossCause, UpgradeUnit};
 use crate::world::spec::{ControlPlaneProbeSpec, Spec};
-use crate::world::store::ApiError;
 
 /// Builds the outcome of a run. The caller fills in the upgrade's steps.
 pub(super) fn build_outcome(
@@ -441,7 +439,7 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
         UpgradeEnding::Horizon(why) => (UpgradeResult::Horizon, Some(why.clone())),
     };
     let remarks = run.actors.log_messages().into_iter().map(|(at, text)| Remark { at_s: at.secs_f64(), text });
-    let pdb_block = blocker.as_deref().and_then(|blocker| classify_pdb_block(run, blocker));
+    let causes = if blocker.is_some() { run.actors.stop_causes(&run.world) } else { StopCauses::default() };
     let rollback = run.actors.upgrade_ended_at().and_then(|end| end_state::rollback_duration(&run.statistics, end));
     let window = run.actors.maintenance_window();
     let runbook = run.actors.runbook().filter(|_| !run.totals_only);
@@ -471,7 +469,7 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
         max_duration_s: scenario.max_duration.map(Span::as_secs_f64),
         has_hit_limit: false,
         skips_rollback: rollback::open_question(scenario, run).is_some(),
-        pdb_block,
+        causes,
         runbook_stop: runbook.and_then(RunbookFailureCause::from_runbook),
     }
 }
@@ -506,18 +504,6 @@ fn max_duration_violation(
         message: format!("the upgrade {verb} {took}{windows}; max_duration allows {most}"),
         cause: Vec::new(),
     })
-}
-
-/// How PodDisruptionBudgets blocked the upgrade, if they did. `blocker_message` says why it did not complete.
-fn classify_pdb_block(run: &Simulation, blocker_message: &str) -> Option<HowPdbsBlockedUpgrade> {
-    // Search the upgrade tool's error message too. A tool that fails at once never waits for an eviction, so only that
-    // message shows that a PDB blocked it.
-    let overlapping = blocker_message.contains(ApiError::SeveralBudgets.name());
-    let rejected = unsatisfiable_pdb_error(run.world.spec()).is_some_and(|error| blocker_message.contains(&error));
-    overlapping
-        .then_some(HowPdbsBlockedUpgrade::Overlapping)
-        .or_else(|| rejected.then_some(HowPdbsBlockedUpgrade::Exhausted))
-        .or_else(|| run.actors.pdb_blockage())
 }
 
 /// Converts upgrade phases to their reported form. `node_names` holds the node names, indexed by node id.

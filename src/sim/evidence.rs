@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::actors::describe_eviction_denial;
 use super::pre_upgrade_problems::describe_exceeded_quota;
 use super::result::workloads::{
     ConntrackDnsDelayDuration, ObservedWorkloadProblems, ProblemsByWorkload, WorkloadStateAtRunEnd,
@@ -44,13 +43,10 @@ pub(super) fn collect_workload_problems(
             all.entry(*app).or_default().quorum_loss = Some((state, history.without_quorum.figures(world.now()).0));
         }
     }
-    if let UpgradeEnding::Failed(why) | UpgradeEnding::Stalled(why) | UpgradeEnding::Horizon(why) = ending {
+    if !matches!(ending, UpgradeEnding::Completed) {
         record_final_states(run, &mut all);
-        // Also blame a webhook if the upgrade tool's final error names its eviction denial. That can be the only
-        // evidence, because an operator may have moved the pod after the tool gave up.
-        let is_blamed = |id| why.contains(&describe_eviction_denial(id, world));
-        for (_, webhook) in spec.webhooks.entries().filter(|(id, _)| is_blamed(*id)) {
-            all.entry(webhook.app).or_default().at_stop.webhook_denies_evictions = true;
+        if let Some((webhook, _)) = run.actors.stop_causes(world).denial {
+            all.entry(spec.webhooks[webhook].app).or_default().at_stop.webhook_denies_evictions = true;
         }
         for (pod, refusal) in &harms.refused_evictions {
             let at_stop = &mut all.entry(world.store().pods().app(*pod)).or_default().at_stop;

@@ -80,6 +80,15 @@ struct RecurringFaultRngStream {
     sample_count: u64,
 }
 
+/// What a fault waits for. [`Trigger`] is released, so a scenario stores the last two as phases that never occur.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Cue {
+    Trigger(Trigger),
+    /// A share of the upgrade, and a delay from then.
+    Progress(Ratio, Span),
+    Runbook,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FaultState {
     AwaitingTrigger,
@@ -130,21 +139,24 @@ impl FaultInjector {
         self.specs.iter().map(|spec| fault_label(spec, world)).collect_vec()
     }
 
-    /// The upgrade progress, as a fraction, that triggers this fault. `None` if it has another kind of trigger.
-    fn progress_trigger(&self, fault_index: usize) -> Option<Ratio> {
-        let position = self.progress_triggers.binary_search_by_key(&fault_index, |(fault, _)| *fault).ok()?;
-        Some(self.progress_triggers[position].1)
+    fn cue(&self, index: usize) -> Cue {
+        let position = self.progress_triggers.binary_search_by_key(&index, |(fault, _)| *fault);
+        match (self.specs[index].trigger, position) {
+            (Trigger::Phase { offset, .. }, Ok(position)) => Cue::Progress(self.progress_triggers[position].1, offset),
+            (RUNBOOK_TRIGGER, _) => Cue::Runbook,
+            (trigger, _) => Cue::Trigger(trigger),
+        }
     }
 
     /// Describes the faults that were never injected, with their triggers. Recurring faults need not fire.
     pub(super) fn describe_unfired_faults(&self, world: &World) -> Vec<String> {
         let describe = |index: usize| {
             let spec = &self.specs[index];
-            let trigger = match (self.progress_trigger(index), spec.trigger) {
-                (_, Trigger::Every(_)) => return None,
-                (_, RUNBOOK_TRIGGER) => "a line of the runbook".to_owned(),
-                (Some(share), _) => format!("{share} of the upgrade"),
-                (None, trigger) => trigger.keys(world.spec()).into_iter().next()?.1,
+            let trigger = match self.cue(index) {
+                Cue::Trigger(Trigger::Every(_)) => return None,
+                Cue::Runbook => "a line of the runbook".to_owned(),
+                Cue::Progress(share, _) => format!("{share} of the upgrade"),
+                Cue::Trigger(trigger) => trigger.keys(world.spec()).into_iter().next()?.1,
             };
             Some(format!("{}, scheduled for {trigger}", fault_label(spec, world)))
         };
@@ -304,10 +316,10 @@ impl FaultInjector {
     /// the upgrade.
     pub(super) fn on_trace_event(&mut self, event: &ObservedEvent, world: &mut World) {
         if self.progress.count_worker(&event.fact, world) {
-            for &(index, share) in Arc::clone(&self.progress_triggers).iter() {
+            for index in 0..self.specs.len() {
                 if self.states[index] == FaultState::AwaitingTrigger
+                    && let Cue::Progress(share, offset) = self.cue(index)
                     && self.progress.has_reached(share)
-                    && let Trigger::Phase { offset, .. } = self.specs[index].trigger
                 {
                     self.schedule_injection(index, event.at + offset, world);
                 }
@@ -316,10 +328,9 @@ impl FaultInjector {
         let Fact::StepBegan { unit, phase, .. } = event.fact else { return };
         for index in 0..self.specs.len() {
             if self.states[index] == FaultState::AwaitingTrigger
-                && let Trigger::Phase { unit: wanted, phase: at, offset } = self.specs[index].trigger
+                && let Cue::Trigger(Trigger::Phase { unit: wanted, phase: at, offset }) = self.cue(index)
                 && phase == at
                 && unit_matches(wanted, unit, world)
-                && self.progress_trigger(index).is_none()
             {
                 self.schedule_injection(index, event.at + offset, world);
             }
@@ -336,7 +347,7 @@ impl FaultInjector {
             return None;
         }
         let state = *self.states.get(fault.index())?;
-        let is_requested = state == FaultState::AwaitingTrigger && self.specs[fault.index()].trigger == RUNBOOK_TRIGGER;
+        let is_requested = state == FaultState::AwaitingTrigger && self.cue(fault.index()) == Cue::Runbook;
         let is_late = world.now() > self.closes_at && matches!(self.specs[fault.index()].trigger, Trigger::Every(_));
         if is_late || state != FaultState::Scheduled(world.now()) && !is_requested {
             return None;

@@ -6,6 +6,7 @@
 
 mod actors;
 mod aftermath;
+mod blocker;
 mod complete;
 mod cutover;
 mod downtime;

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::actors::{ToolAndControllerRunners, append_blocker_root_causes};
+use super::actors::ToolAndControllerRunners;
+use super::blocker::append_root_causes;
 use super::cutover::CutoverLosses;
 use super::faults::FaultInjector;
 use super::invariants::Monitors;
@@ -332,7 +333,10 @@ impl Simulation {
         if let Some(ended) = self.actors.upgrade_result() {
             let ending = match ended {
                 Ok(()) => UpgradeEnding::Completed,
-                Err(why) => UpgradeEnding::Failed(append_blocker_root_causes(why.clone(), &self.world)),
+                Err(why) => {
+                    let causes = self.actors.stop_causes(&self.world);
+                    UpgradeEnding::Failed(append_root_causes(why.clone(), &causes, &self.world))
+                }
             };
             return Some((now, ending));
         }

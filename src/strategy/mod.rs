@@ -29,6 +29,7 @@ pub(crate) mod rollback;
 pub(crate) mod runbook;
 mod scheduling_snapshot;
 mod self_hosted;
+pub(crate) mod setback;
 mod shell;
 pub mod start;
 #[cfg(test)]

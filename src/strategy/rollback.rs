@@ -4,14 +4,6 @@ use crate::base::{Ratio, Span};
 
 /// The settings with which a blue-green strategy rolls back by itself.
 pub(crate) const SETTINGS: [&str; 2] = ["cancel_after", "rollback_after"];
-/// The reasons that a tool gives for those rollbacks.
-pub(super) const CANCELED: &str = "the operator canceled the upgrade";
-pub(super) const REJECTED: &str = "the operator found a problem during the soak period";
-
-/// Whether a tool's error reports a rollback that one of [`SETTINGS`] asked for.
-pub(crate) fn was_requested(error: &str) -> bool {
-    error.contains(CANCELED) || error.contains(REJECTED)
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RollbackTrigger {

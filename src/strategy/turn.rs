@@ -2,6 +2,7 @@
 //! wake-up conditions.
 
 use super::orders::Orders;
+use super::setback::Setback;
 use super::wait::{Poll, SubtaskWakeups, WaitReason, Wakeups};
 use crate::base::{Name, Span, Time};
 use crate::engine::Dist;
@@ -167,6 +168,10 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     pub(super) fn pause_until(&mut self, at: Time) {
         self.until(at);
         self.blocked(WaitReason::Pause);
+    }
+    /// Records the cause of an error, for the diagnosis of the run.
+    pub(super) fn blame(&mut self, setback: Setback) {
+        self.orders.blocked.push(WaitReason::failed(setback));
     }
     /// Records a reason why the upgrade tool or controller is waiting. Duplicates are allowed.
     #[inline]

@@ -57,9 +57,4 @@ impl LaunchFailure {
             LaunchFailure::Failed => "the instance failed to start",
         }
     }
-
-    /// Whether an upgrade tool's error quotes this failure.
-    pub(crate) fn is_in(self, error: &str) -> bool {
-        error.contains(self.name())
-    }
 }

@@ -120,7 +120,9 @@ pub(crate) fn plan_patches(
     })?;
     if files.follows_gitops() && !draft.files.is_empty() {
         let note = "deployed by Flux or Argo CD. Make the changes in Git, or the next sync can undo them.";
-        draft.objects_by_review_note.retain(|note, _| !note.starts_with("managed by"));
+        for (_, replaced) in planner::DEPLOY_TOOL_MARKERS {
+            draft.objects_by_review_note.remove(replaced);
+        }
         draft.objects_by_review_note.insert(note.into(), vec!["The patched objects".to_owned()]);
     }
     Ok(draft)

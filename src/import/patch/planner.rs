@@ -18,7 +18,7 @@ use crate::import::syntax::tree::YamlRef;
 pub(super) const HELM_NOTE: &str =
     "managed by Helm. Make the change in the chart's values or templates, or `helm upgrade` can undo it.";
 /// Labels and annotations of deployment tools such as Helm, each with the warning to show when patching an object.
-const DEPLOY_TOOL_MARKERS: [(&[&str], &str); 2] = [
+pub(super) const DEPLOY_TOOL_MARKERS: [(&[&str], &str); 2] = [
     (&["meta.helm.sh/release-name", "helm.sh/chart"], HELM_NOTE),
     (
         &["kustomize.toolkit.fluxcd.io/name", "argocd.argoproj.io/tracking-id", "argocd.argoproj.io/instance"],

@@ -67,6 +67,8 @@ pub(crate) struct DiagnosedProblem {
     /// What the run observed about the workload, such as lost requests and downtime. Empty for a cluster-wide problem.
     pub(crate) evidence: ObservedWorkloadProblems,
     pub(crate) cluster_violation: Option<Reason>,
+    /// The index of the subnet that has stopped the upgrade.
+    pub(crate) full_subnet: Option<usize>,
     pub(crate) breach: Option<Breach>,
     /// The runbook command that led to the problem, if the upgrade strategy is a runbook.
     pub(crate) runbook: Option<ResponsibleRunbookLine>,
@@ -85,6 +87,7 @@ impl DiagnosedProblem {
             accepted: false,
             evidence,
             cluster_violation: None,
+            full_subnet: None,
             breach: None,
             runbook: None,
             fault: None,
@@ -194,12 +197,13 @@ fn cluster_problem(index: &ScenarioIndex<'_>, outcome: &Outcome, reason: &Reason
     let needs_etcd = reason.law == laws::ETCD_QUORUM || reason.law == laws::API_PATH && lost_quorum;
     let rule = match needs_etcd && fault.is_some_and(|fault| fault.is_zonal) {
         true => RootCause::EtcdZones.rule(),
-        false => rules::for_violation(index, reason),
+        false => rules::for_violation(index, reason, &outcome.upgrade.causes),
     };
     let severity = rule.severity.unwrap_or(Severity::Violation);
     let problem = DiagnosedProblem::new(AffectedObject::Cluster(reason.law.clone()), severity, vec![rule.cause]);
     let fault = fault.map(|fired| fired.fault.clone());
-    DiagnosedProblem { cluster_violation: Some(reason.clone()), fault, ..problem }
+    let full_subnet = outcome.upgrade.causes.full_subnet.filter(|_| rule.cause == RootCause::SubnetFull);
+    DiagnosedProblem { cluster_violation: Some(reason.clone()), full_subnet, fault, ..problem }
 }
 
 /// The fault that was injected just before `event`.

@@ -260,7 +260,7 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPr
 
 /// How the addresses of the subnet that stopped the upgrade are used.
 fn describe_subnet_usage(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Option<String> {
-    let subnet = index.scenario.ext.layout.exhausted_subnet_in(&problem.cluster_violation.as_ref()?.message)?;
+    let subnet = &index.scenario.ext.layout.subnets[problem.full_subnet?];
     let (used, each) = (subnet.addresses_used_at_start(&index.scenario.spec), subnet.max_addresses_per_node());
     Some(format!(
         "The existing nodes take {used} of the {} addresses of subnet {}, and another node takes up to {each}.",

@@ -6,7 +6,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::base::{Collect, DynSort, Id, Time};
+use crate::base::{Collect, DynSort, Id, Time, VecMap};
 use crate::config::{Table, Value, ValueKind};
 use crate::fault::CATALOG;
 use crate::observe::laws;
@@ -18,9 +18,6 @@ use crate::scenario::{self, Extensions, Scenario, ScenarioError};
 use crate::sim::outcome::{Reason, Verdict};
 use crate::sim::runbook::RunbookLine;
 use crate::sim::{FinishedRun, Outcome};
-
-/// Separates the new value from the old one in the description of a minimization step.
-const NEW_VS_OLD_VALUE_SEPARATOR: &str = " instead of ";
 
 const MAX_MINIMIZATION_RUNS: u64 = 600;
 /// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
@@ -65,6 +62,8 @@ pub(crate) struct Minimizer<'s> {
     pub(super) applied_steps: Vec<String>,
     /// How many entries of `applied_steps` were merged into an earlier entry for the same scenario key.
     merged_step_count: usize,
+    /// For each key that was lowered, the index of its step and its original value.
+    reductions: VecMap<String, (usize, i64)>,
     /// The most common cause of lost requests in the original failing run, if it lost any.
     main_loss_cause: Option<String>,
     /// The first and last line of the original run's causal chain, without names and times.
@@ -109,6 +108,7 @@ impl<'s> Minimizer<'s> {
             event_count: 0,
             applied_steps: Vec::new(),
             merged_step_count: 0,
+            reductions: VecMap::new(),
             main_loss_cause: None,
             causal_chain_ends: None,
             runbook_lines: [None, None],
@@ -276,16 +276,16 @@ impl<'s> Minimizer<'s> {
         Ok(true)
     }
 
-    /// Merges the latest change of setting `key` with an earlier one, so that the report says `1 instead of 8` rather
-    /// than listing every step.
-    fn merge_reductions(&mut self, key: &str) {
-        let Some((last, before)) = self.applied_steps.split_last() else { return };
-        let Some(place) = before.iter().position(|what| what.starts_with(key)) else { return };
-        let first = before[place].split(NEW_VS_OLD_VALUE_SEPARATOR).last().unwrap_or_default();
-        let size = last.split(NEW_VS_OLD_VALUE_SEPARATOR).next().unwrap_or_default();
-        self.applied_steps[place] = format!("{size}{NEW_VS_OLD_VALUE_SEPARATOR}{first}");
-        self.applied_steps.pop();
-        self.merged_step_count += 1;
+    /// Describes the latest step, which lowered `key` from `old` to `new`. It replaces an earlier step for that key, so
+    /// that the report says `1 instead of 8`.
+    fn record_reduction(&mut self, key: String, old: i64, new: i64) {
+        let last = self.applied_steps.len() - 1;
+        let (step, first) = *self.reductions.entry(key.clone()).or_insert((last, old));
+        self.applied_steps[step] = format!("{key} = {new} instead of {first}");
+        if step != last {
+            self.applied_steps.pop();
+            self.merged_step_count += 1;
+        }
     }
 
     /// Applies all minimization passes until none makes progress or the limit on runs or events is reached.
@@ -436,9 +436,8 @@ impl<'s> Minimizer<'s> {
             if let Some(value) = edit::value_at_path_mut(&mut table, toml_path) {
                 value.kind = ValueKind::Integer(size);
             }
-            let key = format!("{} = ", edit::format_path(toml_path));
-            if self.adopt_if_still_failing(table, format!("{key}{size}{NEW_VS_OLD_VALUE_SEPARATOR}{now}"))? {
-                self.merge_reductions(&key);
+            if self.adopt_if_still_failing(table, String::new())? {
+                self.record_reduction(edit::format_path(toml_path), now, size);
                 break;
             }
         }

@@ -1,7 +1,7 @@
 //! Rules for the control plane, the nodes and the upgrade as a whole.
 
 use super::rule::Check::{Preflight, Scenario};
-use super::rule::Signal::Violation;
+use super::rule::Signal::{Stop, Violation};
 use super::rule::{Fix, Hit, rules};
 use crate::base::Collect;
 use crate::observe::laws;
@@ -79,24 +79,21 @@ rules! {
         explanation: "The upgrade adds nodes before it removes any, and they get no IP addresses.",
         fix: "enlarge the subnet, lower the maximum number of pods per node, or upgrade without surge nodes",
         source: "rollproof guide import-reference, \"Subnets\"",
-        signal: Violation(|index, reason| {
-            let subnet = index.scenario.ext.layout.exhausted_subnet_in(&reason.message);
-            reason.law == laws::COMPLETION && subnet.is_some()
-        }),
+        signal: Stop(|causes| causes.full_subnet.is_some()),
         remedy: Fix::Cluster(|index| index.full_subnet_remedy()),
     }
     CloudQuota "cloud-quota" Blocks {
         explanation: "The upgrade adds nodes before it removes any, and the cloud account has no quota for them.",
         fix: "raise the cloud account's instance quota, or add fewer nodes at a time",
         source: "rollproof guide scenarios, \"Completion\"",
-        signal: Violation(|_, reason| reason.law == laws::COMPLETION && LaunchFailure::Quota.is_in(&reason.message)),
+        signal: Stop(|causes| causes.lacks_quota),
         remedy: Fix::Cluster(|index| index.fewer_nodes_remedy()),
     }
     UpgradeStopped "upgrade-stopped" Blocks {
         explanation: "The upgrade tool cannot continue.",
         fix: "resolve the error that the finding quotes, then run the upgrade again",
         source: "rollproof guide scenarios, \"Completion\"",
-        signal: Violation(|_, reason| reason.law == laws::COMPLETION),
+        signal: Stop(|_| true),
         remedy: Fix::Cluster(|index| index.stopped_upgrade_remedy()),
     }
     TooSlow "too-slow" Violation {

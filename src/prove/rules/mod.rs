@@ -21,8 +21,9 @@ use super::remedies::change::REPLICAS_SETTING;
 use super::remedies::{Remedy, ScenarioIndex, SettingChange};
 use crate::base::Collect;
 use crate::observe::harm::RequestFailureSymptom;
+use crate::observe::laws;
 use crate::scenario::Severity;
-use crate::sim::outcome::Reason;
+use crate::sim::outcome::{Reason, StopCauses};
 use crate::world::behaviour::preflight::{PreflightRule, Trigger};
 use crate::world::ids::AppId;
 use crate::world::spec::ReplicatedApp;
@@ -53,8 +54,12 @@ pub(super) fn for_failure(index: &ScenarioIndex<'_>, app: AppId, symptom: Reques
 }
 
 /// The rule for a violation that no workload explains.
-pub(super) fn for_violation(index: &ScenarioIndex<'_>, reason: &Reason) -> &'static Rule {
-    let found = all().find(|rule| matches!(rule.signal, Signal::Violation(test) if test(index, reason)));
+pub(super) fn for_violation(index: &ScenarioIndex<'_>, reason: &Reason, causes: &StopCauses) -> &'static Rule {
+    let found = all().find(|rule| match rule.signal {
+        Signal::Violation(test) => test(index, reason),
+        Signal::Stop(test) => reason.law == laws::COMPLETION && test(causes),
+        Signal::Diagnosed | Signal::Failure(_) => false,
+    });
     found.unwrap_or_else(|| RootCause::OtherInvariant.rule())
 }
 

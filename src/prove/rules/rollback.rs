@@ -1,11 +1,9 @@
 //! Rules for scenarios that roll an upgrade back.
 
-use super::rule::Signal::{Failure, Violation};
+use super::rule::Signal::{Failure, Stop};
 use super::rule::rules;
 use crate::base::Ratio;
 use crate::observe::harm::RequestFailureSymptom::ServerError;
-use crate::observe::laws;
-use crate::strategy::rollback;
 
 const MANUAL: &str = "rollproof guide scenarios, \"Rollback\"";
 
@@ -20,6 +18,6 @@ rules! {
         explanation: "The strategy's settings ask for this rollback, so the upgrade does not complete.",
         fix: "to judge the way back, replace `cancel_after` or `rollback_after` with --set rollback.at=50%",
         source: MANUAL,
-        signal: Violation(|_, reason| reason.law == laws::COMPLETION && rollback::was_requested(&reason.message)),
+        signal: Stop(|causes| causes.is_requested),
     }
 }

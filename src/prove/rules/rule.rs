@@ -4,7 +4,7 @@ use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::remedies::change::TunableSetting;
 use crate::prove::remedies::{Remedy, ScenarioIndex};
 use crate::scenario::Severity;
-use crate::sim::outcome::Reason;
+use crate::sim::outcome::{Reason, StopCauses};
 use crate::world::behaviour::preflight::PreflightRule;
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::ReplicatedApp;
@@ -106,6 +106,8 @@ pub(super) enum Signal {
     Failure(fn(&ScenarioIndex<'_>, AppId, RequestFailureSymptom) -> bool),
     /// The run violated an invariant, and no workload explains that.
     Violation(fn(&ScenarioIndex<'_>, &Reason) -> bool),
+    /// Like `Violation`, for an upgrade that did not complete.
+    Stop(fn(&StopCauses) -> bool),
 }
 
 /// The scenario changes that `advise` tries.

@@ -1,6 +1,7 @@
 //! The tables and notes of a comparison, which the text, Markdown and HTML reports lay out.
 
 use super::winner::{most_common_failure, signed_duration};
+use crate::base::words::mentions;
 use crate::base::{Collect, VecMap};
 use crate::prove::compare::{Comparison, FinalState, PairedComparison, VariantResult};
 use crate::prove::drawn::RunEnding;
@@ -408,7 +409,7 @@ pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<Strin
     }
     if let Some(state) = &row.final_state {
         let is_explained =
-            state.blocker.as_ref().is_some_and(|blocker| row.mechanism.iter().any(|line| line.contains(blocker)));
+            state.blocker.as_ref().is_some_and(|blocker| row.mechanism.iter().any(|line| mentions(line, blocker)));
         lines.push(upgrade_end_state_text(state, is_explained));
         lines.extend(state.nodes.iter().map(|nodes| format!("  {}", describe_node_group_state(nodes))));
     }

@@ -1,5 +1,6 @@
 //! The events that led to a run's worst finding, and the list of violated invariants.
 
+use crate::base::words::mentions;
 use crate::report::figures::{instant, reformat_timestamp};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::sim::Outcome;
@@ -53,7 +54,7 @@ pub(crate) fn print_violations(page: &mut Page, outcome: &Outcome) {
         page.paragraph("    ", &reason.message);
     }
     page.append_omitted_count("  ", reasons.len().saturating_sub(MAX_LISTED_VIOLATIONS), "");
-    let is_repeated = |blocker: &&String| reasons.iter().any(|reason| reason.message.contains(*blocker));
+    let is_repeated = |blocker: &&String| reasons.iter().any(|reason| mentions(&reason.message, blocker));
     if let Some(blocker) = outcome.upgrade.blocker.as_ref().filter(|it| !reasons.is_empty() && !is_repeated(it)) {
         page.paragraph("  blocked by: ", blocker);
     }

@@ -97,7 +97,7 @@ fn empty_upgrade() -> Upgrade {
         max_duration_s: None,
         has_hit_limit: false,
         skips_rollback: false,
-        pdb_block: None,
+        causes: Default::default(),
         runbook_stop: None,
     }
 }

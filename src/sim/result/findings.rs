@@ -9,7 +9,7 @@ use super::outcome::PREFLIGHT;
 pub use super::replay::Replay;
 use super::scene::Scene;
 use crate::base::Collect;
-use crate::base::words::{counted, format_duration, listed};
+use crate::base::words::{counted, format_duration, listed, mentions};
 use crate::observe::laws::{NO_EXPOSURE, NO_LOSS};
 use crate::observe::own::Target;
 use crate::scenario::MINOR_DOWNTIME;
@@ -380,7 +380,7 @@ impl Finding {
     /// The explanation, the details and the affected workloads in one paragraph.
     pub(crate) fn diagnosis(&self) -> String {
         let affects = self.affected();
-        let line = self.runbook.as_ref().filter(|line| !self.problem.contains(&line.to_string()));
+        let line = self.runbook.as_ref().filter(|line| !mentions(&self.problem, &line.to_string()));
         let line = line.map(|line| format!("It follows {line}."));
         let parts = [Some(self.explanation), self.details.as_deref(), line.as_deref(), affects.as_deref()];
         parts.into_iter().flatten().collect_vec().join(" ")

@@ -15,6 +15,7 @@ use super::workloads::{ProblemsByWorkload, RunClientImpact};
 use super::worst::Worst;
 use crate::base::Collect;
 use crate::strategy::descriptor::StrategyEvidence;
+use crate::world::ids::{PodId, WebhookId};
 use crate::world::spec::Spec;
 
 /// The result of one simulated upgrade, or of a search for its worst case.
@@ -347,24 +348,29 @@ pub struct Upgrade {
     #[serde(skip)]
     pub(crate) skips_rollback: bool,
     #[serde(skip)]
-    pub(crate) pdb_block: Option<HowPdbsBlockedUpgrade>,
+    pub(crate) causes: StopCauses,
     #[serde(skip)]
     pub(crate) runbook_stop: Option<RunbookFailureCause>,
 }
 
-/// How PodDisruptionBudgets kept an upgrade from completing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HowPdbsBlockedUpgrade {
-    /// A PodDisruptionBudget allows no disruption.
-    Exhausted,
-    /// More than one PodDisruptionBudget selects a pod, so the Eviction API always rejects it.
-    Overlapping,
+/// What has kept an upgrade from completing. Several causes can apply, or none of these.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StopCauses {
+    /// A PodDisruptionBudget allows no eviction, or several select one pod.
+    pub(crate) has_pdb: bool,
+    /// A webhook has denied the eviction of this pod.
+    pub(crate) denial: Option<(WebhookId, PodId)>,
+    pub(crate) lacks_quota: bool,
+    /// The index of a subnet that has no addresses for another node.
+    pub(crate) full_subnet: Option<usize>,
+    /// The strategy's settings asked for the rollback that ended the upgrade.
+    pub(crate) is_requested: bool,
 }
 
 impl Upgrade {
     /// Whether the upgrade did not complete, and a PodDisruptionBudget was blocking it at the end.
     pub fn is_blocked_by_pdb(&self) -> bool {
-        self.pdb_block.is_some()
+        self.causes.has_pdb
     }
 }
 

@@ -22,6 +22,7 @@ mod tests;
 pub use settings::{DELETION_POLL, DrainAttempts, DrainSettings, EVICT_RETRY, PdbBypass, SkipWait};
 
 use super::checks::annotations::DoNotDisruptAnnotationPolicy;
+use super::setback::Setback;
 use super::turn::ActorTurn;
 use super::wait::{Poll, SubtaskWakeups, TaskWakeupConditions, WaitReason};
 use crate::base::Time;
@@ -277,6 +278,11 @@ impl Drain {
         match (self.build_wakeup_cache(turn.seen), &mut self.cached_wakeups) {
             (Some(new), Some(cache)) => **cache = new,
             (new, cache) => *cache = new.map(Box::new),
+        }
+        for error in drained.iter().flat_map(|drained| &drained.errors) {
+            if let DrainError::Evict(pod, error) = *error {
+                turn.blame(Setback::Eviction(self.node, pod, error));
+            }
         }
         drained
     }

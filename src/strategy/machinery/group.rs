@@ -19,7 +19,7 @@ use super::plan::*;
 use super::rollback_steps;
 use super::select::{NodesToUpgrade, select_nodes_to_upgrade, surplus_instance_count};
 use crate::base::{Collect, Time};
-use crate::strategy::rollback::{CANCELED, REJECTED};
+use crate::strategy::setback::Setback;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::{NodeId, ZoneId};
 use crate::world::messages::{Command, StepPhase};
@@ -273,7 +273,8 @@ impl NodeGroupUpgrade {
 
     fn next_state(&mut self, stage: &Stage, window_open: bool, turn: &mut ActorTurn<'_, '_>) -> Option<NodeGroupState> {
         if self.manual_rollback_time(stage, turn).is_some_and(|at| turn.now() >= at) {
-            return Some(self.cancel_and_roll_back(CANCELED, turn));
+            turn.blame(Setback::RequestedRollback);
+            return Some(self.cancel_and_roll_back("the operator canceled the upgrade", turn));
         }
         match &mut self.state {
             Begin => Some(self.begin_group_upgrade(stage, turn)),
@@ -293,7 +294,11 @@ impl NodeGroupUpgrade {
             &mut StartFinishStep(index) => Some(self.run_post_upgrade_step(index, stage, turn)),
             &mut FinishSoak { step_index, until, rolls_back } => (turn.now() >= until).then(|| {
                 turn.end(self.group.unit(), StepPhase::Soak);
-                if rolls_back { self.start_rollback(REJECTED, turn) } else { StartFinishStep(step_index + 1) }
+                if !rolls_back {
+                    return StartFinishStep(step_index + 1);
+                }
+                turn.blame(Setback::RequestedRollback);
+                self.start_rollback("the operator found a problem during the soak period", turn)
             }),
             &mut PostUpgradeCheck(index, check) => self.run_post_upgrade_check(index, check, stage, turn),
             &mut RemovingSurgeNodes(index) => self.remove_surge_nodes(index, stage, turn),

@@ -1,9 +1,10 @@
 //! Runs a health check: polls its conditions, counts consecutive successes, and fails at the first unsuccessful poll
 //! after the deadline.
 
-use super::condition::{HealthCheckScope, unmet_condition_reason};
+use super::condition::{Condition, HealthCheckScope, unmet_condition_reason};
 use super::plan::Gate;
 use crate::base::Time;
+use crate::strategy::setback::Setback;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, WaitReason};
 
@@ -82,6 +83,11 @@ fn health_check_poll_schedule(health_check: &Gate, first_poll_at: Time) -> Poll 
     Poll { phase: first_poll_at, period: health_check.every }
 }
 
-fn first_unmet_condition(check: &Gate, scope: HealthCheckScope<'_>, turn: &ActorTurn<'_, '_>) -> Option<String> {
-    check.conditions.iter().find_map(|condition| unmet_condition_reason(*condition, scope, turn.seen))
+fn first_unmet_condition(check: &Gate, scope: HealthCheckScope<'_>, turn: &mut ActorTurn<'_, '_>) -> Option<String> {
+    let unmet = |condition: &Condition| Some((*condition, unmet_condition_reason(*condition, scope, turn.seen)?));
+    let (condition, why) = check.conditions.iter().find_map(unmet)?;
+    if condition == Condition::BudgetsPermit && turn.seen.api.is_ok() {
+        turn.blame(Setback::UnsatisfiablePdb);
+    }
+    Some(why)
 }

@@ -29,36 +29,35 @@ impl Subnet {
     pub(crate) fn max_addresses_per_node(&self) -> u64 {
         self.per_node.iter().map(|(_, each)| *each).max().unwrap_or(0)
     }
-
-    fn shortage_message(&self) -> String {
-        format!("subnet {} has too few free IP addresses", self.name)
-    }
 }
 
 impl ClusterLayout {
-    /// The first subnet with too few free IP addresses for another node of `pool`, if each pool has `nodes(pool)`
-    /// nodes.
-    pub(crate) fn first_full_subnet(&self, pool: Option<PoolId>, nodes: impl Fn(PoolId) -> u64) -> Option<&Subnet> {
-        self.subnets.iter().find(|subnet| {
+    /// The index of the first subnet with too few free IP addresses for another node of `pool`, if each pool has
+    /// `nodes(pool)` nodes.
+    pub(crate) fn first_full_subnet(&self, pool: Option<PoolId>, nodes: impl Fn(PoolId) -> u64) -> Option<usize> {
+        self.subnets.iter().position(|subnet| {
             let own = subnet.per_node.iter().find(|(user, _)| Some(*user) == pool);
             own.is_some_and(|(_, each)| subnet.used_ip_addresses(&nodes).saturating_add(*each) > subnet.addresses)
         })
     }
 
-    /// Describes why an instance launch failed. [`LaunchFailure`] has no variant for a full subnet, so that case is
-    /// reported as [`LaunchFailure::Failed`] and detected here from the running `instances`.
-    pub(crate) fn describe_launch_failure<'i, I>(&self, launch: &RefusedLaunch, instances: impl Fn() -> I) -> String
+    /// The index of the subnet that has no addresses for `launch`, beside the running `instances`. [`LaunchFailure`]
+    /// is released, and has no variant for that.
+    pub(crate) fn subnet_behind<'i, I>(&self, launch: &RefusedLaunch, instances: impl Fn() -> I) -> Option<usize>
     where
         I: Iterator<Item = &'i Instance>,
     {
         let nodes = |pool| instances().filter(|it| it.running && it.pool == Some(pool)).count() as u64;
-        let full = self.first_full_subnet(launch.pool, nodes).filter(|_| launch.why == LaunchFailure::Failed);
-        full.map_or_else(|| launch.why.name().to_owned(), Subnet::shortage_message)
+        self.first_full_subnet(launch.pool, nodes).filter(|_| launch.why == LaunchFailure::Failed)
     }
 
-    /// Finds the subnet that an upgrade tool's `error` message reports as full. The message text is the only available
-    /// evidence.
-    pub(crate) fn exhausted_subnet_in(&self, error: &str) -> Option<&Subnet> {
-        self.subnets.iter().find(|subnet| error.contains(&subnet.shortage_message()))
+    pub(crate) fn describe_launch_failure<'i, I>(&self, launch: &RefusedLaunch, instances: impl Fn() -> I) -> String
+    where
+        I: Iterator<Item = &'i Instance>,
+    {
+        match self.subnet_behind(launch, instances) {
+            Some(index) => format!("subnet {} has too few free IP addresses", self.subnets[index].name),
+            None => launch.why.name().to_owned(),
+        }
     }
 }

@@ -36,7 +36,6 @@ use crate::import::syntax::yaml::parse_whole;
 /// The most Applications and Kustomizations that are followed. An estimate. It ends a chart that generates ever new
 /// Applications.
 const MAX_FOLLOWED: usize = 2000;
-const CANNOT_FOLLOW: &str = "rollproof cannot follow ";
 const RENDER_IT_YOURSELF: &str = "add the output of `helm template`, `argocd app manifests` or `flux build` in its place, or read the live cluster \
      with --context";
 const ADD_CHART: &str = "put the chart into the directory of --charts, as NAME-VERSION.tgz or unpacked as NAME/";
@@ -71,14 +70,13 @@ impl Resource {
     }
 
     fn gap(&self, reason: &str) -> Message {
-        let text = format!("{CANNOT_FOLLOW}{}: {reason}", self.title);
+        let text = format!("rollproof cannot follow {}: {reason}", self.title);
         Message::warning(code::NOT_RENDERED, &self.gap_place, text).with_help(RENDER_IT_YOURSELF)
     }
 
     /// Whether the message comes from [`Resource::gap`].
     fn is_named_in(&self, message: &Message) -> bool {
-        let rest = message.text.strip_prefix(CANNOT_FOLLOW).and_then(|rest| rest.strip_prefix(&self.title));
-        rest.is_some_and(|rest| rest.starts_with(':'))
+        message.text.starts_with(&self.gap("").text)
     }
 
     fn values_field(&self, path: Vec<String>) -> ValuesField {

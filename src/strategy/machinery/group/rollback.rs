@@ -8,6 +8,7 @@ use crate::strategy::machinery::node_upgrade::NodeUpgrade;
 use crate::strategy::machinery::plan::{ErrorAction, ErrorClass, Stage, Step};
 use crate::strategy::machinery::rollback_steps;
 use crate::strategy::machinery::select::surplus_new_nodes;
+use crate::strategy::setback::Setback;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::PoolId;
 use crate::world::messages::{Command, StepPhase};
@@ -72,6 +73,14 @@ impl NodeGroupUpgrade {
     ) -> NodeGroupState {
         let text = format!("node group {}: {text}", self.group.name(turn.seen));
         turn.remark(text.clone());
+        // A rollback cancels the launches, so the end of the run would not show them.
+        let seen = turn.seen;
+        for launch in seen.refused() {
+            let instances = || seen.instances().map(|(_, instance)| instance);
+            if let Some(setback) = Setback::of_launch(launch, seen.store().layout(), instances) {
+                turn.blame(setback);
+            }
+        }
         match stage.on_error.of(class) {
             ErrorAction::RollBack if !self.old_nodes_deleted => self.start_rollback(&text, turn),
             action => {

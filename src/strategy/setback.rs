@@ -1,0 +1,37 @@
+//! Why a step of an upgrade tool has failed, as a value. The tool's error is only text, which no diagnosis may read.
+
+use crate::world::ids::{NodeId, PodId};
+use crate::world::instance::{Instance, LaunchFailure, RefusedLaunch};
+use crate::world::spec::ClusterLayout;
+use crate::world::store::ApiError;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Setback {
+    /// The drain of a node gave up on a pod, because its eviction failed.
+    Eviction(NodeId, PodId, ApiError),
+    /// The tool has found a PodDisruptionBudget that can never allow an eviction.
+    UnsatisfiablePdb,
+    Quota,
+    /// The subnet with this index has no addresses for another node.
+    FullSubnet(usize),
+    /// The strategy's settings ask for a rollback.
+    RequestedRollback,
+}
+
+impl Setback {
+    /// `None` for a failure that no rule explains.
+    pub(crate) fn of_launch<'i, I>(
+        launch: &RefusedLaunch,
+        layout: &ClusterLayout,
+        instances: impl Fn() -> I,
+    ) -> Option<Setback>
+    where
+        I: Iterator<Item = &'i Instance>,
+    {
+        match launch.why {
+            LaunchFailure::Quota => Some(Setback::Quota),
+            LaunchFailure::Failed => layout.subnet_behind(launch, instances).map(Setback::FullSubnet),
+            LaunchFailure::Zone => None,
+        }
+    }
+}
