@@ -46,8 +46,9 @@ use serde::Serialize;
 
 use super::advise::{Advice, AdvisedChange, RemainingProblem, SeedResults};
 use super::remedies::change::CUSTOM_RESOURCE_FIELD;
-use super::review::{Concluded, ProgressAndCancellation};
+use super::review::Concluded;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
+use super::sensitivity::ProgressAndCancellation;
 use super::survey::{Extent, Request, Survey};
 #[cfg(feature = "cli")]
 use crate::base::VecMap;

@@ -10,11 +10,12 @@ use super::findings::{Examination, add_findings, examine};
 use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
 use super::remedies::ScenarioIndex;
-use super::review::{self, AssumptionReview, ProgressAndCancellation, Trial};
+use super::review;
 use super::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, catch_run_failure};
 use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, none_if_unhealthy};
 use super::runs::seeds::SeedResults;
 use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
+use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial};
 use super::table::{Case, Column, Key, MEASURED_CASES, Sample, Table};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::scenario::Scenario;
@@ -119,7 +120,7 @@ impl Survey {
         let mut review = AssumptionReview::default();
         // Harm that every run has was part of the shown run, where no guess was to blame.
         let is_universal = self.table.harms().any(|harm| harm.is_real() && harm.total_hits() == self.totals.runs);
-        if is_universal || !review::guesses_infrastructure(&self.scenario) {
+        if is_universal || !sensitivity::guesses_infrastructure(&self.scenario) {
             return Ok(review);
         }
         let monitor = ProgressAndCancellation::of_run(request.options, runner.exec_options().progress);
@@ -224,8 +225,8 @@ impl Survey {
         };
         let runs = if is_tested { self.cases_per_assumption(&policy) } else { 0 };
         let scenario = waived.as_ref().unwrap_or(&self.scenario);
-        let mut caveats = catch_enumerated_failure(|| self.review.caveats(scenario, Trial::Cases(runs), monitor))?;
-        caveats.assumptions.extend(review::calls::assumption(scenario, &self.table).filter(|_| is_tested));
+        let trial = Trial::Cases(runs);
+        let caveats = catch_enumerated_failure(|| self.review.caveats(scenario, &self.table, trial, monitor))?;
         self.table.add_assumptions(&caveats.assumptions, runs);
         Ok(Caveats { gaps: self.table.gaps.clone(), ..caveats })
     }
@@ -387,7 +388,7 @@ impl Runs<'_> {
             figures: SeedResults { exposed_s: examination.exposed_s, ..SeedResults::from_run(outcome) },
             lows: outcome.lows(&self.original.spec),
             replay: Replay::new(seed, &self.overrides_of(seed)),
-            affected: review::workloads_at_risk(self.original, outcome),
+            affected: sensitivity::workloads_at_risk(self.original, outcome),
             kept: None,
         }
     }

@@ -3,9 +3,9 @@
 
 use super::advise::test_fixes;
 use super::decision::Waive;
-use super::estimates::{self, Runs};
-use super::review::{Concluded, ProgressAndCancellation};
+use super::review::Concluded;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
+use super::sensitivity::{ProgressAndCancellation, Trial, estimates};
 pub(crate) use super::survey::Extent;
 use super::survey::{Request, Survey};
 use crate::scenario::Scenario;
@@ -34,8 +34,8 @@ pub(crate) fn search(
     let simulated = survey.scenario.clone();
     let mut concluded = survey.conclude(findings, caveats);
     let outcome = &mut concluded.run.outcome;
-    let runs = Runs::Cases(outcome.runs);
-    catch_enumerated_failure(|| estimates::review(&simulated, outcome, runs, options))?;
+    let trial = Trial::Cases(outcome.runs);
+    catch_enumerated_failure(|| estimates::review(&simulated, outcome, trial, options))?;
     Ok(concluded)
 }
 

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use super::assumed::{self, AssumedValueKind};
+use super::assumed;
+use super::guesses::Guess;
 use super::settings::section::PresetNameAndCitation;
 use crate::base::Collect;
 use crate::config::{Key, Table, Value, ValueKind};
@@ -117,9 +118,9 @@ pub(super) fn use_cloud_balancers(root: &Table) -> Cow<'_, Table> {
         return Cow::Borrowed(root);
     }
     let mut root = root.clone();
-    for (name, balancer) in AssumedValueKind::LoadBalancer.subject_tables(&mut root) {
+    for (name, balancer) in Guess::LoadBalancer.row().subject.tables(&mut root) {
         balancer.entries.retain(|(key, _)| key.name != "preset" || !names.contains(&name));
     }
-    assumed::forget_subjects(&mut root, AssumedValueKind::LoadBalancer, &names);
+    assumed::forget_subjects(&mut root, Guess::LoadBalancer, &names);
     Cow::Owned(root)
 }

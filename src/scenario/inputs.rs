@@ -2,7 +2,7 @@
 #![cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only reports read it"))]
 
 use super::Scenario;
-use super::assumed::AssumedValueKind;
+use super::guesses::Guess;
 use super::upgrade::objective::{UNLIMITED_THRESHOLD_KEYWORD, entries_with_share};
 use crate::base::{Collect, Version};
 use crate::config::SettingValues;
@@ -85,8 +85,8 @@ impl Scenario {
         };
         let pool = |(id, pool): (PoolId, &PoolSpec)| PoolInputs {
             spec: pool.clone(),
-            is_count_assumed: is_assumed(AssumedValueKind::NodeCount, &pool.name),
-            is_size_assumed: is_assumed(AssumedValueKind::NodeSize, &pool.name),
+            is_count_assumed: is_assumed(Guess::NodeCount, &pool.name),
+            is_size_assumed: is_assumed(Guess::NodeSize, &pool.name),
             strategy: (self.pool_strategies().iter().find(|own| own.pool == id))
                 .map(|own| StrategyInputs::new(*own.tool, &own.values)),
         };
@@ -114,7 +114,7 @@ impl Scenario {
             workloads: spec.apps.len(),
             replicas: spec.apps.iter().map(|app| u64::from(app.replicas)).sum(),
             strategy: StrategyInputs::new(self.strategy.descriptor(), &self.strategy.values),
-            is_strategy_assumed: self.assumed.iter().any(|it| it.topic == AssumedValueKind::Strategy),
+            is_strategy_assumed: self.assumed.iter().any(|it| it.topic == Guess::Strategy),
             objective: limits.map(|(key, value)| format!("{key} = {value}")).collect_vec(),
             faults: faults.into_iter().flatten().map(printed_value).collect_vec(),
         }

@@ -112,7 +112,7 @@ pub struct Scenario {
     /// What the imported input refers to but lacks.
     pub(crate) left_out: Vec<String>,
     /// The values that were guessed when Kubernetes manifests were imported, and that the user has not set since.
-    pub(crate) assumed: Vec<assumed::GuessedSettingValues>,
+    pub(crate) assumed: Vec<super::guesses::Assumed>,
     /// If true, a passing upgrade is reported as `undecided` when the pass depends on a value that rollproof had to
     /// guess because the imported manifests do not give it.
     pub(crate) strict: bool,

@@ -17,6 +17,7 @@ mod custom_definitions;
 mod cutover;
 mod gaps;
 pub mod grid;
+pub(crate) mod guesses;
 pub(crate) mod ids;
 mod infrastructure;
 pub(crate) mod inputs;

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::accepted::{self, AcceptList, Severity};
-use super::assumed::{self, AssumedValueKind, GuessedSettingValues};
+use super::assumed;
 use super::blockers;
 use super::cloud::{self, ManagedKubernetesCloud};
 use super::context::{ReadContext, SCHEMA};
 use super::gaps::{self, Gap};
+use super::guesses::{Assumed, Guess};
 use super::platform::layout::{self, ParsedSchedulingConfig};
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::{cluster, etcd, pool};
@@ -81,7 +82,7 @@ pub(super) struct InputGapsAndAssumptions {
     pub(super) preflight: Vec<PreflightProblem>,
     pub(super) unused: Vec<String>,
     pub(super) left_out: Vec<String>,
-    pub(super) assumed: Vec<GuessedSettingValues>,
+    pub(super) assumed: Vec<Assumed>,
 }
 
 impl InputGapsAndAssumptions {
@@ -138,11 +139,11 @@ impl InputGapsAndAssumptions {
             return;
         }
         if cluster.control_plane_options.assumes_balancer {
-            self.assumed.push(assumed::open_plane_setting(AssumedValueKind::ApiBalancer, "{ preset = \"haproxy\" }"));
+            self.assumed.push(assumed::open_plane_setting(Guess::ApiBalancer, "{ preset = \"haproxy\" }"));
         }
         let is_before_local_mode = plane.from.minor != plane.to.minor && !plane.to.at_least(1, LOCAL_KUBELET_MINOR);
         if ext.plane.kubelets_turn_local && is_before_local_mode {
-            self.assumed.push(assumed::open_plane_setting(AssumedValueKind::KubeletTarget, "\"own\""));
+            self.assumed.push(assumed::open_plane_setting(Guess::KubeletTarget, "\"own\""));
         }
     }
 
@@ -176,7 +177,7 @@ impl InputGapsAndAssumptions {
 
     /// The client groups whose request rate is assumed.
     fn assumed_rates(&self, spec: &Spec) -> BTreeSet<GroupId> {
-        let entries = self.assumed.iter().filter(|entry| entry.topic == AssumedValueKind::RequestRate);
+        let entries = self.assumed.iter().filter(|entry| entry.topic == Guess::RequestRate);
         let names = entries.flat_map(|entry| &entry.applies_to).filter_map(|name| name.split_once('/')).collect_set();
         let groups = spec.groups.entries();
         let listed = groups.filter(|(_, it)| names.contains(&(spec.apps[it.app].name.as_str(), it.name.as_str())));

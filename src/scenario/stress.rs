@@ -8,7 +8,7 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 
 use super::Scenario;
-use super::assumed::AssumedValueKind;
+use super::guesses::Guess;
 use crate::base::{Collect, Span, VecSet};
 use crate::config::printed::printed_value;
 use crate::config::{Item, Key, Reader, Value};
@@ -403,7 +403,7 @@ impl Scenario {
     }
 
     fn assumed_start_ups(&self) -> VecSet<AppId> {
-        let assumed = self.assumed.iter().filter(|assumed| assumed.topic == AssumedValueKind::StartUp);
+        let assumed = self.assumed.iter().filter(|assumed| assumed.topic == Guess::StartUp);
         let names = assumed.flat_map(|assumed| &assumed.applies_to).collect_set();
         self.spec.apps.ids().filter(|app| names.contains(&self.spec.apps[*app].name)).collect_set()
     }

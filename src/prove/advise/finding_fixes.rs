@@ -8,8 +8,8 @@ use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::remedies::{ScenarioIndex, SettingChange, summarize_changes};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::prove::runs::cases::{self, none_if_unhealthy};
-use crate::prove::{review, rules};
-use crate::scenario::assumed::AssumedValueKind;
+use crate::prove::{rules, sensitivity};
+use crate::scenario::guesses::{self, Guess};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::{Finding, FixStatus};
 
@@ -74,7 +74,7 @@ pub(in crate::prove) fn test_fixes(
     let trial = Trial { search: &search, index, state: &state, known, left, side_effect };
     findings.iter_mut().filter(|finding| is_testable(finding)).for_each(|it| trial.correct(&subject(it), it));
     let mut tested = findings.iter_mut().filter(|finding| finding.fix_status == FixStatus::Tested).collect_vec();
-    for (topic, _) in AssumedValueKind::PREMISES {
+    for topic in guesses::ranked(|row| row.premise).into_iter().map(|(row, _)| row.guess) {
         let exposed = tested.iter_mut().filter(|it| can_return(it.severity, topic)).collect_vec();
         if exposed.is_empty() {
             continue;
@@ -86,10 +86,10 @@ pub(in crate::prove) fn test_fixes(
 }
 
 /// Whether a worse value for `topic` can bring back a problem of this severity.
-fn can_return(severity: Severity, topic: AssumedValueKind) -> bool {
+fn can_return(severity: Severity, topic: Guess) -> bool {
     match severity {
         Severity::Errors | Severity::Violation => true,
-        Severity::Outage => !matches!(topic, AssumedValueKind::KeepAlive | AssumedValueKind::Latency),
+        Severity::Outage => !matches!(topic, Guess::KeepAlive | Guess::Latency),
         Severity::Blocks | Severity::Warning => false,
     }
 }
@@ -144,8 +144,8 @@ impl Trial<'_, '_> {
     }
 
     /// The subjects that have a new problem despite the fixes, if this kind of assumption has its worse value.
-    fn harmed_without(&self, topic: AssumedValueKind) -> Result<VecSet<AffectedObject>, SearchFailure> {
-        let Some(worse) = review::with_worse_assumptions(&self.state.scenario, &[topic]) else {
+    fn harmed_without(&self, topic: Guess) -> Result<VecSet<AffectedObject>, SearchFailure> {
+        let Some(worse) = sensitivity::with_worse_assumptions(&self.state.scenario, &[topic]) else {
             return Ok(VecSet::new());
         };
         let worse = worse.without_eviction_blockers(&self.state.unfixed_drain_blockers.keys().copied().collect_set());

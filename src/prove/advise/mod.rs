@@ -25,14 +25,14 @@ use super::decision;
 use super::findings::{AffectedObject, DiagnosedProblem, finding_sort_key};
 use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
-use super::review::{self, ProgressAndCancellation};
 use super::rules::RootCause;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use super::runs::cases::{Cases, none_if_unhealthy};
+use super::sensitivity::{self, ProgressAndCancellation};
 use super::survey::{Request, Survey};
 use super::table::Column;
 use crate::base::{Collect, DynSort, VecMap, VecSet};
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::scenario::{self, ObjectName, Scenario, Severity};
 use crate::sim::findings::{Finding, FixStatus};
 use crate::sim::outcome::{LIMIT, Verdict};
@@ -380,8 +380,8 @@ impl FixSearch<'_, '_> {
     /// or their clients used keep-alive connections. Only a graceful shutdown in their own code can prevent that.
     fn needing_code_changes(&self, state: &CandidateFixWithResults) -> Result<Vec<ObjectName>, SearchFailure> {
         let changed = self.trial_runner.scenario_with_steps(&state.steps).filter(|_| !self.is_out_of_time());
-        let topics = [AssumedValueKind::Sigterm, AssumedValueKind::KeepAlive];
-        let Some(worse) = changed.and_then(|changed| review::with_worse_assumptions(&changed, &topics)) else {
+        let topics = [Guess::Sigterm, Guess::KeepAlive];
+        let Some(worse) = changed.and_then(|changed| sensitivity::with_worse_assumptions(&changed, &topics)) else {
             return Ok(Vec::new());
         };
         let worse = worse.without_eviction_blockers(&state.unfixed_drain_blockers.keys().copied().collect_set());

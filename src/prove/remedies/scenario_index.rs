@@ -3,7 +3,7 @@
 use crate::base::{Collect, IdVec, Span, VecMap, VecSet};
 use crate::config::matches_wildcard;
 use crate::prove::policy::Policy;
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::{Assumed, Guess};
 use crate::scenario::{Gap, Scenario, WorkloadRole};
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, OnSigterm, PdbSpec, PodController, PodSpec, SLOW_START_UP};
@@ -27,12 +27,11 @@ impl<'p> ScenarioIndex<'p> {
             budget.apps.iter().for_each(|app| pdbs[*app].push(budget));
         }
         let workloads_with_clients = scenario.served_workloads();
-        let unknown = |topic: AssumedValueKind| {
+        let unknown = |topic: Guess| {
             let entries = scenario.assumed.iter().filter(|assumed| assumed.topic == topic);
             entries.flat_map(|assumed| &assumed.applies_to).map(String::as_str).collect_set()
         };
-        let (unknown_start_up, unknown_sigterm) =
-            (unknown(AssumedValueKind::StartUp), unknown(AssumedValueKind::Sigterm));
+        let (unknown_start_up, unknown_sigterm) = (unknown(Guess::StartUp), unknown(Guess::Sigterm));
         let (network, mut address_caches) = (&scenario.ext.network, VecMap::new());
         for (group, cache) in network.addressing.keys().filter_map(|id| Some((*id, network.dns_cache_settings(*id)?))) {
             let longest = address_caches.entry(scenario.spec.groups[group].app).or_insert(cache.interval);
@@ -68,9 +67,13 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     /// Whether `[assumed]` lists the workload under `topic`.
-    pub(crate) fn assumes(&self, app: AppId, topic: AssumedValueKind) -> bool {
+    pub(crate) fn assumes(&self, app: AppId, topic: Guess) -> bool {
+        self.assumed(app, topic).is_some()
+    }
+
+    pub(crate) fn assumed(&self, app: AppId, topic: Guess) -> Option<&'p Assumed> {
         let name = &self.app(app).name;
-        self.scenario.assumed.iter().any(|it| it.topic == topic && it.applies_to.contains(name))
+        self.scenario.assumed.iter().find(|it| it.topic == topic && it.applies_to.contains(name))
     }
 
     /// The workload whose leader changes the targets of this one's load balancer.

@@ -6,7 +6,7 @@ use super::containers::SHUTDOWN_RANGE_S;
 use super::{BARE_POD_FIX, Remedy, ScenarioIndex, gaps};
 use crate::base::{Collect, Span};
 use crate::scenario::WorkloadRole;
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::world::behaviour::NODE_TAINTS_POLICY_MINOR;
 use crate::world::ids::AppId;
 use crate::world::spec::{
@@ -285,8 +285,7 @@ impl ScenarioIndex<'_> {
 
     /// How long the targets may stay as they are, because the drain also evicts the leader of their controller.
     fn takeover_time(&self, app: AppId) -> Span {
-        let can_lose_leader =
-            self.balancer_controller(app).is_some() || self.assumes(app, AssumedValueKind::BalancerController);
+        let can_lose_leader = self.balancer_controller(app).is_some() || self.assumes(app, Guess::BalancerController);
         if can_lose_leader { CONTROLLER_TAKEOVER } else { Span::ZERO }
     }
 
@@ -382,8 +381,7 @@ impl ScenarioIndex<'_> {
     /// change its code.
     fn is_graceful_product(&self, app: AppId) -> bool {
         let spec = self.app(app);
-        let is_recognized =
-            self.assumes(app, AssumedValueKind::Sigterm) && !self.assumes(app, AssumedValueKind::SigtermHandler);
+        let is_recognized = self.assumes(app, Guess::Sigterm) && !self.assumes(app, Guess::SigtermHandler);
         spec.on_sigterm == OnSigterm::CloseIdle && (spec.router.is_some() || is_recognized)
     }
 

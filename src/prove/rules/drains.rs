@@ -7,7 +7,7 @@ use crate::base::Collect;
 use crate::base::words::{counted, listed};
 use crate::observe::laws::{self, Completion};
 use crate::prove::remedies::{BARE_POD_FIX, ScenarioIndex, change};
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::AppId;
 use crate::world::spec::{PdbRule, PodController};
@@ -118,7 +118,7 @@ fn pdb_allows_none(index: &ScenarioIndex<'_>) -> Vec<Hit> {
 
 fn pdb_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     let budget = index.pdbs(app).first()?;
-    if index.assumes(app, AssumedValueKind::PartialPdb) {
+    if index.assumes(app, Guess::PartialPdb) {
         return Some("It selects only some of the pods, and requires all of those.".to_owned());
     }
     let pods: u32 = budget.apps.iter().map(|app| index.app(*app).replicas).sum();

@@ -6,7 +6,7 @@ use super::shape;
 use crate::base::placeholders::skip_nulls;
 use crate::base::{Collect, VecMap, VecSet};
 use crate::config::{Table, Value};
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::scenario::{ObjectName, Scenario};
 use crate::world::ids::AppId;
 use crate::world::spec::ClientPlacement;
@@ -207,7 +207,7 @@ fn scheduled_against(scenario: &Scenario, app: AppId) -> impl Iterator<Item = Ap
 
 fn cluster_hash(scenario: &Scenario) -> String {
     // Node pools of an assumed size grow with the workloads.
-    let has_assumed_pools = scenario.assumed.iter().any(|it| it.topic == AssumedValueKind::NodeCount);
+    let has_assumed_pools = scenario.assumed.iter().any(|it| it.topic == Guess::NodeCount);
     let mut entries = Vec::new();
     for (key, value) in &scenario.table.entries {
         let name = key.name.as_str();

@@ -8,7 +8,7 @@ use crate::report::figures::counted;
 use crate::report::layout::page::Page;
 use crate::report::layout::parts::{Form, Weight};
 use crate::scenario::Gap;
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 
@@ -47,7 +47,7 @@ pub(crate) fn print_with_gaps(
     if let Some(note) = harmless_assumptions_note(caveats, page.is_full()) {
         page.paragraph("  ", &note);
     }
-    let balancer = caveats.assumptions.iter().find(|it| it.id == AssumedValueKind::ApiBalancer.id());
+    let balancer = caveats.assumptions.iter().find(|it| it.id == Guess::ApiBalancer.id());
     if let Some(balancer) = balancer.filter(|_| verdict != Verdict::Refuted) {
         page.paragraph("  ", &format!("assumed, not tested: {}. If not, add {}", balancer.message, balancer.option));
     }
@@ -112,7 +112,7 @@ pub(crate) fn caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'s
 /// Names the assumed values that did not change the verdict. Unless `lists_all`, that is only the strategy, which a
 /// report's heading shows as if it were known.
 fn harmless_assumptions_note(caveats: &Caveats, lists_all: bool) -> Option<String> {
-    let is_listed = |it: &&Assumption| lists_all || it.id == AssumedValueKind::Strategy.id();
+    let is_listed = |it: &&Assumption| lists_all || it.id == Guess::Strategy.id();
     let quiet = caveats.assumptions.iter().filter(|assumption| assumption.consequence.is_none()).filter(is_listed);
     let topic = |assumption: &Assumption| match assumption.values.get("name") {
         Some(name) => format!("{} {} (change with --strategy)", assumption.id, name.trim_matches('"')),

@@ -11,7 +11,7 @@ use crate::report::finding::violated_invariants;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::columns;
 use crate::scenario::MINOR_DOWNTIME;
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::{Finding, ObjectName, Severity};
@@ -37,7 +37,7 @@ pub(crate) struct FindingListOptions {
 
 impl FindingListOptions {
     pub(crate) fn new(kind: ListKind, caveats: &Caveats) -> FindingListOptions {
-        let is_rate_assumed = caveats.assumptions.iter().any(|it| it.id == AssumedValueKind::RequestRate.id());
+        let is_rate_assumed = caveats.assumptions.iter().any(|it| it.id == Guess::RequestRate.id());
         FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: false, kind }
     }
 }

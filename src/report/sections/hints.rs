@@ -2,7 +2,7 @@
 
 use super::{caveats, reasons};
 use crate::scenario::MINOR_DOWNTIME;
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, PREFLIGHT, Verdict};
 
@@ -35,7 +35,7 @@ pub(crate) fn allow_minor() -> String {
 fn hint_for_verdict(outcome: &Outcome) -> &'static str {
     let assumptions = &outcome.caveats.assumptions;
     // An input without nodes does not give the size of its control plane either.
-    let has_nodes = assumptions.iter().all(|assumed| assumed.id != AssumedValueKind::NodeCount.id());
+    let has_nodes = assumptions.iter().all(|assumed| assumed.id != Guess::NodeCount.id());
     match outcome.verdict {
         Verdict::Undecided if outcome.upgrade.is_idle => {
             "Change the upgrade as described above, so that it has work to do."

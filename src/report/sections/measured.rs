@@ -6,7 +6,7 @@ use crate::base::{Collect, DynSort, VecMap};
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::{Finding, ObjectName};
@@ -18,9 +18,9 @@ use crate::strategy::descriptor::StrategyEvidence;
 /// Prints the figures of the run that the report describes, and those in which another run is worse.
 /// `condition` comes first.
 pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Caveats, condition: &str) {
-    let is_assumed = |kind: AssumedValueKind| caveats.assumptions.iter().any(|it| it.id == kind.id());
-    let upgrade = upgrade(measured, is_assumed(AssumedValueKind::NodeCount));
-    let rates = if is_assumed(AssumedValueKind::RequestRate) { " at assumed rates" } else { "" };
+    let is_assumed = |kind: Guess| caveats.assumptions.iter().any(|it| it.id == kind.id());
+    let upgrade = upgrade(measured, is_assumed(Guess::NodeCount));
+    let rates = if is_assumed(Guess::RequestRate) { " at assumed rates" } else { "" };
     // Findings can come from a rerun without the blocker.
     let is_blocked = matches!(measured.result, UpgradeResult::Failed | UpgradeResult::Stalled);
     let until = if is_blocked && measured.lost == 0 { " until then" } else { "" };

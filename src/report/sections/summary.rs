@@ -12,7 +12,7 @@ use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};
 use crate::report::safe::columns;
 use crate::scenario::MINOR_DOWNTIME;
-use crate::sim::findings::{Finding, Guess, ObjectName, Severity};
+use crate::sim::findings::{Finding, ObjectName, Severity};
 
 /// The most members of a group that each get a line, and their own fix.
 const MAX_SPELLED_OUT: usize = 4;
@@ -198,11 +198,11 @@ impl<'a> Group<'a> {
 
     /// Says how many of the members depend on each guess, unless only the first does.
     fn count_guesses(&self) -> Option<String> {
-        let mut counts: VecMap<Guess, usize> = VecMap::new();
-        for guess in self.0.iter().flat_map(|it| &it.guesses) {
-            *counts.entry(*guess).or_default() += 1;
+        let mut counts: VecMap<(u8, &str), usize> = VecMap::new();
+        for label in self.0.iter().flat_map(|it| &it.guesses).filter_map(|guess| guess.row().label) {
+            *counts.entry(label).or_default() += 1;
         }
-        let phrases = counts.iter().map(|(guess, count)| format!("{} ({count})", guess.phrase())).collect_vec();
+        let phrases = counts.iter().map(|((_, phrase), count)| format!("{phrase} ({count})")).collect_vec();
         let goes_beyond_first = self.0[1..].iter().any(|it| !it.guesses.is_empty());
         goes_beyond_first.then(|| format!("Assumed: {}.", phrases.join(", ")))
     }

@@ -2,13 +2,13 @@
 
 use super::pool::ParsedPool;
 use crate::base::Collect;
-use crate::scenario::assumed::{AssumedValueKind, GuessedSettingValues};
+use crate::scenario::guesses::{Assumed, Guess};
 use crate::scenario::upgrade::strategy::SelectedStrategy;
 
 /// Lists the zone count of exactly those pools whose nodes per zone are a guess, and limit the pace of their tool.
-pub(crate) fn settle(assumed: &mut Vec<GuessedSettingValues>, pools: &[ParsedPool], strategy: &SelectedStrategy) {
-    let topic = AssumedValueKind::ZoneCount;
-    let counts = assumed.iter().filter(|entry| [topic, AssumedValueKind::NodeCount].contains(&entry.topic));
+pub(crate) fn settle(assumed: &mut Vec<Assumed>, pools: &[ParsedPool], strategy: &SelectedStrategy) {
+    let topic = Guess::ZoneCount;
+    let counts = assumed.iter().filter(|entry| [topic, Guess::NodeCount].contains(&entry.topic));
     let guessed = counts.flat_map(|entry| entry.applies_to.clone()).collect_set();
     assumed.retain(|entry| entry.topic != topic);
     for pool in pools.iter().filter(|pool| pool.spec.upgrade && pool.spec.zones > 1) {
@@ -18,7 +18,7 @@ pub(crate) fn settle(assumed: &mut Vec<GuessedSettingValues>, pools: &[ParsedPoo
         };
         if is_limited && (!pool.states_zones || guessed.contains(&pool.spec.name)) {
             let values = vec![(topic.scenario_keys()[0], pool.spec.zones.to_string())];
-            assumed.push(GuessedSettingValues { topic, values, applies_to: vec![pool.spec.name.clone()] });
+            assumed.push(Assumed { topic, values, applies_to: vec![pool.spec.name.clone()] });
         }
     }
 }

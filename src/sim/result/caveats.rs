@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::import::FACTS_FILE;
 use crate::scenario::Gap;
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 
 /// The value of [`Reason::law`](super::outcome::Reason::law) for unsimulated input (a gap) that the user has not
 /// accepted.
@@ -112,7 +112,7 @@ impl Assumption {
 
     /// Whether `rollproof measure` finds the real value.
     pub(crate) fn is_measurable(&self) -> bool {
-        [AssumedValueKind::Sigterm, AssumedValueKind::StartUp].iter().any(|topic| topic.id() == self.id)
+        [Guess::Sigterm, Guess::StartUp].iter().any(|topic| topic.id() == self.id)
     }
 }
 

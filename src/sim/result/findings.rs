@@ -13,7 +13,7 @@ use crate::base::words::{counted, format_duration, listed, mentions};
 use crate::observe::laws::{NO_EXPOSURE, NO_LOSS};
 use crate::observe::own::Target;
 use crate::scenario::MINOR_DOWNTIME;
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::{self, Guess};
 use crate::scenario::stress::Stress;
 pub use crate::scenario::{ObjectName, Severity};
 
@@ -168,39 +168,6 @@ impl Magnitude {
     }
 }
 
-/// A value that the import had to guess.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Guess {
-    Replicas,
-    Claim,
-    Nodes,
-    CatchUp,
-    StopDelay,
-    Balancer,
-    Handler,
-    Quorum,
-    Port,
-    Role,
-}
-
-impl Guess {
-    /// What is assumed, in a few words.
-    pub(crate) const fn phrase(self) -> &'static str {
-        match self {
-            Guess::Replicas => "1 replica",
-            Guess::Claim => "a ReadWriteOnce claim",
-            Guess::Nodes => "the nodes",
-            Guess::CatchUp => "the catch-up time",
-            Guess::StopDelay => "nodes stop at once",
-            Guess::Balancer => "the load balancer",
-            Guess::Handler => "a SIGTERM handler",
-            Guess::Quorum => "a quorum",
-            Guess::Port => "clients without a Service",
-            Guess::Role => "the role",
-        }
-    }
-}
-
 /// Whether the fix of a [`Finding`] was simulated, and with what result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
@@ -298,7 +265,7 @@ impl Finding {
     pub(crate) fn headline(&self) -> String {
         // Only the fix depends on the role.
         let guesses = self.guesses.iter().filter(|guess| **guess != Guess::Role);
-        let phrases = guesses.map(|guess| guess.phrase()).collect_vec();
+        let phrases = guesses.filter_map(|guess| Some(guess.row().label?.1)).collect_vec();
         let assumed = (!phrases.is_empty()).then(|| format!(" (assumed: {})", phrases.join(", ")));
         let estimate = self.estimate.as_ref().map(|clause| format!("; {clause}"));
         format!("{}{}{}", self.harm(), assumed.unwrap_or_default(), estimate.unwrap_or_default())
@@ -317,8 +284,9 @@ impl Finding {
 
     /// A sentence to follow the fix, which says whether it was tested. `None` if the fix is to accept the finding.
     pub(crate) fn fix_note(&self) -> Option<String> {
-        let premises = AssumedValueKind::PREMISES.iter().filter(|(topic, _)| self.fix_assumes.contains(&topic.id()));
-        let premises = premises.map(|(_, phrase)| *phrase).collect_vec();
+        let premises = guesses::ranked(|row| row.premise).into_iter();
+        let premises = premises.filter(|(row, _)| self.fix_assumes.contains(&row.guess.id()));
+        let premises = premises.map(|(_, phrase)| phrase).collect_vec();
         match self.fix_status {
             FixStatus::Tested if premises.is_empty() => Some("Tested.".to_owned()),
             FixStatus::Tested => Some(format!("Tested. It assumes {}.", listed(&premises))),

@@ -18,10 +18,10 @@ use super::ranking::{self, Difference, NoWinner, Tie};
 use crate::base::{Collect, VecSet, Version};
 use crate::prove::assess::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
-use crate::prove::review::{AssumptionReview, ProgressAndCancellation, Trial, calls};
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 use crate::prove::runs::cases::Cases;
 use crate::prove::runs::drawn::RunMetrics;
+use crate::prove::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial};
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
@@ -320,8 +320,7 @@ fn best_caveats(
     }
     let trial = Trial::Cases(if row.passes_on_every_seed() { survey.cases_per_assumption } else { 0 });
     let monitor = ProgressAndCancellation::new(Some(runner.stop_flag()), runner.exec_options().progress);
-    let mut caveats = catch_enumerated_failure(|| review.caveats(scenario, trial, monitor))?;
-    caveats.assumptions.extend(calls::assumption(scenario, &row.table).filter(|_| row.passes_on_every_seed()));
+    let caveats = catch_enumerated_failure(|| review.caveats(scenario, &row.table, trial, monitor))?;
     Ok(Caveats { gaps: survey.caveats.gaps.clone(), ..caveats })
 }
 

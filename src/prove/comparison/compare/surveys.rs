@@ -5,12 +5,12 @@ use crate::base::Collect;
 use crate::prove::decision;
 use crate::prove::findings::examine;
 use crate::prove::policy::Policy;
-use crate::prove::review::{AssumptionReview, ProgressAndCancellation};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
+use crate::prove::sensitivity::{AssumptionReview, ProgressAndCancellation};
 use crate::prove::survey::{Request, Survey};
 use crate::prove::table::{Column, Key, Table};
 use crate::scenario::Scenario;
-use crate::scenario::assumed::AssumedValueKind;
+use crate::scenario::guesses::Guess;
 use crate::sim::RunOptions;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::{Finding, Replay};
@@ -157,8 +157,8 @@ fn state_varied_capacity(variants: &mut [Variant]) {
     let varies = |of: fn(&PoolSpec) -> [u32; 2]| {
         variants.iter().map(|variant| variant.plan.spec.pools.iter().map(of).collect_vec()).collect_set().len() > 1
     };
-    let count = varies(|pool| [pool.count, 0]).then_some(AssumedValueKind::NodeCount);
-    let size = varies(|pool| [pool.cpu, pool.memory]).then_some(AssumedValueKind::NodeSize);
+    let count = varies(|pool| [pool.count, 0]).then_some(Guess::NodeCount);
+    let size = varies(|pool| [pool.cpu, pool.memory]).then_some(Guess::NodeSize);
     for variant in variants {
         variant.plan.assumed.retain(|assumed| ![count, size].contains(&Some(assumed.topic)));
     }

@@ -4,11 +4,12 @@ use serde::Serialize;
 
 use super::{Variant, VariantResult};
 use crate::base::Collect;
-use crate::prove::estimates::{End, Estimate, Runs, estimates};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, run_seed_with_detail};
 use crate::prove::runs::cases::{MIN_CASES, none_if_unhealthy};
 use crate::prove::runs::drawn::RunMetrics;
+use crate::prove::sensitivity::{Trial, estimates};
 use crate::scenario::Scenario;
+use crate::scenario::guesses::{End, Estimate};
 use crate::sim::outcome::DURATION;
 use crate::sim::{OutcomeDetailLevel, RunOptions};
 
@@ -39,10 +40,10 @@ pub(super) fn find(
     runner: &BatchRunner<'_, '_>,
 ) -> Result<Vec<Upset>, SearchFailure> {
     let Some(((best, winner), others)) = ranked.split_first() else { return Ok(Vec::new()) };
-    let own = estimates(&winner.plan);
+    let own = estimates::all(&winner.plan);
     let mut upsets: Vec<Upset> = Vec::new();
     for (row, rival) in others.iter().filter(|(row, _)| loses_on_timing(row, best)).take(MAX_RIVALS) {
-        let theirs = estimates(&rival.plan);
+        let theirs = estimates::all(&rival.plan);
         let only_theirs = theirs.iter().filter(|estimate| counterpart(&own, estimate).is_none());
         for estimate in own.iter().chain(only_theirs) {
             let first = counterpart(&own, estimate).unwrap_or(&winner.plan);
@@ -64,8 +65,8 @@ pub(super) fn find_miss(
 ) -> Result<Option<Upset>, SearchFailure> {
     let Some((row, variant)) = ranked.iter().find(|(row, _)| Some(row.name.as_str()) == name) else { return Ok(None) };
     let options = RunOptions::cancellable(runner.stop_flag());
-    for estimate in estimates(&variant.plan).into_iter().filter(|estimate| estimate.end == End::Slower) {
-        if catch_enumerated_failure(|| estimate.misses_window(Runs::Cases(MIN_CASES), options))? {
+    for estimate in estimates::all(&variant.plan).into_iter().filter(|estimate| estimate.end == End::Slower) {
+        if catch_enumerated_failure(|| estimates::misses_window(&estimate, Trial::Cases(MIN_CASES), options))? {
             return Ok(Some(Upset { key: estimate.key, condition: estimate.phrase, variant: row.name.clone() }));
         }
     }

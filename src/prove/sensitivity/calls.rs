@@ -10,7 +10,7 @@ use crate::scenario::Scenario;
 use crate::sim::caveats::Assumption;
 
 /// `None` unless a caller is within the default allowance only thanks to it.
-pub(in crate::prove) fn assumption(scenario: &Scenario, table: &Table) -> Option<Assumption> {
+pub(super) fn assumption(scenario: &Scenario, table: &Table) -> Option<Assumption> {
     let callers = table.overdrawn_callers();
     let (&worst, downtime) = callers.iter().max_by_key(|(_, downtime)| **downtime)?;
     let allowed = scenario.allowance(worst)?;

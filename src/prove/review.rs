@@ -1,0 +1,123 @@
+//! The result of one seed, with a verdict that allows for the gaps and the guesses of its scenario.
+//!
+//! [`sim::run`](crate::sim::run) simulates a scenario exactly as written.
+
+use super::decision;
+use super::findings::{Examination, examine};
+use super::policy::Policy;
+use super::runs::cases::Condition;
+use super::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial, estimates, workloads_at_risk};
+use super::table::{Case, Column, Sample, Table};
+use crate::base::Collect;
+use crate::scenario::Scenario;
+use crate::sim::caveats::Caveats;
+use crate::sim::findings::{Finding, Replay};
+use crate::sim::outcome::{Reason, Verdict};
+use crate::sim::result::status::WorkloadStatus;
+use crate::sim::{FinishedRun, Outcome, RunError, RunOptions};
+
+/// Runs one seed like [`sim::run`](crate::sim::run), and adjusts the verdict for manifest contents that could not be
+/// simulated and for settings that were guessed because the manifests do not give them.
+///
+/// Testing the guessed settings takes extra runs, whose number does not depend on the number of workloads.
+///
+/// # Errors
+/// As [`sim::run`](crate::sim::run).
+pub fn run(scenario: &Scenario, seed: u64, run_options: RunOptions<'_>) -> Result<FinishedRun, RunError> {
+    run_with_progress(scenario, seed, run_options, &|_, _, _| {})
+}
+
+/// Like [`run`]. Before each run that tests an assumption, calls `stage` with the same arguments as
+/// [`ExecOptions::progress`](super::ExecOptions::progress).
+///
+/// # Errors
+/// As [`sim::run`](crate::sim::run).
+pub fn run_with_progress(
+    scenario: &Scenario,
+    seed: u64,
+    run_options: RunOptions<'_>,
+    stage: &dyn Fn(&str, u64, u64),
+) -> Result<FinishedRun, RunError> {
+    Ok(run_seed(scenario, seed, run_options, stage)?.run)
+}
+
+/// A run that stands for a whole result, and the table behind it.
+pub(crate) struct Concluded {
+    pub(crate) run: FinishedRun,
+    pub(crate) table: Table,
+}
+
+/// Like [`run_with_progress`], and also returns the table.
+pub(crate) fn run_seed(
+    scenario: &Scenario,
+    seed: u64,
+    run_options: RunOptions<'_>,
+    stage: &dyn Fn(&str, u64, u64),
+) -> Result<Concluded, RunError> {
+    let monitor = ProgressAndCancellation::of_run(run_options, stage);
+    let (mut run, examination) = examine(scenario, scenario, seed, run_options)?;
+    let mut table = table_of_one(scenario, &run.outcome, examination);
+    let mut review = AssumptionReview::default();
+    let affected = workloads_at_risk(scenario, &run.outcome);
+    let is_blamed = !table.has_accepted_harm() && review.blame(scenario, &run, &affected, monitor)?;
+    let effective = review.scenario_to_simulate(scenario);
+    if is_blamed {
+        let examination;
+        (run, examination) = examine(&effective, scenario, seed, run_options)?;
+        table = table_of_one(&effective, &run.outcome, examination);
+    }
+    run.outcome.findings = table.findings();
+    let overrides = review.overrides(&effective);
+    run.outcome.invariants = table.invariants(&effective, &overrides);
+    run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &overrides));
+    let holds = run.outcome.verdict == Verdict::Holds;
+    let trial = if holds { Trial::Seed(seed) } else { Trial::Cases(0) };
+    let caveats = review.caveats(&effective, &table, trial, monitor)?;
+    table.add_assumptions(&caveats.assumptions, u64::from(holds));
+    let mut concluded = conclude(run, table, &effective, caveats);
+    estimates::review(&effective, &mut concluded.run.outcome, Trial::Seed(seed), run_options)?;
+    Ok(concluded)
+}
+
+fn table_of_one(scenario: &Scenario, outcome: &Outcome, examination: Examination) -> Table {
+    let mut table = Table::new(scenario);
+    let case = Case { seed: outcome.seed, ..Case::default() };
+    table.add_sample(Sample::new(Column::Cases(Condition::Plain), case, true, outcome, examination.safe));
+    let replay = Replay::new(outcome.seed, &[]);
+    for finding in &outcome.findings {
+        table.quote(Finding { replay: Some(replay.clone()), ..finding.clone() });
+    }
+    table.add_ambiguities(&Policy::of(scenario));
+    table
+}
+
+/// Gives a run of `scenario` the verdict and the workloads of `table`.
+pub(super) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, caveats: Caveats) -> Concluded {
+    let outcome = &mut run.outcome;
+    outcome.verdict = decision::verdict(&table, &Policy::of(scenario));
+    outcome.minor = table.is_minor();
+    outcome.workloads = table.workloads();
+    let safe = outcome.workloads.iter().filter(|workload| workload.status == WorkloadStatus::Safe);
+    outcome.safe_workloads = safe.map(|workload| workload.object.clone()).collect_vec();
+    let unprotected = scenario.unprotected().into_iter().map(|app| scenario.workload_object_name(app)).collect_set();
+    let evicted = outcome.safe_workloads.iter().filter(|_| !outcome.upgrade.calculated);
+    outcome.unprotected = evicted.filter(|it| unprotected.contains(it)).cloned().collect_vec();
+    outcome.caveats =
+        Caveats { failed_commands: outcome.upgrade.tolerated_failures(), gaps: table.gaps.clone(), ..caveats };
+    if outcome.verdict == Verdict::Undecided {
+        for (name, message) in table.margins.unreached() {
+            if outcome.reasons.iter().all(|reason| reason.law != name) {
+                outcome.reasons.push(Reason {
+                    law: name.to_owned(),
+                    at_s: outcome.sim_seconds,
+                    message,
+                    cause: Vec::new(),
+                });
+            }
+        }
+        for (law, message) in outcome.caveats.caveats_preventing_a_pass() {
+            outcome.reasons.push(Reason { law: law.to_owned(), at_s: 0.0, message, cause: Vec::new() });
+        }
+    }
+    Concluded { run, table }
+}

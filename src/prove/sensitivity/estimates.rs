@@ -1,0 +1,123 @@
+//! Says which findings, or which missed window, rest on an estimate.
+//!
+//! A verdict is always that of the default values. If another value of an estimate would remove a finding, or decide
+//! `objective.max_duration` the other way, the report says so in the same sentence.
+
+use super::trial::Trial;
+use crate::base::Collect;
+use crate::prove::findings::examine;
+use crate::prove::rules::RootCause;
+use crate::prove::runs::cases::MIN_CASES;
+use crate::scenario::guesses::{self, End, Estimate, Scope};
+use crate::scenario::{Scenario, Severity};
+use crate::sim::caveats::DecisiveEstimate;
+use crate::sim::findings::Finding;
+use crate::sim::outcome::{DURATION, UpgradeResult, Verdict};
+use crate::sim::{Outcome, RunError, RunOptions};
+
+/// The causes that follow from a workload's own settings, however fast the cluster is.
+const TIMELESS_CAUSES: [RootCause; 3] =
+    [RootCause::SingleReplica, RootCause::PdbAllowsNoEviction, RootCause::PdbOverlap];
+/// Each estimate that applies to the scenario, once for each end of its range that is not the default.
+pub(in crate::prove) fn all(scenario: &Scenario) -> Vec<Estimate> {
+    guesses::all().flat_map(|row| (row.estimates)(scenario)).collect_vec()
+}
+
+/// Finds the estimates that decide a finding of `outcome` or its window, and adds them to it. Simulates nothing if
+/// there is no such finding or window.
+pub(in crate::prove) fn review(
+    scenario: &Scenario,
+    outcome: &mut Outcome,
+    trial: Trial,
+    options: RunOptions<'_>,
+) -> Result<(), RunError> {
+    let is_window_met = scenario.max_duration.is_some() && outcome.verdict != Verdict::Refuted;
+    if !is_window_met && !outcome.findings.iter().any(depends_on_timing) {
+        return Ok(());
+    }
+    let options = RunOptions { trace: false, progress: None, ..options };
+    let mut decisive = Vec::new();
+    for estimate in all(scenario) {
+        let ids = match estimate.end {
+            End::Faster => {
+                removed_findings(&estimate, &outcome.findings, trial, options)?.into_iter().map(Some).collect_vec()
+            }
+            End::Slower if is_window_met && misses_window(&estimate, trial, options)? => vec![None],
+            End::Slower => Vec::new(),
+        };
+        for finding in ids {
+            decisive.push(DecisiveEstimate { key: estimate.key.clone(), condition: estimate.phrase.clone(), finding });
+        }
+    }
+    outcome.caveats.estimates = decisive;
+    for finding in outcome.findings.iter_mut().filter(|finding| depends_on_timing(finding)) {
+        let conditions = outcome.caveats.decisive_conditions(Some(&finding.id));
+        finding.estimate =
+            conditions.map(|conditions| format!("that rests on an estimate, and does not happen {conditions}"));
+    }
+    Ok(())
+}
+
+fn depends_on_timing(finding: &Finding) -> bool {
+    let is_severe = matches!(finding.severity, Severity::Blocks | Severity::Outage) && finding.workload.is_some();
+    let is_timed =
+        is_severe && !finding.is_preflight() && TIMELESS_CAUSES.iter().all(|cause| cause.rule().id() != finding.cause);
+    !finding.accepted && (finding.invariant == DURATION || is_timed)
+}
+
+fn concerns(estimate: &Estimate, finding: &Finding) -> bool {
+    let is_in_scope = match &estimate.scope {
+        Scope::Causes(causes) => causes.contains(&finding.cause),
+        Scope::Workloads(names) => finding.workload.as_ref().is_some_and(|name| names.contains(name)),
+    };
+    depends_on_timing(finding) && (is_in_scope || finding.invariant == DURATION)
+}
+
+/// The ids of the findings that none of the runs shows with this value. Other timing can hide a finding in one run
+/// by luck, so all are repeated, starting with those that showed it.
+fn removed_findings(
+    estimate: &Estimate,
+    findings: &[Finding],
+    trial: Trial,
+    options: RunOptions<'_>,
+) -> Result<Vec<String>, RunError> {
+    let mut gone = findings.iter().filter(|finding| concerns(estimate, finding)).collect_vec();
+    if gone.is_empty() {
+        return Ok(Vec::new());
+    }
+    let replays = gone.iter().filter_map(|finding| Some(finding.replay.as_ref()?.seed)).collect_set();
+    let (first, rest): (Vec<u64>, Vec<u64>) = trial.seeds().partition(|seed| replays.contains(seed));
+    let cases = trial.cases(&estimate.scenario);
+    for seed in first.into_iter().chain(rest) {
+        let scenario = cases.as_ref().map_or(&estimate.scenario, |cases| cases.scenario(seed));
+        match examine(scenario, scenario, seed, options) {
+            // An upgrade that stops early does not show what its later drains would do.
+            Ok((_, examination)) if examination.safe.is_none() => gone.clear(),
+            Ok((run, _)) => gone.retain(|finding| !persists(finding, &run.outcome)),
+            Err(RunError::NeverHealthy(_)) if !replays.contains(&seed) => {}
+            Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => gone.clear(),
+            Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
+        }
+        if gone.is_empty() {
+            break;
+        }
+    }
+    Ok(gone.into_iter().map(|finding| finding.id.clone()).collect_vec())
+}
+
+/// Durations vary little between runs, so a few suffice.
+pub(in crate::prove) fn misses_window(
+    estimate: &Estimate,
+    trial: Trial,
+    options: RunOptions<'_>,
+) -> Result<bool, RunError> {
+    let is_late = |outcome: &Outcome| outcome.reasons.iter().any(|reason| reason.law == DURATION);
+    let outcome = trial.at_most(MIN_CASES).run_until(&estimate.scenario, options, is_late)?;
+    Ok(outcome.as_ref().is_some_and(is_late))
+}
+
+/// Whether the run has the finding too. A run that is cut short by a blocked drain does not meet a window.
+fn persists(finding: &Finding, outcome: &Outcome) -> bool {
+    let is_unfinished = finding.invariant == DURATION && outcome.upgrade.result != UpgradeResult::Completed;
+    is_unfinished || outcome.findings.iter().any(|other| !other.accepted && other.id == finding.id)
+}

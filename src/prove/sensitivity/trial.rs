@@ -1,0 +1,65 @@
+//! The runs in which another value of a guess is tested.
+
+use std::ops::RangeInclusive;
+
+use crate::prove::runs::cases::Cases;
+use crate::scenario::Scenario;
+use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunError, RunOptions};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::prove) enum Trial {
+    /// This seed, without unfavorable conditions.
+    Seed(u64),
+    /// The first so many [cases](Cases), which may be none.
+    Cases(u64),
+}
+
+impl Trial {
+    pub(super) fn at_most(self, runs: u64) -> Trial {
+        if let Trial::Cases(count) = self { Trial::Cases(count.min(runs)) } else { self }
+    }
+
+    pub(super) const fn seeds(self) -> RangeInclusive<u64> {
+        match self {
+            Trial::Seed(seed) => seed..=seed,
+            Trial::Cases(count) => 1..=count,
+        }
+    }
+
+    pub(super) fn cases(self, scenario: &Scenario) -> Option<Cases<'_>> {
+        matches!(self, Trial::Cases(_)).then(|| Cases::new(scenario))
+    }
+
+    /// The first run that `is_wanted`, or else the last. `None` if none can be simulated.
+    pub(super) fn run_until(
+        self,
+        scenario: &Scenario,
+        options: RunOptions<'_>,
+        is_wanted: fn(&Outcome) -> bool,
+    ) -> Result<Option<Outcome>, RunError> {
+        let cases = self.cases(scenario);
+        let mut last = None;
+        for seed in self.seeds() {
+            let scenario = cases.as_ref().map_or(scenario, |cases| cases.scenario(seed));
+            last = run_if_simulable(scenario, seed, options)?.map(|run| run.outcome).or(last);
+            if last.as_ref().is_some_and(is_wanted) {
+                break;
+            }
+        }
+        Ok(last)
+    }
+}
+
+/// Simulates a variant of the user's scenario. Returns `None` if its cluster never becomes healthy or a simulator
+/// self-check fails, so that the verdict on the user's own scenario is kept. Fails only on cancellation.
+pub(super) fn run_if_simulable(
+    scenario: &Scenario,
+    seed: u64,
+    run_options: RunOptions<'_>,
+) -> Result<Option<FinishedRun>, RunError> {
+    match sim::run_with_detail_level(OutcomeDetailLevel::Totals, scenario, seed, run_options) {
+        Ok(finished) => Ok(Some(finished)),
+        Err(stopped @ RunError::Stopped { .. }) => Err(stopped),
+        Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => Ok(None),
+    }
+}

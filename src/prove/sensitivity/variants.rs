@@ -1,0 +1,100 @@
+//! Scenarios in which one guess, such as the start-up time, is replaced for all its subjects at once.
+
+use crate::base::{Collect, VecSet};
+use crate::config::printed::{printed_key, printed_value};
+use crate::scenario::guesses::{Edit, Guess, STRATEGY_KEY, Worse};
+use crate::scenario::{self, Scenario, ScenarioError};
+
+pub(super) struct Variant {
+    pub(super) scenario: Result<Scenario, ScenarioError>,
+    /// The workloads, client groups or node pools whose values were replaced.
+    pub(super) changed: VecSet<String>,
+}
+
+/// `None` if the scenario has no worse value for `guess`.
+pub(super) fn worsen(scenario: &Scenario, guess: Guess) -> Option<Variant> {
+    let row = guess.row();
+    if let Worse::Setting(value) = row.worse {
+        let mut varied = scenario.clone();
+        varied.strategy.values.set_default(row.keys[0], value);
+        return Some(Variant { scenario: Ok(varied), changed: [STRATEGY_KEY.to_owned()].into_iter().collect_set() });
+    }
+    let guesses = [guess].into_iter().chain(row.dependent).collect_vec();
+    vary(scenario, &guesses, |guess, edit| match guess.row().worse {
+        Worse::Text(text) => edit.set_text(guess.row().keys[0], text),
+        Worse::Edited(worsen) => worsen(edit),
+        Worse::Already | Worse::Untested | Worse::Setting(_) => false,
+    })
+}
+
+/// `None` if the scenario has no better value for any of `guesses`.
+pub(super) fn improve(scenario: &Scenario, guesses: &[Guess]) -> Option<Variant> {
+    vary(scenario, guesses, |guess, edit| guess.row().better.is_some_and(|better| (better.edit)(edit)))
+}
+
+/// The `--set` arguments that state the values which the `changed` subjects have in `scenario`.
+pub(super) fn overrides(
+    scenario: &Scenario,
+    guesses: &[Guess],
+    changed: &VecSet<String>,
+    keys_of: fn(Guess) -> &'static [&'static str],
+) -> Vec<String> {
+    let mut root = scenario.table.clone();
+    let mut sets = Vec::new();
+    for &guess in guesses {
+        let subject = guess.row().subject;
+        for (name, table) in subject.tables(&mut root) {
+            let path = subject.path(&printed_key(&name));
+            let set = |key: &&str| Some(format!("{path}.{key}={}", printed_value(table.get(key)?).trim_matches('"')));
+            sets.extend(keys_of(guess).iter().filter(|_| changed.contains(&name)).filter_map(set));
+        }
+    }
+    sets
+}
+
+/// Calls `edit` for each subject that has one of `guesses`. `None` if it changes none. The copy keeps the original's
+/// hash, objective and list of guesses.
+fn vary(scenario: &Scenario, guesses: &[Guess], edit: fn(Guess, &mut Edit<'_>) -> bool) -> Option<Variant> {
+    let assumed = |guess: Guess| scenario.assumed.iter().filter(move |entry| entry.topic == guess);
+    guesses.iter().flat_map(|guess| assumed(*guess)).next()?;
+    let apps = scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
+    let mut root = scenario.table.clone();
+    let mut changed = VecSet::new();
+    for &guess in guesses {
+        let names = assumed(guess).flat_map(|entry| &entry.applies_to).collect_set();
+        for (name, table) in guess.row().subject.tables(&mut root) {
+            let app = apps.get(name.as_str()).copied();
+            if names.contains(&name) && edit(guess, &mut Edit { scenario, table, name: &name, app }) {
+                changed.insert(name);
+            }
+        }
+    }
+    changed.first()?;
+    scenario::assumed::keep_rates_assumed(&mut root);
+    let varied = scenario::from_table(&scenario.name, root, &scenario.own).map(|mut varied| {
+        varied.hash.clone_from(&scenario.hash);
+        varied.objective.clone_from(&scenario.objective);
+        varied.max_duration = scenario.max_duration;
+        varied.max_lost_share.clone_from(&scenario.max_lost_share);
+        varied.allowances.clone_from(&scenario.allowances);
+        varied.assumed.clone_from(&scenario.assumed);
+        varied
+    });
+    Some(Variant { scenario: varied, changed })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_higher_guess_of_the_request_rate_is_still_hidden_from_autoscalers() {
+        let text = "schema = 1\ncluster.version = { from = '1.33.4', to = '1.34.2' }\nstrategy.name = 'kubeadm'\n\
+            node_pool = [{ name = 'workers', count = 2 }]\nassumed.request-rate = [{ rps = 10, of = ['web/users'] }]\n\
+            app.web = { service = 'LoadBalancer', traffic.users = { from = 'outside', rps = 10 } }";
+        let scenario = scenario::parse("web.toml", text, &[], None).unwrap();
+        let varied = worsen(&scenario, Guess::RequestRate).unwrap().scenario.unwrap();
+        assert_ne!(varied.spec.groups, scenario.spec.groups);
+        assert_eq!(varied.ext.network.assumed_rates.len(), 1);
+    }
+}

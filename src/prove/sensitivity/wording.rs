@@ -1,0 +1,76 @@
+//! The sentences about an assumption: its value, the other value that was tested, and the result.
+
+use crate::base::Collect;
+use crate::scenario::Scenario;
+use crate::scenario::guesses::{Assumed, Clause, Guess, Subject, Words};
+use crate::sim::Outcome;
+use crate::sim::outcome::UpgradeResult;
+
+/// The maximum number of names, such as of workloads, that one sentence about an assumed value lists.
+const MAX_NAMES_PER_SENTENCE: usize = 3;
+
+/// The workload name in `subject`, which is either a workload or a client group written as `workload/group`.
+pub(super) fn workload_name_prefix(subject: &str) -> &str {
+    subject.split_once('/').map_or(subject, |(workload, _)| workload)
+}
+
+/// Formats names with their noun, such as "workloads `a` and `b`". A long list ends in "and 2 more".
+fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
+    let mut names = item_names.iter().map(|name| format!("`{}`", workload_name_prefix(name.as_ref()))).collect_vec();
+    names.dedup();
+    if names.len() > MAX_NAMES_PER_SENTENCE {
+        let more = names.len() - MAX_NAMES_PER_SENTENCE;
+        names.truncate(MAX_NAMES_PER_SENTENCE);
+        names.push(format!("{more} more"));
+    }
+    match names.as_slice() {
+        [] => format!("a {noun}"),
+        [only] => format!("{noun} {only}"),
+        [first @ .., last] => format!("{noun}s {} and {last}", first.join(", ")),
+    }
+}
+
+/// Describes what was assumed about `subjects`. If `is_better`, describes the value that was simulated instead.
+pub(super) fn describe_assumption(assumed: &Assumed, subjects: &[&String], is_better: bool) -> String {
+    let row = assumed.topic.row();
+    let mut names = format_name_list(if row.subject == Subject::Pool { "node pool" } else { "workload" }, subjects);
+    if row.subject == Subject::Container {
+        let own = subjects.iter().filter_map(|subject| Some(subject.split_once('/')?.1)).collect_set();
+        let own = own.iter().take(MAX_NAMES_PER_SENTENCE).map(|name| format!("`{name}`")).collect_vec();
+        names = format!("{} of {names}", own.join(" or "));
+    }
+    let statement = row.better.filter(|_| is_better).map_or(row.statement, |better| better.statement);
+    statement(Words { row, names, value: assumed.value(0), second: assumed.value(1) })
+}
+
+/// The value with which the upgrade fails, as the start of a sentence, such as `With a third fewer nodes`.
+pub(super) fn describe_condition(scenario: &Scenario, assumed: &Assumed, is_better: bool) -> String {
+    let row = assumed.topic.row();
+    match (row.better.filter(|_| is_better), row.condition) {
+        (Some(better), _) => better.condition.to_owned(),
+        (None, Clause::Text(text)) => text.to_owned(),
+        (None, Clause::Worded(word)) => word(scenario, assumed),
+    }
+}
+
+/// Says why an upgrade did not pass, as the end of a sentence, such as `the upgrade does not complete`.
+pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> String {
+    let exceeds_allowance = outcome.problems.values().any(|problems| problems.exceeds_allowance);
+    let harm = if exceeds_allowance { "can exceed max_downtime" } else { "can drop requests" };
+    match (outcome.upgrade.result, affected, outcome.reasons.first()) {
+        (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
+            "the upgrade does not complete".to_owned()
+        }
+        (UpgradeResult::Completed, [], Some(reason)) => format!("the upgrade fails the `{}` check", reason.law),
+        (UpgradeResult::Completed, ..) => format!("{} {harm}", format_name_list("workload", affected)),
+    }
+}
+
+/// The options that state the real value for the workload, client group or node pool `subject`.
+pub(super) fn override_option(guess: Guess, subject: &str) -> String {
+    if guess == Guess::Strategy {
+        return "--strategy NAME".to_owned();
+    }
+    let path = guess.row().subject.path(subject);
+    guess.row().options.iter().map(|option| format!("--set {path}.{option}")).collect_vec().join(" ")
+}

@@ -1,0 +1,186 @@
+//! Guesses about the upgrade tool, the nodes and the load balancers.
+
+use super::edit::Edit;
+use super::estimates;
+use super::row::Clause::{Text, Worded};
+use super::row::Worse::Edited;
+use super::row::{Assumed, Better, Harm, OF_CAPACITY, OF_ONE_REPLICA, Words, guesses};
+use super::subject::Subject;
+use crate::base::Span;
+use crate::scenario::Scenario;
+use crate::strategy::catalog::related;
+use crate::world::spec::{AppSpec, ExternalPolicy};
+
+/// How many times larger than guessed the real cluster may be. An estimate.
+const CAPACITY_FACTOR: i64 = 2;
+/// The connection draining timeout that AWS applies when draining is enabled.
+const AWS_DRAINING_TIMEOUT: &str = "300s";
+/// The load balancer preset that drops requests most readily: a Classic ELB has no connection draining by default.
+const NO_DRAINING_PRESET: &str = "elb-classic";
+/// The load balancer preset that is slowest to notice that a node has no pod left under `externalTrafficPolicy: Local`.
+const SLOWEST_CHECK_PRESET: &str = "nlb-local";
+/// A preStop hook of this length outlasts the health checks of [`SLOWEST_CHECK_PRESET`]; an estimate.
+const SAFE_PRE_STOP: Span = Span::secs(40);
+/// The load balancer preset of an unknown provider. It causes no request failures itself.
+const GENERIC_PRESET: &str = "generic";
+const COUNT: &[&str] = &["count"];
+const SIZE: &[&str] = &["cpu", "memory"];
+
+guesses! {
+    Strategy "strategy" {
+        subject: Subject::Strategy,
+        keys: &["name"],
+        worse: Edited(|edit| {
+            edit.table.entries.retain(|(key, _)| matches!(key.name.as_str(), "hops" | "hop_nodes"));
+            edit.set_text("name", related(edit.scenario.strategy.name()).entry.name)
+        }),
+        about: "which tool upgrades the cluster",
+        claim: "This strategy upgrades the cluster",
+        statement: |it| format!("The upgrade strategy is `{}`", it.value),
+        condition: Worded(|_, it| format!("If the upgrade strategy is `{}`", related(it.value(0)).entry.name)),
+        fact: Some("the real one"),
+    }
+    NodeCount "node-count" {
+        subject: Subject::Pool,
+        keys: COUNT,
+        worse: Edited(|edit| edit.map(COUNT, tighten)),
+        better: Some(Better {
+            edit: |edit| enlarge(edit, COUNT),
+            keys: COUNT,
+            statement: |it| format!("The node count of {} is twice the estimate of {}", it.names, it.value),
+            condition: "With only the estimated node capacity",
+        }),
+        explains: explain_nodes,
+        label: Some((3, "the nodes")),
+        about: "the number of nodes in a node pool",
+        claim: "There are enough nodes",
+        statement: |it| format!("The node count of {} is {}", it.names, it.value),
+        condition: Text("With a third fewer nodes"),
+        options: &["count=N"],
+        fact: Some("the real value"),
+    }
+    NodeSize "node-size" {
+        subject: Subject::Pool,
+        keys: SIZE,
+        worse: Edited(|edit| edit.map(SIZE, tighten)),
+        better: Some(Better {
+            edit: |edit| enlarge(edit, SIZE),
+            keys: SIZE,
+            statement: |it| state_size(&it, "twice the estimated "),
+            condition: "With only the estimated node capacity",
+        }),
+        about: "the allocatable CPU and memory of a pool's nodes",
+        claim: "The nodes are large enough",
+        statement: |it| state_size(&it, ""),
+        condition: Text("With nodes that are a third smaller"),
+        options: &["cpu=CPU", "memory=MEMORY"],
+        fact: Some("the real value"),
+    }
+    ZoneCount "zone-count" {
+        subject: Subject::Pool,
+        keys: &["zones"],
+        worse: Edited(|edit| {
+            edit.table.set("zones", 1_u32);
+            true
+        }),
+        about: "how many of a node pool's nodes share a zone",
+        claim: "Each zone has only a few nodes",
+        statement: |it| {
+            format!("The nodes of {} are spread over {} zones, which are upgraded in turn", it.names, it.value)
+        },
+        condition: Text("If they are all in one zone"),
+        options: &["zones=N", "count=N"],
+    }
+    LoadBalancer "load-balancer" {
+        subject: Subject::Nested("load_balancer"),
+        keys: &["preset"],
+        worse: Edited(|edit| {
+            let is_late = edit.spec().is_some_and(can_stop_unnoticed);
+            edit.set_text("preset", if is_late { SLOWEST_CHECK_PRESET } else { NO_DRAINING_PRESET })
+        }),
+        better: Some(Better {
+            edit: drain_connections,
+            keys: &["on_down", "draining"],
+            statement: |it| format!("The load balancer of {} has connection draining enabled", it.names),
+            condition: "Without connection draining",
+        }),
+        explains: explain_balancer,
+        label: Some((6, "the load balancer")),
+        premise: Some((3, "a quick load balancer")),
+        about: "the type of a workload's load balancer",
+        claim: "Load balancers remove targets safely",
+        statement: |it| format!("The load balancer of {} is simulated with the `{}` preset", it.names, it.value),
+        condition: Worded(describe_worst_balancer),
+        options: &["preset=PRESET"],
+        fact: Some("the real kind; see `rollproof guide facts`"),
+    }
+    StopDelay "stop-delay" {
+        is_listed: false,
+        estimates: |scenario| Vec::from_iter(estimates::stop_delay(scenario)),
+        explains: explain_detach,
+        label: Some((5, "nodes stop at once")),
+    }
+}
+
+/// Removes the spare capacity of a cluster of guessed size, which the import makes two thirds full.
+const fn tighten(capacity: i64) -> i64 {
+    capacity - capacity / 3
+}
+
+/// A stated count or size is a question about capacity, which more of the other would answer falsely.
+fn enlarge(edit: &mut Edit<'_>, keys: &[&str]) -> bool {
+    let is_stated = |id, keys: &[&str]| keys.iter().any(|key| edit.has(key)) && !edit.assumes(id);
+    let is_open = !is_stated("node-count", COUNT) && !is_stated("node-size", SIZE);
+    is_open && edit.map(keys, |capacity| capacity.saturating_mul(CAPACITY_FACTOR))
+}
+
+fn state_size(words: &Words<'_>, factor: &str) -> String {
+    format!("Each node of {} has {factor}{}m CPU and {}Mi memory", words.names, words.value, words.second)
+}
+
+fn explain_nodes(harm: &Harm<'_>) -> Option<String> {
+    let lacks_node = harm.has_cause(OF_CAPACITY) || harm.has_cause(OF_ONE_REPLICA) && harm.has_pending_pod;
+    let is_assumed = harm.scenario.assumed.iter().any(|it| it.topic == super::Guess::NodeCount);
+    let text = "The input has no Nodes, so their number, size and zones are assumed; state them in the facts file.";
+    (lacks_node && is_assumed).then(|| text.to_owned())
+}
+
+/// Whether a pod can stop before a load balancer's health checks take its node out of service.
+fn can_stop_unnoticed(app: &AppSpec) -> bool {
+    let is_local = app.balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local);
+    is_local && app.pre_stop.min(app.grace) < SAFE_PRE_STOP
+}
+
+fn drain_connections(edit: &mut Edit<'_>) -> bool {
+    if edit.has("draining") || edit.has("on_down") || edit.text("preset") == Some(GENERIC_PRESET) {
+        return false;
+    }
+    edit.set_text("on_down", "keep");
+    edit.set_text("draining", AWS_DRAINING_TIMEOUT)
+}
+
+fn describe_worst_balancer(scenario: &Scenario, assumed: &Assumed) -> String {
+    let is_affected = |app: &&AppSpec| can_stop_unnoticed(app) && assumed.applies_to.contains(&app.name);
+    let text = match scenario.spec.apps.iter().filter(is_affected).count() {
+        0 => "With a Classic ELB without connection draining",
+        all if all == assumed.applies_to.len() => {
+            "With an NLB, which follows `externalTrafficPolicy: Local` by health checks"
+        }
+        _ => "With an NLB for `externalTrafficPolicy: Local` and a Classic ELB otherwise",
+    };
+    text.to_owned()
+}
+
+fn explain_balancer(harm: &Harm<'_>) -> Option<String> {
+    let checks_nodes = harm.spec().balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
+    let text = "A load balancer that notices within 20 s is assumed; state the real `load_balancer` in the facts file.";
+    harm.explain(&["no-pre-stop", "short-pre-stop", "no-targets", "node-in-path", "daemon-set"], text)
+        .filter(|_| checks_nodes && harm.balancer_preset == Some(GENERIC_PRESET))
+}
+
+fn explain_detach(harm: &Harm<'_>) -> Option<String> {
+    let is_attached = harm.spec().volume.is_some_and(|volume| !volume.on_node);
+    let is_stated = harm.scenario.ext.layout.paces.iter().any(|pace| pace.stop_delay.is_some());
+    let text = "The node is assumed to stop at once; if it runs on for a while, state its pool's `stop_delay`.";
+    (harm.awaits_detach && is_attached && !is_stated && harm.scenario.faults.is_empty()).then(|| text.to_owned())
+}

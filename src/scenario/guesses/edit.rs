@@ -1,0 +1,59 @@
+//! Gives a guess another value in one table of a scenario.
+
+use crate::config::{Table, Value, ValueKind};
+use crate::scenario::Scenario;
+use crate::world::ids::AppId;
+use crate::world::spec::AppSpec;
+
+/// Each method that sets a value returns whether it has changed.
+pub(crate) struct Edit<'a> {
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) table: &'a mut Table,
+    /// The subject's name, and the workload that has it.
+    pub(crate) name: &'a str,
+    pub(crate) app: Option<AppId>,
+}
+
+impl<'a> Edit<'a> {
+    pub(super) fn spec(&self) -> Option<&'a AppSpec> {
+        Some(&self.scenario.spec.apps[self.app?])
+    }
+
+    /// Whether the scenario lists the subject under the guess with this id.
+    pub(super) fn assumes(&self, id: &str) -> bool {
+        let mut entries = self.scenario.assumed.iter().filter(|entry| entry.topic.id() == id);
+        entries.any(|entry| entry.applies_to.iter().any(|name| name == self.name))
+    }
+
+    pub(super) fn has(&self, key: &str) -> bool {
+        self.table.get(key).is_some()
+    }
+
+    pub(super) fn text(&self, key: &str) -> Option<&str> {
+        self.table.get(key)?.as_str()
+    }
+
+    pub(crate) fn set_text(&mut self, key: &str, text: &str) -> bool {
+        let differs = self.text(key) != Some(text);
+        self.table.set(key, text);
+        differs
+    }
+
+    pub(super) fn set_flag(&mut self, key: &str, flag: bool) -> bool {
+        let differs = self.table.get(key).and_then(Value::as_bool) != Some(flag);
+        self.table.set(key, flag);
+        differs
+    }
+
+    /// Applies `transform` to those of `keys` that are integers.
+    pub(super) fn map(&mut self, keys: &[&str], transform: fn(i64) -> i64) -> bool {
+        let mut differs = false;
+        for key in keys {
+            if let Some(Value { kind: ValueKind::Integer(number), .. }) = self.table.get_mut(key) {
+                differs |= transform(*number) != *number;
+                *number = transform(*number);
+            }
+        }
+        differs
+    }
+}

@@ -1,0 +1,177 @@
+//! The ends of the ranges of estimated times, each as a scenario.
+
+use std::sync::Arc;
+
+use crate::base::words::format_duration;
+use crate::base::{Collect, Span};
+use crate::config::printed::printed_key;
+use crate::engine::Dist;
+use crate::scenario::Scenario;
+use crate::strategy::descriptor::{Descriptor, StrategyEvidence};
+use crate::world::ids::{AppId, PoolId};
+use crate::world::spec::worst_case;
+
+/// The ends of the range of a provider's pace, in percent of the simulated time to replace a node. An estimate, from
+/// the published upgrades in `docs/validation.md`.
+const PACE_PERCENTS: [(End, u64); 2] = [(End::Faster, 60), (End::Slower, 250)];
+/// The longest plausible time for which a node runs on after the request to stop it. An estimate, which covers several
+/// status updates of the kubelet.
+const LONG_STOP_DELAY: Span = Span::secs(30);
+/// How many times faster than assumed a member may plausibly catch up. An estimate. The slower end is tested as an
+/// assumption.
+const FAST_CATCH_UP_DIVISOR: u64 = 10;
+
+/// One end of the range of a value that the scenario leaves to an estimate.
+pub(crate) struct Estimate {
+    /// The scenario key that states the real value, as `--set` takes it.
+    pub(crate) key: String,
+    /// The value at this end, as a clause that follows "if".
+    pub(crate) phrase: String,
+    pub(crate) end: End,
+    /// The scenario with that value. Its `table` is still the original's, so do not parse or save it.
+    pub(crate) scenario: Scenario,
+    pub(crate) scope: Scope,
+}
+
+/// How a value affects the duration of the upgrade.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum End {
+    Faster,
+    Slower,
+}
+
+/// The findings, besides a missed window, that an estimate can decide.
+pub(crate) enum Scope {
+    /// Those of the rules with these ids.
+    Causes(&'static [&'static str]),
+    /// The outages and blocked drains of the workloads with these names.
+    Workloads(Vec<String>),
+}
+
+/// The pools whose nodes are replaced or rebooted by a tool that was never timed.
+fn unmeasured_pools(scenario: &Scenario) -> Vec<PoolId> {
+    let tool_of = |pool: PoolId| -> Descriptor {
+        let own = scenario.pool_strategies().iter().find(|own| own.pool == pool);
+        own.map_or_else(|| scenario.strategy.descriptor(), |own| *own.tool)
+    };
+    let is_unmeasured = |tool: Descriptor| {
+        let stops_nodes = tool.replaces_nodes && !tool.is_calculated || tool.reboots_nodes;
+        tool.evidence == StrategyEvidence::Documentation && stops_nodes
+    };
+    let upgraded = scenario.spec.pools.entries().filter(|(_, pool)| pool.upgrade && pool.count > 0);
+    upgraded.map(|(id, _)| id).filter(|id| is_unmeasured(tool_of(*id))).collect_vec()
+}
+
+/// The path of a setting of the only one of `names`, or else of all.
+fn path(table: &str, names: &[&String], setting: &str) -> String {
+    let name = if let [only] = names { printed_key(only) } else { "*".to_owned() };
+    format!("{table}.{name}.{setting}")
+}
+
+fn pool_path(scenario: &Scenario, pools: &[PoolId], setting: &str) -> String {
+    let names = pools.iter().map(|pool| &scenario.spec.pools[*pool].name).collect_vec();
+    path("node_pool", &names, setting)
+}
+
+/// The time, or the longest of several different ones.
+fn describe(times: &[Span]) -> Option<String> {
+    let longest = times.iter().max()?;
+    let bound = if times.iter().all(|time| time == longest) { "" } else { "up to " };
+    Some(format!("{bound}{}", format_duration(longest.as_secs_f64())))
+}
+
+pub(super) fn paces(scenario: &Scenario) -> Vec<Estimate> {
+    PACE_PERCENTS.into_iter().filter_map(|(end, percent)| pace(scenario, end, percent)).collect_vec()
+}
+
+fn pace(scenario: &Scenario, end: End, percent: u64) -> Option<Estimate> {
+    let mut pools = unmeasured_pools(scenario);
+    pools.retain(|pool| {
+        let stated = scenario.ext.pace(Some(*pool));
+        stated.node_time.is_none() && !stated.states_boot
+    });
+    pools.first()?;
+    let mut other = scenario.clone();
+    let mut times = Vec::new();
+    for &pool in &pools {
+        let machine = &mut Arc::make_mut(&mut other.spec).pools[pool].machine;
+        let exact = machine.replacement_time() * percent / 100;
+        let time = Span::secs(exact.as_secs_f64().round() as u64);
+        machine.set_replacement_time(time);
+        Arc::make_mut(&mut other.ext).layout.paces[pool].node_time = Some(time);
+        times.push(time);
+    }
+    Some(Estimate {
+        key: pool_path(scenario, &pools, "node_time"),
+        phrase: format!("replacing an empty node takes {}", describe(&times)?),
+        end,
+        scenario: other,
+        scope: Scope::Causes(&["drain-timeout", "pdb-awaits-pending"]),
+    })
+}
+
+pub(super) fn stop_delay(scenario: &Scenario) -> Option<Estimate> {
+    let spec = &scenario.spec;
+    let apps = spec.apps.ids().filter(|app| spec.apps[*app].volume.is_some_and(|it| !it.on_node)).collect_vec();
+    let hosts_volume =
+        |pool: PoolId| apps.iter().any(|app| scenario.ext.layout.node_group_allows_workload(spec, *app, Some(pool)));
+    let mut pools = unmeasured_pools(scenario);
+    pools.retain(|pool| scenario.ext.pace(Some(*pool)).stop_delay.is_none() && hosts_volume(*pool));
+    pools.first()?;
+    let mut other = scenario.clone();
+    for &pool in &pools {
+        Arc::make_mut(&mut other.ext).layout.paces[pool].stop_delay = Some(LONG_STOP_DELAY);
+    }
+    Some(Estimate {
+        key: pool_path(scenario, &pools, "stop_delay"),
+        phrase: format!("nodes stop {} later and release their volumes", describe(&[LONG_STOP_DELAY])?),
+        end: End::Faster,
+        scenario: other,
+        scope: Scope::Workloads(names_of(scenario, apps)),
+    })
+}
+
+pub(super) fn catch_up(scenario: &Scenario) -> Option<Estimate> {
+    let topic = super::Guess::CatchUp;
+    let assumed = scenario.assumed.iter().filter(|it| it.topic == topic).flat_map(|it| &it.applies_to).collect_set();
+    assumed.first()?;
+    let mut other = scenario.clone();
+    let mut names = Vec::new();
+    let mut members = Vec::new();
+    let mut times = Vec::new();
+    for application in &mut Arc::make_mut(&mut other.ext).operators.applications {
+        let name = &scenario.spec.apps[application.app].name;
+        let time = worst_case(&application.catch_up_time) / FAST_CATCH_UP_DIVISOR;
+        if assumed.contains(&name) && time >= Span::secs(1) {
+            application.catch_up_time = Dist::Fixed(time);
+            names.push(name);
+            members.extend(application.workloads());
+            times.push(time);
+        }
+    }
+    Some(Estimate {
+        key: path("app", &names, "replication.catch_up"),
+        phrase: format!("a restarted member catches up in {}", describe(&times)?),
+        end: End::Faster,
+        scenario: other,
+        scope: Scope::Workloads(names_of(scenario, members)),
+    })
+}
+
+fn names_of(scenario: &Scenario, apps: Vec<AppId>) -> Vec<String> {
+    apps.into_iter().map(|app| scenario.spec.apps[app].name.clone()).collect_vec()
+}
+
+pub(super) fn strategy_setting(scenario: &Scenario) -> Option<Estimate> {
+    let setting = scenario.strategy.descriptor().estimate;
+    let setting = setting.filter(|it| scenario.strategy.values.given(it.key).is_none())?;
+    let mut other = scenario.clone();
+    other.strategy.values.set_default(setting.key, setting.slow);
+    Some(Estimate {
+        key: format!("strategy.{}", setting.key),
+        phrase: setting.phrase.to_owned(),
+        end: End::Slower,
+        scenario: other,
+        scope: Scope::Causes(&[]),
+    })
+}

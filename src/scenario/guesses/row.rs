@@ -1,0 +1,189 @@
+//! The columns of the table of guesses.
+
+use super::edit::Edit;
+use super::estimates::Estimate;
+use super::subject::Subject;
+use crate::scenario::Scenario;
+use crate::world::ids::AppId;
+use crate::world::spec::AppSpec;
+
+/// A kind of value that rollproof must guess: the id of a [`Row`]. Each row defines one constant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Guess(pub(super) &'static str);
+
+impl Guess {
+    /// The name in `[assumed]` and in JSON, such as `node-count`.
+    pub(crate) const fn id(self) -> &'static str {
+        self.0
+    }
+}
+
+/// Values that a scenario has guessed, and where they apply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Assumed {
+    pub(crate) topic: Guess,
+    /// Each scenario key whose value was guessed, with that value as TOML.
+    pub(crate) values: Vec<(&'static str, String)>,
+    /// The names of the workloads, client groups or node pools that have the values. Never empty.
+    pub(crate) applies_to: Vec<String>,
+}
+
+impl Assumed {
+    /// The value of the row's key with this index, without quotes.
+    pub(crate) fn value(&self, index: usize) -> &str {
+        self.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
+    }
+}
+
+pub(crate) struct Row {
+    pub(crate) guess: Guess,
+    /// Whether the import writes it in `[assumed]`. The others follow from the strategy that is finally chosen.
+    pub(crate) is_listed: bool,
+    pub(crate) subject: Subject,
+    pub(crate) keys: &'static [&'static str],
+
+    pub(crate) worse: Worse,
+    /// A guess that matters only if this one is false, and is made worse with it.
+    pub(crate) dependent: Option<Guess>,
+    /// Replaces the guess if that alone makes the upgrade fail.
+    pub(crate) better: Option<Better>,
+    /// The ends of its range, which decide no verdict. A report says so if one would.
+    pub(crate) estimates: fn(&Scenario) -> Vec<Estimate>,
+
+    /// The sentence for a finding that rests on the guess, and `None` for any other.
+    pub(crate) explains: fn(&Harm<'_>) -> Option<String>,
+    /// Its place and its name in the headline of such a finding.
+    pub(crate) label: Option<(u8, &'static str)>,
+    /// Its place and its name among the premises of a tested fix, if its worse value can undo one.
+    pub(crate) premise: Option<(u8, &'static str)>,
+
+    /// What is guessed, for the schema. It follows "The import assumed".
+    pub(crate) about: &'static str,
+    /// What the verdict relies on. At most 37 columns keep the report's line within 80.
+    pub(crate) claim: &'static str,
+    pub(crate) statement: fn(Words<'_>) -> String,
+    /// The worse value, as the start of a sentence.
+    pub(crate) condition: Clause,
+    /// What to `--set` in the subject's table.
+    pub(crate) options: &'static [&'static str],
+    /// The comment on the line of a facts file that states the value. `None` if no line can.
+    pub(crate) fact: Option<&'static str>,
+    /// The key and value of that line, if they are not the guess itself.
+    pub(crate) example: Option<(&'static str, &'static str)>,
+}
+
+impl Row {
+    /// The values of the columns that a row leaves out.
+    pub(super) const BLANK: Row = Row {
+        guess: Guess(""),
+        is_listed: true,
+        subject: Subject::Workload,
+        keys: &[],
+        worse: Worse::Already,
+        dependent: None,
+        better: None,
+        estimates: |_| Vec::new(),
+        explains: |_| None,
+        label: None,
+        premise: None,
+        about: "",
+        claim: "",
+        statement: |words| words.row.claim.to_owned(),
+        condition: Clause::Text(""),
+        options: &[],
+        fact: None,
+        example: None,
+    };
+}
+
+/// A plausible worse value.
+#[derive(Clone, Copy)]
+pub(crate) enum Worse {
+    /// The guess is already the worse value.
+    Already,
+    /// Reports name the guess, but no other value is simulated.
+    Untested,
+    /// A string for the row's first key.
+    Text(&'static str),
+    /// The function returns whether it has changed the subject.
+    Edited(fn(&mut Edit<'_>) -> bool),
+    /// TOML for a setting of a calculated strategy, which then replaces its default.
+    Setting(&'static str),
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Better {
+    pub(crate) edit: fn(&mut Edit<'_>) -> bool,
+    /// The keys that `edit` changes.
+    pub(crate) keys: &'static [&'static str],
+    pub(crate) statement: fn(Words<'_>) -> String,
+    /// The original guess, as the start of a sentence.
+    pub(crate) condition: &'static str,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Clause {
+    Text(&'static str),
+    Worded(fn(&Scenario, &Assumed) -> String),
+}
+
+/// The parts of a statement.
+pub(crate) struct Words<'a> {
+    pub(crate) row: &'a Row,
+    /// The subjects with their noun, such as "workloads `a` and `b`". For containers, "`c` of workload `a`".
+    pub(crate) names: String,
+    /// The values of the first two keys.
+    pub(crate) value: &'a str,
+    pub(crate) second: &'a str,
+}
+
+/// A problem of one workload in one run.
+pub(crate) struct Harm<'a> {
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) app: AppId,
+    /// The entry of the row's guess that applies to the workload.
+    pub(crate) assumed: Option<&'a Assumed>,
+    /// The ids of its rules, main cause first.
+    pub(crate) causes: &'a [&'static str],
+    pub(crate) balancer_preset: Option<&'a str>,
+    pub(crate) has_pending_pod: bool,
+    pub(crate) cannot_spare_a_pod: bool,
+    /// Whether requests failed, although the workload is available at the end.
+    pub(crate) drops_requests: bool,
+    /// Whether a pod waited for the forced detach of a volume that it does not share.
+    pub(crate) awaits_detach: bool,
+}
+
+impl Harm<'_> {
+    pub(super) fn spec(&self) -> &AppSpec {
+        &self.scenario.spec.apps[self.app]
+    }
+
+    pub(super) fn has_cause(&self, causes: &[&str]) -> bool {
+        self.causes.iter().any(|cause| causes.contains(cause))
+    }
+
+    /// `sentence`, if the workload has the guess and the problem has one of `causes`.
+    pub(super) fn explain(&self, causes: &[&str], sentence: &str) -> Option<String> {
+        (self.assumed.is_some() && self.has_cause(causes)).then(|| sentence.to_owned())
+    }
+}
+
+/// The rules whose problems a second replica would remove.
+pub(super) const OF_ONE_REPLICA: &[&str] = &["single-replica", "pdb-allows-none", "webhook-down"];
+/// The rules whose problems depend on the number, size and zones of the nodes.
+pub(super) const OF_CAPACITY: &[&str] = &["unschedulable", "pdb-awaits-pending"];
+
+/// Defines `ROWS`, and a `Guess` constant for each. A row has the constant's name, the id and the fields of [`Row`].
+macro_rules! guesses {
+    ($($name:ident $id:literal { $($field:ident: $value:expr,)* })*) => {
+        #[allow(non_upper_case_globals, dead_code, reason = "other code names only some, like the variants of an enum")]
+        impl super::row::Guess {
+            $(pub(crate) const $name: Self = Self($id);)*
+        }
+
+        pub(super) const ROWS: &[super::row::Row] =
+            &[$(super::row::Row { guess: super::row::Guess::$name, $($field: $value,)* ..super::row::Row::BLANK },)*];
+    };
+}
+pub(super) use guesses;

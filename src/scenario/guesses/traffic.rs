@@ -1,0 +1,131 @@
+//! Guesses about clients, and about how servers answer them.
+
+use super::edit::Edit;
+use super::row::Clause::Text;
+use super::row::{Guess, Harm, Worse, guesses};
+use super::subject::Subject;
+use crate::world::spec::{CONTROLLER_TAKEOVER, worst_case};
+
+/// The factor by which the real request rate may plausibly exceed the assumed one. An estimate.
+const RATE_FACTOR: i64 = 10;
+
+guesses! {
+    KeepAlive "keep-alive" {
+        subject: Subject::Clients,
+        keys: &["connections", "idempotent"],
+        worse: Worse::Edited(|edit| {
+            edit.set_flag("idempotent", false);
+            edit.set_text("connections", "kept-alive")
+        }),
+        dependent: Some(Guess::CloseNotice),
+        premise: Some((1, "new connections")),
+        about: "whether clients reuse connections and can safely resend requests",
+        claim: "Clients do not reuse connections",
+        statement: |it| format!("Clients of {} open a new connection for each request", it.names),
+        condition: Text("With non-idempotent requests on keep-alive connections"),
+        options: &["connections=new|keep-alive"],
+        fact: Some("or \"keep-alive\""),
+    }
+    Latency "latency" {
+        keys: &["latency"],
+        // An estimate, just above the slowest requests of the traffic suite.
+        worse: Worse::Text("10s"),
+        premise: Some((2, "short requests")),
+        about: "how long a workload takes to answer a request",
+        claim: "Requests take milliseconds",
+        statement: |it| format!("Requests to {} take milliseconds", it.names),
+        condition: Text("If they take 10 s"),
+        options: &["latency=TIME"],
+        fact: Some("the real time of the slowest requests"),
+        example: Some(("latency", "\"20ms\"")),
+    }
+    ServingPort "serving-port" {
+        keys: &["port"],
+        explains: explain_port,
+        label: Some((9, "clients without a Service")),
+        about: "that a workload without a Service serves requests on a port that it declares",
+        claim: "Declared ports receive requests",
+        statement: |it| format!("Clients call {} on port {}, although no Service selects it", it.names, it.value),
+        options: &["traffic.users.rps=N"],
+    }
+    RequestRate "request-rate" {
+        subject: Subject::Clients,
+        keys: &["rps"],
+        worse: Worse::Edited(|edit| edit.map(&["rps"], |rps| rps.saturating_mul(RATE_FACTOR))),
+        about: "how many requests per second clients send to a workload",
+        claim: "The request rate is low",
+        statement: |it| format!("Each simulated client sends {} requests per second to {}", it.value, it.names),
+        condition: Text("At 10 times the assumed request rate"),
+        options: &["rps=N"],
+        fact: Some("the real requests per second"),
+    }
+    CpuTime "cpu-time" {
+        subject: Subject::Nested("hpa"),
+        keys: &["cpu_time"],
+        worse: Worse::Edited(stop_scaling),
+        about: "the CPU time of a request, from which an autoscaler's load follows",
+        claim: "The autoscaler adds replicas",
+        statement: |it| {
+            format!("A request to {} takes {} of CPU time, which drives its autoscaler", it.names, it.value)
+        },
+        condition: Text("If the autoscaler stays at its minimum"),
+        options: &["cpu_time=TIME"],
+    }
+    BalancerController "balancer-controller" {
+        subject: Subject::Nested("load_balancer"),
+        keys: &["preset"],
+        worse: Worse::Edited(delay_deregistration),
+        about: "that the controller of a load balancer always has a leader",
+        claim: "The balancer controller has a leader",
+        statement: |it| format!("The controller of the load balancer of {} always has a leader", it.names),
+        condition: Text("If a drain also evicts that leader"),
+        options: &["deregistration=TIME"],
+    }
+    SigtermHandler "sigterm-handler" {
+        keys: &["on_sigterm"],
+        explains: |harm| {
+            let text = "If it has no SIGTERM handler, state `on_sigterm = \"ignore\"` in the facts file.";
+            harm.explain(&["no-pre-stop"], text)
+        },
+        label: Some((7, "a SIGTERM handler")),
+        about: "that a Node.js program handles SIGTERM",
+        claim: "Node.js programs handle SIGTERM",
+        statement: |it| format!("Pods of {} close their server on SIGTERM", it.names),
+        options: &["on_sigterm=close-idle|ignore"],
+        fact: Some("or \"ignore\" if it has no handler"),
+    }
+    CloseNotice "close-notice" {
+        keys: &["on_sigterm"],
+        worse: Worse::Text("close-idle"),
+        about: "that a server announces the close of its keep-alive connections",
+        claim: "Servers announce closing connections",
+        statement: |it| format!("Pods of {} announce the close of keep-alive connections on SIGTERM", it.names),
+        condition: Text("If they close them unannounced, as gunicorn 23 does"),
+        options: &["on_sigterm=drain|close-idle"],
+        fact: Some("or \"close-idle\", as for gunicorn 23"),
+    }
+}
+
+fn explain_port(harm: &Harm<'_>) -> Option<String> {
+    let port = harm.assumed.filter(|_| harm.drops_requests)?.value(0);
+    Some(format!(
+        "No Service selects it, so it is assumed to serve on port {port}; if it has no clients, state `rps = 0` in \
+         the facts file."
+    ))
+}
+
+/// Holds an autoscaled workload at its minimum. Only a stated request rate scales a workload.
+fn stop_scaling(edit: &mut Edit<'_>) -> bool {
+    let mut groups = edit.scenario.spec.groups.entries().filter(|(_, group)| Some(group.app) == edit.app);
+    let is_stated = groups.any(|(id, _)| !edit.scenario.ext.network.assumed_rates.contains(&id));
+    let hpa = edit.spec().and_then(|app| app.hpa).filter(|hpa| is_stated && hpa.min < hpa.max);
+    hpa.map(|hpa| edit.table.set("max", hpa.min)).is_some()
+}
+
+/// Adds a change of the controller's leader to a deregistration whose time is not stated.
+fn delay_deregistration(edit: &mut Edit<'_>) -> bool {
+    let balancer = edit.spec().and_then(|app| app.balancer.as_ref());
+    let Some(balancer) = balancer.filter(|_| !edit.has("deregistration")) else { return false };
+    let slowest = worst_case(&balancer.deregistration) + CONTROLLER_TAKEOVER;
+    edit.set_text("deregistration", &slowest.to_string())
+}

@@ -1,0 +1,134 @@
+//! Guesses about a workload's replicas, and about how its pods start and stop.
+
+use super::edit::Edit;
+use super::row::Clause::Text;
+use super::row::{Harm, OF_CAPACITY, OF_ONE_REPLICA, Worse, guesses};
+use super::subject::Subject;
+use crate::base::Span;
+use crate::world::spec::{PodController, WorkloadRole};
+
+/// The longest time that a pod takes to start if the scenario sets no start-up time.
+const DEFAULT_START_UP_MAX: Span = Span::secs(2);
+
+guesses! {
+    Replicas "replicas" {
+        keys: &["replicas"],
+        explains: |harm| harm.explain(OF_ONE_REPLICA, "The manifest does not give a replica count, so 1 is assumed."),
+        label: Some((1, "1 replica")),
+        about: "the number of a workload's replicas",
+        claim: "A workload without a count has 1 pod",
+        statement: |it| format!("The replica count of {} is {}, because the manifests give none", it.names, it.value),
+        options: &["replicas=N"],
+    }
+    Claim "claim" {
+        keys: &["volume"],
+        explains: explain_claim,
+        label: Some((2, "a ReadWriteOnce claim")),
+        about: "the access mode of a PersistentVolumeClaim",
+        claim: "Missing claims are ReadWriteOnce",
+        statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is ReadWriteOnce", it.names),
+        options: &["volume=none"],
+    }
+    Role "role" {
+        is_listed: false,
+        explains: explain_role,
+        label: Some((10, "the role")),
+    }
+    PreStop "pre-stop" {
+        keys: &["pre_stop"],
+        worse: Worse::Text("0s"),
+        premise: Some((5, "the hook's duration")),
+        about: "the duration of a workload's preStop hook",
+        claim: "Terminating pods keep serving",
+        statement: |it| format!("Terminating pods of {} keep serving for {}", it.names, it.value),
+        condition: Text("If terminating pods stop serving immediately"),
+        options: &["pre_stop=TIME"],
+        fact: Some("how long the hook really takes"),
+    }
+    HookProgram "hook-program" {
+        keys: &["pre_stop"],
+        worse: Worse::Text("0s"),
+        premise: Some((6, "`sleep` in the image")),
+        about: "that the image contains the program that a preStop hook runs",
+        claim: "Images have `sleep` for preStop hooks",
+        statement: |it| format!("The image of {} contains the `sleep` program that its preStop hook runs", it.names),
+        condition: Text("If the hook fails, which the native `sleep` action cannot"),
+        options: &["pre_stop=TIME"],
+        fact: Some("false if the image has no `sleep`"),
+        example: Some(("has_sleep", "true")),
+    }
+    Lameduck "lameduck" {
+        keys: &["lameduck"],
+        worse: Worse::Text("0s"),
+        about: "how long a workload keeps serving after SIGTERM",
+        claim: "Terminating pods keep serving",
+        statement: |it| format!("Terminating pods of {} keep serving for {}", it.names, it.value),
+        condition: Text("If terminating pods stop serving immediately"),
+        options: &["lameduck=TIME"],
+    }
+    NativeSidecar "native-sidecar" {
+        subject: Subject::Nested("sidecar"),
+        keys: &["native"],
+        worse: Worse::Edited(|edit| edit.set_flag("native", false)),
+        about: "whether a service mesh proxy is a native sidecar",
+        claim: "The mesh proxy is a native sidecar",
+        statement: |it| match it.value {
+            "true" => format!("The service mesh proxy of {} is a native sidecar", it.names),
+            _ => format!("The service mesh proxy of {} is a regular container", it.names),
+        },
+        condition: Text("If the proxy is a regular container"),
+        options: &["native=true|false"],
+    }
+    Sigterm "sigterm" {
+        keys: &["on_sigterm"],
+        worse: Worse::Text("exit"),
+        premise: Some((4, "a graceful shutdown")),
+        about: "how a workload handles SIGTERM",
+        claim: "Pods do not exit at once on SIGTERM",
+        statement: |it| match it.value {
+            "exit" => format!("Pods of {} exit immediately on SIGTERM", it.names),
+            "ignore" => format!("Pods of {} ignore SIGTERM and serve until they are killed", it.names),
+            _ => format!("Pods of {} finish in-flight requests on SIGTERM", it.names),
+        },
+        condition: Text("If pods exit immediately on SIGTERM"),
+        options: &["on_sigterm=exit|close-idle|drain"],
+        fact: Some("exit, close-idle, drain or ignore"),
+    }
+    StartUp "start-up" {
+        keys: &["start_up"],
+        worse: Worse::Edited(slow_down),
+        about: "how long a workload's pods take to start serving",
+        claim: "Pods start serving within seconds",
+        statement: |it| format!("Pods of {} start serving within seconds", it.names),
+        condition: Text("If pods need up to 60 s to start serving"),
+        options: &["start_up=TIME"],
+        fact: Some("the real time until a new pod serves"),
+        // The default is a distribution, but its upper end is easier to edit.
+        example: Some(("start_up", "\"2s\"")),
+    }
+}
+
+/// Starts the workload as slowly as its probes tolerate, if that is slower than the default.
+pub(super) fn slow_down(edit: &mut Edit<'_>) -> bool {
+    let slower = edit.spec().map(|app| app.slow_start_up()).filter(|time| *time > DEFAULT_START_UP_MAX);
+    slower.is_some_and(|time| edit.set_text("start_up", &time.to_string()))
+}
+
+fn explain_claim(harm: &Harm<'_>) -> Option<String> {
+    let stays_single = harm.has_cause(OF_ONE_REPLICA) && harm.cannot_spare_a_pod;
+    let needs_volume = stays_single || harm.has_cause(&["shared-volume"]) || harm.has_cause(OF_CAPACITY);
+    let text = "Its PersistentVolumeClaim is not in the input, so ReadWriteOnce is assumed.";
+    (needs_volume && harm.assumed.is_some()).then(|| text.to_owned())
+}
+
+/// Names the role that rules out another replica, if no volume shows that the import has guessed it right.
+fn explain_role(harm: &Harm<'_>) -> Option<String> {
+    let role = harm.scenario.workload_role(harm.app);
+    let needs_replica = matches!(*harm.causes.first()?, "single-replica" | "pdb-allows-none");
+    let is_guess = matches!(role, WorkloadRole::Singleton | WorkloadRole::DataStore)
+        && harm.spec().volume.is_none()
+        && harm.spec().keeper == PodController::Controller
+        && !harm.scenario.assumed.is_empty();
+    (needs_replica && is_guess && harm.cannot_spare_a_pod)
+        .then(|| format!("The role {} is assumed; if it is wrong, state `role` in the facts file.", role.name()))
+}
