@@ -298,7 +298,7 @@ fn files_stay_within_the_line_limit() {
 /// `Event` enum wraps the events of the components that schedule it, and in `strategy`, `Actor::as_runbook` names the
 /// runbook actor. The others have types that refer to each other.
 const FOLDERS_WITH_CYCLES: [&str; 6] =
-    ["prove/findings", "sim/result", "strategy", "strategy/runbook", "world", "world/traffic"];
+    ["prove/diagnosis", "sim/result", "strategy", "strategy/runbook", "world", "world/traffic"];
 
 /// For each module of one folder, the others that it imports.
 type ImportGraph = BTreeMap<String, BTreeSet<String>>;

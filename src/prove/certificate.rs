@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::Collect;
 use crate::prove::ask::{self, ProveOptions};
-use crate::prove::assess::risk::StoredRisk;
-use crate::prove::assess::violations::Violations;
 use crate::prove::decision::Waive;
 use crate::prove::explore::screening::{SCREENING_VERSION, SampleFaultsBeforeFullSearch};
+use crate::prove::fault_harm::risk::StoredRisk;
+use crate::prove::fault_harm::violations::Violations;
 use crate::prove::options::{InjectionCoverage, SearchOptions};
 use crate::prove::proof::config::{FaultAnalysisDepth, FaultSearchConfig};
 use crate::prove::proof::search::{self, SearchVersion};

@@ -6,8 +6,8 @@
 
 use serde::Serialize;
 
+use super::catalog::{self, Check, Match};
 use super::remedies::ScenarioIndex;
-use super::rules::{self, Check, Match};
 use crate::base::{Collect, DynSort};
 use crate::scenario::Scenario;
 
@@ -80,7 +80,7 @@ static PADDED_CATALOG: ([StaticCheck; MAX_CHECKS], usize) = complete(RELEASED);
 const fn complete(released: &[StaticCheck]) -> ([StaticCheck; MAX_CHECKS], usize) {
     let (mut entries, mut len) = ([entry("", ""); MAX_CHECKS], released.len());
     entries.split_at_mut(len).0.copy_from_slice(released);
-    let mut subjects = rules::TABLE;
+    let mut subjects = catalog::TABLE;
     while let [subject, more @ ..] = subjects {
         let mut rows = *subject;
         while let [rule, more @ ..] = rows {
@@ -135,7 +135,7 @@ pub(crate) fn notes_outside_verdict(scenario: &Scenario) -> Vec<Note> {
 
 fn notes_of(scenario: &Scenario, is_wanted: &dyn Fn(Check) -> bool) -> Vec<Note> {
     let (index, mut notes) = (ScenarioIndex::new(scenario), Vec::new());
-    for rule in rules::all() {
+    for rule in catalog::all() {
         for &(name, check) in rule.checks.iter().filter(|(_, check)| is_wanted(*check)) {
             let rank = CATALOG.iter().position(|entry| entry.name == name);
             for Match { position, message, help } in rule.run(check, &index) {

@@ -6,27 +6,28 @@
 //!
 //! No result depends on the number of threads, because batches have fixed sizes and are summed in order.
 //!
-//! `rules` is the table of the problems that `checks` and `findings` report, and `remedies` builds their fixes.
+//! `catalog` has the rules that `checks` and `diagnosis` report, and `remedies` builds their fixes.
 //!
 //! Every command starts with a `survey` of the runs without faults, and fills a `table`. Only `decision` turns that into
 //! a verdict or an exit code.
 //!
-//! Each of these uses only those before it: `assess` (the harm in one run), `runs` (batches of runs), `explore` and
-//! `minimize` (choosing and reducing runs), `table`, `decision`, `estimates`, `review`, `survey`, `proof`, and then
-//! `certificate`, `comparison` and `advise`.
+//! Each of these uses only those before it: `fault_harm` (what a fault adds to one run), `runs` (batches of runs),
+//! `explore` and `minimize` (choosing and reducing runs), `table`, `decision`, `sensitivity` (tests of guesses),
+//! `review`, `survey`, `proof`, and then `certificate`, `comparison` and `advise`.
 
 pub mod advise;
 pub mod ask;
-mod assess;
 pub(crate) mod blockers;
+pub(crate) mod catalog;
 pub mod certificate;
 pub mod checks;
 mod comparison;
 pub(crate) mod decision;
+mod diagnosis;
 mod edit;
 pub mod explain;
 mod explore;
-mod findings;
+mod fault_harm;
 mod minimize;
 mod options;
 pub mod patch;
@@ -40,26 +41,25 @@ pub mod reference;
 mod remedies;
 pub mod report;
 pub mod review;
-pub(crate) mod rules;
 mod runs;
 mod sensitivity;
 mod survey;
 pub(crate) mod table;
 pub(crate) mod worst_case;
 
-pub use assess::{cost, levels, objective, outage, risk, weighing};
 pub use comparison::{compare, ranking};
 pub use decision::baseline;
 pub use explore::{alike, instants, pairs, sampled, shortcuts, singles};
+pub use fault_harm::{cost, levels, objective, outage, risk, weighing};
 pub use minimize::counterexample;
 pub use proof::search;
 pub use runs::{batch, drawn, sweep, tally};
 
 pub use ask::{ProveOptions, UnknownFaultKind, UnknownInvariant};
-pub use assess::violations::Violations;
-pub(crate) use explore::screening::SampleFaultsBeforeFullSearch;
 #[cfg(feature = "cli")]
-pub(crate) use findings::finding_sort_key;
+pub(crate) use diagnosis::finding_sort_key;
+pub(crate) use explore::screening::SampleFaultsBeforeFullSearch;
+pub use fault_harm::violations::Violations;
 pub use options::{InjectionCoverage, SearchOptions, Shard};
 pub(crate) use proof::search::prove_screened;
 pub use proof::search::{prove, prove_within};

@@ -9,8 +9,8 @@ use std::sync::atomic::Ordering;
 
 use serde::Serialize;
 
-use super::assess::cost::to_nanos;
-use super::assess::weighing::poisson_pmf;
+use super::fault_harm::cost::to_nanos;
+use super::fault_harm::weighing::poisson_pmf;
 use super::report::format_count_with_noun;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_run_failure, run_seed};
 use super::{probability, progress};

@@ -3,7 +3,7 @@
 //! [`sim::run`](crate::sim::run) simulates a scenario exactly as written.
 
 use super::decision;
-use super::findings::{Examination, examine};
+use super::diagnosis::{Examination, examine};
 use super::policy::Policy;
 use super::runs::cases::Condition;
 use super::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial, estimates, workloads_at_risk};

@@ -6,7 +6,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::decision::{self, Waive};
-use super::findings::{Examination, add_findings, examine};
+use super::diagnosis::{Examination, add_findings, examine};
 use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
 use super::remedies::ScenarioIndex;

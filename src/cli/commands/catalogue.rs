@@ -4,7 +4,7 @@ use crate::base::Collect;
 use rollproof::config::{CatalogEntry, manual_within, nearest};
 use rollproof::observe::laws;
 use rollproof::observe::own::{Measure, Scope};
-use rollproof::prove::rules::{Rule, all as all_rules};
+use rollproof::prove::catalog::{Rule, all as all_rules};
 use rollproof::report::compare_formats::{self, ComparisonFormat};
 use rollproof::report::formats::{self, Format};
 use rollproof::report::look::DEFAULT_COLUMNS;

@@ -1,7 +1,7 @@
 //! Rule entries for `list` and `show`.
 
 use crate::base::Collect;
-use rollproof::prove::rules::{self, Rule};
+use rollproof::prove::catalog::{self, Rule};
 use rollproof::report::safe::wrapped;
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ pub(super) fn names(rule: &Rule) -> impl Iterator<Item = &'static str> {
 /// The rules with this id or alias. Only an alias can name several.
 pub(super) fn find(name: &str) -> Vec<&'static Rule> {
     let wanted = normalize_cli_name(name.strip_prefix(PREFIX).unwrap_or(name));
-    rules::all().filter(|rule| names(rule).any(|name| normalize_cli_name(name) == wanted)).collect_vec()
+    catalog::all().filter(|rule| names(rule).any(|name| normalize_cli_name(name) == wanted)).collect_vec()
 }
 
 pub(super) fn manual(rule: &Rule, columns: usize) -> String {

@@ -3,7 +3,7 @@
 use super::search::{CandidateFixWithResults, FixSearch};
 use super::trials::last_change_per_setting;
 use crate::base::{Collect, VecMap, VecSet};
-use crate::prove::findings::{AffectedObject, DiagnosedProblem};
+use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem};
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::remedies::{ScenarioIndex, SettingChange, summarize_changes};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};

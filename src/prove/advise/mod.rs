@@ -21,11 +21,11 @@ pub use result::{Advice, AdvisedChange, Fix, RemainingProblem};
 
 pub use super::runs::seeds::SeedResults;
 
+use super::catalog::RootCause;
 use super::decision;
-use super::findings::{AffectedObject, DiagnosedProblem, finding_sort_key};
+use super::diagnosis::{AffectedObject, DiagnosedProblem, finding_sort_key};
 use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
-use super::rules::RootCause;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use super::runs::cases::{Cases, none_if_unhealthy};
 use super::sensitivity::{self, ProgressAndCancellation};

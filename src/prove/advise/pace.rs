@@ -8,7 +8,7 @@ use std::cell::{Cell, RefCell};
 use super::search::{CandidateFixWithResults, FixSearch, is_worse_problem};
 use super::trials::{MultiSeedResults, ScenarioFixStep, last_change_per_setting};
 use crate::base::{Collect, VecMap, VecSet};
-use crate::prove::findings::{AffectedObject, DiagnosedProblem};
+use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{Pace, ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::SearchFailure;
 use crate::prove::runs::cases::Cases;

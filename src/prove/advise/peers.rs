@@ -5,7 +5,7 @@
 //! affects different workloads. Fixing only those workloads would fail on the next seed.
 
 use crate::base::{Collect, VecMap};
-use crate::prove::findings::{AffectedObject, DiagnosedProblem};
+use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
 use crate::sim::result::workloads::ObservedWorkloadProblems;
@@ -56,7 +56,7 @@ pub(super) fn infer_problems(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::prove::rules::RootCause;
+    use crate::prove::catalog::RootCause;
     use crate::scenario;
 
     #[test]

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::search::{CandidateFixWithResults, FixSearch};
 use super::trials::{MultiSeedResults, NormalAndSlowPodStartResults, last_change_per_setting};
 use crate::base::{Collect, DynSort};
-use crate::prove::findings::{self, AffectedObject, DiagnosedProblem};
+use crate::prove::diagnosis::{self, AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{self, ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::SearchFailure;
 use crate::prove::runs::seeds::SeedResults;
@@ -164,7 +164,7 @@ impl Advice {
     /// Gives each fixed problem its size in `original_findings`, and restores the order.
     pub(super) fn size_fixes(&mut self) {
         copy_sizes(self.fixes.iter_mut().map(|fix| &mut fix.finding), &self.original_findings);
-        self.fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, findings::finding_sort_key(&fix.finding)));
+        self.fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, diagnosis::finding_sort_key(&fix.finding)));
         let paths = self.fixes.iter().flat_map(|fix| &fix.paths).collect_vec();
         let places = paths.into_iter().enumerate().rev().map(|(place, path)| (path, place)).collect_map();
         self.changes.dyn_sort_by_key(|change| places.get(&change.path).copied());
@@ -218,7 +218,7 @@ fn seed_independent_finding(
     original_scenario: &Scenario,
     problem: &DiagnosedProblem,
 ) -> Finding {
-    Finding { at_s: None, chain: Vec::new(), ..findings::describe_problem(index, original_scenario, problem, None) }
+    Finding { at_s: None, chain: Vec::new(), ..diagnosis::describe_problem(index, original_scenario, problem, None) }
 }
 
 impl FixSearch<'_, '_> {
@@ -319,7 +319,7 @@ impl FixSearch<'_, '_> {
             Some(Fix { finding, paths, only_with_slow_start, observed_in })
         };
         let mut fixes = paths.into_iter().filter_map(fix).collect_vec();
-        fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, findings::finding_sort_key(&fix.finding)));
+        fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, diagnosis::finding_sort_key(&fix.finding)));
         let in_order = fixes.iter().flat_map(|fix| &fix.paths).filter_map(|path| changes.remove(path));
         let changes = in_order.map(to_advised_change).collect_vec();
         (fixes, changes)
@@ -353,7 +353,7 @@ impl FixSearch<'_, '_> {
             Finding { fix, fix_overrides: Vec::new(), ..finding }
         };
         let mut findings = blockers.chain(others).map(describe).collect_vec();
-        findings.dyn_sort_by_key(findings::finding_sort_key);
+        findings.dyn_sort_by_key(diagnosis::finding_sort_key);
         findings
     }
 }

@@ -12,7 +12,7 @@ use super::trials::{
     last_change_per_setting, with_slow_pod_starts,
 };
 use crate::base::{Collect, Span, VecMap, VecSet};
-use crate::prove::findings::{AffectedObject, DiagnosedProblem};
+use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::prove::runs::cases::none_if_unhealthy;

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use super::SeedResults;
 use crate::base::{Collect, VecMap, VecSet};
 use crate::engine::Dist;
-use crate::prove::findings::{AffectedObject, DiagnosedProblem, diagnose_problems};
+use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::prove::remedies::{ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, run_seed_with_detail};
 use crate::prove::runs::cases::{self, Cases};

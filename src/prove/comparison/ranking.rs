@@ -13,8 +13,8 @@ use serde::Serialize;
 
 use super::compare::{PairedComparison, VariantResult, VariantRisk};
 use crate::base::{Collect, DynSort};
-use crate::prove::assess::cost::to_nanos;
-use crate::prove::assess::risk::Chance;
+use crate::prove::fault_harm::cost::to_nanos;
+use crate::prove::fault_harm::risk::Chance;
 use crate::prove::probability;
 use crate::prove::runs::drawn::RunMetrics;
 use crate::sim::outcome::Verdict;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use super::snapshot::Snapshot;
 use crate::base::Collect;
-use crate::prove::assess::risk::StoredRisk;
+use crate::prove::fault_harm::risk::StoredRisk;
 use crate::prove::options::SearchOptions;
 use crate::prove::report::Scope;
 use crate::prove::table::plan_key;

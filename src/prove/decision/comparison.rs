@@ -10,7 +10,7 @@ use super::open_harms;
 use super::snapshot::{Figures, NOISE, Snapshot, conditions, id_of, stored_key, subject_of};
 use crate::base::words::{abbreviated_list, counted, format_duration, listed};
 use crate::base::{Collect, VecSet};
-use crate::prove::rules;
+use crate::prove::catalog;
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::{Digest, Input};
 use crate::prove::table::{Column, Harm, Origin, Table};
@@ -498,7 +498,7 @@ fn longer(harm: &Harm, now: &Figures, before: &Figures, worse: Option<&Figures>)
 
 /// Whether the cause only adds dropped requests to an outage.
 fn is_outweighed(cause: &str, harm: &Harm) -> bool {
-    let usual = rules::all().find(|rule| rule.id() == cause).and_then(|rule| rule.severity);
+    let usual = catalog::all().find(|rule| rule.id() == cause).and_then(|rule| rule.severity);
     harm.severity == Severity::Outage && usual > Some(Severity::Outage)
 }
 

@@ -5,7 +5,7 @@
 use super::baseline::BaselineFile;
 use super::snapshot::{Figures, id_of, stored_key};
 use crate::base::{Collect, DynSort, VecMap, VecSet};
-use crate::prove::assess::risk::StoredRisk;
+use crate::prove::fault_harm::risk::StoredRisk;
 use crate::prove::table::input::Digest;
 use crate::prove::table::{Column, Harm, Key, Origin, Row, Table};
 use crate::scenario::{ObjectName, Severity};

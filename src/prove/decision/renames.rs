@@ -5,7 +5,7 @@ use super::comparison::MAX_NAMED;
 use super::snapshot::Snapshot;
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, VecMap, VecSet};
-use crate::prove::assess::risk::StoredRisk;
+use crate::prove::fault_harm::risk::StoredRisk;
 use crate::prove::table::Table;
 use crate::prove::table::input::{Digest, Input, Member, Settings};
 use crate::scenario::Gap;

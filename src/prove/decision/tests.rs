@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::VecSet;
-use crate::prove::findings::examine;
+use crate::prove::diagnosis::examine;
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::{Case, Sample};
 use crate::scenario::{self, Scenario};

@@ -7,7 +7,7 @@ use super::open_harms;
 use super::snapshot::{Figures, Snapshot, stored_key};
 use crate::base::{Collect, DynSort, VecSet};
 use crate::prove::Proof;
-use crate::prove::assess::risk::{Risk, StoredRisk};
+use crate::prove::fault_harm::risk::{Risk, StoredRisk};
 use crate::prove::table::{Key, Table};
 use crate::sim::result::gate::Status;
 

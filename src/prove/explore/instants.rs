@@ -3,7 +3,7 @@
 
 use crate::base::{Collect, Span, Time, VecMap, VecSet};
 use crate::observe::trace::Trace;
-use crate::prove::assess::cost::to_nanos;
+use crate::prove::fault_harm::cost::to_nanos;
 use crate::sim::Outcome;
 use crate::world::ids::PodId;
 use crate::world::messages::Fact;

@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::base::{Collect, DynSort, Time};
 use crate::fault::FaultSpec;
-use crate::prove::assess::classify::HarmClassifier;
-use crate::prove::assess::control::InjectedFault;
+use crate::prove::fault_harm::classify::HarmClassifier;
+use crate::prove::fault_harm::control::InjectedFault;
 use crate::prove::runs::batch::{RunSummaryResult, SearchFailure, catch_run_failure};
 use crate::prove::runs::tally::RunSummary;
 use crate::scenario::Scenario;

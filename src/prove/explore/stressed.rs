@@ -7,7 +7,7 @@ use super::fault_order::FaultKindSeverityFilter;
 use super::forks::{FaultSearchInputs, PausedRunCopyGenerator, PausedRunWithFaultsToInject, SingleFaultSearchContext};
 use super::simulator::FaultedRunSimulator;
 use crate::base::Collect;
-use crate::prove::assess::classify::HarmClassifier;
+use crate::prove::fault_harm::classify::HarmClassifier;
 use crate::prove::options::InjectionCoverage;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::prove::runs::tally::{RunAggregator, RunTotals};

@@ -12,9 +12,9 @@ use super::forks::{FaultSearchInputs, PausedRunCopyGenerator, SingleFaultSearchC
 use super::singles::search_single_faults;
 use crate::base::{Span, Time};
 use crate::fault::Trigger;
-use crate::prove::assess::classify::HarmClassifier;
-use crate::prove::assess::objective::with_objective_for;
-use crate::prove::assess::violations::HarmAvoidability;
+use crate::prove::fault_harm::classify::HarmClassifier;
+use crate::prove::fault_harm::objective::with_objective_for;
+use crate::prove::fault_harm::violations::HarmAvoidability;
 use crate::prove::placement::TargetedFault;
 use crate::prove::runs::batch::{BatchRunner, aggregate_runs};
 use crate::prove::{ExecOptions, InjectionCoverage, NoJournal, ProveOptions, ask};

@@ -11,10 +11,10 @@ use super::stressed::Stressed;
 use crate::base::{Collect, Name, Span, Time, VecMap};
 use crate::engine::Draws;
 use crate::fault::{FaultSpec, FaultTarget, Trigger};
-use crate::prove::assess::risk::{
+use crate::prove::fault_harm::risk::{
     FaultCategoryRuns, FaultKindAndNodeRole, FaultVulnerabilityMeasurements, group_by_failure_mechanism,
 };
-use crate::prove::assess::violations::{ViolationGroup, Violations};
+use crate::prove::fault_harm::violations::{ViolationGroup, Violations};
 use crate::prove::placement::TargetedFault;
 use crate::prove::progress;
 use crate::prove::runs::batch::{BatchRunner, RunSummaryResult, SearchFailure, aggregate_runs, none_if_timed_out};

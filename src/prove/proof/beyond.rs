@@ -4,7 +4,7 @@
 //! again with those findings accepted, so that it reaches the faults and judges the harm beyond them.
 
 use crate::base::Collect;
-use crate::prove::assess::violations::Violations;
+use crate::prove::fault_harm::violations::Violations;
 use crate::prove::report::Proof;
 use crate::prove::runs::batch::Journal;
 use crate::prove::runs::tally::RunTotals;

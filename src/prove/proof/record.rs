@@ -1,8 +1,8 @@
 //! Enters the results of a search into the table.
 
 use crate::base::{Collect, VecSet};
-use crate::prove::assess::risk::Risks;
 use crate::prove::explore::alike;
+use crate::prove::fault_harm::risk::Risks;
 use crate::prove::report::{Proof, ProofStage, format_count_with_noun};
 use crate::prove::table::{Column, Harm, Table};
 use crate::scenario::Scenario;

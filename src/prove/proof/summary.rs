@@ -4,8 +4,8 @@ use std::sync::atomic::AtomicBool;
 
 use crate::base::Collect;
 use crate::prove::ask::ProveOptions;
-use crate::prove::assess::levels::FaultCountVerdict;
-use crate::prove::assess::risk::{Risk, Risks};
+use crate::prove::fault_harm::levels::FaultCountVerdict;
+use crate::prove::fault_harm::risk::{Risk, Risks};
 use crate::prove::minimize::counterexample::Counterexample;
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::report::{Proof, ProofStage, SearchMethod, format_count_with_noun};

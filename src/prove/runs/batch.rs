@@ -8,7 +8,7 @@ use rayon::prelude::*;
 
 use super::tally::{BatchResult, FaultKeys, RunAggregator, RunSummary, RunTotals};
 use crate::base::Collect;
-use crate::prove::assess::violations::Violations;
+use crate::prove::fault_harm::violations::Violations;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::runs::drawn::RunMetrics;
 use crate::scenario::Scenario;

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::sweep::HistogramSample;
 use crate::base::{Collect, DynSort};
-use crate::prove::assess::cost::to_nanos;
+use crate::prove::fault_harm::cost::to_nanos;
 use crate::scenario::stress::Stress;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};

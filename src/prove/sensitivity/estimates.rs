@@ -5,8 +5,8 @@
 
 use super::trial::Trial;
 use crate::base::Collect;
-use crate::prove::findings::examine;
-use crate::prove::rules::RootCause;
+use crate::prove::catalog::RootCause;
+use crate::prove::diagnosis::examine;
 use crate::prove::runs::cases::MIN_CASES;
 use crate::scenario::guesses::{self, End, Estimate, Scope};
 use crate::scenario::{Scenario, Severity};

@@ -3,7 +3,7 @@
 use super::{Case, Column};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::observe::laws;
-use crate::prove::assess::risk::{HarmMetric, Risk};
+use crate::prove::fault_harm::risk::{HarmMetric, Risk};
 use crate::scenario::stress::Stress;
 use crate::scenario::{ObjectName, Severity};
 use crate::sim::findings::{Finding, Magnitude};

@@ -18,7 +18,7 @@ pub(super) use sample::{Case, Sample};
 use self::downtimes::Downtimes;
 use self::input::Input;
 use self::workloads::WorkloadRow;
-use super::findings::finding_sort_key;
+use super::diagnosis::finding_sort_key;
 use super::runs::cases::Condition;
 use crate::base::{Collect, DynSort, Span, VecMap, VecSet};
 use crate::import::UNNAMED_CLUSTER;

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use crate::base::{Collect, VecMap};
 use crate::observe::laws::ETCD_QUORUM;
-use crate::prove::rules::RootCause;
+use crate::prove::catalog::RootCause;
 use crate::report::figures::{counted, format_count, format_duration, listed};
 use crate::report::finding::violated_invariants;
 use crate::report::layout::page::{ColorRole, Page};

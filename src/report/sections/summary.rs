@@ -6,7 +6,7 @@ use super::finding_list::{
 };
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, VecMap, VecSet};
-use crate::prove::rules::RootCause;
+use crate::prove::catalog::RootCause;
 use crate::report::figures::counted;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};

@@ -16,7 +16,7 @@ pub use self::row::{FinalState, MetricSpread, VariantResult, VariantRollback};
 use self::surveys::{Surveyed, VariantSurvey};
 use super::ranking::{self, Difference, NoWinner, Tie};
 use crate::base::{Collect, VecSet, Version};
-use crate::prove::assess::risk::FailureRate;
+use crate::prove::fault_harm::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 use crate::prove::runs::cases::Cases;

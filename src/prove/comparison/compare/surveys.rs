@@ -3,7 +3,7 @@
 use super::{Variant, VariantResult};
 use crate::base::Collect;
 use crate::prove::decision;
-use crate::prove::findings::examine;
+use crate::prove::diagnosis::examine;
 use crate::prove::policy::Policy;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
 use crate::prove::sensitivity::{AssumptionReview, ProgressAndCancellation};

@@ -2,8 +2,8 @@
 
 use super::ProofSearch;
 use crate::base::Collect;
-use crate::prove::assess::risk::Risks;
-use crate::prove::assess::standing;
+use crate::prove::fault_harm::risk::Risks;
+use crate::prove::fault_harm::standing;
 use crate::prove::runs::batch::{SearchFailure, catch_enumerated_failure};
 
 impl ProofSearch<'_, '_> {

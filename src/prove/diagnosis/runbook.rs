@@ -2,8 +2,8 @@
 
 use super::DiagnosedProblem;
 use super::wording::problem_start_event;
+use crate::prove::catalog::RootCause;
 use crate::prove::remedies::ScenarioIndex;
-use crate::prove::rules::RootCause;
 use crate::scenario::Severity;
 use crate::sim::outcome::Upgrade;
 use crate::sim::runbook::RunbookLine;

@@ -1,7 +1,7 @@
 //! Turns the pre-flight problems that a run met into findings.
 
 use super::{AffectedObject, DiagnosedProblem};
-use crate::prove::rules;
+use crate::prove::catalog;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::Outcome;
 use crate::sim::findings::{Finding, FixStatus};
@@ -11,7 +11,7 @@ use crate::sim::outcome::PREFLIGHT;
 pub(super) fn diagnose(scenario: &Scenario, outcome: &Outcome) -> impl Iterator<Item = DiagnosedProblem> {
     outcome.preflight.iter().map(|&index| {
         let problem = &scenario.preflight[index];
-        let rule = rules::for_preflight(problem.rule);
+        let rule = catalog::for_preflight(problem.rule);
         let failure = rule.severity.filter(|it| *it != Severity::Warning).unwrap_or(Severity::Violation);
         let severity = if problem.certain { failure } else { Severity::Warning };
         let diagnosed = DiagnosedProblem::new(AffectedObject::Preflight(index), severity, vec![rule.cause]);
@@ -27,7 +27,7 @@ pub(super) fn describe(
     diagnosed: &DiagnosedProblem,
 ) -> Finding {
     let problem = &scenario.preflight[index];
-    let rule = rules::for_preflight(problem.rule);
+    let rule = catalog::for_preflight(problem.rule);
     let location = problem.location.clone().or_else(|| original.workload_source_location(problem.app?));
     Finding {
         id: problem.id.clone(),

@@ -1,12 +1,12 @@
 //! Diagnoses the problems of replicated applications and of the PodDisruptionBudgets that their operators manage.
 
 use super::DiagnosedProblem;
-use super::diagnosis::pending_cause;
+use super::problems::pending_cause;
 use crate::base::words::{counted, format_duration};
 use crate::observe::harm::RequestFailureSymptom;
+use crate::prove::catalog::RootCause;
+use crate::prove::catalog::operators::{drain_block, quorum_risk};
 use crate::prove::remedies::ScenarioIndex;
-use crate::prove::rules::RootCause;
-use crate::prove::rules::operators::{drain_block, quorum_risk};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::result::workloads::ObservedWorkloadProblems;

@@ -5,8 +5,8 @@ use super::{operators, preflight};
 use crate::base::{Collect, DynSort, Span};
 use crate::observe::harm::{RequestFailureSymptom, UnreadyPeriod};
 use crate::observe::{ObservedEvent, laws};
+use crate::prove::catalog::{self, RootCause};
 use crate::prove::remedies::ScenarioIndex;
-use crate::prove::rules::{self, RootCause};
 use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, PREFLIGHT, Reason, UpgradeResult, Verdict};
@@ -175,7 +175,7 @@ fn pdb_violation(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkl
 
 fn stated_problem(index: &ScenarioIndex<'_>, outcome: &Outcome, breach: &Breach) -> DiagnosedProblem {
     let name = &breach.claim.name;
-    let cause = rules::cause_of_breach(breach, index.scenario.invariants.find(name));
+    let cause = catalog::cause_of_breach(breach, index.scenario.invariants.find(name));
     let reason = Reason { law: name.clone(), at_s: breach.at_s, message: breach.problem.clone(), cause: Vec::new() };
     DiagnosedProblem {
         accepted: breach.is_accepted,
@@ -197,7 +197,7 @@ fn cluster_problem(index: &ScenarioIndex<'_>, outcome: &Outcome, reason: &Reason
     let needs_etcd = reason.law == laws::ETCD_QUORUM || reason.law == laws::API_PATH && lost_quorum;
     let rule = match needs_etcd && fault.is_some_and(|fault| fault.is_zonal) {
         true => RootCause::EtcdZones.rule(),
-        false => rules::for_violation(index, reason, &outcome.upgrade.causes),
+        false => catalog::for_violation(index, reason, &outcome.upgrade.causes),
     };
     let severity = rule.severity.unwrap_or(Severity::Violation);
     let problem = DiagnosedProblem::new(AffectedObject::Cluster(reason.law.clone()), severity, vec![rule.cause]);
@@ -377,7 +377,7 @@ fn cause_of_symptom(
         return cause;
     }
     let lacks_pods = symptom == NoHealthyTargets && evidence.unready.is_some();
-    if let Some(cause) = rules::for_failure(index, app, symptom).filter(|_| !lacks_pods) {
+    if let Some(cause) = catalog::for_failure(index, app, symptom).filter(|_| !lacks_pods) {
         return cause;
     }
     match symptom {

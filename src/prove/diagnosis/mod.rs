@@ -3,22 +3,22 @@
 //! A blocked upgrade ends early and so hides what the remaining drains would do. It is therefore simulated again
 //! without its blockers, and the findings of both runs are reported together.
 
-mod diagnosis;
 mod guesses;
 mod location;
 mod operators;
 mod preflight;
+mod problems;
 mod runbook;
 mod stated;
 mod wording;
 
 use std::cmp::Reverse;
 
-pub(super) use diagnosis::{AffectedObject, DiagnosedProblem, diagnose_problems};
+pub(super) use problems::{AffectedObject, DiagnosedProblem, diagnose_problems};
 pub(super) use wording::describe_problem;
 
+use super::catalog::RootCause;
 use super::remedies::ScenarioIndex;
-use super::rules::RootCause;
 use crate::base::{Collect, DynSort, Span, VecSet};
 use crate::observe::laws;
 use crate::scenario::{Scenario, Severity};

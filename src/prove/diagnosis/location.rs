@@ -1,7 +1,7 @@
 //! Finds the field that causes a finding.
 
+use crate::prove::catalog::RootCause;
 use crate::prove::remedies::Remedy;
-use crate::prove::rules::RootCause;
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
 

@@ -100,7 +100,7 @@ impl Hit {
 
 /// How the evidence of a run selects a rule. Among signals of one kind, the first in the table wins.
 pub(super) enum Signal {
-    /// A decision list in `findings` or `proof::flaws` weighs it against other rules, or only a check reports it.
+    /// A decision list in `diagnosis` or `proof::flaws` weighs it against other rules, or only a check reports it.
     Diagnosed,
     /// Requests to the workload failed in this way.
     Failure(fn(&ScenarioIndex<'_>, AppId, RequestFailureSymptom) -> bool),
@@ -127,18 +127,18 @@ macro_rules! rules {
         explanation: $explanation:expr, fix: $fix:expr, source: $source:expr, $($field:ident: $value:expr,)*
     })*) => {
         #[allow(non_upper_case_globals, reason = "the constants are used like the variants of an enum")]
-        impl $crate::prove::rules::rule::RootCause {
+        impl $crate::prove::catalog::rule::RootCause {
             $(pub(crate) const $name: Self = Self($id);)*
         }
 
-        pub(super) const RULES: &[$crate::prove::rules::rule::Rule] = &[$($crate::prove::rules::rule::Rule {
-            cause: $crate::prove::rules::rule::RootCause::$name,
+        pub(super) const RULES: &[$crate::prove::catalog::rule::Rule] = &[$($crate::prove::catalog::rule::Rule {
+            cause: $crate::prove::catalog::rule::RootCause::$name,
             $(severity: Some($crate::scenario::Severity::$severity),)?
             explanation: $explanation,
             fix: $fix,
             source: $source,
             $($field: $value,)*
-            ..$crate::prove::rules::rule::Rule::BLANK
+            ..$crate::prove::catalog::rule::Rule::BLANK
         },)*];
     };
 }
