@@ -80,9 +80,7 @@ impl Scenario {
 
     pub(crate) fn inputs(&self) -> Inputs {
         let (spec, plane) = (&self.spec, &self.spec.control_plane);
-        let is_assumed = |topic, name: &str| {
-            self.assumed.iter().any(|it| it.topic == topic && it.applies_to.iter().any(|known| known == name))
-        };
+        let is_assumed = |topic, name: &str| self.subjects_of(topic).any(|known| known == name);
         let pool = |(id, pool): (PoolId, &PoolSpec)| PoolInputs {
             spec: pool.clone(),
             is_count_assumed: is_assumed(Guess::NodeCount, &pool.name),
@@ -114,7 +112,7 @@ impl Scenario {
             workloads: spec.apps.len(),
             replicas: spec.apps.iter().map(|app| u64::from(app.replicas)).sum(),
             strategy: StrategyInputs::new(self.strategy.descriptor(), &self.strategy.values),
-            is_strategy_assumed: self.assumed.iter().any(|it| it.topic == Guess::Strategy),
+            is_strategy_assumed: self.assumes(Guess::Strategy),
             objective: limits.map(|(key, value)| format!("{key} = {value}")).collect_vec(),
             faults: faults.into_iter().flatten().map(printed_value).collect_vec(),
         }

@@ -403,9 +403,8 @@ impl Scenario {
     }
 
     fn assumed_start_ups(&self) -> VecSet<AppId> {
-        let assumed = self.assumed.iter().filter(|assumed| assumed.topic == Guess::StartUp);
-        let names = assumed.flat_map(|assumed| &assumed.applies_to).collect_set();
-        self.spec.apps.ids().filter(|app| names.contains(&self.spec.apps[*app].name)).collect_set()
+        let names = self.subjects_of(Guess::StartUp).collect_set();
+        self.spec.apps.ids().filter(|app| names.contains(self.spec.apps[*app].name.as_str())).collect_set()
     }
 
     /// The [sensitive](Self::start_sensitive) workloads whose start-up time is neither stated nor assumed.

@@ -8,7 +8,7 @@ use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::remedies::{ScenarioIndex, SettingChange, summarize_changes};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::prove::runs::cases::{self, none_if_unhealthy};
-use crate::prove::{rules, sensitivity};
+use crate::prove::{catalog, sensitivity};
 use crate::scenario::guesses::{self, Guess};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::{Finding, FixStatus};
@@ -156,7 +156,7 @@ impl Trial<'_, '_> {
 
     /// Replaces values that the test could not confirm with the words of the finding's rule.
     fn withdraw_values(&self, subject: &AffectedObject, finding: &mut Finding) {
-        let rule = rules::all().find(|rule| rule.id() == finding.cause);
+        let rule = catalog::all().find(|rule| rule.id() == finding.cause);
         if let Some(rule) = rule.filter(|_| !finding.fix_overrides.is_empty()) {
             finding.fix = self.search.index.remedy_for_causes(subject.target(), &[rule.cause]).words;
             finding.fix_overrides.clear();

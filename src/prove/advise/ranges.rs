@@ -138,7 +138,7 @@ impl FixSearch<'_, '_> {
             || scenario.spec.quota.is_some()
             || self.index.paces().iter().any(|pace| advice.changes.iter().any(|change| change.path == pace.path()));
         let is_cheap = self.trial_runner.estimated_cpu_cost_per_run() <= super::SHORT_RUN;
-        let has_nodes = scenario.assumed.iter().all(|assumed| assumed.topic != Guess::NodeCount);
+        let has_nodes = !scenario.assumes(Guess::NodeCount);
         match advice.verdict {
             Verdict::Holds => is_limited || is_cheap && has_nodes,
             // No value holds while a gap or a guess keeps the verdict open, whatever its runs show.

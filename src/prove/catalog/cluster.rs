@@ -9,7 +9,6 @@ use crate::prove::remedies::ScenarioIndex;
 use crate::sim::outcome::{DURATION, Reason};
 use crate::world::behaviour::host::{HostRequirement, host_requirements};
 use crate::world::behaviour::preflight::PreflightRule;
-use crate::world::messages::LaunchFailure;
 use crate::world::spec::HealthCheck;
 
 const ETCD_FAQ: &str = "etcd documentation, FAQ: \"What is failure tolerance?\"";

@@ -27,11 +27,8 @@ impl<'p> ScenarioIndex<'p> {
             budget.apps.iter().for_each(|app| pdbs[*app].push(budget));
         }
         let workloads_with_clients = scenario.served_workloads();
-        let unknown = |topic: Guess| {
-            let entries = scenario.assumed.iter().filter(|assumed| assumed.topic == topic);
-            entries.flat_map(|assumed| &assumed.applies_to).map(String::as_str).collect_set()
-        };
-        let (unknown_start_up, unknown_sigterm) = (unknown(Guess::StartUp), unknown(Guess::Sigterm));
+        let unknown_start_up = scenario.subjects_of(Guess::StartUp).collect_set();
+        let unknown_sigterm = scenario.subjects_of(Guess::Sigterm).collect_set();
         let (network, mut address_caches) = (&scenario.ext.network, VecMap::new());
         for (group, cache) in network.addressing.keys().filter_map(|id| Some((*id, network.dns_cache_settings(*id)?))) {
             let longest = address_caches.entry(scenario.spec.groups[group].app).or_insert(cache.interval);

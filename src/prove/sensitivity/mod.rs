@@ -328,7 +328,7 @@ fn suspected_assumptions(
     stop: Option<&AtomicBool>,
 ) -> Result<Vec<Guess>, RunError> {
     let mut suspects = INFRASTRUCTURE_GUESSES.to_vec();
-    suspects.retain(|topic| scenario.assumed.iter().any(|assumed| assumed.topic == *topic));
+    suspects.retain(|topic| scenario.assumes(*topic));
     if suspects.iter().any(|topic| *topic != Guess::LoadBalancer) {
         let lacked_nodes = match &run.trace {
             Some(trace) => had_pending_pod(trace),

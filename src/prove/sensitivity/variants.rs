@@ -55,16 +55,15 @@ pub(super) fn overrides(
 /// Calls `edit` for each subject that has one of `guesses`. `None` if it changes none. The copy keeps the original's
 /// hash, objective and list of guesses.
 fn vary(scenario: &Scenario, guesses: &[Guess], edit: fn(Guess, &mut Edit<'_>) -> bool) -> Option<Variant> {
-    let assumed = |guess: Guess| scenario.assumed.iter().filter(move |entry| entry.topic == guess);
-    guesses.iter().flat_map(|guess| assumed(*guess)).next()?;
+    guesses.iter().find(|guess| scenario.assumes(**guess))?;
     let apps = scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     let mut root = scenario.table.clone();
     let mut changed = VecSet::new();
     for &guess in guesses {
-        let names = assumed(guess).flat_map(|entry| &entry.applies_to).collect_set();
+        let names = scenario.subjects_of(guess).collect_set();
         for (name, table) in guess.row().subject.tables(&mut root) {
             let app = apps.get(name.as_str()).copied();
-            if names.contains(&name) && edit(guess, &mut Edit { scenario, table, name: &name, app }) {
+            if names.contains(name.as_str()) && edit(guess, &mut Edit { scenario, table, name: &name, app }) {
                 changed.insert(name);
             }
         }

@@ -207,7 +207,7 @@ fn scheduled_against(scenario: &Scenario, app: AppId) -> impl Iterator<Item = Ap
 
 fn cluster_hash(scenario: &Scenario) -> String {
     // Node pools of an assumed size grow with the workloads.
-    let has_assumed_pools = scenario.assumed.iter().any(|it| it.topic == Guess::NodeCount);
+    let has_assumed_pools = scenario.assumes(Guess::NodeCount);
     let mut entries = Vec::new();
     for (key, value) in &scenario.table.entries {
         let name = key.name.as_str();

@@ -4,7 +4,7 @@ use super::edit::Edit;
 use super::estimates;
 use super::row::Clause::{Text, Worded};
 use super::row::Worse::Edited;
-use super::row::{Assumed, Better, Harm, OF_CAPACITY, OF_ONE_REPLICA, Words, guesses};
+use super::row::{Assumed, Better, Guess, Harm, OF_CAPACITY, OF_ONE_REPLICA, Words, guesses};
 use super::subject::Subject;
 use crate::base::Span;
 use crate::scenario::Scenario;
@@ -115,7 +115,6 @@ guesses! {
         fact: Some("the real kind; see `rollproof guide facts`"),
     }
     StopDelay "stop-delay" {
-        is_listed: false,
         estimates: |scenario| Vec::from_iter(estimates::stop_delay(scenario)),
         explains: explain_detach,
         label: Some((5, "nodes stop at once")),
@@ -129,8 +128,8 @@ const fn tighten(capacity: i64) -> i64 {
 
 /// A stated count or size is a question about capacity, which more of the other would answer falsely.
 fn enlarge(edit: &mut Edit<'_>, keys: &[&str]) -> bool {
-    let is_stated = |id, keys: &[&str]| keys.iter().any(|key| edit.has(key)) && !edit.assumes(id);
-    let is_open = !is_stated("node-count", COUNT) && !is_stated("node-size", SIZE);
+    let is_stated = |guess: Guess| guess.row().keys.iter().any(|key| edit.has(key)) && !edit.assumes(guess);
+    let is_open = !is_stated(Guess::NodeCount) && !is_stated(Guess::NodeSize);
     is_open && edit.map(keys, |capacity| capacity.saturating_mul(CAPACITY_FACTOR))
 }
 
@@ -140,9 +139,8 @@ fn state_size(words: &Words<'_>, factor: &str) -> String {
 
 fn explain_nodes(harm: &Harm<'_>) -> Option<String> {
     let lacks_node = harm.has_cause(OF_CAPACITY) || harm.has_cause(OF_ONE_REPLICA) && harm.has_pending_pod;
-    let is_assumed = harm.scenario.assumed.iter().any(|it| it.topic == super::Guess::NodeCount);
     let text = "The input has no Nodes, so their number, size and zones are assumed; state them in the facts file.";
-    (lacks_node && is_assumed).then(|| text.to_owned())
+    (lacks_node && harm.scenario.assumes(Guess::NodeCount)).then(|| text.to_owned())
 }
 
 /// Whether a pod can stop before a load balancer's health checks take its node out of service.

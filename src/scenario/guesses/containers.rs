@@ -72,7 +72,7 @@ fn delay_start(edit: &mut Edit<'_>) -> bool {
 
 /// A probe that does not wait for the application matters most if that starts slowly.
 fn answer_probe(edit: &mut Edit<'_>) -> bool {
-    if edit.assumes(Guess::StartUp.id()) {
+    if edit.assumes(Guess::StartUp) {
         slow_down(edit);
     }
     edit.set_flag("probed", false)

@@ -19,10 +19,8 @@ impl<'a> Edit<'a> {
         Some(&self.scenario.spec.apps[self.app?])
     }
 
-    /// Whether the scenario lists the subject under the guess with this id.
-    pub(super) fn assumes(&self, id: &str) -> bool {
-        let mut entries = self.scenario.assumed.iter().filter(|entry| entry.topic.id() == id);
-        entries.any(|entry| entry.applies_to.iter().any(|name| name == self.name))
+    pub(super) fn assumes(&self, guess: super::Guess) -> bool {
+        self.scenario.subjects_of(guess).any(|name| name == self.name)
     }
 
     pub(super) fn has(&self, key: &str) -> bool {

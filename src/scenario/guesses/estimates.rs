@@ -132,8 +132,7 @@ pub(super) fn stop_delay(scenario: &Scenario) -> Option<Estimate> {
 }
 
 pub(super) fn catch_up(scenario: &Scenario) -> Option<Estimate> {
-    let topic = super::Guess::CatchUp;
-    let assumed = scenario.assumed.iter().filter(|it| it.topic == topic).flat_map(|it| &it.applies_to).collect_set();
+    let assumed = scenario.subjects_of(super::Guess::CatchUp).collect_set();
     assumed.first()?;
     let mut other = scenario.clone();
     let mut names = Vec::new();
@@ -142,7 +141,7 @@ pub(super) fn catch_up(scenario: &Scenario) -> Option<Estimate> {
     for application in &mut Arc::make_mut(&mut other.ext).operators.applications {
         let name = &scenario.spec.apps[application.app].name;
         let time = worst_case(&application.catch_up_time) / FAST_CATCH_UP_DIVISOR;
-        if assumed.contains(&name) && time >= Span::secs(1) {
+        if assumed.contains(name.as_str()) && time >= Span::secs(1) {
             application.catch_up_time = Dist::Fixed(time);
             names.push(name);
             members.extend(application.workloads());

@@ -19,6 +19,7 @@ pub(crate) use estimates::{End, Estimate, Scope};
 pub(crate) use row::{Assumed, Clause, Guess, Harm, Row, Words, Worse};
 pub(crate) use subject::{CONTROL_PLANE_KEY, STRATEGY_KEY, Subject};
 
+use super::Scenario;
 use crate::base::{Collect, DynSort};
 
 /// In the order of `[assumed]` and of reports.
@@ -31,7 +32,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Row> {
 
 /// The rows that `[assumed]` can list.
 pub(crate) fn listed() -> impl Iterator<Item = &'static Row> {
-    all().filter(|row| row.is_listed)
+    all().filter(|row| !row.about.is_empty())
 }
 
 /// The rows that have a phrase in `column`, in the order of those phrases.
@@ -47,6 +48,18 @@ impl Guess {
     }
 }
 
+impl Scenario {
+    pub(crate) fn assumes(&self, guess: Guess) -> bool {
+        self.assumed.iter().any(|entry| entry.topic == guess)
+    }
+
+    /// The names of the workloads, client groups or node pools that have `guess`.
+    pub(crate) fn subjects_of(&self, guess: Guess) -> impl Iterator<Item = &str> {
+        let entries = self.assumed.iter().filter(move |entry| entry.topic == guess);
+        entries.flat_map(|entry| &entry.applies_to).map(String::as_str)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -54,9 +67,8 @@ mod tests {
     #[test]
     fn each_guess_has_its_own_id_and_the_words_that_reports_need() {
         assert_eq!(all().map(|row| row.guess.id()).collect_set().len(), all().count());
-        for row in all().filter(|row| row.is_listed || !row.keys.is_empty()) {
-            assert!(!row.claim.is_empty() && !row.keys.is_empty(), "{:?}", row.guess);
-            assert!(!row.is_listed || !row.about.is_empty() && row.claim.len() <= 37, "{:?}", row.guess);
+        for row in listed() {
+            assert!((1..=37).contains(&row.claim.len()) && !row.keys.is_empty(), "{:?}", row.guess);
         }
     }
 }

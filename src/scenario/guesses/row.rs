@@ -37,8 +37,6 @@ impl Assumed {
 
 pub(crate) struct Row {
     pub(crate) guess: Guess,
-    /// Whether the import writes it in `[assumed]`. The others follow from the strategy that is finally chosen.
-    pub(crate) is_listed: bool,
     pub(crate) subject: Subject,
     pub(crate) keys: &'static [&'static str],
 
@@ -57,7 +55,7 @@ pub(crate) struct Row {
     /// Its place and its name among the premises of a tested fix, if its worse value can undo one.
     pub(crate) premise: Option<(u8, &'static str)>,
 
-    /// What is guessed, for the schema. It follows "The import assumed".
+    /// What is guessed, as it follows "The import assumed" in the schema. Empty if `[assumed]` cannot list it.
     pub(crate) about: &'static str,
     /// What the verdict relies on. At most 37 columns keep the report's line within 80.
     pub(crate) claim: &'static str,
@@ -76,7 +74,6 @@ impl Row {
     /// The values of the columns that a row leaves out.
     pub(super) const BLANK: Row = Row {
         guess: Guess(""),
-        is_listed: true,
         subject: Subject::Workload,
         keys: &[],
         worse: Worse::Already,

@@ -7,7 +7,6 @@ use super::subject::Subject;
 
 guesses! {
     PoolOrder "pool-order" {
-        is_listed: false,
         subject: Subject::Strategy,
         keys: &["parallel_pools"],
         worse: Worse::Edited(|edit| edit.set_flag("parallel_pools", true)),
@@ -17,7 +16,6 @@ guesses! {
         options: &["parallel_pools=true|false"],
     }
     ExclusionLabel "exclusion-label" {
-        is_listed: false,
         subject: Subject::Strategy,
         keys: &["exclude_from_load_balancers"],
         worse: Worse::Text("with-cordon"),
@@ -27,7 +25,6 @@ guesses! {
         options: &["exclude_from_load_balancers=after-drain|with-cordon"],
     }
     ScaleUp "scale-up" {
-        is_listed: false,
         subject: Subject::Actor,
         keys: &["scale_up_in_upgrade"],
         worse: Worse::Edited(|edit| edit.set_flag("scale_up_in_upgrade", true)),
@@ -37,7 +34,6 @@ guesses! {
         options: &["scale_up_in_upgrade=true|false"],
     }
     ApiBalancer "api-load-balancer" {
-        is_listed: false,
         subject: Subject::ControlPlane,
         keys: &["load_balancer"],
         worse: Worse::Untested,
@@ -46,7 +42,6 @@ guesses! {
         options: &["load_balancer.on_down=keep"],
     }
     KubeletTarget "kubelet-to" {
-        is_listed: false,
         subject: Subject::ControlPlane,
         keys: &["kubelet_to"],
         worse: Worse::Text("load-balancer"),
@@ -56,7 +51,6 @@ guesses! {
         options: &["kubelet_to=own|load-balancer"],
     }
     DnsTtl "dns-ttl" {
-        is_listed: false,
         subject: Subject::Strategy,
         keys: &["ttl"],
         // An estimate.
@@ -66,7 +60,6 @@ guesses! {
         options: &["ttl=5m"],
     }
     StaleClients "stale-clients" {
-        is_listed: false,
         subject: Subject::Strategy,
         keys: &["stale_clients"],
         // An estimate.
@@ -76,11 +69,9 @@ guesses! {
         options: &["stale_clients=0"],
     }
     ToolSetting "tool-setting" {
-        is_listed: false,
         estimates: |scenario| Vec::from_iter(estimates::strategy_setting(scenario)),
     }
     NodeTime "node-time" {
-        is_listed: false,
         estimates: estimates::paces,
     }
 }

@@ -30,7 +30,6 @@ guesses! {
         options: &["volume=none"],
     }
     Role "role" {
-        is_listed: false,
         explains: explain_role,
         label: Some((10, "the role")),
     }

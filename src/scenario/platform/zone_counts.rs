@@ -17,7 +17,7 @@ pub(crate) fn settle(assumed: &mut Vec<Assumed>, pools: &[ParsedPool], strategy:
             None => (strategy.descriptor().is_limited_by_zones)(&strategy.values),
         };
         if is_limited && (!pool.states_zones || guessed.contains(&pool.spec.name)) {
-            let values = vec![(topic.scenario_keys()[0], pool.spec.zones.to_string())];
+            let values = vec![(topic.row().keys[0], pool.spec.zones.to_string())];
             assumed.push(Assumed { topic, values, applies_to: vec![pool.spec.name.clone()] });
         }
     }
