@@ -192,11 +192,13 @@ fn only_the_decision_reads_the_policy_options() {
     assert!(wrong.is_empty(), "ask `Policy` or `decision` instead:\n{}", wrong.join("\n"));
 }
 
-/// The files that may search a message. The first two read those of `toml` and of kubectl. The others compare with the
-/// code that wrote the text, because a released type or signature carries nothing else.
-const MESSAGE_READERS: [&str; 6] = [
+/// The files that may search a message. The first two read those of `toml` and of kubectl, and the third only rewrites
+/// a key's path in one. The others compare with the code that wrote the text, because a released type or signature
+/// carries nothing else.
+const MESSAGE_READERS: [&str; 7] = [
     "config/syntax.rs",
     "import/sources/live/kubectl.rs",
+    "scenario/workload/count.rs",
     "import/sources/gitops/mod.rs",
     "prove/progress.rs",
     "sim/result/findings.rs",
