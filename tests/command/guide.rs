@@ -112,8 +112,8 @@ impl ExampleDir {
             if line.contains("--port 8080") {
                 line = line.replace("--port 8080", &format!("--port {}", server::free_port()));
             }
-            // Skip `cargo` commands, which build, install or benchmark the project.
-            if !line.starts_with("cargo ") {
+            // Skip the commands that build, test, install or benchmark the project.
+            if !line.starts_with("cargo ") && line != ".ci/test" {
                 let exit = line.split_once("# exit ").map_or(0, |(_, code)| code.parse().expect("an exit code"));
                 stdout += &self.run(&line, exit)?;
             }
@@ -333,7 +333,7 @@ fn the_readme_is_short_and_its_first_screen_has_the_run_and_test_commands() {
     let screen = screen.join("\n");
     let commands: Vec<&str> = split_markdown(&screen).0.into_iter().flat_map(|block| block.lines).collect();
     assert!(commands.iter().any(|command| command.starts_with("cargo run --profile quick -- run ")), "{commands:?}");
-    assert!(commands.contains(&"cargo test --all-features"), "{commands:?}");
+    assert!(commands.contains(&".ci/test"), "{commands:?}");
 }
 
 #[test]
