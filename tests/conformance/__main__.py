@@ -18,7 +18,7 @@ from .recording import Recording, record
 from .scoring import score
 
 ROOT = Path(__file__).resolve().parents[2]
-DEFAULT_SEEDS = list(range(1, 13))
+DEFAULT_SEEDS = [*range(1, 13), *range(2000, 2004)]
 #: The modules that check one feature each.
 CHECKS = ("context", "patches", "pod_security", "releases", "runbooks", "validation")
 
@@ -36,7 +36,9 @@ def seed_list(text: str) -> list[int]:
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog=".ci/conformance", description=__doc__)
     parser.add_argument("--tools", type=Path, required=True, help=argparse.SUPPRESS)
-    parser.add_argument("--seeds", type=seed_list, help="the clusters to generate, such as 7,20-29 (default: 1-12)")
+    parser.add_argument(
+        "--seeds", type=seed_list, help="the clusters to generate, such as 7,20-29 (default: 1-12,2000-2003)"
+    )
     parser.add_argument("--binary", type=Path, help="the rollproof binary (default: build it with cargo)")
     parser.add_argument("--recording", type=Path, metavar="DIR", help="keep recordings here, and reuse those it has")
     parser.add_argument("--rolls", type=int, default=1, metavar="N", help="roll each stable cluster at least N times")

@@ -56,7 +56,10 @@ class Cluster:
 
     def delete(self, obj: Json) -> None:
         """Delete the object at once. A newer object with the same name is left alone."""
-        options = {"gracePeriodSeconds": 0, "preconditions": {"uid": uid_of(obj)}}
+        options: Json = {"gracePeriodSeconds": 0, "preconditions": {"uid": uid_of(obj)}}
+        if obj["kind"] == "Job":
+            # By default a Job would wait for the garbage collector, which does not run, to orphan its pods.
+            options["propagationPolicy"] = "Background"
         self.plane.call("DELETE", path_of(obj), options, allow=(HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT))
 
     def drop_managed_fields(self, obj: Json) -> None:

@@ -16,6 +16,8 @@ from typing import Any
 Json = dict[str, Any]
 
 LOOPBACK = "127.0.0.1"
+#: Cluster IPs are loopback addresses, so that the API server reaches a webhook's Service without kube-proxy.
+SERVICE_PREFIX = "127.96"
 ADMIN = "admin"
 #: A user who has no permissions until a test binds a role to this name.
 VIEWER = "viewer"
@@ -101,7 +103,7 @@ class ControlPlane:
         self._spawn(
             "kube-apiserver",
             f"""--etcd-servers={client} --bind-address={LOOPBACK} --advertise-address={LOOPBACK}
-            --secure-port={self.port} --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/16
+            --secure-port={self.port} --endpoint-reconciler-type=none --service-cluster-ip-range={SERVICE_PREFIX}.0.0/16
             --tls-cert-file=cert.pem --tls-private-key-file=key.pem --token-auth-file=tokens.csv
             --service-account-key-file=key.pem --service-account-signing-key-file=key.pem
             --service-account-issuer=conformance --authorization-mode=RBAC --enable-priority-and-fairness=false

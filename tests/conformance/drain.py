@@ -12,6 +12,8 @@ from .objects import (
     PDB,
     condition,
     covers,
+    has_failed_sync,
+    is_of_job,
     is_ready,
     is_terminating,
     labels_of,
@@ -104,7 +106,7 @@ class Roll:
 
     def _evict_all(self, node: str) -> list[_Refusal]:
         """Evict in rounds, as kubectl does, until the node is empty or a whole round is refused."""
-        while pods := [pod for pod in self._kubelets.pods() if node_of(pod) == node]:
+        while pods := [pod for pod in self._kubelets.pods() + self._kubelets.job_pods() if node_of(pod) == node]:
             self._rng.shuffle(pods)
             refusals = [refusal for refusal in map(self._evict, pods) if refusal]
             if len(refusals) == len(pods):
@@ -133,6 +135,8 @@ class Roll:
         admission = [kubelets.rejection(w) for w in kubelets.incomplete_workloads() if w.key in keys]
         if len(budgets) > 1:
             why = "overlapping-pdbs"
+        elif has_failed_sync(budgets[0]):
+            why = "job-pod"
         elif budgets[0]["status"]["desiredHealthy"] >= sum(workload.replicas for workload in covered):
             why = "budget-never-allows"
         else:
@@ -148,7 +152,7 @@ class Roll:
 
     def _is_inevitable(self, refusal: _Refusal) -> bool:
         """Whether every roll must block: the pod was Ready in the dump, and can be neither evicted nor preempted."""
-        return (
+        return is_of_job(refusal.pod) or (
             uid_of(refusal.pod) in self._ready_at_start
             and "priorities" not in self._kubelets.plan.tags
             and self._explain(refusal)["why"] in PERMANENT_REASONS

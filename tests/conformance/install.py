@@ -4,10 +4,10 @@ import json
 from random import Random
 from typing import NamedTuple
 
-from .cluster import Cluster
+from .cluster import WATCHED_KINDS, Cluster
 from .control_plane import ClusterError, Json
-from .generator.plan import NAMESPACES, Plan, Volume, Workload
-from .kubelets import Kubelets
+from .generator.plan import NAMESPACES, JobPod, Plan, Volume, Workload
+from .kubelets import Kubelets, running_status
 from .objects import (
     APP,
     CONTROL_PLANE,
@@ -24,7 +24,10 @@ from .objects import (
     workload_of,
 )
 
-DUMPED_KINDS = "nodes,ns,deploy,sts,ds,rs,pods,pdb,svc,pvc,pv,sc,priorityclass,limitranges,resourcequotas"
+DUMPED_KINDS = (
+    "nodes,ns,deploy,sts,ds,rs,jobs,pods,pdb,svc,pvc,pv,sc,priorityclass,limitranges,resourcequotas,"
+    "validatingwebhookconfigurations"
+)
 #: The static pods of a control-plane node, with the CPU requests that kubeadm gives them.
 STATIC_PODS = {"etcd": "100m", "kube-apiserver": "250m", "kube-controller-manager": "200m", "kube-scheduler": "100m"}
 
@@ -116,6 +119,9 @@ def restore(kubelets: Kubelets, dumped: bytes) -> None:
     if kubelets.workloads:
         for policy in plan.policies:
             cluster.plane.call("DELETE", path_of(policy))
+        kubelets.remove(kubelets.job_pods())
+        for job in cluster.fetch("Job"):
+            cluster.delete(job)
     cluster.await_scheduler()
     for workload in plan.workloads:
         if workload.key not in kubelets.workloads:
@@ -162,7 +168,7 @@ def _fill(kubelets: Kubelets, vacant: list[_Slot]) -> None:
 
 def _add_workload(kubelets: Kubelets, workload: Workload) -> None:
     cluster = kubelets.cluster
-    service = {"selector": {APP: workload.name}, "ports": [{"port": 80, "targetPort": 8080}]}
+    service = {"selector": {APP: workload.name}, "ports": [{"port": 80, "targetPort": 8080}], **workload.service}
     cluster.create(manifest("Service", workload.name, workload.namespace, spec=service))
     cluster.drop_managed_fields(cluster.create(workload.manifest()))
     kubelets.workloads[workload.key] = workload
@@ -174,7 +180,7 @@ def _add_policies(kubelets: Kubelets) -> None:
     for replica_set in cluster.fetch("ReplicaSet"):
         if "managedFields" in replica_set["metadata"]:
             cluster.drop_managed_fields(replica_set)
-    watched = [policy for policy in map(cluster.create, kubelets.plan.policies) if policy["kind"] != "LimitRange"]
+    watched = [policy for policy in map(cluster.create, kubelets.plan.policies) if policy["kind"] in WATCHED_KINDS]
     for policy in watched:
         cluster.drop_managed_fields(policy)
     cluster.wait(
@@ -182,6 +188,31 @@ def _add_policies(kubelets: Kubelets) -> None:
         "the PDBs and ResourceQuotas",
     )
     kubelets.settle()
+    for job_pod in kubelets.plan.job_pods:
+        _add_job(kubelets, job_pod)
+    kubelets.await_controllers()
+
+
+def _add_job(kubelets: Kubelets, job_pod: JobPod) -> None:
+    """Create a Job and its pod as the Job controller, which does not run, would leave them."""
+    cluster = kubelets.cluster
+    container = {"name": "task", "image": "registry.example/task:1.0"}
+    spec = {"restartPolicy": "Never", "containers": [container]}
+    template = {"metadata": {"labels": {APP: job_pod.job, **job_pod.labels}}, "spec": spec}
+    job = cluster.create(manifest("Job", job_pod.job, job_pod.namespace, spec={"template": template}))
+    labels = labels_of(job["spec"]["template"])
+    pod = manifest("Pod", f"{job_pod.job}-x", job_pod.namespace, labels, spec=spec | {"nodeName": job_pod.node})
+    owner = {"apiVersion": "batch/v1", "kind": "Job", "name": job_pod.job, "uid": uid_of(job), "controller": True}
+    pod["metadata"]["ownerReferences"] = [owner]
+    pod = cluster.create(pod)
+    finished = {"phase": "Succeeded", "conditions": [{"type": "Ready", "status": "False"}]}
+    status = finished if job_pod.is_finished else running_status(pod, healthy=True)
+    cluster.patch(pod, {"status": status}, "/status")
+    cluster.patch(job, {"status": {"succeeded" if job_pod.is_finished else "active": 1}}, "/status")
+    cluster.wait(
+        lambda: any(uid_of(p) == uid_of(pod) and p["status"]["phase"] == status["phase"] for p in kubelets.job_pods()),
+        "the Job's pod",
+    )
 
 
 def _add_volume(cluster: Cluster, volume: Volume) -> None:

@@ -12,11 +12,15 @@ from .control_plane import Json
 from .generator.plan import Plan, Workload
 from .objects import (
     PDB,
+    WEBHOOK,
     collection_path,
     condition,
     covers,
+    has_failed_sync,
+    is_of_job,
     is_ready,
     is_terminating,
+    labels_of,
     manifest,
     name_of,
     namespace_of,
@@ -40,8 +44,11 @@ class Kubelets:
         self.cordoned: set[str] = set()
 
     def pods(self) -> list[Json]:
-        """Return the pods that a drain evicts, which excludes DaemonSet pods and static pods."""
+        """Return the pods of the workloads, which excludes those of DaemonSets and Jobs, and static pods."""
         return [pod for pod in self.cluster.cached("Pod") if workload_of(pod) in self.workloads]
+
+    def job_pods(self) -> list[Json]:
+        return list(filter(is_of_job, self.cluster.cached("Pod")))
 
     def unscheduled(self) -> list[Json]:
         return [pod for pod in self.pods() if not node_of(pod)]
@@ -121,12 +128,13 @@ class Kubelets:
     def rejection(self, workload: Workload) -> str:
         """Return why admission control refuses a new pod of the workload, or nothing if it admits one."""
         objects = self.plan.prerequisites + self.plan.policies
-        if not any(o["kind"] in ADMISSION_KINDS and namespace_of(o) == workload.namespace for o in objects):
+        has_limits = any(o["kind"] in ADMISSION_KINDS and namespace_of(o) == workload.namespace for o in objects)
+        if not has_limits and all(obj["kind"] != WEBHOOK for obj in objects):
             return ""
         spec = {"containers": [{**workload.container, "volumeMounts": []}]}
-        pod = manifest("Pod", "dry-run", workload.namespace, spec=spec)
+        pod = manifest("Pod", "dry-run", workload.namespace, labels_of(workload.pod_manifest()), spec=spec)
         path = collection_path("Pod", workload.namespace) + "?dryRun=All"
-        refusals = (HTTPStatus.FORBIDDEN, HTTPStatus.UNPROCESSABLE_ENTITY)
+        refusals = (HTTPStatus.FORBIDDEN, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.INTERNAL_SERVER_ERROR)
         return str(self.cluster.plane.call("POST", path, pod, allow=refusals).get("message", ""))
 
     def _caught_up(self) -> bool:
@@ -139,14 +147,16 @@ class Kubelets:
         )
 
     def _stale_budgets(self) -> list[Json]:
-        ready = [pod for pod in self.pods() if is_ready(pod)]
-        return [
-            budget
-            for budget in self.cluster.cached(PDB)
-            if not budget["status"].get("observedGeneration")
-            or budget["status"].get("disruptedPods")
-            or budget["status"]["currentHealthy"] != sum(covers(budget, pod) for pod in ready)
-        ]
+        return [budget for budget in self.cluster.cached(PDB) if not self._is_current(budget)]
+
+    def _is_current(self, budget: Json) -> bool:
+        needs_scale = not isinstance(budget["spec"].get("minAvailable"), int)
+        if needs_scale and any(covers(budget, pod) for pod in self.job_pods()):
+            return has_failed_sync(budget)
+        status = budget["status"]
+        healthy = sum(covers(budget, pod) and is_ready(pod) for pod in self.pods())
+        is_synced = status.get("observedGeneration") and not has_failed_sync(budget)
+        return bool(is_synced and not status.get("disruptedPods") and status["currentHealthy"] == healthy)
 
     def _resync(self) -> None:
         # A pod event wakes only one of several overlapping PDBs, and controllers back off after a rejected pod.

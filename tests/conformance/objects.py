@@ -10,6 +10,7 @@ ARCH = "kubernetes.io/arch"
 CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 APP = "app.kubernetes.io/name"
 PDB = "PodDisruptionBudget"
+WEBHOOK = "ValidatingWebhookConfiguration"
 
 
 class Kind(NamedTuple):
@@ -20,12 +21,14 @@ class Kind(NamedTuple):
 
 #: Owners come before the objects that they create, so this is a safe order for deletion.
 KINDS = {
+    WEBHOOK: Kind("admissionregistration.k8s.io/v1", "validatingwebhookconfigurations", namespaced=False),
     PDB: Kind("policy/v1", "poddisruptionbudgets"),
     "ResourceQuota": Kind("v1", "resourcequotas"),
     "LimitRange": Kind("v1", "limitranges"),
     "Deployment": Kind("apps/v1", "deployments"),
     "StatefulSet": Kind("apps/v1", "statefulsets"),
     "DaemonSet": Kind("apps/v1", "daemonsets"),
+    "Job": Kind("batch/v1", "jobs"),
     "ReplicaSet": Kind("apps/v1", "replicasets"),
     "ControllerRevision": Kind("apps/v1", "controllerrevisions"),
     "Pod": Kind("v1", "pods"),
@@ -97,6 +100,14 @@ def is_terminating(pod: Json) -> bool:
 
 def is_ready(pod: Json) -> bool:
     return condition(pod, "Ready").get("status") == "True" and not is_terminating(pod)
+
+
+def is_of_job(pod: Json) -> bool:
+    return any(owner["kind"] == "Job" for owner in pod["metadata"].get("ownerReferences", []))
+
+
+def has_failed_sync(budget: Json) -> bool:
+    return condition(budget, "DisruptionAllowed").get("reason") == "SyncFailed"
 
 
 def covers(budget: Json, pod: Json) -> bool:

@@ -10,11 +10,12 @@ import time
 from pathlib import Path
 from random import Random
 
-from . import install
+from . import install, webhook
 from .cluster import Cluster
 from .control_plane import ClusterError, ControlPlane, Json
 from .drain import Roll
 from .generator import generate
+from .kubelets import Kubelets
 from .model import model_version
 from .objects import workload_of
 
@@ -84,7 +85,9 @@ def _try_case(cluster: Cluster, recording: Recording, seed: int, min_rolls: int)
     for _ in range(ATTEMPTS):
         began = time.monotonic()
         try:
-            case = _record_case(cluster, recording, seed, min_rolls)
+            kubelets = install.add_infrastructure(cluster, generate(seed))
+            with webhook.serve(kubelets):
+                case = _record_case(kubelets, recording, seed, min_rolls)
         except ClusterError as error:
             print(f"seed {seed}: {error}", flush=True)
         else:
@@ -94,9 +97,8 @@ def _try_case(cluster: Cluster, recording: Recording, seed: int, min_rolls: int)
     return False
 
 
-def _record_case(cluster: Cluster, recording: Recording, seed: int, min_rolls: int) -> Json:
-    plan = generate(seed)
-    kubelets = install.add_infrastructure(cluster, plan)
+def _record_case(kubelets: Kubelets, recording: Recording, seed: int, min_rolls: int) -> Json:
+    plan = kubelets.plan
     if case := recording.cases().get(seed):
         dump = recording.dump(case)
     else:

@@ -1,6 +1,7 @@
 """Compares `rollproof run` on each recorded dump with what the real control plane did."""
 
 import json
+import re
 import subprocess
 from collections import Counter
 from pathlib import Path
@@ -30,7 +31,7 @@ def score(binary: Path, recording: Recording, cases: list[Json]) -> bool:
     """Print each disagreement and the totals, and return whether rollproof passes.
 
     It passes if it refuses no dump, never completes an upgrade that always blocked, and agrees on enough of the
-    clusters whose outcome is stable.
+    clusters whose outcome is stable. To agree on a blocked one, it must name an object that the API server named.
     """
     outcomes, outages = Table(), Table()
     false_completions = 0
@@ -40,10 +41,12 @@ def score(binary: Path, recording: Recording, cases: list[Json]) -> bool:
         predictions = [_predict(binary, recording.dump(case), seed) for seed in seeds]
         said = [prediction.outcome for prediction in predictions]
         predicted = "refused" if "refused" in said else _unanimous(said)
+        if real == predicted == "blocked" and not all(_names_blocker(case, it.detail) for it in predictions):
+            predicted = "misnamed"
         outcomes[real, predicted] += 1
         false_completions += real == "blocked" and "completed" in said
         if predicted == "refused" or real not in (predicted, "unstable"):
-            detail = next(prediction.detail for prediction in predictions if prediction.outcome != real)
+            detail = next((it for it in predictions if it.outcome != real), predictions[0]).detail
             truth = " ".join([real, *case["why"]])
             print(f"seed {case['seed']}: Kubernetes {truth}, rollproof {predicted}: {detail[:200]}", flush=True)
         elif real == "completed":
@@ -56,6 +59,20 @@ def score(binary: Path, recording: Recording, cases: list[Json]) -> bool:
     refused = sum(count for (_, predicted), count in outcomes.items() if predicted == "refused")
     print(f"\n{agreed} of {stable} stable clusters agree; {false_completions} falsely complete; {refused} refused")
     return stable > 0 and not false_completions and not refused and 100 * agreed >= MIN_AGREEMENT_PERCENT * stable
+
+
+def _names_blocker(case: Json, detail: str) -> bool:
+    """Whether `detail` names a PDB that refused an eviction in some roll, and a webhook if one rejected pods in all."""
+    rolls = [json.dumps(roll["reasons"]) for roll in case["rolls"]]
+    budgets = {name for roll in rolls for name in re.findall(r"The disruption budget (\S+) ", roll)}
+    # The API server names none of several overlapping PDBs.
+    overlaps = any("more than one PodDisruptionBudget" in roll for roll in rolls)
+    names_budget = any(f"PodDisruptionBudget {name} " in detail for name in budgets)
+    names_overlap = overlaps and "more than one PodDisruptionBudget" in detail
+    webhooks = [set(re.findall(r'failed calling webhook \\"([^\\]+)', roll)) for roll in rolls]
+    rejecting = set.intersection(*webhooks)
+    # A scenario's names have no dots.
+    return (names_budget or names_overlap) and all(name.replace(".", "-") in detail for name in rejecting)
 
 
 def _predict(binary: Path, dump: bytes, seed: int) -> _Prediction:

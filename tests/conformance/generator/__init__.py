@@ -5,8 +5,8 @@ The probabilities are not measurements. They make hazards frequent, so that half
 
 from random import Random
 
-from ..objects import name_of
-from . import placement, policies
+from ..objects import CONTROL_PLANE, labels_of, name_of
+from . import blockers, placement, policies
 from .nodes import MEBIBYTES_PER_CORE, add_nodes
 from .plan import NAMESPACES, Plan, Workload
 from .volumes import add_volumes
@@ -46,9 +46,34 @@ THEMES = (
 )
 #: A PDB that can never allow an eviction hides all other hazards, so only one seed in this many may have one.
 PERMANENT_BLOCK_PERIOD = 4
+#: From this seed on, the seeds take turns at the shapes in `blockers.py`, and at none.
+FIRST_SHAPED_SEED = 2000
 
 
 def generate(seed: int) -> Plan:
+    turn = seed % (len(blockers.SHAPES) + 1)
+    if seed < FIRST_SHAPED_SEED or turn == len(blockers.SHAPES):
+        return _themed_cluster(seed)
+    rng = Random(seed)
+    plan = _plain_cluster(rng)
+    blockers.SHAPES[turn](rng, plan)
+    return plan
+
+
+def _plain_cluster(rng: Random) -> Plan:
+    """Draw clusters until one has a replicated workload, and nothing that would hide a shape or reject its pods."""
+    while True:
+        plan = _draw_cluster(rng)
+        has_limits = any(obj["kind"] in ("LimitRange", "ResourceQuota") for obj in plan.policies + plan.prerequisites)
+        has_workers = (
+            sum(not node["spec"]["taints"] and CONTROL_PLANE not in labels_of(node) for node in plan.nodes) > 1
+        )
+        is_plain = has_workers and not has_limits and "tight" not in plan.tags and "priorities" not in plan.tags
+        if is_plain and not policies.has_permanent_block(plan) and any(w.replicas > 1 for w in plan.workloads):
+            return plan
+
+
+def _themed_cluster(seed: int) -> Plan:
     """Draw clusters until a replicated workload with a PDB has the seed's theme."""
     rng, theme = Random(seed), set(THEMES[seed % len(THEMES)].split())
     while True:

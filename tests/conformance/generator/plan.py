@@ -28,6 +28,17 @@ class Volume:
 
 
 @dataclass
+class JobPod:
+    """The only pod of a Job."""
+
+    job: str
+    namespace: str
+    labels: Json
+    node: str
+    is_finished: bool
+
+
+@dataclass
 class Workload:
     kind: str
     namespace: str
@@ -39,6 +50,8 @@ class Workload:
     pod_labels: Json = field(default_factory=dict)
     #: Fields of `spec` that only a StatefulSet has.
     stateful: Json = field(default_factory=dict)
+    #: Fields of the Service's `spec` that differ from the usual ones.
+    service: Json = field(default_factory=dict)
     #: If set, the only schedulable node while the workload is installed.
     first_node: str = ""
     tags: Tags = field(default_factory=Tags)
@@ -70,6 +83,8 @@ class Plan:
     volumes: list[Volume] = field(default_factory=list)
     #: In the order of installation.
     workloads: list[Workload] = field(default_factory=list)
-    #: Objects that are added once the pods run: PDBs, ResourceQuotas and LimitRanges.
+    #: Objects that are added once the pods run: PDBs, ResourceQuotas, LimitRanges and webhooks.
     policies: list[Json] = field(default_factory=list)
+    #: Added last, as when a Job starts in a running cluster.
+    job_pods: list[JobPod] = field(default_factory=list)
     tags: Tags = field(default_factory=Tags)
