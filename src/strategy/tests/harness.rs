@@ -304,6 +304,7 @@ impl StrategyHarness {
             rebalanced_out: &[],
             old_images: &Default::default(),
             workers_only: false,
+            runs_jobs: true,
             course: crate::world::messages::Course::Forward,
             api_lb_target_mask: self.load_balancer_target_mask,
             random_source: &self.random_source,

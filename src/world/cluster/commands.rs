@@ -74,6 +74,7 @@ impl World {
             old_images: self.cloud.old_images(),
             workers_only: false,
             course: Course::Forward,
+            runs_jobs: self.api.has_working_leaders(),
             api_lb_target_mask: self.api.balanced(),
             random_source: &self.random_source,
             traffic: Some(&self.traffic),

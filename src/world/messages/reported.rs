@@ -177,6 +177,8 @@ pub struct ReportedState<'a> {
     /// Whether the upgrade tool must leave the control plane to its cloud provider.
     pub(crate) workers_only: bool,
     pub(crate) course: Course,
+    /// Whether the controller manager would create a Job's pod now, and the scheduler would bind it.
+    pub(crate) runs_jobs: bool,
     /// Bitmask of the API load balancer's targets, indexed by `MasterId`.
     pub(crate) api_lb_target_mask: u64,
     pub(crate) random_source: &'a Draws,

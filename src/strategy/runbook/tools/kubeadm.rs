@@ -3,6 +3,7 @@
 //! Source: kubernetes `cmd/kubeadm/app/cmd/upgrade`, `cmd/kubeadm/app/phases/upgrade/{policy,health}.go`.
 
 use super::arguments::{CommandArguments, UsageError, parse_version};
+use super::health_job::HealthJob;
 use crate::base::{Collect, Version};
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::machinery::SingleNodeStepRunner;
@@ -17,7 +18,7 @@ use crate::world::ids::NodeId;
 use crate::world::messages::{Command, ControlPlaneProcess, ReportedState, TargetVersions};
 use crate::world::store::NodeReady;
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum KubeadmCommand {
     Version {
         is_short: bool,
@@ -64,6 +65,24 @@ pub(super) fn parse_kubeadm(arguments: &mut CommandArguments) -> Result<KubeadmC
 
 impl KubeadmCommand {
     pub(super) fn start(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
+        let seen = context.turn.seen;
+        let reaches_check = self.checks_health() && seen.instance(node).master.is_some() && seen.api.is_ok();
+        let own = NodePackages::kubeadm_version(node, context);
+        match reaches_check.then(|| HealthJob::start(own, seen)).flatten() {
+            Some(job) => still_running(Delayed { job, command: *self, node, rest: None }),
+            None => self.run(node, context),
+        }
+    }
+
+    const fn checks_health(&self) -> bool {
+        match self {
+            KubeadmCommand::Version { .. } => false,
+            KubeadmCommand::Plan(_) => true,
+            KubeadmCommand::Upgrade(upgrade) => upgrade.version.is_some(),
+        }
+    }
+
+    fn run(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let own = NodePackages::kubeadm_version(node, context);
         match self {
             KubeadmCommand::Version { is_short: true } => context.print(format!("v{own}")),
@@ -79,6 +98,29 @@ impl KubeadmCommand {
             KubeadmCommand::Upgrade(upgrade) => return upgrade.start(node, own, context),
         }
         Ok(None)
+    }
+}
+
+/// A command that had to wait for the Job of its health check.
+#[derive(Clone, Debug)]
+struct Delayed {
+    job: HealthJob,
+    command: KubeadmCommand,
+    node: NodeId,
+    /// The command's work after the check.
+    rest: Option<Box<dyn RunningCommand>>,
+}
+
+impl RunningCommand for Delayed {
+    fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
+        if self.rest.is_none() {
+            match self.job.poll(context)?.and_then(|()| self.command.run(self.node, context)) {
+                Ok(Some(rest)) => self.rest = Some(rest),
+                Ok(None) => return Some(Ok(())),
+                Err(error) => return Some(Err(error)),
+            }
+        }
+        self.rest.as_mut()?.poll_for_exit(context)
     }
 }
 

@@ -5,6 +5,7 @@ mod arguments;
 mod etcdctl;
 pub(super) mod filters;
 pub(super) mod harmless;
+mod health_job;
 mod kops;
 mod kubeadm;
 mod kubectl;

@@ -73,6 +73,11 @@ impl Api {
         }
     }
 
+    /// Whether the controller manager and the scheduler each have a leader whose writes succeed.
+    pub(crate) fn has_working_leaders(&self) -> bool {
+        self.watchers.leader_clients.iter().all(|leader| leader.is_some_and(|client| self.clients[client].can_write))
+    }
+
     /// Stops watch deliveries to the kube-proxy of a node that was permanently removed.
     pub fn forget_proxy(&mut self, client: ClientId) {
         self.watchers.endpoint_watchers.retain(|other| *other != client);
