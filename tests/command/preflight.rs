@@ -79,9 +79,10 @@ fn a_pod_that_would_not_be_admitted_again_refutes_only_an_upgrade_that_recreates
 #[test]
 fn the_policy_is_that_of_the_target_version_unless_the_namespace_pins_it() {
     let web = deployment("image: web, livenessProbe: {tcpSocket: {host: 10.0.0.1, port: 80}}", "");
-    assert_findings(&(namespace("baseline", "latest") + &web), "--to 1.33", &[]);
-    assert_findings(&(namespace("baseline", "latest") + &web), "--to 1.34", NOT_ADMITTED);
-    assert_findings(&(namespace("baseline", "v1.33") + &web), "--to 1.34", &[]);
+    let to = |version| format!("--to {version} --accept field:shop/web:host");
+    assert_findings(&(namespace("baseline", "latest") + &web), &to("1.33"), &[]);
+    assert_findings(&(namespace("baseline", "latest") + &web), &to("1.34"), NOT_ADMITTED);
+    assert_findings(&(namespace("baseline", "v1.33") + &web), &to("1.34"), &[]);
 }
 
 #[test]

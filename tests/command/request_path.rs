@@ -252,6 +252,34 @@ fn a_probe_of_another_host_is_a_gap() {
     run(&web(15).replace("httpGet: {", "httpGet: {host: localhost, "), "", "")
         .assert_code(UNDECIDED)
         .assert_has("host");
+    let liveness = "livenessProbe: {httpGet: {host: localhost, port: 8080}}, readinessProbe";
+    run(&web(15).replace("readinessProbe", liveness), "", "").assert_code(UNDECIDED).assert_has("host");
+}
+
+#[test]
+fn haproxy_needs_a_sleep_that_outlasts_its_sync_period() {
+    let haproxy = proxy("haproxytech/kubernetes-ingress:3.1", "LoadBalancer", 15) + &ingress("haproxy", "");
+    run(&(haproxy.clone() + &web(5)), "", "--strategy gke").assert_code(REFUTED);
+    run(&(haproxy.clone() + &web(15)), "", "--strategy gke").assert_code(HOLDS);
+    let slow = haproxy.replace("ports: [{containerPort", "args: [--sync-period=30s], ports: [{containerPort");
+    run(&(slow + &web(15)), "", "--strategy gke").assert_code(REFUTED);
+}
+
+#[test]
+fn a_proxy_serves_the_class_that_a_flag_in_camel_case_names() {
+    let flag = "args: [--providers.kubernetesingressnginx.ingressClass=nginx], ports: [{containerPort";
+    let traefik = proxy("traefik:v3.5", "LoadBalancer", 15).replace("ports: [{containerPort", flag);
+    let home = TestDir::with_files(&[("all.yaml", &(traefik + &web(15) + &ingress("nginx", "")))]);
+    home.run("import all.yaml").assert_stdout_has("via = \"edge\"");
+}
+
+#[test]
+fn a_hibernated_postgres_cluster_has_no_pods_to_disturb() {
+    for (hibernation, code) in [("on", HOLDS), ("off", REFUTED)] {
+        let metadata = format!("name: db, namespace: shop, annotations: {{cnpg.io/hibernation: '{hibernation}'}}");
+        let cluster = manifest("postgresql.cnpg.io/v1", "Cluster", &metadata, "spec: {instances: 1}");
+        run(&(web(15) + &cluster), "", "").assert_code(code);
+    }
 }
 
 #[test]

@@ -154,11 +154,12 @@ fn undefined_port_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
     Some(gap.with_location(port.location()).restricting(&app.name))
 }
 
-/// Reports a probe that decides readiness and has a `host`. The kubelet connects from the node, so the probe need not
-/// reach the pod at all, and `localhost` is the node unless the pod uses its network.
+/// Reports a probe that has a `host`. The kubelet connects from the node, so the probe need not reach the pod at all,
+/// and `localhost` is the node unless the pod uses its network.
 fn other_host_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
     let probes = |container: YamlRef<'_>| {
-        let probes = ["readinessProbe", "startupProbe"].into_iter().filter_map(|it| container.field(it));
+        let kinds = ["readinessProbe", "startupProbe", "livenessProbe"];
+        let probes = kinds.into_iter().filter_map(|it| container.field(it));
         let mut hosts = probes.filter_map(|probe| probe.get("httpGet.host").or(probe.get("tcpSocket.host")));
         hosts.find(|host| host.text().is_some_and(|text| !text.is_empty())).map(YamlRef::location)
     };

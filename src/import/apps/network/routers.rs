@@ -129,7 +129,8 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
     /// Finds the controller that an Ingress names. `class_names` are its class and that class's controller, if known.
     pub(crate) fn find_named_controller(&self, class_names: &[&str]) -> Option<ProxyWorkload> {
         let is_class_flag = |word: &str| {
-            word.split_once('=').is_some_and(|(flag, value)| flag.contains("class") && class_names.contains(&value))
+            let Some((flag, value)) = word.split_once('=') else { return false };
+            flag.to_ascii_lowercase().contains("class") && class_names.contains(&value)
         };
         let has_flag = |app: &App<'_>| {
             app.containers().flat_map(YamlRef::command_and_args).filter_map(YamlRef::text).any(is_class_flag)
