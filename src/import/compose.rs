@@ -1,5 +1,6 @@
 //! Converts Kubernetes objects into the tables of a scenario: cluster, node pools, workloads and upgrade strategy.
 
+use super::apps::job_pods::JobPodIndex;
 use super::apps::lifecycle::termination::PreStopHookCheckContext;
 use super::apps::lifecycle::{containers, mesh, probes, start, termination, unsimulated};
 use super::apps::network::clients::ClientImportContext;
@@ -162,7 +163,8 @@ fn convert_workloads<'p, 'a>(
     proportional_scaling::apply(&mut apps, lookup);
     let shrinking = scaling::apply_autoscalers(&mut apps, &services, objects, &mut general);
     let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
-    let budgets = pdbs::import_pdbs(&mut apps, &products.unmanaged_pdbs(objects), profiles, &mut general, &mut warn);
+    let (unmanaged, jobs) = (products.unmanaged_pdbs(objects), JobPodIndex::new(objects, &apps));
+    let budgets = pdbs::import_pdbs(&mut apps, &unmanaged, &jobs, profiles, &mut general, &mut warn);
     general.unsimulated_inputs.extend(shrinking.iter().filter_map(|it| it.gap(&apps)));
     let cloud = clouds::detect_cloud(lookup, platform_strategy(cluster, request));
     let context = ClientImportContext { objects, object_index: lookup, profiles, cloud };

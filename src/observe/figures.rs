@@ -424,7 +424,7 @@ impl RunStatistics {
             let app = &mut self.apps[object.app];
             app.has_depended_on_one_node |=
                 leaves_peers_on_one_node(object, app.healthy, store) || leaves_quorum_to_one_node(object, store);
-            self.check_pdbs_after_delete(object, store, demands, occurrence);
+            self.check_pdbs_after_delete(pod, object, store, demands, occurrence);
         }
     }
 
@@ -432,13 +432,14 @@ impl RunStatistics {
     fn check_overridden(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() && self.pod_removals.overridden_pods.remove(&pod) {
-            self.check_pdbs_after_delete(object, store, demands, occurrence);
+            self.check_pdbs_after_delete(pod, object, store, demands, occurrence);
         }
     }
 
     /// Checks the workload's PodDisruptionBudgets after the upgrade has deleted one of its healthy pods.
     fn check_pdbs_after_delete(
         &mut self,
+        id: PodId,
         pod: PodObject,
         store: &Store,
         demands: &[PdbDemand],
@@ -460,7 +461,8 @@ impl RunStatistics {
         let build_index = || Arc::new(pdb_indices_by_workload(self.apps.len(), demands));
         let all = self.pdb_requirements_by_app.get_or_insert_with(build_index);
         let mut concerned = all[app].iter().map(|index| &demands[*index]);
-        if concerned.any(|demand| healthy(&demand.apps) < demand.required_healthy_pods(store)) {
+        let leaves_too_few = concerned.any(|demand| healthy(&demand.apps) < demand.required_healthy_pods(store));
+        if leaves_too_few || self.pod_removals.is_forced(id, occurrence) && store.refuses_spare_pods(app) {
             self.budget.0 += 1;
             self.budget.1 = self.budget.1.or(Some(occurrence));
         }
@@ -478,7 +480,7 @@ impl RunStatistics {
                 // PDBs.
                 let is_forced = old.node.is_some_and(|node| store.nodes().now(node).exists);
                 if is_forced || self.pod_removals.overridden_pods.remove(&pod) {
-                    self.check_pdbs_after_delete(old, store, demands, occurrence);
+                    self.check_pdbs_after_delete(pod, old, store, demands, occurrence);
                 }
             }
         }

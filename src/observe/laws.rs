@@ -230,7 +230,8 @@ pub static CATALOG: &[BuiltinInvariant] = &[
     BuiltinInvariant {
         entry: invariant_catalog_entry(
             BUDGET,
-            "No pod deletion leaves a workload with fewer healthy pods than its PodDisruptionBudgets require.",
+            "No pod deletion leaves a workload with fewer healthy pods than its PodDisruptionBudgets require, or \
+             overrides one that refuses every eviction.",
             "PodDisruptionBudgets are checked against the actual pod state, not the PodDisruptionBudget's status, \
              which can lag. An eviction that the API server admits because of a stale status violates this invariant, \
              unless it races a pod failure that an injected fault caused less than a second earlier. Pods that an \
@@ -397,9 +398,7 @@ fn check_version_skew(evidence: &RunEvidence<'_>, _: &Objective) -> Option<Invar
 fn check_pdbs(evidence: &RunEvidence<'_>, _: &Objective) -> Option<InvariantViolation> {
     let (count, first) = evidence.figures.budget;
     let (first, times) = (first?, format_occurrence_count(count));
-    let message = format!(
-        "a pod deletion left a workload with fewer healthy pods than its PodDisruptionBudget requires ({times})"
-    );
+    let message = format!("a pod was removed although its PodDisruptionBudget did not allow that ({times})");
     Some(InvariantViolation { first, message })
 }
 

@@ -41,6 +41,16 @@ impl FaultInducedPodRemovals {
         }
     }
 
+    /// The pods whose eviction was refused at some time.
+    pub(crate) fn refused(&self) -> impl Iterator<Item = PodId> {
+        self.protected_pods.iter().copied()
+    }
+
+    /// Whether a pod whose eviction was refused is now removed in another way.
+    pub(super) fn is_forced(&self, pod: PodId, occurrence: Occurrence) -> bool {
+        self.last_eviction_event != Some(occurrence.event) && self.protected_pods.contains(&pod)
+    }
+
     /// Whether a fault is deleting `pod`: directly, or through the NoExecute taint of a node that failed.
     pub(super) fn is_caused_by_fault(&self, pod: PodObject, store: &Store, occurrence: Occurrence) -> bool {
         let Some((_, injection)) = self.injections.last() else { return false };

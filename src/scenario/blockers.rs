@@ -17,15 +17,15 @@ const ONE_AT_A_TIME: PdbRule = PdbRule::MaxUnavailable(IntOrPercent::Int(1));
 
 /// Whether the scenario alone shows that a workload's pods cannot be evicted. `drain` has the flags of the strategy's
 /// `kubectl drain`, if it runs that command.
-pub(super) fn always_blocks(spec: &Spec, drain: Option<&DrainSettings>, app: AppId) -> bool {
+pub(super) fn always_blocks(spec: &Spec, ext: &SpecExtension, drain: Option<&DrainSettings>, app: AppId) -> bool {
     let workload = &spec.apps[app];
-    (is_held(spec, app) || is_refused(spec, drain, app)) && !workload.is_daemon() && workload.replicas > 0
+    (is_held(spec, ext, app) || is_refused(spec, drain, app)) && !workload.is_daemon() && workload.replicas > 0
 }
 
 /// Whether PodDisruptionBudgets deny every eviction, because they overlap or allow none.
-fn is_held(spec: &Spec, app: AppId) -> bool {
+fn is_held(spec: &Spec, ext: &SpecExtension, app: AppId) -> bool {
     let budgets = budgets_of(spec, app).collect_vec();
-    budgets.len() > 1 || budgets.iter().any(|budget| spec.evictions_allowed(budget) == 0)
+    budgets.len() > 1 || budgets.iter().any(|budget| ext.evictions_allowed(spec, budget) == 0)
 }
 
 fn is_refused(spec: &Spec, drain: Option<&DrainSettings>, app: AppId) -> bool {
@@ -57,29 +57,29 @@ pub(super) fn unblock_accepted(
     for &app in accepted {
         let is_shared = budgets_of(spec, app).flat_map(|budget| &budget.apps).any(|peer| !accepted.contains(peer));
         let has_other_cause = is_refused(spec, drain, app) || is_annotated(ext, app);
-        if is_held(spec, app) || !is_shared && !has_other_cause {
+        if is_held(spec, ext, app) || !is_shared && !has_other_cause {
             released.insert(app);
         }
     }
-    release_from_budgets(spec, &released);
+    release_from_budgets(spec, ext, &released);
     remove_other_blockers(spec, ext, accepted);
 }
 
 /// Takes `apps` out of their PodDisruptionBudgets, which keep their effect on all other workloads. A workload that they
 /// always held gets a budget of its own. Any other gets none, because it blocked on a pod that never became Ready.
-fn release_from_budgets(spec: &mut Spec, apps: &VecSet<AppId>) {
+fn release_from_budgets(spec: &mut Spec, ext: &mut SpecExtension, apps: &VecSet<AppId>) {
     if apps.is_empty() {
         return;
     }
-    let mut held = apps.iter().copied().filter(|app| is_held(spec, *app)).collect_set();
+    let mut held = apps.iter().copied().filter(|app| is_held(spec, ext, *app)).collect_set();
     let mut budgets = Vec::new();
     for budget in &spec.budgets {
         let leaving = budget.apps.iter().copied().filter(|app| apps.contains(app)).collect_vec();
         let mut rest = budget.clone();
         rest.apps.retain(|app| !apps.contains(app));
-        let allowed = spec.evictions_allowed(budget);
+        let allowed = ext.evictions_allowed(spec, budget);
         if !leaving.is_empty() {
-            rest.rule = rule_for_rest(spec, &rest, allowed);
+            rest.rule = rule_for_rest(spec, ext, &rest, allowed);
         }
         if !rest.apps.is_empty() {
             budgets.push(rest);
@@ -93,11 +93,16 @@ fn release_from_budgets(spec: &mut Spec, apps: &VecSet<AppId>) {
         }
     }
     spec.budgets = budgets;
+    for &app in apps {
+        if !ext.app(app).pdb_jobs.is_empty() {
+            ext.apps[app].pdb_jobs.clear();
+        }
+    }
 }
 
 /// A rule with which `rest` allows as many evictions as the budget did before some workloads left it.
-fn rule_for_rest(spec: &Spec, rest: &PdbSpec, allowed: u32) -> PdbRule {
-    match spec.evictions_allowed(rest) == allowed {
+fn rule_for_rest(spec: &Spec, ext: &SpecExtension, rest: &PdbSpec, allowed: u32) -> PdbRule {
+    match ext.evictions_allowed(spec, rest) == allowed {
         true => rest.rule,
         false => PdbRule::MaxUnavailable(IntOrPercent::Int(allowed)),
     }
@@ -139,6 +144,20 @@ fn remove_refusals(spec: &mut Spec, ext: &mut SpecExtension, app: AppId) {
 }
 
 impl Scenario {
+    /// How many evictions a PodDisruptionBudget allows when all of its pods are Ready.
+    pub(crate) fn evictions_allowed(&self, pdb: &PdbSpec) -> u32 {
+        self.ext.evictions_allowed(&self.spec, pdb)
+    }
+
+    pub(crate) fn pdb_name<'a>(&'a self, pdb: &'a PdbSpec) -> &'a str {
+        self.ext.pdb_name(&self.spec, pdb)
+    }
+
+    /// Whether PodDisruptionBudgets deny every eviction of a workload's pods, and no operator deletes them instead.
+    pub(crate) fn is_held_by_pdbs(&self, app: AppId) -> bool {
+        is_held(&self.spec, &self.ext, app) && !self.ext.operators.deletes_pods_on_eviction(app)
+    }
+
     /// Lets the upgrade tool try to evict a workload's pods. Its PodDisruptionBudgets still apply.
     pub(crate) fn allow_evictions(&mut self, app: AppId) {
         remove_refusals(Arc::make_mut(&mut self.spec), Arc::make_mut(&mut self.ext), app);
@@ -148,14 +167,15 @@ impl Scenario {
     pub(crate) fn without_eviction_blockers(&self, apps: &VecSet<AppId>) -> Scenario {
         let mut scenario = self.clone();
         let spec = Arc::make_mut(&mut scenario.spec);
-        release_from_budgets(spec, apps);
-        remove_other_blockers(spec, Arc::make_mut(&mut scenario.ext), apps);
+        let ext = Arc::make_mut(&mut scenario.ext);
+        release_from_budgets(spec, ext, apps);
+        remove_other_blockers(spec, ext, apps);
         scenario
     }
 
     /// Whether a pod deletion may violate the workload's PodDisruptionBudget. Overriding one that allows no eviction is
     /// a `blocks` finding, which accepting the violation does not cover.
     pub(crate) fn accepts_pdb_violation(&self, app: AppId) -> bool {
-        self.accept_list.covers(app, Severity::Violation) && !is_held(&self.spec, app)
+        self.accept_list.covers(app, Severity::Violation) && !is_held(&self.spec, &self.ext, app)
     }
 }

@@ -98,7 +98,7 @@ impl InputGapsAndAssumptions {
     ) -> AcceptList {
         preflight::link_workloads(&mut self.preflight, objects);
         let drain = crate::strategy::kubectl_drain_settings(&strategy.values);
-        let is_blocker = &|app| blockers::always_blocks(spec, drain.as_ref(), app);
+        let is_blocker = &|app| blockers::always_blocks(spec, ext, drain.as_ref(), app);
         let entries = accept.items();
         if entries.is_empty() {
             return AcceptList::default();
@@ -216,6 +216,7 @@ fn base_extension(
     SpecExtension {
         controller_limits: cluster.control_plane_options.controller_limits,
         counted: ctx.counted.clone(),
+        pdb_names: pdb::collect_names(apps),
         apps: apps.iter().map(|app| app.ext.clone()).collect(),
         ..SpecExtension::default()
     }

@@ -379,7 +379,7 @@ impl Scenario {
         let (spec, operators) = (&self.spec, &self.ext.operators);
         let mut protected: VecSet<AppId> = VecSet::new();
         for budget in &spec.budgets {
-            let allowed = spec.evictions_allowed(budget);
+            let allowed = self.evictions_allowed(budget);
             let is_enough = |app: &&AppId| {
                 allowed < spec.apps[**app].replicas && (allowed <= 1 || operators.replicated_app_of(**app).is_none())
             };
@@ -397,7 +397,7 @@ impl Scenario {
     /// several of their pods. A fast start-up may be all that keeps such an invariant.
     fn start_sensitive(&self) -> Vec<AppId> {
         let (spec, watch) = (&self.spec, self.watch());
-        let loose = spec.budgets.iter().filter(|budget| spec.evictions_allowed(budget) > 1);
+        let loose = spec.budgets.iter().filter(|budget| self.evictions_allowed(budget) > 1);
         let watched = loose.flat_map(|budget| budget.apps.iter().copied()).filter(|app| watch.contains(*app));
         watched.chain(self.unprotected()).collect_set().into_iter().collect_vec()
     }

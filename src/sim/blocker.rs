@@ -93,6 +93,13 @@ fn pending_pod_clause(app: AppId, world: &World) -> String {
     describe_first_pending_pod(apps, world).map_or(String::new(), |waiting| format!(", because {waiting}"))
 }
 
+/// The names of the PodDisruptionBudgets that select a workload's pods.
+pub(super) fn pdb_names(app: AppId, world: &World) -> String {
+    let (spec, store) = (world.spec(), world.store());
+    let budgets = store.budgets_of(app).iter().map(|budget| &spec.budgets[budget.index()]);
+    budgets.map(|budget| store.ext().pdb_name(spec, budget)).collect_vec().join(", ")
+}
+
 pub(super) fn describe_wait_reason(wait_reason: &WaitReason, world: &World) -> String {
     let label = |pod: PodId| (world.store().pod_label(pod, world.spec()), world.store().pods().now(pod));
     match wait_reason {
@@ -104,10 +111,8 @@ pub(super) fn describe_wait_reason(wait_reason: &WaitReason, world: &World) -> S
             } else if world.store().budgets_of(object.app).is_empty() {
                 return format!("the eviction of pod {pod} was refused");
             }
-            let budgets = world.store().budgets_of(object.app).iter();
-            let names = budgets.map(|budget| world.spec().budgets[budget.index()].name.clone()).collect_vec();
             let pending = pending_pod_clause(object.app, world);
-            format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", names.join(", "))
+            format!("PodDisruptionBudget {} blocks eviction of pod {pod}{pending}", pdb_names(object.app, world))
         }
         WaitReason::SeveralBudgets { pod } => {
             format!("pod {} cannot be evicted because more than one PodDisruptionBudget selects it", label(*pod).0)

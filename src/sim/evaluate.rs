@@ -15,7 +15,7 @@ use super::result::workloads::ProblemsByWorkload;
 use super::result::worst::Worst;
 use super::simulation::{Simulation, SimulationLimitReached};
 use super::undecided::{cutover_question, endless_harm_reason, has_unfinished_harm, unfinished_reasons};
-use super::{end_state, evidence, preflight, rollback};
+use super::{deadlock, end_state, evidence, preflight, rollback};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
@@ -49,6 +49,7 @@ pub(super) fn build_outcome(
     {
         reasons.push(violation_reason(law, violation, trace));
     }
+    reasons.extend(deadlock::violation(scenario, run, ending).map(|it| violation_reason(laws::COMPLETION, it, trace)));
     reasons.retain(|reason| can_judge(&reason.law, limit));
     let judge = run.monitors.as_deref().map(|monitors| Judge {
         monitors,

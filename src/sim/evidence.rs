@@ -63,8 +63,17 @@ pub(super) fn collect_workload_problems(
         evidence.is_failed_job = is_failed_job(world, *app);
         evidence.pending_reason = pod_pending_reason(world, *app).filter(|_| !evidence.is_failed_job);
         evidence.is_over_quota = describe_exceeded_quota(world, *app).is_some();
+        evidence.rejected_by = rejecting_backend(world, *app);
     }
     all
+}
+
+fn rejecting_backend(world: &World, app: AppId) -> Option<AppId> {
+    let (spec, store) = (world.spec(), world.store());
+    let mut failing = world.api().refusing().map(|rejection| &spec.webhooks[rejection.webhook]);
+    let webhook = failing.find(|webhook| webhook.guards_pods_of(app))?;
+    let pods = store.pods_of(app).iter().filter(|pod| store.pods().now(**pod).is_live());
+    (pods.count() < spec.apps[app].replicas as usize).then_some(webhook.app)
 }
 
 fn is_failed_job(world: &World, app: AppId) -> bool {

@@ -9,6 +9,7 @@ mod aftermath;
 mod blocker;
 mod complete;
 mod cutover;
+mod deadlock;
 mod downtime;
 mod early_stop;
 mod end_state;
@@ -50,7 +51,7 @@ pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "36";
+pub const MODEL_VERSION: &str = "37";
 
 // Names from earlier releases.
 pub use self::{

@@ -22,6 +22,29 @@ struct RecordedUpgrade {
     outcome: RecordedOutcome,
     /// Whether all recorded node orders had the same outcome.
     stable: bool,
+    rolls: Vec<Roll>,
+}
+
+#[derive(Deserialize)]
+struct Roll {
+    #[serde(default)]
+    reasons: Vec<Refusal>,
+}
+
+#[derive(Deserialize)]
+struct Refusal {
+    /// The PodDisruptionBudgets that select the pod.
+    pdbs: Vec<String>,
+}
+
+impl RecordedUpgrade {
+    /// Whether `blocker` says what the API server said in one of the rolls.
+    fn is_explained_by(&self, blocker: &str) -> bool {
+        self.rolls.iter().flat_map(|roll| &roll.reasons).any(|refusal| match refusal.pdbs.as_slice() {
+            [name] => blocker.contains(&format!("PodDisruptionBudget {name} ")),
+            _ => blocker.contains("more than one PodDisruptionBudget"),
+        })
+    }
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq)]
@@ -49,7 +72,10 @@ fn disagreement_with_recording(case: &RecordedUpgrade) -> Option<String> {
     let upgrade = &result["upgrade"];
     let agrees = match case.outcome {
         RecordedOutcome::Completed => upgrade["result"] == "completed",
-        RecordedOutcome::Blocked => upgrade["result"] == "stalled" || upgrade["result"] == "failed",
+        RecordedOutcome::Blocked => {
+            let has_stopped = upgrade["result"] == "stalled" || upgrade["result"] == "failed";
+            has_stopped && upgrade["blocker"].as_str().is_some_and(|blocker| case.is_explained_by(blocker))
+        }
     };
     (!agrees).then(|| format!("{}: {} (blocker: {})", case.dump.display(), upgrade["result"], upgrade["blocker"]))
 }

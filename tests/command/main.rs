@@ -9,6 +9,7 @@ mod common;
 
 mod bad_inputs;
 mod baseline;
+mod blockers;
 mod cli;
 mod cluster_facts;
 mod compare;

@@ -2,11 +2,13 @@
 
 pub(super) mod custom_resources;
 pub(super) mod eviction_annotations;
+pub(super) mod job_pods;
 pub(super) mod jobs;
 mod label_index;
 pub(super) mod lifecycle;
 pub(super) mod network;
 pub(super) mod operator_workloads;
+mod pdb_jobs;
 pub(super) mod pdbs;
 pub(super) mod proportional_scaling;
 mod queue_workers;

@@ -1,7 +1,9 @@
 //! Imports PodDisruptionBudgets, whether they select one workload, several, or an operator's pods.
 
+use super::job_pods::{JobPodIndex, JobPods};
 use super::label_index::WorkloadLabelIndex;
 use super::operator_workloads::targets_resource;
+use super::pdb_jobs::{add_lasting_jobs, cron_job_gap, running_job_gap};
 use super::{App, SelectedPodCount};
 use crate::base::Collect;
 use crate::config::Value;
@@ -61,19 +63,20 @@ impl PdbLimit {
     }
 }
 
-/// The workloads whose pods a PodDisruptionBudget selects, by index.
-///
 /// A missing selector selects no pods. An empty one selects all pods in the namespace, except in `policy/v1beta1`.
 /// Source: kubernetes `staging/src/k8s.io/api/policy/v1/types.go`, `PodDisruptionBudgetSpec`.
+fn pod_selector(pdb: &Object<'_>) -> Option<Selector> {
+    let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector);
+    selector.filter(|it| !(it.is_empty() && pdb.api_version.ends_with("v1beta1")))
+}
+
+/// The workloads whose pods a PodDisruptionBudget selects, by index.
 fn workloads_selected_by_pdb(
     pdb: &Object<'_>,
     apps: &[App<'_>],
     labels: &WorkloadLabelIndex<'_>,
 ) -> Vec<(usize, SelectedPodCount)> {
-    let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector);
-    let Some(selector) = selector.filter(|it| !(it.is_empty() && pdb.api_version.ends_with("v1beta1"))) else {
-        return Vec::new();
-    };
+    let Some(selector) = pod_selector(pdb) else { return Vec::new() };
     let selection = |app: &App<'_>| {
         let is_operated = app.object.kind == Kind::Other && app.object.namespace == pdb.namespace;
         match is_operated && targets_resource(&selector, app) {
@@ -174,11 +177,30 @@ fn pdb_limit_to_simulate(
     }
 }
 
+fn report_idle(
+    pdb: &Object<'_>,
+    jobs: &[&JobPods<'_>],
+    cluster: &mut ScenarioTable,
+    warn: &mut dyn FnMut(YamlRef<'_>, String),
+) {
+    if !jobs.is_empty() {
+        return cluster.idle_objects.push((pdb.definition(), "selects only pods of Jobs that are not simulated"));
+    }
+    cluster.idle_objects.push((pdb.definition(), "selects no pods"));
+    let problem = match pdb.yaml.get("spec.selector") {
+        None => "has no selector, so it protects no pods",
+        Some(_) => "selects no pods in the input; correct its selector, or include its workload",
+    };
+    cluster.add_unsupported_field("PodDisruptionBudget", format!("`{}` {problem}", pdb.name), pdb.yaml.location());
+    warn(pdb.yaml, format!("{} {problem}", pdb.display_name()));
+}
+
 /// Sets the workloads' `pdb`, and returns the `[[budget]]` tables. A PodDisruptionBudget that is not simulated is
 /// reported in `cluster`; one that protects no pod is also passed to `warn`.
 pub(crate) fn import_pdbs<'a>(
     apps: &mut [App<'a>],
     objects: &[Object<'a>],
+    job_pods: &JobPodIndex<'a>,
     profiles: &ProductProfiles,
     cluster: &mut ScenarioTable,
     warn: &mut dyn FnMut(YamlRef<'_>, String),
@@ -191,16 +213,15 @@ pub(crate) fn import_pdbs<'a>(
     budgets.iter().flat_map(|(_, chosen)| chosen).for_each(|(index, _)| selecting[*index] += 1);
     for (budget, chosen) in budgets {
         let location = budget.yaml.location();
+        let jobs = pod_selector(budget).map(|it| job_pods.matching(budget.namespace, &it)).unwrap_or_default();
+        if !add_lasting_jobs(budget, &jobs, &chosen, apps) {
+            cluster.unsimulated_inputs.extend(cron_job_gap(budget, &jobs));
+        }
         if chosen.is_empty() {
-            cluster.idle_objects.push((budget.definition(), "selects no pods"));
-            let problem = match budget.yaml.get("spec.selector") {
-                None => "has no selector, so it protects no pods",
-                Some(_) => "selects no pods in the input; correct its selector, or include its workload",
-            };
-            cluster.add_unsupported_field("PodDisruptionBudget", format!("`{}` {problem}", budget.name), location);
-            warn(budget.yaml, format!("{} {problem}", budget.display_name()));
+            report_idle(budget, &jobs, cluster, warn);
             continue;
         }
+        cluster.unsimulated_inputs.extend(running_job_gap(budget, &chosen, apps));
         let gap = operator_pdb_gap(budget, &chosen, apps, profiles).map(Box::new);
         let PdbLimit { key, value, origin } =
             match gap.map_or_else(|| pdb_limit_to_simulate(budget, &chosen, apps), Err) {
@@ -222,6 +243,9 @@ pub(crate) fn import_pdbs<'a>(
                     apps[*only].table.assumptions.push(("partial-pdb", format!("{key} = {value}")));
                 }
                 apps[*only].table.add_line("pdb", toml_table([(key, value)].into_iter().chain(always)), origin);
+                if apps[*only].name != budget.name {
+                    apps[*only].table.add_from_input("pdb_name", budget.name, location);
+                }
             }
             several => {
                 let mut table = ScenarioTable::new(Header::Budget);

@@ -75,12 +75,24 @@ pub(crate) fn build_webhook_tables(
     tables
 }
 
+fn fails_closed(config: &Object<'_>, webhook: YamlRef<'_>) -> bool {
+    webhook.text_at("failurePolicy").map_or(!config.api_version.ends_with("v1beta1"), |policy| policy != "Ignore")
+}
+
+/// Whether no pod can be created in `kube-system` while the webhook's backend is down.
+pub(crate) fn guards_system_pods(config: &Object<'_>, webhook: YamlRef<'_>, objects: &[Object<'_>]) -> bool {
+    let by_object = webhook.get("objectSelector").map(Selector::from_label_selector).unwrap_or_default();
+    fails_closed(config, webhook)
+        && by_object.fits(&[])
+        && webhook.get("matchConditions").is_none()
+        && webhook_matches_namespace(webhook, "kube-system", &namespace_labels(objects))
+        && intercepted_api_operations(webhook, objects).iter().any(|write| write == "CREATE pods")
+}
+
 /// The gap for a webhook without a workload, if it rejects requests while its Service has no endpoints.
 fn missing_backend_gap(object: &Object<'_>, webhook: YamlRef<'_>, objects: &[Object<'_>]) -> Option<UnsimulatedInput> {
     let service = webhook.get("clientConfig.service")?;
-    let is_ignored =
-        webhook.text_at("failurePolicy").map_or(object.api_version.ends_with("v1beta1"), |it| it == "Ignore");
-    if is_ignored || object.is_exported_from_cluster() && has_live_pods(objects) {
+    if !fails_closed(object, webhook) || object.is_exported_from_cluster() && has_live_pods(objects) {
         return None;
     }
     let [namespace, name] = ["namespace", "name"].map(|key| service.text_at(key).unwrap_or_default());

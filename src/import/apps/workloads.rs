@@ -45,20 +45,30 @@ fn workload_kind_to_simulate(object: &Object<'_>, objects: &[Object<'_>]) -> Opt
         Kind::ReplicaSet if object.owner_kind_and_name().is_none() => Some(WorkloadKind::Deployment),
         Kind::StatefulSet => Some(WorkloadKind::StatefulSet),
         Kind::DaemonSet => Some(WorkloadKind::DaemonSet),
-        // Simulate a Job only if it has active pods, or if it is not deployed yet and a PodDisruptionBudget selects it.
+        // Simulate a Job only if it has active pods, or if it is not deployed yet and has its own PodDisruptionBudget.
         // Other Jobs are assumed to finish before the upgrade.
         Kind::Job if object.yaml.u64_at("status.active").is_some_and(|active| active > 0) => Some(WorkloadKind::Job),
-        Kind::Job if object.yaml.get("metadata.uid").is_none() && has_pdb(object, objects) => Some(WorkloadKind::Job),
+        Kind::Job if is_due(object) && has_own_pdb(object, objects) => Some(WorkloadKind::Job),
         _ => None,
     }
 }
 
-fn has_pdb(workload: &Object<'_>, objects: &[Object<'_>]) -> bool {
-    let labels = labels_at(workload.yaml, "spec.template.metadata.labels");
-    let budgets = objects.iter().filter(|object| object.kind == Kind::Pdb && object.namespace == workload.namespace);
+fn is_due(job: &Object<'_>) -> bool {
+    job.yaml.get("metadata.uid").is_none() && !job.yaml.is_true_at("spec.suspend")
+}
+
+/// Whether a PodDisruptionBudget selects the Job's pods, and none of a workload that runs permanently.
+fn has_own_pdb(job: &Object<'_>, objects: &[Object<'_>]) -> bool {
+    const PERMANENT: [Kind; 3] = [Kind::Deployment, Kind::StatefulSet, Kind::DaemonSet];
+    let neighbors = || objects.iter().filter(|object| object.namespace == job.namespace);
+    let selects = |selector: &Selector, workload: &Object<'_>| {
+        selector.fits(&labels_at(workload.yaml, "spec.template.metadata.labels"))
+    };
+    let is_shared = |selector: &Selector| neighbors().any(|it| PERMANENT.contains(&it.kind) && selects(selector, it));
+    let budgets = neighbors().filter(|object| object.kind == Kind::Pdb);
     let mut selectors =
         budgets.filter_map(|budget| budget.yaml.get("spec.selector")).map(Selector::from_label_selector);
-    selectors.any(|selector| !selector.is_empty() && selector.fits(&labels))
+    selectors.any(|selector| !selector.is_empty() && selects(&selector, job) && !is_shared(&selector))
 }
 
 fn app_from_template<'a>(object: &Object<'a>, workload_kind: WorkloadKind) -> Result<App<'a>, &'static str> {

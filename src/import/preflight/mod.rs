@@ -16,6 +16,7 @@ mod routes;
 mod starts;
 mod tables;
 mod template;
+mod webhooks;
 
 pub(super) use problem::Problems;
 
@@ -44,6 +45,7 @@ pub(super) fn check(objects: &[Object<'_>], apps: &[App<'_>], from: Version, fil
     problems.extend(data::check_elasticsearch(apps));
     problems.extend(nodes::dropped_labels(objects));
     problems.extend(objects.iter().filter_map(|object| routes::check(object, &index)));
+    problems.extend(objects.iter().filter_map(|object| webhooks::check(object, objects, apps, &index)));
     problems.extend(images::check_addons(&templates));
     problems.extend(objects.iter().filter_map(apis::check));
     problems.extend(objects.iter().filter_map(nodes::pinned_image));

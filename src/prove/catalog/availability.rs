@@ -169,8 +169,8 @@ pub(super) fn budgets(index: &ScenarioIndex<'_>, applies: fn(u32, u32) -> bool, 
         };
         let evicted = *budget.apps.iter().find(is_evicted)?;
         let pods = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
-        let message = format!("PodDisruptionBudget `{}` {problem}", budget.name);
-        applies(spec.evictions_allowed(budget), pods).then(|| Hit::workload(evicted, message))
+        let message = format!("PodDisruptionBudget `{}` {problem}", index.scenario.pdb_name(budget));
+        applies(index.scenario.evictions_allowed(budget), pods).then(|| Hit::workload(evicted, message))
     };
     spec.budgets.iter().filter_map(found).collect_vec()
 }

@@ -100,6 +100,13 @@ rules! {
         fix: availability::KEEP_A_POD,
         source: "k8s.io/apiserver pkg/admission/plugin/webhook/validating/dispatcher.go",
         remedy: Fix::Workload(|index, app| index.keep_one_pod_ready_remedy(app)),
+        details: webhook_details,
+    }
+    PodsRejected "pods-rejected" Outage {
+        explanation: "An admission webhook with failurePolicy: Fail has no backend, so it rejects replacement pods.",
+        fix: "keep the webhook's backend available, or exempt this workload from the webhook",
+        source: "k8s.io/apiserver pkg/admission/plugin/webhook/validating/dispatcher.go",
+        inherent: |_, _| true,
     }
     ManualEviction "manual-eviction" Blocks {
         explanation: "The simulation assumes that you move the pods by hand, one at a time.",
@@ -118,23 +125,39 @@ fn pdb_allows_none(index: &ScenarioIndex<'_>) -> Vec<Hit> {
 
 fn pdb_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     let budget = index.pdbs(app).first()?;
+    let name = index.scenario.pdb_name(budget);
+    let peers = index.unscalable_peers(app);
+    if budget.needs_scale() && !peers.is_empty() {
+        let peers = listed(&peers.iter().map(String::as_str).collect_vec());
+        return Some(format!(
+            "PDB {name} also selects the pods of {peers}, for which Kubernetes finds no replica count."
+        ));
+    }
     if index.assumes(app, Guess::PartialPdb) {
-        return Some("It selects only some of the pods, and requires all of those.".to_owned());
+        return Some(format!("PDB {name} selects only some of the pods, and requires all of those."));
     }
     let pods: u32 = budget.apps.iter().map(|app| index.app(*app).replicas).sum();
     let rule = match budget.rule {
         PdbRule::MinAvailable(least) => format!("minAvailable: {least}"),
         PdbRule::MaxUnavailable(most) => format!("maxUnavailable: {most}"),
     };
-    Some(format!("It sets {rule} and selects {}.", counted(pods.into(), "pod")))
+    Some(format!("PDB {name} sets {rule} and selects {}.", counted(pods.into(), "pod")))
 }
 
 fn overlap_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     if index.has_operator_pdb(app) {
         return Some("One of them is the operator's own.".to_owned());
     }
-    let names = index.pdbs(app).iter().map(|budget| budget.name.as_str()).collect_vec();
+    let names = index.pdbs(app).iter().map(|budget| index.scenario.pdb_name(budget)).collect_vec();
     Some(format!("The overlapping ones are {}.", listed(&names)))
+}
+
+fn webhook_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let webhook = index.scenario.spec.webhooks.iter().find(|it| it.app == app && it.guards_pods_of(app))?;
+    Some(format!(
+        "Webhook {} also rejects its own replacement pod, unless a namespaceSelector exempts its namespace.",
+        webhook.name
+    ))
 }
 
 fn empty_dir(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {

@@ -122,7 +122,7 @@ pub(in crate::prove) fn drain_block(index: &ScenarioIndex<'_>, application: &Rep
 pub(in crate::prove) fn quorum_risk(index: &ScenarioIndex<'_>, application: &ReplicatedApp) -> Option<RootCause> {
     let spec = &index.scenario.spec;
     let tolerance = application.tolerated_member_failures(spec)?;
-    let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| spec.evictions_allowed(pdb)).min();
+    let evictable = |app: AppId| index.pdbs(app).iter().map(|pdb| index.scenario.evictions_allowed(pdb)).min();
     let is_unprotected = |app: AppId| evictable(app).unwrap_or(index.app(app).replicas) > tolerance;
     let is_ready_early = |app: &AppId| {
         index.app(*app).readiness.map_or(Span::ZERO, |probe| probe.initial_delay + probe.period)

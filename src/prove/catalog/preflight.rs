@@ -5,6 +5,7 @@ use super::rule::rules;
 use crate::world::behaviour::preflight::PreflightRule::{
     AddonVersion, BackendPort, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew, PendingRevision,
     PinnedNodeImage, PodSecurity, PodStart, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredRegistry, SharedClaim,
+    SystemWebhook,
 };
 
 rules! {
@@ -67,6 +68,12 @@ rules! {
         fix: "use a port of the Service in the route's backend",
         source: "rollproof guide preflight, \"Rules\"",
         checks: &[("backend-port", Preflight(BackendPort))],
+    }
+    SystemWebhook "system-webhook" Warning {
+        explanation: "While the webhook's only pod is down, no pod can be created in kube-system.",
+        fix: "exempt kube-system with a namespaceSelector, and run two replicas with a PodDisruptionBudget",
+        source: "rollproof guide preflight, \"Rules\"",
+        checks: &[("system-webhook", Preflight(SystemWebhook))],
     }
     KubeProxySkew "kube-proxy-skew" Warning {
         explanation: "kube-proxy would be further behind the API server than the version skew policy allows.",

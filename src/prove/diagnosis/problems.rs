@@ -74,6 +74,8 @@ pub(crate) struct DiagnosedProblem {
     pub(crate) runbook: Option<ResponsibleRunbookLine>,
     /// The injected fault that led to the problem.
     pub(crate) fault: Option<String>,
+    /// The other workloads whose pods this one's webhook rejects.
+    pub(crate) victims: Vec<AppId>,
 }
 
 impl DiagnosedProblem {
@@ -91,6 +93,7 @@ impl DiagnosedProblem {
             breach: None,
             runbook: None,
             fault: None,
+            victims: Vec::new(),
         }
     }
 
@@ -145,6 +148,7 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
             }
         }
     }
+    merge_webhook_victims(&mut problems);
     for breach in &outcome.stated.breaches {
         // A program may give its invariant the name of a built-in one, which then still needs its own finding.
         explained.extend(Some(breach.claim.name.as_str()).filter(|name| laws::find(name).is_none()));
@@ -166,6 +170,36 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
     }
     problems.extend(preflight::diagnose(index.scenario, outcome));
     problems
+}
+
+/// Lists the workloads whose pods a webhook rejects in the problem of its backend, which takes over their harm. A
+/// problem that would occur without the webhook stays too.
+fn merge_webhook_victims(problems: &mut Vec<DiagnosedProblem>) {
+    const CONSEQUENCES: [RootCause; 2] = [RootCause::PodsRejected, RootCause::PdbBypassed];
+    const INDEPENDENT: [RootCause; 2] = [RootCause::SingleReplica, RootCause::NoPreStop];
+    for position in (0..problems.len()).rev() {
+        let problem = &problems[position];
+        let Some((app, backend)) = problem.subject.workload().zip(problem.evidence.rejected_by) else { continue };
+        let is_root = |it: &DiagnosedProblem| {
+            it.subject.workload() == Some(backend) && it.causes.contains(&RootCause::WebhookDown) && !it.accepted
+        };
+        let Some(root) = problems.iter().position(is_root).filter(|_| app != backend) else { continue };
+        let victim = problem.clone();
+        let root = &mut problems[root];
+        root.victims.push(app);
+        // A blocker has no downtime, so it cannot stand for an outage.
+        if root.severity == Severity::Blocks && victim.severity == Severity::Outage || victim.accepted {
+            continue;
+        }
+        root.evidence.downtime = root.evidence.downtime.max(victim.evidence.downtime);
+        root.evidence.client_groups_at_risk.extend(&victim.evidence.client_groups_at_risk);
+        let follows = victim.causes.first().is_some_and(|cause| CONSEQUENCES.contains(cause));
+        if follows && !victim.causes.iter().any(|cause| INDEPENDENT.contains(cause)) {
+            root.evidence.lost_requests += victim.evidence.lost_requests;
+            root.evidence.time_at_risk = root.evidence.time_at_risk.max(victim.evidence.time_at_risk);
+            problems.remove(position);
+        }
+    }
 }
 
 fn pdb_violation(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> DiagnosedProblem {
@@ -265,7 +299,9 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
     let drain = drain.filter(|_| matches!(outcome.upgrade.result, UpgradeResult::Failed | UpgradeResult::Stalled));
     let peers = || index.pdbs(app).iter().flat_map(|budget| &budget.apps).copied();
     let is_unready = |peer| outcome.problems.get(&peer).is_some_and(|it| it.at_stop.has_unready_pod);
+    let is_rejected = |peer| outcome.problems.get(&peer).is_some_and(|it| it.rejected_by.is_some());
     let waiting = || match pending_cause(index, outcome, &mut peers()) {
+        _ if peers().any(is_rejected) => RootCause::PodsRejected,
         _ if index.shares_volume(app) => RootCause::SharedVolume,
         Some(_) if spec.spread == Spread::Together => RootCause::AllPodsOnOneNode,
         Some(cause) => cause,
@@ -290,7 +326,7 @@ fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<Ro
     match *index.pdbs(app) {
         [] => None,
         [_] if index.scenario.ext.operators.deletes_pods_on_eviction(app) => None,
-        [budget] => (index.scenario.spec.evictions_allowed(budget) == 0).then_some(RootCause::PdbAllowsNoEviction),
+        [budget] => (index.scenario.evictions_allowed(budget) == 0).then_some(RootCause::PdbAllowsNoEviction),
         [_, _, ..] => Some(RootCause::PdbOverlap),
     }
 }
@@ -355,6 +391,8 @@ fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Observ
     match evidence.pending_reason {
         _ if evidence.is_failed_job => RootCause::JobFailed,
         _ if spec.keeper == PodController::Nobody => RootCause::NotRecreated,
+        _ if evidence.rejected_by == Some(app) => RootCause::WebhookDown,
+        _ if evidence.rejected_by.is_some() => RootCause::PodsRejected,
         Some(_) if spec.volume.is_some_and(|volume| volume.on_node) => RootCause::LocalVolume,
         Some(_) if evidence.is_over_quota => RootCause::OverQuota,
         Some(_) => RootCause::Unschedulable,
@@ -423,6 +461,7 @@ fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Observed
         () if lost_only_its_kubelets(index, app, evidence) => RootCause::KubeletsOnFailedApiServer,
         () if spec.keeper == PodController::Nobody => RootCause::NotRecreated,
         () if spec.replicas <= 1 => RootCause::SingleReplica,
+        () if evidence.rejected_by.is_some() => unavailability_cause(index, app, evidence),
         () if spec.is_daemon() => RootCause::DaemonSetPod,
         () if spec.rollout.kind == RolloutKind::Recreate && spec.restart_at.is_some() => RootCause::Recreate,
         () if index.shares_volume(app) => RootCause::SharedVolume,

@@ -320,13 +320,13 @@ fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &Unrea
     Some(format!("The replacement pod waited {time} {what}."))
 }
 
-/// The callers whose requests failed, and the backends that were reached through the workload.
+/// The callers whose requests failed, the backends that were reached through the workload, and its webhook's victims.
 fn affected_workloads(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Vec<String> {
     let groups = problem.evidence.client_groups_at_risk.iter().map(|group| &index.scenario.spec.groups[*group]);
     let others = groups.flat_map(|group| match group.place {
         ClientPlacement::App(caller) => [Some(group.app), Some(caller)],
         ClientPlacement::Pool(_) | ClientPlacement::Outside => [Some(group.app), None],
     });
-    let others = others.flatten().filter(|other| *other != app).collect_set();
+    let others = others.flatten().chain(problem.victims.iter().copied()).filter(|other| *other != app).collect_set();
     others.into_iter().map(|other| index.scenario.workload_object_name(other).qualified()).collect_vec()
 }

@@ -39,7 +39,7 @@ impl<'p> ScenarioIndex<'p> {
     fn gap_against(&self, app: AppId, change: &SettingChange) -> Option<&'p Gap> {
         let is_pdb = [change::PDB_SETTING, change::STANDALONE_PDB_SETTING].contains(&change.setting);
         // A PDB that allows no eviction cannot get stricter.
-        let relaxes = is_pdb && self.pdbs(app).iter().any(|pdb| self.scenario.spec.evictions_allowed(pdb) == 0);
+        let relaxes = is_pdb && self.pdbs(app).iter().any(|pdb| self.scenario.evictions_allowed(pdb) == 0);
         if relaxes || change.tool_key().is_some() || !RESTRICTED.contains(&change.setting) {
             return None;
         }

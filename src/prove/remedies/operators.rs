@@ -140,10 +140,10 @@ impl<'p> ScenarioIndex<'p> {
 
     pub(crate) fn unprotected_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let app = application.app;
-        let allows_several = self.pdbs(app).iter().all(|pdb| self.scenario.spec.evictions_allowed(pdb) > 1);
+        let allows_several = self.pdbs(app).iter().all(|pdb| self.scenario.evictions_allowed(pdb) > 1);
         let own = match *self.pdbs(app) {
-            [] if application.workloads().count() == 1 => Some(self.inline_pdb_change(app, None)),
-            [own] if self.is_inline_pdb(app, own) => Some(self.inline_pdb_change(app, Some(own))),
+            [] if application.workloads().count() == 1 => self.inline_pdb_change(app, None),
+            [own] if self.is_inline_pdb(app, own) => self.inline_pdb_change(app, Some(own)),
             _ => None,
         };
         Remedy::default()

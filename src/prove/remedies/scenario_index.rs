@@ -58,6 +58,16 @@ impl<'p> ScenarioIndex<'p> {
         &self.pdbs[app]
     }
 
+    /// The Jobs, CronJobs and DaemonSets whose pods are under the PodDisruptionBudget of a workload that is none.
+    pub(crate) fn unscalable_peers(&self, app: AppId) -> Vec<String> {
+        if self.app(app).lacks_scale() {
+            return Vec::new();
+        }
+        let peers = self.pdbs(app).iter().flat_map(|budget| &budget.apps).filter(|it| self.app(**it).lacks_scale());
+        let simulated = peers.map(|peer| self.scenario.workload_object_name(*peer).to_string());
+        simulated.chain(self.scenario.ext.app(app).pdb_jobs.iter().cloned()).collect_vec()
+    }
+
     /// Whether simulated requests reach the workload.
     pub(crate) fn has_clients(&self, app: AppId) -> bool {
         self.workloads_with_clients.contains(&app)
@@ -95,7 +105,7 @@ impl<'p> ScenarioIndex<'p> {
 
     /// Whether a PodDisruptionBudget keeps at least one of the workload's pods from being evicted.
     pub(crate) fn pdb_protects_a_pod(&self, app: AppId) -> bool {
-        self.pdbs(app).iter().any(|budget| self.scenario.spec.evictions_allowed(budget) < self.app(app).replicas)
+        self.pdbs(app).iter().any(|budget| self.scenario.evictions_allowed(budget) < self.app(app).replicas)
     }
 
     /// Whether neither the input nor a required constraint spreads the workload's pods.

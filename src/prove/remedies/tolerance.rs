@@ -91,11 +91,11 @@ impl ScenarioIndex<'_> {
     /// Allows one eviction at a time, if the workload's PDB allows so many that only one pod is left.
     fn tighter_pdb_changes(&self, app: AppId) -> Vec<SettingChange> {
         let &[pdb] = self.pdbs(app) else { return Vec::new() };
-        let allowed = self.scenario.spec.evictions_allowed(pdb);
+        let allowed = self.scenario.evictions_allowed(pdb);
         if allowed <= 1 || allowed.saturating_add(1) < self.app(app).replicas {
             Vec::new()
         } else if self.is_inline_pdb(app, pdb) {
-            vec![self.inline_pdb_change(app, Some(pdb))]
+            Vec::from_iter(self.inline_pdb_change(app, Some(pdb)))
         } else {
             self.standalone_pdb_changes(app)
         }

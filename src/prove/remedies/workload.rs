@@ -149,9 +149,9 @@ impl ScenarioIndex<'_> {
         let takes_pdb = takes_pdb && !self.shares_volume(app);
         let allows_none_or_all = |pdb: &PdbSpec| !(1..replicas).contains(&pdb.max_disruptions(replicas));
         match *self.pdbs(app) {
-            [] if takes_pdb => changes.push(self.inline_pdb_change(app, None)),
+            [] if takes_pdb => changes.extend(self.inline_pdb_change(app, None)),
             [own] if takes_pdb && self.is_inline_pdb(app, own) && allows_none_or_all(own) => {
-                changes.push(self.inline_pdb_change(app, Some(own)));
+                changes.extend(self.inline_pdb_change(app, Some(own)));
             }
             _ => {}
         }
@@ -161,11 +161,14 @@ impl ScenarioIndex<'_> {
     /// Whether the scenario defines this PodDisruptionBudget in the workload's own table (`app.NAME.pdb`), rather than
     /// in a separate `[[budget]]` table.
     pub(super) fn is_inline_pdb(&self, app: AppId, budget: &PdbSpec) -> bool {
-        budget.apps == [app] && budget.name == self.app(app).name
+        budget.owner(&self.scenario.spec) == Some(app)
     }
 
-    /// Sets `maxUnavailable: 1` in the PDB of the workload's own table.
-    pub(super) fn inline_pdb_change(&self, app: AppId, existing_pdb: Option<&PdbSpec>) -> SettingChange {
+    /// Sets `maxUnavailable: 1` in the PDB of the workload's own table. `None` if it would then allow no eviction.
+    pub(super) fn inline_pdb_change(&self, app: AppId, existing_pdb: Option<&PdbSpec>) -> Option<SettingChange> {
+        if existing_pdb.is_some() && !self.scenario.ext.app(app).pdb_jobs.is_empty() {
+            return None;
+        }
         let summary = match existing_pdb {
             Some(_) => "maxUnavailable: 1 in the PodDisruptionBudget",
             None => "a PodDisruptionBudget",
@@ -174,20 +177,19 @@ impl ScenarioIndex<'_> {
             Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
             Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
         };
-        self.workload_setting_change(app, change::PDB_SETTING, value, summary)
+        Some(self.workload_setting_change(app, change::PDB_SETTING, value, summary))
     }
 
     /// Returns fixes that set `maxUnavailable: 1` on the workload's PodDisruptionBudgets that are defined in separate
     /// `[[budget]]` tables. Skips those that already allow exactly one eviction, and those whose expected pod count is
     /// unknown.
     pub(super) fn standalone_pdb_changes(&self, app: AppId) -> Vec<SettingChange> {
-        let spec = &self.scenario.spec;
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_inline_pdb(app, budget));
         let limit = |budget: &&PdbSpec| {
             let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
             change::STANDALONE_PDB_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
         };
-        let limitable = shared.filter(|pdb| spec.evictions_allowed(pdb) != 1 && spec.pdb_has_expected_pod_count(pdb));
+        let limitable = shared.filter(|pdb| self.scenario.evictions_allowed(pdb) != 1 && self.has_expected_pods(pdb));
         limitable.map(limit).collect_vec()
     }
 
@@ -199,19 +201,43 @@ impl ScenarioIndex<'_> {
         }
         let tighter = match *self.pdbs(app) {
             _ if self.has_operator_pdb(app) || self.app(app).replicas < 2 => Vec::new(),
-            [] => vec![self.inline_pdb_change(app, None)],
-            [pdb] if self.scenario.spec.evictions_allowed(pdb) <= 1 => Vec::new(),
-            [pdb] if self.is_inline_pdb(app, pdb) => vec![self.inline_pdb_change(app, Some(pdb))],
+            [] => Vec::from_iter(self.inline_pdb_change(app, None)),
+            [pdb] if self.scenario.evictions_allowed(pdb) <= 1 => Vec::new(),
+            [pdb] if self.is_inline_pdb(app, pdb) => Vec::from_iter(self.inline_pdb_change(app, Some(pdb))),
             [_, ..] => self.standalone_pdb_changes(app),
         };
         Remedy::default().with_alternative(tighter).with_alternative(self.one_more_replica_changes(app))
     }
 
+    fn has_expected_pods(&self, pdb: &PdbSpec) -> bool {
+        self.scenario.ext.has_expected_pods(&self.scenario.spec, pdb)
+    }
+
+    /// The advice for a PodDisruptionBudget that also selects the pods of a Job or DaemonSet.
+    fn narrower_selector_advice(&self, app: AppId) -> Option<String> {
+        let pdb = self.pdbs(app).first()?;
+        if self.unscalable_peers(app).is_empty() {
+            return None;
+        }
+        let example = match self.shares_pdb_with_daemons(app) {
+            true => "",
+            false => ", as the expression `{key: job-name, operator: DoesNotExist}` does",
+        };
+        let rule = match pdb.needs_scale() && pdb.max_disruptions(self.app(app).replicas) > 0 {
+            true => "",
+            false => ", and set maxUnavailable: 1",
+        };
+        Some(format!("narrow the PodDisruptionBudget's selector to this workload's pods{example}{rule}"))
+    }
+
     pub(crate) fn blocking_pdb_remedy(&self, app: AppId) -> Remedy {
+        if let Some(words) = self.narrower_selector_advice(app) {
+            return Remedy::with_only_manual_steps(words);
+        }
         if self.cannot_spare_a_pod(app) {
             return self.cannot_scale_remedy(app, "relax the PodDisruptionBudget for a planned outage");
         }
-        let has_pod_count = self.pdbs(app).iter().all(|budget| self.scenario.spec.pdb_has_expected_pod_count(budget));
+        let has_pod_count = self.pdbs(app).iter().all(|budget| self.has_expected_pods(budget));
         if !has_pod_count && self.app(app).keeper == PodController::Job {
             return Remedy::with_only_manual_steps(
                 "suspend new Jobs, and let the running ones finish before the upgrade. If their work may be lost, set \

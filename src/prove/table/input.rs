@@ -71,6 +71,7 @@ impl Member {
         let mut members = VecMap::new();
         for (key, own) in root.child_table("app").into_iter().flat_map(|apps| &apps.entries) {
             let Some(app) = apps.get(key.name.as_str()) else { continue };
+            let own = &without_pdb_name(own);
             let shared = shared_tables(root, &key.name);
             let unnamed =
                 [("own", shape::without_names(own, &names)), ("shared", shape::unordered(shared.iter(), &names))];
@@ -217,6 +218,15 @@ fn cluster_hash(scenario: &Scenario) -> String {
         }
     }
     hash(&Table::of(entries))
+}
+
+/// That key is only for messages, and older baselines were hashed without it.
+fn without_pdb_name(workload: &Value) -> Value {
+    let mut rest = workload.clone();
+    if let Some(table) = rest.as_table_mut() {
+        table.entries.retain(|(key, _)| key.name != "pdb_name");
+    }
+    rest
 }
 
 /// The entries of [`WORKLOAD_LISTS`] that concern the workload `name`.

@@ -110,10 +110,9 @@ fn read_workload_table<'a>(
     let role = super::role::read_workload_role(ctx, &mut reader);
     // The expansion has removed this key. The lookup lets the reader suggest it for a misspelled one.
     let _ = reader.get(keys::COUNT);
-    let object = ctx.read_and_record(&mut reader, keys::OBJECT);
-    let object = super::objects::read_kubernetes_object_ref(ctx, &object);
-    let limits = super::workload_limit::read(ctx, &mut reader);
     let mut ext = AppExtension::PLAIN;
+    let (object, pdb_name) = read_names(ctx, &mut reader, &mut ext);
+    let limits = super::workload_limit::read(ctx, &mut reader);
     let mut network = ParsedAnnouncement::read(ctx, &mut reader, &mut ext);
     let probed = containers::read_application(ctx, &mut reader, &mut ext);
     let probes = [keys::READINESS, keys::LIVENESS, keys::STARTUP]
@@ -154,6 +153,7 @@ fn read_workload_table<'a>(
         table_header: header,
         traffic,
         pdb,
+        pdb_name,
         fields,
         pods,
         operators,
@@ -164,6 +164,20 @@ fn read_workload_table<'a>(
         place: key.place,
         hpa_metrics_provider: metrics,
     }
+}
+
+/// Returns `object` and `pdb_name`, and reads `pdb_jobs` into `ext`. The last two are outside `pdb`, so that a fix that
+/// replaces that table keeps them.
+fn read_names(
+    ctx: &mut ReadContext<'_>,
+    reader: &mut Reader<'_>,
+    ext: &mut AppExtension,
+) -> (Option<super::objects::ObjectName>, Option<String>) {
+    let object = ctx.read_and_record(reader, keys::OBJECT);
+    let pdb_name = ctx.read_and_record(reader, keys::PDB_NAME);
+    let jobs = ctx.read_and_record(reader, keys::PDB_JOBS).items();
+    ext.pdb_jobs = jobs.iter().filter_map(Item::string).map(str::to_owned).collect_vec();
+    (super::objects::read_kubernetes_object_ref(ctx, &object), pdb_name.string().map(str::to_owned))
 }
 
 /// Writes a workload's own keys. Omits the default `start_up` if stating it would turn off `cluster.slow_start`.

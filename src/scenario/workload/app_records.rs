@@ -75,6 +75,14 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
     HPA: Nested = table_or_none("hpa", &HPA_TABLE),
     VOLUME: Nested = table_or_none("volume", &VOLUME_TABLE),
     PDB: Nested = table_or_none("pdb", &PDB_TABLE),
+    PDB_NAME = optional("pdb_name", Shape::Text).about(
+        "The name of the PodDisruptionBudget in `pdb`, if it is not the workload's. Findings use this name. It does \
+         not affect the simulation.",
+    ),
+    PDB_JOBS = optional("pdb_jobs", Shape::List(&Shape::Text)).about(
+        "The Jobs and CronJobs whose finished pods the workload's PodDisruptionBudget also selects, such as \
+         [\"CronJob shop/cleanup\"]. It then allows no eviction, unless `min_available` is a whole number.",
+    ),
     USES_APIS = optional("uses_apis", Shape::List(&REMOVED_API)),
     ROLLOUT = optional("rollout", Shape::Schema(rollout_schema)),
     ROUTER: Presets = preset_or_none("router", &INGRESS_CONTROLLER_PRESETS),

@@ -18,6 +18,7 @@ pub(crate) struct ParsedWorkload<'a> {
     pub(crate) table_header: String,
     pub(crate) traffic: Item<'a>,
     pub(crate) pdb: Option<ParsedPdb>,
+    pub(crate) pdb_name: Option<String>,
     pub(crate) fields: TableValues,
     pub(crate) pods: ParsedPodPlacement,
     pub(crate) operators: ParsedOperatorAndReplication<'a>,

@@ -1,7 +1,7 @@
 //! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
 use super::parsed::{ParsedPdb, ParsedWorkload};
-use crate::base::{Collect, Id, IntOrPercent};
+use crate::base::{Collect, Id, IntOrPercent, VecMap};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_string;
 use crate::config::printed::printed_value;
@@ -55,6 +55,11 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
     let mut lines = vec![format!("{key} = {}", item.value().map(printed_value).unwrap_or_default())];
     lines.extend(fields.to_toml_lines());
     Some(ParsedPdb { rule, unhealthy_eviction: unhealthy, toml_lines: lines })
+}
+
+pub(crate) fn collect_names(apps: &[ParsedWorkload<'_>]) -> VecMap<AppId, String> {
+    let names = apps.iter().enumerate().filter_map(|(index, app)| Some((index, app.pdb_name.clone()?)));
+    names.map(|(index, name)| (AppId::from_index(index), name)).collect_map()
 }
 
 /// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.

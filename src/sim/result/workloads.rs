@@ -47,6 +47,8 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) pending_reason: Option<String>,
     /// Whether a ResourceQuota or LimitRange rejects a missing pod at the end of the run.
     pub(crate) is_over_quota: bool,
+    /// The backend of a webhook that rejects the workload's missing pods at the end of the run, because it is down.
+    pub(crate) rejected_by: Option<AppId>,
     /// The workload's state, such as being held by a PDB, when an incomplete upgrade ended. All unset if it completed.
     pub(crate) at_stop: WorkloadStateAtRunEnd,
     pub(crate) delayed_queries: ConntrackDnsDelayDuration,

@@ -19,11 +19,12 @@ pub(crate) enum PreflightRule {
     PodStart,
     EtcdVersion,
     SharedClaim,
+    SystemWebhook,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 16] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 17] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -40,6 +41,7 @@ impl PreflightRule {
         ("pod-start", Self::PodStart),
         ("etcd-version", Self::EtcdVersion),
         ("shared-claim", Self::SharedClaim),
+        ("system-webhook", Self::SystemWebhook),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -55,7 +57,7 @@ impl PreflightRule {
             Self::SharedClaim => Trigger::CopiesCluster,
             Self::NodeRequirements => Trigger::KeepsNodes,
             Self::RetiredNodeImage | Self::PinnedNodeImage => Trigger::ReplacesNodes,
-            Self::DroppedNodeLabel | Self::BackendPort | Self::EtcdVersion => Trigger::Always,
+            Self::DroppedNodeLabel | Self::BackendPort | Self::EtcdVersion | Self::SystemWebhook => Trigger::Always,
             Self::RemovedFeature | Self::KubeProxySkew | Self::RemovedApi | Self::AddonVersion => Trigger::Always,
         }
     }

@@ -5,7 +5,7 @@ use super::{
     ClusterLayout, Container, ControllerLimits, CountedWorkloads, Lameduck, NetworkSpec, OperatorManagedAppsSpec,
     PlaneExtension, PodSpec, PoolPace, Process, Spec,
 };
-use crate::base::{IdVec, Ratio, Span};
+use crate::base::{IdVec, Ratio, Span, VecMap};
 use crate::world::ids::{AppId, PoolId};
 
 /// From this many nodes on, a run follows only some of the kube-proxies and load balancer targets. An estimate of the
@@ -22,6 +22,8 @@ pub(crate) struct SpecExtension {
     pub(crate) network: NetworkSpec,
     /// The share of requests that pods on nodes with the new image fail.
     pub(crate) new_node_errors: Ratio,
+    /// The names of workloads' own PodDisruptionBudgets, where they differ from the workload's. Only for messages.
+    pub(crate) pdb_names: VecMap<AppId, String>,
     /// Empty if a program built the `Spec` itself, so read it through [`SpecExtension::app`].
     pub(crate) apps: IdVec<AppId, AppExtension>,
 }
@@ -75,6 +77,8 @@ pub(crate) struct AppExtension {
     pub(crate) is_node_local: bool,
     /// Whether the pods' volumes can be attached in any zone.
     pub(crate) has_regional_volume: bool,
+    /// The Jobs and CronJobs whose finished pods the workload's PodDisruptionBudget selects too.
+    pub(crate) pdb_jobs: Vec<String>,
 }
 
 impl AppExtension {
@@ -88,6 +92,7 @@ impl AppExtension {
         publishes_unready: false,
         is_node_local: false,
         has_regional_volume: false,
+        pdb_jobs: Vec::new(),
     };
 
     /// How long the process keeps serving after SIGTERM before it begins to shut down.

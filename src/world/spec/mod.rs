@@ -11,6 +11,7 @@ mod network;
 pub(crate) mod operator_keys;
 mod operators;
 mod pace;
+mod pdbs;
 mod plane;
 mod pod_rules;
 mod probe;
@@ -40,7 +41,7 @@ pub(crate) use subnet::Subnet;
 pub use traffic::*;
 pub use webhook::*;
 
-use crate::base::{IdVec, IntOrPercent, Span};
+use crate::base::{IdVec, Span};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, GroupId, PoolId, ProbeId, WebhookId};
 
@@ -74,19 +75,6 @@ pub struct Spec {
 }
 
 impl Spec {
-    /// How many evictions a PodDisruptionBudget allows when all of its pods are Ready.
-    pub(crate) fn evictions_allowed(&self, pdb: &PdbSpec) -> u32 {
-        let is_absolute = matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
-        let replicas = pdb.apps.iter().map(|app| self.apps[*app].replicas).sum();
-        if is_absolute || self.pdb_has_expected_pod_count(pdb) { pdb.max_disruptions(replicas) } else { 0 }
-    }
-    /// Whether the disruption controller can compute a PodDisruptionBudget's expected pod count. It cannot if the PDB
-    /// selects only bare pods, or any DaemonSet or Job (which have no scale subresource). Bare pods count as zero.
-    pub(crate) fn pdb_has_expected_pod_count(&self, pdb: &PdbSpec) -> bool {
-        let apps = || pdb.apps.iter().map(|app| &self.apps[*app]);
-        apps().all(|app| !app.is_daemon() && app.keeper != PodController::Job)
-            && apps().any(|app| app.keeper != PodController::Nobody)
-    }
     /// Whether a webhook can reject node lease renewals. If so, each renewal is simulated as a separate API write.
     pub fn asks_about_leases(&self) -> bool {
         self.may_refuse("UPDATE", "leases")

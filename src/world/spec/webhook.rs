@@ -43,6 +43,13 @@ pub struct WebhookSpec {
     pub exempt: Vec<AppId>,
 }
 
+impl WebhookSpec {
+    /// Whether no pod of the workload can be created while the webhook's backend is down.
+    pub(crate) fn guards_pods_of(&self, app: AppId) -> bool {
+        self.fails && self.rules.iter().any(|rule| rule.matches("CREATE", "pods")) && !self.exempt.contains(&app)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -256,6 +256,18 @@ impl Store {
     pub fn budgets_of(&self, app: AppId) -> &[BudgetId] {
         &self.workload_infos[app].pdbs
     }
+    /// Whether the Eviction API refuses a workload's pods although their PodDisruptionBudget has more healthy ones than
+    /// it needs: because several select them, or because its status cannot be computed.
+    pub(crate) fn refuses_spare_pods(&self, app: AppId) -> bool {
+        match *self.budgets_of(app) {
+            [] => false,
+            [budget] => {
+                let status = self.budgets().now(budget);
+                status.allowed == 0 && status.disrupted.is_empty() && status.healthy > status.desired
+            }
+            [_, _, ..] => true,
+        }
+    }
     /// Whether a watch can resume from revision `from`. If not, the watcher must relist.
     pub fn reaches_back(&self, from: Revision) -> bool {
         self.log.can_resume_from(from)

@@ -2,13 +2,12 @@
 
 use super::services::{PortPurpose, Service, target_port_name};
 use crate::base::{VecMap, VecSet};
+use crate::import::apps::job_pods::JOB_NAME_LABELS;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
 use crate::import::objects::{Labels, Object, has_live_pods, labels_at};
 use crate::import::output::{ScenarioTable, UnsimulatedInput, UnsimulatedInputKind};
 
-/// The labels that Kubernetes adds to the pods of a Job.
-const JOB_NAME_LABELS: [&str; 2] = ["batch.kubernetes.io/job-name", "job-name"];
 const MISSING_PODS_FIX_HINT: &str = "add the missing manifests or, if the pods get their labels at run time, read the \
                    cluster with --context NAME";
 

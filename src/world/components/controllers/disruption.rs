@@ -1,7 +1,7 @@
 //! Disruption controller: maintains the status of each PodDisruptionBudget (PDB).
 //!
 //! Source: `pkg/controller/disruption/disruption.go` `trySync`, `getExpectedPodCount`, `buildDisruptedPodMap`,
-//! `countHealthyPods`, `updatePdbStatus`.
+//! `countHealthyPods`, `updatePdbStatus`, `failSafe`.
 
 use super::cache::PodCache;
 use super::context::ControllerContext;
@@ -61,16 +61,9 @@ pub(super) fn desired_pdb_status(
     }
     let recheck = disrupted.iter().map(|entry| entry.at + EVICTED_POD_DELETE_TIMEOUT).min();
     let (expected, desired, allowed) = compute_pdb_status(pdb.rule, counts);
-    let allowed = if lacks_scale_subresource(pdb, ctx) { 0 } else { allowed };
+    let sync_fails = pdb.needs_scale() && ctx.store.ext().lacks_scale(ctx.spec, pdb);
+    let allowed = if sync_fails { 0 } else { allowed };
     Some((PdbObject { allowed, healthy: counts.healthy, desired, expected, disrupted }, recheck))
-}
-
-/// Whether the PDB's rule needs a replica count but it selects a DaemonSet or Job, which has no scale subresource. The
-/// sync then fails (`getExpectedScale`) and no disruptions are allowed (`failSafe`).
-fn lacks_scale_subresource(pdb: &PdbSpec, ctx: &Ctx<'_>) -> bool {
-    let needs_scale = !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
-    let apps = &ctx.spec.apps;
-    needs_scale && pdb.apps.iter().any(|app| apps[*app].is_daemon() || apps[*app].keeper == PodController::Job)
 }
 
 fn count_pdb_pods(pdb: &PdbSpec, cache: &PodCache, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> PdbPodCounts {

@@ -1,0 +1,50 @@
+//! What a PodDisruptionBudget (PDB) allows when all of its pods are Ready.
+//!
+//! Source: kubernetes `pkg/controller/disruption/disruption.go`, `getExpectedPodCount` and `failSafe`.
+
+use super::{PdbRule, PdbSpec, PodController, Spec, SpecExtension};
+use crate::base::IntOrPercent;
+use crate::world::ids::AppId;
+
+impl PdbSpec {
+    /// Whether the rule refers to the replica counts of the pods' controllers.
+    pub(crate) const fn needs_scale(&self) -> bool {
+        !matches!(self.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))
+    }
+
+    /// The workload in whose own table the scenario defines this PDB.
+    pub(crate) fn owner(&self, spec: &Spec) -> Option<AppId> {
+        let &[app] = self.apps.as_slice() else { return None };
+        (self.name == spec.apps[app].name).then_some(app)
+    }
+}
+
+impl SpecExtension {
+    pub(crate) fn evictions_allowed(&self, spec: &Spec, pdb: &PdbSpec) -> u32 {
+        if pdb.needs_scale() && !self.has_expected_pods(spec, pdb) {
+            return 0;
+        }
+        pdb.max_disruptions(pdb.apps.iter().map(|app| spec.apps[*app].replicas).sum())
+    }
+
+    /// Whether the disruption controller can compute `expectedPods` from replica counts. Bare pods count as zero.
+    pub(crate) fn has_expected_pods(&self, spec: &Spec, pdb: &PdbSpec) -> bool {
+        !self.lacks_scale(spec, pdb) && pdb.apps.iter().any(|app| spec.apps[*app].keeper != PodController::Nobody)
+    }
+
+    /// Whether the PDB selects a pod of a DaemonSet or Job, which have no scale subresource.
+    pub(crate) fn lacks_scale(&self, spec: &Spec, pdb: &PdbSpec) -> bool {
+        pdb.apps.iter().any(|app| spec.apps[*app].lacks_scale() || !self.app(*app).pdb_jobs.is_empty())
+    }
+
+    /// The name of the PDB's Kubernetes object.
+    pub(crate) fn pdb_name<'a>(&'a self, spec: &Spec, pdb: &'a PdbSpec) -> &'a str {
+        pdb.owner(spec).and_then(|app| self.pdb_names.get(&app)).unwrap_or(&pdb.name)
+    }
+}
+
+impl super::AppSpec {
+    pub(crate) fn lacks_scale(&self) -> bool {
+        self.is_daemon() || self.keeper == PodController::Job
+    }
+}
