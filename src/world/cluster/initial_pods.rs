@@ -6,7 +6,7 @@ use crate::base::Id;
 use crate::world::cluster::begin::{RWO_VOLUME_CONFLICT_MESSAGE, UnschedulableAtStart};
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::spec::{InitialPod, NodeState, PodHealth, WorkloadKind};
+use crate::world::spec::{ExternalPolicy, InitialPod, NodeState, PodHealth, WorkloadKind};
 use crate::world::store::{Change, Endpoint, Phase};
 
 /// The node of each initial pod that is scheduled.
@@ -32,10 +32,10 @@ impl World {
         let anchored: BTreeSet<AppId> = self.spec.apps.ids().flat_map(partners).collect();
         let mut placement = Placement::new();
         for app in self.spec.apps.ids() {
-            let pods = self.store.pods_of(app).iter();
-            let mut bound: Vec<_> = pods.filter_map(|pod| Some((*pod, self.store.pods().now(*pod).node?))).collect();
+            let mut bound = self.bound_pods(app);
             if self.store.layout().can_pack(&self.spec, app) && !anchored.contains(&app) {
-                self.schedulers.pack(app, &mut bound, &mut ctx!(self));
+                self.schedulers.pack(&mut bound, &mut ctx!(self));
+                self.keep_reachable(app, &mut bound);
             }
             placement.extend(bound);
         }
@@ -136,13 +136,56 @@ impl World {
     fn schedule_pod(&mut self, pod: PodId, plan: Option<&Placement>) -> Result<(), String> {
         let node = match plan {
             Some(plan) => *plan.get(&pod).ok_or("it fits on no node")?,
-            None => self.schedulers.place(pod, &mut ctx!(self)).map_err(|why| why.to_string())?,
+            None => self.choose_node(pod)?,
         };
         if self.is_volume_on_other_node(pod, node) && !self.store.layout().allows_pending {
             return Err(RWO_VOLUME_CONFLICT_MESSAGE.to_owned());
         }
         self.bind_and_start_pod(pod, node);
         Ok(())
+    }
+
+    fn choose_node(&mut self, pod: PodId) -> Result<NodeId, String> {
+        let node = self.schedulers.place(pod, &mut ctx!(self)).map_err(|why| why.to_string())?;
+        let app = self.store.pods().app(pod);
+        if !self.needs_pod_on_target(app) {
+            return Ok(node);
+        }
+        let mut pods = self.bound_pods(app);
+        let position = pods.len();
+        pods.push((pod, node));
+        if pods.len() == self.spec.apps[app].replicas as usize {
+            self.keep_reachable(app, &mut pods);
+        }
+        Ok(pods[position].1)
+    }
+
+    fn bound_pods(&self, app: AppId) -> Vec<(PodId, NodeId)> {
+        let pods = self.store.pods_of(app).iter();
+        pods.filter_map(|pod| Some((*pod, self.store.pods().now(*pod).node?))).collect()
+    }
+
+    /// Whether the workload's load balancer reaches only the pods that run on its own targets.
+    fn needs_pod_on_target(&self, app: AppId) -> bool {
+        let workload = &self.spec.apps[app];
+        let is_local = workload.balancer.as_ref().is_some_and(|it| !it.to_pods && it.policy == ExternalPolicy::Local);
+        is_local && !workload.is_daemon() && !self.store.ext().network.announcements.contains_key(&app)
+    }
+
+    /// Moves the last of `pods` if the load balancer would reach none, because a cluster works before its upgrade.
+    fn keep_reachable(&mut self, app: AppId, pods: &mut [(PodId, NodeId)]) {
+        if !self.needs_pod_on_target(app) {
+            return;
+        }
+        let nodes = self.cloud.instances();
+        let is_target = |node: &NodeId| nodes[*node].pool.is_some_and(|pool| self.spec.pools[pool].in_load_balancer);
+        if pods.iter().any(|(_, node)| is_target(node)) {
+            return;
+        }
+        let targets: Vec<NodeId> = nodes.ids().filter(is_target).collect();
+        if let Some(last) = pods.last_mut() {
+            self.schedulers.relocate(last, &targets, &ctx!(self));
+        }
     }
 
     fn is_volume_on_other_node(&self, pod: PodId, node: NodeId) -> bool {

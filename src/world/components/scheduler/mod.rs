@@ -127,10 +127,17 @@ impl Schedulers {
 
     /// Moves a workload's bound pods onto as few of their nodes as the filters allow, after [`Schedulers::place`]. The
     /// moves are written to `pods` and affect later calls, but nothing is bound again.
-    pub(crate) fn pack(&mut self, app: AppId, pods: &mut [(PodId, NodeId)], ctx: &mut Ctx<'_>) {
+    pub(crate) fn pack(&mut self, pods: &mut [(PodId, NodeId)], ctx: &mut Ctx<'_>) {
         if let Some(scheduler) = &mut self.initial_scheduler {
             scheduler.on_watch_events(Revision(0), ctx.store.revision(), false, &self.node_infos, ctx);
-            packing::pack(app, pods, &mut scheduler.cache, &self.node_infos, ctx);
+            packing::pack(pods, &mut scheduler.cache, &self.node_infos, ctx);
+        }
+    }
+
+    /// Like [`Schedulers::pack`], but moves one pod to the first of `targets` that admits it.
+    pub(crate) fn relocate(&mut self, pod: &mut (PodId, NodeId), targets: &[NodeId], ctx: &Ctx<'_>) {
+        if let Some(scheduler) = &mut self.initial_scheduler {
+            packing::relocate(pod, targets, &mut scheduler.cache, &self.node_infos, ctx);
         }
     }
 

@@ -9,29 +9,20 @@ use super::cached_node::NodeInfos;
 use super::filters::{CacheSnapshot, PodSchedulingFilters};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::{Collect, DynSort};
-use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::Ctx;
 
 /// Moves each pod to the fullest of the workload's nodes that passes the filters. A pod that must stay alone then moves
 /// next to the fullest node, because most tools drain nodes in their order. Before that, pods leave the node
 /// pools that are not upgraded.
 pub(super) fn pack(
-    app: AppId,
     pods: &mut [(PodId, NodeId)],
     cache: &mut SchedulerCache,
     node_infos: &NodeInfos,
     ctx: &Ctx<'_>,
 ) {
-    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
     let mut nodes = cache.search_order.nodes().collect_vec();
-    let mut relocate = |(pod, home): &mut (PodId, NodeId), targets: &[NodeId]| {
-        cache.remove_pod(*pod, app, ctx);
-        let (volume, snapshot) = (VolumeAffinity::for_pod(*pod, ctx), CacheSnapshot { cache, node_infos });
-        let filters = PodSchedulingFilters::new(app, volume, &rules, snapshot, ctx);
-        let mut better = targets.iter().take_while(|node| *node != home);
-        *home = *better.find(|node| filters.rejecting_filter(**node).is_none()).unwrap_or(home);
-        cache.assume_pod(*pod, app, *home, ctx);
-    };
+    let mut relocate = |pod: &mut (PodId, NodeId), targets: &[NodeId]| relocate(pod, targets, cache, node_infos, ctx);
     let is_upgraded = |node: NodeId| node_infos[node].location.pool.is_none_or(|pool| ctx.spec.pools[pool].upgrade);
     if pods.iter().any(|(_, node)| !is_upgraded(*node)) {
         let upgraded = nodes.iter().copied().filter(|node| is_upgraded(*node)).collect_vec();
@@ -54,6 +45,24 @@ pub(super) fn pack(
         alone.dyn_sort_by_key(|(node, _)| distance(*node));
         alone.into_iter().for_each(|(_, own)| relocate(&mut pods[own[0]], &nodes));
     }
+}
+
+/// Moves a pod to the first of `targets` that admits it, unless its own node comes earlier.
+pub(super) fn relocate(
+    (pod, home): &mut (PodId, NodeId),
+    targets: &[NodeId],
+    cache: &mut SchedulerCache,
+    node_infos: &NodeInfos,
+    ctx: &Ctx<'_>,
+) {
+    let app = ctx.store.pods().app(*pod);
+    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
+    cache.remove_pod(*pod, app, ctx);
+    let volume = VolumeAffinity::for_pod(*pod, ctx);
+    let filters = PodSchedulingFilters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
+    let mut better = targets.iter().take_while(|node| *node != home);
+    *home = *better.find(|node| filters.rejecting_filter(**node).is_none()).unwrap_or(home);
+    cache.assume_pod(*pod, app, *home, ctx);
 }
 
 /// The nodes of `pods`, fullest first, each with the indexes of its pods.
