@@ -4,7 +4,7 @@ use super::apps::job_pods::JobPodIndex;
 use super::apps::lifecycle::termination::PreStopHookCheckContext;
 use super::apps::lifecycle::{containers, mesh, probes, start, termination, unsimulated};
 use super::apps::network::clients::ClientImportContext;
-use super::apps::network::{addons, clients, clouds, service_options, services};
+use super::apps::network::{addons, clients, clouds, service_options, services, shared};
 use super::apps::scheduling::inventory::NodeInventory;
 use super::apps::scheduling::{affinity, live, node_sizing, placement, pod, quotas, volumes};
 use super::apps::{
@@ -185,6 +185,7 @@ fn convert_workloads<'p, 'a>(
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
     add_stores(&mut apps, &products, lookup);
     apps.iter_mut().for_each(unsimulated::report);
+    shared::import_shared_services(&mut apps);
     let mut webhooks = webhooks::build_webhook_tables(objects, &apps, &services, &mut general);
     products.configure_webhooks(&mut webhooks, &mut apps, &mut general);
     ImportedWorkloadsAndServices {

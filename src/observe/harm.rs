@@ -17,6 +17,9 @@ use crate::world::spec::Spec;
 use crate::world::store::Store;
 use crate::world::traffic::Traffic;
 
+/// The failures whose culprit depends on which workloads have Ready pods at the time.
+const MISSING_PODS: [LossCause; 2] = [LossCause::NoEndpoint, LossCause::NoTarget];
+
 /// The way in which client requests to a workload fail, such as a Service without endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RequestFailureSymptom {
@@ -50,7 +53,7 @@ pub(crate) enum PodStartupStage {
     Readiness,
 }
 
-/// A period in which a workload has no Ready pod.
+/// A period in which a workload's Service has no Ready pod.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct UnreadyPeriod {
     /// The trace event with which the last pod stopped being Ready or began terminating.
@@ -107,6 +110,16 @@ impl WorkloadImpact {
         let current = self.current_unready.as_ref().map(open);
         self.longest_unready.clone().into_iter().chain(current).max_by_key(|down| down.duration)
     }
+
+    /// Ends the ongoing period without a Ready pod, because `pod` has become Ready.
+    fn end_unready(&mut self, pod: PodId, now: Time) {
+        let Some(mut down) = self.current_unready.take() else { return };
+        down.duration = now.since(down.start_event.at);
+        down.recovery_stages.retain(|(_, step)| completed_startup_stage(step.fact).is_some_and(|(of, _)| of == pod));
+        if self.longest_unready.as_ref().is_none_or(|longest| longest.duration < down.duration) {
+            self.longest_unready = Some(down);
+        }
+    }
 }
 
 /// Identifies one way in which requests fail: the sending client group, the pod responsible (if any) and the cause.
@@ -130,9 +143,9 @@ pub(crate) struct WorkloadImpactTracker {
     /// The workload and symptom blamed for each kind of request failure, recorded when the failure began. The lost
     /// requests are reported later, when the pod's state may have changed.
     attributed_failures: BTreeMap<ClientPodAndFailureCause, (AppId, RequestFailureSymptom)>,
-    /// For each client group, the workloads that were blamed in turn for missing endpoints. Each comes with the
+    /// For each client group and each of [`MISSING_PODS`], the workloads that were blamed in turn. Each comes with the
     /// group's downtime of that kind until then, in seconds.
-    endpoint_blame: BTreeMap<GroupId, Vec<(AppId, f64)>>,
+    blamed_in_turn: BTreeMap<(GroupId, LossCause), Vec<(AppId, f64)>>,
     /// Whether a pod's process is running but not listening yet.
     is_starting: IdVec<PodId, bool>,
     pdb_violations: u64,
@@ -150,6 +163,16 @@ pub(crate) struct RunState<'a> {
 impl<'a> RunState<'a> {
     pub(crate) fn new(world: &'a World, statistics: &'a RunStatistics) -> RunState<'a> {
         RunState { spec: world.spec(), store: world.store(), statistics, traffic: world.traffic() }
+    }
+
+    fn has_ready_pod(&self, service: AppId) -> bool {
+        self.store.ext().backends(service).any(|app| self.statistics.apps[app].healthy > 0)
+    }
+
+    /// If the Service has no Ready pod, the workload whose pod left last.
+    fn last_to_leave(&self, service: AppId) -> Option<AppId> {
+        let left = |app: &AppId| (self.statistics.apps[*app].fell.map(|fell| fell.event), *app == service);
+        self.store.ext().backends(service).max_by_key(left).filter(|_| !self.has_ready_pod(service))
     }
 }
 
@@ -180,10 +203,10 @@ impl WorkloadImpactTracker {
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => {
                 self.refused_evictions.remove(&pod);
                 self.overtaken.remove(&pod);
-                self.record_disruption(state.store.pods().app(pod), trace_event, state.statistics);
+                self.record_disruption(state.store.pods().app(pod), trace_event, state);
             }
             Fact::PodReady { pod, ready: false } => {
-                self.record_disruption(state.store.pods().app(pod), trace_event, state.statistics);
+                self.record_disruption(state.store.pods().app(pod), trace_event, state);
             }
             Fact::PodExited { pod } => *self.is_starting.entry(pod, false) = false,
             fact => {
@@ -216,11 +239,12 @@ impl WorkloadImpactTracker {
         let known = self.attributed_failures.get(&failure_path).copied();
         let (app, symptom) = known.unwrap_or_else(|| self.blame_workload_for_failure(failure_path, state));
         self.attributed_failures.insert(failure_path, (app, symptom));
-        if known.is_none() && failure_path.2 == LossCause::NoEndpoint {
-            self.blame_for_endpoints(failure_path.0, app, state.traffic);
+        let (group, _, loss) = failure_path;
+        if known.is_none() && MISSING_PODS.contains(&loss) {
+            self.begin_turn(group, loss, app, state.traffic);
         }
         let harm = self.workloads.entry(app).or_default();
-        harm.client_groups.insert(failure_path.0);
+        harm.client_groups.insert(group);
         harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
             at_risk: IntervalUnion::default(),
             lost: 0,
@@ -228,25 +252,27 @@ impl WorkloadImpactTracker {
         })
     }
 
-    fn blame_for_endpoints(&mut self, group: GroupId, app: AppId, traffic: &Traffic) {
-        let turns = self.endpoint_blame.entry(group).or_default();
+    fn begin_turn(&mut self, group: GroupId, loss: LossCause, app: AppId, traffic: &Traffic) {
+        let turns = self.blamed_in_turn.entry((group, loss)).or_default();
         if turns.last().is_none_or(|(last, _)| *last != app) {
-            turns.push((app, traffic.downtime(group).seconds_of(LossCause::NoEndpoint)));
+            turns.push((app, traffic.downtime(group).seconds_of(loss)));
         }
     }
 
     /// The group's downtime in seconds, by the workload that causes it.
     pub(crate) fn downtime_by_cause(&self, group: GroupId, state: RunState<'_>) -> VecMap<AppId, f64> {
         let downtime = state.traffic.downtime(group);
-        let turns = self.endpoint_blame.get(&group).map_or(&[][..], Vec::as_slice);
+        let turns = |loss| self.blamed_in_turn.get(&(group, loss)).map_or(&[][..], Vec::as_slice);
         let mut parts = VecMap::new();
-        for part in downtime.parts().iter().filter(|part| part.loss != LossCause::NoEndpoint || turns.is_empty()) {
+        for part in downtime.parts().iter().filter(|part| turns(part.loss).is_empty()) {
             *parts.entry(culprit(group, part.owner, part.loss, state)).or_default() += part.seconds;
         }
-        let mut until = downtime.seconds_of(LossCause::NoEndpoint);
-        for (index, &(app, since)) in turns.iter().enumerate().rev() {
-            *parts.entry(app).or_default() += if index == 0 { until } else { until - since };
-            until = since;
+        for loss in MISSING_PODS {
+            let mut until = downtime.seconds_of(loss);
+            for (index, &(app, since)) in turns(loss).iter().enumerate().rev() {
+                *parts.entry(app).or_default() += if index == 0 { until } else { until - since };
+                until = since;
+            }
         }
         parts
     }
@@ -264,7 +290,7 @@ impl WorkloadImpactTracker {
         let entry = clients.via.unwrap_or(clients.app);
         let owner = pod.map(|pod| state.store.pods().app(pod));
         let network = &state.store.ext().network;
-        let is_cached = network.dns_cache_settings(group).is_some() && state.statistics.apps[entry].healthy > 0;
+        let is_cached = network.dns_cache_settings(group).is_some() && state.has_ready_pod(entry);
         let lacks_container = |pod| {
             let (app, ext) = (state.store.pods().app(pod), state.store.ext());
             let has_other_errors =
@@ -277,20 +303,21 @@ impl WorkloadImpactTracker {
             (LossCause::NoEndpoint, _) => {
                 // If the ingress controller or the backend workload has no Ready pod, blame that workload. Otherwise
                 // blame stale endpoints on the node or load balancer.
-                let without_pods =
-                    [entry, clients.app].into_iter().find(|app| state.statistics.apps[*app].healthy == 0);
+                let without_pods = state.last_to_leave(entry).or_else(|| state.last_to_leave(clients.app));
                 return without_pods.map_or((entry, Symptom::NodeOrLoadBalancer), |app| (app, Symptom::NoEndpoints));
             }
             (LossCause::Dns, Some(_)) => Symptom::StaleDnsConntrack,
             (LossCause::Dns, None) => {
-                let is_down = network.dns_apps.first().is_some_and(|dns| state.statistics.apps[*dns].healthy == 0);
+                let is_down = network.dns_apps.first().is_some_and(|dns| !state.has_ready_pod(*dns));
                 if is_down { Symptom::NoEndpoints } else { Symptom::Dns }
             }
             (LossCause::Overload, _) => Symptom::Overload,
             (LossCause::ServerError, Some(pod)) if lacks_container(pod) && is_live(pod) => Symptom::PodNotListening,
             (LossCause::ServerError, Some(pod)) if lacks_container(pod) => Symptom::DeletedPodStopped,
             (LossCause::ServerError, _) => Symptom::ServerError,
-            (LossCause::NoTarget, _) => Symptom::NoHealthyTargets,
+            (LossCause::NoTarget, _) => {
+                return (state.last_to_leave(entry).unwrap_or(entry), Symptom::NoHealthyTargets);
+            }
             (Refused | Reset | BlackHole | StreamDropped, None) => Symptom::NodeOrLoadBalancer,
             (Refused, Some(pod)) if self.is_starting.get(pod) == Some(&true) => Symptom::PodNotListening,
             (Refused | Reset | BlackHole | StreamDropped, Some(pod)) if is_live(pod) => Symptom::PodFailed,
@@ -300,14 +327,14 @@ impl WorkloadImpactTracker {
         (culprit(group, owner, loss, state), symptom)
     }
 
-    /// Records a PDB violation or the loss of the workload's last Ready pod, if the event caused one.
-    fn record_disruption(&mut self, app: AppId, trace_event: &ObservedEvent, figures: &RunStatistics) {
+    /// Records a PDB violation or the loss of the Service's last Ready pod, if the event caused one.
+    fn record_disruption(&mut self, app: AppId, trace_event: &ObservedEvent, state: RunState<'_>) {
+        let figures = state.statistics;
         if figures.budget.0 > self.pdb_violations {
             self.pdb_violations = figures.budget.0;
             self.workloads.entry(app).or_default().pdb_violation.get_or_insert(*trace_event);
         }
-        let pods = &figures.apps[app];
-        if pods.healthy == 0 && pods.fell.is_some_and(|fell| fell.event == trace_event.event) {
+        if !state.has_ready_pod(app) && figures.apps[app].fell.is_some_and(|fell| fell.event == trace_event.event) {
             let down = &mut self.workloads.entry(app).or_default().current_unready;
             let start_event = *trace_event;
             down.get_or_insert(UnreadyPeriod { start_event, duration: Span::ZERO, recovery_stages: Vec::new() });
@@ -324,14 +351,12 @@ impl WorkloadImpactTracker {
         if matches!(stage, PodStartupStage::VolumesAndImage | PodStartupStage::ProcessStartup) {
             *self.is_starting.entry(pod, false) = stage == PodStartupStage::VolumesAndImage;
         }
-        let app = state.store.pods().app(pod);
-        let Some(harm) = self.workloads.get_mut(&app) else { return };
-        harm.current_unready.iter_mut().for_each(|down| down.recovery_stages.push((stage, *trace_event)));
-        let Some(mut down) = harm.current_unready.take_if(|_| state.statistics.apps[app].healthy > 0) else { return };
-        down.duration = trace_event.at.since(down.start_event.at);
-        down.recovery_stages.retain(|(_, step)| completed_startup_stage(step.fact).is_some_and(|(of, _)| of == pod));
-        if harm.longest_unready.as_ref().is_none_or(|longest| longest.duration < down.duration) {
-            harm.longest_unready = Some(down);
+        for service in state.store.services_of(pod) {
+            let Some(harm) = self.workloads.get_mut(&service) else { continue };
+            harm.current_unready.iter_mut().for_each(|down| down.recovery_stages.push((stage, *trace_event)));
+            if state.has_ready_pod(service) {
+                harm.end_unready(pod, trace_event.at);
+            }
         }
     }
 }

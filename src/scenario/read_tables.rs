@@ -25,7 +25,7 @@ use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{etcd_versions, fault, intermediate_versions, invariant, objective, probe, strategy};
 use super::workload::parsed::ParsedWorkload;
 use super::workload::workload_limit::{collect_allowances, collect_risk_limits};
-use super::workload::{app, count, network, operators, pdb, rollout, traffic, webhook};
+use super::workload::{app, count, network, operators, pdb, rollout, services, traffic, webhook};
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
 use crate::config::quantity::{is_label, label_of};
@@ -276,6 +276,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
     let mut ext = SpecExtension { layout, plane, operators, network, ..base_extension(&ctx, &cluster, &apps) };
+    services::resolve(&apps, &spec, &mut ext, problems);
     ext.plane.distant_zones = etcd::resolve_zones(&cluster.distant_zones, &spec, &ext.layout, problems);
     check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, hosting), problems);
     let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });

@@ -88,7 +88,7 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
     symptoms.sort_by_cached_key(|(_, effect)| std::cmp::Reverse(effect.at_risk.total(now)));
     let at_risk = IntervalUnion::union_duration(harm.symptoms.values().map(|effect| &effect.at_risk), now);
     let fails_completely = |group: &GroupId| {
-        world.spec().groups[*group].app == app
+        world.store().ext().selects(world.spec().groups[*group].app, app)
             && world.traffic().ledgers()[*group].longest_outage >= MIN_OUTAGE_DURATION
     };
     let has_no_backend = harm.symptoms.contains_key(&RequestFailureSymptom::NoEndpoints)

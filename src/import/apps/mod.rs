@@ -72,6 +72,7 @@ pub(super) struct App<'a> {
     pub(super) has_callers: bool,
     /// Whether the selector of a Service matches the workload's pods.
     pub(super) has_service: bool,
+    pub(super) backends: network::shared::Backends,
     /// The port on which the workload is assumed to serve, because no Service selects it.
     pub(super) unexposed_port: Option<YamlRef<'a>>,
     /// The Namespace label that makes the controller of the workload's load balancer inject a readiness gate.
@@ -152,6 +153,7 @@ impl<'a> App<'a> {
             pods: Vec::new(),
             has_callers: false,
             has_service: false,
+            backends: Default::default(),
             unexposed_port: None,
             gate_label: None,
             local_policy: None,

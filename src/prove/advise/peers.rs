@@ -26,7 +26,10 @@ pub(super) fn infer_problems(
     observed: &VecMap<AffectedObject, DiagnosedProblem>,
 ) -> Vec<ProblemInferredFromSimilarWorkload> {
     let (scenario, likeness) = (index.scenario, equivalence_classes(&index.scenario.spec));
-    let class = |app: AppId| (likeness[app], scenario.ext.layout.workload_layout(app).eligibility_class);
+    let class = |app: AppId| {
+        let nodes = scenario.ext.layout.workload_layout(app).eligibility_class;
+        (likeness[app], nodes, scenario.ext.is_shared(app).then_some(app))
+    };
     // Infer only temporary outages and request errors. Blocked drains and missing pods depend on scheduling and
     // capacity, so a similar workload may not have them.
     let is_transient = |problem: &&DiagnosedProblem| {

@@ -133,8 +133,8 @@ rules! {
 }
 
 fn single_replica(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
-    let AppSpec { name, replicas, kind, .. } = index.app(app);
-    (*replicas == 1).then(|| match kind {
+    let AppSpec { name, kind, .. } = index.app(app);
+    (index.service_replicas(app) == 1).then(|| match kind {
         WorkloadKind::DaemonSet { .. } => {
             format!("DaemonSet `{name}` runs on only one node, so it is unavailable while that node is upgraded")
         }
@@ -151,7 +151,8 @@ fn has_pdb(index: &ScenarioIndex<'_>, app: AppId) -> bool {
 fn no_pdb(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     let spec @ AppSpec { name, .. } = index.app(app);
     // Exclude DaemonSets, because `kubectl drain` does not evict their pods.
-    (spec.replicas > 1 && !spec.is_daemon() && !has_pdb(index, app) && !index.shares_volume(app)).then(|| {
+    let is_open = !spec.is_daemon() && !has_pdb(index, app) && !index.has_protected_peers(app);
+    (is_open && index.service_replicas(app) > 1 && !index.shares_volume(app)).then(|| {
         format!("workload `{name}` has no PodDisruptionBudget, so node drains can evict all of its pods at once")
     })
 }

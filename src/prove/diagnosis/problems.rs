@@ -460,7 +460,7 @@ fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Observed
     match () {
         () if lost_only_its_kubelets(index, app, evidence) => RootCause::KubeletsOnFailedApiServer,
         () if spec.keeper == PodController::Nobody => RootCause::NotRecreated,
-        () if spec.replicas <= 1 => RootCause::SingleReplica,
+        () if index.service_replicas(app) <= 1 => RootCause::SingleReplica,
         () if evidence.rejected_by.is_some() => unavailability_cause(index, app, evidence),
         () if spec.is_daemon() => RootCause::DaemonSetPod,
         () if spec.rollout.kind == RolloutKind::Recreate && spec.restart_at.is_some() => RootCause::Recreate,

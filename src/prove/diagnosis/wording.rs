@@ -1,7 +1,7 @@
 //! Turns a diagnosed upgrade problem into the text shown to the user: headline, details and chain of causes.
 
 use super::{AffectedObject, DiagnosedProblem};
-use crate::base::words::format_duration;
+use crate::base::words::{format_duration, listed};
 use crate::base::{Collect, Span};
 use crate::observe::harm::{PodStartupStage, RequestFailureSymptom, UnreadyPeriod};
 use crate::observe::trace::Trace;
@@ -290,7 +290,14 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
         let time = format_duration(time.as_secs_f64());
         format!("The endpoints were not updated, because kube-controller-manager had no leader for {time}.")
     });
-    sentences([erased, details, leaderless])
+    let peers = unserved_period(problem).and_then(|_| describe_peers(index, app));
+    sentences([peers, erased, details, leaderless])
+}
+
+fn describe_peers(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let peers = index.scenario.ext.app(app).also_selects.iter();
+    let names = peers.map(|peer| index.scenario.workload_object_name(*peer).qualified()).collect_vec();
+    (!names.is_empty()).then(|| format!("Its Service also selects {}, which had no Ready pod either.", listed(&names)))
 }
 
 fn sentences(parts: impl IntoIterator<Item = Option<String>>) -> Option<String> {

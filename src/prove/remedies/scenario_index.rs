@@ -103,9 +103,24 @@ impl<'p> ScenarioIndex<'p> {
         self.app(app).on_sigterm == OnSigterm::Ignore && self.unknown_sigterm.contains(self.app(app).name.as_str())
     }
 
-    /// Whether a PodDisruptionBudget keeps at least one of the workload's pods from being evicted.
+    /// Whether a PodDisruptionBudget keeps at least one pod of the workload's Service from being evicted.
     pub(crate) fn pdb_protects_a_pod(&self, app: AppId) -> bool {
-        self.pdbs(app).iter().any(|budget| self.scenario.evictions_allowed(budget) < self.app(app).replicas)
+        let ext = &self.scenario.ext;
+        let mut budgets = ext.backends(app).flat_map(|backend| self.pdbs(backend));
+        budgets.any(|budget| {
+            let selected = budget.apps.iter().filter(|other| ext.selects(app, **other));
+            self.scenario.evictions_allowed(budget) < selected.map(|other| self.app(*other).replicas).sum()
+        })
+    }
+
+    /// Whether the workload shares its Service, of which a PodDisruptionBudget already keeps a pod Ready.
+    pub(crate) fn has_protected_peers(&self, app: AppId) -> bool {
+        self.scenario.ext.is_shared(app) && self.pdb_protects_a_pod(app)
+    }
+
+    /// The number of pods that the workload's Service selects.
+    pub(crate) fn service_replicas(&self, app: AppId) -> u32 {
+        self.scenario.ext.backends(app).map(|backend| self.app(backend).replicas).sum()
     }
 
     /// Whether neither the input nor a required constraint spreads the workload's pods.

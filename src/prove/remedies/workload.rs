@@ -119,11 +119,12 @@ impl ScenarioIndex<'_> {
     /// Empty for a workload without clients, a bare pod, a Job, or a single replica that cannot be scaled up.
     pub(super) fn missing_best_practices(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
-        let is_evicted_safely = spec.replicas > 1 || self.can_add_replica(app);
+        let has_peers = self.has_protected_peers(app);
+        let is_evicted_safely = has_peers || spec.replicas > 1 || self.can_add_replica(app);
         if !self.has_clients(app) || !is_evicted_safely || spec.keeper != PodController::Controller {
             return Vec::new();
         }
-        let mut changes = self.redundancy_changes(app);
+        let mut changes = if has_peers { Vec::new() } else { self.redundancy_changes(app) };
         if self.shutdown_delay(app).is_zero() && !spec.is_daemon() && !self.clients_tolerate_shutdown(app) {
             changes.extend(match self.is_cluster_dns(app) {
                 true => self.lameduck_changes(app, 0),

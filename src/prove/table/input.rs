@@ -170,8 +170,8 @@ impl Input {
     }
 }
 
-/// Pairs of a workload and one that it depends on: through a PodDisruptionBudget, a request, a scheduling rule, or
-/// because the other one serves DNS or a webhook.
+/// Pairs of a workload and one that it depends on: through a PodDisruptionBudget, a Service, a request, a scheduling
+/// rule, or because the other one serves DNS or a webhook.
 fn dependencies(scenario: &Scenario) -> VecSet<(AppId, AppId)> {
     let spec = &scenario.spec;
     let mut pairs = VecSet::new();
@@ -191,6 +191,7 @@ fn dependencies(scenario: &Scenario) -> VecSet<(AppId, AppId)> {
     let shared = webhooks.chain(scenario.ext.network.dns_apps.iter().copied()).collect_set();
     for app in spec.apps.ids() {
         pairs.extend(shared.iter().map(|server| (app, *server)));
+        pairs.extend(scenario.ext.app(app).also_selects.iter().map(|peer| (app, *peer)));
         for other in scheduled_against(scenario, app) {
             pairs.extend([(app, other), (other, app)]);
         }

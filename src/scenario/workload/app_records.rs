@@ -60,6 +60,11 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
         "How long this workload may be at risk of dropping requests, such as \"60s\". Within that time its finding is \
          accepted. Beyond it, all of its harm counts against `[objective]`.",
     ),
+    ALSO_SELECTS = optional("also_selects", Shape::List(&Shape::Text)).about(
+        "The other workloads whose pods this one's Service selects, such as a canary. Its clients use the Ready pods \
+         of all of them. It has no effect for a proxy, a replicated application, a progressive rollout or a \
+         workload with `concurrency`.",
+    ),
     L2_SPEAKER = optional("l2_speaker", Shape::Text).about(
         "The DaemonSet whose pods announce the address of `l2_announcement`, such as MetalLB's speaker. If omitted, \
          any node that has its Service rules can announce it.",

@@ -17,6 +17,7 @@ pub(super) mod rollout_records;
 mod router_records;
 pub(super) mod service_balancer_records;
 mod service_balancer_settings;
+pub(super) mod services;
 pub(super) mod traffic;
 pub(super) mod traffic_records;
 pub(super) mod webhook;

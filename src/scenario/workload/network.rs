@@ -42,12 +42,14 @@ impl<'a> ParsedAnnouncement<'a> {
         ext.is_node_local = service.get(keys::INTERNAL_TRAFFIC_POLICY) == "Local";
         let speaker = ctx.read_and_record(reader, app_records::L2_SPEAKER);
         let balancer_controller = ctx.read_and_record(reader, app_records::BALANCER_CONTROLLER);
+        let also_selects = ctx.read_and_record(reader, app_records::ALSO_SELECTS);
         ext.lameduck = (!duration.is_zero()).then_some(Lameduck { duration, fails_readiness });
         ParsedAnnouncement {
             announcement_item: reader.get(app_records::L2_ANNOUNCEMENT),
             announcement: None,
             speaker,
             balancer_controller,
+            also_selects,
         }
     }
 

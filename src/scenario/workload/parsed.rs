@@ -56,6 +56,7 @@ pub(crate) struct ParsedAnnouncement<'a> {
     pub(super) announcement: Option<L2Announcement>,
     pub(super) speaker: Item<'a>,
     pub(super) balancer_controller: Item<'a>,
+    pub(super) also_selects: Item<'a>,
 }
 
 impl ParsedAnnouncement<'_> {

@@ -110,7 +110,7 @@ impl World {
                     let object = self.store.pods().now(pod);
                     if object.gone {
                         self.changes.ended.push(pod);
-                        self.balancers.on_pod_removed(object.app);
+                        self.store.services_of(pod).for_each(|service| self.balancers.on_pod_removed(service));
                     }
                     if self.spec.apps[object.app].balancer.as_ref().is_some_and(|balancer| balancer.readiness_gate) {
                         endpoints = Some(object.app);
@@ -128,7 +128,9 @@ impl World {
             self.update_target_version(node);
         }
         if let Some(app) = endpoints {
-            self.balancers.endpoints_changed(app, &mut ctx!(self));
+            for service in self.store.ext().services(app) {
+                self.balancers.endpoints_changed(service, &mut ctx!(self));
+            }
             self.traffic.maybe_update_dns(app, &mut ctx!(self));
         }
     }

@@ -81,16 +81,17 @@ impl World {
         let here = self.store.pods_on(node).iter().map(|pod| pods.now(*pod));
         let callers = here.filter(|pod| pod.is_healthy()).map(|pod| Caller::Pod(pod.app));
         let clients = self.cloud.instances()[node].pool.map(Caller::Pool);
+        let callers = callers.chain(clients);
+        let is_used = |service| self.rule_users.reach(callers.clone(), service) || self.is_followed_by(node, service);
         self.proxies.is_running(node)
-            && (self.rule_users.reach(callers.chain(clients), pods.app(pod))
-                || self.is_followed_by(node, pods.app(pod)))
+            && self.store.services_of(pod).any(is_used)
             && (!self.store.reaches_back(revision) || pods.endpoint_at(pod, revision) == Endpoint::Ready)
     }
 
     /// Makes the users of the endpoints in the last write await it. The write must have been published.
     pub(super) fn wake_proxies(&mut self) {
-        let app = |touched| match touched {
-            ModifiedObject::Endpoint(pod) => Some(self.store.pods().app(pod)),
+        let services = |touched| match touched {
+            ModifiedObject::Endpoint(pod) => Some(self.store.services_of(pod)),
             ModifiedObject::Pod(_)
             | ModifiedObject::Node(_)
             | ModifiedObject::Budget(_)
@@ -99,7 +100,7 @@ impl World {
             | ModifiedObject::Volume(_)
             | ModifiedObject::Lease(_) => None,
         };
-        let mut apps: Vec<_> = self.store.objects_in_last_write().filter_map(app).collect();
+        let mut apps: Vec<_> = self.store.objects_in_last_write().filter_map(services).flatten().collect();
         if apps.is_empty() {
             return;
         }

@@ -16,7 +16,7 @@ impl World {
             let mut last = None;
             for pod in self.store.endpoints_touched(from, to) {
                 let app = self.store.pods().app(pod);
-                if last != Some(app) && self.uses_rules(node, app) {
+                if last != Some(app) && self.store.services_of(pod).any(|service| self.uses_rules(node, service)) {
                     self.effects.facts.push(Fact::RulesProgrammed { node, app });
                     last = Some(app);
                 }

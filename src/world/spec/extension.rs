@@ -75,6 +75,10 @@ pub(crate) struct AppExtension {
     pub(crate) publishes_unready: bool,
     /// Whether the Service has `internalTrafficPolicy: Local`.
     pub(crate) is_node_local: bool,
+    /// The other workloads whose pods the Service selects, sorted.
+    pub(crate) also_selects: Vec<AppId>,
+    /// The other workloads whose Services select this one's pods, sorted.
+    pub(crate) selected_by: Vec<AppId>,
     /// Whether the pods' volumes can be attached in any zone.
     pub(crate) has_regional_volume: bool,
     /// The Jobs and CronJobs whose finished pods the workload's PodDisruptionBudget selects too.
@@ -91,6 +95,8 @@ impl AppExtension {
         containers: Vec::new(),
         publishes_unready: false,
         is_node_local: false,
+        also_selects: Vec::new(),
+        selected_by: Vec::new(),
         has_regional_volume: false,
         pdb_jobs: Vec::new(),
     };

@@ -16,6 +16,7 @@ mod plane;
 mod pod_rules;
 mod probe;
 mod role;
+mod services;
 mod subnet;
 mod traffic;
 mod webhook;

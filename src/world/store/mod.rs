@@ -13,6 +13,7 @@ mod log;
 mod objects;
 mod operators;
 mod pods;
+mod services;
 
 pub use change::{ApiError, Change, DeliveryChange};
 pub use history::{Revision, VersionedObjects};

@@ -233,7 +233,9 @@ impl Traffic {
         let mut by_target: IdVec<AppId, Vec<GroupId>> = ctx.spec.apps.ids().map(|_| Vec::new()).collect();
         let mut by_client = by_target.clone();
         for (id, group) in ctx.spec.groups.entries() {
-            by_target[group.app].push(id);
+            for app in ctx.store.ext().backends(group.app) {
+                by_target[app].push(id);
+            }
             if let Some(proxy) = group.via.filter(|proxy| *proxy != group.app) {
                 by_target[proxy].push(id);
             }

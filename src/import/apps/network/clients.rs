@@ -10,6 +10,7 @@ use super::clouds::Cloud;
 use super::routers::{ProxyWorkload, ProxyWorkloads};
 use super::routes::{ExternalRoute, RouteFrontend, RouteResolver};
 use super::services::{PortPurpose, Service};
+use super::shared::Backends;
 use super::{
     addons, calls, client_exemptions, hazards, nginx_retries, pod_addresses, static_upstreams, unexposed_ports,
 };
@@ -70,6 +71,8 @@ struct TrafficSources {
     are_dns_queries: bool,
     /// Set if the workload is an ingress controller or gateway, so that other workloads' requests pass through it.
     proxy_workload: Option<ProxyWorkload>,
+    /// The workloads that all of its clients can reach.
+    backends: Backends,
 }
 
 impl TrafficSources {
@@ -88,6 +91,7 @@ impl TrafficSources {
     fn add_load_balancer(&mut self, balancer: LoadBalancer, source: &Object<'_>, service: &Service<'_>) {
         self.balancers.push(balancer.created_by(source));
         self.external_rps = self.external_rps.max(Some(rps_per_workload(service)));
+        self.backends.narrow(service, &service.apps);
     }
 }
 
@@ -140,6 +144,12 @@ pub(crate) fn import_traffic<'a>(
             let reason = format!("No clients are simulated: {}. To add a caller:", exemption.explanation());
             apps[index].table.hint =
                 Some((reason, format!("traffic.users = {{ from = \"app:NAME\", rps = {ASSUMED_CLIENT_RPS} }}")));
+        }
+    }
+    for (service, index) in pairs().filter(|(service, _)| service.purpose != PortPurpose::Monitoring) {
+        let own = &mut entries[index];
+        if own.internal_rps.is_some() || !own.callers.is_empty() || !own.has_external_clients() {
+            own.backends.narrow(service, &service.apps);
         }
     }
     add_unexposed_clients(apps, &mut entries);
@@ -240,7 +250,9 @@ fn add_clients_for_route(
     traffic_sources: &mut [TrafficSources],
 ) {
     let ExternalRoute { object, frontend, backend } = route;
-    for index in route.endpoint_workloads(apps).into_iter().filter(|index| live::has_ready_pod(&apps[*index])) {
+    let endpoints = route.endpoint_workloads(apps);
+    for &index in endpoints.iter().filter(|index| live::has_ready_pod(&apps[**index])) {
+        traffic_sources[index].backends.narrow(backend, &endpoints);
         let balancer = match *frontend {
             RouteFrontend::Proxy(router) if router.app_index != index => {
                 traffic_sources[router.app_index].proxy_workload = Some(router);
@@ -288,6 +300,7 @@ fn write_client_traffic<'a>(
         traffic_sources.external_rps = None;
     }
     balancers::write_load_balancer(app, &traffic_sources.balancers, &chooser.aws);
+    app.backends = traffic_sources.backends;
     app.has_callers = !traffic_sources.callers.is_empty();
     let mut names = UniqueNameAllocator::default();
     let mut group = |name: &str, from: &str, keys: Vec<(&str, LineValue)>, rps: u32, reason: &str| {

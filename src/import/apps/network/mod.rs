@@ -20,5 +20,6 @@ pub(crate) mod routers;
 pub(crate) mod routes;
 pub(crate) mod service_options;
 pub(crate) mod services;
+pub(crate) mod shared;
 mod static_upstreams;
 mod unexposed_ports;

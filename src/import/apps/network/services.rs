@@ -163,7 +163,7 @@ pub(crate) fn target_port_name(service_port: YamlRef<'_>) -> Option<&str> {
 }
 
 /// The ports in the workload's pod template and in its live pods, which also have the injected containers.
-fn container_ports<'a>(app: &App<'a>) -> impl Iterator<Item = YamlRef<'a>> {
+pub(super) fn container_ports<'a>(app: &App<'a>) -> impl Iterator<Item = YamlRef<'a>> {
     app.containers().chain(app.pods.iter().flat_map(live_containers)).flat_map(|container| container.items_at("ports"))
 }
 

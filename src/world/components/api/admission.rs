@@ -131,7 +131,7 @@ fn webhook_backends(spec: &WebhookSpec, node: NodeId, version: Version, ctx: &Ct
     }
     let pods_in_state = |wanted: Endpoint| -> Vec<PodId> {
         let listed = |pod: &PodId| ctx.store.pods().endpoint_at(*pod, rules) == wanted;
-        let of_app = |pod: &PodId| ctx.store.pods().app(*pod) == spec.app;
+        let of_app = |pod: &PodId| ctx.store.selects(spec.app, *pod);
         ctx.store.pods().ids().filter(of_app).filter(listed).collect()
     };
     let ready = pods_in_state(Endpoint::Ready);

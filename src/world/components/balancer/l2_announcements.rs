@@ -165,7 +165,7 @@ impl L2AnnouncementState {
             }
         };
         if let Some(delay) = delay {
-            let name = Name::new("announcement").with(Name::new(&ctx.spec.apps[app].name));
+            let name = Name::new("announcement").with(service_name(app, ctx));
             let delay = delay.sample(&mut ctx.draw(Purpose::Balancer, name, u64::from(address.election_count)));
             self.schedule_election(app, delay, ctx);
         }
@@ -224,7 +224,8 @@ impl L2AnnouncementState {
         let is_candidate = |node: &NodeId| is_wanted(*node) && self.can_announce(*node, app, ctx);
         let rank = |node: &NodeId| self.election_rank(*node, app, ctx);
         if needs_local_pod(app, &self.addresses.get(&app)?.spec, ctx) {
-            let nodes = ctx.store.pods_of(app).iter().filter_map(|pod| ctx.store.pods().now(*pod).node);
+            let pods = ctx.store.pods_behind(app);
+            let nodes = pods.iter().filter_map(|pod| ctx.store.pods().now(*pod).node);
             return nodes.filter(is_candidate).min_by_key(rank);
         }
         self.nodes.ids().filter(is_candidate).min_by_key(rank)
@@ -237,7 +238,7 @@ impl L2AnnouncementState {
             L2AnnouncerElection::Hash => 0,
             L2AnnouncerElection::Lease => address.election_count,
         });
-        let name = self.nodes[node].name.with(Name::new(&ctx.spec.apps[app].name));
+        let name = self.nodes[node].name.with(service_name(app, ctx));
         ctx.draw(Purpose::Balancer, name, u64::from(round)).bits()
     }
 
@@ -258,6 +259,10 @@ impl L2AnnouncementState {
     }
 }
 
+fn service_name(service: AppId, ctx: &Ctx<'_>) -> Name {
+    Name::new(&ctx.spec.apps[ctx.store.ext().first_backend(service)].name)
+}
+
 fn has_local_traffic_policy(app: AppId, ctx: &Ctx<'_>) -> bool {
     ctx.spec.apps[app].balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local)
 }
@@ -270,5 +275,5 @@ fn needs_local_pod(app: AppId, spec: &L2Announcement, ctx: &Ctx<'_>) -> bool {
 /// Whether the node has a serving endpoint of the workload. A terminating pod counts while it is still Ready.
 fn has_endpoint_on(node: NodeId, app: AppId, ctx: &Ctx<'_>) -> bool {
     let pods = ctx.store.pods();
-    ctx.store.pods_on(node).iter().any(|pod| pods.app(*pod) == app && pods.endpoint(*pod) != Endpoint::Absent)
+    ctx.store.pods_on(node).iter().any(|pod| ctx.store.selects(app, *pod) && pods.endpoint(*pod) != Endpoint::Absent)
 }

@@ -340,7 +340,7 @@ impl Balancers {
         let Some(backend) = self.target_state(app, target_index) else { return };
         let LbTarget::Pod(pod) = backend.target else { return };
         let object = ctx.store.pods().now(pod);
-        if object.gone || object.deleting.is_some() || object.phase != Phase::Gated {
+        if object.app != app || object.gone || object.deleting.is_some() || object.phase != Phase::Gated {
             return;
         }
         let opens = backend.is_in_service() && self.leaders.serve(app, ctx);
@@ -401,7 +401,7 @@ impl Balancers {
             return self.node_changed(node, ctx);
         }
         let Some(index) = self.nodes.target_index(node).filter(|_| !self.apps_with_balancer.is_empty()) else { return };
-        let touched = ctx.store.endpoints_touched(from, to).map(|pod| ctx.store.pods().app(pod));
+        let touched = ctx.store.service_changes(from, to).map(|(service, _)| service);
         let mut apps: Vec<AppId> =
             touched.filter(|app| self.apps[*app].is_some() && lb_targets_are_nodes(&ctx.spec.apps[*app])).collect();
         apps.extend(self.nodes.take_pod_removals(node));
@@ -430,8 +430,10 @@ impl Balancers {
         if let Some(announced) = self.l2_announcements_mut() {
             announced.on_pod_changed(pod, app, ctx);
         }
-        if let Some(&index) = self.apps[app].as_ref().and_then(|balancer| balancer.pod_indices.get(&pod)) {
-            self.check_health(app, index, ctx);
+        for service in ctx.store.ext().services(app) {
+            if let Some(&index) = self.apps[service].as_ref().and_then(|balancer| balancer.pod_indices.get(&pod)) {
+                self.check_health(service, index, ctx);
+            }
         }
     }
 
@@ -473,7 +475,7 @@ impl ServiceBalancer {
         let is_gated =
             |pod: &PodObject| spec.readiness_gate && pod.deleting.is_none() && (pod.ready || pod.phase == Phase::Gated);
         let is_wanted = |pod: &PodId| pods.endpoint(*pod) == Endpoint::Ready || is_gated(&pods.now(*pod));
-        let wanted: BTreeSet<_> = ctx.store.pods_of(app).iter().copied().filter(is_wanted).collect_plain();
+        let wanted: BTreeSet<_> = ctx.store.pods_behind(app).iter().copied().filter(is_wanted).collect_plain();
         let mut changes = Vec::new();
         for &pod in wanted.symmetric_difference(&self.desired_pods) {
             let next_index = self.pod_indices.len() as u32;
@@ -497,7 +499,7 @@ fn new_lb_target_state(
     spec: &ServiceBalancerSpec,
     ctx: &Ctx<'_>,
 ) -> LbTargetState {
-    let name = change.name.with(Name::new("target").part(app.index() as u64));
+    let name = change.name.with(Name::new("target").part(ctx.store.ext().first_backend(app).index() as u64));
     LbTargetState::new(change.target, name, Time::ZERO + ctx.draw(Purpose::Phase, name, 1).span_below(spec.interval))
 }
 
@@ -537,7 +539,7 @@ fn passes_health_check(target: LbTarget, app: AppId, spec: &ServiceBalancerSpec,
             let local =
                 |pod: &&PodId| spec.policy == ExternalPolicy::Cluster || ctx.store.pods().now(**pod).node == Some(node);
             let has_rules = revision > Revision(0) && ctx.net.reaches(node);
-            has_rules && ctx.store.pods_of(app).iter().filter(listed).any(|pod| local(&pod))
+            has_rules && ctx.store.pods_behind(app).iter().filter(listed).any(|pod| local(&pod))
         }
     }
 }

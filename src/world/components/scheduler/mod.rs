@@ -20,7 +20,7 @@ mod unschedulable;
 mod volume_affinity;
 
 use crate::base::{Id, IdVec, Name};
-use crate::world::ids::{AppId, ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
+use crate::world::ids::{ClientId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::lease::{Election, ElectionOrWriteResponse, LeaderElectionParticipant, LeadershipChange, LeaseEvent};
 use crate::world::messages::{ApiResult, Ctx, Signal};
 use crate::world::spec::NodeLocation;

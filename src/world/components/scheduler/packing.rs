@@ -15,12 +15,7 @@ use crate::world::messages::Ctx;
 /// Moves each pod to the fullest of the workload's nodes that passes the filters. A pod that must stay alone then moves
 /// next to the fullest node, because most tools drain nodes in their order. Before that, pods leave the node
 /// pools that are not upgraded.
-pub(super) fn pack(
-    pods: &mut [(PodId, NodeId)],
-    cache: &mut SchedulerCache,
-    node_infos: &NodeInfos,
-    ctx: &Ctx<'_>,
-) {
+pub(super) fn pack(pods: &mut [(PodId, NodeId)], cache: &mut SchedulerCache, node_infos: &NodeInfos, ctx: &Ctx<'_>) {
     let mut nodes = cache.search_order.nodes().collect_vec();
     let mut relocate = |pod: &mut (PodId, NodeId), targets: &[NodeId]| relocate(pod, targets, cache, node_infos, ctx);
     let is_upgraded = |node: NodeId| node_infos[node].location.pool.is_none_or(|pool| ctx.spec.pools[pool].upgrade);

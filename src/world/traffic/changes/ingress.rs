@@ -32,7 +32,7 @@ impl Traffic {
     /// Whether some clients reach `app` through the workload `front`.
     pub(crate) fn is_behind(&self, app: AppId, front: AppId, spec: &Spec) -> bool {
         let mut groups = self.groups_by_target_app[app].iter().map(|id| &spec.groups[*id]);
-        groups.any(|group| group.via == Some(front) && group.app == app)
+        groups.any(|group| group.via == Some(front) && app != front)
     }
 
     /// Prepares for a change to `node` as a target of `controller`'s load balancer. The groups that are still idle

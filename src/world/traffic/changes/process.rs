@@ -112,7 +112,7 @@ impl Traffic {
         let app = self.backends.workload_of(pod);
         for id in &self.groups_by_target_app[app] {
             let group = &mut self.groups[*id];
-            if group.app == app {
+            if group.connects_to(app) {
                 group.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, &self.backends));
             }
         }
@@ -378,7 +378,7 @@ impl Traffic {
         if before.powered && before.linked {
             for id in all.iter().copied() {
                 let (group, ledger): (&mut ClientGroup, _) = (&mut self.groups[id], &mut self.ledgers[id]);
-                let is_called = hosted.contains(group.app) || hosted.contains(group.backend_workload());
+                let is_called = group.sends_requests_to_any(&hosted);
                 for pod in pods.iter().copied().filter(|_| is_called) {
                     if group.sends_requests_to(self.backends.workload_of(pod)) && group.is_affected_by_pod(pod) {
                         group.interrupt_pod_requests(pod, BlackHole, &self.backends, ledger, ctx);

@@ -55,7 +55,11 @@ impl HeadlessServiceView<'_, '_> {
     /// The pods that DNS lists for the headless Service, in order of creation.
     fn ready_pods(&self) -> impl Iterator<Item = PodId> {
         let store = self.ctx.store;
-        store.pods_of(self.app).iter().copied().filter(|pod| store.pods().endpoint(*pod) == Endpoint::Ready)
+        store
+            .pods_behind(self.app)
+            .into_owned()
+            .into_iter()
+            .filter(|pod| store.pods().endpoint(*pod) == Endpoint::Ready)
     }
 
     /// Whether the client has a connection to the pod. A pod that stops answering does not close an open connection.

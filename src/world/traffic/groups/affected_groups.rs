@@ -82,7 +82,10 @@ impl ClientGroup {
             ClientPlacement::Pool(pool) => backends.is_in_pool(node, pool),
             ClientPlacement::App(app) => hosted.contains(app),
         };
-        has_clients || hosted.contains(self.app) || self.proxy_tier.is_some() || self.mode != RequestMode::Aggregated
+        has_clients
+            || self.sends_requests_to_any(hosted)
+            || self.proxy_tier.is_some()
+            || self.mode != RequestMode::Aggregated
     }
     /// Whether these clients run in pods, and none of those is on `node` any more.
     pub(crate) fn has_left(&self, node: NodeId, ctx: &Ctx<'_>) -> bool {
@@ -135,6 +138,6 @@ impl ClientGroup {
         affects_clients
             || self.proxy_tier.is_some()
             || self.mode == RequestMode::Streams
-            || hosted_workloads.contains(self.app) && pods.iter().any(is_called)
+            || self.sends_requests_to_any(hosted_workloads) && pods.iter().any(is_called)
     }
 }

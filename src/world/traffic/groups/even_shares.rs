@@ -118,7 +118,7 @@ impl ClientGroup {
         let Some(view) = routing.node_endpoint_view(node, app).filter(|view| view.spreads_connections_evenly()) else {
             return false;
         };
-        for pod in ctx.store.endpoints_touched(from, to).filter(|pod| ctx.store.pods().app(*pod) == app) {
+        for pod in ctx.store.endpoints_touched(from, to).filter(|pod| ctx.store.selects(app, *pod)) {
             if !view.has_ready_endpoint(pod) {
                 endpoint_set.remove(pod, ctx.now);
             } else if backends.connect_response(Some(node), pod) == ConnectResponse::Accept {

@@ -55,7 +55,7 @@ impl ClientGroup {
         if self.fails_over(backends, ctx) {
             return;
         }
-        let is_behind_proxy = self.proxy_tier.is_some() && backends.workload_of(pod) == self.backend_workload();
+        let is_behind_proxy = self.proxy_tier.is_some() && self.has_backend(backends.workload_of(pod));
         let (service_times, delay) = self.request_timing(pod, backends, ctx);
         let periods = self.endpoint_periods_of(pod);
         let fraction = move |past: &InFlightRequestBatch| past.request_fraction_at_pod(pod, &periods);
@@ -124,7 +124,7 @@ impl ClientGroup {
     fn request_timing(&self, pod: PodId, backends: &Backends, ctx: &Ctx<'_>) -> (ServiceTimeByCpuLoad, Span) {
         let delay = ClientGroup::network_delay(ctx);
         match &self.proxy_tier {
-            Some(tier) if backends.workload_of(pod) == tier.backend_app => {
+            Some(tier) if self.has_backend(backends.workload_of(pod)) => {
                 let times = self.service_times(pod, backends, ctx);
                 (times.with_timeout_reduced_by(tier.added_latency(delay)), tier.delay_to_backend)
             }

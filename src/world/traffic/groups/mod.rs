@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::base::{Name, Rate, Span, Time};
+use crate::base::{IdSet, Name, Rate, Span, Time};
 use crate::engine::{Generation, Timer};
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
 use crate::world::messages::{Ctx, Event};
@@ -99,6 +99,8 @@ pub(crate) struct ClientGroup {
     /// address.
     pub(crate) addressing: Option<Box<ClientDnsState>>,
     dns_or_conntrack_timer: Timer,
+    /// The other workloads whose pods the backend's Service selects.
+    other_backends: Vec<AppId>,
 }
 
 impl ClientGroup {
@@ -143,6 +145,7 @@ impl ClientGroup {
             single_requests: PendingRequestTable::default(),
             addressing: addressing.map(|addressing| Box::new(ClientDnsState::new(*addressing))),
             dns_or_conntrack_timer: Timer::default(),
+            other_backends: ctx.store.ext().app(spec.app).also_selects.clone(),
         };
         if let Some(at) = spec.next_change(ctx.now) {
             ctx.at(at, Event::Traffic(TrafficEvent::RateTurns { group: id }));
@@ -151,7 +154,20 @@ impl ClientGroup {
     }
 
     pub(crate) fn sends_requests_to(&self, app: AppId) -> bool {
-        self.app == app || self.backend_workload() == app
+        self.app == app || self.has_backend(app)
+    }
+    pub(crate) fn sends_requests_to_any(&self, apps: &IdSet<AppId>) -> bool {
+        apps.contains(self.app)
+            || apps.contains(self.backend_workload())
+            || self.other_backends.iter().any(|app| apps.contains(*app))
+    }
+    /// Whether the clients' own connections end at the workload's pods.
+    pub(crate) fn connects_to(&self, app: AppId) -> bool {
+        if self.proxy_tier.is_some() { self.app == app } else { self.has_backend(app) }
+    }
+    /// Whether the workload's pods answer the requests.
+    pub(crate) fn has_backend(&self, app: AppId) -> bool {
+        self.backend_workload() == app || self.other_backends.contains(&app)
     }
     pub(crate) fn backend_workload(&self) -> AppId {
         self.proxy_tier.as_ref().map_or(self.app, |tier| tier.backend_app)

@@ -32,5 +32,5 @@ pub(crate) fn aggregated_balancers(spec: &Spec, ext: &SpecExtension) -> Vec<AppI
         let races = app.readiness.is_none() && upper_bound(&app.start_up) < propagation;
         !balancer.to_pods && balancer.policy == ExternalPolicy::Cluster && balancer.unhealthy > 0 && !races
     };
-    spec.apps.ids().filter(is_eligible).filter(|app| !excluded.contains(*app)).collect()
+    spec.apps.ids().filter(is_eligible).filter(|app| !excluded.contains(*app) && !ext.is_shared(*app)).collect()
 }

@@ -39,17 +39,18 @@ struct PodsByApp {
 }
 
 impl PodsByApp {
-    /// Returns the workload's endpoints at a revision, sorted by pod.
+    /// Returns the Service's endpoints at a revision, sorted by pod.
     fn endpoints(&mut self, app: AppId, at: Revision, ctx: &Ctx<'_>) -> Vec<(PodId, Endpoint)> {
         let pods = ctx.store.pods();
         for pod in (self.previous_pod.len()..pods.len()).map(PodId::from_index) {
             self.previous_pod.push(self.newest_pod.entry(pods.app(pod), None).replace(pod).unwrap_or(pod));
         }
         let previous = |pod: &PodId| Some(self.previous_pod[*pod]).filter(|previous| previous != pod);
-        let all = std::iter::successors(self.newest_pod.get(app).copied().flatten(), previous);
+        let pods_of = |app: AppId| std::iter::successors(self.newest_pod.get(app).copied().flatten(), previous);
+        let all = ctx.store.ext().backends(app).flat_map(pods_of);
         let listed = all.map(|pod| (pod, pods.endpoint_at(pod, at))).filter(|(_, state)| *state != Endpoint::Absent);
         let mut endpoints: Vec<(PodId, Endpoint)> = listed.collect();
-        endpoints.reverse();
+        endpoints.sort_unstable_by_key(|(pod, _)| *pod);
         endpoints
     }
 }
@@ -291,8 +292,7 @@ impl RoutingTables {
             return routes.views.keys().copied().collect();
         }
         let mut changed = Vec::new();
-        for pod in ctx.store.endpoints_touched(from, to) {
-            let app = ctx.store.pods().app(pod);
+        for (app, pod) in ctx.store.service_changes(from, to) {
             let Some(view) = routes.views.get_mut(&app) else { continue };
             view.set_endpoint(pod, ctx.store.pods().endpoint_at(pod, to));
             view.traffic_split = traffic_split(app, to, ctx);
@@ -321,7 +321,7 @@ impl RoutingTables {
             None => {}
             Some(rules) if from == Revision(0) => changes.apps.extend(rules.apps.iter()),
             Some(rules) => {
-                let touched = ctx.store.endpoints_touched(from, to).map(|pod| (ctx.store.pods().app(pod), pod));
+                let touched = ctx.store.service_changes(from, to);
                 changes.pods.extend(touched.filter(|(app, _)| rules.apps.contains(*app)));
                 changes.pods.sort_unstable();
                 changes.apps.extend(changes.pods.iter().map(|(app, _)| *app));

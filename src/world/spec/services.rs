@@ -1,0 +1,32 @@
+//! Which pods a Service selects. A Service has the ID of the workload whose table defines it.
+
+use std::iter::once;
+
+use super::SpecExtension;
+use crate::world::ids::AppId;
+
+impl SpecExtension {
+    /// The workloads whose pods the Service selects, its own first.
+    pub(crate) fn backends(&self, service: AppId) -> impl Iterator<Item = AppId> + Clone {
+        once(service).chain(self.app(service).also_selects.iter().copied())
+    }
+
+    /// The Services that select the workload's pods, its own first.
+    pub(crate) fn services(&self, app: AppId) -> impl Iterator<Item = AppId> + Clone {
+        once(app).chain(self.app(app).selected_by.iter().copied())
+    }
+
+    pub(crate) fn selects(&self, service: AppId, app: AppId) -> bool {
+        service == app || self.app(service).also_selects.contains(&app)
+    }
+
+    pub(crate) fn is_shared(&self, service: AppId) -> bool {
+        !self.app(service).also_selects.is_empty()
+    }
+
+    /// The workload that names the Service's random values. Workloads that select each other's pods thus get load
+    /// balancers that act as one.
+    pub(crate) fn first_backend(&self, service: AppId) -> AppId {
+        self.backends(service).min().unwrap_or(service)
+    }
+}

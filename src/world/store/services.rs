@@ -1,0 +1,31 @@
+//! The pods behind a Service, which can belong to several workloads.
+
+use std::borrow::Cow;
+
+use super::{Revision, Store};
+use crate::world::ids::{AppId, PodId};
+
+impl Store {
+    /// The existing pods that the Service selects, in order of creation.
+    pub(crate) fn pods_behind(&self, service: AppId) -> Cow<'_, [PodId]> {
+        if !self.ext.is_shared(service) {
+            return Cow::Borrowed(self.pods_of(service));
+        }
+        let mut pods: Vec<PodId> = self.ext.backends(service).flat_map(|app| self.pods_of(app)).copied().collect();
+        pods.sort_unstable();
+        Cow::Owned(pods)
+    }
+
+    pub(crate) fn selects(&self, service: AppId, pod: PodId) -> bool {
+        self.ext.selects(service, self.pods.app(pod))
+    }
+
+    pub(crate) fn services_of(&self, pod: PodId) -> impl Iterator<Item = AppId> {
+        self.ext.services(self.pods.app(pod))
+    }
+
+    /// Like [`Store::endpoints_touched`], with each pod once for every Service that selects it.
+    pub(crate) fn service_changes(&self, from: Revision, to: Revision) -> impl Iterator<Item = (AppId, PodId)> {
+        self.endpoints_touched(from, to).flat_map(|pod| self.services_of(pod).map(move |service| (service, pod)))
+    }
+}
