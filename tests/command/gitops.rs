@@ -592,12 +592,95 @@ fn only_the_output_of_the_same_chart_version_and_release_closes_a_gap() {
 }
 
 #[test]
-fn a_namesake_of_another_releases_chart_must_be_rendered_by_hand() {
+fn charts_with_one_name_from_two_repositories_are_told_apart_in_any_order() {
     let dir = checkout_with_release();
     dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
-    dir.write("apps/other.yaml", dir.read("apps/all.yaml").replace("charts", "mirror").replace("cart", "other"));
+    let own = dir.read("apps/all.yaml");
+    let other = own.replace("charts", "mirror").replace("cart", "other");
+    for releases in [format!("{own}---\n{other}"), format!("{other}---\n{own}")] {
+        dir.write("apps/all.yaml", releases);
+        let gaps = import(&dir, "apps --render --charts charts").1;
+        assert!(gaps.contains("https___mirror_example_com") && !gaps.contains("shop/cart:HelmRelease"), "{gaps}");
+    }
+    dir.write("charts/https___mirror_example_com/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
     let gaps = import(&dir, "apps --render --charts charts").1;
-    assert!(gaps.contains("from elsewhere") && gaps.contains("add the output of `helm template`"), "{gaps}");
+    assert!(!gaps.contains("HelmRelease"), "{gaps}");
+}
+
+/// Writes `charts/chart-NAMED.tgz`, which holds the chart's version `version`.
+fn pack(dir: &TestDir, named: &str, version: &str) {
+    let text = format!("name: chart\nversion: {version}\n");
+    let mut header = tar::Header::new_gnu();
+    header.set_size(text.len() as u64);
+    let mut archive = tar::Builder::new(flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast()));
+    archive.append_data(&mut header, "chart/Chart.yaml", text.as_bytes()).unwrap();
+    dir.write(format!("charts/chart-{named}.tgz"), archive.into_inner().unwrap().finish().unwrap());
+}
+
+/// The arguments with which helm renders the release in `apps/`.
+fn helm_arguments(dir: &TestDir) -> String {
+    dir.write("render.sh", "echo \"$*\" >arguments\ncat chart.txt\n");
+    assert_eq!(import(dir, "apps --render --charts charts").1, "");
+    dir.read("arguments")
+}
+
+#[test]
+fn a_range_takes_the_newest_archive_in_it_and_an_archive_is_judged_by_its_content() {
+    let dir = checkout_with_release();
+    dir.write("apps/web.yaml", workload("web"));
+    pack(&dir, "1.2.3", "9.0.0");
+    assert!(import(&dir, "apps --render --charts charts").1.contains("holds another version"));
+    for version in ["1.9.0", "1.10.0", "2.0.0"] {
+        pack(&dir, version, version);
+    }
+    dir.write("apps/all.yaml", helm_release("cart", "{}").replace("1.2.3", "1.x"));
+    assert!(helm_arguments(&dir).contains("chart-1.10.0.tgz"));
+}
+
+#[test]
+fn a_long_release_name_is_shortened_as_flux_does_it() {
+    let dir = checkout();
+    pack(&dir, "1.2.3", "1.2.3");
+    let name = "a".repeat(50);
+    dir.write("apps/all.yaml", helm_release(&name, "{}") + "  targetNamespace: shop\n");
+    let arguments = helm_arguments(&dir);
+    assert!(arguments.contains(&format!("shop-{}-56fb873c44fe ", &name[..35])), "{arguments}");
+}
+
+#[test]
+fn a_later_entry_of_values_from_overrides_a_target_path() {
+    let dir = checkout();
+    pack(&dir, "1.2.3", "1.2.3");
+    let data = "data: {n: '4', values.yaml: 'count: 1'}";
+    dir.write("apps/values.yaml", flow_style_manifest("v1", "ConfigMap", "name: own, namespace: shop", data));
+    let target = "{kind: ConfigMap, name: own, valuesKey: n, targetPath: count}";
+    let file = "{kind: ConfigMap, name: own}";
+    for (first, second, is_set) in [(target, file, false), (file, target, true)] {
+        dir.write("apps/all.yaml", helm_release("cart", "{}") + &format!("  valuesFrom: [{first}, {second}]\n"));
+        assert_eq!(helm_arguments(&dir).contains("count=4"), is_set);
+    }
+}
+
+#[test]
+fn an_application_can_name_a_chart_by_its_oci_address() {
+    let dir = checkout();
+    pack(&dir, "1.2.3", "1.2.3");
+    let source = "path: ., targetRevision: 1.2.3, helm: {skipSchemaValidation: true, namespace: other}";
+    let policy = "  syncPolicy: {managedNamespaceMetadata: {labels: {team: shop}}}\n";
+    dir.write("apps/all.yaml", application("a", source).replace(URL, "oci://example.com/chart") + policy);
+    let arguments = helm_arguments(&dir);
+    assert!(arguments.contains("--skip-schema-validation") && arguments.contains("other"), "{arguments}");
+    dir.write("apps/all.yaml", dir.read("apps/all.yaml").replace("team", "istio-injection"));
+    assert!(import(&dir, "apps --render --charts charts").1.contains("istio-injection"));
+}
+
+#[test]
+fn the_missing_file_of_a_secret_generator_is_read_as_empty() {
+    let dir = checkout();
+    dir.write("render.sh", "[ -f \"$2/.env\" ] || exit 1\ncat \"$2/web.yaml\"\n");
+    dir.write("plain/kustomization.yaml", "resources: [web.yaml]\nsecretGenerator: [{name: env, envs: [.env]}]\n");
+    assert_eq!(import(&dir, "plain --render").0, ["/web"]);
+    assert!(!dir.join("plain/.env").exists());
 }
 
 /// Makes the chart render `manifests`, unless the shell commands in `script` answer first.

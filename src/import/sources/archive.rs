@@ -11,7 +11,8 @@ use crate::base::{Collect, VecMap};
 use crate::import::syntax::tree::YamlNode;
 use crate::import::syntax::yaml::parse_whole;
 
-/// The most bytes that are decompressed from one archive. An estimate: far above the largest public charts.
+/// The most bytes that are decompressed from an archive and those inside it. An estimate: far above the largest
+/// public charts.
 const MAX_UNPACKED_BYTES: u64 = 100 << 20;
 /// The most archives within each other. An estimate.
 const MAX_NESTING: usize = 3;
@@ -24,22 +25,27 @@ impl PackedChart {
     /// `None` if `file` is not a whole archive of a chart.
     pub(crate) fn read(file: &Path) -> Option<PackedChart> {
         let mut chart = PackedChart::default();
-        chart.unpack(&mut File::open(file).ok().filter(|_| file.is_file())?, "", MAX_NESTING)?;
+        let mut packed = File::open(file).ok().filter(|_| file.is_file())?;
+        let mut budget = MAX_UNPACKED_BYTES;
+        chart.unpack(&mut packed, "", MAX_NESTING, &mut budget)?;
         chart.file(CHART_FILE)?;
         Some(chart)
     }
 
-    /// Adds the files below the archive's one directory, each after `prefix`.
-    fn unpack(&mut self, packed: &mut dyn Read, prefix: &str, levels: usize) -> Option<()> {
-        let mut archive = tar::Archive::new(GzDecoder::new(packed).take(MAX_UNPACKED_BYTES));
+    /// Adds the files below the archive's one directory, each after `prefix`. Their bytes count against `budget`.
+    fn unpack(&mut self, packed: &mut dyn Read, prefix: &str, levels: usize, budget: &mut u64) -> Option<()> {
+        let mut archive = tar::Archive::new(GzDecoder::new(packed).take(*budget));
         for entry in archive.entries().ok()? {
             let mut entry = entry.ok()?;
             let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
             let Some((_, path)) = name.split_once('/') else { continue };
+            *budget = budget.checked_sub(entry.size())?;
             let mut bytes = Vec::new();
             entry.read_to_end(&mut bytes).ok()?;
             match path.strip_suffix(".tgz").filter(|_| path.contains("charts/")) {
-                Some(inner) => self.unpack(&mut &bytes[..], &format!("{prefix}{inner}/"), levels.checked_sub(1)?)?,
+                Some(inner) => {
+                    self.unpack(&mut &bytes[..], &format!("{prefix}{inner}/"), levels.checked_sub(1)?, budget)?
+                }
                 None => self.0.extend(String::from_utf8(bytes).ok().map(|text| (format!("{prefix}{path}"), text))),
             }
         }
@@ -62,6 +68,10 @@ impl PackedChart {
 
     pub(crate) fn name(&self) -> Option<String> {
         self.yaml(CHART_FILE)?.root().text_at("name").map(str::to_owned)
+    }
+
+    pub(super) fn version(&self) -> Option<String> {
+        self.yaml(CHART_FILE)?.root().text_at("version").map(str::to_owned)
     }
 
     /// The dependency that this chart calls `alias`.

@@ -12,13 +12,13 @@ use super::disk::{list, read_text};
 use super::helm::{helm_command, local_path};
 use super::render::RENDER_TIMEOUT;
 use super::subprocess::run_with_timeout;
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, VecMap, VecSet};
 
 /// The most characters of helm's error that a gap quotes. An estimate of three lines.
 const MAX_REASON_CHARS: usize = 240;
 
 /// A chart in a Helm repository or an OCI registry.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RemoteChart {
     pub(super) name: String,
     /// May be a range, or empty.
@@ -28,6 +28,12 @@ pub(super) struct RemoteChart {
 }
 
 impl RemoteChart {
+    /// The chart whose name ends the address `url`.
+    pub(super) fn in_registry(url: &str, version: String) -> Option<RemoteChart> {
+        let (registry, name) = url.trim_end_matches('/').rsplit_once('/')?;
+        Some(RemoteChart { name: name.to_owned(), version, repository: Some(registry.to_owned()) })
+    }
+
     /// The version without a leading `v`, if it is exact.
     pub(super) fn pinned(&self) -> Option<&str> {
         let version = self.version.trim_start_matches('v');
@@ -70,63 +76,62 @@ fn is_file_name(text: &str) -> bool {
 pub(super) struct ChartStore<'a> {
     directory: &'a Path,
     may_pull: bool,
-    /// By name and version.
-    found: VecMap<(String, String), Lookup>,
-}
-
-struct Lookup {
-    /// The first repository that was asked for the chart.
-    origin: Option<String>,
-    result: Result<PathBuf, String>,
+    /// The repositories that releases name, by the chart's name and version.
+    origins: VecMap<(String, String), VecSet<String>>,
+    found: VecMap<RemoteChart, Result<PathBuf, String>>,
 }
 
 impl<'a> ChartStore<'a> {
     pub(super) const fn new(directory: &'a Path, may_pull: bool) -> ChartStore<'a> {
-        ChartStore { directory, may_pull, found: VecMap::new() }
+        ChartStore { directory, may_pull, origins: VecMap::new(), found: VecMap::new() }
+    }
+
+    /// Announces a chart that will be asked for, so that the order of the releases decides nothing.
+    pub(super) fn expect(&mut self, chart: &RemoteChart) {
+        self.origins.entry(chart.key()).or_default().extend(chart.origin());
     }
 
     /// The archive or directory of the chart. The error is a clause about the release.
     pub(super) fn get(&mut self, chart: &RemoteChart, stop: &AtomicBool) -> Result<PathBuf, String> {
-        if self.has_namesake(chart) {
-            return Err(format!("another release has a chart `{}` of that version from elsewhere", chart.name));
-        }
-        if let Some(lookup) = self.found.get(&chart.key()) {
-            return lookup.result.clone();
+        if let Some(result) = self.found.get(chart) {
+            return result.clone();
         }
         let result = self.find_or_pull(chart, stop);
-        self.found.insert(chart.key(), Lookup { origin: chart.origin(), result: result.clone() });
+        self.found.insert(chart.clone(), result.clone());
         result
     }
 
-    /// Whether a chart of another repository has this one's place in the directory.
-    pub(super) fn has_namesake(&self, chart: &RemoteChart) -> bool {
-        let first = self.found.get(&chart.key()).and_then(|lookup| lookup.origin.as_ref());
-        first.zip(chart.origin()).is_some_and(|(first, own)| *first != own)
+    /// Where the chart belongs. Charts with one name and version from several repositories have a subfolder each.
+    /// The first repository in alphabetical order that lacks one uses the directory itself.
+    fn folder_of(&self, chart: &RemoteChart) -> PathBuf {
+        let namesakes = self.origins.get(&chart.key()).filter(|origins| origins.len() > 1);
+        let Some((own, all)) = chart.origin().zip(namesakes) else { return self.directory.to_owned() };
+        let first = all.iter().find(|origin| !self.subfolder(origin).is_dir());
+        if first == Some(&own) { self.directory.to_owned() } else { self.subfolder(&own) }
+    }
+
+    fn subfolder(&self, origin: &str) -> PathBuf {
+        self.directory.join(origin.trim().replace(|c: char| !c.is_ascii_alphanumeric(), "_"))
     }
 
     fn find_or_pull(&self, chart: &RemoteChart, stop: &AtomicBool) -> Result<PathBuf, String> {
         if !is_file_name(&chart.name) {
             return Err("the name of its chart is not a plain word".to_owned());
         }
-        let unpacked = self.directory.join(&chart.name);
-        let version = Chart::open(&unpacked).map(|it| it.version().trim_start_matches('v').to_owned());
+        let folder = self.folder_of(chart);
         let Some(pinned) = chart.pinned() else {
-            let fits = version.is_some_and(|it| is_in_range(&it, &chart.version));
-            let refusal =
-                || format!("its chart has a range of versions, and `{}` has none of them", unpacked.display());
-            return fits.then(|| unpacked.clone()).ok_or_else(refusal);
+            let refusal = || format!("its chart has a range of versions, and `{}` has none of them", folder.display());
+            return newest_in_range(chart, &folder).ok_or_else(refusal);
         };
-        let [plain, prefixed] = ["", "v"].map(|v| self.directory.join(format!("{}-{v}{pinned}.tgz", chart.name)));
-        if let Some(archive) = [&plain, &prefixed].into_iter().find(|it| it.is_file() && chart.may_be(it)) {
-            Ok(archive.clone())
-        } else if version.as_deref() == Some(pinned) {
-            Ok(unpacked)
+        let [plain, prefixed] = ["", "v"].map(|v| folder.join(format!("{}-{v}{pinned}.tgz", chart.name)));
+        let unpacked = folder.join(&chart.name);
+        let fits = |path: &&PathBuf| chart.may_be(path) && version_at(path).as_deref() == Some(pinned);
+        if let Some(path) = [&plain, &prefixed, &unpacked].into_iter().find(fits) {
+            Ok(path.clone())
         } else if self.may_pull {
             self.pull(chart, &plain, stop).map(|()| plain)
-        } else if plain.is_file() {
-            Err(format!("`{}` was pulled from another repository", plain.display()))
         } else {
-            Err(format!("`{}` is missing", plain.display()))
+            Err(format!("`{}` {}", plain.display(), describe_misfit(chart, &plain)))
         }
     }
 
@@ -143,6 +148,40 @@ impl<'a> ChartStore<'a> {
     }
 }
 
+/// The version in an archive or an unpacked chart, without a leading `v`.
+fn version_at(path: &Path) -> Option<String> {
+    let version = match Chart::open(path) {
+        Some(unpacked) => unpacked.version().to_owned(),
+        None => PackedChart::read(path)?.version()?,
+    };
+    Some(version.trim_start_matches('v').to_owned())
+}
+
+/// Of the chart's archives and its unpacked copy, the one that helm would choose.
+fn newest_in_range(chart: &RemoteChart, folder: &Path) -> Option<PathBuf> {
+    let is_own = |path: &PathBuf| {
+        let rest = path.file_name().and_then(|name| name.to_str()?.strip_prefix(&chart.name));
+        let version = rest.and_then(|rest| rest.strip_prefix('-')?.strip_suffix(".tgz"));
+        rest == Some("") || version.is_some_and(|it| Version::parse(it.trim_start_matches('v')).is_ok())
+    };
+    let own = list(folder).into_iter().filter(|path| is_own(path) && chart.may_be(path));
+    let versions = own.filter_map(|path| Some((version_at(&path)?, path)));
+    let fitting = versions.filter(|(version, _)| is_in_range(version, &chart.version));
+    fitting.max_by_key(|(version, _)| Version::parse(version).ok()).map(|(_, path)| path)
+}
+
+fn describe_misfit(chart: &RemoteChart, archive: &Path) -> &'static str {
+    if !archive.is_file() {
+        "is missing"
+    } else if !chart.may_be(archive) {
+        "was pulled from another repository"
+    } else if version_at(archive).is_some() {
+        "holds another version"
+    } else {
+        "is not a whole chart"
+    }
+}
+
 /// The file beside a pulled archive that names its repository.
 fn origin_file(archive: &Path) -> PathBuf {
     archive.with_extension("origin")
@@ -150,6 +189,7 @@ fn origin_file(archive: &Path) -> PathBuf {
 
 /// Moves a download to `target`. An archive never lies beside the origin of another.
 fn keep(download: &Path, target: &Path, chart: &RemoteChart) -> io::Result<()> {
+    fs::create_dir_all(target.parent().unwrap_or(target))?;
     if target.exists() {
         fs::remove_file(target)?;
     }

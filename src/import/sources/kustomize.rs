@@ -188,6 +188,8 @@ pub(crate) struct BuildInputs {
     pub(super) has_remote: bool,
     /// The configurations of plugins that only generate Secrets.
     pub(super) secret_generators: VecSet<PathBuf>,
+    /// The files of a `secretGenerator` that do not exist, usually because Git ignores them.
+    pub(super) missing_secrets: VecSet<PathBuf>,
     /// Whether a file is outside the directory of the kustomization that names it.
     reaches_out: bool,
     /// Whether something that can name more files was not read.
@@ -250,6 +252,7 @@ impl BuildInputs {
         let mut names = Vec::new();
         for document in self.parse(file) {
             collect_file_names(document.root(), &mut names);
+            self.missing_secrets.extend(missing_secrets(document.root(), folder));
             for (key, field) in document.root().map_entries() {
                 for name in field.list_items().filter_map(YamlRef::text) {
                     self.has_remote |= is_among(key, &KUSTOMIZE_RESOURCE_LIST_FIELDS) && !folder.join(name).exists();
@@ -280,6 +283,13 @@ fn collect_file_names(yaml: YamlRef<'_>, names: &mut Vec<String>) {
         }
     }
     yaml.list_items().for_each(|item| collect_file_names(item, names));
+}
+
+fn missing_secrets(kustomization: YamlRef<'_>, folder: &Path) -> Vec<PathBuf> {
+    let mut names = Vec::new();
+    kustomization.items_at("secretGenerator").for_each(|generator| collect_file_names(generator, &mut names));
+    let files = names.iter().filter_map(|name| name.rsplit('=').next());
+    files.map(|file| normalize_path(&folder.join(file))).filter(|path| !path.exists()).collect_vec()
 }
 
 /// Whether a plugin configuration only has KSOPS decrypt Secrets. Source: viaduct-ai/kustomize-sops, `ksops.go`.

@@ -85,7 +85,7 @@ pub(crate) fn rendered_label(directory: &Path) -> String {
 pub(crate) fn build_kustomization(directory: &Path, root: &Path, stop: &AtomicBool) -> Result<Vec<u8>, Message> {
     let inputs = BuildInputs::of(directory);
     #[cfg(feature = "cli")]
-    if !inputs.secret_generators.is_empty()
+    if !(inputs.secret_generators.is_empty() && inputs.missing_secrets.is_empty())
         && inputs.is_within(root)
         && let Some(built) = build_copy(directory, &inputs, &VecMap::new(), stop)
     {
@@ -95,7 +95,8 @@ pub(crate) fn build_kustomization(directory: &Path, root: &Path, stop: &AtomicBo
 }
 
 /// Builds a temporary copy of a kustomization, in which the files of `edited` have that text. The copy lacks the
-/// plugins that only generate Secrets, since none is ever run. `None` if it cannot be made.
+/// plugins that only generate Secrets, since none is ever run, and has an empty file for each missing secret. `None`
+/// if it cannot be made.
 #[cfg(feature = "cli")]
 pub(crate) fn build_copy(
     directory: &Path,
@@ -111,12 +112,14 @@ pub(crate) fn build_copy(
     builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o700));
     let copy = builder.prefix("rollproof-").tempdir().ok()?;
     let root = copy.path().canonicalize().ok()?;
-    for path in inputs.paths.iter().filter(|path| path.is_file()) {
+    for path in inputs.paths.iter().filter(|path| path.is_file()).chain(&inputs.missing_secrets) {
         let target = root.join(path.strip_prefix(top).ok()?);
         std::fs::create_dir_all(target.parent()?).ok()?;
         match edited.get(path.as_path()) {
             Some(text) => std::fs::write(target, text).ok()?,
-            None if inputs.secret_generators.contains(path) => std::fs::write(target, "").ok()?,
+            None if inputs.secret_generators.contains(path) || inputs.missing_secrets.contains(path) => {
+                std::fs::write(target, "").ok()?
+            }
             None => std::fs::copy(path, target).map(drop).ok()?,
         }
     }

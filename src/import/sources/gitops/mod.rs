@@ -38,6 +38,8 @@ use crate::import::syntax::yaml::parse_whole;
 const MAX_FOLLOWED: usize = 2000;
 const RENDER_IT_YOURSELF: &str = "add the output of `helm template`, `argocd app manifests` or `flux build` in its place, or read the live cluster \
      with --context";
+const CHOOSE_VERSION: &str =
+    "pass --render --charts DIR, and put a version of that range there as NAME-VERSION.tgz or unpacked as NAME/";
 const ADD_CHART: &str = "put the chart into the directory of --charts, as NAME-VERSION.tgz or unpacked as NAME/";
 /// Source: Argo CD, docs/user-guide/sync-waves.md.
 const HOOK_ANNOTATION: &str = "argocd.argoproj.io/hook";
@@ -298,6 +300,7 @@ impl<'a> Follower<'a> {
             let ready =
                 ready.map(|(index, plan)| (index, plan.parts.iter().flat_map(Part::covered_paths).collect_set(), plan));
             let ready = ready.collect_vec();
+            ready.iter().for_each(|(.., plan)| self.expect_charts(plan));
             let rank = |index: usize| {
                 let resource = &files.gitops_resources[index];
                 let holds =
@@ -323,6 +326,17 @@ impl<'a> Follower<'a> {
                     self.covered.extend(paths);
                     self.read(files, &resource, plan);
                 }
+            }
+        }
+    }
+
+    fn expect_charts(&mut self, plan: &Plan) {
+        let Some(store) = &mut self.charts else { return };
+        for part in &plan.parts {
+            if let Part::Chart(deployment) = part
+                && let ChartSource::Remote(chart) = &deployment.source
+            {
+                store.expect(chart);
             }
         }
     }
@@ -427,10 +441,8 @@ impl<'a> Follower<'a> {
 
     /// How to close the gap of a release whose chart is not at hand.
     fn help_for(&self, source: &ChartSource) -> &'static str {
-        if let (ChartSource::Remote(chart), Some(store)) = (source, &self.charts)
-            && store.has_namesake(chart)
-        {
-            return RENDER_IT_YOURSELF;
+        if matches!(source, ChartSource::Remote(chart) if chart.pinned().is_none()) {
+            return CHOOSE_VERSION;
         }
         if self.input.pull_charts { ADD_CHART } else { SUPPLY_CHART }
     }

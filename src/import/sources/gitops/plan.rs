@@ -16,10 +16,12 @@ use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 const APPLICATION_FIELDS: &str =
     "source sources destination project syncPolicy ignoreDifferences info revisionHistoryLimit";
-const SYNC_POLICY_FIELDS: &str = "automated syncOptions retry";
+const SYNC_POLICY_FIELDS: &str = "automated syncOptions retry managedNamespaceMetadata";
+/// Words in the labels and annotations of a Namespace that change its pods.
+const NAMESPACE_MARKERS: [&str; 5] = ["istio", "linkerd", "pod-security", "elbv2", "scheduler"];
 const SOURCE_FIELDS: &str = "repoURL targetRevision chart path ref name directory helm kustomize";
 const HELM_FIELDS: &str = "valueFiles ignoreMissingValueFiles values valuesObject parameters releaseName version \
-                           passCredentials skipCrds skipTests skipSchemaValidation";
+                           passCredentials skipCrds skipTests skipSchemaValidation namespace";
 const KUSTOMIZATION_FIELDS: &str = "path sourceRef targetNamespace interval retryInterval timeout prune wait force \
                                     dependsOn healthChecks healthCheckExprs serviceAccountName deletionPolicy \
                                     decryption validation";
@@ -132,6 +134,7 @@ impl Plan {
                 None => plan.add_source(application, source, repository)?,
             }
         }
+        plan.parts.extend(namespace_marker(application).map(Part::Unread));
         plan.unless_empty()
     }
 
@@ -260,6 +263,14 @@ pub(super) fn check_git_repository(source: YamlRef<'_>, repository: &Repository)
         .map_err(|refusal| format!("{refusal} of the GitRepository"))
 }
 
+/// The refusal for a label or annotation that Argo CD gives the Namespace, if it matters.
+fn namespace_marker(application: YamlRef<'_>) -> Option<Refusal> {
+    let metadata = application.get("spec.syncPolicy.managedNamespaceMetadata")?;
+    let mut keys = metadata.entries_at("labels").chain(metadata.entries_at("annotations")).map(|(key, _)| key);
+    let key = keys.find(|key| NAMESPACE_MARKERS.iter().any(|word| key.contains(word)))?;
+    Some(format!("it does not apply `{key}` of `managedNamespaceMetadata`"))
+}
+
 fn all_sources(application: YamlRef<'_>) -> Vec<YamlRef<'_>> {
     let mut sources = application.items_at("spec.sources").collect_vec();
     if sources.is_empty() {
@@ -288,18 +299,24 @@ fn check_source(source: YamlRef<'_>) -> Result<(), Refusal> {
 /// An address without a scheme is that of an OCI registry. Source: Argo CD, docs/user-guide/helm.md.
 pub(super) fn remote_chart(source: YamlRef<'_>) -> Option<RemoteChart> {
     let with_scheme = |url: String| if url.contains("://") { url } else { format!("oci://{url}") };
-    Some(RemoteChart {
-        name: text_of(source, "chart")?,
-        version: text_of(source, "targetRevision").unwrap_or_default(),
-        repository: text_of(source, "repoURL").map(with_scheme),
-    })
+    let version = text_of(source, "targetRevision").unwrap_or_default();
+    match text_of(source, "chart") {
+        Some(name) => Some(RemoteChart { name, version, repository: text_of(source, "repoURL").map(with_scheme) }),
+        None if is_whole_artifact(source) => RemoteChart::in_registry(source.text_at("repoURL")?, version),
+        None => None,
+    }
+}
+
+/// Source: Argo CD, docs/user-guide/oci.md.
+fn is_whole_artifact(source: YamlRef<'_>) -> bool {
+    source.text_at("repoURL").is_some_and(|url| url.starts_with("oci://")) && source.text_at("path") == Some(".")
 }
 
 /// The name and the namespace under which an Application renders the chart of `source`.
 pub(super) fn application_release(application: YamlRef<'_>, source: YamlRef<'_>) -> Release {
     Release {
         name: text_of(source, "helm.releaseName").or_else(|| text_of(application, "metadata.name")),
-        namespace: text_of(application, "spec.destination.namespace"),
+        namespace: text_of(source, "helm.namespace").or_else(|| text_of(application, "spec.destination.namespace")),
         ..Release::default()
     }
 }
@@ -311,12 +328,15 @@ fn chart_part(
     repository: &Repository,
 ) -> Result<Part, Refusal> {
     let references = all_sources(application).into_iter().filter_map(|it| it.text_at("ref")).collect_vec();
-    let release = Release {
+    let mut release = Release {
         values_files: values_files(source, &chart, &references, repository)?,
         inline_values: inline_values(source),
         parameters: source.items_at("helm.parameters").map(parameter).collect::<Result<_, _>>()?,
         ..application_release(application, source)
     };
+    if source.is_true_at("helm.skipSchemaValidation") {
+        release.parameters.push("--skip-schema-validation".to_owned());
+    }
     let index = application.items_at("spec.sources").position(|it| std::ptr::eq(it.node, source.node));
     let own = index.map_or_else(|| "source".to_owned(), |index| format!("sources.{index}"));
     let is_text = source.get("helm.valuesObject").is_none() && text_of(source, "helm.values").is_some();

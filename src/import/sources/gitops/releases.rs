@@ -1,5 +1,7 @@
 //! The chart and the values of a Flux HelmRelease. Source: fluxcd/helm-controller, `docs/spec/v2/helmreleases.md`.
 
+use sha2::{Digest, Sha256};
+
 use super::plan::{ChartSource, Deployment, Part, Plan, check_fields, check_git_repository};
 use super::repository::{Refusal, Repository};
 use crate::import::objects::Object;
@@ -13,6 +15,9 @@ const RELEASE_FIELDS: &str = "chart chartRef interval releaseName targetNamespac
     maxHistory serviceAccountName persistentClient driftDetection install upgrade test rollback uninstall valuesFrom \
     values commonMetadata postRenderStrategy waitStrategy healthCheckExprs";
 const CHART_FIELDS: &str = "chart version sourceRef interval reconcileStrategy ignoreMissingValuesFiles verify";
+/// The longest name that helm accepts for a release, and the part of a shortened one that is a hash.
+const MAX_NAME_BYTES: usize = 53;
+const HASH_DIGITS: usize = 12;
 const DEFAULT_VALUES_KEY: &str = "values.yaml";
 /// The endings of the values that hold a credential, in lower case. No simulated field depends on one.
 const CREDENTIALS: [&str; 7] = ["password", "token", "secret", "key", "crt", "username", "clientid"];
@@ -23,12 +28,18 @@ pub(super) struct Context<'a> {
     pub(super) config_maps: &'a [Object<'a>],
 }
 
+/// An entry of `valuesFrom` with a `targetPath`, and the flag of helm that sets it.
+struct Target {
+    path: String,
+    flag: String,
+}
+
 /// The name and the namespace under which a HelmRelease installs its chart.
 pub(super) fn identity(release: &Resource) -> Release {
     let target = release.text("spec.targetNamespace");
     let default = || target.map_or_else(|| release.name().to_owned(), |it| format!("{it}-{}", release.name()));
     Release {
-        name: Some(release.text("spec.releaseName").map_or_else(default, str::to_owned)),
+        name: Some(release.text("spec.releaseName").map_or_else(|| shorten(default()), str::to_owned)),
         namespace: Some(target.unwrap_or(release.namespace()).to_owned()),
         ..Release::default()
     }
@@ -48,10 +59,17 @@ impl Context<'_> {
         let source = self.chart(release, repository)?;
         let mut installed = identity(release);
         let mut merged = values::empty();
+        let mut targets = Vec::new();
         for reference in root.items_at("spec.valuesFrom") {
-            self.add_values(reference, release.namespace(), &mut merged, &mut installed.parameters)?;
+            self.add_values(reference, release.namespace(), &mut merged, &mut targets)?;
         }
-        root.get("spec.values").into_iter().for_each(|own| values::merge(&mut merged, own.node));
+        if let Some(own) = root.get("spec.values") {
+            values::merge(&mut merged, own.node);
+            // Flux merges these last, but a nested target has changed them in place. Source: fluxcd/pkg,
+            // `chartutil/values.go`.
+            targets.retain(|target| own.field(&target.path).is_none());
+        }
+        installed.parameters.extend(targets.into_iter().map(|target| target.flag));
         installed.inline_values = Some(values::flow_style(&merged));
         let values_path = vec!["spec".to_owned(), "values".to_owned()];
         Ok(Plan::of_release(Part::Chart(Box::new(Deployment { source, release: installed, values_path }))))
@@ -88,13 +106,13 @@ impl Context<'_> {
             .find(|it| it.namespace.as_ref().is_none_or(|own| own == namespace))
     }
 
-    /// Applies one entry of `valuesFrom`. One with a `targetPath` overrides all other values, as `--set` does.
+    /// Applies one entry of `valuesFrom`. It overrides the earlier ones.
     fn add_values(
         &self,
         reference: YamlRef<'_>,
         namespace: &str,
         merged: &mut YamlNode,
-        parameters: &mut Vec<String>,
+        targets: &mut Vec<Target>,
     ) -> Result<(), Refusal> {
         let [kind, name] = ["kind", "name"].map(|key| reference.text_at(key).unwrap_or_default());
         let is_meant = |it: &&Object<'_>| kind == "ConfigMap" && it.name == name && it.namespace == namespace;
@@ -106,12 +124,13 @@ impl Context<'_> {
             (Some(text), None) => {
                 let parsed = values::parse(text).ok_or_else(|| format!("the values in `{name}` are not a mapping"))?;
                 values::merge(merged, &parsed);
+                targets.retain(|target| parsed.root().get(&target.path).is_none());
             }
             (Some(text), Some(path)) if !reference.is_true_at("literal") => {
-                parameters.push(format!("--set={path}={text}"))
+                targets.push(Target { path: path.to_owned(), flag: format!("--set={path}={text}") })
             }
             (_, Some(path)) if CREDENTIALS.iter().any(|word| path.to_lowercase().ends_with(word)) => {
-                parameters.push(format!("--set-string={path}=placeholder"));
+                targets.push(Target { path: path.to_owned(), flag: format!("--set-string={path}=placeholder") });
             }
             (None, _) | (Some(_), Some(_)) => return Err(format!("it cannot read the values in the {kind} `{name}`")),
         }
@@ -120,9 +139,20 @@ impl Context<'_> {
 }
 
 fn oci_chart(source: &Resource) -> Result<ChartSource, Refusal> {
-    check_fields(source.node.root(), "spec.ref", "tag semver").map_err(|it| format!("{it} of the OCIRepository"))?;
-    let address = source.text("spec.url").and_then(|url| url.trim_end_matches('/').rsplit_once('/'));
-    let (registry, name) = address.ok_or("its OCIRepository has no URL")?;
+    // A digest beside a tag is taken to pin that tag.
+    let known = if source.text("spec.ref.tag").is_some() { "tag semver digest" } else { "semver" };
+    check_fields(source.node.root(), "spec.ref", known).map_err(|it| format!("{it} of the OCIRepository"))?;
     let version = source.text("spec.ref.semver").or(source.text("spec.ref.tag")).unwrap_or_default().to_owned();
-    Ok(ChartSource::Remote(RemoteChart { name: name.to_owned(), version, repository: Some(registry.to_owned()) }))
+    let chart = source.text("spec.url").and_then(|url| RemoteChart::in_registry(url, version));
+    Ok(ChartSource::Remote(chart.ok_or("its OCIRepository has no URL")?))
+}
+
+/// Source: fluxcd/helm-controller, `ShortenName`.
+fn shorten(name: String) -> String {
+    if name.len() <= MAX_NAME_BYTES {
+        return name;
+    }
+    let hash: String = Sha256::digest(&name).iter().map(|byte| format!("{byte:02x}")).collect();
+    let start = name.get(..MAX_NAME_BYTES - HASH_DIGITS - 1).unwrap_or(&name);
+    format!("{start}-{}", &hash[..HASH_DIGITS])
 }
