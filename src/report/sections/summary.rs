@@ -143,7 +143,7 @@ impl<'a> Group<'a> {
         let noun = if self.0.iter().all(|it| it.workload.is_some()) { "workload" } else { "object" };
         let count = counted(self.0.len() as u64, noun);
         let text = match Kind::of(first) {
-            Kind::Scalable => format!("{count} have one replica, and can have a second."),
+            Kind::Scalable => format!("{count} have one replica, and may be able to have a second."),
             Kind::Unscalable => format!("{count} have one replica, and cannot safely have a second."),
             Kind::Blocker | Kind::Other => format!("{count}. {}", first.explanation),
         };

@@ -58,8 +58,10 @@ impl Source {
     /// Whether the comments at the top of the file say that a tool writes it.
     pub(super) fn is_generated(&self) -> bool {
         let lines = self.text.lines().map(str::trim);
-        let mut header = lines.take_while(|line| line.is_empty() || line.starts_with('#') || *line == "---");
-        header.any(|line| GENERATED_MARKS.iter().any(|mark| line.to_lowercase().contains(mark)))
+        let header = lines.take_while(|line| line.is_empty() || line.starts_with('#') || *line == "---");
+        let words = header.flat_map(|line| line.trim_start_matches('#').split_whitespace());
+        let text = words.collect_vec().join(" ").to_lowercase();
+        GENERATED_MARKS.iter().any(|mark| text.contains(mark))
     }
 
     /// Fails if the layout of the object prevents the rewrite.
@@ -150,6 +152,11 @@ impl Source {
     }
 }
 
+/// Whether the field is a number of pods, such as `replicas`, `minReplicas` or a chart's `replicaCount`.
+fn is_count(name: &str, value: &YamlNode) -> bool {
+    name.to_lowercase().contains("replica") && value.root().as_int().is_some()
+}
+
 /// Collects the splices for one document.
 struct Editor<'t> {
     text: &'t str,
@@ -217,6 +224,9 @@ impl<'t> Editor<'t> {
                 Some(before) if same(before, value.node) => {}
                 Some(before) => {
                     let (key, at) = self.entry(span, name)?;
+                    if let Some(comment) = self.comment_after(at).filter(|_| is_count(name, before)) {
+                        return Err(Obstacle::Remark(comment.to_owned()));
+                    }
                     self.change(Some(key).filter(|_| span.form == Form::Block), at, before, value.node)?;
                 }
                 None => added.push((name, typed(value))),
@@ -379,6 +389,12 @@ impl<'t> Editor<'t> {
 
     fn next_line(&self, offset: usize) -> usize {
         self.text[offset..].find('\n').map_or(self.text.len(), |newline| offset + newline + 1)
+    }
+
+    /// The comment at the end of the line on which a value ends.
+    fn comment_after(&self, value: &Span) -> Option<&'t str> {
+        let rest = self.text[value.end..self.next_line(value.end)].trim_start_matches([' ', '\t', '}']);
+        rest.strip_prefix('#').map(str::trim).filter(|comment| !comment.is_empty())
     }
 
     /// Where to insert lines after a value that ends at `end`: below its comments, which are indented by `column` or

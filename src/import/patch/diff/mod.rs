@@ -119,9 +119,8 @@ impl PlannedPatches {
         };
         let in_bases = edits.iter().filter(|edit| edit.is_in_base).map(|edit| self.changes[edit.change].title.clone());
         let in_bases = Vec::from_iter(in_bases.collect_set());
-        let manual = refused
-            .iter()
-            .filter_map(|(index, obstacle)| self.manual_edit(*index, workspace.explain(*obstacle), files));
+        let manual =
+            refused.iter().filter_map(|(index, obstacle)| self.manual_edit(*index, workspace.explain(obstacle), files));
         let diff = SourceDiff { complete: refused.is_empty(), manual: manual.collect_vec(), ..workspace.diff(&texts) };
         let added = edits.iter().filter_map(|edit| Some(self.changes[edit.change].pdb.as_ref()?.0.clone()));
         let notes = [(BASE_NOTE, in_bases), (NEW_OBJECT_NOTE, Vec::from_iter(added.collect_set()))];
@@ -296,10 +295,10 @@ impl<'a> Workspace<'a> {
         }
         let mut overlays = origin.overlay().into_iter().chain(&self.overlays).chain(&self.neighbors);
         let is_in_base = overlays.any(|overlay| overlay.uses(path) && !path.starts_with(&overlay.root));
-        let conflict = if origin.overlay().is_some() { Obstacle::Overridden } else { Obstacle::Mismatch };
+        let conflict = || if origin.overlay().is_some() { Obstacle::Overridden } else { Obstacle::Mismatch };
         let merge = Merge { imported: object.yaml, source: own.yaml };
-        let new = merge.edited(patched).ok_or(conflict)?;
-        let added = change.pdb.as_ref().map(|(_, pdb)| merge.pdb(pdb).ok_or(conflict)).transpose()?;
+        let new = merge.edited(patched).ok_or_else(conflict)?;
+        let added = change.pdb.as_ref().map(|(_, pdb)| merge.pdb(pdb).ok_or_else(conflict)).transpose()?;
         let rewrite = Rewrite { old: own.yaml.node, new, added };
         self.sources[path].check(&rewrite)?;
         Ok(SourceEdit { change: index, copy, path, rewrite, is_in_base })
@@ -364,7 +363,7 @@ impl<'a> Workspace<'a> {
         source.edit(&rewrites.into_values().collect_vec()).map_err(|obstacle| {
             let alone = |edit: &&SourceEdit<'_>| Some((edit.change, source.edit(&[&edit.rewrite]).err()?));
             let culprits = edits.iter().filter_map(alone).collect_map();
-            if culprits.is_empty() { blame(edits, obstacle) } else { culprits }
+            if culprits.is_empty() { blame(edits, &obstacle) } else { culprits }
         })
     }
 
@@ -389,9 +388,9 @@ impl<'a> Workspace<'a> {
                 self.objects[it.copy].kind_name == object.kind_name && object.name.contains(name)
             };
             let suspects = edit.map_or_else(|| edits.iter().filter(is_suspect).copied().collect_vec(), |it| vec![*it]);
-            refused.extend(blame(if suspects.is_empty() { edits } else { &suspects }, obstacle));
+            refused.extend(blame(if suspects.is_empty() { edits } else { &suspects }, &obstacle));
         }
-        if refused.is_empty() && !found.is_empty() { blame(edits, obstacle) } else { refused }
+        if refused.is_empty() && !found.is_empty() { blame(edits, &obstacle) } else { refused }
     }
 
     fn diff(&self, texts: &VecMap<&Path, String>) -> SourceDiff {
@@ -421,8 +420,8 @@ fn may_become(source: &Object<'_>, built: &Object<'_>) -> bool {
     source.kind_name == built.kind_name && built.name.contains(source.name)
 }
 
-fn blame(edits: &[&SourceEdit<'_>], obstacle: Obstacle) -> Refused {
-    edits.iter().map(|edit| (edit.change, obstacle)).collect_map()
+fn blame(edits: &[&SourceEdit<'_>], obstacle: &Obstacle) -> Refused {
+    edits.iter().map(|edit| (edit.change, obstacle.clone())).collect_map()
 }
 
 /// Removes the object as it was simulated from `found`, with its new PDB. `None` if one of them is missing.

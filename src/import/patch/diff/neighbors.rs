@@ -26,7 +26,7 @@ impl Workspace<'_> {
             }
             let breaks_alone = |edit: &&SourceEdit<'_>| self.edit_files(&[edit]).is_ok_and(|texts| breaks(&texts));
             let culprits = reaching.iter().copied().filter(breaks_alone).collect_vec();
-            return blame(if culprits.is_empty() { &reaching } else { &culprits }, Obstacle::Breaks(index));
+            return blame(if culprits.is_empty() { &reaching } else { &culprits }, &Obstacle::Breaks(index));
         }
         Refused::new()
     }
@@ -48,9 +48,9 @@ impl Workspace<'_> {
     }
 
     /// The obstacle as a sentence.
-    pub(super) fn explain(&self, obstacle: Obstacle) -> String {
+    pub(super) fn explain(&self, obstacle: &Obstacle) -> String {
         let Obstacle::Breaks(index) = obstacle else { return obstacle.to_string() };
-        let name = self.all_neighbors().nth(index).and_then(|overlay| self.directory.name(&overlay.root).ok());
+        let name = self.all_neighbors().nth(*index).and_then(|overlay| self.directory.name(&overlay.root).ok());
         format!("{obstacle} {}.", name.unwrap_or_default())
     }
 }

@@ -1,7 +1,7 @@
 //! Why an edit is left out of the diff.
 
 /// The messages follow an instruction that names the object.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Obstacle {
     #[error("It was not read from a file that defines it.")]
     NoFile,
@@ -23,6 +23,8 @@ pub(super) enum Obstacle {
     Flow,
     #[error("The edit would delete a comment.")]
     Comment,
+    #[error("Its count has the comment {0:?}, so check first that it may be raised.")]
+    Remark(String),
     #[error("The layout of the field cannot be edited safely.")]
     Layout,
     #[error("A kustomization sets the same field.")]

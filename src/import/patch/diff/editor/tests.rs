@@ -60,3 +60,11 @@ fn an_edit_that_could_change_something_else_is_refused() {
         assert_eq!(edit(text, wanted), Err(obstacle), "{text}");
     }
 }
+
+#[test]
+fn a_count_with_a_comment_is_left_alone() {
+    for key in ["replicas", "minReplicas", "replicaCount"] {
+        let refusal = edit(&format!("{key}: 1  # Never two.\n"), &format!("{key}: 2\n"));
+        assert_eq!(refusal, Err(Obstacle::Remark("Never two.".to_owned())));
+    }
+}
