@@ -327,6 +327,25 @@ fn a_renamed_workload_and_a_newly_named_cluster_keep_their_entries() {
 }
 
 #[test]
+fn a_workload_that_is_renamed_and_resized_keeps_its_entry() {
+    let repository = Repository::with_run_baseline();
+    repository.edit("base.yaml", "admin", "console");
+    repository.check(RUN, "--set app.console.cpu=333").assert_code(0);
+    assert!(repository.judged().contains(&"known outage:default/console".to_owned()));
+}
+
+#[test]
+fn an_invariant_can_be_renamed_and_is_not_fixed_by_its_removal() {
+    let repository = Repository::new();
+    let facts = "[invariant]\nall-pods = { measure = \"unavailable-pods\", of = \"default/web\", max = 0 }\n";
+    repository.0.write("facts.toml", facts);
+    repository.run(RUN, &format!("--facts facts.toml {UPDATE}")).assert_code(0);
+    repository.check(RUN, "").assert_code(0).assert_says("no longer stated");
+    repository.edit("facts.toml", "all-pods", "every-pod");
+    repository.check(RUN, "--facts facts.toml").assert_code(0);
+}
+
+#[test]
 fn another_program_with_the_settings_of_a_removed_workload_is_new() {
     let repository = Repository::with_run_baseline();
     repository.edit("base.yaml", "/admin:", "/payments:");

@@ -333,6 +333,9 @@ impl<'a> Comparison<'a> {
             let severity = entry.figures.severity;
             changes.push(match self.reason_to_miss(entry, has_new_blocker) {
                 Some(reason) => GateFinding::new(entry.id, severity, Status::Unseen, reason),
+                None if super::renames::is_unstated(entry.key, self.table) => {
+                    GateFinding::new(entry.id, severity, Status::Unseen, "the invariant is no longer stated")
+                }
                 None => GateFinding::new(entry.id, severity, Status::Fixed, "no longer occurs"),
             });
         }

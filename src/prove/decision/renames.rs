@@ -2,9 +2,10 @@
 
 use super::baseline::BaselineFile;
 use super::comparison::MAX_NAMED;
-use super::snapshot::Snapshot;
+use super::snapshot::{Snapshot, id_of, stored_key};
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, VecMap, VecSet};
+use crate::observe::laws;
 use crate::prove::fault_harm::risk::StoredRisk;
 use crate::prove::table::Table;
 use crate::prove::table::input::{Digest, Input, Member, Settings};
@@ -39,6 +40,7 @@ impl BaselineFile {
             risks.for_each(|risk| renames.apply_to_risk(risk));
         }
         follow_gaps(snapshot, &table.gaps);
+        follow_invariants(snapshot, table);
         file
     }
 
@@ -67,7 +69,7 @@ impl BaselineFile {
 
 impl<'a> Renames<'a> {
     /// Pairs each vanished workload with a new one of its kind that has equal settings and runs the same program, if
-    /// possible of the same name.
+    /// possible of the same name. Settings may differ if only one vanished and one new workload run that program.
     fn find(before: &Digest, now: &'a Input) -> Renames<'a> {
         let mut unpaired = now.members.iter().map(|(name, it)| (it.object.to_string(), (name, it))).collect_map();
         let mut pairs = Vec::new();
@@ -90,6 +92,15 @@ impl<'a> Renames<'a> {
                 pairs.push(Pair::new(old_name, object, name, member));
                 false
             });
+        }
+        for &(old_name, object, _, program) in &vanished {
+            let fits = |it: &Member| is_alike(object, it, false) && it.program.is_some() && runs(it, program, object);
+            let candidates = unpaired.values().filter(|(_, member)| program.is_some() && fits(member)).collect_vec();
+            let &[&(name, member)] = candidates.as_slice() else { continue };
+            let rivals = vanished.iter().filter(|(_, other, _, program)| runs(member, *program, other));
+            if rivals.count() == 1 {
+                pairs.push(Pair::new(old_name, object, name, member));
+            }
         }
         Renames(pairs)
     }
@@ -193,4 +204,33 @@ fn follow_gaps(snapshot: &mut Snapshot, gaps: &[Gap]) {
             snapshot.gaps.insert(gap.id.clone(), gap.objects);
         }
     }
+}
+
+/// Passes the violation of an invariant that is no longer stated on to the only new one of the same object.
+fn follow_invariants(snapshot: &mut Snapshot, table: &Table) {
+    let new = table.harms().map(|harm| stored_key(&harm.key)).filter(|key| !snapshot.findings.contains_key(key));
+    let new = new.collect_set();
+    let dropped = snapshot.findings.keys().filter(|key| is_unstated(key, table)).cloned().collect_vec();
+    for old in &dropped {
+        let is_alike = |key: &&String| claim_of(key).map(|it| it.1) == claim_of(old).map(|it| it.1);
+        let successors = new.iter().filter(is_alike).collect_vec();
+        if let ([successor], 1) = (&successors[..], dropped.iter().filter(is_alike).count())
+            && let Some(figures) = snapshot.findings.remove(old)
+        {
+            snapshot.findings.insert((*successor).clone(), figures);
+        }
+    }
+}
+
+/// The name of the stated invariant that a stored key is a violation of, and its object. That of the cluster is empty.
+fn claim_of(key: &str) -> Option<(&str, &str)> {
+    let subject = id_of(key).strip_prefix("violation:")?;
+    let is_of_cluster = key.ends_with(" (Cluster)") && laws::find(subject).is_none();
+    subject.split_once('@').or(is_of_cluster.then_some((subject, "")))
+}
+
+/// Whether a stored key is the violation of an invariant that the table's scenario does not state.
+pub(super) fn is_unstated(key: &str, table: &Table) -> bool {
+    let mut stated = table.margins.0.keys().filter_map(|claim| claim.split('@').next());
+    claim_of(key).is_some_and(|(name, _)| !stated.any(|other| other == name))
 }
