@@ -268,3 +268,16 @@ fn strategy_selects_cloud_defaults_and_the_report_lists_them() {
         run(&lossless_scenario("gke-surge", "[app.shop]\nservice = \"LoadBalancer\"\nload_balancer = \"nlb\"\n"), 1);
     assert!(!own.presets.join(", ").contains("Services"), "the user's setting wins: {:?}", own.presets);
 }
+
+#[test]
+fn a_pod_starts_where_its_load_balancer_reaches_it() {
+    let text = "schema = 1\nstrategy.name = 'none'\nlimits.horizon = '2m'\n\
+        cluster = { version = { from = '1.33.4', to = '1.33.4' }, control_plane.schedulable = true }\n\
+        node_pool = [{ name = 'workers', count = 1 }]\n\
+        [app.web]\nreplicas = 1\nservice = 'LoadBalancer'\nload_balancer = { preset = 'nlb-local', fail_open = false }\n\
+        traffic.users = { from = 'outside', rps = 5 }\n";
+    let scenario = parse("idle.toml", text, &[]);
+    for seed in 1..=12 {
+        assert_eq!(run(&scenario, seed).requests.lost, 0, "seed {seed}");
+    }
+}

@@ -64,6 +64,7 @@ mod sanity;
 mod scheduling;
 mod services;
 mod sets;
+mod shared_services;
 mod shipped;
 mod slow_start;
 mod stack_recording;

@@ -45,6 +45,8 @@ pub struct Workload {
     is_external: bool,
     /// Further fields of the Service's metadata and spec.
     service_fields: [&'static str; 2],
+    /// Whether two Deployments run half of the replicas each.
+    is_split: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -82,6 +84,7 @@ impl Workload {
             spread: pick(rng, &spreads),
             is_external,
             service_fields: ["", ""],
+            is_split: false,
         }
     }
 
@@ -110,15 +113,24 @@ impl Workload {
         let pod = format!("{spread} terminationGracePeriodSeconds: {grace}, containers: [{{{container}}}]");
         let claims = "volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce]}}],";
         let (kind, claims) = if self.is_stateful { ("StatefulSet", claims) } else { ("Deployment", "") };
-        let spec = format!(
-            "spec: {{replicas: {replicas}, selector: {{matchLabels: {selector}}}, {claims} \
-             template: {{metadata: {{labels: {selector}}}, spec: {{{pod}}}}}}}"
-        );
+        let controller = |metadata: &str, replicas: u32, labels: &str| {
+            let spec = format!(
+                "spec: {{replicas: {replicas}, selector: {{matchLabels: {labels}}}, {claims} \
+                 template: {{metadata: {{labels: {labels}}}, spec: {{{pod}}}}}}}"
+            );
+            flow_style_manifest("apps/v1", kind, metadata, &spec)
+        };
+        let half = |part: &str| {
+            let labels = format!("{{app: {name}, part: {part}}}");
+            controller(&format!("name: {name}-{part}, namespace: shop"), replicas / 2, &labels)
+        };
+        let controllers =
+            if self.is_split { half("a") + &half("b") } else { controller(&metadata, *replicas, &selector) };
         let service = if self.is_external { "LoadBalancer" } else { "ClusterIP" };
         let [annotations, policy] = self.service_fields;
         let service = format!("spec: {{{policy}type: {service}, selector: {selector}, ports: [{{port: 8080}}]}}");
         let pdb = self.pdb.map(|rule| format!("spec: {{{rule}, selector: {{matchLabels: {selector}}}}}"));
-        flow_style_manifest("apps/v1", kind, &metadata, &spec)
+        controllers
             + &flow_style_manifest("v1", "Service", &format!("{annotations}{metadata}"), &service)
             + &pdb
                 .map(|pdb| flow_style_manifest("policy/v1", "PodDisruptionBudget", &metadata, &pdb))
@@ -174,6 +186,13 @@ impl ManifestSet {
         let mut set = self.clone();
         set.workloads[0].name.insert_str(0, "my-");
         set
+    }
+
+    /// The same set with two halves for a Deployment that has a PDB and four or more replicas, if there is one.
+    pub fn split(&self) -> Option<ManifestSet> {
+        let mut set = self.clone();
+        set.workloads.iter_mut().find(|it| !it.is_stateful && it.pdb.is_some() && it.replicas >= 4)?.is_split = true;
+        Some(set)
     }
 
     pub fn yaml(&self) -> String {

@@ -25,6 +25,10 @@ struct Workload {
     /// The overrides that give the real nodes, placement and pace.
     set: Vec<String>,
     lost: u64,
+    /// The least number of Ready endpoints of its Service. Older records lack it.
+    fewest_ready: Option<u32>,
+    #[serde(default)]
+    hazards: Vec<String>,
     model_version: u32,
     /// Whether it was recorded only after that version of the model was complete.
     #[serde(default)]
@@ -113,5 +117,21 @@ fn manifests_alone_warn_of_every_real_loss() {
         let mut decisive = outcome.caveats.assumptions.iter().filter(|it| it.flips_verdict == Some(true));
         let is_named = decisive.any(|assumption| assumption.affected.contains(&workload.name));
         assert!(outcome.verdict != Verdict::Holds || is_named, "{} lost {}", workload.name, workload.lost);
+    }
+}
+
+#[test]
+fn a_service_of_two_workloads_that_kept_a_ready_endpoint_has_no_outage() {
+    let mut services = recorded("workloads.jsonl");
+    services.retain(|it| it.hazards.iter().any(|hazard| hazard.starts_with("twin-")));
+    assert!(services.len() >= 20, "{}", services.len());
+    for service in services.iter().filter(|it| it.fewest_ready > Some(0)) {
+        let scenario = service.scenario(true);
+        let is_guaranteed = service.hazards.iter().any(|hazard| hazard == "twin-budget-both");
+        let findings = match is_guaranteed {
+            true => scenario.search_runs(SEARCH_RUNS).expect("the search runs").findings,
+            false => scenario.run(1).expect("the run ends").findings,
+        };
+        assert!(findings.iter().all(|it| !it.problem.starts_with("no ready pod")), "{}: {findings:?}", service.name);
     }
 }

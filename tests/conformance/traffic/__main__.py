@@ -15,7 +15,7 @@ from ..__main__ import build_binary, seed_list
 from ..control_plane import ClusterError, Json
 from ..model import model_version
 from . import images, recording, upgrade
-from .generator import generate
+from .generator import FIRST_TWIN_SEED, generate, generate_twins
 from .patches import patched_cases
 from .scoring import score, score_patched
 
@@ -57,6 +57,11 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
+def generate_case(seed: int, number: int) -> Json:
+    generator = generate_twins if seed >= FIRST_TWIN_SEED else generate
+    return generator(f"w{seed}-{number}").case()
+
+
 def valid_records(cases: list[Json], results: list[Json]) -> list[Json]:
     """Combine the workloads of one upgrade with their results, except those that the machine distorted."""
     idle = results[0]["machine"]["idle"]
@@ -80,7 +85,7 @@ def record(arguments: argparse.Namespace, folder: Path, built: Path, patched: li
     images.build(arguments.tools, built)
     batches = [
         [
-            generate(f"w{seed}-{number}").case() | {"seed": seed, "held_out": arguments.held_out}
+            generate_case(seed, number) | {"seed": seed, "held_out": arguments.held_out}
             for number in range(1, arguments.workloads + 1)
         ]
         for seed in arguments.seeds or ([] if patched else [1])

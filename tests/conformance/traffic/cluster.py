@@ -56,9 +56,12 @@ class Cluster:
             worker.start_kubelet()
         self.wait(lambda: sum(map(_is_ready, self.get("nodes"))) == len(WORKERS), "the workers")
 
-    def run_kubectl(self, *arguments: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+    def kubectl_command(self, *arguments: str) -> list[str]:
         files = (f"--kubeconfig={self.kubeconfig}", f"--cache-dir={self.folder}/cache")
-        command = [*_NICE, str(self.tools / "kubectl"), *files, *arguments]
+        return [*_NICE, str(self.tools / "kubectl"), *files, *arguments]
+
+    def run_kubectl(self, *arguments: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
+        command = self.kubectl_command(*arguments)
         return subprocess.run(command, input=stdin, env=_ENVIRONMENT, capture_output=True, text=True, check=False)
 
     def kubectl(self, *arguments: str, stdin: str = "") -> str:

@@ -5,6 +5,7 @@ All shares and ranges are estimates. They keep each drain short, and never block
 
 import math
 from collections.abc import Callable
+from copy import deepcopy
 from random import Random
 
 from . import images
@@ -12,6 +13,10 @@ from .workload import Container, Hook, OnSigterm, Workload
 
 SOUND_SHARE = 0.4
 SECOND_HAZARD_SHARE = 0.25
+#: From this seed on, each Service selects two workloads.
+FIRST_TWIN_SEED = 100
+#: The replicas of a workload and of its twin: canaries, and Deployments that are split over two kinds of nodes.
+_TWIN_REPLICAS = ((2, 1), (2, 1), (3, 1), (1, 1), (1, 1), (1, 1), (2, 2))
 #: The time that a sound workload allows for its endpoint to be removed.
 _SLEEPS = (5, 6, 7)
 #: The time by which a sound container outlasts the one that calls it, and the grace period outlasts all of them.
@@ -29,6 +34,25 @@ def generate(name: str) -> Workload:
     for hazard in dict.fromkeys(shuffled):
         if len(workload.hazards) < wanted and hazard(workload, rng):
             workload.hazards.append(hazard.__name__.strip("_").replace("_", "-"))
+    return workload
+
+
+def generate_twins(name: str) -> Workload:
+    """Return a workload with a twin, which alone may have a hazard."""
+    rng = Random(name)
+    workload = _sound(name, rng)
+    workload.kind = "Deployment"
+    twin = deepcopy(workload)
+    twin.name = f"{name}-twin"
+    workload.twin = twin
+    workload.replicas, twin.replicas = rng.choice(_TWIN_REPLICAS)
+    scope = rng.choice(("both", "both", "own", "none"))
+    workload.shares_budget = scope == "both"
+    workload.budget = {} if scope == "none" else {"maxUnavailable": 1}
+    workload.hazards.append(f"twin-budget-{scope}")
+    if hazard := rng.choice((None, None, None, None, _no_hooks, _no_probes)):
+        hazard(twin, rng)
+        workload.hazards.append(f"twin{hazard.__name__.replace('_', '-')}")
     return workload
 
 

@@ -1,5 +1,6 @@
 """Stores one JSON line per measured workload. ../README.md describes the fields."""
 
+import json
 import statistics
 
 from ..control_plane import Json
@@ -23,10 +24,10 @@ def overrides(name: str, pace: Json) -> list[str]:
     gaps = [drain + uncordon - own for drain, uncordon, own, evicted in list(steps)[:-1] if evicted]
     install = max(0, round(statistics.mean(gaps or pace["drain_s"])) - SIMULATED_RESTART_SECONDS)
     nodes = ",".join(f'{{name="{worker}"}}' for worker in WORKERS)
-    pods = ",".join(f'"{node}"' for node in pace["pods"])
+    placements = {name: pace["pods"]} | pace.get("twin_pods", {})
     return [
         f"node_pool.workers.count={pace['nodes']}",
         f"node_pool.workers.nodes=[{nodes}]",
-        f"app.{name}.pods=[{pods}]",
+        *(f"app.{app}.pods={json.dumps(pods, separators=(',', ':'))}" for app, pods in placements.items()),
         f'strategy.install="{install}s"',
     ]

@@ -16,7 +16,8 @@ from .. import sandbox
 from ..control_plane import GO_ENVIRONMENT, TIMEOUT_SECONDS, ClusterError, Json
 from ..objects import is_ready, labels_of, name_of, node_of
 from .cluster import WORKERS, Cluster, Worker
-from .workload import LABEL, SERVICE_PORT, seconds
+from .endpoints import EndpointWatch
+from .workload import LABEL, SERVICE_PORT, TRACK, seconds
 
 #: How long the clients run before the first drain, and after the last pod serves.
 _REST = 5
@@ -49,12 +50,13 @@ def measure(tools: Path, built: Path, cases: list[Json]) -> list[Json]:
 
 
 def _upgrade(cluster: Cluster, load: Path, cases: list[Json]) -> list[Json]:
-    facts = {case["name"]: next(iter(tomllib.loads(case["facts"])["workload"].values())) for case in cases}
+    facts = {case["name"]: _service_facts(case) for case in cases}
     report(f"starting {len(cases)} workloads")
     cluster.create([obj for case in cases for obj in case["manifests"]])
     cluster.wait(lambda: _is_serving(cluster, facts), "the workloads to start")
     pods = sorted(cluster.get("pods"), key=name_of)
 
+    watch = EndpointWatch(cluster)
     clients = _start_clients(cluster, load, facts)
     time.sleep(_REST)
     start, ticks = time.time(), cpu_ticks()
@@ -69,15 +71,24 @@ def _upgrade(cluster: Cluster, load: Path, cases: list[Json]) -> list[Json]:
         raise ClusterError(f"the clients exited {clients.returncode}")
     cluster.check()
     results = json.loads(output)
+    fewest_ready = watch.stop()
 
     return [
         {
-            "pace": _pace(name, steps, [node_of(pod) for pod in pods if labels_of(pod)[LABEL] == name]),
+            "pace": _pace(name, steps, [pod for pod in pods if labels_of(pod)[LABEL] == name]),
+            "fewest_ready": fewest_ready[name],
             **_losses(results[name], start),
             "machine": machine,
         }
         for name in facts
     ]
+
+
+def _service_facts(case: Json) -> Json:
+    """Return the facts of the case's slowest workload, with the request rate of all."""
+    workloads = tomllib.loads(case["facts"])["workload"].values()
+    slowest = max(workloads, key=lambda workload: seconds(workload["start_up"]))
+    return dict(slowest) | {"rps": sum(workload["rps"] for workload in workloads)}
 
 
 def _is_serving(cluster: Cluster, facts: dict[str, Json]) -> bool:
@@ -140,10 +151,15 @@ def _upgrade_worker(cluster: Cluster, worker: Worker, names: list[str]) -> _Step
     return _Step(drained - start, time.monotonic() - drained, drains)
 
 
-def _pace(name: str, steps: list[_Step], nodes: list[str]) -> Json:
+def _pace(name: str, steps: list[_Step], pods: list[Json]) -> Json:
+    nodes: dict[str, list[str]] = {}
+    for pod in pods:
+        nodes.setdefault(labels_of(pod).get(TRACK, name), []).append(node_of(pod))
+    own = nodes.pop(name)
     return {
         "nodes": len(WORKERS),
-        "pods": nodes,
+        "pods": own,
+        **({"twin_pods": nodes} if nodes else {}),
         "drain_s": [round(step.drain, 1) for step in steps],
         "uncordon_s": [round(step.until_uncordon, 1) for step in steps],
         "own_drain_s": [round(step.workloads[name].seconds, 1) for step in steps],

@@ -12,6 +12,8 @@ from . import images
 NAMESPACE = "default"
 #: The label that selects a workload's pods.
 LABEL = "app"
+#: The label that tells a workload's pods from those of its twin.
+TRACK = "track"
 SERVICE_PORT = 80
 #: How much longer than a request takes a client waits for it.
 PATIENCE = 2
@@ -67,6 +69,10 @@ class Workload:
     service: Json = field(default_factory=dict)
     #: What the generator did to a sound workload. A hazard does not always lose requests.
     hazards: list[str] = field(default_factory=list)
+    #: A second workload whose pods the Service selects. Only its name, replicas and pod template are used.
+    twin: "Workload | None" = None
+    #: Whether the PodDisruptionBudget selects the twin's pods too.
+    shares_budget: bool = False
 
     def find(self, role: Role) -> Container | None:
         return next((container for container in self.containers if container.role == role), None)
@@ -81,31 +87,37 @@ class Workload:
 
     def case(self) -> Json:
         """Return the part of the workload's record that precedes the upgrade."""
-        return {"name": self.name, "hazards": self.hazards, "manifests": self._manifests(), "facts": self._facts()}
+        members = [self, self.twin] if self.twin else [self]
+        facts = "".join(member._facts(RPS // len(members)) for member in members)
+        return {"name": self.name, "hazards": self.hazards, "manifests": self._manifests(), "facts": facts}
 
     def _manifests(self) -> list[Json]:
-        labels = {LABEL: self.name}
+        shared = {LABEL: self.name}
+        own = shared | {TRACK: self.name} if self.twin else shared
+        port = {"port": SERVICE_PORT, "targetPort": _PORTS["nginx" if self.find("nginx") else "app"]}
+        objects = [self._controller(own), self._object("Service", {"selector": shared, "ports": [port], **self.service})]
+        if self.budget:
+            selector = {"selector": {"matchLabels": shared if self.shares_budget else own}}
+            objects.append(self._object(PDB, self.budget | selector))
+        if self.twin:
+            objects.append(self.twin._controller(shared | {TRACK: self.twin.name}))
+        return objects
+
+    def _controller(self, labels: Json) -> Json:
         pod: Json = {}
         for container in self.containers:
             is_init = container.native or container.role == "migrate"
             pod.setdefault("initContainers" if is_init else "containers", []).append(self._container(container))
         if self.grace is not None:
             pod["terminationGracePeriodSeconds"] = self.grace
-        selector = {"selector": {"matchLabels": labels}}
         template = {"metadata": {"labels": labels}, "spec": pod}
-        port = {"port": SERVICE_PORT, "targetPort": _PORTS["nginx" if self.find("nginx") else "app"]}
-        specs: dict[str, Json] = {
-            self.kind: {"replicas": self.replicas, **selector, "template": template},
-            "Service": {"selector": labels, "ports": [port], **self.service},
-        }
+        spec = {"replicas": self.replicas, "selector": {"matchLabels": labels}, "template": template}
         if self.kind == "StatefulSet":
-            specs[self.kind]["serviceName"] = self.name
-        if self.budget:
-            specs[PDB] = self.budget | selector
-        return [
-            {"apiVersion": KINDS[kind].api_version, "kind": kind, "metadata": {"name": self.name}, "spec": spec}
-            for kind, spec in specs.items()
-        ]
+            spec["serviceName"] = self.name
+        return self._object(self.kind, spec)
+
+    def _object(self, kind: str, spec: Json) -> Json:
+        return {"apiVersion": KINDS[kind].api_version, "kind": kind, "metadata": {"name": self.name}, "spec": spec}
 
     def _container(self, container: Container) -> Json:
         spec: Json = {"name": container.role, "image": container.image}
@@ -149,14 +161,14 @@ class Workload:
                 environment["LATENCY"] = _duration(self.latency)
         return environment
 
-    def _facts(self) -> str:
+    def _facts(self, rps: int) -> str:
         table = f'workload."{NAMESPACE}/{self.name}"'
         tables: dict[str, Json] = {
             table: {
                 **_process_facts(self.app),
                 "latency": _duration(self.latency),
                 "image_pull": "0s",
-                "rps": RPS,
+                "rps": rps,
                 "connections": "keep-alive" if self.keep_alive else "new",
                 "idempotent": self.idempotent,
                 "timeout": _duration(math.ceil(self.latency) + PATIENCE),

@@ -57,6 +57,21 @@ fn generated_verdicts_replay_and_survive_more_seeds_and_other_names() {
     assert!(unstable.len() <= allowed, "{holding} sets hold, but these are unstable: {unstable:?}");
 }
 
+#[test]
+fn splitting_a_deployment_behind_its_service_keeps_the_verdict() {
+    let (mut total, mut holding, mut changed) = (0, 0, Vec::new());
+    for (index, set) in sets_where(4, |set| set.split().is_some()) {
+        let verdict = search(&set.scenario(&[])).verdict;
+        let halves = set.split().expect("the set can be split");
+        total += 1;
+        holding += usize::from(verdict == Verdict::Holds);
+        changed.extend((search(&halves.scenario(&[])).verdict != verdict).then_some(index));
+    }
+    eprintln!("{holding} of {total} sets hold; the verdict changes for {changed:?}");
+    // Other names draw other random values, which can decide a rare finding.
+    assert!(changed.len() <= total / 50 + usize::from(is_sample() && total < 50), "{changed:?}");
+}
+
 fn assert_replays(scenario: &Scenario, outcome: &rollproof::Outcome, context: &str) {
     for finding in &outcome.findings {
         let again = scenario.replay(finding.replay.as_ref().expect("a run is named")).expect("the run repeats");
