@@ -35,6 +35,9 @@ pub(super) struct Product {
     pub(super) role_settings: Vec<String>,
     pub(super) voting_roles: Vec<String>,
     pub(super) voting_features: Vec<String>,
+    pub(super) copies: Option<u32>,
+    pub(super) copy_settings: Option<[String; 2]>,
+    pub(super) max_down: Option<u32>,
     pub(super) witness: Option<String>,
     pub(super) stop_signal: Option<String>,
     pub(super) data_directory: Option<String>,
@@ -47,6 +50,8 @@ pub(super) enum Trait {
     DataStore,
     /// A data store that also needs a majority of its voting members.
     Majority,
+    /// A member that stops gracefully leaves the group, so that a smaller majority is needed.
+    Shrinks,
     /// It is commonly run without a disk, as a cache or for recent metrics.
     Disposable,
     /// It keeps its state in the process or in an embedded database, unless it is set up for clustering.

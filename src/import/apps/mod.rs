@@ -264,7 +264,7 @@ fn is_mesh_proxy(container: &YamlRef<'_>) -> bool {
 }
 
 /// The name of a container's image, without registry, path, tag and digest.
-fn image_name(container: YamlRef<'_>) -> &str {
+pub(super) fn image_name(container: YamlRef<'_>) -> &str {
     let reference = container.text_at("image").unwrap_or_default().split('@').next().unwrap_or_default();
     reference.rsplit('/').next().and_then(|name| name.split(':').next()).unwrap_or_default()
 }

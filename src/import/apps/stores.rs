@@ -6,6 +6,7 @@ use super::{App, WorkloadKind, role_evidence};
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, Origin};
 use crate::import::products::{self, Product, Trait};
 use crate::import::syntax::tree::YamlRef;
@@ -24,18 +25,72 @@ pub(crate) fn import_replication<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>
         return;
     }
     let is_stated = matches!(role.origin, Origin::Taken(_));
-    let votes = is_stated && has_role(WorkloadRole::QuorumMember) || runs_voter(app, lookup);
+    let config = config_text(app, lookup);
+    let votes = is_stated && has_role(WorkloadRole::QuorumMember) || runs_voter(app, &config, lookup);
     // A scenario cannot have both.
     let is_fixed = !app.table.has_key("hpa");
-    if votes && is_fixed && !app.table.has_key("replication.quorum") {
-        add_majority(app);
-    } else if !app.is_replicated() && (app.table.has_key("volume") || software_of(app).next().is_some()) {
+    if is_fixed && !app.table.has_key("replication.quorum") {
+        add_copies(app, &config);
+        if votes && app.replicas.value == 2 && software_of(app).any(|product| product.has(Trait::Shrinks)) {
+            add_pair_gap(app);
+        } else if votes {
+            add_majority(app);
+        }
+    }
+    if !app.is_replicated() && (app.table.has_key("volume") || software_of(app).next().is_some()) {
         app.table.assumptions.push(("spare-copies", format!("role = {}", role.value)));
     }
 }
 
 fn add_majority(app: &mut App<'_>) {
     app.table.add_assumed("replication.quorum", "majority", "this software needs a majority of its members");
+    assume_in_sync(app);
+}
+
+fn add_pair_gap(app: &mut App<'_>) {
+    let name = app.object.display_name();
+    let message = format!("{name} has two members, so it keeps its quorum only if each stop is graceful");
+    let fix = "add a third member, or check that the grace period lets a member leave and accept this gap";
+    app.table.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_field("replicas", &app.object, message, fix));
+}
+
+/// How many members hold each piece of data, and how many of them a write needs.
+struct Copies {
+    total: u32,
+    needed: u32,
+}
+
+fn add_copies(app: &mut App<'_>, config: &str) {
+    let members = app.replicas.value;
+    let is_stated = app.table.has_key("replication.copies") || app.table.has_key("replication.min_in_sync");
+    let copies =
+        software_of(app).find_map(|product| stated_copies(product, config).or(default_copies(product, members)));
+    let Some(copies) = copies.filter(|it| !is_stated && it.needed <= it.total && it.total <= members) else { return };
+    app.table.add_assumed("replication.copies", copies.total, "all data has the default number of copies");
+    app.table.add_assumed("replication.min_in_sync", copies.needed, "a write needs this many of them");
+    assume_in_sync(app);
+}
+
+/// A single copy may be the default only for data that does not matter, so it counts as not stated.
+fn stated_copies(product: &Product, config: &str) -> Option<Copies> {
+    let [total, needed] = product.copy_settings.as_ref()?;
+    let number = |setting: &str| {
+        config_lines(config).find_map(|line| assigned_value(line, setting)?.trim_matches('"').parse::<u32>().ok())
+    };
+    Some(Copies { total: number(total).filter(|total| *total > 1)?, needed: number(needed).unwrap_or(1) })
+}
+
+/// `None` unless the copies tolerate fewer missing members than a majority of all does.
+fn default_copies(product: &Product, members: u32) -> Option<Copies> {
+    let majority = |count: u32| count / 2 + 1;
+    let copies = match product.copies {
+        Some(total) => Copies { total, needed: majority(total) },
+        None => Copies { total: members, needed: members.checked_sub(product.max_down?)? },
+    };
+    (copies.total - copies.needed < members - majority(members)).then_some(copies)
+}
+
+fn assume_in_sync(app: &mut App<'_>) {
     if !app.table.has_key("replication.catch_up") {
         app.table.add_assumed("replication.catch_up", "0s", "without a profile, a Ready member counts as in sync");
         app.table.assumptions.push((IN_SYNC, "catch_up = \"0s\"".to_owned()));
@@ -56,15 +111,23 @@ fn program_names(container: YamlRef<'_>) -> impl Iterator<Item = &str> {
     [role_evidence::software_name_from_image(container)].into_iter().chain(program)
 }
 
-fn runs_voter<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> bool {
+/// The workload's settings, in lower case and with dots for underscores.
+fn config_text<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> String {
     let settings = settings_of(app, lookup);
     let texts = settings.iter().filter_map(|(name, value)| Some(format!("{name}={}", value.text()?)));
-    let text = texts.collect_vec().join("\n").to_ascii_lowercase().replace('_', ".");
-    let lines = text.lines().filter_map(|line| line.split('#').next()).collect_vec();
+    texts.collect_vec().join("\n").to_ascii_lowercase().replace('_', ".")
+}
+
+fn config_lines(config: &str) -> impl Iterator<Item = &str> {
+    config.lines().filter_map(|line| line.split('#').next())
+}
+
+fn runs_voter<'a>(app: &App<'a>, config: &str, lookup: &ObjectIndex<'a>) -> bool {
+    let lines = config_lines(config).collect_vec();
     software_of(app).any(|product| {
         let lacks_feature = !product.voting_features.is_empty()
             && shows_configuration(app, lookup)
-            && !product.voting_features.iter().any(|feature| text.contains(feature));
+            && !product.voting_features.iter().any(|feature| config.contains(feature));
         (product.has(Trait::QuorumMember) || product.has(Trait::Majority))
             && !lacks_feature
             && !has_only_other_roles(product, &lines)

@@ -14,6 +14,9 @@ const UNLIMITED_DISRUPTION_BUDGET: IntOrPercent = IntOrPercent::Percent(100);
 const DAYS_PER_WEEK: u64 = 7;
 const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 const ONE_DAY: Span = Span::mins(24 * 60);
+/// Whole weeks, rounded down.
+const WEEKS_PER_MONTH: u64 = 4;
+const WEEKS_PER_YEAR: u64 = 52;
 
 /// The upgrade settings derived from a Karpenter NodePool's disruption budgets, and the budgets not simulated.
 #[derive(Default)]
@@ -117,13 +120,20 @@ fn parse_int_or_percent(yaml: YamlRef<'_>) -> Option<IntOrPercent> {
     text.parse().map(IntOrPercent::Int).ok().or_else(|| whole_percentage(text).ok())
 }
 
-/// An upper bound on the time in a week for which a budget is active, if it starts at one time of certain weekdays.
+/// An upper bound on the time in an average week for which a budget is active, if it starts at one time of certain
+/// weekdays or on one date.
 fn weekly_time(budget: YamlRef<'_>) -> Option<Span> {
     let lasts = span(budget.text_at("duration")?).ok()?;
     let cron = budget.text_at("schedule")?.to_ascii_lowercase();
     let days = match cron.split_whitespace().collect_vec()[..] {
         ["@daily" | "@midnight"] => DAYS_PER_WEEK,
         ["@weekly"] => 1,
+        ["@monthly"] => return Some(lasts / WEEKS_PER_MONTH),
+        ["@yearly" | "@annually"] => return Some(lasts / WEEKS_PER_YEAR),
+        [minute, hour, day, month, "*"] if [minute, hour, day].iter().all(|it| it.parse::<u8>().is_ok()) => {
+            let is_yearly = month.chars().all(char::is_alphanumeric);
+            return Some(lasts / if is_yearly { WEEKS_PER_YEAR } else { WEEKS_PER_MONTH });
+        }
         [minute, hour, "*", "*", days] if minute.parse::<u8>().is_ok() && hour.parse::<u8>().is_ok() => {
             days.split(',').map(count_days).sum::<Option<u64>>()?
         }

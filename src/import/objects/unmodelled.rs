@@ -55,6 +55,8 @@ struct Irrelevant {
     kinds: Kinds,
     /// A field's path and the value that it must have.
     when: Option<(String, String)>,
+    /// If given, the only fields that the object's `spec` may have, separated by spaces.
+    fields: Option<String>,
 }
 
 struct ClusterDefinition {
@@ -93,6 +95,7 @@ impl Table {
                 reason: reader.required("reason").string().unwrap_or_default().to_owned(),
                 kinds: Kinds::parse(&reader.required("kinds")),
                 when: when.map(|(path, value)| (path.to_owned(), value.to_owned())),
+                fields: reader.optional("fields").string().map(str::to_owned),
             };
             reader.finish();
             entry
@@ -119,7 +122,10 @@ impl Table {
 
 /// Whether no object of this kind can affect an upgrade.
 pub(crate) fn is_irrelevant_kind(group: &str, kind: &str) -> bool {
-    TABLE.irrelevant.iter().any(|entry| entry.when.is_none() && entry.kinds.contains(group, kind))
+    TABLE
+        .irrelevant
+        .iter()
+        .any(|entry| entry.when.is_none() && entry.fields.is_none() && entry.kinds.contains(group, kind))
 }
 
 /// Why the object cannot affect an upgrade, if that is known.
@@ -127,8 +133,13 @@ pub(crate) fn irrelevance(object: &Object<'_>) -> Option<&'static str> {
     let applies = |entry: &&Irrelevant| {
         entry.kinds.contains(object.api_group(), object.kind_name)
             && entry.when.as_ref().is_none_or(|(path, value)| object.yaml.text_at(path) == Some(value))
+            && entry.fields.as_ref().is_none_or(|fields| has_only(object, fields))
     };
     TABLE.irrelevant.iter().find(applies).map(|entry| entry.reason.as_str())
+}
+
+fn has_only(object: &Object<'_>, fields: &str) -> bool {
+    object.yaml.entries_at("spec").all(|(key, _)| fields.split(' ').any(|field| field == key))
 }
 
 /// Whether the object configures a controller that is simulated.

@@ -5,7 +5,7 @@ use super::matcher::{LabelPatterns, parse_glob_patterns};
 use super::query::{NamedObjectQueries, ObjectQuery};
 use crate::base::Collect;
 use crate::config::printed::printed_key;
-use crate::config::{CatalogEntry, Diagnostic, Item, Reader, Setting, SettingValues, code};
+use crate::config::{CatalogEntry, Diagnostic, Item, Reader, Setting, SettingValues, Value, code};
 use crate::import::output::tables::LineValue;
 use crate::import::syntax::pattern::GlobPattern;
 use crate::world::spec::{EVICTION_WEBHOOK_SCHEMA, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA};
@@ -122,10 +122,10 @@ pub(super) struct UnsimulatedFeatureNote {
 
 impl ReplicationAndOperatorRule {
     /// Parses the replication and operator settings in a `[[workload]]` table of a profile file. `None` if the table
-    /// has neither `replication` nor `evictions`.
+    /// has neither `replication` nor `evictions`, nor a gap in `when`.
     pub(super) fn parse(reader: &mut Reader<'_>) -> Option<ReplicationAndOperatorRule> {
         let [replicates, evicts] = ["replication", "evictions"].map(|key| reader.optional(key).is_given());
-        if !replicates && !evicts {
+        if !replicates && !evicts && !has_conditional_gap(reader) {
             let items = DEPENDENT_KEYS.map(|key| reader.optional(key));
             for item in items.iter().filter(|item| item.is_given()) {
                 item.error(code::MISSING, format!("`{}` needs a `replication` or `evictions` table", item.path()));
@@ -277,4 +277,9 @@ fn parse_assignments(
     SettingValues::read_subset(entry, &literals, &mut table);
     table.finish();
     assignments
+}
+
+fn has_conditional_gap(reader: &mut Reader<'_>) -> bool {
+    let cases = reader.optional("when").value().and_then(Value::as_array).into_iter().flatten();
+    cases.filter_map(Value::as_table).any(|case| case.get("gap").is_some())
 }

@@ -60,17 +60,21 @@ struct InstallationDetectionInput<'c, 'a> {
 }
 
 impl ProductProfiles {
-    /// Groups the workloads into installations of known software, such as one database cluster. A workload is
-    /// identified by the first profile rule that matches it and has `replication` or `evictions` settings.
+    /// The first such rule that matches the workload. A later one of the same profile applies if it has too few pods.
+    fn operator_rule_for(&self, app: &App<'_>) -> Option<(&ProductProfile, &ReplicationAndOperatorRule)> {
+        let matching = self.workload_rules().filter(|(_, rule)| rule.matches(app));
+        let rules = matching.filter_map(|(profile, rule)| Some((profile, rule.operator.as_ref()?))).collect_vec();
+        let first = *rules.first()?;
+        let mut own = rules.into_iter().filter(|(profile, _)| profile.name == first.0.name);
+        own.find(|(_, rule)| rule.group_by_label.is_some() || app.replicas.value >= rule.min_members).or(Some(first))
+    }
+
+    /// Groups the workloads into installations of known software, such as one database cluster.
     fn group_workloads(&self, apps: &[App<'_>]) -> Vec<SoftwareInstallation<'_>> {
         let mut all: Vec<SoftwareInstallation<'_>> = Vec::new();
         let mut groups: VecMap<(&str, &str), Vec<usize>> = VecMap::new();
         for (index, app) in apps.iter().enumerate() {
-            let mut matching = self.workload_rules().filter(|(_, rule)| rule.matches(app));
-            let Some((profile, rule)) = matching.find_map(|(profile, rule)| Some((profile, rule.operator.as_ref()?)))
-            else {
-                continue;
-            };
+            let Some((profile, rule)) = self.operator_rule_for(app) else { continue };
             let label = app.labels.iter().find(|(key, _)| Some(*key) == rule.group_by_label.as_deref());
             let instance = label.map_or(app.object.name, |(_, value)| value);
             let known = groups.entry((app.object.namespace, instance)).or_default();

@@ -70,6 +70,8 @@ pub(crate) struct Hazard {
     settings: Vec<String>,
     /// The same for the fields of other objects, as `KIND.PATH`.
     pub(crate) fields: Vec<String>,
+    /// A word that the proxy's arguments must contain for `annotations` to count, in lower case.
+    pub(crate) needs: Option<String>,
     /// The values that leave it off.
     unless: Vec<String>,
     /// The only values that turn it on. Empty if any other does.
@@ -100,6 +102,7 @@ impl Hazard {
             annotations: parse_glob_patterns(&reader.optional("annotations")),
             settings: parse_string_list(&reader.optional("settings")),
             fields: parse_string_list(&reader.optional("fields")),
+            needs: reader.optional("needs").string().map(str::to_ascii_lowercase),
             unless: parse_string_list(&reader.optional("unless")),
             only: parse_string_list(&reader.optional("only")),
             effect: read_required_string(&mut reader, "effect"),

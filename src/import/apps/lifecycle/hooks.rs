@@ -347,6 +347,8 @@ fn classify_hook_command(command: &[&str]) -> HookCommandEffect {
         "kill" | "pkill" | "killall" if has(&["-0", "-HUP", "-SIGHUP", "-USR2", "-SIGUSR2"]) => ReturnsImmediately,
         "kill" | "pkill" | "killall" | "wait-shutdown" => StopsServer,
         name if INSTANTLY_RETURNING_COMMANDS.contains(&name) => ReturnsImmediately,
+        // It fails Envoy's health check, and waits for connections to close.
+        "contour" if has(&["shutdown"]) => EstimatedWork(UNKNOWN_DURATION_HOOK),
         _ if has(&["quit", "stop", "graceful-stop", "stop_app", "shutdown"]) => StopsServer,
         "nodetool" if has(&["drain"]) => StopsServer,
         "nodetool" => work(30_000, "estimated time for `nodetool` to hand over a Cassandra node's data"),

@@ -44,6 +44,9 @@ const DEFAULT_ELB_DRAIN_SECONDS: u64 = 300;
 /// same order.
 pub(crate) const HEALTH_CHECK_SETTING_KEYS: [&str; 4] =
     ["interval", "timeout", "unhealthy_threshold", "healthy_threshold"];
+/// The failed checks after which the target of a Gateway's ALB is unhealthy. Source: aws-load-balancer-controller
+/// `pkg/gateway/model/model_build_target_group.go`.
+const ALB_GATEWAY_FAILED_CHECKS: u64 = 3;
 /// The health check annotations of an AWS Service. Source: cloud-provider-aws `pkg/providers/v1/aws.go`.
 pub(crate) const AWS_HEALTH_CHECK_ANNOTATIONS: [&str; 4] =
     ["healthcheck-interval", "healthcheck-timeout", "healthcheck-unhealthy-threshold", "healthcheck-healthy-threshold"];
@@ -308,6 +311,8 @@ impl LoadBalancer {
         balancer.set_health_check_settings(ALB_HEALTH_CHECK_ANNOTATIONS.map(find));
         balancer.apply_attributes(find("target-group-attributes"));
         if ingress.kind_name != "Ingress" {
+            let origin = Origin::assumed("the default for a Gateway's target groups");
+            balancer.table.replace_line("load_balancer.unhealthy_threshold", ALB_GATEWAY_FAILED_CHECKS, origin);
             balancer.apply_target_group_config(aws_controller::target_group_configuration(&backend.object, aws.lookup));
         }
         balancer.apply_traffic_policy(backend);

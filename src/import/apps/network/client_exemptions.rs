@@ -17,6 +17,11 @@ const MANAGED_ADD_ON_LABELS: [&str; 4] = [
     "kubernetes.azure.com/managedby",
 ];
 
+/// How the names of operators and of their images end.
+const OPERATOR_SUFFIXES: [&str; 2] = ["-operator", "controller-manager"];
+/// The images of proxies that can have a container of their control plane in the same pod.
+const DATA_PLANE_IMAGES: [&str; 3] = ["envoy", "kong", "kong-gateway"];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NoClientsReason {
     NotRunning,
@@ -25,6 +30,7 @@ pub(crate) enum NoClientsReason {
     Monitoring,
     ControlPlane,
     Reconciler,
+    Operator,
     NodeAgent,
     AddOn,
     ReplicatedStore,
@@ -40,6 +46,7 @@ impl NoClientsReason {
             NoClientsReason::Monitoring => "its Service has only metrics and health ports",
             NoClientsReason::ControlPlane => "the proxies and agents that it configures keep working without it",
             NoClientsReason::Reconciler => "applications keep running while this GitOps controller restarts",
+            NoClientsReason::Operator => "no route or caller in the input leads to this operator",
             NoClientsReason::NodeAgent => "this DaemonSet serves only its own node",
             NoClientsReason::AddOn => "this cluster add-on does not serve application requests",
             NoClientsReason::QueueWorker => "this queue worker declares and probes no port",
@@ -52,8 +59,8 @@ impl NoClientsReason {
     /// Whether other workloads' calls to `service` are not simulated either. Unless the Service is local, a call can
     /// reach the agent of any node.
     pub(crate) fn skips_calls(self, service: &Service<'_>) -> bool {
-        !matches!(self, NoClientsReason::AddOn | NoClientsReason::ReplicatedStore | NoClientsReason::QueueWorker)
-            && (self != NoClientsReason::NodeAgent || is_local(service))
+        use NoClientsReason::{AddOn, NodeAgent, Operator, QueueWorker, ReplicatedStore};
+        !matches!(self, AddOn | Operator | ReplicatedStore | QueueWorker) && (self != NodeAgent || is_local(service))
     }
 }
 
@@ -74,6 +81,8 @@ pub(crate) fn no_clients_reason(app: &App<'_>, service: &Service<'_>) -> Option<
         None
     } else if service.service_type() == "ClusterIP" && has_trait(app, Trait::Reconciler) {
         Some(NoClientsReason::Reconciler)
+    } else if service.service_type() == "ClusterIP" && is_operator(app) {
+        Some(NoClientsReason::Operator)
     } else if is_node_agent(app, service) {
         Some(NoClientsReason::NodeAgent)
     } else if service.service_type() == "ClusterIP" && queue_workers::command(app).is_some() && !may_listen(app) {
@@ -100,9 +109,14 @@ pub(super) fn idle_endpoints_gap(service: &Service<'_>, apps: &[App<'_>]) -> Opt
 
 /// Whether the workload only configures proxies or agents, so that no request passes through it.
 pub(crate) fn is_proxy_control_plane(app: &App<'_>) -> bool {
-    // A pod with an Envoy container is a proxy, even if it has a helper container with the control plane's image, as in
-    // Contour and Envoy Gateway.
-    has_trait(app, Trait::ProxyControlPlane) && !app.containers().any(|container| image_name(container) == "envoy")
+    let has_proxy = app.containers().any(|container| DATA_PLANE_IMAGES.contains(&image_name(container)));
+    has_trait(app, Trait::ProxyControlPlane) && !has_proxy
+}
+
+fn is_operator(app: &App<'_>) -> bool {
+    let mut names = app.containers().take(1).map(image_name).chain([app.object.name]);
+    app.workload_kind == WorkloadKind::Deployment
+        && names.any(|name| OPERATOR_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)))
 }
 
 fn has_trait(app: &App<'_>, wanted: Trait) -> bool {

@@ -27,9 +27,9 @@ pub(super) fn route_gaps(
     if route.object.kind_name == INGRESS_ROUTE {
         return Vec::new();
     }
-    let (products, is_simulated) = match route.frontend {
-        RouteFrontend::Proxy(proxy) => (profiles_of(&apps[proxy.app_index], profiles), true),
-        RouteFrontend::Unknown => (possible_proxies(&route.object, lookup, profiles), false),
+    let (products, proxy) = match route.frontend {
+        RouteFrontend::Proxy(proxy) => (profiles_of(&apps[proxy.app_index], profiles), Some(&apps[proxy.app_index])),
+        RouteFrontend::Unknown => (possible_proxies(&route.object, lookup, profiles), None),
         RouteFrontend::Alb { .. }
         | RouteFrontend::GoogleHttp
         | RouteFrontend::AzureHttp
@@ -39,7 +39,7 @@ pub(super) fn route_gaps(
     };
     let mut gaps = Vec::new();
     for object in [&route.object, &route.backend.object] {
-        let found = products.iter().find_map(|product| annotation_gap(object, product, is_simulated));
+        let found = products.iter().find_map(|product| annotation_gap(object, product, proxy));
         gaps.extend(found);
     }
     let backends = route.backend.apps.iter().map(|index| apps[*index].name.clone()).collect_vec();
@@ -104,16 +104,22 @@ fn possible_proxies<'p>(
 }
 
 /// Only a simulated proxy gets a gap for an unknown annotation, because only its retries and timing can be too kind.
-fn annotation_gap(object: &Object<'_>, product: &ProductProfile, is_simulated: bool) -> Option<UnsimulatedInput> {
+fn annotation_gap(object: &Object<'_>, product: &ProductProfile, proxy: Option<&App<'_>>) -> Option<UnsimulatedInput> {
     let routing: &Routing = product.routing.as_ref()?;
     object.yaml.entries_at("metadata.annotations").find_map(|(name, value)| {
-        let hazard = routing.hazards.iter().find(|hazard| hazard.has_annotation(name));
+        let hazard = routing.hazards.iter().find(|hazard| hazard.has_annotation(name) && is_enabled(hazard, proxy));
         let is_reported = match hazard {
             Some(hazard) => hazard.is_on(value.text()?),
-            None => is_simulated && routing.is_unknown(name),
+            None => proxy.is_some() && routing.is_unknown(name),
         };
         is_reported.then(|| gap(object, name, product, hazard, value.location()))
     })
+}
+
+fn is_enabled(hazard: &Hazard, proxy: Option<&App<'_>>) -> bool {
+    let Some(needed) = &hazard.needs else { return true };
+    let mut words = proxy.into_iter().flat_map(App::containers).flat_map(YamlRef::command_and_args);
+    words.any(|word| word.text().is_some_and(|text| text.to_ascii_lowercase().contains(needed)))
 }
 
 /// The entries of the ConfigMap that a controller watches, as in `--configmap=NAMESPACE/NAME`.

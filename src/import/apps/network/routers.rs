@@ -129,8 +129,12 @@ impl<'r, 'a> ProxyWorkloads<'r, 'a> {
     /// Finds the controller that an Ingress names. `class_names` are its class and that class's controller, if known.
     pub(crate) fn find_named_controller(&self, class_names: &[&str]) -> Option<ProxyWorkload> {
         let is_class_flag = |word: &str| {
-            let Some((flag, value)) = word.split_once('=') else { return false };
-            flag.to_ascii_lowercase().contains("class") && class_names.contains(&value)
+            let (flag, value) = word.split_once('=').unwrap_or((word, "true"));
+            let flag = flag.to_ascii_lowercase();
+            // Traefik's `--providers.kubernetesIngressNGINX` serves the class `nginx`.
+            let provided = flag.rsplit_once("kubernetesingress").filter(|_| value == "true").map(|(_, class)| class);
+            flag.contains("class") && class_names.contains(&value)
+                || provided.is_some_and(|it| class_names.contains(&it))
         };
         let has_flag = |app: &App<'_>| {
             app.containers().flat_map(YamlRef::command_and_args).filter_map(YamlRef::text).any(is_class_flag)

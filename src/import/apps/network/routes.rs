@@ -20,7 +20,8 @@ use crate::import::profiles::network::GatewayDataPlaneKind;
 use crate::import::syntax::tree::YamlRef;
 
 /// The keys of an IngressRoute's backend that leave it equal to that of an Ingress. Source: Traefik's CRD reference.
-const PLAIN_TRAEFIK_KEYS: [&str; 7] = ["name", "namespace", "kind", "port", "scheme", "weight", "passHostHeader"];
+const PLAIN_TRAEFIK_KEYS: [&str; 8] =
+    ["name", "namespace", "kind", "port", "scheme", "weight", "passHostHeader", "serversTransport"];
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RouteFrontend<'a> {

@@ -118,6 +118,10 @@ impl NodeInventory {
         self.pools.is_empty() || self.pools.iter().any(admits)
     }
 
+    pub(super) fn pool_taints(&self) -> impl Iterator<Item = &Taint> {
+        self.pools.iter().flat_map(|pool| &pool.taints)
+    }
+
     /// Sets `labels`, `taints` and `nodes` in a node pool's table.
     pub(crate) fn write_pool(&self, pool: &NodePool, table: &mut ScenarioTable) {
         let origin = || pool.defined_at.map_or_else(|| Origin::assumed("the input has no Nodes"), Origin::Taken);

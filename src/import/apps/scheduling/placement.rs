@@ -17,11 +17,17 @@ use crate::import::syntax::tree::YamlRef;
 pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory) {
     // A live Pod has a `nodeName` because it is scheduled, not because it is pinned.
     let pinned_node = app.pod_spec.field("nodeName").filter(|at| app.object.kind != Kind::Pod && at.text() != Some(""));
-    let tolerations = effective_tolerations(app, pinned_node.is_some());
+    let mut tolerations = effective_tolerations(app, pinned_node.is_some());
     import_node_selector(app, pinned_node, &tolerations, inventory);
+    let is_homeless = !inventory.has_real_labels && !inventory.any_pool_admits_pod(&[], &tolerations);
+    let is_admitted = is_homeless && app.workload_kind != WorkloadKind::DaemonSet;
     let location = pinned_node.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
     if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
         app.table.add_from_input("tolerate_all", true, location);
+    } else if is_admitted {
+        tolerations.extend(inventory.pool_taints().map(toleration_of));
+        let value = toml_array(tolerations.iter().collect_set().into_iter().map(|it| it.to_string()));
+        app.table.add_assumed("tolerations", value, "the pods run somewhere, but no pool of the input admits them");
     } else if tolerates_any_taint(&tolerations, app.workload_kind, inventory) {
         let value = toml_array(tolerations.iter().map(|it| it.to_string()));
         app.table.add_from_input("tolerations", value, location);
@@ -29,6 +35,10 @@ pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory
     if let Some(at) = app.pod_spec.field("preemptionPolicy").filter(|at| at.text() == Some("Never")) {
         app.table.add_from_input("preempts", false, at.location());
     }
+}
+
+fn toleration_of(taint: &Taint) -> Toleration {
+    Toleration { key: Some(taint.key.clone()), value: None, effect: None }
 }
 
 /// Whether the key is an OS or architecture label. Selectors on those rarely exclude a node.
