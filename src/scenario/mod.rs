@@ -37,6 +37,7 @@ pub(crate) mod stress;
 mod tests;
 mod upgrade;
 mod variant;
+mod warnings;
 mod workload;
 mod wrong_file_type;
 

@@ -23,6 +23,7 @@ use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::rollback::{RollbackSpec, read_rollback};
 use super::upgrade::strategy::SelectedStrategy;
 use super::upgrade::{etcd_versions, fault, intermediate_versions, invariant, objective, probe, strategy};
+use super::warnings::Settings;
 use super::workload::parsed::ParsedWorkload;
 use super::workload::workload_limit::{collect_allowances, collect_risk_limits};
 use super::workload::{app, count, network, operators, pdb, rollout, services, traffic, webhook};
@@ -33,6 +34,7 @@ use crate::config::{Diagnostic, Diagnostics, Item, Reader, Table, Value, code, m
 use crate::observe::own::LimitSet;
 use crate::strategy::checks::skew::SkewPolicy;
 use crate::strategy::delivery::Rollout;
+use crate::strategy::descriptor::Platform;
 use crate::strategy::hops::hop_targets;
 use crate::strategy::rebalancing::ZoneRebalancer;
 use crate::strategy::runbook::Runbook;
@@ -162,15 +164,20 @@ impl InputGapsAndAssumptions {
         if cluster.control_plane.managed || !is_known && !is_guessed {
             return;
         }
-        let patterns = accept.value().and_then(Value::as_array).into_iter().flatten();
-        let patterns = patterns.filter_map(Value::as_str).collect_vec();
         for mut problem in etcd_versions::problems(&cluster.control_plane, is_known) {
-            problem.accepted = patterns.iter().any(|pattern| matches_wildcard(pattern, &problem.id));
+            problem.accepted = is_accepted(&problem, accept);
             if !problem.accepted && (cluster.etcd.states_from || cluster.etcd.states_to) {
                 let warning =
                     Diagnostic::warning(code::VALUE, &problem.problem, cluster.source_locations.target_version);
                 problems.report(warning.help(&problem.fix));
             }
+            self.preflight.push(problem);
+        }
+    }
+
+    fn add_warnings(&mut self, settings: &Settings<'_>, accept: &Item<'_>) {
+        for mut problem in settings.warnings() {
+            problem.accepted = is_accepted(&problem, accept);
             self.preflight.push(problem);
         }
     }
@@ -183,6 +190,11 @@ impl InputGapsAndAssumptions {
         let listed = groups.filter(|(_, it)| names.contains(&(spec.apps[it.app].name.as_str(), it.name.as_str())));
         listed.map(|(id, _)| id).collect_plain()
     }
+}
+
+fn is_accepted(problem: &PreflightProblem, accept: &Item<'_>) -> bool {
+    let patterns = accept.value().and_then(Value::as_array).into_iter().flatten();
+    patterns.filter_map(Value::as_str).any(|pattern| matches_wildcard(pattern, &problem.id))
 }
 
 /// Builds a `Spec` with the nodes, workloads and time limits. Its PDBs, clients, probes and webhooks are left empty.
@@ -267,12 +279,13 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let objectives = objective::read_objectives(&mut ctx, &reader.get(keys::OBJECTIVE), collect_allowances(&apps));
     let limits = objective::read_limits_table(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration);
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
-    let (webhooks, eviction_hooks) = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
+    let webhooks = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
     let (hosting, plane) = ctx.resolve_plane(&mut cluster, &mut strategy, &mut pools);
-    let mut spec = Spec { budgets, groups, webhooks, ..base_spec(&cluster, &pools, &apps, &limits) };
+    let plane = PlaneExtension { system_guards: webhooks.system_guards, ..plane };
+    let mut spec = Spec { budgets, groups, webhooks: webhooks.specs, ..base_spec(&cluster, &pools, &apps, &limits) };
     let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
     let network = network::build_network_spec(&apps, addressing, verdict_settings.assumed_rates(&spec), problems);
-    let operators = operators::resolve_operators(&apps, eviction_hooks, &mut spec, &layout, problems);
+    let operators = operators::resolve_operators(&apps, webhooks.eviction_hooks, &mut spec, &layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
     let mut ext = SpecExtension { layout, plane, operators, network, ..base_extension(&ctx, &cluster, &apps) };
@@ -287,6 +300,8 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let accept = reader.get(gaps::ACCEPT);
     let runbook = strategy.parse_runbook(prior, (!problems.has_errors()).then_some((&spec, &ext.layout)));
     verdict_settings.add_etcd_problems(problems, &cluster, &strategy, runbook.as_deref(), &accept);
+    let platform = Platform::of(strategy.name());
+    verdict_settings.add_warnings(&Settings { spec: &spec, ext: &ext, objects: &objects, platform }, &accept);
     let accept_list = verdict_settings.accept(&ctx, &accept, &strategy, &objects, &mut spec, &mut ext);
     reader.finish();
     count::finish(&mut ctx);
@@ -381,7 +396,8 @@ impl<'a> ReadContext<'a> {
         let kubelets_turn_local = is_kubeadm && is_open && !plane.from.at_least(1, LOCAL_KUBELET_MINOR);
         plane.kubelets_balanced |= kubelets_turn_local;
         let packaging = (tool.packaging)(&strategy.values);
-        PlaneExtension { packaging, kubelets_turn_local, zone_network: cluster.zone_network, distant_zones: Vec::new() }
+        let (leader, zone_network) = (cluster.control_plane_options.leader, cluster.zone_network);
+        PlaneExtension { packaging, kubelets_turn_local, leader, zone_network, ..PlaneExtension::default() }
     }
 
     /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the

@@ -76,7 +76,7 @@ fn shuffle_order_schema() -> Json {
 const BUSY_NODE_DELAY: Span = Span::secs(3);
 /// The time until kube-proxy applies a change if it has just synced another Service: its `minSyncPeriod` of 1 s, plus
 /// two syncs of 150 ms. Source: the `etcdset` measurements.
-const BUSY_PROXY_SYNC: Span = Span::millis(1300);
+pub(super) const BUSY_PROXY_SYNC: Span = Span::millis(1300);
 
 /// The unfavorable conditions of one run. Milder ones sort first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -373,17 +373,18 @@ impl Scenario {
         self.ext.layout.can_pack(&self.spec, app)
     }
 
-    /// The workloads of which drains may evict all pods, or more members than a quorum can spare. They stay available
-    /// only if a new pod starts before another old one stops.
+    /// The workloads of whose Service drains may evict all pods, or more members than a quorum can spare. They stay
+    /// available only if a new pod starts before another old one stops.
     pub(crate) fn unprotected(&self) -> Vec<AppId> {
         let (spec, operators) = (&self.spec, &self.ext.operators);
         let mut protected: VecSet<AppId> = VecSet::new();
         for budget in &spec.budgets {
             let allowed = self.evictions_allowed(budget);
-            let is_enough = |app: &&AppId| {
-                allowed < spec.apps[**app].replicas && (allowed <= 1 || operators.replicated_app_of(**app).is_none())
+            let is_enough = |app: &AppId| {
+                allowed < self.ext.replicas_under(spec, *app, budget)
+                    && (allowed <= 1 || operators.replicated_app_of(*app).is_none())
             };
-            protected.extend(budget.apps.iter().filter(is_enough));
+            protected.extend(budget.apps.iter().flat_map(|app| self.ext.services(*app)).filter(is_enough));
         }
         let is_exposed = |app: &AppId| {
             !spec.apps[*app].is_daemon()

@@ -51,7 +51,7 @@ pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "37";
+pub const MODEL_VERSION: &str = "38";
 
 // Names from earlier releases.
 pub use self::{

@@ -199,6 +199,19 @@ fn a_webhook_with_one_pod_is_a_warning_if_it_can_stop_system_pods() {
 }
 
 #[test]
+fn kubeadm_stops_if_a_webhook_rejects_the_pod_of_its_health_check() {
+    let exempt = "namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: shop}},";
+    let runbook =
+        "fault webhook-backend-down pods-example-test lasting=never\nsleep 120\nssh master-1 kubeadm upgrade plan";
+    for (fields, stops) in [("", true), (exempt, false)] {
+        let home = TestDir::with_files(&[("in.yaml", &*with_webhook(fields)), ("r.sh", runbook)]);
+        let output = home.run("run in.yaml --runbook r.sh --seed 1 --no-out");
+        assert_eq!(output.text().contains("CreateJob"), stops, "{}", output.text());
+        assert!(output.stdout.contains("seed 1"), "{}", output.text());
+    }
+}
+
+#[test]
 fn kubeadm_stops_if_the_job_of_its_health_check_finds_no_leader_in_time() {
     let scenario = "schema = 1\nnode_pool = [{ name = 'workers', count = 1 }]\n\
         cluster.version = { from = '1.32.3', to = '1.33.4' }\nstrategy.name = 'kubeadm'\n";

@@ -23,6 +23,7 @@ mod downtime;
 mod estimates;
 mod everyday;
 mod facts;
+mod false_alarms;
 mod formats;
 mod gate;
 mod gate_properties;

@@ -64,7 +64,10 @@ fn gated_namespace() -> String {
 }
 
 fn store(image: &str, replicas: u32, pdb: &'static str) -> String {
-    let server = Server { kind: "StatefulSet", replicas, pdb: Some(pdb), ..Server::sound("store") };
+    with_volume(&Server { kind: "StatefulSet", replicas, pdb: Some(pdb), ..Server::sound("store") }, image)
+}
+
+fn with_volume(server: &Server, image: &str) -> String {
     let claims = "volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce]}}], template:";
     let mount = "name: main, volumeMounts: [{name: data, mountPath: /data}],";
     server.yaml().replace("example.test/app:1", image).replace("template:", claims).replace("name: main,", mount)
@@ -342,10 +345,75 @@ fn only_a_hook_that_asks_for_a_failover_moves_the_redis_master() {
 }
 
 #[test]
-fn the_pdb_of_a_zalando_primary_blocks_the_drain() {
+fn a_zalando_primary_blocks_the_drain_unless_a_cordon_moves_it() {
     let cluster = manifest("acid.zalan.do/v1", "postgresql", "name: main", "spec: {numberOfInstances: 3}");
-    let output = run(&cluster, "", "").assert_code(REFUTED).assert_has("BLOCKS");
-    assert!(!output.text().contains("maxUnavailable: 0"), "{}", output.text());
+    let data = "data: {node_readiness_label: 'status:ready'}";
+    let labelled = cluster.clone() + &manifest("v1", "ConfigMap", "name: postgres-operator", data);
+    for (yaml, strategy, blocks) in [(&cluster, "eks", false), (&cluster, "karpenter", true), (&labelled, "eks", true)]
+    {
+        let text = run(yaml, "", &format!("--strategy {strategy}")).text();
+        assert_eq!(text.contains("BLOCKS"), blocks, "{text}");
+        assert!(!text.contains("maxUnavailable: 0"), "{text}");
+    }
+}
+
+fn imported(yaml: &str) -> String {
+    TestDir::with_files(&[("all.yaml", yaml)]).run("import all.yaml").assert_code(0).stdout
+}
+
+#[test]
+fn a_sharded_store_needs_the_copies_of_its_data() {
+    let kafka = "apache/kafka:4, env: [{name: KAFKA_DEFAULT_REPLICATION_FACTOR, value: '3'}, \
+        {name: KAFKA_MIN_INSYNC_REPLICAS, value: '2'}, {name: KAFKA_PROCESS_ROLES, value: broker}]";
+    for (image, replicas, needed) in [
+        ("cockroachdb/cockroach:v25", 6, Some(2)),
+        ("cockroachdb/cockroach:v25", 3, None),
+        (kafka, 3, Some(2)),
+        ("minio/minio:1", 16, Some(12)),
+        ("minio/minio:1", 4, None),
+    ] {
+        let text = imported(&store(image, replicas, "maxUnavailable: 2"));
+        let line = text.lines().find_map(|line| line.strip_prefix("replication.min_in_sync = "));
+        assert_eq!(line.and_then(|it| it.split(' ').next()?.parse().ok()), needed, "{text}");
+    }
+}
+
+#[test]
+fn a_single_vault_server_stays_sealed() {
+    let vault = store("hashicorp/vault:1.18", 1, "maxUnavailable: 1");
+    run(&vault, "", "--accept outage:shop/store").assert_code(UNDECIDED).assert_has("seal");
+}
+
+#[test]
+fn a_quorum_that_starts_in_order_may_not_recover_from_a_full_stop() {
+    let broker = store("rabbitmq:4", 3, "maxUnavailable: 3");
+    run(&broker, "", "--strategy gke").assert_code(REFUTED).assert_says("podManagementPolicy: Parallel");
+}
+
+#[test]
+fn a_volume_is_bound_to_a_zone_that_may_have_no_node() {
+    let database = with_volume(&Server { kind: "StatefulSet", sleep: 0, ..Server::single("store") }, "postgres:17");
+    run(&database, "", "--strategy aks").assert_says("assumed: the zones");
+    for (nodes, warns) in [(2, true), (3, false)] {
+        let pool = format!("--set node_pool.workers.count={nodes} --set node_pool.workers.zones=3");
+        let output = run(&database, "", &format!("--strategy eks -o json {pool}"));
+        assert_eq!(output.stdout.contains("volume-zone:shop/store"), warns, "{}", output.text());
+    }
+}
+
+#[test]
+fn kongs_controller_is_no_proxy() {
+    let controller = Server::single("a-kong").yaml().replace("example.test/app", "kong/kubernetes-ingress-controller");
+    let yaml = controller + &proxy("kong:3.9", "LoadBalancer", 30) + &web(15) + &ingress("kong", "");
+    assert!(imported(&yaml).contains("via = \"edge\""), "{}", imported(&yaml));
+}
+
+#[test]
+fn traefik_reads_the_affinity_of_an_nginx_ingress() {
+    let flag = "name: main, args: [--providers.kubernetesIngressNGINX],";
+    let traefik = proxy("traefik:v3.7", "LoadBalancer", 15).replace("name: main,", flag);
+    let yaml = traefik + &web(15) + &ingress("nginx", "nginx.ingress.kubernetes.io/affinity: cookie");
+    run(&yaml, "", "").assert_says("sticky sessions");
 }
 
 #[test]
@@ -411,4 +479,10 @@ fn a_pass_that_needs_a_new_gunicorn_says_so() {
     assert!(flips("", "keep-alive"));
     assert!(flips(facts, "close-notice"));
     assert!(!flips(&format!("{facts}on_sigterm = \"drain\""), "close-notice"));
+}
+
+#[test]
+fn two_galera_members_are_a_gap_and_no_lost_quorum() {
+    let pair = store("bitnami/mariadb-galera:11", 2, "maxUnavailable: 1");
+    run(&pair, "", "").assert_code(UNDECIDED).assert_says("only if each stop is graceful");
 }

@@ -69,6 +69,9 @@ pub(crate) fn build_webhook_tables(
             }
             add_failure_handling(&mut table, webhook, object.api_version.ends_with("v1beta1"));
             add_exemptions(&mut table, webhook, apps, objects);
+            if guards_system_pods(object, webhook, objects) {
+                table.add_from_input("covers_system", true, webhook.location());
+            }
             tables.push(table);
         }
     }

@@ -3,6 +3,7 @@
 //! The rules do not depend on the target version or the strategy, which the user can override after the import. A
 //! problem states the targets to which it applies, and each run decides whether its upgrade meets it.
 
+mod addons;
 mod apis;
 mod data;
 mod features;
@@ -46,6 +47,7 @@ pub(super) fn check(objects: &[Object<'_>], apps: &[App<'_>], from: Version, fil
     problems.extend(nodes::dropped_labels(objects));
     problems.extend(objects.iter().filter_map(|object| routes::check(object, &index)));
     problems.extend(objects.iter().filter_map(|object| webhooks::check(object, objects, apps, &index)));
+    problems.extend(apps.iter().filter_map(addons::check));
     problems.extend(images::check_addons(&templates));
     problems.extend(objects.iter().filter_map(apis::check));
     problems.extend(objects.iter().filter_map(nodes::pinned_image));

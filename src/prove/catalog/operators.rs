@@ -48,7 +48,8 @@ rules! {
         explanation: "The operator's PDB waits for other members to be Ready and in sync.",
         fix: "give drains time to wait for the operator, and restore any member that is out of sync",
         source: "cloud-on-k8s pkg/controller/elasticsearch/pdb; rook design/ceph/ceph-managed-disruptionbudgets.md",
-        remedy: Fix::Cluster(|index| index.waiting_operator_remedy()),
+        remedy: Fix::Workload(|index, app| index.waiting_operator_remedy(app)),
+        details: describe_unready_member,
     }
     LastVolumeCopy "last-copy" Blocks {
         explanation: "The operator's PDB protects the node that holds the last healthy copy of a volume.",
@@ -176,4 +177,13 @@ fn denial_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     let own = hooks.filter(|hook| scenario.spec.webhooks[hook.webhook].app == app).flat_map(|hook| &hook.workloads);
     let names = own.map(|app| scenario.workload_object_name(*app).qualified()).collect_vec();
     Some(format!("It denies evictions of {}.", abbreviated_list(&names, 3, "more workload")))
+}
+
+fn describe_unready_member(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let layout = &index.scenario.ext.layout;
+    let node = layout.unready_pod(app)?.node;
+    let mut groups = index.scenario.spec.pools.ids().map(Some).chain([None]);
+    let listed = groups.find_map(|pool| layout.initial_node_by_id(pool, node?));
+    let member = listed.map_or_else(|| "One member".to_owned(), |node| format!("The member on node {}", node.name));
+    Some(format!("{member} is not Ready before the upgrade."))
 }

@@ -3,9 +3,9 @@
 use super::rule::Check::Preflight;
 use super::rule::rules;
 use crate::world::behaviour::preflight::PreflightRule::{
-    AddonVersion, BackendPort, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew, PendingRevision,
+    AddonRollout, AddonVersion, BackendPort, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew, PendingRevision,
     PinnedNodeImage, PodSecurity, PodStart, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredRegistry, SharedClaim,
-    SystemWebhook,
+    ShortSleep, SystemWebhook, VolumeZone,
 };
 
 rules! {
@@ -74,6 +74,24 @@ rules! {
         fix: "exempt kube-system with a namespaceSelector, and run two replicas with a PodDisruptionBudget",
         source: "rollproof guide preflight, \"Rules\"",
         checks: &[("system-webhook", Preflight(SystemWebhook))],
+    }
+    VolumeZone "volume-zone" Warning {
+        explanation: "An update of the node group can leave the volume's zone without a node.",
+        fix: "keep a node in each zone, or use one node group for each zone",
+        source: "rollproof guide preflight, \"Rules\"",
+        checks: &[("volume-zone", Preflight(VolumeZone))],
+    }
+    AddonRollout "addon-rollout" Warning {
+        explanation: "The upgrade tool restarts this add-on on nodes that are in use, which is not simulated.",
+        fix: "use the update strategy OnDelete, so that each pod changes with its node",
+        source: "rollproof guide preflight, \"Rules\"",
+        checks: &[("addon-rollout", Preflight(AddonRollout))],
+    }
+    ShortSleep "short-sleep" Warning {
+        explanation: "A kube-proxy on a busy node can take longer than this pod keeps serving.",
+        fix: "keep serving for at least 5 s after the pod begins to terminate",
+        source: "rollproof guide preflight, \"Rules\"",
+        checks: &[("short-sleep", Preflight(ShortSleep))],
     }
     KubeProxySkew "kube-proxy-skew" Warning {
         explanation: "kube-proxy would be further behind the API server than the version skew policy allows.",

@@ -24,6 +24,7 @@ pub(super) fn find(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
         cannot_spare_a_pod: index.cannot_spare_a_pod(app),
         drops_requests: !evidence.symptoms.is_empty() && evidence.ready_pods_if_unavailable.is_none(),
         awaits_detach: is_forced && !index.shares_volume(app),
+        awaits_node: wait.is_some_and(|(stage, _)| stage == PodStartupStage::Scheduling),
     };
     let explain = |row: &Row| (row.explains)(&Harm { assumed: index.assumed(app, row.guess), ..harm });
     guesses::ranked(|row| row.label).into_iter().filter_map(|(row, _)| Some((row.guess, explain(row)?))).collect_vec()

@@ -11,7 +11,11 @@ use crate::scenario::Severity;
 use crate::sim::Outcome;
 use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
+use crate::world::spec::{AppSpec, WorkloadKind};
 use crate::world::spec::{LeaderSwitchover, OperatorPdbPolicy, PodsSelectedByService, worst_case};
+
+const ORDERED_START: &str =
+    " If all members stop and a probe needs peers, only `podManagementPolicy: Parallel` lets them start again.";
 
 /// How the operator of a workload blocks an upgrade that has stopped, or would block it at a later node.
 pub(super) fn operator_block_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> Option<RootCause> {
@@ -109,5 +113,11 @@ pub(super) fn quorum_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Di
         format!(" {pods_were} Ready but not in sync; catching up takes up to {time}.")
     });
     let lagging = lagging.unwrap_or_default();
-    Some(format!("The quorum needs {} and had {}.{lagging}", state.members_needed, state.members_up))
+    let may_deadlock = cause == RootCause::QuorumUnprotected && starts_in_order(index.app(app));
+    let deadlock = if may_deadlock { ORDERED_START } else { "" };
+    Some(format!("The quorum needs {} and had {}.{lagging}{deadlock}", state.members_needed, state.members_up))
+}
+
+fn starts_in_order(app: &AppSpec) -> bool {
+    app.kind == WorkloadKind::StatefulSet { parallel: false } && app.readiness.is_some()
 }

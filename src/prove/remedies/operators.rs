@@ -69,7 +69,10 @@ impl<'p> ScenarioIndex<'p> {
         Remedy::default().with_alternative(self.node_deadline_changes())
     }
 
-    pub(crate) fn waiting_operator_remedy(&self) -> Remedy {
+    pub(crate) fn waiting_operator_remedy(&self, app: AppId) -> Remedy {
+        if self.scenario.ext.layout.unready_pod(app).is_some() {
+            return Remedy::with_only_manual_steps("repair or replace that member first");
+        }
         Remedy::default()
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))

@@ -107,10 +107,7 @@ impl<'p> ScenarioIndex<'p> {
     pub(crate) fn pdb_protects_a_pod(&self, app: AppId) -> bool {
         let ext = &self.scenario.ext;
         let mut budgets = ext.backends(app).flat_map(|backend| self.pdbs(backend));
-        budgets.any(|budget| {
-            let selected = budget.apps.iter().filter(|other| ext.selects(app, **other));
-            self.scenario.evictions_allowed(budget) < selected.map(|other| self.app(*other).replicas).sum()
-        })
+        budgets.any(|pdb| self.scenario.evictions_allowed(pdb) < ext.replicas_under(&self.scenario.spec, app, pdb))
     }
 
     /// Whether the workload shares its Service, of which a PodDisruptionBudget already keeps a pod Ready.

@@ -355,8 +355,9 @@ impl ScenarioIndex<'_> {
     /// The remedy for pods that exit while they still receive requests.
     pub(crate) fn early_exit_remedy(&self, app: AppId) -> Remedy {
         let safeguards = self.missing_best_practices(app);
+        let needs_redundancy = !safeguards.is_empty() && !self.has_protected_peers(app);
         Remedy::or_else("keep terminating pods serving until kube-proxy and load balancers stop routing to them")
-            .with_best_practice_changes(self.redundancy_changes(app).into_iter().filter(|_| !safeguards.is_empty()))
+            .with_best_practice_changes(self.redundancy_changes(app).into_iter().filter(|_| needs_redundancy))
             .with_best_practice_changes(self.keep_serving_changes(app))
             .with_best_practice_changes(safeguards)
             .with_best_practice_changes(self.controller_changes(app))

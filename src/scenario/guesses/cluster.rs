@@ -83,6 +83,8 @@ guesses! {
             edit.table.set("zones", 1_u32);
             true
         }),
+        explains: explain_zones,
+        label: Some((11, "the zones")),
         about: "how many of a node pool's nodes share a zone",
         claim: "Each zone has only a few nodes",
         statement: |it| {
@@ -141,6 +143,15 @@ fn explain_nodes(harm: &Harm<'_>) -> Option<String> {
     let lacks_node = harm.has_cause(OF_CAPACITY) || harm.has_cause(OF_ONE_REPLICA) && harm.has_pending_pod;
     let text = "The input has no Nodes, so their number, size and zones are assumed; state them in the facts file.";
     (lacks_node && harm.scenario.assumes(Guess::NodeCount)).then(|| text.to_owned())
+}
+
+fn explain_zones(harm: &Harm<'_>) -> Option<String> {
+    let scenario = harm.scenario;
+    let is_bound = harm.awaits_node && scenario.ext.has_zonal_volume(&scenario.spec, harm.app);
+    let text = "Its volume binds it to one zone; state the real zones and nodes in the facts file.";
+    let has_zones = scenario.spec.pools.iter().any(|pool| pool.zones > 1 && pool.upgrade);
+    let is_guessed = scenario.assumes(Guess::ZoneCount) || scenario.assumes(Guess::NodeCount);
+    (is_bound && has_zones && is_guessed).then(|| text.to_owned())
 }
 
 /// Whether a pod can stop before a load balancer's health checks take its node out of service.

@@ -142,4 +142,5 @@ fn keep_one_copy(edit: &mut Edit<'_>) -> bool {
 fn explain_catch_up(harm: &Harm<'_>) -> Option<String> {
     let text = format!("State the real catch-up time with --set app.{}.replication.catch_up=TIME.", harm.spec().name);
     harm.explain(&["ready-before-in-sync", "operator-pdb-waits"], &text)
+        .filter(|_| harm.scenario.ext.layout.unready_pod(harm.app).is_none())
 }

@@ -149,6 +149,8 @@ pub(crate) struct Harm<'a> {
     pub(crate) drops_requests: bool,
     /// Whether a pod waited for the forced detach of a volume that it does not share.
     pub(crate) awaits_detach: bool,
+    /// Whether a pod waited for a node during most of an outage.
+    pub(crate) awaits_node: bool,
 }
 
 impl Harm<'_> {

@@ -16,6 +16,7 @@ use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::scenario::stress::StatedStress;
 use crate::strategy::descriptor::Descriptor;
 use crate::world::behaviour::NEWEST_MINOR;
+use crate::world::ids::MasterId;
 use crate::world::spec::{
     ApiBalancerSpec, ApiServerSpec, BalancingPolicy, ControlPlaneSpec, ControllerLimits, ControllersSpec, EtcdSpec,
     Eviction, HealthCheck, NodeGroupSpec, OnDown, Timings,
@@ -43,6 +44,7 @@ pub(crate) struct ParsedControlPlaneOptions {
     pub(crate) states_kubelet_to: bool,
     /// Whether the API load balancer is kubeadm's default, because the scenario describes none.
     pub(crate) assumes_balancer: bool,
+    pub(crate) leader: Option<MasterId>,
     pub(crate) controller_limits: ControllerLimits,
     pub(crate) managed: Option<managed::ParsedControlPlaneProvider>,
 }
@@ -149,6 +151,7 @@ fn read_control_plane(
         is_hidden: own.get(keys::HIDDEN),
         assumes_balancer: default.is_some(),
         states_kubelet_to: own.optional(keys::KUBELET_TO).is_some(),
+        leader: read_leader(ctx, &own, item),
         managed,
         controller_limits: build_controller_limits(&controllers),
     };
@@ -174,6 +177,16 @@ fn read_control_plane(
         group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..build_node_group_spec(&groups) },
     };
     (spec, options, own.location_if_set(keys::REPLICAS.key).unwrap_or(item.place()))
+}
+
+fn read_leader(ctx: &mut ReadContext<'_>, fields: &TableValues, item: &Item<'_>) -> Option<MasterId> {
+    let (number, replicas) = (fields.optional(keys::LEADER)?, fields.get(keys::REPLICAS));
+    if number > replicas {
+        let place = fields.location_if_set(keys::LEADER.key).unwrap_or(item.place());
+        let message = format!("`leader` ({number}) must not exceed the control plane's `replicas` ({replicas})");
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, place));
+    }
+    Some(MasterId(number - 1))
 }
 
 /// Reads `api_server`, with the defaults of the tool that sets up the control plane.

@@ -26,7 +26,7 @@ pub(crate) static CONTROL_PLANE_TABLE: TomlTableDefinition = TomlTableDefinition
     CONTROL_PLANE_SETTINGS,
     &["kops docs/operations/high_availability.md"],
 ))
-.with_optional_keys(&[&KUBELET_TO.setting])
+.with_optional_keys(&[&KUBELET_TO.setting, &LEADER.setting])
 .with_keys(&[CONTROL_PLANE_KEYS, NODE_GROUP_KEYS, MACHINE_KEYS]);
 pub(super) const KUBELET_TO: Optional<&str> = setting(
     "kubelet_to",
@@ -39,6 +39,16 @@ pub(super) const KUBELET_TO: Optional<&str> = setting(
      load balancer",
 )
 .disabled_by_default("by-tool");
+pub(super) const LEADER: Optional<u32> = count_setting(
+    "leader",
+    "node",
+    1..=9,
+    "1",
+    "The control-plane node whose controller manager and scheduler lead at the start, counted from 1. With `any`, \
+     each run draws the leaders.",
+    "the holders of the Leases in kube-system",
+)
+.disabled_by_default("any");
 settings! { pub(super) static CONTROL_PLANE_SETTINGS = [
     REPLICAS: u32 = count_setting(
         "replicas",

@@ -5,7 +5,7 @@ use crate::base::{Collect, Id, IdVec, Span};
 use crate::config::constructors::{define_table, setting};
 use crate::config::{Diagnostic, Item, Reader, SettingKind, code, settings};
 use crate::scenario::context::ReadContext;
-use crate::scenario::settings::key::{Shape, keys, optional, required};
+use crate::scenario::settings::key::{Shape, flag, keys, optional, required};
 use crate::scenario::settings::section::{TableValues, TomlTableDefinition, resolve_name};
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::{EvictionHook, WebhookRule, WebhookSpec};
@@ -25,6 +25,9 @@ keys! { static WEBHOOK_KEYS = [
         .about("API operations and resources that the webhook intercepts, such as \"CREATE pods\"."),
     EXEMPT = optional("exempt", Shape::List(&Shape::Text))
         .about("Workloads that the webhook's namespaceSelector excludes."),
+    COVERS_SYSTEM: bool = flag("covers_system", false).about(
+        "Whether the webhook must admit new pods in kube-system, such as that of kubeadm's health check.",
+    ),
     EVICTIONS = optional("evictions", Shape::Table(&super::operators::EVICTION_WEBHOOK_TOML_TABLE)),
 ]}
 settings! { static WEBHOOK_SETTINGS = [
@@ -73,21 +76,28 @@ const WEBHOOK_RULE_RESOURCES: [&str; 16] = [
     "*/*",
 ];
 
-/// Reads all `[[webhook]]` tables. Also returns the eviction handling of webhooks that have an `evictions` table.
-pub(crate) fn read_webhooks(
-    ctx: &mut ReadContext<'_>,
-    item: &Item<'_>,
-    apps: &[ParsedWorkload<'_>],
-) -> (IdVec<WebhookId, WebhookSpec>, Vec<EvictionHook>) {
-    let (mut webhooks, mut eviction_hooks) = (Vec::new(), Vec::new());
+pub(crate) struct ParsedWebhooks {
+    pub(crate) specs: IdVec<WebhookId, WebhookSpec>,
+    pub(crate) eviction_hooks: Vec<EvictionHook>,
+    /// See [`PlaneExtension::system_guards`](crate::world::spec::PlaneExtension::system_guards).
+    pub(crate) system_guards: Vec<AppId>,
+}
+
+/// Reads all `[[webhook]]` tables.
+pub(crate) fn read_webhooks(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedWorkload<'_>]) -> ParsedWebhooks {
+    let (mut webhooks, mut eviction_hooks, mut system_guards) = (Vec::new(), Vec::new(), Vec::new());
     for mut reader in item.tables() {
-        let evictions = reader.get(EVICTIONS);
+        let (evictions, covers_system) = (reader.get(EVICTIONS), reader.get(COVERS_SYSTEM));
         let Some(webhook) = read_webhook(ctx, reader, apps, &webhooks) else { continue };
+        ctx.resolved_toml.write_key_if_set(COVERS_SYSTEM.name, &covers_system);
+        if covers_system.bool() == Some(true) && webhook.fails {
+            system_guards.push(webhook.app);
+        }
         let id = WebhookId::from_index(webhooks.len());
         eviction_hooks.extend(super::operators::read_eviction_hook(ctx, &evictions, id, &webhook, apps));
         webhooks.push(webhook);
     }
-    (IdVec::from_iter(webhooks), eviction_hooks)
+    ParsedWebhooks { specs: IdVec::from_iter(webhooks), eviction_hooks, system_guards }
 }
 
 fn read_webhook(

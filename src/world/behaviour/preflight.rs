@@ -20,11 +20,14 @@ pub(crate) enum PreflightRule {
     EtcdVersion,
     SharedClaim,
     SystemWebhook,
+    VolumeZone,
+    AddonRollout,
+    ShortSleep,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 17] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 20] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -42,6 +45,9 @@ impl PreflightRule {
         ("etcd-version", Self::EtcdVersion),
         ("shared-claim", Self::SharedClaim),
         ("system-webhook", Self::SystemWebhook),
+        ("volume-zone", Self::VolumeZone),
+        ("addon-rollout", Self::AddonRollout),
+        ("short-sleep", Self::ShortSleep),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -51,14 +57,24 @@ impl PreflightRule {
     /// What an upgrade must do for the problem to matter.
     pub(crate) const fn trigger(self) -> Trigger {
         match self {
-            Self::PodSecurity | Self::PendingRevision | Self::RetiredRegistry | Self::DataLoss | Self::PodStart => {
-                Trigger::RecreatesPods
-            }
+            Self::PodSecurity
+            | Self::PendingRevision
+            | Self::RetiredRegistry
+            | Self::DataLoss
+            | Self::PodStart
+            | Self::ShortSleep => Trigger::RecreatesPods,
             Self::SharedClaim => Trigger::CopiesCluster,
             Self::NodeRequirements => Trigger::KeepsNodes,
-            Self::RetiredNodeImage | Self::PinnedNodeImage => Trigger::ReplacesNodes,
-            Self::DroppedNodeLabel | Self::BackendPort | Self::EtcdVersion | Self::SystemWebhook => Trigger::Always,
-            Self::RemovedFeature | Self::KubeProxySkew | Self::RemovedApi | Self::AddonVersion => Trigger::Always,
+            Self::RetiredNodeImage | Self::PinnedNodeImage | Self::VolumeZone => Trigger::ReplacesNodes,
+            Self::DroppedNodeLabel
+            | Self::BackendPort
+            | Self::EtcdVersion
+            | Self::SystemWebhook
+            | Self::AddonRollout
+            | Self::RemovedFeature
+            | Self::KubeProxySkew
+            | Self::RemovedApi
+            | Self::AddonVersion => Trigger::Always,
         }
     }
 }

@@ -366,7 +366,8 @@ impl World {
     fn initial_leader(&self, component: Component) -> MasterId {
         let mut draw = self.random_source.at(Purpose::Placement as u16, Name::new("lease").part(component as u64), 0);
         let sound = self.store.layout().sound_masters(self.spec.control_plane.replicas);
-        sound[draw.below(sound.len() as u64) as usize]
+        let stated = self.store.ext().plane.leader.filter(|leader| sound.contains(leader));
+        stated.unwrap_or_else(|| sound[draw.below(sound.len() as u64) as usize])
     }
 
     /// Creates the ingress controllers for the initial running pods.

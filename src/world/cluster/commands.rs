@@ -9,7 +9,7 @@ use crate::base::{Collect, Id, Version};
 use crate::world::cluster::etcd_members::EtcdMemberChangeRequester;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
-use crate::world::ids::{ActorId, ClientId, NodeId};
+use crate::world::ids::{ActorId, AppId, ClientId, NodeId};
 use crate::world::messages::{
     ApiResult, Command, ControlPlaneProcess, Course, Event, Fact, MemberChange, ReplyPolicy, ReplyTo, ReportedState,
     Request, Signal, StaticPod, TargetVersions,
@@ -51,6 +51,11 @@ impl World {
         self.api.may_answer(client, &ctx!(self))
     }
 
+    fn admits_system_pods(&self) -> bool {
+        let is_served = |app: &AppId| self.store.pods_behind(*app).iter().any(|pod| self.store.pods().now(*pod).ready);
+        self.store.ext().plane.system_guards.iter().all(is_served)
+    }
+
     /// Builds the view of the cluster that an upgrade tool or autoscaler sees. `api` and `static_pods` are the results
     /// of calling `reported`.
     #[inline]
@@ -74,7 +79,7 @@ impl World {
             old_images: self.cloud.old_images(),
             workers_only: false,
             course: Course::Forward,
-            runs_jobs: self.api.has_working_leaders(),
+            runs_jobs: self.api.has_working_leaders() && self.admits_system_pods(),
             api_lb_target_mask: self.api.balanced(),
             random_source: &self.random_source,
             traffic: Some(&self.traffic),

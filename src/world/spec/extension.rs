@@ -52,6 +52,11 @@ impl SpecExtension {
         self.apps.iter().map(of_app).max().unwrap_or_default()
     }
 
+    /// Whether the workload's volumes can be attached to any node of one zone.
+    pub(crate) fn has_zonal_volume(&self, spec: &Spec, app: AppId) -> bool {
+        spec.apps[app].volume.is_some_and(|volume| !volume.on_node) && !self.app(app).has_regional_volume
+    }
+
     pub(crate) fn pod<'a>(&'a self, spec: &'a Spec, app: AppId) -> PodSpec<'a> {
         PodSpec { app: &spec.apps[app], ext: self.app(app) }
     }

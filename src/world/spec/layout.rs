@@ -241,6 +241,11 @@ impl ClusterLayout {
         self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED_WORKLOAD)
     }
 
+    /// The workload's first pod that is scheduled but not Ready before the upgrade.
+    pub(crate) fn unready_pod(&self, app: AppId) -> Option<&InitialPod> {
+        self.workload_layout(app).pods.iter().find(|pod| pod.health != PodHealth::Ready)
+    }
+
     /// Whether a pod that tolerates the cordon is scheduled on the node that its predecessor was evicted from, if it
     /// fits. The scheduler may or may not choose that node, and the worse case is simulated where it fails the upgrade.
     pub(crate) fn returns_to_drained_node(&self, app: AppId) -> bool {

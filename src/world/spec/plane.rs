@@ -1,13 +1,17 @@
 //! The settings of the control plane that [`ControlPlaneSpec`](super::ControlPlaneSpec) cannot hold.
 
 use crate::engine::Dist;
-use crate::world::ids::ZoneId;
+use crate::world::ids::{AppId, MasterId, ZoneId};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PlaneExtension {
     pub(crate) packaging: Packaging,
     /// Whether a control-plane node's kubelet moves from the load balancer to the local API server when it is upgraded.
     pub(crate) kubelets_turn_local: bool,
+    /// The node whose controller manager and scheduler lead at the start. `None` lets each run draw them.
+    pub(crate) leader: Option<MasterId>,
+    /// The workloads of the webhooks without which no pod can be created in `kube-system`.
+    pub(crate) system_guards: Vec<AppId>,
     /// One-way delay between zones. `None` means the same as within a zone.
     pub(crate) zone_network: Option<Dist>,
     /// The zones with a one-way delay of their own to every other zone, slowest first. Replaces `zone_network`.

@@ -2,7 +2,7 @@
 
 use std::iter::once;
 
-use super::SpecExtension;
+use super::{PdbSpec, Spec, SpecExtension};
 use crate::world::ids::AppId;
 
 impl SpecExtension {
@@ -22,6 +22,11 @@ impl SpecExtension {
 
     pub(crate) fn is_shared(&self, service: AppId) -> bool {
         !self.app(service).also_selects.is_empty()
+    }
+
+    /// The number of pods that both the Service and the PodDisruptionBudget select.
+    pub(crate) fn replicas_under(&self, spec: &Spec, service: AppId, pdb: &PdbSpec) -> u32 {
+        pdb.apps.iter().filter(|app| self.selects(service, **app)).map(|app| spec.apps[*app].replicas).sum()
     }
 
     /// The workload that names the Service's random values. Workloads that select each other's pods thus get load

@@ -59,7 +59,8 @@ impl HealthJob {
             self.timeout
         );
         CommandError::new(message).with_suggested_fix(
-            "wait until the controller manager and the scheduler have leaders, and an uncordoned node is Ready",
+            "wait until the controller manager and the scheduler have leaders, an uncordoned node is Ready, and the \
+             webhooks of kube-system answer",
         )
     }
 }
