@@ -69,7 +69,7 @@ def record(arguments: argparse.Namespace, seeds: list[int], path: Path) -> bool:
             continue
         case = {"seed": seed, "about": upgrade.describe(), "held_out": arguments.held_out}
         case["model_version"] = model_version()
-        inputs = {"scenario": upgrade.scenario(), "runbook": upgrade.runbook()}
+        inputs = {"scenario": upgrade.scenario(real["leaders"]), "runbook": upgrade.runbook()}
         lines.write(path, [*lines.read(path), case | inputs | {"real": real}])
     return complete
 

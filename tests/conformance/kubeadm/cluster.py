@@ -84,6 +84,12 @@ class Cluster:
     def kubectl(self, arguments: str) -> str:
         return sandbox.shell(f"kubectl --kubeconfig={KUBECONFIG} --cache-dir=/run/cache {arguments}")
 
+    def leaders(self) -> list[str]:
+        """Return the nodes of the leading controller manager and scheduler."""
+        leases = "leases -n kube-system kube-controller-manager kube-scheduler"
+        holders = self.kubectl(f"get {leases} -o 'jsonpath={{.items[*].spec.holderIdentity}}'")
+        return [holder.partition("_")[0] for holder in holders.split()]
+
     def is_upgraded(self) -> bool:
         """Whether the manifest of every API server has the new version."""
         manifests = [node.root / "etc/kubernetes/manifests/kube-apiserver.yaml" for node in self.masters]

@@ -47,7 +47,7 @@ class Upgrade:
         check = "/healthz" if self.follows_guide else "/readyz"
         return f"{self.feature}, to {self.new}, {order}, pause {self.pause} s, {check}, delay {self.shutdown_delay} s"
 
-    def scenario(self) -> str:
+    def scenario(self, leaders: list[str]) -> str:
         """Return the cluster as a user would describe it. Every duration that it does not set is the default."""
         old_etcd, new_etcd = (tag.removesuffix("-0") for tag in ETCD_TAGS)
         balancer = f'{{ preset = "haproxy", {_GUIDE} }}' if self.follows_guide else '"haproxy"'
@@ -63,6 +63,8 @@ class Upgrade:
             'strategy = { name = "kubeadm", pull_images = "0s", install = "0s" }',
             'objective.max_api_gap = "2s"',
         ]
+        if len(set(leaders)) == 1:
+            lines.append(f"cluster.control_plane.leader = {self.masters.index(leaders[0]) + 1}")
         if self.feature == "external-etcd":
             lines.append('cluster.etcd = { topology = "external", replicas = 3 }')
         else:

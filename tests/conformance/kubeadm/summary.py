@@ -42,6 +42,7 @@ def summarize(folder: Path) -> Json:
     return {
         "completed": marks["end"]["completed"],
         "seconds": round(marks["end"]["at"] - begin, 1),
+        "leaders": marks["begin"]["leaders"],
         "load": marks["end"]["load"],
         "failed_at_rest": sum(_failed_at_rest(request, begin) for request in requests),
         "quorum_lost": [gap for gap in _gaps(commits, end) if _lacks_majority(gap, away)],

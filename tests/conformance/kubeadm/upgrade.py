@@ -64,7 +64,7 @@ def _upgrade(lab: Path, seed: int, folder: Path, cgroup: str) -> None:
     log = _Log(folder / EVENTS)
     threading.Thread(target=_watch, args=[cluster, log], daemon=True).start()
     time.sleep(_REST_SECONDS)
-    log.add("begin")
+    log.add("begin", leaders=cluster.leaders())
     succeeded = _execute(upgrade.runbook(), cluster, log)
     log.add("end", completed=succeeded and cluster.is_upgraded(), load=round(os.getloadavg()[1], 1))
     if not succeeded:
