@@ -18,8 +18,8 @@ use crate::import::profiles::{ProductProfile, ProductProfiles};
 use crate::import::syntax::tree::YamlRef;
 
 /// Parts of the names of workloads that are installed with a controller but proxy no requests.
-const NON_PROXY_KEYWORDS: [&str; 8] =
-    ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres"];
+const NON_PROXY_KEYWORDS: [&str; 10] =
+    ["admission", "default", "operator", "cert", "patch", "forward-auth", "migrations", "postgres", "svclb", "ztunnel"];
 /// The highest value of the scenario key `router.next_tries`.
 const MAX_NEXT_TRIES: u32 = 100;
 /// Pod labels that name the Gateway which a proxy was created for.
@@ -118,7 +118,11 @@ pub(crate) struct ProxyWorkloads<'r, 'a> {
 impl<'r, 'a> ProxyWorkloads<'r, 'a> {
     pub(crate) fn new(apps: &'r [App<'a>], profiles: &'r ProductProfiles) -> ProxyWorkloads<'r, 'a> {
         let running = apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app));
-        let all = running.filter_map(|(index, app)| Recognized::new(index, app, profiles)).collect_vec();
+        let recognized = running.filter_map(|(index, app)| Recognized::new(index, app, profiles));
+        let is_egress = |it: &Recognized<'_>| apps[it.proxy.app_index].object.name.contains("egress");
+        // An egress gateway is found only by a selector that fits no other proxy.
+        let (egress, mut all): (Vec<_>, Vec<_>) = recognized.partition(is_egress);
+        all.extend(egress);
         ProxyWorkloads { apps, profiles, all }
     }
 
