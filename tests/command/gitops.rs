@@ -531,6 +531,14 @@ fn a_failed_pull_is_a_gap_with_helms_reason_and_leaves_no_file() {
 }
 
 #[test]
+fn ctrl_c_during_a_pull_is_an_interruption_and_no_bad_input() {
+    let dir = checkout_with_release();
+    dir.write("render.sh", "kill -INT $PPID\nwhile :; do :; done\n");
+    run(&dir, "import apps --render --charts charts --pull-charts").assert_code(130);
+    assert_eq!(fs::read_dir(dir.join("charts")).unwrap().count(), 0);
+}
+
+#[test]
 fn each_unread_release_is_a_gap_that_its_files_id_also_accepts() {
     let dir = checkout_with_release();
     dir.write("apps/all.yaml", helm_release("a", "{}") + &helm_release("b", "{}"));

@@ -35,6 +35,9 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
     }
     let stop = terminal.ctrl_c_flag().flag();
     let files = input.read(&mut stdin, stop).map_err(|error| manifest_read_failure(&error, terminal))?;
+    if terminal.ctrl_c_flag().is_set() {
+        return Err(interrupted());
+    }
     if input.render && !input.has_renderable_path() && !files.has_gitops_objects() {
         terminal.print_note("note: --render has no effect, because no argument is a kustomization or a Helm chart");
     }
@@ -51,9 +54,13 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
 /// an error after Ctrl-C is reported as an interruption.
 pub(crate) fn manifest_read_failure(error: &UnusableInput, terminal: &Terminal) -> Failure {
     match terminal.ctrl_c_flag().is_set() {
-        true => Failure::Interrupted("stopped while reading the input".to_owned()),
+        true => interrupted(),
         false => Failure::Input(error.to_string()),
     }
+}
+
+fn interrupted() -> Failure {
+    Failure::Interrupted("stopped while reading the input".to_owned())
 }
 
 /// Returns the command-line options, such as `--context`, that make another command read the same manifests.
