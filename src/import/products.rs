@@ -38,6 +38,7 @@ pub(super) struct Product {
     pub(super) copies: Option<u32>,
     pub(super) copy_settings: Option<[String; 2]>,
     pub(super) max_down: Option<u32>,
+    pub(super) parity_setting: Option<String>,
     pub(super) witness: Option<String>,
     pub(super) stop_signal: Option<String>,
     pub(super) data_directory: Option<String>,

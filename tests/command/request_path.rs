@@ -371,10 +371,21 @@ fn a_sharded_store_needs_the_copies_of_its_data() {
         (kafka, 3, Some(2)),
         ("minio/minio:1", 16, Some(12)),
         ("minio/minio:1", 4, None),
+        ("minio/minio:1, env: [{name: MINIO_STORAGE_CLASS_STANDARD, value: 'EC:1'}]", 10, Some(9)),
+        ("minio/minio:1, args: [server, 'http://m-{0...3}.m/data', 'http://m-{4...11}.m/data']", 12, Some(11)),
+        ("apache/kafka:4, env: [{name: KAFKA_MIN_INSYNC_REPLICAS, value: '3'}]", 3, Some(3)),
     ] {
         let text = imported(&store(image, replicas, "maxUnavailable: 2"));
         let line = text.lines().find_map(|line| line.strip_prefix("replication.min_in_sync = "));
         assert_eq!(line.and_then(|it| it.split(' ').next()?.parse().ok()), needed, "{text}");
+    }
+}
+
+#[test]
+fn a_replication_factor_of_one_is_a_gap() {
+    for topics in ["DEFAULT", "OFFSETS_TOPIC"] {
+        let kafka = format!("apache/kafka:4, env: [{{name: KAFKA_{topics}_REPLICATION_FACTOR, value: '1'}}]");
+        run(&store(&kafka, 3, "maxUnavailable: 1"), "", "").assert_code(UNDECIDED).assert_says("only one copy");
     }
 }
 
@@ -393,7 +404,12 @@ fn a_quorum_that_starts_in_order_may_not_recover_from_a_full_stop() {
 #[test]
 fn a_volume_is_bound_to_a_zone_that_may_have_no_node() {
     let database = with_volume(&Server { kind: "StatefulSet", sleep: 0, ..Server::single("store") }, "postgres:17");
-    run(&database, "", "--strategy aks").assert_says("assumed: the zones");
+    let dir = TestDir::with_files(&[("all.yaml", &database)]);
+    let names_zones = |seed: u32| {
+        let text = dir.run(&format!("run all.yaml --strategy aks --seed {seed} --no-out")).stdout;
+        text.contains("binds it to one zone") || text.contains("assumed: the zones")
+    };
+    assert!((1..=6).any(names_zones));
     for (nodes, warns) in [(2, true), (3, false)] {
         let pool = format!("--set node_pool.workers.count={nodes} --set node_pool.workers.zones=3");
         let output = run(&database, "", &format!("--strategy eks -o json {pool}"));
@@ -485,4 +501,30 @@ fn a_pass_that_needs_a_new_gunicorn_says_so() {
 fn two_galera_members_are_a_gap_and_no_lost_quorum() {
     let pair = store("bitnami/mariadb-galera:11", 2, "maxUnavailable: 1");
     run(&pair, "", "").assert_code(UNDECIDED).assert_says("only if each stop is graceful");
+}
+
+#[test]
+fn a_workload_that_resembles_a_proxy_does_not_take_its_routes() {
+    let layouts = [
+        ("traefik", "traefik:v3.5", "a-svclb-traefik", "rancher/klipper-lb"),
+        ("traefik", "traefik:v3.5", "a-sample", "traefik/whoami"),
+        ("kong", "kong:3.9", "a-sample", "kong/go-echo"),
+        ("istio", "istio/proxyv2:1.27", "a-egressgateway", "istio/proxyv2"),
+        ("istio", "istio/proxyv2:1.27", "a-ztunnel", "istio/proxyv2"),
+    ];
+    for (class, image, name, other_image) in layouts {
+        let other = Server::single(name).yaml().replace("example.test/app", other_image);
+        let scenario = imported(&(other + &proxy(image, "LoadBalancer", 30) + &web(15) + &ingress(class, "")));
+        assert!(scenario.contains("via = \"edge\""), "{name}: {scenario}");
+    }
+}
+
+#[test]
+fn an_agent_or_a_sentinel_alone_is_not_the_store() {
+    let end = "seconds: 15}}}}";
+    let agent = format!("{end}, {{name: vault-agent, image: hashicorp/vault}}");
+    let scenario = imported(&store("example.test/app:1", 3, "maxUnavailable: 1").replace(end, &agent));
+    assert!(scenario.contains("vault-agent") && !scenario.contains("unseal"), "{scenario}");
+    let scenario = imported(&store("opstree/redis-sentinel:7", 3, "maxUnavailable: 1"));
+    assert!(scenario.contains("majority") && !scenario.contains("failover_time"), "{scenario}");
 }

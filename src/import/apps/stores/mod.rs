@@ -1,5 +1,7 @@
 //! The replication of stores that no profile describes.
 
+mod copies;
+
 use super::settings::{mounted_config_maps, settings_of};
 use super::software::is_auxiliary;
 use super::{App, WorkloadKind, role_evidence};
@@ -30,7 +32,7 @@ pub(crate) fn import_replication<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>
     // A scenario cannot have both.
     let is_fixed = !app.table.has_key("hpa");
     if is_fixed && !app.table.has_key("replication.quorum") {
-        add_copies(app, &config);
+        copies::import(app, &config);
         if votes && app.replicas.value == 2 && software_of(app).any(|product| product.has(Trait::Shrinks)) {
             add_pair_gap(app);
         } else if votes {
@@ -52,42 +54,6 @@ fn add_pair_gap(app: &mut App<'_>) {
     let message = format!("{name} has two members, so it keeps its quorum only if each stop is graceful");
     let fix = "add a third member, or check that the grace period lets a member leave and accept this gap";
     app.table.unsimulated_inputs.push(UnsimulatedInput::for_unsupported_field("replicas", &app.object, message, fix));
-}
-
-/// How many members hold each piece of data, and how many of them a write needs.
-struct Copies {
-    total: u32,
-    needed: u32,
-}
-
-fn add_copies(app: &mut App<'_>, config: &str) {
-    let members = app.replicas.value;
-    let is_stated = app.table.has_key("replication.copies") || app.table.has_key("replication.min_in_sync");
-    let copies =
-        software_of(app).find_map(|product| stated_copies(product, config).or(default_copies(product, members)));
-    let Some(copies) = copies.filter(|it| !is_stated && it.needed <= it.total && it.total <= members) else { return };
-    app.table.add_assumed("replication.copies", copies.total, "all data has the default number of copies");
-    app.table.add_assumed("replication.min_in_sync", copies.needed, "a write needs this many of them");
-    assume_in_sync(app);
-}
-
-/// A single copy may be the default only for data that does not matter, so it counts as not stated.
-fn stated_copies(product: &Product, config: &str) -> Option<Copies> {
-    let [total, needed] = product.copy_settings.as_ref()?;
-    let number = |setting: &str| {
-        config_lines(config).find_map(|line| assigned_value(line, setting)?.trim_matches('"').parse::<u32>().ok())
-    };
-    Some(Copies { total: number(total).filter(|total| *total > 1)?, needed: number(needed).unwrap_or(1) })
-}
-
-/// `None` unless the copies tolerate fewer missing members than a majority of all does.
-fn default_copies(product: &Product, members: u32) -> Option<Copies> {
-    let majority = |count: u32| count / 2 + 1;
-    let copies = match product.copies {
-        Some(total) => Copies { total, needed: majority(total) },
-        None => Copies { total: members, needed: members.checked_sub(product.max_down?)? },
-    };
-    (copies.total - copies.needed < members - majority(members)).then_some(copies)
 }
 
 fn assume_in_sync(app: &mut App<'_>) {
