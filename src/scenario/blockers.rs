@@ -150,7 +150,7 @@ impl Scenario {
     }
 
     pub(crate) fn pdb_name<'a>(&'a self, pdb: &'a PdbSpec) -> &'a str {
-        self.ext.pdb_name(&self.spec, pdb)
+        self.ext.pdb_name(pdb)
     }
 
     /// Whether PodDisruptionBudgets deny every eviction of a workload's pods, and no operator deletes them instead.

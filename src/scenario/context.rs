@@ -5,7 +5,7 @@ use super::cloud::ManagedKubernetesCloud;
 use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::settings::section::PresetNameAndCitation;
 use super::settings::section::{SelectedPreset, TableValues};
-use crate::base::{Collect, Span, VecSet};
+use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::config::{CatalogEntry, Diagnostics, Item, Reader};
 use crate::observe::own::LimitSet;
 use crate::scenario::settings::key::{Nested, Presets, TableKey};
@@ -20,6 +20,8 @@ pub(super) struct ReadContext<'a> {
     /// The strategies, fault kinds and invariants that a user of this library has added to the built-in ones.
     pub(super) custom_catalog: &'a Extensions,
     pub(super) counted: CountedWorkloads,
+    /// See `SpecExtension::pdb_names`.
+    pub(super) pdb_names: VecMap<String, String>,
     /// Collects a TOML copy of the scenario with all defaults filled in. Each table is appended as it is read.
     pub(super) resolved_toml: ResolvedTomlWriter,
     /// The cloud that hosts the cluster, if the upgrade strategy or `cluster.control_plane.managed` names one.

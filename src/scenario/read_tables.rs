@@ -228,7 +228,7 @@ fn base_extension(
     SpecExtension {
         controller_limits: cluster.control_plane_options.controller_limits,
         counted: ctx.counted.clone(),
-        pdb_names: pdb::collect_names(apps),
+        pdb_names: ctx.pdb_names.clone(),
         apps: apps.iter().map(|app| app.ext.clone()).collect(),
         ..SpecExtension::default()
     }
@@ -348,6 +348,7 @@ impl<'a> ReadContext<'a> {
             presets: VecSet::new(),
             invariants: LimitSet::default(),
             counted: count::find(root),
+            pdb_names: Default::default(),
         }
     }
 

@@ -361,3 +361,12 @@ fn a_sleep_that_needs_a_longer_grace_period_is_left_out_if_that_period_is_kept()
     kept.assert_code(1).assert_says("That needs a grace period of 40 s, which --keep rules out.");
     assert!(!dir.read("kept/fixes.diff").contains("terminationGracePeriodSeconds"));
 }
+
+#[test]
+fn a_shared_pdb_keeps_its_name_and_is_relaxed_only_with_the_second_replica() {
+    let canary = DEPLOYMENT.replacen("name: web", "name: canary", 1).replace("replicas: 1", "replicas: 0");
+    let web = app("web").replace("replicas: 1", "replicas: 1  # A singleton.");
+    let dir = TestDir::with_files(&[("app.yaml", &format!("{web}---\n{canary}---\n{BLOCKING_PDB}"))]);
+    advise(dir.path(), &["app.yaml"]).assert_says("A singleton.").assert_says("in PodDisruptionBudget web,");
+    assert!(!dir.join("fixes/fixes.diff").exists());
+}

@@ -252,6 +252,9 @@ pub(crate) fn import_pdbs<'a>(
                 let list = Value::array(several.iter().map(|(index, _)| &apps[*index].name));
                 let name = names.allocate_first_unused(&[budget.name, &format!("{}-budget", budget.name)]);
                 table.add_from_input("name", &name, location);
+                if name != budget.name {
+                    table.add_from_input("pdb_name", budget.name, location);
+                }
                 table.add_from_input("apps", list, location);
                 table.add_line(key, value, origin);
                 if let Some(policy) = policy {

@@ -7,8 +7,9 @@ use super::{ImportedObjects, PatchOutcome};
 use crate::base::{Collect, DynSort, VecMap, Version};
 use crate::config::Value;
 use crate::import::apps::network::services::Service;
-use crate::import::apps::{App, WorkloadKind};
+use crate::import::apps::{App, SelectedPodCount, WorkloadKind};
 use crate::import::objects::kinds::Kind;
+use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, ObjectId};
 use crate::import::output::Origin;
 use crate::import::output::naming::to_dns_label;
@@ -210,7 +211,20 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         let change = WorkloadChange::from_setting(&format!("pdb.{key}"), value)?;
         let WorkloadChange::Pdb(fields) = &change else { return None };
         let plan = self.plan_pdb_update(budget, fields);
-        Some(self.commit_edits(&budget, &change, plan))
+        let outcome = self.commit_edits(&budget, &change, plan);
+        self.link_to_workloads(&budget);
+        Some(outcome)
+    }
+
+    /// Makes the edit of a shared PDB depend on those of its workloads, because it may be safe only with more pods.
+    fn link_to_workloads(&mut self, pdb: &Object<'a>) {
+        let Some(edited) = self.edited_objects.get_mut(&pdb.identity()) else { return };
+        let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector).unwrap_or_default();
+        for app in self.input.apps {
+            if app.pods_matching_selector(pdb.namespace, &selector) != SelectedPodCount::None {
+                edited.subjects.insert(app.object.display_name());
+            }
+        }
     }
 
     fn commit_edits(&mut self, subject: &Object<'a>, change: &WorkloadChange, planned: PlanResult<'a>) -> PatchOutcome {

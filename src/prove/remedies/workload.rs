@@ -187,7 +187,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn standalone_pdb_changes(&self, app: AppId) -> Vec<SettingChange> {
         let shared = self.pdbs(app).iter().filter(|budget| !self.is_inline_pdb(app, budget));
         let limit = |budget: &&PdbSpec| {
-            let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", budget.name);
+            let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", self.scenario.pdb_name(budget));
             change::STANDALONE_PDB_SETTING.change_to(&format!("budget.{}", budget.name), 1, summary)
         };
         let limitable = shared.filter(|pdb| self.scenario.evictions_allowed(pdb) != 1 && self.has_expected_pods(pdb));

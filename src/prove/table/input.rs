@@ -15,6 +15,8 @@ use crate::world::spec::ClientPlacement;
 const HASH_BYTES: usize = 4;
 /// The scenario's lists whose entries each concern the workloads that they name.
 const WORKLOAD_LISTS: [&str; 3] = ["budget", "rollout", "webhook"];
+/// Baselines of earlier releases were hashed without these keys, which change no harm to a workload.
+const UNHASHED_KEYS: [&str; 2] = ["pdb_name", "covers_system"];
 /// The other keys of a scenario that adding a workload changes, and those that do not affect a run.
 const NON_CLUSTER_KEYS: [&str; 10] =
     ["app", "about", "accept", "assumed", "gap", "left_out", "name", "preflight", "strict", "unused"];
@@ -71,7 +73,7 @@ impl Member {
         let mut members = VecMap::new();
         for (key, own) in root.child_table("app").into_iter().flat_map(|apps| &apps.entries) {
             let Some(app) = apps.get(key.name.as_str()) else { continue };
-            let own = &without_pdb_name(own);
+            let own = &without_unhashed(own);
             let shared = shared_tables(root, &key.name);
             let unnamed =
                 [("own", shape::without_names(own, &names)), ("shared", shape::unordered(shared.iter(), &names))];
@@ -221,11 +223,10 @@ fn cluster_hash(scenario: &Scenario) -> String {
     hash(&Table::of(entries))
 }
 
-/// That key is only for messages, and older baselines were hashed without it.
-fn without_pdb_name(workload: &Value) -> Value {
-    let mut rest = workload.clone();
+fn without_unhashed(settings: &Value) -> Value {
+    let mut rest = settings.clone();
     if let Some(table) = rest.as_table_mut() {
-        table.entries.retain(|(key, _)| key.name != "pdb_name");
+        table.entries.retain(|(key, _)| !UNHASHED_KEYS.contains(&key.name.as_str()));
     }
     rest
 }
@@ -233,7 +234,7 @@ fn without_pdb_name(workload: &Value) -> Value {
 /// The entries of [`WORKLOAD_LISTS`] that concern the workload `name`.
 fn shared_tables(root: &Table, name: &str) -> Vec<Value> {
     let lists = WORKLOAD_LISTS.into_iter().flat_map(|list| root.tables_in_array(list));
-    lists.filter(|table| mentions(table, name)).map(|table| table.clone().into()).collect_vec()
+    lists.filter(|table| mentions(table, name)).map(|table| without_unhashed(&table.clone().into())).collect_vec()
 }
 
 /// Whether a value of the table is `name`, or is a list that contains it.

@@ -1,7 +1,7 @@
 //! PodDisruptionBudgets (PDBs): a workload's own `pdb`, and `[[budget]]` tables that cover several workloads.
 
 use super::parsed::{ParsedPdb, ParsedWorkload};
-use crate::base::{Collect, Id, IntOrPercent, VecMap};
+use crate::base::{Collect, Id, IntOrPercent};
 use crate::config::constructors::{define_table, setting};
 use crate::config::printed::printed_string;
 use crate::config::printed::printed_value;
@@ -28,6 +28,8 @@ keys! { static BOUND_KEYS = [
 ]}
 keys! { static BUDGET_KEYS = [
     NAME = required("name", Shape::Label),
+    PDB_NAME = optional("pdb_name", Shape::Text)
+        .about("The name of the PodDisruptionBudget in the cluster, if it is not `name`. Findings use this name."),
     APPS = required("apps", Shape::NonEmptyList(&Shape::Text)),
 ]}
 settings! { static PDB_SETTINGS = [
@@ -57,11 +59,6 @@ pub(crate) fn read_pdb(reader: &mut Reader<'_>) -> Option<ParsedPdb> {
     Some(ParsedPdb { rule, unhealthy_eviction: unhealthy, toml_lines: lines })
 }
 
-pub(crate) fn collect_names(apps: &[ParsedWorkload<'_>]) -> VecMap<AppId, String> {
-    let names = apps.iter().enumerate().filter_map(|(index, app)| Some((index, app.pdb_name.clone()?)));
-    names.map(|(index, name)| (AppId::from_index(index), name)).collect_map()
-}
-
 /// Collects all PodDisruptionBudgets: first each workload's own, then the `[[budget]]` tables.
 pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[ParsedWorkload<'_>]) -> Vec<PdbSpec> {
     let own = apps.iter().enumerate().filter_map(|(index, app)| {
@@ -70,9 +67,12 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         Some(PdbSpec { name: app.spec.name.clone(), apps, rule: pdb.rule, unhealthy: pdb.unhealthy_eviction })
     });
     let mut budgets = own.collect_vec();
+    let owners = apps.iter().filter(|app| app.pdb.is_some());
+    ctx.pdb_names.extend(owners.filter_map(|app| Some((app.spec.name.clone(), app.pdb_name.clone()?))));
     for mut reader in item.tables() {
         let name_item = reader.get(NAME);
         let name = name_item.name().unwrap_or_default().to_owned();
+        let object_name = reader.get(PDB_NAME);
         let selected = reader.get(APPS);
         let known = apps.iter().map(|app| app.spec.name.as_str());
         let items = selected.items();
@@ -93,6 +93,8 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         let Some(pdb) = pdb else { continue };
         ctx.resolved_toml.write_table_header("[[budget]]");
         ctx.resolved_toml.write_string(NAME.name, &name);
+        ctx.resolved_toml.write_key_if_set(PDB_NAME.name, &object_name);
+        ctx.pdb_names.extend(object_name.string().map(|it| (name.clone(), it.to_owned())));
         let names = chosen.iter().map(|(name, _)| name.as_str()).collect_vec();
         ctx.resolved_toml.write_line(&format!("apps = [{}]", names.join(", ")));
         ctx.resolved_toml.write_lines(&pdb.toml_lines);

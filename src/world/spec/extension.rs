@@ -22,8 +22,8 @@ pub(crate) struct SpecExtension {
     pub(crate) network: NetworkSpec,
     /// The share of requests that pods on nodes with the new image fail.
     pub(crate) new_node_errors: Ratio,
-    /// The names of workloads' own PodDisruptionBudgets, where they differ from the workload's. Only for messages.
-    pub(crate) pdb_names: VecMap<AppId, String>,
+    /// The names of PodDisruptionBudgets in the cluster, by their different names in the scenario. Only for messages.
+    pub(crate) pdb_names: VecMap<String, String>,
     /// Empty if a program built the `Spec` itself, so read it through [`SpecExtension::app`].
     pub(crate) apps: IdVec<AppId, AppExtension>,
 }

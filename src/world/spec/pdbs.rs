@@ -38,8 +38,8 @@ impl SpecExtension {
     }
 
     /// The name of the PDB's Kubernetes object.
-    pub(crate) fn pdb_name<'a>(&'a self, spec: &Spec, pdb: &'a PdbSpec) -> &'a str {
-        pdb.owner(spec).and_then(|app| self.pdb_names.get(&app)).unwrap_or(&pdb.name)
+    pub(crate) fn pdb_name<'a>(&'a self, pdb: &'a PdbSpec) -> &'a str {
+        self.pdb_names.get(&pdb.name).unwrap_or(&pdb.name)
     }
 }
 

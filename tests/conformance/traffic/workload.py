@@ -95,7 +95,10 @@ class Workload:
         shared = {LABEL: self.name}
         own = shared | {TRACK: self.name} if self.twin else shared
         port = {"port": SERVICE_PORT, "targetPort": _PORTS["nginx" if self.find("nginx") else "app"]}
-        objects = [self._controller(own), self._object("Service", {"selector": shared, "ports": [port], **self.service})]
+        objects = [
+            self._controller(own),
+            self._object("Service", {"selector": shared, "ports": [port], **self.service}),
+        ]
         if self.budget:
             selector = {"selector": {"matchLabels": shared if self.shares_budget else own}}
             objects.append(self._object(PDB, self.budget | selector))
