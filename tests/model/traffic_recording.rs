@@ -36,6 +36,11 @@ struct Workload {
 }
 
 impl Workload {
+    /// Whether a second Deployment shares its Service. These are a sample of their own.
+    fn has_twin(&self) -> bool {
+        self.hazards.iter().any(|hazard| hazard.starts_with("twin-"))
+    }
+
     fn scenario(&self, has_facts: bool) -> Scenario {
         let list = json!({ "apiVersion": "v1", "kind": "List", "items": self.manifests }).to_string();
         let mut input = InputFiles::of_text("manifests.json", &list).expect("manifests");
@@ -92,6 +97,7 @@ fn true_facts_predict_the_losses_that_the_model_was_fitted_to() {
 #[test]
 fn true_facts_predict_the_losses_of_the_held_out_third() {
     let mut workloads = recorded("workloads.jsonl");
+    workloads.retain(|workload| !workload.has_twin());
     let total = workloads.len();
     let newest = workloads.iter().map(|workload| workload.model_version).max().expect("a workload");
     workloads.retain(|workload| workload.held_out);
@@ -121,9 +127,20 @@ fn manifests_alone_warn_of_every_real_loss() {
 }
 
 #[test]
+fn no_service_of_two_workloads_that_lost_requests_holds() {
+    let mut services = recorded("workloads.jsonl");
+    services.retain(|it| it.has_twin() && it.lost > 0);
+    assert!(!services.is_empty());
+    for service in &services {
+        let verdict = service.scenario(true).search_runs(SEARCH_RUNS).expect("the search runs").verdict;
+        assert_eq!(verdict, Verdict::Refuted, "{} lost {}", service.name, service.lost);
+    }
+}
+
+#[test]
 fn a_service_of_two_workloads_that_kept_a_ready_endpoint_has_no_outage() {
     let mut services = recorded("workloads.jsonl");
-    services.retain(|it| it.hazards.iter().any(|hazard| hazard.starts_with("twin-")));
+    services.retain(Workload::has_twin);
     assert!(services.len() >= 20, "{}", services.len());
     for service in services.iter().filter(|it| it.fewest_ready > Some(0)) {
         let scenario = service.scenario(true);

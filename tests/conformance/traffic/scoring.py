@@ -36,13 +36,22 @@ class _Comparison(NamedTuple):
 
 
 def score(binary: Path, records: list[Json]) -> bool:
-    """Print each disagreement and the totals, and return whether both the held-out and the other workloads pass."""
+    """Print each disagreement and the totals, and return whether each sample passes."""
     passed = True
     for title, held_out in (("Workloads", False), ("Held-out workloads", True)):
-        if chosen := [record for record in records if record["held_out"] == held_out]:
+        if chosen := [record for record in records if record["held_out"] == held_out and not _has_twin(record)]:
             print(f"\n{title}: {len(chosen)}")
             passed &= _summarize([_compare(binary, record) for record in chosen])
+    if twins := [record for record in records if _has_twin(record)]:
+        print(f"\nServices of two Deployments: {len(twins)}")
+        comparisons = [_compare(binary, record) for record in twins]
+        _summarize(comparisons)
+        passed &= all(it.agrees and it.warning for it in comparisons if it.lost)
     return passed
+
+
+def _has_twin(record: Json) -> bool:
+    return any(hazard.startswith("twin-") for hazard in record["hazards"])
 
 
 def score_patched(records: list[Json]) -> bool:
