@@ -297,7 +297,7 @@ fn a_paused_scaled_object_enforces_no_minimum() {
 
 #[test]
 fn a_karpenter_window_is_a_gap_only_if_it_may_fill_the_week() {
-    for (schedule, code) in [("0 0 * * sat,sun", HOLDS), ("0 0 1 * *", UNDECIDED)] {
+    for (schedule, code) in [("0 0 * * sat,sun", HOLDS), ("0 0 1 * *", HOLDS), ("0 0 1-28 * *", UNDECIDED)] {
         let budgets = format!("[{{nodes: '10%'}}, {{nodes: '0', schedule: '{schedule}', duration: 24h}}]");
         let spec = format!("spec: {{template: {{spec: {{}}}}, disruption: {{budgets: {budgets}}}}}");
         run(&(web(15) + &manifest("karpenter.sh/v1", "NodePool", "name: all", &spec)), "", "").assert_code(code);

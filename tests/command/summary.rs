@@ -92,7 +92,7 @@ fn larger_harm_comes_first_and_single_replicas_fold_into_two_groups() {
     let headings = [
         "BLOCKS  Deployment shop/stuck",
         "OUTAGE  2 workloads have one replica, and cannot safely have a second.",
-        "OUTAGE  6 workloads have one replica, and can have a second.",
+        "OUTAGE  6 workloads have one replica, and may be able to have a second.",
         "ERRORS  Deployment shop/hasty",
     ];
     let places = headings.map(|heading| report.find(heading).unwrap_or_else(|| panic!("{heading}\n{report}")));
