@@ -260,6 +260,11 @@ fn layout() -> impl Strategy<Value = Layout> {
     })
 }
 
+/// A diff leaves a count alone that has a comment on its line, so that line gets none.
+fn with_noise(line: String, noise: &str) -> String {
+    if line.contains("replicas:") && noise.starts_with("  #") { line } else { line + noise }
+}
+
 impl Layout {
     fn write(&self, name: &str) -> String {
         let workload =
@@ -275,7 +280,7 @@ impl Layout {
             false => objects.join("---\n"),
         };
         let lines = self.indent(&text.replace("web", name)).into_iter().zip(self.noise.iter().cycle());
-        let text = lines.map(|(line, noise)| line + noise).collect::<Vec<_>>().join("\n");
+        let text = lines.map(|(line, noise)| with_noise(line, noise)).collect::<Vec<_>>().join("\n");
         let text =
             format!("{}{text}{}", "\u{feff}".repeat(self.has_bom.into()), "\n".repeat(self.has_final_newline.into()));
         if self.is_crlf { text.replace('\n', "\r\n") } else { text }
