@@ -7,7 +7,7 @@ use crate::scenario::Scenario;
 use crate::strategy::TargetVersionUse;
 use crate::strategy::machinery::Window;
 use crate::world::cluster::World;
-use crate::world::ids::PoolId;
+use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::spec::NodeState;
 use crate::world::store::NodeReady;
@@ -35,6 +35,7 @@ struct TotalAndOutdatedNodeCounts {
     outdated: u64,
     /// The outdated nodes that have not even reached an intermediate version.
     untouched: u64,
+    first_outdated: Option<NodeId>,
 }
 
 /// For each node group that the upgrade left with outdated nodes, counts all its running nodes and the outdated ones.
@@ -55,6 +56,7 @@ fn outdated_node_groups(world: &World) -> VecMap<Option<PoolId>, TotalAndOutdate
         let tally = groups.entry(instance.pool).or_default();
         tally.nodes += 1;
         tally.outdated += u64::from(is_outdated);
+        tally.first_outdated = tally.first_outdated.or(is_outdated.then_some(node));
         tally.untouched += u64::from(is_outdated && version <= plane.from);
     }
     groups.retain(|_, tally| tally.outdated > 0);
@@ -126,9 +128,7 @@ pub(super) fn upgraded_node_count(scenario: &Scenario, world: &World) -> u64 {
 pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
     let (spec, groups) = (world.spec(), outdated_node_groups(world));
     let total: u64 = groups.values().map(|tally| tally.outdated).sum();
-    if total == 0 {
-        return Ok(());
-    }
+    let Some(first) = groups.values().find_map(|tally| tally.first_outdated) else { return Ok(()) };
     let describe = |(pool, tally): (&Option<PoolId>, &TotalAndOutdatedNodeCounts)| {
         let group = pool.map_or("the control plane".to_owned(), |pool| format!("node pool {}", spec.pools[pool].name));
         format!("{} of {} in {group}", tally.outdated, tally.nodes)
@@ -143,7 +143,10 @@ pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
     let is_skipped =
         |(pool, tally): (&Option<PoolId>, &TotalAndOutdatedNodeCounts)| pool.is_some() && tally.outdated == tally.nodes;
     let remedy = if groups.iter().any(is_skipped) { SKIPPED_POOL_REMEDY } else { "" };
-    Err(format!("the tool finished, but {total} {nodes} not upgraded to {target} ({}){remedy}", parts.join(", ")))
+    let label = &world.cloud().instances()[first].label;
+    let example = if total == 1 { format!("namely {label}") } else { format!("such as {label}") };
+    let parts = parts.join(", ");
+    Err(format!("the tool finished, but {total} {nodes} not upgraded to {target} ({parts}), {example}{remedy}"))
 }
 
 /// Counts the running nodes by node group and version. Users have no nodes for a managed control plane or for a pool
