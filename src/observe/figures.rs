@@ -110,8 +110,8 @@ pub struct AppPods {
     pub created: u64,
     /// The most times that any one replica was replaced.
     pub moves_max: u64,
-    /// One entry for each deleted pod that awaits a replacement, oldest first: how many predecessors that pod had.
-    pending_replacement_counts: VecDeque<u32>,
+    /// The deleted pods that await a replacement, oldest first.
+    unreplaced: VecDeque<PodId>,
 }
 
 /// All statistics collected over a run.
@@ -410,15 +410,19 @@ impl RunStatistics {
     fn on_pod_created(&mut self, pod: PodId, store: &Store) {
         let app = &mut self.apps[store.pods().app(pod)];
         app.created += 1;
-        let moves = app.pending_replacement_counts.pop_front().map_or(0, |moves| moves + 1);
+        // A StatefulSet's pod replaces the one with its ordinal. Other pods have no identity.
+        let identity = store.index_of(pod);
+        let namesake = app.unreplaced.iter().position(|old| store.index_of(*old) == identity);
+        let replaced = app.unreplaced.remove(namesake.unwrap_or(0));
+        let moves =
+            replaced.map_or(0, |old| self.replacement_counts.get(old).map_or(1, |moves| moves.saturating_add(1)));
         app.moves_max = app.moves_max.max(u64::from(moves));
-        *self.replacement_counts.entry(pod, 0) = u16::try_from(moves).unwrap_or(u16::MAX);
+        *self.replacement_counts.entry(pod, 0) = moves;
     }
 
     fn on_pod_terminating(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
-        let moves = self.replacement_counts.get(pod).copied().map_or(0, u32::from);
-        self.apps[object.app].pending_replacement_counts.push_back(moves);
+        self.apps[object.app].unreplaced.push_back(pod);
         if object.ready {
             self.adjust_healthy_count(object.app, false, occurrence);
             let app = &mut self.apps[object.app];
@@ -472,8 +476,7 @@ impl RunStatistics {
     fn on_pod_removed(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() {
-            let moves = self.replacement_counts.get(pod).copied().map_or(0, u32::from);
-            self.apps[object.app].pending_replacement_counts.push_back(moves);
+            self.apps[object.app].unreplaced.push_back(pod);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.adjust_healthy_count(object.app, false, occurrence);
                 // If the pod's node still exists, this is a force deletion rather than garbage collection, so check
