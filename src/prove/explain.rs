@@ -35,7 +35,7 @@ pub(super) fn indented_lines(steps: &[CausalStep]) -> Vec<String> {
 
 /// The causal chain of a violation. Empty if the run has no trace.
 pub fn steps(finished: &FinishedRun, reason: &Reason) -> Vec<CausalStep> {
-    let line = finished.outcome.upgrade.runbook_line_of_violation(reason).filter(|_| finished.trace.is_some());
+    let line = finished.outcome.runbook_line_of(reason).filter(|_| finished.trace.is_some());
     let line = line.map(|line| CausalStep { depth: 0, text: format!("runbook line {line}"), reference: None });
     line.into_iter().chain(events_before_violation(finished, reason)).collect_vec()
 }

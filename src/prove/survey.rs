@@ -6,7 +6,7 @@
 use std::sync::atomic::AtomicBool;
 
 use super::decision::{self, Waive};
-use super::diagnosis::{Examination, add_findings, examine};
+use super::diagnosis::{Examination, add_findings, ensure_recurs, examine, violated_closures};
 use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
 use super::remedies::ScenarioIndex;
@@ -159,16 +159,16 @@ impl Survey {
         // The few runs of a large, flawed cluster are mostly all quoted, and keeping one costs less than repeating it.
         let keeps_runs = count <= MIN_CASES && first.outcome.verdict == Verdict::Refuted;
         runs.add_remaining(&mut tally, count, request, keeps_runs, runner)?;
-        let Tally { mut table, totals, failures, worst, kept } = tally;
+        let Tally { mut table, totals, failures, worst, kept, violated } = tally;
         let mut shown = match failures.mildest_refuted.or(failures.mildest_undecided) {
             Some(case) if case.seed != ENUMERATED_SEED => {
                 drop(first);
-                runs.in_full(case.seed, request.options)?.0
+                runs.repeat(case.seed, &violated, request.options)?
             }
             Some(_) | None => first,
         };
         shown.outcome.worst = worst;
-        runs.quote(&mut table, &mut shown.outcome, kept, request.options)?;
+        runs.quote(&mut table, &mut shown.outcome, kept, &violated, request.options)?;
         table.add_ambiguities(&Policy::of(original));
         Ok(Survey { table, shown, review, scenario, events, totals: totals.finish(), failures })
     }
@@ -275,11 +275,15 @@ struct Summary {
     lows: Worst,
     replay: Replay,
     affected: VecSet<String>,
+    violated: VecSet<String>,
     kept: Option<Box<FinishedRun>>,
 }
 
 /// The runs that were simulated in full, by seed.
 type Kept = VecMap<u64, Box<FinishedRun>>;
+
+/// The names of the closures that each run has violated, by seed.
+type Violated = VecMap<u64, VecSet<String>>;
 
 struct Tally {
     table: Table,
@@ -287,6 +291,7 @@ struct Tally {
     failures: Failures,
     worst: Worst,
     kept: Kept,
+    violated: Violated,
 }
 
 impl Tally {
@@ -297,6 +302,7 @@ impl Tally {
             failures: Failures::default(),
             worst: Worst::default(),
             kept: Kept::new(),
+            violated: Violated::new(),
         }
     }
 
@@ -304,6 +310,9 @@ impl Tally {
         self.table.add_sample(run.sample);
         self.totals.add(run.totals);
         self.kept.extend(run.kept.map(|kept| (run.case.seed, kept)));
+        if !run.violated.is_empty() {
+            self.violated.insert(run.case.seed, run.violated);
+        }
         self.worst.add(run.lows, &run.replay);
         let failures = &mut self.failures;
         failures.figures.add_seeds(run.figures);
@@ -389,6 +398,7 @@ impl Runs<'_> {
             lows: outcome.lows(&self.original.spec),
             replay: Replay::new(seed, &self.overrides_of(seed)),
             affected: sensitivity::workloads_at_risk(self.original, outcome),
+            violated: violated_closures(outcome),
             kept: None,
         }
     }
@@ -411,12 +421,22 @@ impl Runs<'_> {
         Ok((finished, examination))
     }
 
+    /// Simulates a case again in full. It must violate the same closures as before.
+    fn repeat(&self, seed: u64, violated: &Violated, options: RunOptions<'_>) -> Result<FinishedRun, SearchFailure> {
+        let (again, _) = self.in_full(seed, options)?;
+        if let Some(names) = violated.get(&seed) {
+            catch_run_failure(seed, Vec::new, || ensure_recurs(names, &again.outcome))?;
+        }
+        Ok(again)
+    }
+
     /// Moves the findings of `shown` into the table, and quotes the mildest run of each other finding.
     fn quote(
         &self,
         table: &mut Table,
         shown: &mut Outcome,
         mut kept: Kept,
+        violated: &Violated,
         options: RunOptions<'_>,
     ) -> Result<(), SearchFailure> {
         let quoted = shown.findings.iter().map(Key::of_finding).collect_set();
@@ -433,7 +453,7 @@ impl Runs<'_> {
         for case in cases {
             let mut run = match kept.remove(&case.seed) {
                 Some(run) => *run,
-                None => self.in_full(case.seed, options)?.0,
+                None => self.repeat(case.seed, violated, options)?,
             };
             let mut findings = std::mem::take(&mut run.outcome.findings);
             findings.retain(|finding| missing.remove(&Key::of_finding(finding)));

@@ -1,6 +1,6 @@
 //! Decides how long a run goes on after its upgrade has ended.
 
-use super::invariants::view;
+use super::monitors::view;
 use super::simulation::Simulation;
 use crate::base::{Span, Time};
 use crate::observe::availability;
@@ -33,7 +33,10 @@ impl Simulation {
             repair.filter(|_| is_harmed).map_or(self.statistics.last_ready, |at| at + self.stall_timeout)
         };
         let api_verdict = self.api_verdict_time(scenario).unwrap_or(Time::ZERO);
-        recovery.max(calm_from + scenario.spec.tail).max(api_verdict).max(self.reaction_time())
+        let settled = recovery.max(calm_from + scenario.spec.tail).max(api_verdict).max(self.reaction_time());
+        let overdue = self.monitors.as_ref().and_then(|monitors| monitors.deadline(scenario));
+        // A stretch that is already too long gets time to end, so that its length does not depend on its limit.
+        overdue.map_or(settled, |overdue| settled.max(overdue).max(calm_from + self.stall_timeout))
     }
 
     /// Until when the cluster's reaction to the last injection or repair is followed, even if no harm shows yet. A
@@ -106,6 +109,10 @@ impl Simulation {
         self.monitors.as_ref().is_some_and(|monitors| monitors.awaits_end)
     }
 
+    fn awaits_nodes(&self) -> bool {
+        self.monitors.as_ref().is_some_and(|monitors| monitors.awaits_nodes)
+    }
+
     /// Whether the verdict may depend on pods that return late, or on nodes that are launched for them.
     fn awaits_pods(&self, scenario: &Scenario) -> bool {
         scenario.max_duration.is_some() || self.monitors.is_some()
@@ -154,8 +161,10 @@ impl Simulation {
             return false;
         }
         let leftovers = [Measure::UnreadyNodes, Measure::CordonedNodes, Measure::ExtraNodes];
+        let is_short = |measure| view.read(measure, cluster) < view.total(measure, cluster);
         leftovers.into_iter().any(|measure| view.read(measure, cluster) > 0)
-            || view.read(Measure::EtcdMembersUp, cluster) < view.total(Measure::EtcdMembersUp, cluster)
+            || is_short(Measure::EtcdMembersUp)
+            || self.awaits_nodes() && is_short(Measure::ReadyNodes)
     }
 
     /// When an API outage that follows a fault, and still lasts, exceeds its limit.

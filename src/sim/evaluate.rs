@@ -54,6 +54,7 @@ pub(super) fn build_outcome(
     let judge = run.monitors.as_deref().map(|monitors| Judge {
         monitors,
         scenario,
+        world: &run.world,
         seed: run.seed,
         end: run.world.now(),
         has_settled: !limit.cuts_run_short(),
@@ -66,6 +67,7 @@ pub(super) fn build_outcome(
     let preflight = preflight::judge(scenario, run, ending, &mut reasons);
     let mut open = judge.iter().flat_map(Judge::open_questions).collect_vec();
     open.extend(unfinished_reasons(scenario, run, ending, limit, upgrade.is_idle));
+    open.extend(judge.as_ref().and_then(|judge| judge.unfinished_stretch(&stated)));
     open.extend(rollback::open_question(scenario, run));
     open.extend(cutover_question(scenario, run));
     if reasons.is_empty() && open.is_empty() {

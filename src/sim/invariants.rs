@@ -1,96 +1,51 @@
-//! Follows and judges the invariants that a user states.
+//! Judges the invariants that a user states, once a run has ended.
 
-use super::result::invariants::{Breach, Claim, Extreme, Margin, Series, Standing, Stated};
-use super::result::outcome::Reason;
+use super::monitors::Monitors;
+use super::result::invariants::{Breach, Claim, Extreme, Longest, Margin, Series, Standing, Stated};
+use super::result::outcome::{LIMIT, Reason};
 use crate::base::words::clock;
-use crate::base::{Collect, Time, VecMap, VecSet};
-use crate::observe::figures::RunStatistics;
+use crate::base::{Collect, Span, Time, VecMap, VecSet};
 use crate::observe::own::{
-    ClusterState, InvariantFailure, InvariantMonitor, LimitMonitor, Reading, Side, Target, View, When,
+    Excursion, InvariantFailure, Limit, Reading, Side, Stretch, Target, Tracked, When, affected_node, changed_pod,
 };
 use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, tell};
 use crate::scenario::Scenario;
 use crate::world::cluster::World;
 use crate::world::fact::Fact;
+use crate::world::ids::NodeId;
 
-/// The monitors of a run whose scenario states invariants.
-#[derive(Clone, Debug)]
-pub(super) struct Monitors {
-    limits: LimitMonitor,
-    conditions: InvariantMonitor,
-    /// Whether an invariant is about the end of the run.
-    pub(super) awaits_end: bool,
-}
-
-pub(super) fn view<'a>(world: &'a World, statistics: &'a RunStatistics) -> View<'a> {
-    View { statistics, store: world.store(), spec: world.spec(), instances: world.cloud().instances(), pending: &[] }
-}
-
-impl Monitors {
-    /// Starts with the state before the upgrade.
-    pub(super) fn new(scenario: &Scenario, world: &World, statistics: &RunStatistics, trace: bool) -> Monitors {
-        let conditions = scenario.own.invariants();
-        let mut monitors = Monitors {
-            limits: LimitMonitor::new(scenario.limit_set(), view(world, statistics), trace),
-            conditions: InvariantMonitor::new(conditions),
-            awaits_end: scenario.invariants.limits.iter().any(|limit| limit.is_at_end)
-                || conditions.iter().any(|condition| condition.when == When::AtEnd),
-        };
-        monitors.evaluate(None, false, world, view(world, statistics));
-        monitors
-    }
-
-    #[inline(never)]
-    pub(super) fn observe(
-        &mut self,
-        event: &ObservedEvent,
-        pending: &[Fact],
-        world: &World,
-        statistics: &RunStatistics,
-    ) {
-        let view = View { pending, ..view(world, statistics) };
-        self.limits.observe(event, view);
-        if !self.conditions.is_empty() {
-            self.evaluate(Some(*event), false, world, view);
-        }
-    }
-
-    pub(super) fn observe_end(&mut self, world: &World, statistics: &RunStatistics) {
-        self.evaluate(None, true, world, view(world, statistics));
-    }
-
-    fn evaluate(&mut self, cause: Option<ObservedEvent>, is_end: bool, world: &World, view: View<'_>) {
-        let leader = world.etcd().leader().and_then(|(member, _)| world.etcd_host(member));
-        let state = ClusterState::of_run(world.now(), view, &self.limits.set().directory, leader);
-        self.conditions.evaluate(&state, cause.map_or(u64::MAX, |cause| cause.event), cause, is_end);
-    }
-
-    /// Why a condition could not be evaluated.
-    pub(super) fn error(&self) -> Option<&str> {
-        self.conditions.error.as_deref()
-    }
-}
-
-/// Judges the invariants of a run that has ended.
 pub(super) struct Judge<'a> {
     pub(super) monitors: &'a Monitors,
     pub(super) scenario: &'a Scenario,
+    pub(super) world: &'a World,
     pub(super) seed: u64,
     pub(super) end: Time,
     /// False if a simulation limit has cut the run short.
     pub(super) has_settled: bool,
 }
 
+/// The excursions by which one object violates a limit.
+struct Violation<'a> {
+    first: &'a Excursion<'a>,
+    at: Time,
+    worst: &'a Reading,
+    longest: Span,
+}
+
 impl Judge<'_> {
     pub(super) fn stated(&self) -> Stated {
+        let set = self.monitors.limits.set();
+        let excursions = self.excursions();
         let mut stated = Stated { watch: self.monitors.conditions.watch().clone(), ..Stated::default() };
-        stated.watch.add_limits(self.monitors.limits.set());
-        for (limit, worst) in self.monitors.limits.set().limits.iter().zip(self.worst_readings()) {
-            stated.margins.insert(&limit.name, &self.margin(worst));
+        stated.watch.add_limits(set);
+        for (limit, margin) in set.limits.iter().zip(self.margins(&excursions)) {
+            stated.margins.insert(&limit.name, &margin);
         }
-        stated.breaches = self.limit_breaches();
-        self.add_conditions(&mut stated);
+        stated.breaches = self.limit_breaches(&excursions);
+        for tracked in &self.monitors.conditions.tracked {
+            self.add_condition(tracked, &mut stated);
+        }
         stated
     }
 
@@ -120,48 +75,83 @@ impl Judge<'_> {
         })
     }
 
+    /// Names an invariant that had neither recovered nor run out of time when a simulation limit ended the run.
+    pub(super) fn unfinished_stretch(&self, stated: &Stated) -> Option<Reason> {
+        let (name, _) = stated.margins.0.iter().find(|(_, margin)| margin.is_cut_short)?;
+        let is_out_of_time = self.end >= Time::ZERO + self.scenario.spec.horizon;
+        let key = if is_out_of_time { "limits.horizon" } else { "limits.events" };
+        let message =
+            format!("the run ended before invariant `{name}` had recovered or used up its time; raise `{key}`");
+        Some(Reason { law: LIMIT.to_owned(), at_s: self.end.secs_f64(), message, cause: Vec::new() })
+    }
+
     pub(super) fn series(&self) -> Vec<Series> {
-        let set = self.monitors.limits.set();
+        let excursions = self.excursions();
         let mut all = VecMap::new();
-        for worst in self.worst_readings().into_iter().flatten() {
-            let limit = set.limit_of(worst.gauge);
-            let Extreme { object, zone, .. } = self.extreme(worst);
+        for (worst, longest) in self.worst_readings().into_iter().zip(self.longest_excursions(&excursions)) {
+            let Some(shown) = longest.map(Excursion::first).or(worst) else { continue };
+            let limit = self.limit(shown);
+            let Extreme { object, zone, .. } = self.extreme(shown);
             let series = Series {
                 name: limit.name.clone(),
                 measure: limit.measure,
                 subject: object.into_iter().chain(zone).collect_vec().join(" in "),
                 side: limit.side,
                 is_at_end: limit.is_at_end,
-                is_violated: self.excess(worst) > 0,
+                grace: limit.grace,
+                violations: Vec::new(),
                 steps: Vec::new(),
             };
-            all.insert(worst.gauge, series);
+            all.insert(shown.gauge, series);
         }
         for reading in &self.monitors.limits.readings {
             if let Some(series) = all.get_mut(&reading.gauge) {
                 series.steps.push((reading.at().secs_f64(), (reading.value, self.allowed(reading))));
             }
         }
+        for excursion in &excursions {
+            if let Some((series, at)) = all.get_mut(&excursion.first().gauge).zip(self.violated_at(excursion)) {
+                let start = if series.is_at_end { excursion.stretch.start } else { at };
+                series.violations.push((start.secs_f64(), excursion.stretch.end.secs_f64()));
+            }
+        }
         all.into_values().collect_vec()
     }
 
+    fn limit(&self, reading: &Reading) -> &Limit {
+        self.monitors.limits.set().limit_of(reading.gauge)
+    }
+
     fn allowed(&self, reading: &Reading) -> Option<u32> {
-        self.monitors.limits.set().limit_of(reading.gauge).count(self.scenario.injected_faults, reading.total)
+        self.monitors.limits.allowed(reading, self.scenario.injected_faults)
     }
 
     fn excess(&self, reading: &Reading) -> u32 {
-        let side = self.monitors.limits.set().limit_of(reading.gauge).side;
-        self.allowed(reading).map_or(0, |allowed| side.excess(reading.value, allowed))
+        self.monitors.limits.excess(reading, self.scenario.injected_faults)
     }
 
-    fn time(&self, reading: &Reading) -> Time {
-        if self.monitors.limits.set().limit_of(reading.gauge).is_at_end { self.end } else { reading.at() }
+    fn rank(&self, reading: &Reading) -> i64 {
+        self.limit(reading).rank(reading.value, reading.total)
+    }
+
+    fn excursions(&self) -> Vec<Excursion<'_>> {
+        self.monitors.limits.excursions(self.scenario.injected_faults, self.end)
+    }
+
+    /// When an excursion violates its limit, if it does.
+    fn violated_at(&self, excursion: &Excursion<'_>) -> Option<Time> {
+        let limit = self.limit(excursion.first());
+        match limit.grace {
+            Some(grace) => excursion.stretch.overdue_at(grace),
+            None if limit.is_at_end => (excursion.stretch.is_open && self.has_settled).then_some(self.end),
+            None => Some(excursion.stretch.start),
+        }
     }
 
     /// For each limit, the first of its worst readings.
     fn worst_readings(&self) -> Vec<Option<&Reading>> {
         let set = self.monitors.limits.set();
-        let badness = |reading: &Reading| (self.excess(reading) > 0, set.limit_of(reading.gauge).rank(reading));
+        let badness = |reading: &Reading| (self.excess(reading) > 0, self.rank(reading));
         let mut all = vec![None; set.limits.len()];
         for reading in self.monitors.limits.judged(self.has_settled) {
             let worst = &mut all[set.gauges[reading.gauge].limit];
@@ -172,17 +162,41 @@ impl Judge<'_> {
         all
     }
 
+    /// For each limit with `for`, the first of its longest excursions.
+    fn longest_excursions<'e>(&self, excursions: &'e [Excursion<'e>]) -> Vec<Option<&'e Excursion<'e>>> {
+        let set = self.monitors.limits.set();
+        let mut all: Vec<Option<&Excursion<'_>>> = vec![None; set.limits.len()];
+        for excursion in excursions.iter().filter(|it| self.limit(it.first()).grace.is_some()) {
+            let longest = &mut all[set.gauges[excursion.first().gauge].limit];
+            if longest.is_none_or(|longest| excursion.stretch.outlasts(longest.stretch)) {
+                *longest = Some(excursion);
+            }
+        }
+        all
+    }
+
+    fn margins(&self, excursions: &[Excursion<'_>]) -> Vec<Margin> {
+        let set = self.monitors.limits.set();
+        let mut margins = self.worst_readings().into_iter().map(|worst| self.margin(worst)).collect_vec();
+        let mut stretches = vec![Vec::new(); set.limits.len()];
+        for excursion in excursions {
+            stretches[set.gauges[excursion.first().gauge].limit].push(excursion.stretch);
+        }
+        for (index, excursion) in self.longest_excursions(excursions).into_iter().enumerate() {
+            let Some(grace) = set.limits[index].grace else { continue };
+            let peak = excursion.map(|excursion| self.extreme(excursion.peak()));
+            judge_stretches(&mut margins[index], &stretches[index], grace, peak);
+        }
+        margins
+    }
+
     fn margin(&self, worst: Option<&Reading>) -> Margin {
-        let standing = match worst.map(|worst| self.excess(worst)) {
-            None => Standing::Untested,
-            Some(0) => Standing::Kept,
-            Some(1..) => Standing::Violated,
-        };
-        let at_ns = worst.map(|worst| self.time(worst).nanos());
+        let Some(worst) = worst else { return Margin { seed: self.seed, ..Margin::default() } };
+        let at = if self.limit(worst).is_at_end { self.end } else { worst.at() };
         Margin {
-            standing,
-            extreme: worst.map(|worst| self.extreme(worst)),
-            at_ns,
+            standing: if self.excess(worst) > 0 { Standing::Violated } else { Standing::Kept },
+            extreme: Some(self.extreme(worst)),
+            at_ns: Some(at.nanos()),
             seed: self.seed,
             ..Margin::default()
         }
@@ -192,7 +206,7 @@ impl Judge<'_> {
         let set = self.monitors.limits.set();
         let subject = set.gauges[reading.gauge].subject;
         Extreme {
-            rank: set.limit_of(reading.gauge).rank(reading),
+            rank: self.rank(reading),
             value: reading.value,
             limit: self.allowed(reading),
             object: (subject.target != Target::Cluster).then(|| set.directory.label(subject.target).to_owned()),
@@ -200,53 +214,98 @@ impl Judge<'_> {
         }
     }
 
-    fn limit_breaches(&self) -> Vec<Breach> {
+    fn limit_breaches(&self, excursions: &[Excursion<'_>]) -> Vec<Breach> {
         let mut places = VecMap::new();
-        let mut first_and_worst = Vec::new();
-        for reading in self.monitors.limits.judged(self.has_settled).filter(|reading| self.excess(reading) > 0) {
-            let gauge = self.monitors.limits.set().gauges[reading.gauge];
-            let place = *places.entry((gauge.limit, gauge.subject.target)).or_insert(first_and_worst.len());
-            match first_and_worst.get_mut(place) {
-                None => first_and_worst.push((reading, reading)),
-                Some((_, worst)) if self.excess(reading) > self.excess(worst) => *worst = reading,
-                Some(_) => {}
+        let mut all: Vec<Violation<'_>> = Vec::new();
+        for found in excursions.iter().filter_map(|excursion| self.violation(excursion)) {
+            let gauge = self.monitors.limits.set().gauges[found.worst.gauge];
+            let place = *places.entry((gauge.limit, gauge.subject.target)).or_insert(all.len());
+            let Some(known) = all.get_mut(place) else {
+                all.push(found);
+                continue;
+            };
+            known.longest = known.longest.max(found.longest);
+            if self.excess(found.worst) > self.excess(known.worst) {
+                known.worst = found.worst;
             }
         }
-        first_and_worst.into_iter().map(|(first, worst)| self.breach(first, worst)).collect_vec()
+        all.iter().map(|violation| self.breach(violation)).collect_vec()
     }
 
-    fn breach(&self, first: &Reading, worst: &Reading) -> Breach {
+    fn violation<'e>(&self, excursion: &'e Excursion<'e>) -> Option<Violation<'e>> {
+        let at = self.violated_at(excursion)?;
+        let limit = self.limit(excursion.first());
+        let worst = match limit.grace {
+            Some(grace) => excursion.sustained(grace)?,
+            None if limit.is_at_end => excursion.reading_at(at),
+            None => excursion.peak(),
+        };
+        Some(Violation { first: excursion, at, worst, longest: excursion.stretch.length() })
+    }
+
+    fn breach(&self, violation: &Violation<'_>) -> Breach {
         let set = self.monitors.limits.set();
-        let limit = set.limit_of(first.gauge);
-        let target = set.gauges[first.gauge].subject.target;
+        let Violation { first, at, worst, longest } = *violation;
+        let limit = self.limit(worst);
+        let target = set.gauges[worst.gauge].subject.target;
         let claim = Claim { name: limit.name.clone(), target, label: set.directory.label(target).to_owned() };
+        let culprit = if limit.allows_recovery() { first.culprit(at) } else { first.first() };
         Breach {
             is_accepted: self.is_accepted(&claim),
             claim,
             measure: Some(limit.measure),
             worst: self.allowed(worst).map(|allowed| [worst.value, allowed]),
-            at_s: self.time(first).secs_f64(),
-            cause: if limit.is_at_end { self.monitors.limits.last_setback(first.gauge) } else { first.cause },
-            problem: self.describe(first, worst),
+            longest: limit.grace.map(|_| longest),
+            at_s: at.secs_f64(),
+            cause: culprit.cause,
+            node: self.origin(culprit.cause),
+            problem: self.describe(violation),
         }
     }
 
     /// Such as `2 unavailable pods at 12:43; one-broker-down allows 1`.
-    fn describe(&self, first: &Reading, worst: &Reading) -> String {
+    fn describe(&self, violation: &Violation<'_>) -> String {
         let set = self.monitors.limits.set();
-        let limit = set.limit_of(first.gauge);
-        let value = set.directory.phrase(limit.measure, set.gauges[first.gauge].subject, first.value);
-        let time = match first.cause {
+        let Violation { first, at, worst, .. } = *violation;
+        let limit = self.limit(worst);
+        let reading = if limit.allows_recovery() { first.reading_at(at) } else { first.first() };
+        let value = set.directory.phrase(limit.measure, set.gauges[reading.gauge].subject, reading.value);
+        let host = reading.host.map(|node| format!(" ({})", self.label(node))).unwrap_or_default();
+        let name = &limit.name;
+        let allowed = self.allowed(reading).unwrap_or_default();
+        let now = clock(at.secs_f64());
+        if let Some(grace) = limit.grace {
+            let beyond = limit.side.beyond();
+            return format!(
+                "{value}{host} at {now}; {name} allows {beyond} {allowed} for {grace}, but that lasted {}",
+                first.stretch.describe()
+            );
+        }
+        let time = match reading.cause {
             _ if limit.is_at_end => "at the end".to_owned(),
-            Some(cause) => format!("at {}", clock(cause.at.secs_f64())),
+            Some(_) => format!("at {now}"),
             None => "before the upgrade".to_owned(),
         };
-        let peak = if worst.value == first.value { String::new() } else { format!(", and {} at worst", worst.value) };
+        let peak = if worst.value == reading.value { String::new() } else { format!(", and {} at worst", worst.value) };
         let verb = match limit.side {
             Side::Min => "requires",
             Side::Max => "allows",
         };
-        format!("{value} {time}{peak}; {} {verb} {}", limit.name, self.allowed(first).unwrap_or_default())
+        format!("{value}{host} {time}{peak}; {name} {verb} {allowed}")
+    }
+
+    /// The name of the node that an event changed, or on which it took a pod away.
+    fn origin(&self, cause: Option<ObservedEvent>) -> Option<String> {
+        let fact = cause?.fact;
+        let is_loss =
+            matches!(fact, Fact::PodReady { ready: false, .. } | Fact::PodDeleting { .. } | Fact::PodGone { .. });
+        let lost = changed_pod(&fact).filter(|_| is_loss);
+        let host = lost.and_then(|pod| self.world.store().pods().now(pod).node);
+        affected_node(&fact).or(host).map(|node| self.label(node).to_owned())
+    }
+
+    fn label(&self, node: NodeId) -> &str {
+        &self.world.cloud().instances()[node].label
     }
 
     fn is_accepted(&self, claim: &Claim) -> bool {
@@ -254,32 +313,46 @@ impl Judge<'_> {
         list.covers_invariant(&claim.name) || list.covers_invariant(&claim.key())
     }
 
-    fn add_conditions(&self, stated: &mut Stated) {
-        for tracked in &self.monitors.conditions.tracked {
-            let name = tracked.invariant.name();
-            let mut at = tracked.settled.map(|settled| settled.at);
-            let standing = match (tracked.invariant.when, tracked.failure(self.end)) {
-                (When::Sometimes | When::InSomeRun, _) if at.is_none() => Standing::Unreached,
-                (When::AtEnd, _) | (When::Eventually, Some(_)) if !self.has_settled => Standing::Untested,
-                (_, None | Some(InvariantFailure::NotExercised(_))) => Standing::Kept,
-                (_, Some(InvariantFailure::Broken(violation))) => {
-                    at = Some(violation.first.at);
-                    let claim = Claim { name: name.to_owned(), target: Target::Cluster, label: String::new() };
-                    stated.breaches.push(Breach {
-                        is_accepted: self.is_accepted(&claim),
-                        claim,
-                        measure: None,
-                        worst: None,
-                        at_s: violation.first.at.secs_f64(),
-                        cause: tracked.cause,
-                        problem: violation.message,
-                    });
-                    Standing::Violated
-                }
-            };
-            let absent = tracked.absent.clone();
-            let margin = Margin { standing, at_ns: at.map(Time::nanos), seed: self.seed, absent, ..Margin::default() };
-            stated.margins.insert(name, &margin);
+    fn add_condition(&self, tracked: &Tracked, stated: &mut Stated) {
+        let name = tracked.invariant.name();
+        let stretches = tracked.stretches(self.end).collect_vec();
+        let mut at = tracked.settled.map(|settled| settled.at);
+        let standing = match (tracked.invariant.when, tracked.failure(self.end)) {
+            (When::Sometimes | When::InSomeRun, _) if at.is_none() => Standing::Unreached,
+            (When::AtEnd, _) | (When::Eventually, Some(_)) if !self.has_settled => Standing::Untested,
+            (_, None | Some(InvariantFailure::NotExercised(_))) => Standing::Kept,
+            (_, Some(InvariantFailure::Broken(violation))) => {
+                at = Some(violation.first.at);
+                let claim = Claim { name: name.to_owned(), target: Target::Cluster, label: String::new() };
+                stated.breaches.push(Breach {
+                    is_accepted: self.is_accepted(&claim),
+                    claim,
+                    measure: None,
+                    worst: None,
+                    longest: stretches.iter().map(|stretch| stretch.length()).max(),
+                    at_s: violation.first.at.secs_f64(),
+                    cause: tracked.cause,
+                    node: self.origin(tracked.cause),
+                    problem: violation.message,
+                });
+                Standing::Violated
+            }
+        };
+        let absent = tracked.absent.clone();
+        let mut margin = Margin { standing, at_ns: at.map(Time::nanos), seed: self.seed, absent, ..Margin::default() };
+        if let Some(grace) = tracked.invariant.grace() {
+            judge_stretches(&mut margin, &stretches, grace, None);
         }
+        stated.margins.insert(name, &margin);
     }
+}
+
+/// Makes a margin that of an invariant with a duration. `peak` is the worst reading of the longest stretch.
+fn judge_stretches(margin: &mut Margin, stretches: &[Stretch], grace: Span, peak: Option<Extreme>) {
+    let overdue = stretches.iter().find_map(|stretch| stretch.overdue_at(grace));
+    let longest = stretches.iter().copied().reduce(|longest, next| if next.outlasts(longest) { next } else { longest });
+    margin.standing = if overdue.is_some() { Standing::Violated } else { Standing::Kept };
+    margin.at_ns = overdue.or(longest.map(|stretch| stretch.start)).map(Time::nanos);
+    margin.longest = Some(Longest { nanos: longest.map_or(0, |stretch| stretch.length().as_nanos()), peak });
+    margin.is_cut_short = stretches.iter().any(|stretch| stretch.is_undecided(grace));
 }

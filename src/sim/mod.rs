@@ -20,6 +20,7 @@ mod fork;
 mod impact;
 mod invariants;
 pub(crate) mod likeness;
+mod monitors;
 mod node_positions;
 mod pool_times;
 mod pre_upgrade_problems;
@@ -51,7 +52,7 @@ pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "38";
+pub const MODEL_VERSION: &str = "39";
 
 // Names from earlier releases.
 pub use self::{

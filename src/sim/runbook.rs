@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use super::fork::PauseReason;
 pub use super::result::commands::{CommandResult, RunbookLine};
-use super::result::outcome::{Reason, Upgrade, UpgradeResult};
+use super::result::invariants::Breach;
+use super::result::outcome::{Outcome, Reason, Upgrade, UpgradeResult};
 use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
 use crate::base::{Collect, Time};
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
 use crate::strategy::runbook::{Runbook, RunbookRun};
+use crate::world::fact::Fact;
 
 impl Upgrade {
     /// The last disruptive runbook command that started before `at_s`. The command running at `at_s`, such as a
@@ -25,6 +27,8 @@ impl Upgrade {
         let running = self.commands.iter().find(|command| command.exit_code.is_none() && command.name != "wait");
         let command = match &self.runbook_stop {
             Some(stop) => self.commands.get(stop.command_index),
+            // The runbook has reached its end and left nodes behind, for which no command is to blame.
+            None if self.result == UpgradeResult::Failed => running,
             None => running.or(self.commands.last()),
         };
         command.filter(|_| self.result != UpgradeResult::Completed).map(CommandResult::runbook_line)
@@ -54,6 +58,30 @@ impl Upgrade {
 
     pub(crate) fn runbook_line_of_violation(&self, reason: &Reason) -> Option<RunbookLine> {
         if reason.law == laws::COMPLETION { self.blocking_runbook_line() } else { self.runbook_line_at(reason.at_s) }
+    }
+
+    /// The command that led to the event behind a breach. That event can be much earlier than the violation.
+    pub(crate) fn runbook_line_of_breach(&self, breach: &Breach) -> Option<RunbookLine> {
+        let cause = breach.cause?;
+        let at_s = cause.at.secs_f64();
+        let started = self.commands.iter().filter(|command| command.start_s < at_s);
+        let mut reaching = started.filter(|command| breach.node.as_ref().is_none_or(|node| command.can_reach(node)));
+        let command = if matches!(cause.fact, Fact::NodeCordoned { .. }) {
+            reaching.rfind(|command| command.is_running_at(at_s) && command.can_cordon())
+        } else {
+            reaching.rfind(|command| command.is_disruptive)
+        };
+        command.map(CommandResult::runbook_line)
+    }
+}
+
+impl Outcome {
+    /// The command that led to one of the run's violations.
+    pub(crate) fn runbook_line_of(&self, reason: &Reason) -> Option<RunbookLine> {
+        match self.stated.open(&reason.law).next() {
+            Some(breach) => self.upgrade.runbook_line_of_breach(breach),
+            None => self.upgrade.runbook_line_of_violation(reason),
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::invariants::view;
+use super::monitors::view;
 use super::node_positions::{current_replica, nodes_by_position};
 use super::simulation::Simulation;
 use crate::base::{DynSort, Id, IdVec, Span};

@@ -8,7 +8,7 @@ use super::actors::ToolAndControllerRunners;
 use super::blocker::append_root_causes;
 use super::cutover::CutoverLosses;
 use super::faults::FaultInjector;
-use super::invariants::Monitors;
+use super::monitors::Monitors;
 use super::pre_upgrade_problems;
 use super::record::{self, TraceRecorder};
 use crate::base::debug_as_display;
@@ -72,8 +72,8 @@ impl<'a> RunOptions<'a> {
 /// Why a run produced no outcome.
 #[derive(Clone, thiserror::Error)]
 pub enum RunError {
-    /// The scenario cannot be evaluated: its cluster never became healthy, or a custom invariant asked for something
-    /// that the cluster does not have. In the second case, only the field `why` is set.
+    /// The scenario cannot be evaluated: its cluster never became healthy, or a custom invariant has state or asked for
+    /// something that the cluster does not have. In the second case, only the field `why` is set.
     #[error("{}", describe_unusable(.0))]
     NeverHealthy(#[from] UnschedulableAtStart),
     /// A simulator self-check failed. This is a bug in the simulator.
@@ -90,6 +90,17 @@ pub enum RunError {
         /// The simulated time at which the run was cancelled.
         at: Time,
     },
+}
+
+impl RunError {
+    /// The error for a custom invariant whose violation did not recur.
+    pub(crate) fn stateful(invariant: &str) -> RunError {
+        let why = format!(
+            "invariant `{invariant}` was violated, but not when the same run was repeated, so its closure has state; \
+             let it read only the cluster, and use `Invariant::recovers_within` for a duration"
+        );
+        UnschedulableAtStart::of_invariant(&why).into()
+    }
 }
 
 fn describe_unusable(cause: &UnschedulableAtStart) -> String {

@@ -68,10 +68,26 @@ fn a_baseline_knows_each_object_and_how_far_it_missed_the_limit() {
 }
 
 #[test]
+fn a_baseline_passes_a_shorter_stretch_and_fails_a_longer_one() {
+    let project = project(1);
+    let quick = "quick = { measure = 'unavailable-pods', of = 'web', max = 0, for = '20s' }";
+    project.write("k8s/rollproof-facts.toml", format!("{FACTS}{quick}"));
+    let gate = "run k8s --seeds 4 --out out --baseline base.json --set app.web.start_up";
+    project.run(&format!("{gate}=60s --update-baseline")).assert_code(0);
+    let timeline = first_subdirectory(&project.join("out/imported")).join("timeline.svg");
+    assert_contains(&project.read(timeline), "max 0, which may be exceeded for 20s");
+    project.run(&format!("{gate}=40s")).assert_code(0);
+    project.run(&format!("{gate}=120s")).assert_code(1).assert_says("its duration was");
+}
+
+#[test]
 fn shards_and_certificates_keep_the_margins() {
     let project = project(1);
+    let placed = "placed = { measure = 'pending-pods', max = 0, for = '2m' }";
+    project.write("k8s/rollproof-facts.toml", format!("{FACTS}{placed}"));
     let whole = project.run(&format!("{PROVE} --out whole -o json")).assert_code(0).json();
     assert_eq!(whole["invariants"][1]["worst"], 2);
+    assert!(whole["invariants"][2]["longest_s"].as_f64() > Some(0.0));
     let certificate = first_subdirectory(&project.join("whole/imported")).join("certificate.json");
     project.run_args(&["verify", certificate.to_str().unwrap()]).assert_code(0);
     for shard in 1..=2 {

@@ -3,11 +3,13 @@
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
-use super::lookups::{Lookups, Watch};
+use super::lookups::{Lookups, Reads, Watch};
 use super::state::ClusterState;
+use super::stretch::Stretch;
 use crate::base::words::clock;
-use crate::base::{Collect, Time, VecSet};
+use crate::base::{Collect, Span, Time, VecSet};
 use crate::observe::ObservedEvent;
 use crate::observe::figures::Occurrence;
 use crate::observe::laws::InvariantViolation;
@@ -16,6 +18,8 @@ use crate::observe::laws::InvariantViolation;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum When {
     Always,
+    /// Always, apart from stretches of at most this length.
+    Within(Span),
     AtEnd,
     Eventually,
     Sometimes,
@@ -25,7 +29,8 @@ pub(crate) enum When {
 
 /// A custom invariant: a name, a condition on the [`ClusterState`], and when the condition must be true.
 ///
-/// The condition is evaluated at the start and after every change, and must depend only on the cluster state. See the
+/// The condition is evaluated at the start and after every change, and must depend only on the cluster state, because
+/// all runs share it. A violation that does not recur when its run is repeated is an error. See the
 /// [guide](crate::guide::invariants).
 ///
 /// ```
@@ -61,6 +66,16 @@ impl Invariant {
     pub fn always(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
         Invariant { name: name.into(), when: When::Always, condition: Arc::new(holds) }
     }
+    /// Creates an invariant that may be false for at most `grace` at a stretch, like a limit with `for`. The violation
+    /// is at the end of that time. A run goes on until the condition is true again, or the time is over.
+    pub fn recovers_within(
+        name: &str,
+        grace: Duration,
+        holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static,
+    ) -> Invariant {
+        let grace = Span::nanos(u64::try_from(grace.as_nanos()).unwrap_or(u64::MAX));
+        Invariant { name: name.into(), when: When::Within(grace), condition: Arc::new(holds) }
+    }
     /// Creates an invariant that must be true at the end of each run, once the cluster has had time to recover.
     pub fn at_end(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
         Invariant { name: name.into(), when: When::AtEnd, condition: Arc::new(holds) }
@@ -78,6 +93,10 @@ impl Invariant {
     pub fn name(&self) -> &str {
         &self.name
     }
+
+    pub(crate) const fn grace(&self) -> Option<Span> {
+        if let When::Within(grace) = self.when { Some(grace) } else { None }
+    }
 }
 
 /// Tracks custom invariants during a run.
@@ -93,12 +112,18 @@ pub struct InvariantMonitor {
 #[derive(Clone, Debug)]
 pub(crate) struct Tracked {
     pub(crate) invariant: Invariant,
-    /// When it was violated (`always`, `at_end`) or else satisfied.
+    /// When it was violated (`always`, `at_end`) or satisfied (`eventually`, `sometimes`).
     pub(crate) settled: Option<Occurrence>,
-    /// The trace event that settled it.
+    /// The trace event that settled it, or that began its first overdue stretch.
     pub(crate) cause: Option<ObservedEvent>,
     /// What the condition read at that time.
     values: String,
+    /// The source of `values`, which are put into words again only if it changes.
+    reads: Reads,
+    /// For `recovers_within`, since when the condition has been false.
+    false_since: Option<Time>,
+    /// The stretches that have ended, each longer than all before it.
+    records: Vec<Stretch>,
     /// The workloads that it asked for in vain.
     pub(crate) absent: VecSet<String>,
 }
@@ -152,12 +177,19 @@ impl InvariantMonitor {
             if let Some(unknown) = self.lookups.error.take() {
                 self.error.get_or_insert(format!("invariant `{}`: {unknown}", tracked.invariant.name));
             }
-            if is_true != matches!(when, When::Always | When::AtEnd) {
+            if let When::Within(grace) = when {
+                tracked.follow(is_true, grace, state, cause, &self.lookups.reads);
+            } else if is_true != matches!(when, When::Always | When::AtEnd) {
                 tracked.settled = Some(Occurrence { at: state.time, event });
                 tracked.cause = cause;
-                tracked.values = self.lookups.describe(state.directory);
+                tracked.values = self.lookups.reads.describe(state.view, state.directory);
             }
         }
+    }
+
+    /// When the last of the conditions that are false now runs out of time.
+    pub(crate) fn deadline(&self) -> Option<Time> {
+        self.tracked.iter().filter_map(|it| Some(it.false_since? + it.invariant.grace()?)).max()
     }
 
     /// What the conditions have read so far.
@@ -168,7 +200,7 @@ impl InvariantMonitor {
 
 /// Evaluates a condition, and records what it reads.
 fn call(invariant: &Invariant, state: &ClusterState<'_>, lookups: &mut Lookups) -> bool {
-    lookups.values.clear();
+    lookups.reads.clear();
     let shared = Mutex::new(std::mem::take(lookups));
     let result = catch_unwind(AssertUnwindSafe(|| (invariant.condition)(&state.recording(&shared))));
     *lookups = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
@@ -187,8 +219,60 @@ impl Tracked {
             settled: None,
             cause: None,
             values: String::new(),
+            reads: Reads::default(),
+            false_since: None,
+            records: Vec::new(),
             absent: VecSet::new(),
         }
+    }
+
+    /// Records a value of the condition of `recovers_within`.
+    fn follow(
+        &mut self,
+        is_true: bool,
+        grace: Span,
+        state: &ClusterState<'_>,
+        cause: Option<ObservedEvent>,
+        reads: &Reads,
+    ) {
+        if is_true {
+            return self.recover(state.time);
+        }
+        let is_new = self.false_since.is_none();
+        let start = *self.false_since.get_or_insert(state.time);
+        // The cause and the values are those of the first violation.
+        let is_violated = state.time > start + grace || self.records.last().is_some_and(|it| it.length() > grace);
+        if is_violated {
+            return;
+        }
+        if is_new {
+            self.cause = cause;
+        }
+        if is_new || self.reads != *reads {
+            self.reads.clone_from(reads);
+            self.values = reads.describe(state.view, state.directory);
+        }
+    }
+
+    fn recover(&mut self, now: Time) {
+        let Some(start) = self.false_since.take() else { return };
+        let stretch = Stretch { start, end: now, is_open: false };
+        if self.records.last().is_none_or(|longest| stretch.outlasts(*longest)) {
+            self.records.push(stretch);
+        }
+    }
+
+    /// The stretches that can matter in a run that ends at `end`, in time order.
+    pub(crate) fn stretches(&self, end: Time) -> impl Iterator<Item = Stretch> {
+        let open = self.false_since.map(|start| Stretch { start, end, is_open: true });
+        self.records.iter().copied().chain(open)
+    }
+
+    fn first_overdue(&self, grace: Span, end: Time) -> Option<(Occurrence, String)> {
+        let (stretch, at) = self.stretches(end).find_map(|it| Some((it, it.overdue_at(grace)?)))?;
+        let event = self.cause.map_or(u64::MAX, |cause| cause.event);
+        let what = format!("was false {}, and exceeded its {grace} at {}", stretch.describe(), clock(at.secs_f64()));
+        Some((Occurrence { at, event }, what))
     }
 
     /// `None` if the invariant passed in a run that ends at `end`.
@@ -197,6 +281,7 @@ impl Tracked {
         let (first, what) = match (self.invariant.when, self.settled) {
             (When::Always, Some(first)) if first.at == Time::ZERO => (first, "was violated before the upgrade".into()),
             (When::Always, Some(first)) => (first, format!("was violated at {}", clock(first.at.secs_f64()))),
+            (When::Within(grace), _) => self.first_overdue(grace, end)?,
             (When::AtEnd, Some(_)) => (at_end, "was violated at the end".into()),
             (When::Eventually, None) => (at_end, "was never satisfied during the run".into()),
             (When::Sometimes, None) => (at_end, "was never satisfied, so the run did not exercise it".into()),
@@ -215,7 +300,6 @@ impl Tracked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::Span;
     use crate::observe::figures::RunStatistics;
     use crate::world::store::Store;
     use crate::world::testkit::small_spec;

@@ -1,13 +1,9 @@
-//! Limits on measures, and the readings that a run keeps to judge them.
-//!
-//! The readings do not depend on the bounds. A proof forks one run, and judges the copies by their numbers of faults.
-
-use std::sync::Arc;
+//! Limits on measures, and the objects to which they apply.
 
 use super::directory::Directory;
-use super::measure::{Measure, Scope, Subject, View, changed_node, changed_pod};
-use crate::base::{IdVec, IntOrPercent, Ratio, Time};
-use crate::observe::ObservedEvent;
+use super::measure::{Measure, Scope, Subject};
+use super::view::{View, affected_node, changed_pod};
+use crate::base::{IdVec, IntOrPercent, Ratio, Span};
 use crate::world::ids::AppId;
 use crate::world::messages::Fact;
 use crate::world::spec::{Spec, SpecExtension};
@@ -24,6 +20,14 @@ impl Side {
         match self {
             Side::Min => "min",
             Side::Max => "max",
+        }
+    }
+
+    /// The words before a limit that describe the values beyond it.
+    pub(crate) const fn beyond(self) -> &'static str {
+        match self {
+            Side::Min => "fewer than",
+            Side::Max => "more than",
         }
     }
 
@@ -57,6 +61,8 @@ pub(crate) struct Limit {
     pub(crate) bounds: Vec<(u32, Bound)>,
     /// Whether only the value at the end of the run counts.
     pub(crate) is_at_end: bool,
+    /// The key `for`: how long the bound may be exceeded at a stretch.
+    pub(crate) grace: Option<Span>,
 }
 
 impl Limit {
@@ -73,13 +79,18 @@ impl Limit {
         })
     }
 
-    fn is_relative(&self) -> bool {
+    /// Whether a recovery counts, so that the worst value alone does not decide.
+    pub(crate) const fn allows_recovery(&self) -> bool {
+        self.is_at_end || self.grace.is_some()
+    }
+
+    pub(super) fn is_relative(&self) -> bool {
         self.bounds.iter().any(|(_, bound)| matches!(bound, Some(IntOrPercent::Percent(_))))
     }
 
     /// Orders the readings of all objects and runs, so that the worst is the greatest.
-    pub(crate) fn rank(&self, reading: &Reading) -> i64 {
-        let share = i64::from(reading.value) * i64::from(Ratio::ONE.ppm()) / i64::from(reading.total.max(1));
+    pub(crate) fn rank(&self, value: u32, total: u32) -> i64 {
+        let share = i64::from(value) * i64::from(Ratio::ONE.ppm()) / i64::from(total.max(1));
         self.side.badness(share)
     }
 }
@@ -110,8 +121,10 @@ pub(crate) struct LimitSet {
     pub(crate) gauges: Vec<Gauge>,
     pub(crate) directory: Directory,
     on_workload: IdVec<AppId, Vec<usize>>,
-    /// The sums over all workloads.
-    on_any_workload: Vec<usize>,
+    /// The measures of all workloads together.
+    on_new_pod: Vec<usize>,
+    /// Those of them that also follow the later changes of a pod.
+    on_any_pod: Vec<usize>,
     on_nodes: Vec<usize>,
     on_etcd: Vec<usize>,
 }
@@ -128,7 +141,10 @@ impl LimitSet {
             match (limit.measure.scope(), subject.target.workload()) {
                 (Scope::Etcd, _) => self.on_etcd.push(gauge),
                 (Scope::Nodes, _) => self.on_nodes.push(gauge),
-                (Scope::Workloads, None) => self.on_any_workload.push(gauge),
+                (Scope::Workloads, None) => {
+                    self.on_new_pod.push(gauge);
+                    self.on_any_pod.extend((limit.measure == Measure::PendingPods).then_some(gauge));
+                }
                 (Scope::Workloads, Some(app)) => {
                     // An application reports its leader under its main workload.
                     let led = ext.operators.replicated_app_of(app).filter(|_| limit.measure == Measure::LeaderChanges);
@@ -153,108 +169,20 @@ impl LimitSet {
         &self.limits[self.gauges[gauge].limit]
     }
 
-    fn changed_by(&self, fact: Fact, view: View<'_>) -> [&[usize]; 2] {
+    pub(super) fn changed_by(&self, fact: Fact, view: View<'_>) -> [&[usize]; 2] {
         let of = |app| self.on_workload.get(app).map_or(&[][..], Vec::as_slice);
         if let Fact::PodCreated { pod } = fact {
-            [of(view.store.pods().app(pod)), &self.on_any_workload]
+            [of(view.store.pods().app(pod)), &self.on_new_pod]
         } else if let Some(pod) = changed_pod(&fact) {
-            [of(view.store.pods().app(pod)), &[]]
+            [of(view.store.pods().app(pod)), &self.on_any_pod]
         } else if let Fact::AppScaled { app, .. } | Fact::AppLeaderIs { app, .. } = fact {
             [of(app), &[]]
         } else if matches!(fact, Fact::QuorumIs { .. } | Fact::MemberLeads { .. }) {
             [&self.on_etcd, &[]]
-        } else if changes_nodes(fact) {
+        } else if affected_node(&fact).is_some() {
             [&self.on_nodes, &[]]
         } else {
             [&[], &[]]
         }
     }
-}
-
-const fn changes_nodes(fact: Fact) -> bool {
-    changed_node(&fact).is_some() || matches!(fact, Fact::MachineLaunched { .. } | Fact::MachineStopping { .. })
-}
-
-/// The value that a gauge has from some event on.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Reading {
-    pub(crate) gauge: usize,
-    pub(crate) value: u32,
-    /// What a percentage refers to. 0 if the limit has none.
-    pub(crate) total: u32,
-    /// `None` for the value before the upgrade.
-    pub(crate) cause: Option<ObservedEvent>,
-}
-
-impl Reading {
-    pub(crate) fn at(&self) -> Time {
-        self.cause.map_or(Time::ZERO, |cause| cause.at)
-    }
-}
-
-/// Follows the gauges during a run.
-#[derive(Clone, Debug)]
-pub(crate) struct LimitMonitor {
-    set: Arc<LimitSet>,
-    /// In time order. Has every reading that is worse than the earlier ones of its gauge.
-    pub(crate) readings: Vec<Reading>,
-    /// For each gauge, the index of its last entry in `readings`.
-    latest: Vec<usize>,
-    /// Whether improvements are kept too, as a chart needs them.
-    keeps_all: bool,
-}
-
-impl LimitMonitor {
-    /// Takes the readings before the upgrade.
-    pub(crate) fn new(set: Arc<LimitSet>, view: View<'_>, keeps_all: bool) -> LimitMonitor {
-        let latest = Vec::from_iter(0..set.gauges.len());
-        let readings = latest.iter().map(|gauge| read(&set, *gauge, view, None)).collect();
-        LimitMonitor { set, readings, latest, keeps_all }
-    }
-
-    pub(crate) fn set(&self) -> &LimitSet {
-        &self.set
-    }
-
-    pub(crate) fn observe(&mut self, event: &ObservedEvent, view: View<'_>) {
-        // A restore also rewinds the desired replicas, without an event for each workload.
-        let restored = if matches!(event.fact, Fact::Restored { .. }) { self.latest.len() } else { 0 };
-        let changed = self.set.changed_by(event.fact, view).into_iter().flatten().copied();
-        for gauge in changed.chain(0..restored) {
-            let limit = self.set.limit_of(gauge);
-            let last = self.readings[self.latest[gauge]];
-            let now = read(&self.set, gauge, view, Some(*event));
-            let is_kept = match self.keeps_all || limit.is_at_end {
-                true => now.value != last.value,
-                false => limit.side.excess(now.value, last.value) > 0,
-            };
-            if is_kept || now.total != last.total {
-                self.latest[gauge] = self.readings.len();
-                self.readings.push(now);
-            }
-        }
-    }
-
-    /// The readings that count. Those at the end do only if the run `has_settled`.
-    pub(crate) fn judged(&self, has_settled: bool) -> impl Iterator<Item = &Reading> {
-        let counts = move |index: usize, gauge: usize| {
-            !self.set.limit_of(gauge).is_at_end || has_settled && self.latest[gauge] == index
-        };
-        self.readings.iter().enumerate().filter(move |(index, it)| counts(*index, it.gauge)).map(|(_, it)| it)
-    }
-
-    /// The last event that made a gauge worse.
-    pub(crate) fn last_setback(&self, gauge: usize) -> Option<ObservedEvent> {
-        let side = self.set.limit_of(gauge).side;
-        let later = self.readings.iter().rev().filter(|reading| reading.gauge == gauge);
-        let mut steps = later.clone().zip(later.skip(1));
-        steps.find(|(now, before)| side.excess(now.value, before.value) > 0)?.0.cause
-    }
-}
-
-fn read(set: &LimitSet, gauge: usize, view: View<'_>, cause: Option<ObservedEvent>) -> Reading {
-    let limit = set.limit_of(gauge);
-    let subject = set.gauges[gauge].subject;
-    let total = if limit.is_relative() { view.total(limit.measure, subject) } else { 0 };
-    Reading { gauge, value: view.read(limit.measure, subject), total, cause }
 }

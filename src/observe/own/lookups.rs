@@ -2,13 +2,16 @@
 
 use super::directory::{Directory, UnknownName};
 use super::limit::LimitSet;
-use super::measure::{Measure, Subject};
+use super::measure::{Measure, Scope, Subject};
+use super::view::View;
 use crate::base::words::listed;
-use crate::base::{Collect, VecSet};
-use crate::world::ids::AppId;
+use crate::base::{Collect, VecSet, Version};
+use crate::world::ids::{AppId, NodeId, PodId};
 
 /// The most values that the message of a violation quotes. The last ones decide a condition that stops early.
 const MAX_QUOTED_VALUES: usize = 4;
+/// The most unusual nodes, and the most unusual pods, that it quotes. An estimate of what stays readable.
+const MAX_QUOTED_OBJECTS: usize = 3;
 
 /// What the invariants of a scenario depend on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,7 +41,7 @@ impl Watch {
     pub(super) fn add_measure(&mut self, measure: Measure, subject: Subject) {
         match subject.target.workload() {
             Some(app) => self.add(app),
-            None => self.has_all_workloads |= measure == Measure::PodMoves,
+            None => self.has_all_workloads |= measure.scope() == Scope::Workloads,
         }
     }
 }
@@ -49,30 +52,118 @@ pub(super) enum Lookup {
     Measure(Measure, Subject, u32),
     /// Another figure of the cluster, by the name of its accessor.
     Figure(&'static str, i64),
+    ApiServer(Version),
+}
+
+/// Of the nodes or pods that a condition has read, those that most likely decided it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Suspects<I> {
+    /// The first ones with a value that an upgraded, healthy cluster does not have. They decide a count.
+    unusual: Vec<I>,
+    /// It decides a condition that stops early, such as `all`.
+    last: Option<I>,
+}
+
+impl<I> Default for Suspects<I> {
+    fn default() -> Self {
+        Suspects { unusual: Vec::new(), last: None }
+    }
+}
+
+impl<I: Copy + PartialEq> Suspects<I> {
+    pub(super) fn add(&mut self, id: I, is_unusual: bool) {
+        self.last = Some(id);
+        if is_unusual && self.unusual.len() < MAX_QUOTED_OBJECTS && !self.unusual.contains(&id) {
+            self.unusual.push(id);
+        }
+    }
+
+    /// Records that an iteration has reached its end, and so did not stop because of the last object.
+    pub(super) fn exhaust(&mut self) {
+        self.last = self.last.filter(|_| self.unusual.is_empty());
+    }
+
+    fn clear(&mut self) {
+        self.unusual.clear();
+        self.last = None;
+    }
+
+    fn iter(&self) -> impl Iterator<Item = I> {
+        let earlier = self.unusual.iter().copied().filter(|id| Some(*id) != self.last);
+        earlier.chain(self.last)
+    }
+}
+
+/// What one evaluation has read.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Reads {
+    pub(super) values: Vec<Lookup>,
+    pub(super) nodes: Suspects<NodeId>,
+    pub(super) pods: Suspects<PodId>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Lookups {
     /// Those of the current evaluation.
-    pub(super) values: Vec<Lookup>,
+    pub(super) reads: Reads,
     /// The names in the current evaluation for which an accessor returned `None`.
     pub(super) absent: Vec<String>,
     pub(super) error: Option<UnknownName>,
     pub(super) watch: Watch,
 }
 
-impl Lookups {
+impl Reads {
+    pub(super) fn clear(&mut self) {
+        self.values.clear();
+        self.nodes.clear();
+        self.pods.clear();
+    }
+
     /// The values as a clause. Empty if there are none.
-    pub(super) fn describe(&self, directory: &Directory) -> String {
-        let describe = |lookup: &Lookup| match *lookup {
+    pub(super) fn describe(&self, view: View<'_>, directory: &Directory) -> String {
+        let first = self.values.len().saturating_sub(MAX_QUOTED_VALUES);
+        let mut clauses = self.values[first..].iter().map(|lookup| lookup.describe(directory)).collect_vec();
+        clauses.dedup();
+        let mut objects = self.pods.iter().map(|pod| describe_pod(pod, view)).collect_vec();
+        objects.extend(self.nodes.iter().map(|node| describe_node(node, view, directory)));
+        if !objects.is_empty() {
+            clauses.push(format!("it read {}", listed(&objects)));
+        }
+        listed(&clauses)
+    }
+}
+
+impl Lookup {
+    fn describe(self, directory: &Directory) -> String {
+        match self {
             Lookup::Measure(measure, subject, value) => {
                 format!("{} had {}", directory.title(subject.target), directory.phrase(measure, subject, value))
             }
             Lookup::Figure(name, value) => format!("{name}() was {value}"),
-        };
-        let first = self.values.len().saturating_sub(MAX_QUOTED_VALUES);
-        let mut clauses = self.values[first..].iter().map(describe).collect_vec();
-        clauses.dedup();
-        listed(&clauses)
+            Lookup::ApiServer(version) => format!("an API server ran {version}"),
+        }
     }
+}
+
+/// Such as `node workers-3 (1.35.4, Ready, cordoned, in zone-3)`.
+pub(super) fn describe_node(id: NodeId, view: View<'_>, directory: &Directory) -> String {
+    let instance = &view.instances[id];
+    let status = if view.is_ready(id) { "Ready" } else { "not Ready" };
+    let cordon = if view.is_cordoned(id) { ", cordoned" } else { "" };
+    let zone = directory.zone_name(instance.zone);
+    format!("node {} ({}, {status}{cordon}, in {zone})", instance.label, view.node(id).version)
+}
+
+/// Such as `pod web-2 (not Ready, on workers-1)`.
+pub(super) fn describe_pod(id: PodId, view: View<'_>) -> String {
+    let pod = view.pod(id);
+    let status = match (pod.is_live(), pod.node, pod.ready) {
+        (false, _, _) => "terminating",
+        (true, None, _) => "Pending",
+        (true, Some(_), true) => "Ready",
+        (true, Some(_), false) => "not Ready",
+    };
+    let host = pod.node.and_then(|node| view.instances.get(node));
+    let place = host.map(|host| format!(", on {}", host.label)).unwrap_or_default();
+    format!("pod {} ({status}{place})", view.store.pod_label(id, view.spec))
 }

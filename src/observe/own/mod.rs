@@ -7,15 +7,24 @@ mod directory;
 mod limit;
 mod lookups;
 mod measure;
+mod objects;
+mod readings;
 mod state;
+mod stretch;
+mod view;
 
-pub(crate) use condition::When;
 pub use condition::{Invariant, InvariantFailure, InvariantMonitor};
+pub(crate) use condition::{Tracked, When};
 pub(crate) use directory::{Directory, UnknownName};
-pub(crate) use limit::{Bound, Limit, LimitMonitor, LimitSet, Reading, Side, claim_key, location_key};
+pub(crate) use limit::{Bound, Limit, LimitSet, Side, claim_key, location_key};
 pub(crate) use lookups::Watch;
-pub(crate) use measure::{Measure, Scope, Subject, Target, View};
-pub use state::{ClusterState, NodeState, PodState, PoolState, WorkloadState};
+pub(crate) use measure::{Measure, Scope, Subject, Target};
+pub use objects::{NodeState, PodState};
+pub(crate) use readings::{Excursion, LimitMonitor, Reading};
+pub(crate) use state::Plane;
+pub use state::{ClusterState, PoolState, WorkloadState};
+pub(crate) use stretch::Stretch;
+pub(crate) use view::{View, affected_node, changed_pod};
 
 // Names from earlier releases.
 pub use self::{ClusterState as Truth, Invariant as Law, InvariantFailure as Shown, InvariantMonitor as Watched};

@@ -1,13 +1,16 @@
 //! What the condition of a custom invariant can read.
 
+use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
 use super::directory::{Directory, UnknownName};
 use super::lookups::{Lookup, Lookups};
-use super::measure::{Measure, Scope, Subject, Target, View};
+use super::measure::{Measure, Scope, Subject, Target};
+use super::objects::{NodeState, PodState};
+use super::view::View;
 use crate::base::{IdVec, Span, Time, Version};
 use crate::observe::figures::RunStatistics;
-use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::ids::{AppId, NodeId};
 use crate::world::instance::Instance;
 use crate::world::spec::Spec;
 use crate::world::store::{NodeReady, Store};
@@ -15,15 +18,22 @@ use crate::world::store::{NodeReady, Store};
 static NO_INSTANCES: IdVec<NodeId, Instance> = IdVec::new();
 static NO_NAMES: Directory = Directory::EMPTY;
 
+/// What no API object tells about the control plane.
+#[derive(Clone, Copy)]
+pub(crate) struct Plane<'a> {
+    pub(crate) etcd_leader: Option<NodeId>,
+    pub(crate) api_versions: &'a [Version],
+}
+
 /// A read-only view of the cluster at one time, for the condition of an [`Invariant`](crate::Invariant).
 ///
 /// A name that matches nothing, or a measure that cannot be observed, ends the run with an error.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct ClusterState<'a> {
     pub(super) time: Time,
-    view: View<'a>,
+    pub(super) view: View<'a>,
     pub(super) directory: &'a Directory,
-    etcd_leader: Option<NodeId>,
+    plane: Plane<'a>,
     pub(super) lookups: Option<&'a Mutex<Lookups>>,
 }
 
@@ -32,17 +42,18 @@ impl<'a> ClusterState<'a> {
     /// [`Self::wanted`].
     #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub const fn new(at: Time, figures: &'a RunStatistics, store: &'a Store, spec: &'a Spec) -> ClusterState<'a> {
-        let view = View { statistics: figures, store, spec, instances: &NO_INSTANCES, pending: &[] };
-        ClusterState::of_run(at, view, &NO_NAMES, None)
+        let view =
+            View { statistics: figures, store, spec, instances: &NO_INSTANCES, pending: &[], karpenter_pools: &[] };
+        ClusterState::of_run(at, view, &NO_NAMES, Plane { etcd_leader: None, api_versions: &[] })
     }
 
     pub(crate) const fn of_run(
         time: Time,
         view: View<'a>,
         directory: &'a Directory,
-        etcd_leader: Option<NodeId>,
+        plane: Plane<'a>,
     ) -> ClusterState<'a> {
-        ClusterState { time, view, directory, etcd_leader, lookups: None }
+        ClusterState { time, view, directory, plane, lookups: None }
     }
 
     /// The time since the start of the run.
@@ -78,14 +89,37 @@ impl<'a> ClusterState<'a> {
         self.registered().filter(move |node| view.is_real(node.id))
     }
 
+    /// The version of each API server, also of a managed control plane. A server that is down counts with the version
+    /// that it last ran, until its instance is terminated.
+    pub fn api_server_versions(&self) -> impl Iterator<Item = Version> + use<'a> {
+        let cluster = *self;
+        let versions = self.plane.api_versions.iter().copied();
+        versions.inspect(move |version| cluster.note(|it| it.reads.values.push(Lookup::ApiServer(*version))))
+    }
+
+    /// The measure `pending-pods` of the whole cluster.
+    pub fn pending_pods(&self) -> u32 {
+        self.read(Measure::PendingPods, Target::Cluster.into())
+    }
+
     /// The measure `pod-moves` of the whole cluster.
     pub fn pod_moves(&self) -> u32 {
         self.read(Measure::PodMoves, Target::Cluster.into())
     }
 
+    /// The measure `replica-moves` of the whole cluster.
+    pub fn replica_moves(&self) -> u32 {
+        self.read(Measure::ReplicaMoves, Target::Cluster.into())
+    }
+
     /// The measure `cordoned-nodes` of the whole cluster.
     pub fn cordoned_nodes(&self) -> u32 {
         self.read(Measure::CordonedNodes, Target::Cluster.into())
+    }
+
+    /// The measure `cordoned-zones` of the whole cluster.
+    pub fn cordoned_zones(&self) -> u32 {
+        self.read(Measure::CordonedZones, Target::Cluster.into())
     }
 
     /// The measure `unready-nodes` of the whole cluster.
@@ -111,7 +145,7 @@ impl<'a> ClusterState<'a> {
     /// The machine of etcd's leader. `None` while there is no leader.
     pub fn etcd_leader(&self) -> Option<NodeState<'a>> {
         self.require_observable(Measure::EtcdLeaderChanges, Target::Cluster);
-        self.etcd_leader.map(|id| NodeState { cluster: *self, id })
+        self.plane.etcd_leader.map(|id| NodeState { cluster: *self, id })
     }
 
     /// etcd's failure tolerance: voting members up, minus the quorum size. Negative without quorum.
@@ -121,11 +155,13 @@ impl<'a> ClusterState<'a> {
     }
 
     /// The number of registered nodes, including all control-plane nodes and those of simulated clients.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn nodes(&self) -> usize {
         self.count_nodes("nodes", |_| true)
     }
 
     /// The number of those [nodes](Self::nodes) that are Ready.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn ready_nodes(&self) -> usize {
         self.count_nodes("ready_nodes", |ready| ready == NodeReady::True)
     }
@@ -145,19 +181,22 @@ impl<'a> ClusterState<'a> {
     }
 
     /// A workload's Ready pods. Prefer [`Self::workload`]: here an unknown name only gives `None` and a warning.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn ready(&self, app: &str) -> Option<u32> {
         let app = self.find_or_warn(app)?;
         let ready = self.view.statistics.apps[app].healthy;
-        self.note(|it| it.values.push(Lookup::Measure(Measure::ReadyPods, Target::Workload(app).into(), ready)));
+        self.note(|it| it.reads.values.push(Lookup::Measure(Measure::ReadyPods, Target::Workload(app).into(), ready)));
         Some(ready)
     }
 
     /// A workload's desired pods. Prefer [`Self::workload`]: here an unknown name only gives `None` and a warning.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn wanted(&self, app: &str) -> Option<u32> {
         self.find_or_warn(app).map(|app| self.view.store.deployments().now(app).replicas)
     }
 
     /// The names that the workloads have in the scenario, in its order.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn apps(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         self.view.spec.apps.iter().map(|app| app.name.as_str())
     }
@@ -169,14 +208,22 @@ impl<'a> ClusterState<'a> {
         ClusterState { lookups: Some(lookups), ..*self }
     }
 
-    fn note(&self, change: impl FnOnce(&mut Lookups)) {
+    pub(super) fn note(&self, change: impl FnOnce(&mut Lookups)) {
         if let Some(lookups) = self.lookups {
             change(&mut lookups.lock().unwrap_or_else(PoisonError::into_inner));
         }
     }
 
+    /// An empty iterator that records when a condition reaches it.
+    fn end_marker<T>(self, change: fn(&mut Lookups)) -> impl Iterator<Item = T> + use<'a, T> {
+        std::iter::from_fn(move || {
+            self.note(change);
+            None
+        })
+    }
+
     fn note_figure(&self, name: &'static str, value: i64) {
-        self.note(|lookups| lookups.values.push(Lookup::Figure(name, value)));
+        self.note(|lookups| lookups.reads.values.push(Lookup::Figure(name, value)));
     }
 
     fn fail(&self, unknown: UnknownName) {
@@ -197,7 +244,7 @@ impl<'a> ClusterState<'a> {
         self.require_observable(measure, subject.target);
         let value = self.view.read(measure, subject);
         self.note(|lookups| {
-            lookups.values.push(Lookup::Measure(measure, subject, value));
+            lookups.reads.values.push(Lookup::Measure(measure, subject, value));
             lookups.watch.add_measure(measure, subject);
         });
         value
@@ -224,16 +271,17 @@ impl<'a> ClusterState<'a> {
         self.note(|lookups| lookups.watch.iterates = true);
         let cluster = *self;
         let ids = self.view.instances.ids().filter(move |id| cluster.view.node(*id).exists);
-        ids.map(move |id| NodeState { cluster, id })
+        let end = self.end_marker(|lookups| lookups.reads.nodes.exhaust());
+        ids.chain(end).map(move |id| NodeState { cluster, id })
     }
 }
 
 /// A workload at one time. See [`ClusterState::workload`].
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct WorkloadState<'a> {
-    cluster: ClusterState<'a>,
+    pub(super) cluster: ClusterState<'a>,
     /// `None` for an unknown name, which has already failed the run.
-    app: Option<AppId>,
+    pub(super) app: Option<AppId>,
 }
 
 impl<'a> WorkloadState<'a> {
@@ -270,9 +318,27 @@ impl<'a> WorkloadState<'a> {
         self.read(Measure::UnavailablePods)
     }
 
+    /// The measure `pending-pods`.
+    pub fn pending(&self) -> u32 {
+        self.read(Measure::PendingPods)
+    }
+
+    /// The measure `pods-per-node`.
+    pub fn pods_per_node(&self) -> u32 {
+        if let Some((node, _)) = self.app.and_then(|app| self.cluster.view.fullest_node(app)) {
+            self.cluster.note(|lookups| lookups.reads.nodes.add(node, false));
+        }
+        self.read(Measure::PodsPerNode)
+    }
+
     /// The measure `pod-moves`.
     pub fn moves(&self) -> u32 {
         self.read(Measure::PodMoves)
+    }
+
+    /// The measure `replica-moves`.
+    pub fn replica_moves(&self) -> u32 {
+        self.read(Measure::ReplicaMoves)
     }
 
     /// The measure `leader-changes`.
@@ -294,7 +360,8 @@ impl<'a> WorkloadState<'a> {
         cluster.note(|lookups| lookups.watch.iterates = true);
         let ids = self.watched().into_iter().flat_map(move |app| cluster.view.pods_of(app));
         let own = ids.filter(move |id| cluster.view.has_pod(cluster.view.pod(*id)));
-        own.map(move |id| PodState { cluster, id })
+        let end = cluster.end_marker(|lookups| lookups.reads.pods.exhaust());
+        own.chain(end).map(move |id| PodState { cluster, id })
     }
 
     fn watched(&self) -> Option<AppId> {
@@ -307,7 +374,7 @@ impl<'a> WorkloadState<'a> {
 }
 
 /// A node pool at one time. See [`ClusterState::pool`].
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub struct PoolState<'a> {
     cluster: ClusterState<'a>,
     /// `None` for an unknown name, which has already failed the run.
@@ -315,9 +382,19 @@ pub struct PoolState<'a> {
 }
 
 impl<'a> PoolState<'a> {
+    /// The measure `ready-nodes`.
+    pub fn ready(&self) -> u32 {
+        self.read(Measure::ReadyNodes)
+    }
+
     /// The measure `cordoned-nodes`.
     pub fn cordoned(&self) -> u32 {
         self.read(Measure::CordonedNodes)
+    }
+
+    /// The measure `cordoned-zones`.
+    pub fn cordoned_zones(&self) -> u32 {
+        self.read(Measure::CordonedZones)
     }
 
     /// The measure `unready-nodes`.
@@ -341,81 +418,20 @@ impl<'a> PoolState<'a> {
     }
 }
 
-/// A pod at one time.
-#[derive(Clone, Copy, Debug)]
-pub struct PodState<'a> {
-    cluster: ClusterState<'a>,
-    id: PodId,
-}
-
-impl<'a> PodState<'a> {
-    /// The name that reports print, such as `kafka-1`.
-    pub fn name(&self) -> String {
-        self.cluster.view.store.pod_label(self.id, self.cluster.view.spec)
-    }
-
-    /// The workload that owns the pod.
-    pub fn workload(&self) -> WorkloadState<'a> {
-        WorkloadState { cluster: self.cluster, app: Some(self.cluster.view.store.pods().app(self.id)) }
-    }
-
-    /// `None` until the pod is scheduled.
-    pub fn node(&self) -> Option<NodeState<'a>> {
-        let id = self.cluster.view.pod(self.id).node?;
-        self.cluster.view.instances.get(id).map(|_| NodeState { cluster: self.cluster, id })
-    }
-
-    /// Whether the pod is Ready and not terminating.
-    pub fn is_ready(&self) -> bool {
-        self.cluster.view.pod(self.id).is_healthy()
-    }
-
-    /// Whether the pod's deletion has been requested.
-    pub fn is_terminating(&self) -> bool {
-        !self.cluster.view.pod(self.id).is_live()
+impl fmt::Debug for ClusterState<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClusterState").field("time", &self.time()).finish_non_exhaustive()
     }
 }
 
-/// A node at one time.
-#[derive(Clone, Copy, Debug)]
-pub struct NodeState<'a> {
-    cluster: ClusterState<'a>,
-    id: NodeId,
+impl fmt::Debug for WorkloadState<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "workload {} ({} of {} Ready)", self.id(), self.ready(), self.desired())
+    }
 }
 
-impl<'a> NodeState<'a> {
-    /// The name that reports print, such as `workers-2`.
-    pub fn name(&self) -> &'a str {
-        &self.instance().label
-    }
-
-    /// The name of its node pool, or `control-plane`.
-    pub fn pool(&self) -> &'a str {
-        self.cluster.directory.label(Target::Group(self.instance().pool))
-    }
-
-    /// The zone's name in the input, or else `zone-1`, `zone-2` and so on.
-    pub fn zone(&self) -> &'a str {
-        self.cluster.directory.zone_name(self.instance().zone)
-    }
-
-    /// The version that its kubelet reports.
-    pub fn version(&self) -> Version {
-        self.cluster.view.node(self.id).version
-    }
-
-    /// Whether the node is registered and Ready.
-    pub fn is_ready(&self) -> bool {
-        let node = self.cluster.view.node(self.id);
-        node.exists && node.ready == NodeReady::True
-    }
-
-    /// `spec.unschedulable`.
-    pub fn is_cordoned(&self) -> bool {
-        self.cluster.view.node(self.id).unschedulable
-    }
-
-    fn instance(&self) -> &'a Instance {
-        &self.cluster.view.instances[self.id]
+impl fmt::Debug for PoolState<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "node pool {}", self.target.map_or("", |target| self.cluster.directory.label(target)))
     }
 }

@@ -1,7 +1,8 @@
 //! Rules for the invariants that a user states.
 
 use super::rule::{Fix, RootCause, rules};
-use crate::observe::own::{Limit, Measure};
+use crate::observe::own::{Limit, Measure, Side};
+use crate::prove::remedies::Remedy;
 use crate::sim::result::invariants::Breach;
 use crate::world::fact::Fact;
 
@@ -13,6 +14,41 @@ rules! {
         fix: "allow fewer disruptions in the PodDisruptionBudget, spread the pods, or add replicas",
         source: GUIDE,
         remedy: Fix::Workload(|index, app| index.pod_limit_remedy(app)),
+    }
+    RecoveryLimit "recovery-limit" Violation {
+        explanation: "A replacement pod needs a node and time to start, and a drain evicts the next pod once it may.",
+        fix: "keep room for the replacements, shorten their shutdown and start-up, or allow more time",
+        source: GUIDE,
+        remedy: Fix::Workload(|index, app| index.recovery_remedy(app)),
+    }
+    PendingLimit "pending-limit" Violation {
+        explanation: "A new pod is Pending until a node that it may use has room for it.",
+        fix: "add a node before each drain, keep spare capacity, or relax the pod's placement rules",
+        source: GUIDE,
+        remedy: Fix::Either(|index, app| index.room_remedy(app)),
+    }
+    BriefPending "brief-pending" Violation {
+        explanation: "Every new pod is Pending until the scheduler has placed it, if only for a moment.",
+        fix: "state how long pods may wait, as in for = \"2m\", or evict fewer pods at a time",
+        source: GUIDE,
+    }
+    SpreadLimit "spread-limit" Violation {
+        explanation: "The scheduler may put several replicas on one node, unless a rule forbids it.",
+        fix: "require pod anti-affinity or a spread over kubernetes.io/hostname, and keep a spare node",
+        source: GUIDE,
+        remedy: Fix::Workload(|index, app| Remedy::default().with_alternative(index.node_spread_change(app))),
+    }
+    CapacityLimit "capacity-limit" Violation {
+        explanation: "Nodes leave before their replacements are Ready.",
+        fix: "add a node before each drain, or upgrade fewer nodes at a time",
+        source: GUIDE,
+        remedy: Fix::Cluster(|index| index.surge_remedy()),
+    }
+    SlowNodeLimit "slow-node-limit" Violation {
+        explanation: "Nodes stay cordoned, unready or extra for too long. Those that overlap in time count together.",
+        fix: "shorten the drains and the time until a node is back in service, or allow more time",
+        source: GUIDE,
+        remedy: Fix::Cluster(|index| index.fewer_nodes_remedy()),
     }
     NodeLimit "node-limit" Violation {
         explanation: "The upgrade changes more nodes at a time than an invariant allows.",
@@ -40,13 +76,33 @@ rules! {
 /// The rule that explains a breach. `limit` is `None` for a program's condition.
 pub(in crate::prove) fn cause_of_breach(breach: &Breach, limit: Option<&Limit>) -> RootCause {
     let Some(limit) = limit.filter(|limit| !limit.is_at_end) else { return RootCause::OtherInvariant };
-    let Some(cause) = breach.cause else { return RootCause::UnmetLimit };
-    let is_scaled = matches!(cause.fact, Fact::AppScaled { .. });
+    if breach.cause.is_none() && limit.measure != Measure::PodsPerNode {
+        return RootCause::UnmetLimit;
+    }
+    let is_scaled = breach.cause.is_some_and(|cause| matches!(cause.fact, Fact::AppScaled { .. }));
+    let is_timed = limit.grace.is_some();
     match limit.measure {
         Measure::ReadyPods | Measure::UnavailablePods if is_scaled => RootCause::ScaledLimit,
+        Measure::ReadyPods | Measure::UnavailablePods if is_timed => RootCause::RecoveryLimit,
         Measure::ReadyPods | Measure::UnavailablePods => RootCause::PodLimit,
-        Measure::CordonedNodes | Measure::UnreadyNodes | Measure::ExtraNodes => RootCause::NodeLimit,
-        Measure::PodMoves | Measure::LeaderChanges | Measure::EtcdLeaderChanges => RootCause::ChangeLimit,
+        Measure::PendingPods if is_timed => RootCause::PendingLimit,
+        Measure::PendingPods => RootCause::BriefPending,
+        Measure::PodsPerNode => RootCause::SpreadLimit,
+        Measure::ReadyNodes if limit.side == Side::Min => RootCause::CapacityLimit,
+        Measure::ReadyNodes
+        | Measure::CordonedNodes
+        | Measure::CordonedZones
+        | Measure::UnreadyNodes
+        | Measure::ExtraNodes => {
+            if is_timed {
+                RootCause::SlowNodeLimit
+            } else {
+                RootCause::NodeLimit
+            }
+        }
+        Measure::PodMoves | Measure::ReplicaMoves | Measure::LeaderChanges | Measure::EtcdLeaderChanges => {
+            RootCause::ChangeLimit
+        }
         Measure::EtcdMembersUp => RootCause::OtherInvariant,
     }
 }

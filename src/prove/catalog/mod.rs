@@ -139,6 +139,7 @@ impl Rule {
             Fix::Workload(build) => app.map(|app| build(index, app)),
             Fix::Application(build) => app.and_then(|app| Some(build(index, app, index.replicated_application(app)?))),
             Fix::Cluster(build) => Some(build(index)),
+            Fix::Either(build) => Some(build(index, app)),
         };
         let mut remedy = remedy.unwrap_or_default();
         if remedy.words.is_empty() {

@@ -118,6 +118,8 @@ pub(super) enum Fix {
     /// For a workload that is part of a replicated application.
     Application(fn(&ScenarioIndex<'_>, AppId, &ReplicatedApp) -> Remedy),
     Cluster(fn(&ScenarioIndex<'_>) -> Remedy),
+    /// For a workload, or for all of them.
+    Either(fn(&ScenarioIndex<'_>, Option<AppId>) -> Remedy),
 }
 
 /// Defines `RULES`, and a `RootCause` constant for each row. A row has the constant's name, the id, the severity and

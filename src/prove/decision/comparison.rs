@@ -494,7 +494,7 @@ fn longer(harm: &Harm, now: &Figures, before: &Figures, worse: Option<&Figures>)
     };
     // The total of rare harm is small however long it lasts.
     let margin = if is_each_longer { 0.0 } else { GROWTH_SECONDS };
-    let figure = if harm.workload.is_some() { "time at risk" } else { "duration" };
+    let figure = if harm.workload.is_some() && !harm.is_stated { "time at risk" } else { "duration" };
     has_grown(before, now, margin)
         .then(|| format!("its {figure} was {}, and is now {}", format_duration(before), format_duration(now)))
 }

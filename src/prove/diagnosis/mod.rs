@@ -56,11 +56,29 @@ pub(super) fn examine(
     let mut finished = sim::run(scenario, seed, options)?;
     // No rule knows the cause of a violated invariant, so only its chain of events explains it.
     if !options.trace && !finished.outcome.stated.breaches.is_empty() && finished.outcome.events <= TRACE_EVENT_LIMIT {
-        finished.trace = sim::run(scenario, seed, RunOptions { trace: true, ..options })?.trace;
+        let again = sim::run(scenario, seed, RunOptions { trace: true, ..options })?;
+        ensure_recurs(&violated_closures(&finished.outcome), &again.outcome)?;
+        finished.trace = again.trace;
     }
     let examination = add_findings(&mut finished, scenario, original, options)?;
     finished.trace = finished.trace.filter(|_| options.trace);
     Ok((finished, examination))
+}
+
+/// The names of the program's invariants that a run, or its rerun behind a blocker, has violated.
+pub(super) fn violated_closures(outcome: &Outcome) -> VecSet<String> {
+    let reported = outcome.findings.iter().filter_map(|finding| finding.breach.as_ref());
+    let breaches = outcome.stated.breaches.iter().chain(reported);
+    breaches.filter(|breach| breach.is_of_closure()).map(|breach| breach.claim.name.clone()).collect_set()
+}
+
+/// Fails unless `again`, the repetition of a run, violates the same closures.
+pub(super) fn ensure_recurs(violated: &VecSet<String>, again: &Outcome) -> Result<(), RunError> {
+    let recurring = violated_closures(again);
+    match violated.iter().find(|name| !recurring.contains(*name)) {
+        Some(name) => Err(RunError::stateful(name)),
+        None => Ok(()),
+    }
 }
 
 /// Stores the findings in `finished`, a run of the scenario `simulated`. `original_scenario` is the unmodified input,
@@ -127,6 +145,9 @@ pub(super) fn add_findings(
 
 /// The duration of a finding's harm in seconds, or of the upgrade if that is too long.
 fn size_of(finding: &Finding, outcome: &Outcome) -> f64 {
+    if let Some(longest) = finding.breach.as_ref().and_then(|breach| breach.longest) {
+        return longest.as_secs_f64();
+    }
     match finding.invariant.as_str() {
         DURATION => outcome.upgrade.seconds,
         laws::ETCD_QUORUM => outcome.etcd.as_ref().map_or(0.0, |etcd| etcd.quorum_lost_s),

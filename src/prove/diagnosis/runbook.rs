@@ -33,10 +33,11 @@ impl ResponsibleRunbookLine {
             return Some(ResponsibleRunbookLine { line, is_cause: true, fix: Some(fix) });
         }
         let is_stop = problem.severity == Severity::Blocks && problem.evidence.pdb_violation.is_none();
-        let line = match &problem.cluster_violation {
-            Some(reason) => upgrade.runbook_line_of_violation(reason),
-            None if is_stop => upgrade.blocking_runbook_line(),
-            None => upgrade.runbook_line_at(problem_start_event(problem)?.at.secs_f64()),
+        let line = match (&problem.breach, &problem.cluster_violation) {
+            (Some(breach), _) => upgrade.runbook_line_of_breach(breach),
+            (None, Some(reason)) => upgrade.runbook_line_of_violation(reason),
+            (None, None) if is_stop => upgrade.blocking_runbook_line(),
+            (None, None) => upgrade.runbook_line_at(problem_start_event(problem)?.at.secs_f64()),
         }?;
         let command = upgrade.commands.iter().find(|it| it.location == line.location && it.command == line.command);
         if let Some(fix) = command.and_then(|command| override_fix(index, command.overrides, problem)) {

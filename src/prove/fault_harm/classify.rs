@@ -405,7 +405,7 @@ impl HarmClassifier {
                 invariant: excess.invariant.clone(),
                 measure: excess.measure,
                 workload: excess.app.map(|app| spec.apps[app].name.clone()),
-                observed_ns: excess.observed.as_nanos(),
+                observed_ns: breach.and_then(|breach| breach.longest).unwrap_or(excess.observed).as_nanos(),
                 control_ns: compared.map(|compared| worst_ns(&compared.without_upgrade)),
                 replayed_ns: replayed.map(|compared| worst_ns(&compared.with_replayed_failovers)),
                 failover: had(ControlPlaneFailoverKind::LeaderFailover),

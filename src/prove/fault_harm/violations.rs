@@ -52,8 +52,8 @@ pub(crate) struct ViolatingRun {
     pub(crate) invariant: String,
     pub(crate) measure: HarmMetric,
     pub(crate) workload: Option<String>,
-    /// The duration of this run's harm: its time at risk, its total outage or, for `etcd-quorum`, its time without
-    /// quorum.
+    /// The duration of this run's harm: its time at risk, its total outage, its time without etcd's quorum, or the
+    /// longest stretch of an invariant with a duration.
     pub(crate) observed_ns: u64,
     /// How long the harm lasted with the same faults but no upgrade, in nanoseconds. `None` if it was not measured.
     pub(crate) control_ns: Option<u64>,
@@ -76,8 +76,8 @@ impl ViolatingRun {
     }
 
     /// A run that needs fewer conditions ranks higher, so that harm is shown with no more of them than it needs.
-    pub(crate) fn severity_sort_key(&self) -> (Reverse<Stress>, HarmMetric, u64) {
-        (Reverse(self.stress), self.measure, self.excess().map_or(self.harm_added_by_upgrade_ns(), u64::from))
+    pub(crate) fn severity_sort_key(&self) -> (Reverse<Stress>, HarmMetric, Option<u32>, u64) {
+        (Reverse(self.stress), self.measure, self.excess(), self.harm_added_by_upgrade_ns())
     }
 
     pub(crate) fn excess(&self) -> Option<u32> {
@@ -97,7 +97,8 @@ impl ViolatingRun {
             HarmMetric::Invariant => {
                 let reading =
                     self.reading.map(|[value, limit]| format!(": its measure is {value}, and its limit {limit}"));
-                return format!("invariant {} is violated{}", self.invariant, reading.unwrap_or_default());
+                let stretch = if self.observed_ns > 0 { format!(" by a stretch of {observed}") } else { String::new() };
+                return format!("invariant {} is violated{stretch}{}", self.invariant, reading.unwrap_or_default());
             }
         };
         let fault = if self.faults.len() == 1 { "the same fault" } else { "the same combination of faults" };

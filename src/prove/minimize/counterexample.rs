@@ -20,7 +20,7 @@ use crate::prove::{edit, explain};
 use crate::scenario::Scenario;
 use crate::scenario::stress::SLOW_START_KEY;
 use crate::sim::runbook::RunbookLine;
-use crate::sim::{self, FinishedRun, RunOptions};
+use crate::sim::{self, FinishedRun, RunError, RunOptions};
 use crate::world::messages::Fact;
 
 /// The smallest scenario found that reproduces a failure of the upgrade plan.
@@ -224,6 +224,9 @@ fn assemble_counterexample(
 ) -> Result<Counterexample, SearchFailure> {
     let reason = finished.outcome.reasons.iter().find(|reason| reason.law == failing_run.law);
     let Some(reason) = reason else {
+        if scenario.own.invariants().iter().any(|invariant| invariant.name() == failing_run.law) {
+            return Err(replay_error(failing_run, RunError::stateful(&failing_run.law).to_string()));
+        }
         let why = format!(
             "a run violated {}, but its replay from the start does not (digests {} and {})",
             failing_run.law, failing_run.digest, finished.outcome.digest
@@ -239,7 +242,7 @@ fn assemble_counterexample(
         law: reason.law.clone(),
         at_s: reason.at_s,
         message: reason.message.clone(),
-        runbook: finished.outcome.upgrade.runbook_line_of_violation(reason),
+        runbook: finished.outcome.runbook_line_of(reason),
         chain,
         transcript: trace_lines_around_time(finished, reason.at_s),
         shrunk: minimizer.applied_steps.clone(),

@@ -145,10 +145,9 @@ impl<'s> Minimizer<'s> {
     /// The runbook commands that caused the run's invariant violation and that blocked its upgrade. A smaller scenario
     /// must fail at the same commands, which removing a node that the runbook names could change.
     fn blamed_runbook_lines(&self, outcome: &Outcome) -> [Option<RunbookLine>; 2] {
-        let upgrade = &outcome.upgrade;
         [
-            self.target_invariant_violation(outcome).and_then(|reason| upgrade.runbook_line_of_violation(reason)),
-            upgrade.blocking_runbook_line(),
+            self.target_invariant_violation(outcome).and_then(|reason| outcome.runbook_line_of(reason)),
+            outcome.upgrade.blocking_runbook_line(),
         ]
     }
 

@@ -66,6 +66,25 @@ impl ScenarioIndex<'_> {
         Remedy::default().with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
     }
 
+    /// Keeps more nodes in service during the upgrade.
+    pub(crate) fn surge_remedy(&self) -> Remedy {
+        self.fewer_nodes_remedy().with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
+    }
+
+    /// Makes room for the replacements of a workload's pods, or of any pods.
+    pub(crate) fn room_remedy(&self, app: Option<AppId>) -> Remedy {
+        self.surge_remedy()
+            .with_alternative(app.and_then(|app| self.taints_policy_change(app)))
+            .with_alternative(self.grow_node_pool_change(app))
+    }
+
+    /// Lets a workload lose fewer pods at a time, or get them back sooner.
+    pub(crate) fn recovery_remedy(&self, app: AppId) -> Remedy {
+        let mut remedy = self.pod_limit_remedy(app);
+        remedy.alternatives.extend(self.room_remedy(Some(app)).alternatives);
+        remedy
+    }
+
     pub(crate) fn stopped_upgrade_remedy(&self) -> Remedy {
         Remedy::with_only_manual_steps("resolve the error above, then run the upgrade again")
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::IgnoreDaemonSets))

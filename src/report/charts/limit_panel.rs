@@ -16,21 +16,18 @@ pub(super) fn draw(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, series
         axis,
         area,
         &series.name,
-        if series.is_violated { "violated" } else { "kept in this run" },
+        if series.violations.is_empty() { "kept in this run" } else { "violated" },
     );
     let highest = series.steps.iter().map(|(_, (value, limit))| limit.unwrap_or(0).max(*value)).fold(1, u32::max);
     let room = i64::from(area.height - CAPTION_HEIGHT_PX - 2);
     let y = |value: u32| area.bottom() - 2 - (room * i64::from(value) / i64::from(highest)) as i32;
-    let mut curve = Vec::new();
-    let intervals = axis.intervals(&series.steps);
-    for (index, &(interval, (value, limit))) in intervals.iter().enumerate() {
-        let is_judged = !series.is_at_end || index + 1 == intervals.len();
-        if is_judged
-            && limit.is_some_and(|limit| series.side.excess(value, limit) > 0)
-            && let Some((x, width)) = axis.pixel_span(interval, MIN_EVENT_MARK_WIDTH_PX)
-        {
+    for &violation in &series.violations {
+        if let Some((x, width)) = axis.pixel_span(violation, MIN_EVENT_MARK_WIDTH_PX) {
             canvas.fill(x, area.top, width, area.height, VERMILLION.with_opacity(35));
         }
+    }
+    let mut curve = Vec::new();
+    for (interval, (value, _)) in axis.intervals(&series.steps) {
         if let Some((x, width)) = axis.pixel_span(interval, 0) {
             curve.extend([(x, y(value)), (x + width, y(value))]);
         }
@@ -51,7 +48,11 @@ pub(super) fn draw(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, series
 
 fn caption(series: &Series) -> String {
     let of = if series.subject.is_empty() { "" } else { " of " };
-    let when = if series.is_at_end { " at the end" } else { "" };
+    let when = match series.grace {
+        Some(grace) => format!(", which may be exceeded for {grace}"),
+        None if series.is_at_end => " at the end".to_owned(),
+        None => String::new(),
+    };
     let limit = series.steps.last().and_then(|(_, (_, limit))| *limit);
     let limit = limit.map(|limit| format!("; dashed: {} {limit}{when}", series.side.key())).unwrap_or_default();
     format!("{}{of}{}{limit}", series.measure.name(), series.subject)

@@ -80,7 +80,7 @@ impl TimelineData<'_> {
 /// The limits that get a panel, violated ones first.
 fn plotted_limits(outcome: &Outcome) -> Vec<&Series> {
     let mut limits = outcome.backdrop.series.iter().collect_vec();
-    limits.dyn_sort_by_key(|series| !series.is_violated);
+    limits.dyn_sort_by_key(|series| series.violations.is_empty());
     limits.truncate(MAX_LIMIT_PANELS);
     limits
 }

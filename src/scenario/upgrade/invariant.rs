@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::base::{Collect, DynSort, IdVec, IntOrPercent, VecSet};
+use crate::base::{Collect, DynSort, IdVec, IntOrPercent, Span, VecSet};
 use crate::config::printed::printed_key;
 use crate::config::quantity::is_label;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Key, Reader, code};
@@ -41,6 +41,8 @@ keys! { pub(in crate::scenario) static INVARIANT_KEYS = [
     WHEN = optional("when", Shape::Choice(|| names(&TIMES)))
         .default("\"always\"")
         .about("Whether the limit applies at all times, or once the cluster has settled after the upgrade."),
+    FOR = optional("for", Shape::Duration)
+        .about("How long the limit may be exceeded at a stretch, as in a Prometheus alert."),
     FAULTS = optional("faults", Shape::Map(&Shape::Keys(&[MIN, MAX])))
         .about("The limit in the runs into which `prove` injects this number of faults or more, as in `faults.1.max`."),
 ]}
@@ -138,17 +140,26 @@ impl Parser<'_> {
         let per = reader.get(PER);
         let is_per_zone = per.choice(&[("zone", ())]).is_some();
         let is_at_end = reader.get(WHEN).choice(&TIMES).unwrap_or_default();
+        let grace = self.read_grace(&reader.get(FOR), is_at_end);
         let bounds = self.read_bounds(&mut reader, measure);
         reader.finish();
         let measure = measure?;
         let targets = self.targets(measure, &of, measured.place());
         let (side, bounds) = bounds?;
-        let limit = Limit { name: self.name.to_owned(), measure, side, bounds, is_at_end };
+        let limit = Limit { name: self.name.to_owned(), measure, side, bounds, is_at_end, grace };
         let subjects = match is_per_zone {
             true => self.split_by_zone(&limit, &targets, per.place()),
             false => targets.into_iter().map(Subject::from).collect_vec(),
         };
         Some((limit, subjects))
+    }
+
+    fn read_grace(&self, item: &Item<'_>, is_at_end: bool) -> Option<Span> {
+        if is_at_end && item.is_given() {
+            let help = "remove `when` to require a recovery within that time, or remove `for`";
+            self.error(item.place(), "`for` cannot be combined with when = \"at-end\"", help);
+        }
+        item.span()
     }
 
     fn read_bounds(&self, reader: &mut Reader<'_>, measure: Option<Measure>) -> Option<(Side, Vec<(u32, Bound)>)> {
@@ -211,7 +222,7 @@ impl Parser<'_> {
     /// A minimum applies to the zones that a target can use at the start, and a maximum to any zone.
     fn split_by_zone(&self, limit: &Limit, targets: &VecSet<Target>, place: InputLocation) -> Vec<Subject> {
         if !limit.measure.has_zones() {
-            let help = "remove `per`, or use ready-pods, cordoned-nodes or unready-nodes";
+            let help = "remove `per`, or use ready-pods, ready-nodes, cordoned-nodes or unready-nodes";
             self.error(place, &format!("{} has no value for a zone", limit.measure.name()), help);
         }
         let mut subjects = Vec::new();

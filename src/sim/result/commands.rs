@@ -38,6 +38,9 @@ pub struct CommandResult {
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     #[serde(skip)]
     pub(in crate::sim) is_disruptive: bool,
+    /// Whether it changes only its `nodes`.
+    #[serde(skip)]
+    pub(in crate::sim) is_local: bool,
     #[serde(skip)]
     pub(crate) overrides: PodOverrides,
 }
@@ -94,6 +97,7 @@ pub(in crate::sim) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
             step: entry.runbook_step_index,
             is_unsimulated: entry.is_unsimulated,
             is_disruptive: step.action.is_disruptive(),
+            is_local: step.action.is_local(),
             overrides: step.action.pod_overrides(),
         }
     });
@@ -101,6 +105,18 @@ pub(in crate::sim) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
 }
 
 impl CommandResult {
+    pub(in crate::sim) fn can_reach(&self, node: &String) -> bool {
+        !self.is_local || self.nodes.contains(node)
+    }
+
+    pub(in crate::sim) fn can_cordon(&self) -> bool {
+        self.is_disruptive || matches!(self.name.as_str(), "kubectl cordon" | "kubectl uncordon")
+    }
+
+    pub(in crate::sim) fn is_running_at(&self, at_s: f64) -> bool {
+        self.start_s < at_s && self.end_s.is_none_or(|end| end >= at_s)
+    }
+
     pub(in crate::sim) fn runbook_line(&self) -> RunbookLine {
         RunbookLine { location: self.location.clone(), command: self.command.clone() }
     }

@@ -3,11 +3,12 @@
 use serde::{Deserialize, Serialize};
 
 use super::replay::Replay;
+use crate::base::words::format_duration;
 use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::config::Value;
 use crate::config::printed::printed_value;
 use crate::observe::ObservedEvent;
-use crate::observe::own::{Measure, Scope, Side, Target, Watch, When, claim_key};
+use crate::observe::own::{Limit, Measure, Scope, Side, Target, Watch, When, claim_key};
 use crate::scenario::Scenario;
 use crate::scenario::stress::Stress;
 
@@ -29,13 +30,18 @@ pub struct InvariantResult {
     pub worst: Option<u64>,
     /// The limit that applied to the worst value, as a count.
     pub limit: Option<u64>,
-    /// The workload or node pool that had the worst value. Null for the whole cluster.
+    /// The workload or node pool that had the worst value, or with `for` the longest stretch. Null for the whole cluster.
     pub object: Option<String>,
-    /// The zone that had the worst value, if the limit applies in each.
+    /// The zone that had it, if the limit applies in each.
     pub zone: Option<String>,
-    /// When the worst value or the violation occurred, in seconds since the start of the run.
+    /// When the worst value or the violation occurred, in seconds since the start of the run. If an invariant with a
+    /// duration holds, when its longest stretch began.
     pub at_s: Option<f64>,
-    /// The command that repeats the run with the worst value or the violation. Null for `advise` and `compare`.
+    /// With `for` or `recovers_within`, the longest stretch of any run in which the invariant was not met, in seconds.
+    /// One that outlasts its run counts until the run's end. Null for other invariants.
+    #[serde(default)]
+    pub longest_s: Option<f64>,
+    /// The command that repeats the run of `at_s`. Null for `advise` and `compare`.
     #[cfg_attr(feature = "cli", schemars(with = "Option<String>"))]
     pub replay: Option<Replay>,
     /// Reasons to doubt that a program's condition tests what was meant, such as an unknown name.
@@ -76,10 +82,24 @@ pub(crate) struct Margin {
     /// The workloads that a condition asked for in vain.
     #[serde(default, skip_serializing_if = "VecSet::is_empty")]
     pub(crate) absent: VecSet<String>,
+    /// Only for an invariant with a duration. The other fields are of its run, except for `extreme`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) longest: Option<Longest>,
+    /// Whether a run ended within a stretch that could still have become too long.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_cut_short: bool,
+}
+
+/// The longest stretch in which an invariant was not met.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Longest {
+    pub(crate) nanos: u64,
+    /// Its worst reading. `None` for a program's condition, or if there was no stretch.
+    pub(crate) peak: Option<Extreme>,
 }
 
 /// The worst reading of a limit.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Extreme {
     /// Greater is worse.
     pub(crate) rank: i64,
@@ -90,8 +110,46 @@ pub(crate) struct Extreme {
 }
 
 impl Margin {
-    fn badness(&self) -> (Standing, Option<i64>) {
-        (self.standing, self.extreme.as_ref().map(|extreme| extreme.rank))
+    fn badness(&self) -> (Standing, Option<u64>, Option<i64>) {
+        // With a duration, `extreme` can be that of another run, which would make the order of merges matter.
+        match &self.longest {
+            Some(longest) if longest.nanos > 0 => (self.standing, Some(longest.nanos), None),
+            Some(_) | None => (self.standing, None, self.rank()),
+        }
+    }
+
+    fn rank(&self) -> Option<i64> {
+        self.extreme.as_ref().map(|extreme| extreme.rank)
+    }
+
+    /// Adds what counts even from a milder run.
+    fn absorb(&mut self, milder: &Margin) {
+        self.absent.extend(milder.absent.iter().cloned());
+        self.is_cut_short |= milder.is_cut_short;
+        if self.longest.is_some() && milder.extreme > self.extreme {
+            self.extreme.clone_from(&milder.extreme);
+        }
+    }
+
+    fn peak(&self) -> Option<&Extreme> {
+        self.longest.as_ref()?.peak.as_ref()
+    }
+
+    fn longest_s(&self) -> Option<f64> {
+        self.longest.as_ref().map(|longest| Span::nanos(longest.nanos).as_secs_f64())
+    }
+
+    /// The worst value or the longest stretch, and its limit. `limit` is `None` for a program's condition.
+    fn summary(&self, limit: Option<&Limit>) -> Option<String> {
+        let length = self.longest_s().map(format_duration);
+        let Some(limit) = limit else { return length.map(|length| format!("false for {length}")) };
+        if let Some((peak, grace)) = self.peak().zip(limit.grace) {
+            let bound = peak.describe(limit.measure, peak.limit?);
+            return Some(format!("{} with {} {bound} ({grace} allowed)", length?, limit.side.beyond()));
+        }
+        let extreme = self.extreme.as_ref()?;
+        let bound = extreme.limit.map(|bound| format!(" ({} {bound})", limit.side.key())).unwrap_or_default();
+        Some(extreme.describe(limit.measure, extreme.value) + &bound)
     }
 
     fn replay(&self, scenario: &Scenario, overrides: &[String]) -> Replay {
@@ -107,11 +165,11 @@ impl Margin {
 }
 
 impl Extreme {
-    fn describe(&self, measure: Measure, side: Side) -> String {
-        let object = self.object.as_ref().map(|object| format!(" of {object}")).unwrap_or_default();
+    fn describe(&self, measure: Measure, value: u32) -> String {
+        let link = if measure == Measure::PodsPerNode { "for" } else { "of" };
+        let object = self.object.as_ref().map(|object| format!(" {link} {object}")).unwrap_or_default();
         let zone = self.zone.as_ref().map(|zone| format!(" in {zone}")).unwrap_or_default();
-        let limit = self.limit.map(|limit| format!(" ({} {limit})", side.key())).unwrap_or_default();
-        format!("{}{object}{zone}{limit}", measure.phrase(self.value))
+        format!("{}{object}{zone}", measure.phrase(value))
     }
 }
 
@@ -128,9 +186,11 @@ impl Margins {
     pub(crate) fn insert(&mut self, name: &str, margin: &Margin) {
         let Some(known) = self.0.get_mut(name) else { return drop(self.0.insert(name.to_owned(), margin.clone())) };
         if margin.badness() > known.badness() {
-            *known = Margin { absent: std::mem::take(&mut known.absent), ..margin.clone() };
+            let milder = std::mem::replace(known, margin.clone());
+            known.absorb(&milder);
+        } else {
+            known.absorb(margin);
         }
-        known.absent.extend(margin.absent.iter().cloned());
     }
 
     pub(crate) fn add(&mut self, other: &Margins) {
@@ -155,23 +215,22 @@ impl Margins {
         for (name, margin) in &self.0 {
             let limit = scenario.invariants.find(name);
             let extreme = margin.extreme.as_ref();
+            let place = margin.peak().or(extreme);
             results.push(InvariantResult {
                 name: name.clone(),
                 holds: margin.standing == Standing::Kept,
-                complete,
+                complete: complete && !margin.is_cut_short,
                 measure: limit.map(|limit| limit.measure.name()),
                 worst: extreme.map(|extreme| extreme.value.into()),
                 limit: extreme.and_then(|extreme| extreme.limit).map(u64::from),
-                object: extreme.and_then(|extreme| extreme.object.clone()),
-                zone: extreme.and_then(|extreme| extreme.zone.clone()),
+                object: place.and_then(|place| place.object.clone()),
+                zone: place.and_then(|place| place.zone.clone()),
                 at_s: margin.at_ns.map(|at| Span::nanos(at).as_secs_f64()),
+                longest_s: margin.longest_s(),
                 replay: Some(margin.replay(scenario, overrides)),
                 warnings: warnings(name, margin, scenario),
                 standing: margin.standing,
-                summary: extreme
-                    .zip(limit)
-                    .map(|(it, limit)| it.describe(limit.measure, limit.side))
-                    .unwrap_or_default(),
+                summary: margin.summary(limit).unwrap_or_default(),
             });
         }
         results
@@ -210,17 +269,26 @@ pub(crate) struct Breach {
     pub(crate) claim: Claim,
     /// `None` for a program's condition.
     pub(crate) measure: Option<Measure>,
-    /// The object's worst value in the run, and its limit.
+    /// The object's worst value in the run, and its limit. With `for`, only a value that lasted as long counts.
     pub(crate) worst: Option<[u32; 2]>,
+    /// The longest stretch, if the invariant has a duration.
+    pub(crate) longest: Option<Span>,
     pub(crate) at_s: f64,
     /// `None` if no event caused it, as when it was there before the upgrade.
     pub(crate) cause: Option<ObservedEvent>,
+    /// The name of the node on which that event took place.
+    pub(crate) node: Option<String>,
     /// The values and the time, without the object.
     pub(crate) problem: String,
     pub(crate) is_accepted: bool,
 }
 
 impl Breach {
+    /// Whether a program's closure was violated, and not a limit.
+    pub(crate) const fn is_of_closure(&self) -> bool {
+        self.measure.is_none()
+    }
+
     /// How far the worst value is beyond its limit.
     pub(crate) fn excess(&self) -> Option<u32> {
         self.worst.map(|[value, limit]| value.abs_diff(limit))
@@ -253,7 +321,9 @@ pub(crate) struct Series {
     pub(crate) subject: String,
     pub(crate) side: Side,
     pub(crate) is_at_end: bool,
-    pub(crate) is_violated: bool,
+    pub(crate) grace: Option<Span>,
+    /// The start and the end of each violation, in seconds.
+    pub(crate) violations: Vec<(f64, f64)>,
     /// From each time in seconds on, the value and its limit.
     pub(crate) steps: Vec<(f64, (u32, Option<u32>))>,
 }

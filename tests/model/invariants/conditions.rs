@@ -1,5 +1,7 @@
 //! The invariants that a program states as closures.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use rollproof::{ClusterState, Invariant, ProveOptions, Variant, Verdict};
 
 use super::platform;
@@ -120,4 +122,46 @@ fn a_condition_sees_the_nodes_that_are_launched_for_late_pods() {
     ]);
     let outcome = late.with_invariant(Invariant::always("one", |state| state.unready_nodes() <= 1)).run(3).unwrap();
     assert!(!outcome.invariants[0].holds);
+}
+
+#[test]
+fn a_violation_that_does_not_recur_is_an_error() {
+    // The first run of a search has one broker on each node, and a later one has more.
+    for brokers in [1, 2] {
+        let has_failed = AtomicBool::new(false);
+        let once = Invariant::always("once", move |state| {
+            let is_due = state.time().is_zero() && state.workload("kafka").pods_per_node() >= brokers;
+            !is_due || has_failed.swap(true, Ordering::Relaxed)
+        });
+        let error = platform(&[]).with_invariant(once).search_runs(4).unwrap_err();
+        assert_contains(&error.to_string(), "invariant `once` was violated, but not when the same run was repeated");
+    }
+}
+
+#[test]
+fn the_api_servers_are_upgraded_one_by_one_before_the_workers() {
+    for strategy in ["kubeadm", "kops", "cluster-api", "gke-surge"] {
+        let new_servers = |state: &ClusterState<'_>| state.api_server_versions().filter(|it| it.minor == 36).count();
+        let invariants = [
+            Invariant::always("first", |state| {
+                state.pool("workers").cordoned() == 0 || state.api_server_versions().all(|it| it.minor == 36)
+            }),
+            Invariant::sometimes("none", move |state| new_servers(state) == 0),
+            Invariant::sometimes("one", move |state| new_servers(state) == 1),
+        ];
+        let plan = platform(&[&format!("strategy.name={strategy}")]);
+        let outcome = invariants.into_iter().fold(plan, rollproof::Scenario::with_invariant).run(1).unwrap();
+        assert!(outcome.invariants.iter().all(|it| it.holds), "{strategy}: {:?}", outcome.ensure_holds());
+    }
+}
+
+#[test]
+fn the_debug_form_of_each_state_fits_on_a_line() {
+    let short = Invariant::at_end("short", |state| {
+        let node = state.pool("workers").nodes().next().expect("a node");
+        assert_eq!(format!("{node:?}"), "node workers-1 (1.36.2, Ready, in zone-1)");
+        let others = (state, state.pool("workers"), state.workload("web"), state.all_pods().next());
+        format!("{others:?}").len() < 200
+    });
+    platform(&[]).with_invariant(short).run(1).unwrap().ensure_holds().unwrap();
 }

@@ -26,6 +26,9 @@ fn an_invariant_that_could_pass_vacuously_is_an_error() {
         ("x={ measure = 'pod-moves', per = 'zone', max = 1 }", "no value for a zone"),
         ("x={ measure = 'cordoned-nodes', of = 'worker', max = 1 }", "did you mean `workers`"),
         ("x={ measure = 'etcd-members-up', min = 2 }", "a provider runs the control plane"),
+        ("x={ measure = 'pods-per-node', max = 1 }", "needs a workload"),
+        ("x={ measure = 'cordoned-zones', max = '50%' }", "has no percentage"),
+        ("x={ measure = 'pending-pods', max = 0, for = '2m', when = 'at-end' }", "cannot be combined"),
         ("web={ measure = 'extra-nodes', max = 1 }", "a workload has the same name"),
         ("no-loss={ measure = 'extra-nodes', max = 1 }", "a built-in check has the same name"),
     ] {

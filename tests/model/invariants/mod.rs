@@ -1,6 +1,8 @@
 //! The invariants that users state, as limits in TOML and as conditions in Rust.
 
+mod blame;
 mod conditions;
+mod durations;
 mod limits;
 mod recount;
 mod shortcuts;

@@ -1,20 +1,23 @@
-//! An independent judge: the worst value of each measure, recounted from the trace of a generated scenario.
+//! An independent judge: the course of each measure, recounted from the trace of a generated scenario.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use rollproof::observe::trace::Trace;
+use rollproof::prove::compare::compare;
+use rollproof::results::InvariantResult;
 use rollproof::world::fact::Fact;
 use rollproof::world::ids::{NodeId, PodId};
 use rollproof::world::store::NodeReady;
-use rollproof::{Invariant, Scenario, Verdict};
+use rollproof::{ClusterState, Invariant, Outcome, Scenario, Variant, Verdict};
 
 use super::platform;
-use crate::common::{run, run_traced, scaled};
+use crate::common::{exec_options, run, run_traced, scaled};
 
 const STRATEGIES: [&str; 10] = [
     "kubeadm",
@@ -39,7 +42,7 @@ const FAULTS: [&str; 6] = [
 /// The recount follows the cluster for longer than a run does, so it also counts what a run would miss by ending early.
 const LONG_TAIL: &str = "limits.tail=30m";
 /// Each invariant's name, its keys without the bound, and the key of the bound.
-const LIMITS: [(&str, &str, &str); 10] = [
+const LIMITS: [(&str, &str, &str); 15] = [
     ("ready", "measure = 'ready-pods', of = 'kafka'", "min"),
     ("zonal", "measure = 'ready-pods', of = 'kafka', per = 'zone'", "min"),
     ("unavailable", "measure = 'unavailable-pods', of = 'kafka'", "max"),
@@ -50,7 +53,27 @@ const LIMITS: [(&str, &str, &str); 10] = [
     ("extra", "measure = 'extra-nodes', of = 'workers'", "max"),
     ("etcd-up", "measure = 'etcd-members-up'", "min"),
     ("etcd-leaders", "measure = 'etcd-leader-changes'", "max"),
+    ("ready-nodes", "measure = 'ready-nodes', of = 'workers'", "min"),
+    ("pending", "measure = 'pending-pods'", "max"),
+    ("replica", "measure = 'replica-moves', of = 'kafka'", "max"),
+    ("crowded", "measure = 'pods-per-node', of = 'kafka'", "max"),
+    ("zones", "measure = 'cordoned-zones', of = 'workers'", "max"),
 ];
+type Accessor = fn(&ClusterState<'_>) -> u32;
+/// The limits whose measures can recover, and how a closure reads them.
+const ACCESSORS: [(&str, Accessor); 8] = [
+    ("unavailable", |state| state.workload("kafka").unavailable()),
+    ("cordoned", |state| state.cordoned_nodes()),
+    ("unready", |state| state.pool("workers").unready()),
+    ("extra", |state| state.pool("workers").extra()),
+    ("ready-nodes", |state| state.pool("workers").ready()),
+    ("pending", |state| state.pending_pods()),
+    ("crowded", |state| state.workload("kafka").pods_per_node()),
+    ("zones", |state| state.pool("workers").cordoned_zones()),
+];
+
+/// From each time on, the value of each of `LIMITS`.
+type Course = Vec<(Duration, [usize; LIMITS.len()])>;
 
 /// Overrides of the platform.
 fn plans() -> impl Strategy<Value = Vec<String>> {
@@ -78,6 +101,7 @@ struct Books {
     cordoned: BTreeSet<NodeId>,
     running: BTreeSet<NodeId>,
     created: BTreeSet<PodId>,
+    bound: BTreeSet<PodId>,
     leaders: usize,
     members: usize,
     terms: BTreeSet<u64>,
@@ -88,13 +112,21 @@ impl Books {
         let is_initial = |birth: Fact| trace.records.iter().all(|record| record.fact != birth);
         let nodes: BTreeSet<_> =
             trace.names.nodes.ids().filter(|&node| is_initial(Fact::MachineLaunched { node })).collect();
-        let ready = trace.names.pods.ids().filter(|&pod| is_initial(Fact::PodCreated { pod })).collect();
-        Books { ready, registered: nodes.clone(), running: nodes, members: trace.masters as usize, ..Books::default() }
+        let ready: BTreeSet<_> = trace.names.pods.ids().filter(|&pod| is_initial(Fact::PodCreated { pod })).collect();
+        Books {
+            bound: ready.clone(),
+            ready,
+            registered: nodes.clone(),
+            running: nodes,
+            members: trace.masters as usize,
+            ..Books::default()
+        }
     }
 
     fn enter(&mut self, fact: Fact, returns: impl Fn(NodeId) -> bool) {
         match fact {
             Fact::PodCreated { pod } => _ = self.created.insert(pod),
+            Fact::PodBound { pod, .. } => _ = self.bound.insert(pod),
             Fact::PodReady { pod, ready } => put(&mut self.ready, pod, ready),
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => _ = self.deleted.insert(pod),
             Fact::AppLeaderIs { leader, .. } => self.leaders += usize::from(leader.is_some()),
@@ -119,8 +151,15 @@ fn put<T: Ord>(set: &mut BTreeSet<T>, item: T, is_member: bool) {
     _ = if is_member { set.insert(item) } else { set.remove(&item) };
 }
 
-/// The worst value of each of `LIMITS`.
-fn recount(scenario: &Scenario, seed: u64) -> [u64; 10] {
+/// How often the most frequent item occurs.
+fn most_alike<T: PartialEq>(items: impl Iterator<Item = T>) -> usize {
+    let items: Vec<_> = items.collect();
+    items.iter().map(|item| items.iter().filter(|other| *other == item).count()).max().unwrap_or(0)
+}
+
+fn recount(plan: &[String], seed: u64) -> Course {
+    let scenario = &load(&[plan, &[LONG_TAIL.to_owned()]].concat());
+    let is_karpenter = scenario.strategy.name() == "karpenter-drift";
     let (_, trace) = run_traced(scenario, seed);
     let zones = zones_by_node(scenario, seed);
     let is_broker = |pod: &&PodId| trace.names.apps[trace.names.app_of[**pod]] == "kafka";
@@ -133,27 +172,39 @@ fn recount(scenario: &Scenario, seed: u64) -> [u64; 10] {
         let ready: Vec<_> = books.ready.difference(&books.deleted).filter(is_broker).collect();
         let beside =
             |node: &NodeId| ready.iter().filter(|pod| trace.hosts[***pod].map(zone_of) == Some(zone_of(*node))).count();
+        let cordoned = books.cordoned.iter().filter(|node| !is_karpenter || books.running.contains(node));
         [
             ready.len(),
             workers.iter().map(beside).min().unwrap_or(0),
             brokers - ready.len(),
             books.created.iter().filter(is_broker).count(),
             books.leaders,
-            books.cordoned.iter().filter(|node| is_worker(node) || !scenario.spec.control_plane.managed).count(),
+            cordoned.clone().filter(|node| is_worker(node) || !scenario.spec.control_plane.managed).count(),
             books.unready.iter().filter(is_worker).count(),
             books.running.iter().filter(is_worker).count().saturating_sub(workers.len()),
             books.members,
             books.terms.len(),
+            books.registered.difference(&books.unready).filter(is_worker).count(),
+            books.created.difference(&books.bound).filter(|pod| !books.deleted.contains(pod)).count(),
+            most_alike(books.created.iter().filter(is_broker).map(|pod| &trace.names.pods[*pod])),
+            most_alike(books.bound.difference(&books.deleted).filter(is_broker).map(|pod| trace.hosts[*pod])),
+            BTreeSet::from_iter(cordoned.filter(is_worker).map(|node| zone_of(*node))).len(),
         ]
     };
-    let mut worst = values(&books);
+    let mut course = vec![(Duration::ZERO, values(&books))];
     for (index, record) in trace.records.iter().enumerate().filter(|(_, record)| record.at.nanos() > 0) {
         books.enter(record.fact, |node| trace.records[index..].iter().any(|it| it.fact == Fact::MachineUp { node }));
-        for ((worst, value), (.., side)) in worst.iter_mut().zip(values(&books)).zip(LIMITS) {
-            *worst = if side == "min" { value.min(*worst) } else { value.max(*worst) };
-        }
+        course.push((Duration::from_nanos(record.at.nanos()), values(&books)));
     }
-    worst.map(|value| value as u64)
+    course
+}
+
+fn worst_values(course: &Course) -> [u64; LIMITS.len()] {
+    std::array::from_fn(|index| {
+        let values = course.iter().map(|(_, values)| values[index] as u64);
+        let worst = if LIMITS[index].2 == "min" { values.min() } else { values.max() };
+        worst.expect("a course has its start")
+    })
 }
 
 /// A trace has no zones, so another run collects them.
@@ -180,8 +231,7 @@ fn a_limit_holds_at_the_recounted_worst_value_and_fails_one_stricter() {
     for seed in 1..=scaled(80, 300) {
         let plan = plans().new_tree(&mut runner).unwrap().current();
         let plain = load(&plan);
-        let prolonged = load(&[&plan[..], &[LONG_TAIL.to_owned()]].concat());
-        let mut limits: Vec<_> = LIMITS.into_iter().zip(recount(&prolonged, seed)).collect();
+        let mut limits: Vec<_> = LIMITS.into_iter().zip(worst_values(&recount(&plan, seed))).collect();
         limits.retain(|((name, ..), _)| !name.starts_with("etcd") || !plain.spec.control_plane.managed);
         let without = run(&plain, seed);
         for ((name, keys, side), worst) in limits {
@@ -212,4 +262,107 @@ fn a_limit_holds_at_the_recounted_worst_value_and_fails_one_stricter() {
         }
     }
     assert!(seen.len() == LIMITS.len() && seen.values().all(|values| values.len() > 1), "{seen:?}");
+}
+
+/// One of `LIMITS`, with its value before the upgrade as the bound.
+#[derive(Clone, Copy, Debug)]
+struct Timed<'a> {
+    plan: &'a [String],
+    seed: u64,
+    index: usize,
+    bound: usize,
+    accessor: Accessor,
+}
+
+fn is_within(index: usize, bound: usize, value: usize) -> bool {
+    if LIMITS[index].2 == "min" { value >= bound } else { value <= bound }
+}
+
+impl Timed<'_> {
+    /// The start and the length of each stretch. One that never ends has the greatest length.
+    fn stretches(self, course: &Course) -> Vec<(Duration, Duration)> {
+        let mut all = Vec::new();
+        let mut since = None;
+        for &(at, values) in course {
+            if !is_within(self.index, self.bound, values[self.index]) {
+                since.get_or_insert(at);
+            } else if let Some(start) = since.take() {
+                all.push((start, at - start));
+            }
+        }
+        all.extend(since.map(|start| (start, Duration::MAX)));
+        all
+    }
+
+    /// The scenario with the limit, and the one with the same invariant as a closure.
+    fn scenarios(self, grace: Duration) -> [Scenario; 2] {
+        let Timed { plan, index, bound, accessor, .. } = self;
+        let (name, keys, side) = LIMITS[index];
+        let stated = format!("invariant.{name}={{ {keys}, {side} = {bound}, for = '{}ns' }}", grace.as_nanos());
+        let closure =
+            Invariant::recovers_within(name, grace, move |state| is_within(index, bound, accessor(state) as usize));
+        [load(&[plan, &[stated]].concat()), load(plan).with_invariant(closure)]
+    }
+
+    /// Runs both scenarios, which must agree.
+    fn run(self, grace: Duration) -> Outcome {
+        let [limit, closure] = self.scenarios(grace).map(|scenario| run(&scenario, self.seed));
+        assert_eq!((&limit.digest, limit.verdict), (&closure.digest, closure.verdict), "{self:?}");
+        assert_eq!(figures(&limit.invariants[0]), figures(&closure.invariants[0]), "{self:?}");
+        limit
+    }
+
+    fn assert_searches_agree(self, grace: Duration) {
+        let mut found = Vec::new();
+        for scenario in self.scenarios(grace) {
+            for jobs in [1, 2] {
+                let variants = [Variant { name: "only".to_owned(), plan: scenario.clone() }];
+                let compared = compare(&scenario, &variants, (4, 0.95), &mut exec_options(jobs)).expect("a comparison");
+                found.push((compared.rows[0].verdict, figures(&compared.rows[0].invariants[0])));
+            }
+        }
+        assert!(found.iter().all(|one| *one == found[0]), "{self:?}: {found:?}");
+    }
+}
+
+fn figures(result: &InvariantResult) -> (bool, bool, Option<f64>, Option<f64>) {
+    (result.holds, result.complete, result.longest_s, result.at_s)
+}
+
+fn is_close(seconds: Option<f64>, expected: Duration) -> bool {
+    seconds.is_some_and(|seconds| (seconds - expected.as_secs_f64()).abs() < 1e-6)
+}
+
+#[test]
+fn a_duration_holds_above_the_recounted_longest_stretch_and_fails_below_it() {
+    /// Longer than a run would last without the invariant.
+    const LONG_GRACE: Duration = Duration::from_secs(3 * 3600);
+    let mut runner = TestRunner::deterministic();
+    let mut refuted = BTreeMap::<_, u32>::new();
+    for seed in 1..=scaled(40, 300) {
+        let plan = plans().new_tree(&mut runner).unwrap().current();
+        let course = recount(&plan, seed);
+        for (turn, (name, accessor)) in ACCESSORS.into_iter().enumerate() {
+            let index = LIMITS.iter().position(|limit| limit.0 == name).unwrap();
+            let timed = Timed { plan: &plan, seed, index, bound: course[0].1[index], accessor };
+            let stretches = timed.stretches(&course);
+            let longest = stretches.iter().map(|(_, length)| *length).max().unwrap_or_default();
+            if longest < Duration::MAX {
+                let kept = &timed.run(longest + Duration::from_millis(1)).invariants[0];
+                assert!(kept.holds && is_close(kept.longest_s, longest), "{timed:?}: {longest:?}, {kept:?}");
+            }
+            let grace = longest.saturating_sub(Duration::from_secs(1)).min(LONG_GRACE);
+            if turn == seed as usize % scaled(32, ACCESSORS.len()) {
+                timed.assert_searches_agree(grace);
+            }
+            let Some((start, _)) = stretches.iter().find(|(_, length)| *length > grace) else { continue };
+            let broken = timed.run(grace);
+            let result = &broken.invariants[0];
+            assert_eq!((broken.verdict, result.holds), (Verdict::Refuted, false), "{timed:?}");
+            assert!(is_close(result.at_s, *start + grace), "{timed:?}: {start:?}, {result:?}");
+            *refuted.entry(name).or_default() += 1;
+        }
+    }
+    eprintln!("refuted at the right time: {refuted:?}");
+    assert_eq!(refuted.len(), ACCESSORS.len());
 }

@@ -57,6 +57,34 @@ fn the_primary_moves_at_most_three_times() {
 }
 
 #[test]
+fn karpenter_disrupts_as_many_nodes_and_zones_as_its_budget_allows() {
+    let [flawed, sound] = ["strategy.budget=3", "strategy.budget=1"].map(|it| ["strategy.name=karpenter-drift", it]);
+    let one_node = |state: &ClusterState<'_>| state.all_nodes().filter(|node| node.is_cordoned()).count() <= 1;
+    check("measure = 'cordoned-nodes', max = 1", one_node, &flawed, &sound);
+    check("measure = 'cordoned-zones', max = 1", |state| state.cordoned_zones() <= 1, &flawed, &sound);
+}
+
+#[test]
+fn no_replica_moves_twice() {
+    let limit = "measure = 'replica-moves', max = 1";
+    check(limit, |state| state.replica_moves() <= 1, &[], &["strategy.name=gke-blue-green"]);
+}
+
+#[test]
+fn never_all_replicas_on_one_node() {
+    let limit = "measure = 'pods-per-node', of = 'web', max = '99%'";
+    let apart = |state: &ClusterState<'_>| state.workload("web").pods_per_node() < 3;
+    check(limit, apart, &["app.web.spread=none"], &["app.web.spread=one-per-host"]);
+}
+
+#[test]
+fn the_pool_keeps_its_ready_nodes() {
+    let limit = "measure = 'ready-nodes', of = 'workers', min = '100%'";
+    let full = |state: &ClusterState<'_>| state.pool("workers").ready() >= 6;
+    check(limit, full, &["strategy.name=karpenter-drift"], &["strategy.name=gke-blue-green"]);
+}
+
+#[test]
 fn a_counterexample_is_a_regression_test() {
     let flawed = platform(&["invariant.one-down={ measure = 'unavailable-pods', of = 'kafka', max = 1 }"]);
     let proof = flawed.prove(&ProveOptions { faults: 0, bound: 0.5, ..ProveOptions::default() }).unwrap();

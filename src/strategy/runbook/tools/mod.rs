@@ -186,6 +186,11 @@ impl RunbookCommandKind {
         }
     }
 
+    /// Whether the command changes only the nodes that it names, or the one on which it runs.
+    pub(crate) fn is_local(&self) -> bool {
+        matches!(self, OnNode(NodeAction::Systemd(_))) || !self.named_nodes().is_empty()
+    }
+
     pub(crate) fn pod_overrides(&self) -> PodOverrides {
         if let Kubectl(command) = self { command.pod_overrides() } else { PodOverrides::default() }
     }

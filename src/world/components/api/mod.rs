@@ -396,6 +396,11 @@ impl Api {
         (self.servers[master].version, self.servers[master].accepts_connections())
     }
 
+    /// The node of each API server and the version that it last ran, with whether it accepts connections.
+    pub(crate) fn installations(&self) -> impl Iterator<Item = (NodeId, Version, bool)> {
+        self.servers.iter().map(|server| (server.node, server.version, server.accepts_connections()))
+    }
+
     /// Returns the versions of all API servers that currently accept connections.
     pub fn live_versions(&self) -> impl Iterator<Item = Version> + '_ {
         self.servers.iter().filter(|server| server.accepts_connections()).map(|server| server.version)

@@ -1,0 +1,215 @@
+//! The readings that a run keeps to judge its limits.
+//!
+//! They do not depend on the bounds. A proof forks one run, and judges the copies by their numbers of faults.
+
+use std::iter::successors;
+use std::sync::Arc;
+
+use super::limit::LimitSet;
+use super::measure::Measure;
+use super::stretch::Stretch;
+use super::view::{View, affected_node, changed_pod};
+use crate::base::{Span, Time};
+use crate::observe::ObservedEvent;
+use crate::world::ids::{NodeId, PodId};
+use crate::world::messages::Fact;
+
+/// The value that a gauge has from some event on.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reading {
+    pub(crate) gauge: usize,
+    pub(crate) value: u32,
+    /// What a percentage refers to. 0 if the limit has none.
+    pub(crate) total: u32,
+    /// `None` for the value before the upgrade.
+    pub(crate) cause: Option<ObservedEvent>,
+    /// For `pods-per-node`, the node that has the value.
+    pub(crate) host: Option<NodeId>,
+    /// The index of the gauge's reading before this one.
+    previous: Option<usize>,
+}
+
+impl Reading {
+    pub(crate) fn at(&self) -> Time {
+        self.cause.map_or(Time::ZERO, |cause| cause.at)
+    }
+
+    /// The pod or node whose change led to the reading.
+    fn object(&self) -> Option<(Option<PodId>, Option<NodeId>)> {
+        self.cause.map(|cause| (changed_pod(&cause.fact), affected_node(&cause.fact)))
+    }
+}
+
+/// A stretch in which a gauge is beyond its bound.
+#[derive(Debug)]
+pub(crate) struct Excursion<'a> {
+    pub(crate) stretch: Stretch,
+    /// Each reading with its distance from the bound. Never empty.
+    steps: Vec<(&'a Reading, u32)>,
+}
+
+impl<'a> Excursion<'a> {
+    pub(crate) fn first(&self) -> &'a Reading {
+        self.steps[0].0
+    }
+
+    /// The reading that is in force at `time`.
+    pub(crate) fn reading_at(&self, time: Time) -> &'a Reading {
+        self.until(time).last().map_or(self.first(), |(reading, _)| reading)
+    }
+
+    /// The first of the readings that are furthest from the bound.
+    pub(crate) fn peak(&self) -> &'a Reading {
+        self.steps.iter().rev().max_by_key(|(_, excess)| *excess).map_or(self.first(), |(reading, _)| reading)
+    }
+
+    fn until(&self, time: Time) -> &[(&'a Reading, u32)] {
+        &self.steps[..self.steps.partition_point(|(reading, _)| reading.at() <= time)]
+    }
+
+    /// The earliest setback that still stands at `time`. A recovery cancels the setback of the same pod or node, or
+    /// else the latest.
+    pub(crate) fn culprit(&self, time: Time) -> &'a Reading {
+        let mut setbacks = Vec::new();
+        let mut before = 0;
+        for &(reading, excess) in self.until(time) {
+            if excess > before {
+                setbacks.push(reading);
+            } else if excess < before && setbacks.len() > 1 {
+                let same = setbacks.iter().rposition(|setback| setback.object() == reading.object());
+                setbacks.remove(same.unwrap_or(setbacks.len() - 1));
+            }
+            before = excess;
+        }
+        setbacks.first().copied().unwrap_or(self.first())
+    }
+
+    /// The worst reading that the gauge keeps, or exceeds, for longer than `grace`. A brief peak does not count.
+    pub(crate) fn sustained(&self, grace: Span) -> Option<&'a Reading> {
+        let mut worst: Option<(&Reading, u32)> = None;
+        for (index, &(first, excess)) in self.steps.iter().enumerate() {
+            let Some(deadline) = Stretch { start: first.at(), ..self.stretch }.overdue_at(grace) else { break };
+            if worst.is_some_and(|(_, known)| known >= excess) {
+                continue;
+            }
+            let mildest = self.until(deadline)[index..].iter().copied().min_by_key(|(_, excess)| *excess);
+            worst = mildest.into_iter().chain(worst).max_by_key(|(_, excess)| *excess);
+        }
+        worst.map(|(reading, _)| reading)
+    }
+}
+
+/// Follows the gauges during a run.
+#[derive(Clone, Debug)]
+pub(crate) struct LimitMonitor {
+    set: Arc<LimitSet>,
+    /// In time order. Has every reading that is worse than the earlier ones of its gauge, and every change if the limit
+    /// allows a recovery.
+    pub(crate) readings: Vec<Reading>,
+    /// For each gauge, the index of its last entry in `readings`.
+    latest: Vec<usize>,
+    /// Whether all improvements are kept, as a chart needs them.
+    keeps_all: bool,
+}
+
+impl LimitMonitor {
+    /// Takes the readings before the upgrade.
+    pub(crate) fn new(set: Arc<LimitSet>, view: View<'_>, keeps_all: bool) -> LimitMonitor {
+        let latest = Vec::from_iter(0..set.gauges.len());
+        let readings = latest.iter().map(|gauge| read(&set, *gauge, view)).collect();
+        LimitMonitor { set, readings, latest, keeps_all }
+    }
+
+    pub(crate) fn set(&self) -> &LimitSet {
+        &self.set
+    }
+
+    pub(crate) fn observe(&mut self, event: &ObservedEvent, view: View<'_>) {
+        // A restore also rewinds the desired replicas, without an event for each workload.
+        let restored = if matches!(event.fact, Fact::Restored { .. }) { self.latest.len() } else { 0 };
+        let changed = self.set.changed_by(event.fact, view).into_iter().flatten().copied();
+        for gauge in changed.chain(0..restored) {
+            let limit = self.set.limit_of(gauge);
+            let last = &self.readings[self.latest[gauge]];
+            let now = read(&self.set, gauge, view);
+            let is_kept = match self.keeps_all || limit.allows_recovery() {
+                true => now.value != last.value || now.host != last.host,
+                false => limit.side.excess(now.value, last.value) > 0,
+            };
+            if is_kept || now.total != last.total {
+                let previous = std::mem::replace(&mut self.latest[gauge], self.readings.len());
+                self.readings.push(Reading { cause: Some(*event), previous: Some(previous), ..now });
+            }
+        }
+    }
+
+    /// The readings that count. Those at the end do only if the run `has_settled`.
+    pub(crate) fn judged(&self, has_settled: bool) -> impl Iterator<Item = &Reading> {
+        let counts = move |index: usize, gauge: usize| {
+            !self.set.limit_of(gauge).is_at_end || has_settled && self.latest[gauge] == index
+        };
+        self.readings.iter().enumerate().filter(move |(index, it)| counts(*index, it.gauge)).map(|(_, it)| it)
+    }
+
+    /// The bound of a reading, as a count, in a run with this number of injected faults.
+    pub(crate) fn allowed(&self, reading: &Reading, faults: u32) -> Option<u32> {
+        self.set.limit_of(reading.gauge).count(faults, reading.total)
+    }
+
+    /// How far a reading is beyond that bound, or 0.
+    pub(crate) fn excess(&self, reading: &Reading, faults: u32) -> u32 {
+        let side = self.set.limit_of(reading.gauge).side;
+        self.allowed(reading, faults).map_or(0, |allowed| side.excess(reading.value, allowed))
+    }
+
+    /// The excursions of a run that ends at `end`, by their start. Only for a limit that allows a recovery are their
+    /// ends exact.
+    pub(crate) fn excursions(&self, faults: u32, end: Time) -> Vec<Excursion<'_>> {
+        let mut all: Vec<Excursion<'_>> = Vec::new();
+        let mut open: Vec<Option<usize>> = vec![None; self.latest.len()];
+        for reading in &self.readings {
+            match (open[reading.gauge], self.excess(reading, faults)) {
+                (None, 0) => {}
+                (None, excess) => {
+                    open[reading.gauge] = Some(all.len());
+                    let stretch = Stretch { start: reading.at(), end, is_open: true };
+                    all.push(Excursion { stretch, steps: vec![(reading, excess)] });
+                }
+                (Some(index), 0) => {
+                    open[reading.gauge] = None;
+                    all[index].stretch.end = reading.at();
+                    all[index].stretch.is_open = false;
+                }
+                (Some(index), excess) => all[index].steps.push((reading, excess)),
+            }
+        }
+        all
+    }
+
+    /// When the last of the current excursions reaches its `for`.
+    pub(crate) fn deadline(&self, faults: u32) -> Option<Time> {
+        (0..self.latest.len()).filter_map(|gauge| self.deadline_of(gauge, faults)).max()
+    }
+
+    fn deadline_of(&self, gauge: usize, faults: u32) -> Option<Time> {
+        let grace = self.set.limit_of(gauge).grace?;
+        let latest = &self.readings[self.latest[gauge]];
+        let history = successors(Some(latest), |reading| Some(&self.readings[reading.previous?]));
+        let first = history.take_while(|reading| self.excess(reading, faults) > 0).last()?;
+        Some(first.at() + grace)
+    }
+}
+
+fn read(set: &LimitSet, gauge: usize, view: View<'_>) -> Reading {
+    let limit = set.limit_of(gauge);
+    let subject = set.gauges[gauge].subject;
+    let spread = subject.target.workload().filter(|_| limit.measure == Measure::PodsPerNode);
+    Reading {
+        gauge,
+        value: view.read(limit.measure, subject),
+        total: if limit.is_relative() { view.total(limit.measure, subject) } else { 0 },
+        cause: None,
+        host: spread.and_then(|app| view.fullest_node(app)).map(|(node, _)| node),
+        previous: None,
+    }
+}
