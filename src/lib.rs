@@ -42,7 +42,7 @@
 //! | Simulate one seed | [`Scenario::run`] |
 //! | Find and test fixes | [`Scenario::advise`] |
 //! | Search many seeds and faults | [`Scenario::prove`] |
-//! | Compare strategies | [`Scenario::compare`] |
+//! | Compare strategies | [`Scenario::compare_with`] |
 //! | Check a stored proof | [`CertificateFile::verify`] |
 //! | Detect regressions | [`BaselineFile::check`] |
 //! | Check your own invariant | [`Invariant`] |
@@ -107,15 +107,16 @@ pub mod guide;
 mod measure;
 
 pub use api::{
-    App, BaselineCheck, BaselineError, Fault, ImportError, Pool, ScenarioBuilder, SearchError, Session, SessionError,
-    Traffic, VerdictError, Verification,
+    App, BaselineCheck, BaselineError, CompareOptions, Fault, ImportError, Pool, ScenarioBuilder, SearchError, Session,
+    SessionError, Traffic, VerdictError, Verification,
 };
 #[cfg(feature = "proptest")]
-pub use api::{Search, cases};
+pub use api::{PropertyTest, cases};
+pub use base::{Span, Version};
 pub use import::Options as ImportOptions;
 pub use observe::own::{ClusterState, Invariant, NodeState, PodState, PoolState, WorkloadState};
 pub use prove::advise::{Advice, AdviseOptions};
-pub use prove::ask::{ProveOptions, kinds as fault_kinds};
+pub use prove::ask::ProveOptions;
 pub use prove::baseline::BaselineFile;
 pub use prove::certificate::CertificateFile;
 pub use prove::compare::{Comparison, Variant};
@@ -126,6 +127,13 @@ pub use sim::findings::{Finding, FixStatus};
 pub use sim::outcome::{Outcome, Verdict};
 pub use sim::{MODEL_VERSION, RunError};
 pub use strategy::descriptor::StrategyEvidence;
+
+// Names from earlier releases.
+#[cfg(feature = "proptest")]
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub use self::PropertyTest as Search;
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+pub use prove::ask::kinds as fault_kinds;
 
 /// The types of the fields of [`Outcome`], [`Proof`], [`Advice`], [`Comparison`] and other results.
 pub mod results {
@@ -175,7 +183,7 @@ pub mod results {
 ///
 /// Start at [`StrategyEntry`](extend::StrategyEntry) or [`FaultEntry`](extend::FaultEntry).
 pub mod extend {
-    pub use crate::base::{Name, Span, Time, Version};
+    pub use crate::base::{Name, Time};
     pub use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues};
     pub use crate::engine::{Dist, Draw};
     pub use crate::fault::{FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget};
@@ -199,4 +207,6 @@ pub mod extend {
         SettingKind as Kind, SettingValues as Values, TargetVersionUse as Target, WaitReason as NotYet,
         Wakeups as Wait,
     };
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub use crate::{Span, Version};
 }

@@ -46,12 +46,12 @@ impl Scenario {
         Scenario::from_toml_with(text, &Extensions::new())
     }
 
-    /// Parses a scenario from TOML text that may refer to the custom strategies and fault kinds registered in `own`.
+    /// Parses a scenario from TOML text that may refer to the custom strategies and fault kinds in `extensions`.
     ///
     /// # Errors
     /// Returns every problem in the text, each with its location.
-    pub fn from_toml_with(text: &str, own: &Extensions) -> Result<Scenario, ScenarioError> {
-        scenario::parse_with("scenario.toml", text, (&[], None), own)
+    pub fn from_toml_with(text: &str, extensions: &Extensions) -> Result<Scenario, ScenarioError> {
+        scenario::parse_with("scenario.toml", text, (&[], None), extensions)
     }
 }
 
@@ -62,7 +62,7 @@ impl ScenarioBuilder {
         self
     }
     /// Sets the number of control-plane nodes. Each runs one etcd member.
-    pub fn masters(mut self, count: u32) -> ScenarioBuilder {
+    pub fn control_plane_nodes(mut self, count: u32) -> ScenarioBuilder {
         self.root.ensure_table("cluster").ensure_table("control_plane").set("replicas", count);
         self
     }
@@ -83,12 +83,12 @@ impl ScenarioBuilder {
         self
     }
     /// Registers a custom upgrade strategy and selects it. See [`Actor`](crate::strategy::Actor) for an example.
-    pub fn own_strategy(mut self, entry: &'static StrategyEntry) -> ScenarioBuilder {
+    pub fn custom_strategy(mut self, entry: &'static StrategyEntry) -> ScenarioBuilder {
         self.custom_definitions = self.custom_definitions.strategy(entry);
         self.strategy(entry.entry.name)
     }
     /// Registers a custom fault kind, so that the scenario's faults can use it. See [`FaultEntry`] for an example.
-    pub fn own_fault(mut self, kind: &'static FaultEntry) -> ScenarioBuilder {
+    pub fn custom_fault(mut self, kind: &'static FaultEntry) -> ScenarioBuilder {
         self.custom_definitions = self.custom_definitions.fault(kind);
         self
     }
@@ -96,11 +96,6 @@ impl ScenarioBuilder {
     pub fn invariant(mut self, invariant: Invariant) -> ScenarioBuilder {
         self.custom_definitions = self.custom_definitions.invariant(invariant);
         self
-    }
-    /// The name of [`invariant`](Self::invariant) in earlier releases.
-    #[cfg_attr(not(rollproof_internals), doc(hidden))]
-    pub fn law(self, law: Invariant) -> ScenarioBuilder {
-        self.invariant(law)
     }
     /// Adds a fault to inject.
     pub fn fault(mut self, fault: Fault) -> ScenarioBuilder {
@@ -138,5 +133,26 @@ impl ScenarioBuilder {
         // Clear the scenario's source locations, because its TOML was generated and is in no file that a user could
         // open.
         Ok(built.with_locations([]))
+    }
+}
+
+// Names from earlier releases.
+#[cfg_attr(not(rollproof_internals), doc(hidden))]
+impl ScenarioBuilder {
+    /// The same as [`control_plane_nodes`](Self::control_plane_nodes).
+    pub fn masters(self, count: u32) -> ScenarioBuilder {
+        self.control_plane_nodes(count)
+    }
+    /// The same as [`custom_strategy`](Self::custom_strategy).
+    pub fn own_strategy(self, entry: &'static StrategyEntry) -> ScenarioBuilder {
+        self.custom_strategy(entry)
+    }
+    /// The same as [`custom_fault`](Self::custom_fault).
+    pub fn own_fault(self, kind: &'static FaultEntry) -> ScenarioBuilder {
+        self.custom_fault(kind)
+    }
+    /// The same as [`invariant`](Self::invariant).
+    pub fn law(self, law: Invariant) -> ScenarioBuilder {
+        self.invariant(law)
     }
 }

@@ -10,7 +10,7 @@
 //!
 //! let plan = Scenario::builder("team")
 //!     .version("1.14.10", "1.15.7")
-//!     .masters(3)
+//!     .control_plane_nodes(3)
 //!     .pool(Pool::new("workers", 2))
 //!     .pool(Pool::new("clients", 1).for_clients())
 //!     .app(App::new("web").replicas(2).pre_stop("10s").traffic(Traffic::new("users").from("pool:clients").rps(50)))
@@ -30,6 +30,7 @@ mod check;
 pub(crate) mod idle_acceptances;
 mod load;
 mod operations;
+mod options;
 mod parts;
 mod regressions;
 pub(crate) mod session;
@@ -40,9 +41,10 @@ pub use crate::scenario::Extensions;
 pub use assertions::VerdictError;
 pub use builder::ScenarioBuilder;
 #[cfg(feature = "proptest")]
-pub use check::{FailingCase, PropertyTestError, Search};
+pub use check::{FailingCase, PropertyTest, PropertyTestError};
 pub use load::ImportError;
 pub use operations::SearchError;
+pub use options::CompareOptions;
 pub use parts::{App, Fault, Pool, Traffic};
 pub use regressions::{BaselineCheck, BaselineError};
 pub use session::{Session, SessionError, SessionReply};
@@ -53,5 +55,5 @@ pub use self::{
     ClusterState as Truth, Extensions as Own, Invariant as Law, SearchError as Unanswered, SessionReply as Reply,
 };
 #[cfg(feature = "proptest")]
-pub use self::{FailingCase as Found, PropertyTestError as Unsound};
+pub use self::{FailingCase as Found, PropertyTest as Search, PropertyTestError as Unsound};
 pub use crate::scenario::ScenarioError as Problems;

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use super::options::{CompareOptions, unknown_name};
 use crate::base::debug_as_display;
 use crate::prove::compare::{RiskOptions, compare_risks};
 use crate::prove::decision::{self, Terms, Waive};
@@ -118,15 +119,14 @@ impl Scenario {
     /// ```
     /// use rollproof::{AdviseOptions, Scenario};
     ///
-    /// let mut options = AdviseOptions::default();
-    /// options.seeds = 5;
+    /// let options = AdviseOptions::default().seeds(5);
     /// let advice = Scenario::from_file("scenarios/no-prestop.toml")?.advise(&options)?;
     /// Scenario::from_toml(&advice.document)?.run(1)?.ensure_holds()?;
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     ///
     /// # Errors
-    /// Fails if `options.keep` names a key that the scenario does not have, or if a run could not be completed.
+    /// Fails if `options` keeps a key that the scenario does not have, or if a run could not be completed.
     pub fn advise(&self, options: &AdviseOptions) -> Result<Advice, SearchError> {
         with_default_exec(|exec_options| self.advise_with(options, exec_options))
     }
@@ -149,18 +149,14 @@ impl Scenario {
     /// Searches seeds and faults for an invariant violation, using all CPU cores.
     ///
     /// ```
-    /// use rollproof::{ProveOptions, Scenario, Verdict, fault_kinds};
+    /// use rollproof::{ProveOptions, Scenario, Verdict};
     ///
     /// let plan = Scenario::builder("prove").version("1.14.10", "1.15.7").strategy("kops-1.15").build()?;
-    /// let proof = plan.prove(&ProveOptions {
-    ///     kinds: fault_kinds(&["etcd-member-stop".to_owned()])?,
-    ///     laws: Some(vec!["etcd-quorum"]),
-    ///     bound: 0.5,
-    ///     ..Default::default()
-    /// })?;
+    /// let options = ProveOptions::default().kinds(&["etcd-member-stop"])?.invariants(&["etcd-quorum"])?;
+    /// let proof = plan.prove(&options.bound(0.5))?;
     /// assert_eq!(proof.verdict, Verdict::Refuted, "a second member stops while one of three is being replaced");
     /// let found = proof.counterexample.ok_or("a refuted plan has one")?;
-    /// assert_eq!((found.law.as_str(), found.faults), ("etcd-quorum", 1));
+    /// assert_eq!((found.invariant(), found.faults), ("etcd-quorum", 1));
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     ///
@@ -198,39 +194,42 @@ impl Scenario {
         if let Some(mistake) = options.mistake() {
             return Err(SearchError::Mistaken(mistake));
         }
-        // Only the `Debug` form has the suggestion.
-        let options = options.resolved(self).map_err(|unknown| SearchError::Mistaken(format!("{unknown:?}")))?;
+        let options = options.resolved(self).map_err(unknown_name)?;
         Ok(prove::prove_screened(self, &options, search_mode, screening, waive, exec_options)?)
     }
 
-    /// Runs each variant of this scenario on seeds 1 to `seeds` and ranks the variants. `confidence` is the level of
-    /// the confidence intervals, strictly between 0 and 1.
+    /// Runs each variant of this scenario on the same seeds, and ranks the variants.
     ///
     /// ```
-    /// use rollproof::{Pool, Scenario, ScenarioError, Variant};
+    /// use rollproof::{CompareOptions, Pool, Scenario, Variant};
     ///
-    /// let under = |name: &str| {
-    ///     let plan = Scenario::builder("compare").version("1.14.10", "1.15.7").pool(Pool::new("workers", 3));
-    ///     let plan = plan.strategy(name).build()?;
-    ///     Ok::<_, ScenarioError>(Variant { name: name.to_owned(), plan })
-    /// };
-    /// let variants = [under("kops-1.15")?, under("masters-parallel")?];
-    /// let compared = variants[0].plan.compare(&variants, 5, 0.95)?;
-    /// assert_eq!(compared.rows[0].name, "kops-1.15", "the best first");
+    /// let cluster = Scenario::builder("compare").version("1.14.10", "1.15.7").pool(Pool::new("workers", 3));
+    /// let kops = cluster.clone().strategy("kops-1.15").build()?;
+    /// let parallel = cluster.strategy("masters-parallel").build()?;
+    /// let variants = [Variant::new("parallel", parallel), Variant::new("kops", kops.clone())];
+    /// let compared = kops.compare_with(&variants, &CompareOptions::default().seeds(5))?;
+    /// assert_eq!(compared.rows[0].name, "kops", "the best first");
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     ///
     /// # Errors
-    /// Fails if there are no variants or no seeds, if `confidence` is out of range, or if a run could not be completed.
-    pub fn compare(&self, variants: &[Variant], seeds: u64, confidence: f64) -> Result<Comparison, SearchError> {
-        with_default_exec(|exec_options| {
-            self.compare_with(variants, &Grid::default(), seeds, confidence, None, exec_options)
-        })
+    /// Fails if there are no variants, if `options` is invalid, or if a run could not be completed.
+    pub fn compare_with(&self, variants: &[Variant], options: &CompareOptions) -> Result<Comparison, SearchError> {
+        with_default_exec(|exec| self.rank(variants, &Grid::default(), options.seeds, options.confidence, None, exec))
     }
 
-    /// Ranks scenario variants like [`Scenario::compare`], but uses the caller's thread count, progress callback and
-    /// saved runs. If `risk` is set, the ranking also counts the chance that one injected fault harms each variant.
-    pub(crate) fn compare_with(
+    /// Like [`compare_with`](Self::compare_with), with the options as numbers.
+    ///
+    /// # Errors
+    /// As [`compare_with`](Self::compare_with).
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub fn compare(&self, variants: &[Variant], seeds: u64, confidence: f64) -> Result<Comparison, SearchError> {
+        self.compare_with(variants, &CompareOptions { seeds, confidence })
+    }
+
+    /// Ranks the variants as they are, with the caller's thread count, progress callback and saved runs. If `risk` is
+    /// set, the ranking also counts the chance that one injected fault harms each variant.
+    pub(crate) fn rank(
         &self,
         variants: &[Variant],
         grid: &Grid,

@@ -64,7 +64,7 @@ impl BaselineFile {
     /// ```
     /// use rollproof::{BaselineFile, ProveOptions, Scenario, Verdict};
     ///
-    /// let options = ProveOptions { faults: 0, bound: 0.2, ..Default::default() };
+    /// let options = ProveOptions::default().faults(0).bound(0.2);
     /// let scenario = Scenario::from_file("scenarios/book-ch18.toml")?;
     /// let mut baseline = BaselineFile::default();
     /// baseline.accept(&scenario.prove(&options)?);

@@ -49,7 +49,7 @@ impl CertificateFile {
     /// use rollproof::{CertificateFile, ProveOptions, Scenario};
     ///
     /// let scenario = Scenario::from_file("scenarios/book-ch18.toml")?;
-    /// let options = ProveOptions { faults: 0, bound: 0.2, ..Default::default() };
+    /// let options = ProveOptions::default().faults(0).bound(0.2);
     /// let json = rollproof::to_json(&CertificateFile::new(&scenario, &options, &scenario.prove(&options)?));
     /// assert!(CertificateFile::from_json(&json)?.verify()?.is_valid());
     /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -61,12 +61,12 @@ impl CertificateFile {
         self.verify_with(&Extensions::default())
     }
 
-    /// Repeats the recorded runs, like [`verify`](Self::verify), with custom invariants, strategies or faults in `own`.
+    /// Like [`verify`](Self::verify), for a proof with custom invariants, strategies or fault kinds.
     ///
     /// # Errors
     /// Fails if this release cannot check the certificate, or if a run could not be completed.
-    pub fn verify_with(&self, own: &Extensions) -> Result<Verification, SearchError> {
-        let (scenario, options) = self.recorded_inputs(own).map_err(|why| SearchError::Mistaken(why.0))?;
+    pub fn verify_with(&self, extensions: &Extensions) -> Result<Verification, SearchError> {
+        let (scenario, options) = self.recorded_inputs(extensions).map_err(|why| SearchError::Mistaken(why.0))?;
         Ok(with_default_exec(|exec_options| self.verify_runs(&scenario, &options, 1, exec_options))?)
     }
 

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::iter::Sum;
 use std::ops::{Add, AddAssign, Div, Mul, Sub, SubAssign};
+use std::time::Duration;
 
 const NANOS_PER_SEC: u64 = 1_000_000_000;
 
@@ -10,7 +11,7 @@ const NANOS_PER_SEC: u64 = 1_000_000_000;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Time(u64);
 
-/// A non-negative duration in whole nanoseconds.
+/// A non-negative duration in whole nanoseconds. It converts to and from a [`Duration`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Span(u64);
 
@@ -115,6 +116,18 @@ impl Span {
     /// Subtracts `other`, saturating at zero.
     pub const fn saturating_sub(self, other: Span) -> Span {
         Span(self.0.saturating_sub(other.0))
+    }
+}
+
+impl From<Span> for Duration {
+    fn from(span: Span) -> Duration {
+        Duration::from_nanos(span.0)
+    }
+}
+impl From<Duration> for Span {
+    /// A duration of more than 584 years becomes [`Span::FOREVER`].
+    fn from(duration: Duration) -> Span {
+        u64::try_from(duration.as_nanos()).map_or(Span::FOREVER, Span)
     }
 }
 

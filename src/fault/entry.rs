@@ -12,9 +12,8 @@ use crate::world::messages::Disturbance;
 /// ```
 /// use rollproof::extend::{
 ///     CatalogEntry, Disturbance, FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget,
-///     Span,
 /// };
-/// use rollproof::{App, Fault, Pool, Scenario};
+/// use rollproof::{App, Fault, Pool, Scenario, Span};
 ///
 /// static CABLE: FaultEntry = FaultEntry {
 ///     entry: &CatalogEntry {
@@ -41,11 +40,10 @@ use crate::world::messages::Disturbance;
 ///     .pool(Pool::new("workers", 2))
 ///     .app(App::new("web").replicas(2))
 ///     .strategy("kops-1.15")
-///     .own_fault(&CABLE)
+///     .custom_fault(&CABLE)
 ///     .fault(Fault::new("pulled-cable").target("workers-1").at("2m"))
 ///     .build()?;
-/// assert_eq!(scenario.faults[0].kind.entry.name, "pulled-cable");
-/// scenario.run(1)?;
+/// assert_eq!(scenario.run(1)?.faults.len(), 1);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]

@@ -166,6 +166,7 @@ pub struct Scope {
     /// The requested fault kinds that have no target in this cluster, and so were not injected.
     pub without_target: Vec<&'static str>,
     /// The invariants that were checked. `None` means those in the scenario's pass criteria for each fault count.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub laws: Option<Vec<&'static str>>,
     /// The maximum number of seeds for each number of faults.
     pub seeds: u64,
@@ -301,6 +302,7 @@ pub struct ProofStage {
 
 impl ProofStage {
     /// Summarizes the runs that each injected one fault as a stage of a proof (a search over seeds and faults).
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn singles(found: SingleFaultSearch) -> ProofStage {
         ProofStage {
             faults: 1,
@@ -350,6 +352,7 @@ impl ProofStage {
     }
 
     /// Summarizes the runs that each injected two faults as a stage of a proof (a search over seeds and faults).
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn pairs(found: FaultPairResults) -> ProofStage {
         ProofStage {
             faults: 2,
@@ -368,6 +371,7 @@ impl ProofStage {
     }
 
     /// Builds the proof stage that summarizes runs on randomly sampled seeds.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn sampled(found: SamplingResult, aimed: u64, confidence: f64) -> ProofStage {
         let count = TrialCounts { failed: found.tally.refuted, runs: found.tally.runs };
         let Interval { low, high } = confidence_sequence(count, confidence);

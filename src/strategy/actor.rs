@@ -19,11 +19,11 @@ use crate::world::messages::{CommandResponse, ReportedState};
 /// ```
 /// use rollproof::extend::{
 ///     Actor, ActorTurn, CatalogEntry, Command, CommandIds, CommandResponse, Drain, DrainSettings, NodeId, NodeReady,
-///     Orders, Poll, ReportedState, Span, StepPhase, StrategyEntry, TargetVersionUse, Time, UpgradeUnit, Wakeups,
+///     Orders, Poll, ReportedState, StepPhase, StrategyEntry, TargetVersionUse, Time, UpgradeUnit, Wakeups,
 ///     WatchedState,
 /// };
 /// use rollproof::results::UpgradeResult;
-/// use rollproof::{App, Pool, Scenario, Verdict};
+/// use rollproof::{App, Pool, Scenario, Span, Verdict};
 ///
 /// static REBOOTS: StrategyEntry = StrategyEntry {
 ///     entry: &CatalogEntry {
@@ -123,7 +123,7 @@ use crate::world::messages::{CommandResponse, ReportedState};
 ///     .version("1.14.10", "1.14.10")
 ///     .pool(Pool::new("workers", 3))
 ///     .app(App::new("web").replicas(2).max_unavailable(1))
-///     .own_strategy(&REBOOTS)
+///     .custom_strategy(&REBOOTS)
 ///     .build()?;
 /// let outcome = plan.run(1)?;
 /// assert_eq!((outcome.verdict, outcome.upgrade.result), (Verdict::Holds, UpgradeResult::Completed));

@@ -12,9 +12,9 @@ use crate::config::{CatalogEntry, SettingValues};
 /// ```
 /// use rollproof::extend::machinery::parts::{drain_within, node_ready, replaced_masters};
 /// use rollproof::extend::machinery::{Amount, Groups, Plan, PlanExecutor, Stage, Step, Transition};
-/// use rollproof::extend::{CatalogEntry, Setting, SettingKind, Span, StrategyEntry, TargetVersionUse};
+/// use rollproof::extend::{CatalogEntry, Setting, SettingKind, StrategyEntry, TargetVersionUse};
 /// use rollproof::results::UpgradeResult;
-/// use rollproof::{App, Pool, Scenario};
+/// use rollproof::{App, Pool, Scenario, Span};
 ///
 /// static TWO_BY_TWO: StrategyEntry = StrategyEntry {
 ///     entry: &CatalogEntry {
@@ -50,7 +50,7 @@ use crate::config::{CatalogEntry, SettingValues};
 ///     .version("1.14.10", "1.15.7")
 ///     .pool(Pool::new("workers", 4))
 ///     .app(App::new("web").replicas(3).max_unavailable(1))
-///     .own_strategy(&TWO_BY_TWO)
+///     .custom_strategy(&TWO_BY_TWO)
 ///     .set("strategy.drain_timeout='10m'")
 ///     .build()?;
 /// assert_eq!(plan.run(1)?.upgrade.result, UpgradeResult::Completed);

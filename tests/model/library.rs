@@ -1,11 +1,12 @@
 //! Tests the API that the crate root exports, as a user's own test suite would call it.
 
 use std::path::Path;
+use std::time::Duration;
 
 use rollproof::results::VerificationMethod;
 use rollproof::{
     AdviseOptions, App, BaselineError, BaselineFile, CertificateFile, ImportOptions, Invariant, ProveOptions, Scenario,
-    SearchError, Verdict, to_json,
+    SearchError, Span, Verdict, to_json,
 };
 
 use crate::common::load;
@@ -39,6 +40,43 @@ fn an_undecided_run_fails_a_test_too() {
     let scenario = load("book-ch18", &[]).with_invariant(Invariant::sometimes("never", |_| false));
     let error = scenario.run(1).expect("the simulation runs").ensure_holds().expect_err("the condition never occurs");
     assert!(error.verdict() == Verdict::Undecided && error.to_string().contains("never"), "{error}");
+}
+
+#[test]
+fn the_setters_of_options_set_their_fields() {
+    let set = ProveOptions::default().seeds(7).faults(2).bound(0.2).confidence(0.8).static_checks(false);
+    let set = set.faults_per_hour(3.0).kinds(&["core"]).unwrap().invariants(&["etcd-quorum"]).unwrap();
+    let literal = ProveOptions {
+        faults: 2,
+        kinds: rollproof::fault_kinds(&["core".to_owned()]).unwrap(),
+        laws: Some(vec!["etcd-quorum"]),
+        seeds: 7,
+        bound: 0.2,
+        confidence: 0.8,
+        statics: false,
+        faults_per_hour: Some(3.0),
+    };
+    assert_eq!(format!("{set:?}"), format!("{literal:?}"));
+    assert_eq!(set.kinds(&[]).unwrap().custom_fault(literal.kinds[0]).kinds.len(), 1);
+
+    let advise = AdviseOptions::default().seeds(7).faults(1).keep(&["strategy"]).ranges(true);
+    assert_eq!((advise.seeds, advise.faults, advise.ranges), (7, 1, true));
+    assert_eq!(advise.keep, ["strategy"]);
+}
+
+#[test]
+fn the_setters_of_options_suggest_a_known_name() {
+    let kind = ProveOptions::default().kinds(&["pod-delte"]).unwrap_err();
+    assert!(kind.to_string().contains("`pod-delete`"), "{kind}");
+    let invariant = ProveOptions::default().invariants(&["etcd-quorom"]).unwrap_err();
+    assert!(invariant.to_string().contains("`etcd-quorum`"), "{invariant}");
+}
+
+#[test]
+fn a_span_converts_to_and_from_a_duration() {
+    assert_eq!(Duration::from(Span::nanos(1_000_000_001)), Duration::new(1, 1));
+    assert_eq!(Span::from(Duration::from_secs(180)), Span::mins(3));
+    assert_eq!(Span::from(Duration::MAX), Span::FOREVER);
 }
 
 #[test]

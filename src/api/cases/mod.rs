@@ -71,7 +71,7 @@ pub fn clusters() -> BoxedStrategy<ScenarioBuilder> {
     let build = |((from, to), control_plane_nodes, workers): ((&str, &str), Option<u32>, u32)| {
         let builder = Scenario::builder("case").version(from, to).pool(Pool::new("workers", workers));
         let builder = builder.pool(Pool::new("clients", 1).for_clients());
-        control_plane_nodes.map_or(builder.clone(), |count| builder.masters(count))
+        control_plane_nodes.map_or(builder.clone(), |count| builder.control_plane_nodes(count))
     };
     (versions, control_plane_nodes, 3..=5_u32).prop_map(build).boxed()
 }
@@ -216,7 +216,7 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
 /// case has them, and a builder that sets such a key keeps its value. They shrink towards none.
 ///
 /// An unknown strategy or fault kind fails the test. Other invalid scenarios are discarded, and a
-/// [`Search`](crate::Search) prints how many and why.
+/// [`PropertyTest`](crate::PropertyTest) prints how many and why.
 ///
 /// ```
 /// use proptest::strategy::Strategy;
@@ -226,8 +226,8 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
 /// let plans = (clusters(), apps("web"), faults());
 /// let cases = cases_of(plans.prop_map(|(cluster, web, fault)| cluster.app(web).strategy("kubeadm").fault(fault)));
 ///
-/// rollproof::Search::new("one-fault").cases(20).find(&cases, |case| {
-///     proptest::prop_assert_eq!(case.scenario.faults.len(), 1);
+/// rollproof::PropertyTest::new("one-fault").cases(20).find(&cases, |case| {
+///     proptest::prop_assert!(case.run()?.faults.len() <= 1);
 ///     Ok(())
 /// })?;
 /// # Ok::<(), rollproof::results::PropertyTestError>(())

@@ -25,9 +25,9 @@ const DEFAULT_CASES: u32 = 256;
 ///
 /// ```
 /// use proptest::test_runner::TestCaseError;
-/// use rollproof::{Search, cases::cases};
+/// use rollproof::{PropertyTest, cases::cases};
 ///
-/// let search = Search::new("nobody-loses").cases(100).folder(std::env::temp_dir()).fewest_keys();
+/// let search = PropertyTest::new("nobody-loses").cases(100).folder(std::env::temp_dir()).fewest_keys();
 /// let result = search.find(&cases(), |case| match case.run()?.requests.lost {
 ///     0 => Ok(()),
 ///     lost => Err(TestCaseError::fail(format!("{lost} requests are lost"))),
@@ -36,7 +36,7 @@ const DEFAULT_CASES: u32 = 256;
 /// assert!(found.command().starts_with("rollproof run "), "{found}");
 /// ```
 #[derive(Clone, Debug)]
-pub struct Search {
+pub struct PropertyTest {
     name: String,
     case_count: u32,
     folder: PathBuf,
@@ -110,10 +110,10 @@ impl fmt::Display for FailingCase {
     }
 }
 
-impl Search {
+impl PropertyTest {
     /// Creates a search of 256 cases. `name` names the property and is the file stem of any counterexample.
-    pub fn new(name: &str) -> Search {
-        Search {
+    pub fn new(name: &str) -> PropertyTest {
+        PropertyTest {
             name: name.to_owned(),
             case_count: DEFAULT_CASES,
             folder: std::env::temp_dir(),
@@ -123,31 +123,31 @@ impl Search {
     }
     /// The search of `check!`. Its name includes the test's modules, so that tests of the same name do not share files.
     #[doc(hidden)]
-    pub fn for_test(module_path: &str, function: &str) -> Search {
+    pub fn for_test(module_path: &str, function: &str) -> PropertyTest {
         let parts: Vec<&str> = module_path.split("::").skip(1).chain([function]).collect();
-        Search::new(&parts.join(".")).replay_failures()
+        PropertyTest::new(&parts.join(".")).replay_failures()
     }
     /// Sets the number of cases to test.
-    pub fn cases(self, cases: u32) -> Search {
-        Search { case_count: cases, ..self }
+    pub fn cases(self, cases: u32) -> PropertyTest {
+        PropertyTest { case_count: cases, ..self }
     }
     /// Sets the directory for counterexample files. The default is the system's temporary directory.
-    pub fn folder(self, folder: impl AsRef<Path>) -> Search {
-        Search { folder: folder.as_ref().to_owned(), ..self }
+    pub fn folder(self, folder: impl AsRef<Path>) -> PropertyTest {
+        PropertyTest { folder: folder.as_ref().to_owned(), ..self }
     }
     /// First tests the failures that earlier searches saved in the folder's `NAME.seeds`, as `check!` does.
     ///
     /// They are generated again, so they have the generator's custom invariants and strategies, and pass once its
     /// scenario is fixed. They are tested in addition to the number of [`cases`](Self::cases).
-    pub fn replay_failures(self) -> Search {
-        Search { replays_failures: true, ..self }
+    pub fn replay_failures(self) -> PropertyTest {
+        PropertyTest { replays_failures: true, ..self }
     }
     /// Minimizes a counterexample further by removing keys, including those that the generator always sets.
     ///
     /// A key is removed only if the run keeps its violated invariants and the causes of its findings, and the property
     /// fails with the same message apart from numbers. Imported scenarios keep all their keys.
-    pub fn fewest_keys(self) -> Search {
-        Search { removes_unneeded_keys: true, ..self }
+    pub fn fewest_keys(self) -> PropertyTest {
+        PropertyTest { removes_unneeded_keys: true, ..self }
     }
 
     /// Tests the property on generated cases and, if all pass, returns how many were generated. A panic of the
@@ -225,7 +225,7 @@ impl Search {
 ///
 /// The body fails through `?`, `return Err(...)`, proptest's `prop_assert!` or a panic. The failing case shrinks within
 /// the generator, and the test prints its failure, the path of its scenario and the command that replays it. Later runs
-/// of the test [try saved failures first](crate::Search::replay_failures).
+/// of the test [try saved failures first](crate::PropertyTest::replay_failures).
 ///
 /// ```
 /// use rollproof::{cases, results::UpgradeResult};
@@ -244,7 +244,7 @@ macro_rules! check {
         $(#[$meta])*
         #[test]
         fn $name() {
-            let search = $crate::Search::for_test(module_path!(), stringify!($name));
+            let search = $crate::PropertyTest::for_test(module_path!(), stringify!($name));
             let search = match option_env!("CARGO_TARGET_TMPDIR") {
                 Some(folder) => search.folder(folder),
                 None => search,

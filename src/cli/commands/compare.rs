@@ -67,7 +67,7 @@ pub(crate) fn run_compare_command(
     }
     let mut comparison = with_progress_bar(terminal, flags.jobs, &mut journal, |exec_options| {
         let CompareArgs { seeds, confidence, .. } = *flags;
-        base.compare_with(&variants, &grid, seeds, confidence, risk.as_ref(), exec_options)
+        base.rank(&variants, &grid, seeds, confidence, risk.as_ref(), exec_options)
     })?;
     comparison.settings.clone_from(&flags.input.overrides);
     comparison.command = rerun_command(flags);

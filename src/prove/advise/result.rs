@@ -125,7 +125,7 @@ pub struct Advice {
     /// The advised changes, grouped by the problem that they fix.
     pub fixes: Vec<Fix>,
     /// For the surge and the parallel drains of each node pool, the values that hold with the other changes. Empty
-    /// unless [`AdviseOptions::ranges`](super::AdviseOptions::ranges) is set.
+    /// unless [`AdviseOptions::ranges`](super::AdviseOptions::ranges()) is set.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ranges: Vec<super::SettingRange>,
     /// The scenario keys whose range was not found, because the budget or the time ran out.

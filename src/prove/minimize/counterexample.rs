@@ -34,6 +34,7 @@ pub struct Counterexample {
     /// The number of injected faults that the violation needs.
     pub faults: usize,
     /// The name of the violated invariant.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub law: String,
     /// Time of the violation, in seconds since the start of the run.
     pub at_s: f64,
@@ -53,10 +54,18 @@ pub struct Counterexample {
     /// Hash of all trace events of the run, to check that a replay reproduces it.
     pub digest: String,
     /// The failing run of the original scenario, before minimization.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub plans_own: OriginalFailure,
-    /// The scenario keys that the search set for that run, each as `PATH=VALUE`. Omitted if there are none.
+    /// The scenario keys that the search set for the failing run, each as `PATH=VALUE`. Omitted if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<String>,
+}
+
+impl Counterexample {
+    /// The name of the violated invariant.
+    pub fn invariant(&self) -> &str {
+        &self.law
+    }
 }
 
 impl fmt::Display for Counterexample {

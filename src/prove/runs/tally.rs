@@ -38,6 +38,7 @@ pub struct RunTotals {
     /// For each combination of injected fault kinds, the number of runs and of runs that show the upgrade unsafe.
     pub by_kind: BTreeMap<String, Counts>,
     /// The number of failing runs, by the name of the first invariant that each violated.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub by_law: BTreeMap<String, u64>,
     /// The time at risk of dropping requests without and with the upgrade, for fault kinds that were run both ways.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -254,6 +254,7 @@ pub enum Verdict {
 pub struct Reason {
     /// Name of the invariant, such as `no-exposure` or `etcd-quorum`. It is `duration` if the upgrade exceeded
     /// `objective.max_duration`. An undecided verdict has `limit` for a simulation limit, `gap` or `assumption`.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub law: String,
     /// Time of the first violation, in seconds since the start of the run.
     pub at_s: f64,
@@ -264,6 +265,12 @@ pub struct Reason {
 }
 
 impl Reason {
+    /// The name of the invariant, such as `etcd-quorum`, or `duration` for `objective.max_duration`. An undecided
+    /// verdict has `limit`, `gap` or `assumption`.
+    pub fn invariant(&self) -> &str {
+        &self.law
+    }
+
     /// Whether this reason is about input that could not be simulated or a setting that was guessed at import, rather
     /// than something that happened in the simulation.
     pub fn is_caveat(&self) -> bool {

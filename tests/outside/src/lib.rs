@@ -4,9 +4,9 @@ use rollproof::extend::machinery::parts::{drain_within, node_ready, replaced_mas
 use rollproof::extend::machinery::{Amount, Groups, Plan, PlanExecutor, Stage, Step, Transition};
 use rollproof::extend::{
     CatalogEntry, Disturbance, FaultActions, FaultDuration, FaultEntry, FaultSet, FaultTargetKind, ResolvedTarget,
-    Setting, SettingKind, Span, StrategyEntry, TargetVersionUse,
+    Setting, SettingKind, StrategyEntry, TargetVersionUse,
 };
-use rollproof::{App, Invariant, Pool, Scenario, ScenarioBuilder, Traffic};
+use rollproof::{App, Invariant, Pool, Scenario, ScenarioBuilder, Span, Traffic};
 
 /// A cluster with this many workers and replicas of the `shop` workload.
 pub fn shop(workers: u32, replicas: u32) -> ScenarioBuilder {
@@ -22,7 +22,7 @@ pub fn shop(workers: u32, replicas: u32) -> ScenarioBuilder {
 
 /// A custom invariant: `shop` always has at least this many Ready pods.
 pub fn keeps(pods: u32) -> Invariant {
-    Invariant::always("the shop keeps its pods", move |state| state.ready("shop") >= Some(pods))
+    Invariant::always("the shop keeps its pods", move |state| state.workload("shop").ready() >= pods)
 }
 
 /// A custom strategy that replaces the control-plane nodes one at a time, then `workers_at_once` workers at a time.

@@ -12,13 +12,13 @@ fn two_replicas_keep_one_pod_ready_but_not_both() {
     assert_eq!(holds.verdict, Verdict::Holds, "{:?}", holds.reasons);
     let refuted = plan.with_invariant(keeps(2)).run(1).expect("the scenario runs");
     assert_eq!(refuted.verdict, Verdict::Refuted);
-    assert_eq!(refuted.reasons[0].law, "the shop keeps its pods");
+    assert_eq!(refuted.reasons[0].invariant(), "the shop keeps its pods");
 }
 
 #[test]
 fn custom_strategy_keeps_two_pods_only_with_one_worker_at_a_time() {
     let roll = |at_once: u32| {
-        let plan = shop(4, 3).own_strategy(&ROLL).set(&format!("strategy.workers_at_once={at_once}"));
+        let plan = shop(4, 3).custom_strategy(&ROLL).set(&format!("strategy.workers_at_once={at_once}"));
         plan.set("app.shop.pdb.max_unavailable=2").invariant(keeps(2)).build().expect("the scenario is valid")
     };
     assert_eq!(roll(1).run(1).expect("the scenario runs").verdict, Verdict::Holds);
@@ -29,7 +29,7 @@ fn custom_strategy_keeps_two_pods_only_with_one_worker_at_a_time() {
 fn custom_network_disconnect_fault_loses_requests() {
     let pulled = Fault::new("pulled-cable").target("host-of:shop-0").at("2m");
     let outcome = shop(3, 2)
-        .own_fault(&CABLE)
+        .custom_fault(&CABLE)
         .fault(pulled)
         .build()
         .expect("the scenario is valid")

@@ -36,7 +36,15 @@ pub struct Variant {
     /// The variant's name in reports.
     pub name: String,
     /// The variant's scenario.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub plan: Scenario,
+}
+
+impl Variant {
+    /// Gives a scenario the name of its row in a comparison.
+    pub fn new(name: &str, scenario: Scenario) -> Variant {
+        Variant { name: name.to_owned(), plan: scenario }
+    }
 }
 
 /// The result of a comparison. `rollproof compare` prints it as JSON, field by field.
