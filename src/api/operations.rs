@@ -200,6 +200,8 @@ impl Scenario {
 
     /// Runs each variant of this scenario on the same seeds, and ranks the variants.
     ///
+    /// A variant must keep [the invariants of this scenario](crate::guide::library#compare-variants) as well as its own.
+    ///
     /// ```
     /// use rollproof::{CompareOptions, Pool, Scenario, Variant};
     ///
@@ -213,9 +215,17 @@ impl Scenario {
     /// ```
     ///
     /// # Errors
-    /// Fails if there are no variants, if `options` is invalid, or if a run could not be completed.
+    /// Fails if there are no variants, if `options` is invalid, if an invariant of this scenario selects nothing in a
+    /// variant, or if a run could not be completed.
     pub fn compare_with(&self, variants: &[Variant], options: &CompareOptions) -> Result<Comparison, SearchError> {
-        with_default_exec(|exec| self.rank(variants, &Grid::default(), options.seeds, options.confidence, None, exec))
+        let mut variants = variants.to_vec();
+        for Variant { name, plan } in &mut variants {
+            if let Err(error) = plan.inherit_invariants(self) {
+                let message = format!("variant `{name}` cannot check the invariants of `{}`\n{error}", self.name);
+                return Err(SearchError::Mistaken(message));
+            }
+        }
+        with_default_exec(|exec| self.rank(&variants, &Grid::default(), options.seeds, options.confidence, None, exec))
     }
 
     /// Like [`compare_with`](Self::compare_with), with the options as numbers.

@@ -20,6 +20,7 @@ pub mod grid;
 pub(crate) mod guesses;
 pub(crate) mod ids;
 mod infrastructure;
+mod inherit;
 pub(crate) mod inputs;
 mod invariants;
 mod load;

@@ -312,10 +312,14 @@ impl Scenario {
         }
     }
 
-    /// Adds a program's invariant, and slows the workloads that `cluster.slow_start` now covers too.
     pub(crate) fn add_invariant(&mut self, invariant: Invariant) {
+        self.extend_invariants(|scenario| scenario.own = scenario.own.clone().invariant(invariant));
+    }
+
+    /// Calls `add`, and slows the workloads that `cluster.slow_start` covers only because of the new invariants.
+    pub(super) fn extend_invariants(&mut self, add: impl FnOnce(&mut Scenario)) {
         let already = self.slowed().into_iter().collect_set();
-        self.own = self.own.clone().invariant(invariant);
+        add(self);
         let mut apps = self.slowed();
         apps.retain(|app| !already.contains(app));
         self.slow_down(apps);

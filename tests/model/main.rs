@@ -73,6 +73,7 @@ mod sweep;
 mod terraform;
 mod tools;
 mod traffic_recording;
+mod variants;
 mod verdicts;
 mod versions;
 mod webhooks;

@@ -73,8 +73,7 @@ impl Invariant {
         grace: Duration,
         holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static,
     ) -> Invariant {
-        let grace = Span::nanos(u64::try_from(grace.as_nanos()).unwrap_or(u64::MAX));
-        Invariant { name: name.into(), when: When::Within(grace), condition: Arc::new(holds) }
+        Invariant { name: name.into(), when: When::Within(grace.into()), condition: Arc::new(holds) }
     }
     /// Creates an invariant that must be true at the end of each run, once the cluster has had time to recover.
     pub fn at_end(name: &str, holds: impl Fn(&ClusterState<'_>) -> bool + Send + Sync + 'static) -> Invariant {
@@ -96,6 +95,12 @@ impl Invariant {
 
     pub(crate) const fn grace(&self) -> Option<Span> {
         if let When::Within(grace) = self.when { Some(grace) } else { None }
+    }
+    pub(crate) fn renamed(&self, name: &str) -> Invariant {
+        Invariant { name: name.into(), ..self.clone() }
+    }
+    pub(crate) fn is_clone_of(&self, other: &Invariant) -> bool {
+        Arc::ptr_eq(&self.condition, &other.condition)
     }
 }
 
