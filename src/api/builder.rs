@@ -1,5 +1,8 @@
 //! Builds a scenario in Rust code instead of TOML.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use super::parts::{App, Fault, Pool};
 use crate::base::Collect;
 use crate::config::Table;
@@ -16,26 +19,40 @@ pub struct ScenarioBuilder {
     root: Table,
     strategy: Option<String>,
     overrides: Vec<String>,
-    custom_definitions: Extensions,
+    pub(super) custom_definitions: Extensions,
+    /// What findings point at, because the generated TOML is in no file that a user could open.
+    locations: Arc<BTreeMap<String, String>>,
 }
 
 impl Scenario {
     /// Starts building a scenario with this name. The [crate page](crate) has an example.
     pub fn builder(name: &str) -> ScenarioBuilder {
         let root = Table::of([("schema", SCHEMA.into()), ("name", name.into()), ("cluster", Table::EMPTY.into())]);
-        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), custom_definitions: Extensions::new() }
+        ScenarioBuilder {
+            root,
+            strategy: None,
+            overrides: Vec::new(),
+            custom_definitions: Extensions::new(),
+            locations: Arc::default(),
+        }
     }
 
     /// Returns a builder that starts from this scenario, to change it or to generate variations of it.
     ///
-    /// The builder keeps custom invariants, strategies and fault kinds. It does not see changes to this value's public
-    /// fields, and findings no longer point at the lines of imported manifests.
+    /// The builder keeps custom invariants, strategies and fault kinds, and findings still point at the lines of
+    /// imported manifests. It does not see changes to this value's fields.
     pub fn to_builder(&self) -> ScenarioBuilder {
         let mut root = self.table.clone();
         if root.get("name").is_none() {
             root.set("name", &self.name);
         }
-        ScenarioBuilder { root, strategy: None, overrides: Vec::new(), custom_definitions: self.own.clone() }
+        ScenarioBuilder {
+            root,
+            strategy: None,
+            overrides: Vec::new(),
+            custom_definitions: self.own.clone(),
+            locations: self.manifest_locations.clone().unwrap_or_default(),
+        }
     }
 
     /// Parses a scenario from TOML text.
@@ -73,6 +90,7 @@ impl ScenarioBuilder {
     }
     /// Adds a workload, replacing any earlier workload with the same name.
     pub fn app(mut self, app: App) -> ScenarioBuilder {
+        scenario::forget_workload(Arc::make_mut(&mut self.locations), &app.name);
         self.root.ensure_table("app").set(&app.name.clone(), app.into_table());
         self
     }
@@ -129,10 +147,9 @@ impl ScenarioBuilder {
             self.root.ensure_table("strategy").set("name", name);
         }
         let overrides = self.overrides.iter().map(|change| own.resolve_override(change)).collect_vec();
-        let built = scenario::parse_with("built.toml", &document(&self.root), (&overrides, strategy), own)?;
-        // Clear the scenario's source locations, because its TOML was generated and is in no file that a user could
-        // open.
-        Ok(built.with_locations([]))
+        let mut built = scenario::parse_with("built.toml", &document(&self.root), (&overrides, strategy), own)?;
+        built.manifest_locations = Some(self.locations);
+        Ok(built)
     }
 }
 

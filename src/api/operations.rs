@@ -12,6 +12,7 @@ use crate::prove::{self, ExecOptions, NoJournal, SampleFaultsBeforeFullSearch, S
 use crate::scenario::{self, grid::Grid};
 use crate::sim::RunOptions;
 use crate::sim::findings::Replay;
+use crate::sim::result::invariants::InvariantResult;
 use crate::{Advice, AdviseOptions, Comparison, Invariant, Outcome, Proof, ProveOptions, RunError, Scenario, Variant};
 
 /// The error from `search`, `prove`, `compare`, `verify` or `advise` when it cannot produce a result.
@@ -80,7 +81,16 @@ impl Scenario {
 
     fn search_with(&self, extent: Extent) -> Result<Outcome, SearchError> {
         let search = |exec: &mut ExecOptions<'_>| worst_case::search(self, extent, RunOptions::default(), None, exec);
-        Ok(with_default_exec(search)?.run.outcome)
+        let outcome = with_default_exec(search)?.run.outcome;
+        self.record_reach(&outcome.invariants);
+        Ok(outcome)
+    }
+
+    /// Only results count for a property test, because the runs that try a fix or a guess have another scenario.
+    fn record_reach(&self, results: &[InvariantResult]) {
+        for result in results.iter().filter(|result| result.holds) {
+            self.own.satisfy(&result.name);
+        }
     }
 
     /// Repeats the run in which [`Scenario::search`] saw a finding.
@@ -111,7 +121,9 @@ impl Scenario {
     /// # Errors
     /// Fails if the cluster never became healthy, or because of a simulator bug.
     pub fn run(&self, seed: u64) -> Result<Outcome, RunError> {
-        prove::review::run(self, seed, RunOptions::default()).map(|finished| finished.outcome)
+        let outcome = prove::review::run(self, seed, RunOptions::default())?.outcome;
+        self.record_reach(&outcome.invariants);
+        Ok(outcome)
     }
 
     /// Searches for the fewest changes with which the scenario holds, and tests them, using all CPU cores.
@@ -143,6 +155,7 @@ impl Scenario {
         }
         let mut advice = prove::advise::advise(self, options, exec_options)?;
         advice.places = self.manifest_locations.as_ref().map(|_| self.locations()).unwrap_or_default();
+        self.record_reach(&advice.invariants);
         Ok(advice)
     }
 
@@ -195,7 +208,9 @@ impl Scenario {
             return Err(SearchError::Mistaken(mistake));
         }
         let options = options.resolved(self).map_err(unknown_name)?;
-        Ok(prove::prove_screened(self, &options, search_mode, screening, waive, exec_options)?)
+        let proof = prove::prove_screened(self, &options, search_mode, screening, waive, exec_options)?;
+        self.record_reach(&proof.invariants);
+        Ok(proof)
     }
 
     /// Runs each variant of this scenario on the same seeds, and ranks the variants.
@@ -253,7 +268,11 @@ impl Scenario {
                 "a comparison needs at least one variant, at least one seed, and a confidence strictly between 0 and 1";
             return Err(SearchError::Mistaken(message.to_owned()));
         }
-        Ok(compare_risks(self, variants, grid, seeds, confidence, risk, exec_options)?)
+        let comparison = compare_risks(self, variants, grid, seeds, confidence, risk, exec_options)?;
+        for row in &comparison.rows {
+            self.record_reach(&row.invariants);
+        }
+        Ok(comparison)
     }
 }
 

@@ -1,6 +1,9 @@
 //! Custom strategies, fault kinds and invariants that a program using the library adds to the built-in ones.
 
+use std::sync::Arc;
+
 use super::aliases;
+use super::reach::Reach;
 use crate::base::{Collect, DynSort};
 use crate::config::{CatalogEntry, Diagnostic, Diagnostics, InputLocation, code, nearest};
 use crate::fault::{self, FaultEntry, UnknownFault};
@@ -35,6 +38,8 @@ pub struct Extensions {
     invariants: Vec<Invariant>,
     strategies: Vec<&'static StrategyEntry>,
     faults: Vec<&'static FaultEntry>,
+    /// Set in the case that a property test is testing.
+    reach: Option<Arc<Reach>>,
 }
 
 impl Extensions {
@@ -45,6 +50,9 @@ impl Extensions {
     /// Adds a custom invariant that is always checked, whichever invariants the scenario's pass criteria list.
     pub fn invariant(mut self, invariant: Invariant) -> Extensions {
         self.invariants.push(invariant);
+        if let Some(reach) = self.reach.clone() {
+            self.defer_sometimes(&reach);
+        }
         self
     }
     /// The name of [`invariant`](Self::invariant) in earlier releases.
@@ -80,6 +88,28 @@ impl Extensions {
     pub(super) fn pool_sometimes(&mut self) {
         for invariant in self.invariants.iter_mut().filter(|invariant| invariant.when == When::Sometimes) {
             invariant.when = When::InSomeRun;
+        }
+    }
+
+    /// Leaves the `sometimes` invariants to a property test, including those that are added later.
+    pub(crate) fn defer_sometimes(&mut self, reach: &Arc<Reach>) {
+        for invariant in &mut self.invariants {
+            if invariant.when == When::Sometimes && reach.defer(invariant.name()) {
+                invariant.when = When::InSomeRun;
+            }
+        }
+        self.reach = Some(Arc::clone(reach));
+    }
+
+    /// Whether another case of a property test may satisfy this invariant.
+    pub(crate) fn defers(&self, name: &str) -> bool {
+        self.reach.as_ref().is_some_and(|reach| reach.defers(name))
+    }
+
+    /// Tells the property test, if there is one, that this invariant holds in a result.
+    pub(crate) fn satisfy(&self, name: &str) {
+        if let Some(reach) = &self.reach {
+            reach.satisfy(name);
         }
     }
 

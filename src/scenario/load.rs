@@ -10,6 +10,7 @@ use super::gaps::{LEFT_OUT_KEY, UNUSED_KEY};
 use super::platform::managed::ControlPlaneHosting;
 use super::read_tables::{self, ParsedScenarioTables};
 use super::settings::{key_hints, presets};
+use super::unknown_keys::UnknownKeys;
 use super::upgrade::pool_strategy::PoolStrategies;
 use super::upgrade::{fault, strategy};
 use super::{Extensions, Limits, assumed, runbook, wrong_file_type};
@@ -248,6 +249,8 @@ pub struct ScenarioError {
     /// Whether one of the problems is an unknown strategy or fault kind.
     #[cfg_attr(not(feature = "proptest"), allow(dead_code))]
     pub(crate) has_unknown_kind: bool,
+    #[cfg_attr(not(feature = "proptest"), allow(dead_code))]
+    pub(crate) unknown_keys: UnknownKeys,
 }
 
 debug_as_display!(ScenarioError);
@@ -272,7 +275,12 @@ impl ScenarioError {
     }
 
     fn verbatim(sources: Sources, problems: Diagnostics) -> ScenarioError {
-        ScenarioError { sources, problems: problems.into(), has_unknown_kind: false }
+        ScenarioError {
+            sources,
+            problems: problems.into(),
+            has_unknown_kind: false,
+            unknown_keys: UnknownKeys::default(),
+        }
     }
 
     /// Keeps only the original errors, dropping follow-on errors and warnings, and adds hints for Kubernetes field
@@ -282,7 +290,8 @@ impl ScenarioError {
         problems.retain(|problem| problem.severity == Severity::Error);
         problems.reword(key_hints::add_kubernetes_key_hint);
         let has_unknown_kind = has_unknown_kind(root, &problems);
-        ScenarioError { has_unknown_kind, ..ScenarioError::new(sources, problems) }
+        let unknown_keys = UnknownKeys::find(root, &problems);
+        ScenarioError { has_unknown_kind, unknown_keys, ..ScenarioError::new(sources, problems) }
     }
 }
 

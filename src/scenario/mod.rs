@@ -26,6 +26,7 @@ mod invariants;
 mod load;
 mod platform;
 pub(crate) mod preflight;
+pub(crate) mod reach;
 mod read_tables;
 mod runbook;
 mod scale_traffic;
@@ -36,6 +37,7 @@ mod spare_connections;
 pub(crate) mod stress;
 #[cfg(test)]
 mod tests;
+mod unknown_keys;
 mod upgrade;
 mod variant;
 mod warnings;
@@ -63,6 +65,7 @@ pub(crate) use upgrade::fault::RUNBOOK_TRIGGER;
 pub use upgrade::objective::{Limits, default_with_faults};
 pub use upgrade::strategy::SelectedStrategy;
 pub use workload::objects::ObjectName;
+pub(crate) use workload::objects::forget_workload;
 
 // Names from earlier releases.
 pub use self::{

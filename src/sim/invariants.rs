@@ -318,6 +318,7 @@ impl Judge<'_> {
         let stretches = tracked.stretches(self.end).collect_vec();
         let mut at = tracked.settled.map(|settled| settled.at);
         let standing = match (tracked.invariant.when, tracked.failure(self.end)) {
+            (When::InSomeRun, _) if at.is_none() && self.scenario.own.defers(name) => Standing::Untested,
             (When::Sometimes | When::InSomeRun, _) if at.is_none() => Standing::Unreached,
             (When::AtEnd, _) | (When::Eventually, Some(_)) if !self.has_settled => Standing::Untested,
             (_, None | Some(InvariantFailure::NotExercised(_))) => Standing::Kept,

@@ -1,13 +1,13 @@
-//! Tests `Search` and `check!`: generated cases, shrinking, panics and saved failures.
+//! Tests `PropertyTest` and `check!`: generated cases, shrinking, panics and saved failures.
 
 use std::cell::RefCell;
 use std::process::Command;
 
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
-use rollproof::cases::{Case, cases_of};
+use rollproof::cases::{Case, cases_of, variations};
 use rollproof::results::{FailingCase, UpgradeResult};
-use rollproof::{App, Fault, Invariant, Pool, Scenario, ScenarioBuilder, Search, Traffic};
+use rollproof::{App, Fault, Invariant, Pool, ProveOptions, Scenario, ScenarioBuilder, Search, Traffic};
 use tempfile::TempDir;
 
 use crate::{CABLE, ROLL};
@@ -295,4 +295,161 @@ fn check_prints_one_failure_and_the_panics_of_other_threads() {
 fn a_test_that_passes_says_what_it_discarded() {
     let printed = stderr_of("a_missing_fault_target_is_discarded", &[]);
     assert!(printed.contains("property targets discarded") && printed.contains("workers-3"), "{printed}");
+}
+
+#[test]
+fn a_misspelt_key_fails_the_test() {
+    let crash = web(2).fault(Fault::new("pod-crash").target("web-0").at("1m"));
+    let changes = [
+        "strategy.maxsurge=3",
+        "stratgy.max_surge=3",
+        "app.web.replicaz=3",
+        "app.*.pdb.max_unavailible=1",
+        "app.web.max_surge=1",
+        "app.web.rollout.surg=1",
+        "app.web.start_up={ unifrom = ['1s', '2s'] }",
+        "node_pool.workers.cuont=3",
+        "node_pool.workers.strategy.maxsurge=3",
+        "cluster.control_plane.machine.bot=1m",
+        "fault[0].lastin=1m",
+        "invariant.quota={ measure = 'extra-nodes', maxx = 1 }",
+    ];
+    let (_folder, search) = search();
+    for change in changes {
+        let cases = cases_of(prop_oneof![Just(web(2)), Just(crash.clone().set(change))]);
+        let error = search.find(&cases, |_| Ok(())).expect_err(change);
+        assert!(error.to_string().contains("sets an unknown key"), "{error}");
+    }
+}
+
+#[test]
+fn a_key_of_another_strategy_or_kind_is_discarded() {
+    let misfits = [
+        web(2).strategy("kubeadm").set("strategy.max_surge=1"),
+        web(2).custom_strategy(&ROLL).strategy("kubeadm").set("strategy.workers_at_once=1"),
+        web(2).set("node_pool.workers.strategy.budget=1"),
+        web(2).set("app.web.rollout.partition=1"),
+        web(2).fault(Fault::new("pod-delete").target("web-0").at("1m").lasting("1m")),
+        web(2).set("invariant.quota={ measure = 'extra-nodes', max = 1, faults.1.min = 1 }"),
+    ];
+    let (_folder, search) = search();
+    for misfit in misfits {
+        assert!(misfit.clone().build().unwrap_err().to_string().contains("unknown key"));
+        search.find(&cases_of(prop_oneof![Just(web(2)), Just(misfit)]), |_| Ok(())).unwrap();
+    }
+}
+
+fn has_replicas(count: u32) -> Invariant {
+    Invariant::sometimes(&format!("has {count}"), move |state| state.workload("web").desired() == count)
+}
+
+/// Cases with two or three replicas, and a `sometimes` for each of `counts`.
+fn reaching(counts: [u32; 2]) -> BoxedStrategy<Case> {
+    let invariants = counts.map(has_replicas);
+    cases_of((2..4_u32).prop_map(move |pods| invariants.iter().cloned().fold(web(pods), ScenarioBuilder::invariant)))
+}
+
+#[test]
+fn each_sometimes_needs_one_case() {
+    let properties: [Property; 5] = [
+        holds,
+        |case| holds(&case.with(&["app.web.grace=40s"])?),
+        |case| Ok(case.scenario.search_runs(1)?.ensure_holds()?),
+        |case| Ok(case.scenario.prove(&ProveOptions::default().faults(0).bound(0.8))?.ensure_holds()?),
+        |case| std::thread::scope(|scope| scope.spawn(|| holds(case)).join().expect("no panic")),
+    ];
+    let (_folder, search) = search();
+    let search = search.cases(6);
+    for property in properties {
+        assert_eq!(search.find(&reaching([2, 3]), property).unwrap(), 6);
+        let found = failure(&search, &reaching([3, 4]), property);
+        assert!(found.why.starts_with("no case satisfied `has 4`") && !found.why.contains("has 3"), "{found}");
+        assert!(property(&found.case).is_err());
+    }
+}
+
+#[test]
+fn a_property_can_add_a_sometimes_and_see_which_case_satisfies_it() {
+    let (_folder, search) = search();
+    let result = search.cases(6).find(&cases_of((2..4_u32).prop_map(web)), |case| {
+        let outcome = case.scenario.clone().with_invariant(has_replicas(3)).run(1)?;
+        prop_assert_eq!(outcome.invariants[0].holds, replicas(case) == 3);
+        Ok(outcome.ensure_holds()?)
+    });
+    result.unwrap();
+}
+
+#[test]
+fn a_rejected_case_does_not_satisfy_sometimes() {
+    let (_folder, search) = search();
+    let found = failure(&search.cases(4), &reaching([2, 3]), |case| {
+        let outcome = case.run()?;
+        prop_assume!(replicas(case) == 2);
+        Ok(outcome.ensure_holds()?)
+    });
+    assert!(found.why.contains("has 3"), "{found}");
+}
+
+#[test]
+fn a_property_may_expect_an_unsatisfied_sometimes() {
+    let (_folder, search) = search();
+    let result = search.cases(2).find(&reaching([4, 5]), |case| {
+        prop_assert!(holds(case).is_err());
+        Ok(())
+    });
+    assert_eq!(result.unwrap(), 2);
+}
+
+#[test]
+fn a_test_that_passes_names_an_unsatisfied_sometimes() {
+    let printed = stderr_of("a_property_may_expect_an_unsatisfied_sometimes", &[]);
+    assert!(printed.contains("no case satisfied `has 4`"), "{printed}");
+}
+
+#[test]
+fn a_failing_variation_points_at_its_input() {
+    let imported = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &Default::default()).unwrap();
+    let (_folder, search) = search();
+    for scenario in [imported, Scenario::from_file("scenarios/no-prestop.toml").unwrap()] {
+        let location = scenario.run(2).unwrap().findings.remove(0).location.unwrap();
+        let found = failure(&search, &cases_of(variations(&scenario)), holds);
+        assert!(found.why.contains(&location), "{found}");
+        assert!(message(holds, &found.case.with(&["about=changed"]).unwrap()).contains(&location));
+        let replaced = found.case.scenario.to_builder().app(App::new("web")).build().unwrap();
+        assert!(!replaced.locations().contains_key("web"));
+    }
+}
+
+rollproof::check! {
+    #![proptest_config(ProptestConfig::with_cases(3))]
+
+    /// proptest's users write the attribute.
+    #[test]
+    fn prints_configured_cases(case in cases_of(Just(web(2)))) {
+        println!("seed {}", case.seed);
+    }
+
+    #[should_panic(expected = "7 replicas")]
+    fn a_block_can_have_several_tests(case in cases_of(Just(web(7)))) {
+        has_few_replicas(case)?;
+    }
+}
+
+rollproof::check! {
+    fn prints_default_cases(case in cases_of(Just(web(2)))) {
+        println!("seed {}", case.seed);
+    }
+}
+
+#[test]
+fn the_environment_overrides_the_configured_number_of_cases() {
+    let runs =
+        [("default", None, 256), ("default", Some("5"), 5), ("configured", None, 3), ("configured", Some("5"), 5)];
+    for (test, variable, expected) in runs {
+        let mut command = Command::new(std::env::current_exe().unwrap());
+        command.args(["--nocapture", "--exact", &format!("property_tests::prints_{test}_cases")]);
+        command.env_remove("PROPTEST_CASES").envs(variable.map(|cases| ("PROPTEST_CASES", cases)));
+        let printed = String::from_utf8(command.output().unwrap().stdout).unwrap();
+        assert_eq!(printed.matches("seed ").count(), expected, "{printed}");
+    }
 }

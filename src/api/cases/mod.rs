@@ -46,7 +46,8 @@ impl Case {
     /// Returns every problem in the modified scenario.
     pub fn with(&self, changes: &[&str]) -> Result<Case, ScenarioError> {
         let changes = changes.iter().map(|change| self.scenario.own.resolve_override(change)).collect_vec();
-        let scenario = scenario::parse_with("case.toml", &self.toml(), (&changes, None), &self.scenario.own)?;
+        let mut scenario = scenario::parse_with("case.toml", &self.toml(), (&changes, None), &self.scenario.own)?;
+        scenario.manifest_locations.clone_from(&self.scenario.manifest_locations);
         Ok(Case { scenario, seed: self.seed })
     }
 }
@@ -189,7 +190,10 @@ pub fn variations(scenario: &Scenario) -> BoxedStrategy<ScenarioBuilder> {
     let apps = || scenario.spec.apps.iter();
     let slower = apps().flat_map(|app| ["30s", "60s"].map(|time| format!("app.{}.start_up='{time}'", app.name)));
     let pods = apps().filter(|app| app.replicas > 0).map(|app| format!("{}-0", app.name));
-    let base = scenario.to_builder();
+    let base = match scenario.manifest_locations {
+        Some(_) => scenario.to_builder(),
+        None => scenario.clone().with_locations(scenario.locations()).to_builder(),
+    };
     let [larger, slower, pod] =
         [larger.collect_vec(), slower.collect_vec(), pods.collect_vec()].map(optional_choice_strategy);
     (larger, slower, pod, 1..=15_u32)
@@ -215,7 +219,7 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
 /// replicas, slow starts, a busy kube-proxy or another order of the nodes. They are keys of `[cluster]`, so a saved
 /// case has them, and a builder that sets such a key keeps its value. They shrink towards none.
 ///
-/// An unknown strategy or fault kind fails the test. Other invalid scenarios are discarded, and a
+/// An unknown strategy, fault kind or key fails the test. Other invalid scenarios are discarded, and a
 /// [`PropertyTest`](crate::PropertyTest) prints how many and why.
 ///
 /// ```

@@ -48,6 +48,10 @@ impl Strategy for ValidCases {
             if error.has_unknown_kind {
                 return Err(format!("the generator names an unknown strategy or fault kind\n{error}").into());
             }
+            let (builder, ..) = drafts.current();
+            if error.unknown_keys.has_misspelt(&builder.custom_definitions) {
+                return Err(format!("the generator sets an unknown key\n{error}").into());
+            }
             let problems = error.problems().sorted();
             let reason = problems.iter().map(|problem| problem.message.as_str()).collect_vec().join("; ");
             Discards::record(&reason);

@@ -14,7 +14,7 @@ use crate::sim::outcome::UpgradeResult;
 /// case invalid, pass, or fail in another way.
 ///
 /// An imported scenario stays unchanged, because its keys describe the user's workloads.
-pub(super) fn remove_keys(failure: &mut Failure, property: Property<'_>) {
+pub(super) fn remove_keys(failure: &mut Failure, property: &Property<'_>) {
     if has_imported_workloads(&failure.case.scenario.table) {
         return;
     }
@@ -96,7 +96,8 @@ fn has_imported_workloads(scenario_table: &Table) -> bool {
 
 /// Rebuilds a test case from a modified scenario TOML table. Returns `None` if that is not a valid scenario.
 fn case_with_scenario_table(case: &Case, table: Table) -> Option<Case> {
-    let scenario = scenario::from_table(&case.scenario.name, table, &case.scenario.own).ok()?;
+    let mut scenario = scenario::from_table(&case.scenario.name, table, &case.scenario.own).ok()?;
+    scenario.manifest_locations.clone_from(&case.scenario.manifest_locations);
     Some(Case { scenario, seed: case.seed })
 }
 

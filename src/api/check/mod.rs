@@ -10,25 +10,23 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use proptest::prelude::Strategy;
-use proptest::test_runner::TestCaseError;
+use proptest::test_runner::{Config, TestCaseError, contextualize_config};
 
-use self::runner::{Failure, Property, Runner, Stop};
+use self::runner::{Failure, Limits, Runner, Stop};
 use self::saved::Origin;
 use super::cases::Case;
 use crate::base::debug_as_display;
 use crate::config::escape::shell_quote;
 
-const DEFAULT_CASES: u32 = 256;
-
-/// Checks a property against generated scenarios. The search is deterministic: it generates the same cases on any
+/// Checks a property against generated scenarios. The test is deterministic: it generates the same cases on any
 /// machine.
 ///
 /// ```
 /// use proptest::test_runner::TestCaseError;
 /// use rollproof::{PropertyTest, cases::cases};
 ///
-/// let search = PropertyTest::new("nobody-loses").cases(100).folder(std::env::temp_dir()).fewest_keys();
-/// let result = search.find(&cases(), |case| match case.run()?.requests.lost {
+/// let test = PropertyTest::new("nobody-loses").cases(100).folder(std::env::temp_dir()).fewest_keys();
+/// let result = test.find(&cases(), |case| match case.run()?.requests.lost {
 ///     0 => Ok(()),
 ///     lost => Err(TestCaseError::fail(format!("{lost} requests are lost"))),
 /// });
@@ -38,7 +36,7 @@ const DEFAULT_CASES: u32 = 256;
 #[derive(Clone, Debug)]
 pub struct PropertyTest {
     name: String,
-    case_count: u32,
+    limits: Limits,
     folder: PathBuf,
     removes_unneeded_keys: bool,
     replays_failures: bool,
@@ -50,7 +48,7 @@ pub enum PropertyTestError {
     /// A generated case violates the property.
     #[error(transparent)]
     Fails(Box<FailingCase>),
-    /// The generator names an unknown strategy or fault kind, or too many cases were rejected. Holds the reason.
+    /// The generator names an unknown strategy, fault kind or key, or too many cases were rejected. Holds the reason.
     #[error("could not generate enough test cases: {0}")]
     Undrawn(String),
 }
@@ -111,11 +109,12 @@ impl fmt::Display for FailingCase {
 }
 
 impl PropertyTest {
-    /// Creates a search of 256 cases. `name` names the property and is the file stem of any counterexample.
+    /// Creates a test of 256 cases, or as many as the environment variable `PROPTEST_CASES` says. `name` names the
+    /// property and is the file stem of any counterexample.
     pub fn new(name: &str) -> PropertyTest {
         PropertyTest {
             name: name.to_owned(),
-            case_count: DEFAULT_CASES,
+            limits: Limits::of(&Config::default()),
             folder: std::env::temp_dir(),
             removes_unneeded_keys: false,
             replays_failures: false,
@@ -127,9 +126,16 @@ impl PropertyTest {
         let parts: Vec<&str> = module_path.split("::").skip(1).chain([function]).collect();
         PropertyTest::new(&parts.join(".")).replay_failures()
     }
-    /// Sets the number of cases to test.
-    pub fn cases(self, cases: u32) -> PropertyTest {
-        PropertyTest { case_count: cases, ..self }
+    /// Applies the `proptest_config` of `check!`, and then the environment, as `proptest!` does.
+    #[doc(hidden)]
+    pub fn configured(self, config: &Config) -> PropertyTest {
+        let config = contextualize_config(config.clone());
+        PropertyTest { limits: Limits::of(&config), replays_failures: config.failure_persistence.is_some(), ..self }
+    }
+    /// Sets the number of cases to test, whatever `PROPTEST_CASES` says.
+    pub fn cases(mut self, cases: u32) -> PropertyTest {
+        self.limits.cases = cases;
+        self
     }
     /// Sets the directory for counterexample files. The default is the system's temporary directory.
     pub fn folder(self, folder: impl AsRef<Path>) -> PropertyTest {
@@ -153,17 +159,18 @@ impl PropertyTest {
     /// Tests the property on generated cases and, if all pass, returns how many were generated. A panic of the
     /// property is a failure. If invalid scenarios were discarded, a warning on standard error says how many and why.
     ///
+    /// An [`Invariant::sometimes`](crate::Invariant::sometimes) leaves a verdict undecided only if no case satisfies it.
+    ///
     /// # Errors
     /// Returns the first failing case, shrunk and written to a file. Also fails if the generator or the property
-    /// rejects too many cases, or if the generator names an unknown strategy or fault kind.
+    /// rejects too many cases, or if the generator names an unknown strategy, fault kind or key.
     pub fn find(
         &self,
         cases: &impl Strategy<Value = Case>,
         property: impl Fn(&Case) -> Result<(), TestCaseError>,
     ) -> Result<u32, PropertyTestError> {
-        let property = Property(&property);
         let saved = if self.replays_failures { self.saved_failures() } else { Vec::new() };
-        let mut runner = Runner::new(cases, property, self.case_count);
+        let mut runner = Runner::new(cases, &property, self.limits);
         let failure = match runner.run(&saved) {
             Ok(()) => None,
             Err(Stop::Failed(failure)) => Some(*failure),
@@ -177,12 +184,21 @@ impl PropertyTest {
         if !runner.discards.is_empty() {
             self.warn(&runner.discards.to_string());
         }
-        let Some(mut failure) = failure else { return Ok(runner.drawn) };
+        let unreached = &runner.property.unreached;
+        let Some(mut failure) = failure else {
+            for name in unreached {
+                self.warn(&format!("passes, but no case satisfied `{name}`; to fail on that, call `ensure_holds`"));
+            }
+            return Ok(runner.drawn);
+        };
         if self.removes_unneeded_keys {
-            minimize::remove_keys(&mut failure, property);
+            minimize::remove_keys(&mut failure, &runner.property);
         }
         let file = self.save(&failure);
-        let Failure { case, why, .. } = failure;
+        let Failure { case, mut why, .. } = failure;
+        for name in unreached {
+            why = format!("no case satisfied `{name}`\n{why}");
+        }
         let failing_case = FailingCase { name: self.name.clone(), case, why, drawn: runner.drawn, file };
         Err(PropertyTestError::Fails(Box::new(failing_case)))
     }
@@ -221,16 +237,21 @@ impl PropertyTest {
     }
 }
 
-/// Defines a test that checks a property against generated cases.
+/// Defines tests that each check a property against generated cases.
 ///
 /// The body fails through `?`, `return Err(...)`, proptest's `prop_assert!` or a panic. The failing case shrinks within
 /// the generator, and the test prints its failure, the path of its scenario and the command that replays it. Later runs
 /// of the test [try saved failures first](crate::PropertyTest::replay_failures).
 ///
+/// As in `proptest!`, `#![proptest_config(...)]` applies to all tests of the block, and `PROPTEST_CASES` overrides its
+/// number of cases. The [guide](crate::guide::library#settings) lists the settings.
+///
 /// ```
+/// use proptest::prelude::ProptestConfig;
 /// use rollproof::{cases, results::UpgradeResult};
 ///
 /// rollproof::check! {
+///     #![proptest_config(ProptestConfig::with_cases(8))]
 ///     fn no_plan_comes_to_its_horizon(case in cases::cases()) {
 ///         let outcome = case.run()?;
 ///         proptest::prop_assert_ne!(outcome.upgrade.result, UpgradeResult::Horizon);
@@ -240,20 +261,39 @@ impl PropertyTest {
 /// ```
 #[macro_export]
 macro_rules! check {
-    ($(#[$meta:meta])* fn $name:ident($case:ident in $cases:expr) $body:block) => {
-        $(#[$meta])*
+    (
+        #![proptest_config($config:expr)]
+        $($(#[$($attribute:tt)*])* fn $name:ident($case:ident in $cases:expr $(,)?) $body:block)+
+    ) => {$(
+        $crate::check! { @test $config, [$([$($attribute)*])*] [] $name($case in $cases) $body }
+    )+};
+    ($($(#[$($attribute:tt)*])* fn $name:ident($case:ident in $cases:expr $(,)?) $body:block)+) => {
+        $crate::check! {
+            #![proptest_config(::core::default::Default::default())]
+            $($(#[$($attribute)*])* fn $name($case in $cases) $body)+
+        }
+    };
+    // `proptest!` needs a `#[test]`, which would define the test twice here.
+    (@test $config:expr, [[test] $($unread:tt)*] $($rest:tt)+) => {
+        $crate::check! { @test $config, [$($unread)*] $($rest)+ }
+    };
+    (@test $config:expr, [$attribute:tt $($unread:tt)*] [$($kept:tt)*] $($rest:tt)+) => {
+        $crate::check! { @test $config, [$($unread)*] [$($kept)* #$attribute] $($rest)+ }
+    };
+    (@test $config:expr, [] [$($kept:tt)*] $name:ident($case:ident in $cases:expr) $body:block) => {
+        $($kept)*
         #[test]
         fn $name() {
-            let search = $crate::PropertyTest::for_test(module_path!(), stringify!($name));
-            let search = match option_env!("CARGO_TARGET_TMPDIR") {
-                Some(folder) => search.folder(folder),
-                None => search,
+            let test = $crate::PropertyTest::for_test(module_path!(), stringify!($name)).configured(&$config);
+            let test = match option_env!("CARGO_TARGET_TMPDIR") {
+                Some(folder) => test.folder(folder),
+                None => test,
             };
-            let searched = search.find(&$cases, |$case| {
+            let result = test.find(&$cases, |$case| {
                 $body
                 Ok(())
             });
-            if let Err(error) = searched {
+            if let Err(error) = result {
                 panic!("{error}");
             }
         }

@@ -2,6 +2,8 @@
 //!
 //! proptest's own loop cannot replay a shrunk case, and at its shrinking limit it returns a case that it did not test.
 
+use std::sync::Arc;
+
 use proptest::prelude::RngExt;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestRng, TestRunner};
@@ -10,24 +12,72 @@ use super::panics;
 use super::saved::{Origin, Step};
 use crate::api::cases::Case;
 use crate::api::cases::valid::Discards;
+use crate::base::VecSet;
+use crate::scenario::reach::{Reach, Reached};
 
 /// proptest derives its shrinking limit from the number of cases. A shorter search gets the limit for this many.
 const MIN_CASES_FOR_SHRINK_LIMIT: u32 = 256;
 
+/// The settings of proptest that apply. Its `Config` is not unwind safe, so a public type cannot hold one.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub(super) cases: u32,
+    max_shrink_iters: u32,
+    max_local_rejects: u32,
+    max_global_rejects: u32,
+}
+
+impl Limits {
+    pub(super) const fn of(config: &Config) -> Limits {
+        let Config { cases, max_shrink_iters, max_local_rejects, max_global_rejects, .. } = *config;
+        Limits { cases, max_shrink_iters, max_local_rejects, max_global_rejects }
+    }
+
+    fn config(self) -> Config {
+        let Limits { cases, max_shrink_iters, max_local_rejects, max_global_rejects } = self;
+        let config = Config::with_cases(cases.max(MIN_CASES_FOR_SHRINK_LIMIT));
+        Config { max_shrink_iters, max_local_rejects, max_global_rejects, ..config }
+    }
+}
+
+type Body<'p> = &'p dyn Fn(&Case) -> Result<(), TestCaseError>;
+
 /// The user's property, with panics turned into failures.
-#[derive(Clone, Copy)]
-pub(super) struct Property<'p>(pub(super) &'p dyn Fn(&Case) -> Result<(), TestCaseError>);
+pub(super) struct Property<'p> {
+    body: Body<'p>,
+    /// The `sometimes` invariants that no case has satisfied. Empty until all cases have passed.
+    pub(super) unreached: VecSet<String>,
+}
 
 impl Property<'_> {
-    fn test(self, case: &Case) -> Result<(), TestCaseError> {
-        panics::catch(|| self.0(case)).map_err(TestCaseError::fail)?
+    fn call(&self, case: &Case) -> Result<(), TestCaseError> {
+        panics::catch(|| (self.body)(case)).map_err(TestCaseError::fail)?
+    }
+
+    /// Tests a case, in which only the `unreached` of the `sometimes` invariants can leave a verdict undecided.
+    fn test(&self, case: &Case) -> Result<Reached, TestCaseError> {
+        let reach = Arc::new(Reach::new(self.unreached.clone()));
+        let mut lenient = case.clone();
+        lenient.scenario.own.defer_sometimes(&reach);
+        let result = self.call(&lenient);
+        let reached = reach.finish();
+        let Err(error) = result else { return Ok(reached) };
+        if reached.values().all(|is_reached| *is_reached) {
+            return Err(error);
+        }
+        // The property may expect the undecided verdict, and a reported case must fail outside the test too.
+        match self.call(case) {
+            Ok(()) => Ok(reached),
+            Err(rejection @ TestCaseError::Reject(_)) => Err(rejection),
+            Err(TestCaseError::Fail(_)) => Err(error),
+        }
     }
 
     /// The message with which the property fails on `case`, if it does.
-    pub(super) fn failure(self, case: &Case) -> Option<String> {
+    pub(super) fn failure(&self, case: &Case) -> Option<String> {
         match self.test(case) {
             Err(TestCaseError::Fail(why)) => Some(why.message().to_owned()),
-            Ok(()) | Err(TestCaseError::Reject(_)) => None,
+            Ok(_) | Err(TestCaseError::Reject(_)) => None,
         }
     }
 }
@@ -46,22 +96,39 @@ pub(super) enum Stop {
     Aborted(String),
 }
 
+/// A case that passed without satisfying these `sometimes` invariants.
+struct Miss {
+    origin: Origin,
+    names: Vec<String>,
+}
+
 pub(super) struct Runner<'r, S> {
     generator: &'r S,
-    property: Property<'r>,
+    pub(super) property: Property<'r>,
     proptest: TestRunner,
     wanted: u32,
     rejected: u32,
+    /// The `sometimes` invariants that a passing case has satisfied.
+    reached: VecSet<String>,
+    misses: Vec<Miss>,
     /// The number of cases that were tested, other than for shrinking.
     pub(super) drawn: u32,
     pub(super) discards: Discards,
 }
 
 impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
-    pub(super) fn new(generator: &'r S, property: Property<'r>, wanted: u32) -> Self {
-        let config = Config::with_cases(wanted.max(MIN_CASES_FOR_SHRINK_LIMIT));
-        let proptest = TestRunner::new_with_rng(config, first_rng());
-        Runner { generator, property, proptest, wanted, rejected: 0, drawn: 0, discards: Discards::default() }
+    pub(super) fn new(generator: &'r S, body: Body<'r>, limits: Limits) -> Self {
+        Runner {
+            generator,
+            property: Property { body, unreached: VecSet::new() },
+            proptest: TestRunner::new_with_rng(limits.config(), first_rng()),
+            wanted: limits.cases,
+            rejected: 0,
+            reached: VecSet::new(),
+            misses: Vec::new(),
+            drawn: 0,
+            discards: Discards::default(),
+        }
     }
 
     /// Tests the `saved` failures, and then new cases until the wanted number have passed.
@@ -81,13 +148,32 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
                 passed += 1;
             }
         }
+        self.retest_misses()
+    }
+
+    /// Repeats the cases with a `sometimes` invariant that no case has satisfied, whose verdict is now undecided.
+    fn retest_misses(&mut self) -> Result<(), Stop> {
+        let mut misses = std::mem::take(&mut self.misses);
+        for miss in &mut misses {
+            miss.names.retain(|name| !self.reached.contains(name));
+            self.property.unreached.extend(miss.names.iter().cloned());
+        }
+        for mut miss in misses.into_iter().filter(|miss| !miss.names.is_empty()) {
+            // The rejections of these cases were counted when they were first generated.
+            self.proptest = TestRunner::new_with_rng(self.proptest.config().clone(), first_rng());
+            let (mut tree, case) = self.generate(&mut miss.origin)?;
+            if let Some(why) = self.property.failure(&case) {
+                let failure = Failure { case, why, origin: miss.origin };
+                return Err(Stop::Failed(Box::new(self.shrink(&mut tree, failure))));
+            }
+        }
         Ok(())
     }
 
-    /// Tests one case. Returns false if the property rejects it.
-    fn test(&mut self, mut origin: Origin) -> Result<bool, Stop> {
+    /// Drops the steps of `origin` that the generator cannot take.
+    fn generate(&mut self, origin: &mut Origin) -> Result<(S::Tree, Case), Stop> {
         *self.proptest.rng() = TestRng::from_seed(RngAlgorithm::ChaCha, &origin.seed);
-        let tree = self.discards.count(|| self.generator.new_tree(&mut self.proptest));
+        let tree = self.generator.new_tree(&mut self.proptest);
         let mut tree = tree.map_err(|why| Stop::Aborted(why.message().to_owned()))?;
         let mut case = tree.current();
         for step in std::mem::take(&mut origin.steps) {
@@ -96,9 +182,21 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
             case = next;
             origin.steps.push(step);
         }
+        Ok((tree, case))
+    }
+
+    /// Tests one case. Returns false if the property rejects it.
+    fn test(&mut self, mut origin: Origin) -> Result<bool, Stop> {
+        let mut discards = std::mem::take(&mut self.discards);
+        let generated = discards.count(|| self.generate(&mut origin));
+        self.discards = discards;
+        let (mut tree, case) = generated?;
         self.drawn += 1;
         match self.property.test(&case) {
-            Ok(()) => Ok(true),
+            Ok(reached) => {
+                self.record(origin, reached);
+                Ok(true)
+            }
             Err(TestCaseError::Reject(why)) => {
                 self.rejected += 1;
                 if self.rejected > self.proptest.config().max_global_rejects {
@@ -110,6 +208,20 @@ impl<'r, S: Strategy<Value = Case>> Runner<'r, S> {
                 let failure = Failure { case, why: why.message().to_owned(), origin };
                 Err(Stop::Failed(Box::new(self.shrink(&mut tree, failure))))
             }
+        }
+    }
+
+    fn record(&mut self, origin: Origin, reached: Reached) {
+        let mut names = Vec::new();
+        for (name, is_reached) in reached {
+            if is_reached {
+                self.reached.insert(name);
+            } else if !self.reached.contains(&name) {
+                names.push(name);
+            }
+        }
+        if !names.is_empty() {
+            self.misses.push(Miss { origin, names });
         }
     }
 

@@ -149,6 +149,12 @@ impl Scenario {
     }
 }
 
+/// Removes the locations of a workload and of its fields.
+pub(crate) fn forget_workload(locations: &mut BTreeMap<String, String>, workload: &str) {
+    let prefix = field_key(workload, "");
+    locations.retain(|key, _| key != workload && !key.starts_with(&prefix));
+}
+
 /// Names a field among the locations of workloads, whose own names have no space.
 fn field_key(workload: &str, key: &str) -> String {
     format!("{workload} {key}")
