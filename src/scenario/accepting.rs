@@ -1,9 +1,9 @@
 //! Changes the `accept` list of a scenario that is already loaded.
 
 use super::load::{from_table, insert_or_replace_key};
-use super::{Scenario, ScenarioError};
+use super::{Scenario, ScenarioError, Severity};
 use crate::base::Collect;
-use crate::config::{Diagnostic, InputLocation, Value, code};
+use crate::config::{Diagnostic, InputLocation, Table, Value, code};
 
 impl Scenario {
     /// Returns this scenario with `ids` added to its `accept` list. Each id names a finding, such as
@@ -28,6 +28,13 @@ impl Scenario {
         self.with_accept_list(rest)
     }
 
+    /// Removes the entries that accept only errors from the `accept` list in a scenario's `table`.
+    pub(crate) fn revoke_errors(table: &mut Table) {
+        if let Some(accepted) = table.get_mut("accept").and_then(Value::as_array_mut) {
+            accepted.retain(|entry| !entry.as_str().is_some_and(names_errors));
+        }
+    }
+
     fn with_accept_list(self, accept: Value) -> Result<Scenario, ScenarioError> {
         let mut table = self.table.clone();
         insert_or_replace_key(&mut table, "accept", accept);
@@ -44,4 +51,9 @@ impl Scenario {
         changed.input_title = input_title;
         Ok(changed)
     }
+}
+
+fn names_errors(entry: &str) -> bool {
+    let Some((start, _)) = entry.split_once([':', '*']) else { return false };
+    !start.is_empty() && Severity::Errors.name().starts_with(start)
 }

@@ -255,3 +255,17 @@ fn the_gate_of_run_passes_fixes_renames_and_merges_but_no_new_cause() {
 fn the_gate_of_prove_passes_fixes_renames_and_merges_but_no_new_cause() {
     check_sets(1, PROVE);
 }
+
+/// Without a probe, a new pod is Ready before it listens. A crash of the other pod then fails all requests.
+#[test]
+fn accepted_errors_do_not_hide_the_brief_outage_that_a_crash_adds() {
+    for (replicas, code) in [(2, 1), (4, 0)] {
+        let server = Server { replicas, ..Server::sound("orders") };
+        let workload = Workload { server, has_probe: false, calls: None };
+        let home = TestDir::with_files(&[("app.yaml", &workload.yaml())]);
+        let input = "app.yaml --to 1.35 --strategy karpenter-drift --accept errors:shop/orders";
+        let output = home.run(&format!("{PROVE} {input} -o json"));
+        assert_eq!(output.stdout.contains("total-outage/orders"), code == 1, "{}", output.text());
+        output.assert_code(code);
+    }
+}

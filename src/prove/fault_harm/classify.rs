@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::sync::atomic::AtomicBool;
 
+use super::brief::BriefOutages;
 use super::control::{
     InjectedFault, NoUpgradeBaselineSimulator, NoUpgradeRunSample, NoUpgradeRunSpec, WorstHarmWithoutUpgrade,
 };
@@ -55,6 +56,7 @@ pub(crate) struct HarmClassifier {
     allowances: VecMap<AppId, Span>,
     shared_allowances: Vec<SharedAllowance>,
     provider: Option<ProviderPlane>,
+    brief_outages: Option<BriefOutages>,
     /// The conditions that the search added to the scenario.
     pub(crate) stress: Stress,
 }
@@ -118,6 +120,7 @@ impl HarmClassifier {
             allowances: scenario.tightest_allowances(),
             shared_allowances: scenario.shared_allowances(),
             provider: ProviderPlane::of(scenario),
+            brief_outages: BriefOutages::new(scenario),
             stress: Stress::NONE,
         }
     }
@@ -142,6 +145,8 @@ impl HarmClassifier {
             allowances: scenario.tightest_allowances(),
             shared_allowances: scenario.shared_allowances(),
             provider: self.provider.clone(),
+            // A smaller scenario must fail by itself, and has no run without its faults.
+            brief_outages: None,
             ..*self
         }
     }
@@ -155,6 +160,7 @@ impl HarmClassifier {
         faults: &[InjectedFault<'_>],
         stop: &AtomicBool,
     ) -> Result<ViolationsAndNoUpgradeHarm, RunError> {
+        self.charge_brief_outages(outcome, faults, stop)?;
         if outcome.verdict != Verdict::Refuted || faults.is_empty() {
             return Ok(ViolationsAndNoUpgradeHarm::default());
         }
@@ -196,6 +202,20 @@ impl HarmClassifier {
             Some(_) => Verdict::Refuted,
         };
         Ok(ViolationsAndNoUpgradeHarm { harm_without_upgrade: Some(sample.worst.cluster_harm.clone()), violations })
+    }
+
+    fn charge_brief_outages(
+        &self,
+        outcome: &mut Outcome,
+        faults: &[InjectedFault<'_>],
+        stop: &AtomicBool,
+    ) -> Result<(), RunError> {
+        let Some(brief) = &self.brief_outages else { return Ok(()) };
+        if faults.is_empty() || !self.uses_controls(laws::NO_EXPOSURE) || brief.find(outcome).is_empty() {
+            return Ok(());
+        }
+        let controls = self.no_upgrade_runs.standard_runs(faults, stop)?;
+        brief.charge(outcome, &controls.worst, stop)
     }
 
     /// Builds the pass criteria for a counterexample file. Its replay is not compared with runs that have no upgrade,

@@ -1,5 +1,6 @@
 //! Evaluates runs with faults: pass criteria, comparison with runs without an upgrade, and risk classification.
 
+mod brief;
 mod budget;
 pub(super) mod classify;
 pub(super) mod control;

@@ -123,10 +123,17 @@ pub(in crate::prove) fn build_counterexample(
     };
     let mut minimizer = Minimizer::new(run, table, classifier, pass_criteria_table(original), stop);
     let mut finished = replay_with_trace(&minimizer, failing_run, stop, is_out_of_time)?;
+    // A run rates a brief total outage as errors, so its replay fails only if those are not accepted. It is then not
+    // minimized, because it also fails without its faults.
+    let is_accepted = finished.outcome.reasons.iter().all(|reason| reason.law != failing_run.law);
+    if is_accepted {
+        Scenario::revoke_errors(&mut minimizer.table);
+        finished = replay_with_trace(&minimizer, failing_run, stop, is_out_of_time)?;
+    }
     let chain = minimizer.record_original(&finished);
     // `chain` is `None` if the replayed run no longer violates the invariant. That should never happen, and would leave
     // nothing to minimize.
-    if chain.is_some() && minimize {
+    if chain.is_some() && minimize && !is_accepted {
         match minimizer.minimize() {
             Err(SearchFailure::Stopped) if is_out_of_time() => {}
             ended => ended?,
