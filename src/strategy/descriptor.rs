@@ -40,6 +40,8 @@ pub(crate) struct Descriptor {
     pub(crate) skips_blocked_pods: bool,
     /// Whether the user's own steps say which nodes are upgraded in which order.
     pub(crate) states_order: bool,
+    /// Whether the tool drains workers while it restarts control-plane nodes.
+    pub(crate) overlaps_control_plane: bool,
     /// Whether Karpenter drains the nodes.
     pub(crate) is_karpenter: bool,
     /// Whether kubeadm sets up the control plane, and so chooses etcd's version and the kubelets' API server.
@@ -84,6 +86,7 @@ impl Descriptor {
             renames_pools: false,
             skips_blocked_pods: false,
             states_order: false,
+            overlaps_control_plane: false,
             is_karpenter: false,
             uses_kubeadm: false,
             packaging: |_| Packaging::StaticPods,

@@ -137,11 +137,26 @@ fn remedy_for(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Remedy {
     }
     let app = problem.subject.target();
     let mut remedy = index.remedy_for_causes(app, &problem.causes);
-    let sleeps = remedy.derived.iter().any(|change| change.setting.key == PRE_STOP_SETTING.key);
-    if sleeps && app.is_some_and(|app| index.waits_for_siblings(app)) {
-        remedy.derived.clear();
+    if let Some(app) = app.filter(|_| !remedy.derived.is_empty()) {
+        remedy.derived = untested_changes(index, app, problem);
     }
     remedy
+}
+
+/// The changes that remove the problem whatever the timings. Empty if only a test can show that.
+fn untested_changes(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Vec<SettingChange> {
+    let mut causes = problem.causes.clone();
+    // A fix moves the timings, so the workload may then lose a race that it won in this run.
+    if problem.severity == Severity::Errors {
+        causes.extend(index.may_stop_early(app).then_some(RootCause::ShortPreStop));
+        causes.extend(index.app(app).readiness.is_none().then_some(RootCause::NoReadinessProbe));
+    }
+    let changes = index.remedy_for_causes(Some(app), &causes).derived;
+    let sleeps = changes.iter().any(|change| change.setting.key == PRE_STOP_SETTING.key);
+    // No endpoint is removed while kube-controller-manager has no leader.
+    let may_lack_leader =
+        problem.evidence.leaderless.is_some() || index.scenario.strategy.descriptor().overlaps_control_plane;
+    if sleeps && (may_lack_leader || index.waits_for_siblings(app)) { Vec::new() } else { changes }
 }
 
 fn headline(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> String {

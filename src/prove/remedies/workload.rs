@@ -302,12 +302,24 @@ impl ScenarioIndex<'_> {
     /// How many seconds a terminating pod must keep serving until its load balancer and kube-proxy stop routing to it.
     /// Includes a margin, and is rounded up to a multiple of 5.
     pub(super) fn needed_pre_stop_s(&self, app: AppId) -> u64 {
-        let delay = self.app(app).balancer.as_ref().map_or(Span::ZERO, |balancer| match balancer.policy {
+        sleep_outlasting(self.balancer_delay(app))
+    }
+
+    /// The longest time for which the workload's load balancer routes to a terminating pod.
+    fn balancer_delay(&self, app: AppId) -> Span {
+        self.app(app).balancer.as_ref().map_or(Span::ZERO, |balancer| match balancer.policy {
             _ if balancer.to_pods => slowest(&balancer.deregistration) + self.takeover_time(app),
             ExternalPolicy::Local => health_check_delay(balancer),
             ExternalPolicy::Cluster => Span::ZERO,
-        });
-        sleep_outlasting(delay)
+        })
+    }
+
+    /// Whether some timings let an evicted pod stop while requests are still routed to it.
+    pub(crate) fn may_stop_early(&self, app: AppId) -> bool {
+        if self.app(app).is_daemon() || self.is_cluster_dns(app) || self.clients_tolerate_shutdown(app) {
+            return false;
+        }
+        self.shutdown_delay(app) <= self.balancer_delay(app) || self.scenario.stops_soon(app)
     }
 
     /// How long the targets may stay as they are, because the drain also evicts the leader of their controller.

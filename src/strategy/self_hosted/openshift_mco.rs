@@ -37,6 +37,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     pool_keys: &[MAX_UNAVAILABLE.key],
     pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(openshift_upgrade_plan(values)))),
     rollback: Some(&rollback::OPENSHIFT),
+    overlaps_control_plane: true,
     ..Descriptor::new(&OPENSHIFT_MCO)
 };
 

@@ -11,6 +11,8 @@ use crate::sets::ManifestSet;
 const INCOMPLETE: [&str; 3] = ["none", "plan", "runbook"];
 /// The runs of the longer searches of an unfixed input. The second is only made if the first lacks the finding.
 const LONGER_SEARCHES: [u64; 2] = [2_000, 20_000];
+/// The seeds on which an unfixed input is run, until one has the finding.
+const OTHER_SEEDS: std::ops::Range<u64> = 2..2_000;
 
 /// The sets with one more hazard each. The strategies take turns.
 fn hazardous_sets() -> impl Iterator<Item = (u64, ManifestSet)> {
@@ -22,11 +24,17 @@ fn hazardous_sets() -> impl Iterator<Item = (u64, ManifestSet)> {
 
 /// Whether a longer search shows `finding` without the fix too. A fix moves the timings, and with them the seeds on
 /// which a rare race is lost.
-fn is_latent(finding: &Finding, unfixed: &Scenario, longer_searches: &[u64]) -> bool {
-    longer_searches.iter().any(|&runs| {
+fn is_in_longer_search(finding: &Finding, unfixed: &Scenario) -> bool {
+    LONGER_SEARCHES.iter().any(|&runs| {
         let outcome = unfixed.search_runs(runs).expect("the search ends");
         outcome.findings.iter().any(|known| known.id == finding.id)
     })
+}
+
+/// Whether another seed shows `finding` with the same cause, and without the fix.
+fn is_in_other_run(finding: &Finding, unfixed: &Scenario) -> bool {
+    let mut findings = OTHER_SEEDS.flat_map(|seed| unfixed.run(seed).expect("a run").findings);
+    findings.any(|known| known.id == finding.id && known.cause == finding.cause)
 }
 
 /// The findings of `after` that show that the fix of `fixed` has failed.
@@ -47,10 +55,11 @@ fn is_fixed_together(fixed: &Finding, before: &[Finding], set: &ManifestSet) -> 
     search(&set.scenario(&overrides)).findings.iter().all(|finding| finding.id != fixed.id)
 }
 
-/// Applies each fix that `examine` reports, and examines the result in the same way.
+/// Applies each fix that `examine` reports, and examines the result in the same way. `is_latent` gets the fixed
+/// finding, a new one and the unfixed input.
 fn assert_fixes_work(
     sets: impl Iterator<Item = (u64, ManifestSet)>,
-    longer_searches: &[u64],
+    is_latent: fn(&Finding, &Finding, &Scenario) -> bool,
     examine: impl Fn(&Scenario) -> (Vec<Finding>, Vec<String>),
 ) {
     let (mut applied, mut tested) = (0, 0);
@@ -65,7 +74,7 @@ fn assert_fixes_work(
             let overrides: Vec<_> = guesses.iter().chain(&finding.fix_overrides).map(String::as_str).collect();
             let (after, _) = examine(&set.scenario(&overrides));
             for failure in failures(finding, &before, after) {
-                if failure.id != finding.id && is_latent(&failure, &unfixed, longer_searches) {
+                if failure.id != finding.id && is_latent(finding, &failure, &unfixed) {
                     eprintln!("set {index} also has {} without the fix of {}", failure.id, finding.id);
                     continue;
                 }
@@ -91,15 +100,54 @@ fn a_fix_of_a_search_removes_its_finding_and_adds_none_as_severe() {
     // A search costs hundreds of runs, so the default covers every twelfth strategy.
     let step = if std::env::var_os("MANIFEST_SETS").is_some() { 1 } else { 12 };
     let sets = hazardous_sets().step_by(step);
-    assert_fixes_work(sets, &LONGER_SEARCHES, |scenario| (search(scenario).findings, Vec::new()));
+    assert_fixes_work(
+        sets,
+        |_, new, unfixed| is_in_longer_search(new, unfixed),
+        |scenario| (search(scenario).findings, Vec::new()),
+    );
+}
+
+fn assert_fixes_of_one_run_work(sets: impl Iterator<Item = (u64, ManifestSet)>) {
+    assert_fixes_work(
+        sets,
+        |fixed, new, unfixed| new.workload != fixed.workload && is_in_other_run(new, unfixed),
+        |scenario| {
+            let outcome = scenario.run(1).expect("a run");
+            (outcome.findings, outcome.overrides)
+        },
+    );
 }
 
 #[test]
 fn a_fix_of_one_run_removes_its_finding_and_adds_none_as_severe() {
-    assert_fixes_work(hazardous_sets(), &[], |scenario| {
-        let outcome = scenario.run(1).expect("a run");
-        (outcome.findings, outcome.overrides)
-    });
+    assert_fixes_of_one_run_work(hazardous_sets());
+}
+
+fn finding_of_one_run(index: u64, strategy: &'static str, id: &str) -> Finding {
+    let set = ManifestSet::generate(index).with_hazard(index, strategy);
+    let outcome = set.scenario(&[]).run(1).expect("a run");
+    outcome.findings.into_iter().find(|finding| finding.id == id).expect("the run has the finding")
+}
+
+#[test]
+fn a_probe_comes_with_a_sleep_if_the_run_only_just_outlasted_the_routes() {
+    let finding = finding_of_one_run(716_646_305, "gke-autopilot", "errors:shop/orders");
+    assert_eq!(finding.cause, "no-readiness");
+    assert!(finding.fix.contains("readiness probe") && finding.fix.contains("preStop sleep"), "{}", finding.fix);
+}
+
+#[test]
+fn a_sleep_that_must_outlast_a_failover_is_not_named_without_a_test() {
+    let finding = finding_of_one_run(81_237_304, "openshift-mco", "errors:shop/feed");
+    assert_eq!(finding.fix_overrides, [""; 0]);
+}
+
+/// The single replica of `search` has an outage on most seeds, and on seed 1 only after the fix of `feed`.
+#[test]
+fn a_fix_is_not_blamed_for_a_race_that_another_workload_loses_anyway() {
+    let index = 4_750_874;
+    let set = ManifestSet::generate(index).with_hazard(index, "kops");
+    assert_fixes_of_one_run_work([(index, set)].into_iter());
 }
 
 /// This set has three pods behind a Service with the Local policy, two of which share a node.
