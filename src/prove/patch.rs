@@ -60,7 +60,8 @@ use crate::import::patch::diff::{DIFF_FILE, SourceDiff};
 #[cfg(feature = "cli")]
 use crate::import::patch::helm::{HelmPatch, Limits, margins::Margin};
 use crate::import::patch::{
-    APPLY_SCRIPT_FILE_NAME, PatchOutcome, PlannedPatches, SettingChangeRequest, patch_folder_files, plan_patches,
+    APPLY_SCRIPT_FILE_NAME, PatchOutcome, PlannedPatches, Remarks, SettingChangeRequest, patch_folder_files,
+    plan_patches,
 };
 use crate::import::{Imported, InputFiles, Options, UnusableInput, import};
 use crate::scenario::{self, Scenario};
@@ -160,9 +161,20 @@ impl Patch {
         files: &InputFiles,
         options: &Options,
     ) -> Result<Patch, UnusableInput> {
+        Patch::respecting(advice, scenario, files, options, &Remarks::new())
+    }
+
+    /// Like [`Patch::new`], but leaves the workloads in `remarks` to their owners.
+    pub(crate) fn respecting(
+        advice: &Advice,
+        scenario: &Scenario,
+        files: &InputFiles,
+        options: &Options,
+        remarks: &Remarks,
+    ) -> Result<Patch, UnusableInput> {
         let requests =
             advice.changes.iter().map(|change| to_setting_change_request(change.path.clone(), change)).collect_vec();
-        let draft = plan_patches(files, options, scenario.spec.control_plane.from, &requests, &advice.kept)?;
+        let draft = plan_patches(files, options, scenario.spec.control_plane.from, &requests, &advice.kept, remarks)?;
         Ok(Patch::from_planned_patches(advice, draft))
     }
 
@@ -180,7 +192,8 @@ impl Patch {
         let requests = advice.changes.iter().map(request).collect_vec();
         let next = format!("{}.{}", version.major, version.minor.saturating_add(1));
         let options = Options { to: Some(next), ..Options::default() };
-        Patch::from_planned_patches(advice, plan_patches(files, &options, version, &requests, &[]).unwrap_or_default())
+        let draft = plan_patches(files, &options, version, &requests, &[], &Remarks::new());
+        Patch::from_planned_patches(advice, draft.unwrap_or_default())
     }
 
     fn from_planned_patches(advice: &Advice, draft: PlannedPatches) -> Patch {
@@ -252,6 +265,12 @@ impl Patch {
     pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, exec: &ExecOptions<'_>) {
         self.draft.deliver_as_diff(files, Limits { stop: exec.stop, is_out_of_time: exec.over });
         self.notes = review_notes(&self.draft);
+    }
+
+    /// The comments that [`Patch::deliver_as_diff`] found on the counts that this patch raises.
+    #[cfg(feature = "cli")]
+    pub(crate) const fn remarks(&self) -> &Remarks {
+        &self.draft.remarks
     }
 
     /// The margins of `advice` that are all that keeps a chart's values from making a fix.

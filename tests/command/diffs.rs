@@ -373,5 +373,21 @@ fn a_shared_pdb_keeps_its_name_and_is_relaxed_only_with_the_second_replica() {
     let web = app("web").replace("replicas: 1", "replicas: 1  # A singleton.");
     let dir = TestDir::with_files(&[("app.yaml", &format!("{web}---\n{canary}---\n{BLOCKING_PDB}"))]);
     advise(dir.path(), &["app.yaml"]).assert_says("A singleton.").assert_says("in PodDisruptionBudget web,");
-    assert!(!dir.join("fixes/fixes.diff").exists());
+    assert!(!dir.join("fixes").exists());
+}
+
+#[test]
+fn no_file_of_the_patch_raises_a_count_with_a_comment() {
+    for header in ["", "# DO NOT EDIT.\n"] {
+        let ledger = app("ledger").replace("replicas: 1", "replicas: 1  # must stay 1");
+        let dir = TestDir::with_files(&[("ledger.yaml", &format!("{header}{ledger}")), ("web.yaml", &app("web"))]);
+        advise(dir.path(), &["ledger.yaml", "web.yaml"]).assert_code(1).assert_says("must stay 1");
+        assert_contains(&dir.read("fixes/deployment-web.yaml"), "replicas");
+        assert!(!dir.join("fixes/deployment-ledger.yaml").exists());
+        for name in ["apply.sh", "kustomization.yaml", "fixes.diff"] {
+            let text = dir.read(format!("fixes/{name}"));
+            assert_contains(&text, "web.yaml");
+            assert!(!text.contains("ledger.yaml"), "{text}");
+        }
+    }
 }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use rollproof::Scenario;
+use rollproof::import::patch::Remarks;
 use rollproof::prove::advise::{Advice, AdviseOptions, SHORT_RUN, quick_advice};
 use rollproof::prove::patch::{Patch, PatchVerdicts};
 use rollproof::prove::{ExecOptions, NoJournal};
@@ -112,11 +113,26 @@ impl Adviser<'_> {
         let Some(manifests) = self.manifests.filter(|_| needs_patch) else {
             return Ok(Proposal { advice, patch: None });
         };
-        let mut patch = patch::patch_from_advice(&advice, self.scenario, manifests, exec)?;
+        let mut patch = self.plan(&advice, manifests, &Remarks::new(), exec)?;
+        // Only the diff reads the comments of the source files.
+        if !patch.remarks().is_empty() {
+            patch = self.plan(&advice, manifests, patch.remarks(), exec)?;
+        }
+        Ok(Proposal { advice, patch: Some(patch) })
+    }
+
+    fn plan(
+        &self,
+        advice: &Advice,
+        manifests: &ImportedManifests,
+        remarks: &Remarks,
+        exec: &ExecOptions<'_>,
+    ) -> Result<Patch, Failure> {
+        let mut patch = patch::patch_from_advice(advice, self.scenario, manifests, remarks, exec)?;
         if self.writes_patch {
             patch.deliver_as_diff(&manifests.files, exec);
         }
-        Ok(Proposal { advice, patch: Some(patch) })
+        Ok(patch)
     }
 }
 

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use crate::base::Collect;
+use rollproof::import::patch::Remarks;
 use rollproof::import::rendered_label;
 use rollproof::prove::ExecOptions;
 use rollproof::prove::advise::Advice;
@@ -37,10 +38,11 @@ pub(crate) fn patch_from_advice(
     advice: &Advice,
     scenario: &Scenario,
     manifests: &ImportedManifests,
+    remarks: &Remarks,
     exec: &ExecOptions<'_>,
 ) -> Result<Patch, Failure> {
     let ImportedManifests { files, options, .. } = manifests;
-    let mut patch = Patch::new(advice, scenario, files, options).map_err(|it| import_failure(&it))?;
+    let mut patch = Patch::respecting(advice, scenario, files, options, remarks).map_err(|it| import_failure(&it))?;
     patch.deliver_through_helm(advice, files, options, exec).map_err(|it| import_failure(&it))?;
     Ok(patch)
 }

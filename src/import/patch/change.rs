@@ -14,6 +14,14 @@ pub(crate) struct SettingChangeRequest {
     pub(crate) value: Value,
 }
 
+impl SettingChangeRequest {
+    /// Whether it sets a replica count in the table `[app.NAME]`.
+    pub(super) fn scales(&self, name: &str) -> bool {
+        let Some(key) = self.path.strip_prefix(&format!("app.{name}.")) else { return false };
+        WorkloadChange::from_setting(key, &self.value).is_some_and(|change| change.is_count())
+    }
+}
+
 /// A change of a workload. Durations are in seconds. Changes are planned in the order of the variants, so that one
 /// change can build on another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,6 +104,10 @@ fn duration_to_ceil_seconds(value: &Value) -> Option<u64> {
 }
 
 impl WorkloadChange {
+    pub(super) const fn is_count(&self) -> bool {
+        matches!(self, Self::Replicas(_) | Self::MaxReplicas(_))
+    }
+
     /// Returns the change that corresponds to setting `key` of an `[app.NAME]` table to `value`.
     pub(super) fn from_setting(key: &str, value: &Value) -> Option<Self> {
         let only = |key: &str| Table::of([(key, value.clone())]);

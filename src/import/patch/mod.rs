@@ -81,12 +81,18 @@ pub(crate) struct PlannedPatches {
     pub(crate) diff: Option<diff::SourceDiff>,
     #[cfg(feature = "cli")]
     changes: Vec<diff::ObjectChange>,
+    /// The comments that the diff found on the counts that these patches raise.
+    #[cfg(feature = "cli")]
+    pub(crate) remarks: Remarks,
 }
+
+/// For each workload whose count has a comment, by title, a sentence that quotes it.
+pub(crate) type Remarks = VecMap<String, String>;
 
 /// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`.
 ///
 /// A patch does not extend a grace period whose scenario key is in `kept`. The caller must leave requests for kept
-/// keys out of `requests`.
+/// keys out of `requests`. A workload in `remarks` gets no patch if it needs more replicas.
 ///
 /// # Errors
 /// If the input cannot be imported.
@@ -96,12 +102,13 @@ pub(crate) fn plan_patches(
     version: Version,
     requests: &[SettingChangeRequest],
     kept: &[String],
+    remarks: &Remarks,
 ) -> Result<PlannedPatches, UnusableInput> {
     let mut draft = PlannedPatches::default();
     import_with(files, options, &mut |input| {
         let mut planner = PatchPlanner::new(input, version);
         planner.kept = kept.to_vec();
-        let outcomes = planner.plan_all(requests);
+        let outcomes = planner.plan_all(requests, remarks);
         draft = PlannedPatches {
             outcomes,
             helm: None,
@@ -111,6 +118,8 @@ pub(crate) fn plan_patches(
             diff: None,
             #[cfg(feature = "cli")]
             changes: diff::object_changes(&planner, files),
+            #[cfg(feature = "cli")]
+            remarks: Remarks::new(),
             files: folder::patch_files_in_apply_order(&planner),
             patched_input: apply_patches_to_input(files, &planner),
             source_files: source_file_names(files, input.objects),

@@ -3,7 +3,7 @@
 use super::change::{SettingChangeRequest, WorkloadChange};
 use super::edit::{Edit, EditedObject, FieldPath};
 use super::yaml::Yaml;
-use super::{ImportedObjects, PatchOutcome};
+use super::{ImportedObjects, PatchOutcome, Remarks};
 use crate::base::{Collect, DynSort, VecMap, Version};
 use crate::config::Value;
 use crate::import::apps::network::services::Service;
@@ -26,6 +26,8 @@ pub(super) const DEPLOY_TOOL_MARKERS: [(&[&str], &str); 2] = [
         "managed by Flux or Argo CD. Make the change in Git, or the next sync can undo it.",
     ),
 ];
+
+const NEEDS_REPLICAS: &str = "It was tested only with the higher replica count.";
 
 /// Why a patch cannot make a change, as one or more sentences.
 pub(super) type ManualChangeReason = String;
@@ -78,6 +80,8 @@ pub(super) struct PatchPlanner<'r, 'a> {
     pub(super) oldest_version: Version,
     /// The scenario keys that must not change.
     pub(super) kept: Vec<String>,
+    /// The workloads that need more replicas, which only their owners may add.
+    withheld: Remarks,
     objects_by_kind: VecMap<(Kind, &'a str), Vec<Object<'a>>>,
     pub(super) pdbs: Vec<Object<'a>>,
     pub(super) apps_by_namespace: VecMap<&'a str, Vec<&'r App<'a>>>,
@@ -96,6 +100,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
             input,
             oldest_version: kubelets.fold(version.min(input.current_version), Ord::min),
             kept: Vec::new(),
+            withheld: Remarks::new(),
             objects_by_kind: VecMap::new(),
             pdbs: input.objects.iter().filter(|object| object.kind == Kind::Pdb).copied().collect_vec(),
             apps_by_namespace: VecMap::new(),
@@ -124,7 +129,8 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
     }
 
     /// Plans a patch for each requested setting change, and returns the outcomes in the same order.
-    pub(super) fn plan_all(&mut self, requests: &[SettingChangeRequest]) -> Vec<PatchOutcome> {
+    pub(super) fn plan_all(&mut self, requests: &[SettingChangeRequest], remarks: &Remarks) -> Vec<PatchOutcome> {
+        self.withhold(requests, remarks);
         let mut subjects =
             self.input.apps.iter().map(|app| WorkloadWithServices { app, services: Vec::new() }).collect_vec();
         for service in self.input.services {
@@ -158,8 +164,22 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         outcomes
     }
 
+    /// A comment in a release's values is in `remarks` for all its workloads, but concerns only those that would grow.
+    fn withhold(&mut self, requests: &[SettingChangeRequest], remarks: &Remarks) {
+        for app in self.input.apps {
+            let title = app.object.display_name();
+            let Some(remark) = remarks.get(&title) else { continue };
+            if requests.iter().any(|request| request.scales(&app.name)) {
+                self.withheld.insert(title, remark.clone());
+            }
+        }
+    }
+
     fn plan_change(&self, subject: &WorkloadWithServices<'r, 'a>, change: &WorkloadChange) -> PlanResult<'a> {
         let app = subject.app;
+        if let Some(remark) = self.withheld.get(&app.object.display_name()) {
+            return Err(if change.is_count() { remark.clone() } else { NEEDS_REPLICAS.to_owned() });
+        }
         if !matches!(
             change,
             WorkloadChange::Pdb(_)
@@ -210,21 +230,26 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
         let budget = *self.pdbs.iter().find(is_source)?;
         let change = WorkloadChange::from_setting(&format!("pdb.{key}"), value)?;
         let WorkloadChange::Pdb(fields) = &change else { return None };
-        let plan = self.plan_pdb_update(budget, fields);
+        // The edit depends on those of the PDB's workloads, because it may be safe only with more pods.
+        let workloads = self.selected_workloads(&budget);
+        let plan = match workloads.iter().any(|title| self.withheld.contains_key(title)) {
+            true => Err(NEEDS_REPLICAS.to_owned()),
+            false => self.plan_pdb_update(budget, fields),
+        };
         let outcome = self.commit_edits(&budget, &change, plan);
-        self.link_to_workloads(&budget);
+        if let Some(edited) = self.edited_objects.get_mut(&budget.identity()) {
+            edited.subjects.extend(workloads);
+        }
         Some(outcome)
     }
 
-    /// Makes the edit of a shared PDB depend on those of its workloads, because it may be safe only with more pods.
-    fn link_to_workloads(&mut self, pdb: &Object<'a>) {
-        let Some(edited) = self.edited_objects.get_mut(&pdb.identity()) else { return };
+    /// The titles of the workloads with a pod that `pdb` selects.
+    fn selected_workloads(&self, pdb: &Object<'a>) -> Vec<String> {
         let selector = pdb.yaml.get("spec.selector").map(Selector::from_label_selector).unwrap_or_default();
-        for app in self.input.apps {
-            if app.pods_matching_selector(pdb.namespace, &selector) != SelectedPodCount::None {
-                edited.subjects.insert(app.object.display_name());
-            }
-        }
+        let apps = self.input.apps.iter();
+        let selected =
+            apps.filter(|app| app.pods_matching_selector(pdb.namespace, &selector) != SelectedPodCount::None);
+        selected.map(|app| app.object.display_name()).collect_vec()
     }
 
     fn commit_edits(&mut self, subject: &Object<'a>, change: &WorkloadChange, planned: PlanResult<'a>) -> PatchOutcome {

@@ -64,6 +64,20 @@ impl Source {
         GENERATED_MARKS.iter().any(|mark| text.contains(mark))
     }
 
+    /// The comment that `object` has on a count in its `spec` that differs between `old` and `new`.
+    pub(super) fn remark(&self, object: &YamlNode, old: &YamlNode, new: &YamlNode) -> Option<&str> {
+        let root = &self.spans[self.document_of(object)];
+        let editor = Editor::new(&self.text, root);
+        let span = editor.find_object(root, object.line)?;
+        let (_, spec) = editor.entry(span, "spec").ok()?;
+        let fields = old.root().field("spec")?.map_entries();
+        let wanted = new.child("spec")?;
+        let counts = fields.filter(|(name, value)| is_count(name, value.node));
+        let changed = counts.filter(|(name, value)| wanted.child(name).is_some_and(|it| !same(it, value.node)));
+        let mut entries = changed.filter_map(|(name, _)| editor.entry(spec, name).ok());
+        entries.find_map(|(_, value)| editor.comment_after(value))
+    }
+
     /// Fails if the layout of the object prevents the rewrite.
     pub(super) fn check(&self, rewrite: &Rewrite<'_>) -> Result<(), Obstacle> {
         self.splices(rewrite).map(drop)

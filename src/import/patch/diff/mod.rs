@@ -19,9 +19,9 @@ use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
-use super::PlannedPatches;
 use super::helm::{Fix, Limits};
 use super::yaml::format_yaml_comment;
+use super::{PlannedPatches, Remarks};
 use crate::base::words::listed;
 use crate::base::{Collect, VecMap};
 use crate::import::checks::duplicates::{are_equal_values, is_same_definition};
@@ -117,6 +117,7 @@ impl PlannedPatches {
                 Err(more) => refused.extend(more),
             }
         };
+        self.remarks = remarks(&self.changes, &refused);
         let in_bases = edits.iter().filter(|edit| edit.is_in_base).map(|edit| self.changes[edit.change].title.clone());
         let in_bases = Vec::from_iter(in_bases.collect_set());
         let manual =
@@ -156,6 +157,16 @@ impl PlannedPatches {
 
 /// The obstacle of each change that is left out, by index.
 type Refused = VecMap<usize, Obstacle>;
+
+fn remarks(changes: &[ObjectChange], refused: &Refused) -> Remarks {
+    let mut remarks = Remarks::new();
+    for (index, obstacle) in refused.iter().filter(|(_, it)| matches!(it, Obstacle::Remark(_))) {
+        for subject in &changes[*index].subjects {
+            remarks.insert(subject.clone(), obstacle.to_string());
+        }
+    }
+    remarks
+}
 
 fn refuse_dependents(changes: &[ObjectChange], refused: &mut Refused) {
     let mut pending = refused.keys().copied().collect_vec();
@@ -282,6 +293,10 @@ impl<'a> Workspace<'a> {
         let is_in_release = releases.any(|chart| chart.file_index == object.yaml.file_index);
         let origin = origin.ok_or(if is_in_release { Obstacle::NoValues } else { Obstacle::NoFile })?;
         let (path, own) = self.locate(object, origin)?;
+        // A comment also rules out the patch files, so no other obstacle may hide it.
+        if let Some(comment) = self.sources[path].remark(own.yaml.node, object.yaml.node, patched) {
+            return Err(Obstacle::Remark(comment.to_owned()));
+        }
         self.directory.name(path)?;
         if self.sources[path].is_generated() {
             return Err(Obstacle::Generated);
