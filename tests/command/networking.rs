@@ -243,7 +243,8 @@ fn envoy_proxies_take_their_replicas_from_the_envoy_proxy_object() {
     let control_plane =
         workload_yaml("Deployment", "gateways/envoy-gateway", "", "", "image: envoyproxy/gateway:v1.5.0");
     let single = run_result_json(&(web_behind_gateway(controller, "") + &control_plane), "");
-    assert_eq!(finding_workloads_and_causes(&single), json!([["envoy-shop-edge", "single-replica"]]));
+    let expected = json!([["envoy-shop-edge", "single-replica"], ["envoy-gateway", "proxy-controller"]]);
+    assert_eq!(finding_workloads_and_causes(&single), expected);
 
     let reference = "parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: ha, namespace: gateways}";
     let manifests = web_behind_gateway(controller, reference) + &control_plane;

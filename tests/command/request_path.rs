@@ -425,6 +425,18 @@ fn kongs_controller_is_no_proxy() {
 }
 
 #[test]
+fn a_single_controller_of_proxies_gets_a_warning() {
+    for image in ["kong/kubernetes-ingress-controller", "istio/pilot"] {
+        for (server, warns) in [(Server::single("control"), true), (Server::pair("control"), false)] {
+            let controller = server.yaml().replace("example.test/app", image);
+            let output = run(&(controller + &web(20)), "", "-o json");
+            assert_eq!(output.stdout.contains("proxy-controller:shop/control"), warns, "{}", output.text());
+            output.assert_code(0);
+        }
+    }
+}
+
+#[test]
 fn traefik_reads_the_affinity_of_an_nginx_ingress() {
     let flag = "name: main, args: [--providers.kubernetesIngressNGINX],";
     let traefik = proxy("traefik:v3.7", "LoadBalancer", 15).replace("name: main,", flag);

@@ -12,6 +12,7 @@ mod node_images;
 mod nodes;
 mod pod_security;
 mod problem;
+mod proxies;
 mod revisions;
 mod routes;
 mod starts;
@@ -48,6 +49,7 @@ pub(super) fn check(objects: &[Object<'_>], apps: &[App<'_>], from: Version, fil
     problems.extend(objects.iter().filter_map(|object| routes::check(object, &index)));
     problems.extend(objects.iter().filter_map(|object| webhooks::check(object, objects, apps, &index)));
     problems.extend(apps.iter().filter_map(addons::check));
+    problems.extend(apps.iter().filter_map(proxies::check));
     problems.extend(images::check_addons(&templates));
     problems.extend(objects.iter().filter_map(apis::check));
     problems.extend(objects.iter().filter_map(nodes::pinned_image));

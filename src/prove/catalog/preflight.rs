@@ -4,8 +4,8 @@ use super::rule::Check::Preflight;
 use super::rule::rules;
 use crate::world::behaviour::preflight::PreflightRule::{
     AddonRollout, AddonVersion, BackendPort, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew, PendingRevision,
-    PinnedNodeImage, PodSecurity, PodStart, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredRegistry, SharedClaim,
-    ShortSleep, SystemWebhook, VolumeZone,
+    PinnedNodeImage, PodSecurity, PodStart, ProxyController, RemovedApi, RemovedFeature, RetiredNodeImage,
+    RetiredRegistry, SharedClaim, ShortSleep, SystemWebhook, VolumeZone,
 };
 
 rules! {
@@ -92,6 +92,13 @@ rules! {
         fix: "keep serving for at least 5 s after the pod begins to terminate",
         source: "rollproof guide preflight, \"Rules\"",
         checks: &[("short-sleep", Preflight(ShortSleep))],
+    }
+    ProxyController "proxy-controller" Warning {
+        explanation: "While their only controller is away, proxies keep routing to pods that have stopped, which is \
+                      not simulated.",
+        fix: "run two replicas of the controller, with a PodDisruptionBudget",
+        source: "rollproof guide preflight, \"Rules\"",
+        checks: &[("proxy-controller", Preflight(ProxyController))],
     }
     KubeProxySkew "kube-proxy-skew" Warning {
         explanation: "kube-proxy would be further behind the API server than the version skew policy allows.",

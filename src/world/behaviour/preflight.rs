@@ -23,11 +23,12 @@ pub(crate) enum PreflightRule {
     VolumeZone,
     AddonRollout,
     ShortSleep,
+    ProxyController,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 20] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 21] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -48,6 +49,7 @@ impl PreflightRule {
         ("volume-zone", Self::VolumeZone),
         ("addon-rollout", Self::AddonRollout),
         ("short-sleep", Self::ShortSleep),
+        ("proxy-controller", Self::ProxyController),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -62,7 +64,8 @@ impl PreflightRule {
             | Self::RetiredRegistry
             | Self::DataLoss
             | Self::PodStart
-            | Self::ShortSleep => Trigger::RecreatesPods,
+            | Self::ShortSleep
+            | Self::ProxyController => Trigger::RecreatesPods,
             Self::SharedClaim => Trigger::CopiesCluster,
             Self::NodeRequirements => Trigger::KeepsNodes,
             Self::RetiredNodeImage | Self::PinnedNodeImage | Self::VolumeZone => Trigger::ReplacesNodes,

@@ -1,0 +1,16 @@
+//! Finds the control planes of proxies that one eviction stops. A simulated proxy follows the endpoints by itself.
+
+use super::problem::Problem;
+use crate::import::apps::network::client_exemptions::is_proxy_control_plane;
+use crate::import::apps::{App, WorkloadKind};
+use crate::world::behaviour::preflight::PreflightRule;
+
+pub(super) fn check(app: &App<'_>) -> Option<Problem> {
+    let is_single = app.workload_kind == WorkloadKind::Deployment && app.replicas.value == 1;
+    if !is_single || !is_proxy_control_plane(app) {
+        return None;
+    }
+    let text = "its proxies get no endpoint updates while its only pod moves, which is not simulated".to_owned();
+    let fix = "run two replicas, with a PodDisruptionBudget";
+    Some(Problem::of_object(PreflightRule::ProxyController, &app.object, text, fix))
+}
