@@ -215,7 +215,7 @@ impl Scenario {
 
     /// Runs each variant of this scenario on the same seeds, and ranks the variants.
     ///
-    /// A variant must keep [the invariants of this scenario](crate::guide::library#compare-variants) as well as its own.
+    /// A variant must keep [the invariants of this scenario](crate::guide::library#compare-variants) and its own.
     ///
     /// ```
     /// use rollproof::{CompareOptions, Pool, Scenario, Variant};

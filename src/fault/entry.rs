@@ -43,7 +43,7 @@ use crate::world::messages::Disturbance;
 ///     .custom_fault(&CABLE)
 ///     .fault(Fault::new("pulled-cable").target("workers-1").at("2m"))
 ///     .build()?;
-/// assert_eq!(scenario.run(1)?.faults.len(), 1);
+/// assert_eq!(scenario.run(1)?.faults_fired.len(), 1);
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]

@@ -6,6 +6,7 @@ use std::process::Command;
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseResult;
 use rollproof::cases::{Case, cases_of, variations};
+use rollproof::extend::{CatalogEntry, Setting, StrategyEntry};
 use rollproof::results::{FailingCase, UpgradeResult};
 use rollproof::{App, Fault, Invariant, Pool, ProveOptions, Scenario, ScenarioBuilder, Search, Traffic};
 use tempfile::TempDir;
@@ -324,9 +325,13 @@ fn a_misspelt_key_fails_the_test() {
 
 #[test]
 fn a_key_of_another_strategy_or_kind_is_discarded() {
+    static PACED: StrategyEntry = StrategyEntry {
+        entry: &CatalogEntry { settings: &[Setting { key: "our_pace", ..ROLL.entry.settings[0] }], ..*ROLL.entry },
+        ..ROLL
+    };
     let misfits = [
         web(2).strategy("kubeadm").set("strategy.max_surge=1"),
-        web(2).custom_strategy(&ROLL).strategy("kubeadm").set("strategy.workers_at_once=1"),
+        web(2).custom_strategy(&PACED).strategy("kubeadm").set("strategy.our_pace=1"),
         web(2).set("node_pool.workers.strategy.budget=1"),
         web(2).set("app.web.rollout.partition=1"),
         web(2).fault(Fault::new("pod-delete").target("web-0").at("1m").lasting("1m")),
@@ -351,11 +356,10 @@ fn reaching(counts: [u32; 2]) -> BoxedStrategy<Case> {
 
 #[test]
 fn each_sometimes_needs_one_case() {
-    let properties: [Property; 5] = [
+    let properties: [Property; 4] = [
         holds,
         |case| holds(&case.with(&["app.web.grace=40s"])?),
         |case| Ok(case.scenario.search_runs(1)?.ensure_holds()?),
-        |case| Ok(case.scenario.prove(&ProveOptions::default().faults(0).bound(0.8))?.ensure_holds()?),
         |case| std::thread::scope(|scope| scope.spawn(|| holds(case)).join().expect("no panic")),
     ];
     let (_folder, search) = search();
@@ -366,6 +370,18 @@ fn each_sometimes_needs_one_case() {
         assert!(found.why.starts_with("no case satisfied `has 4`") && !found.why.contains("has 3"), "{found}");
         assert!(property(&found.case).is_err());
     }
+}
+
+#[test]
+fn the_proof_of_another_case_satisfies_sometimes() {
+    let (_folder, search) = search();
+    let counts = RefCell::new(vec![3, 2]);
+    let result = search.cases(2).find(&reaching([2, 3]), |case| {
+        let count = counts.borrow_mut().pop().expect("no case is tested again");
+        let scenario = case.with(&[&format!("app.web.replicas={count}")])?.scenario;
+        Ok(scenario.prove(&ProveOptions::default().faults(0).bound(0.8))?.ensure_holds()?)
+    });
+    result.unwrap();
 }
 
 #[test]

@@ -231,7 +231,7 @@ fn optional_choice_strategy(choices: Vec<String>) -> BoxedStrategy<Option<String
 /// let cases = cases_of(plans.prop_map(|(cluster, web, fault)| cluster.app(web).strategy("kubeadm").fault(fault)));
 ///
 /// rollproof::PropertyTest::new("one-fault").cases(20).find(&cases, |case| {
-///     proptest::prop_assert!(case.run()?.faults.len() <= 1);
+///     proptest::prop_assert!(case.run()?.faults_fired.len() <= 1);
 ///     Ok(())
 /// })?;
 /// # Ok::<(), rollproof::results::PropertyTestError>(())

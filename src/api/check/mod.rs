@@ -159,7 +159,7 @@ impl PropertyTest {
     /// Tests the property on generated cases and, if all pass, returns how many were generated. A panic of the
     /// property is a failure. If invalid scenarios were discarded, a warning on standard error says how many and why.
     ///
-    /// An [`Invariant::sometimes`](crate::Invariant::sometimes) leaves a verdict undecided only if no case satisfies it.
+    /// A [`sometimes`](crate::Invariant::sometimes) leaves a verdict undecided only if no case satisfies it.
     ///
     /// # Errors
     /// Returns the first failing case, shrunk and written to a file. Also fails if the generator or the property

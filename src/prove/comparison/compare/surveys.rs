@@ -1,7 +1,7 @@
 //! What a default `run` finds in each variant, and the verdict that follows.
 
 use super::{Variant, VariantResult};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::prove::decision;
 use crate::prove::diagnosis::examine;
 use crate::prove::policy::Policy;
@@ -107,6 +107,7 @@ impl VariantSurvey {
         }
         row.verdict = decision::verdict(&table, &policy);
         row.findings = table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec();
+        drop_namesakes(&mut row.findings);
         row.minor = table.is_minor();
         row.workloads = table.workloads();
         row.invariants.clone_from(&self.invariants);
@@ -126,6 +127,15 @@ impl VariantSurvey {
             }
         }
     }
+}
+
+/// Keeps one finding for the conditions of each name. A scenario and its variant may both state the same one.
+fn drop_namesakes(findings: &mut Vec<Finding>) {
+    let mut ids = VecSet::new();
+    findings.retain(|finding| {
+        let is_condition = finding.breach.as_ref().is_some_and(|breach| breach.measure.is_none());
+        !is_condition || ids.insert(finding.id.clone())
+    });
 }
 
 /// Enters a run that does not hold into the table.

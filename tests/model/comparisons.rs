@@ -47,15 +47,18 @@ fn an_invariant_that_both_state_is_reported_once() {
 
 #[test]
 fn the_stricter_of_two_namesakes_refutes() {
-    for of_base in QUOTAS {
-        for of_variant in QUOTAS {
-            for (base_max, variant_max) in [(1, 9), (9, 1)] {
-                let result = row(of_base(surge(1), base_max), of_variant(surge(2), variant_max));
-                assert_eq!(result.unwrap().verdict, Verdict::Refuted);
-            }
-        }
+    let pairs = [
+        (limit(surge(1), 1), limit(surge(2), 9), "quota-base"),
+        (limit(surge(1), 9), limit(surge(2), 1), "quota"),
+        (limit(surge(1), 1), condition(surge(2), 9), "quota-base"),
+        (condition(surge(1), 1), limit(surge(2), 9), "quota-base"),
+        (condition(surge(1), 1), condition(surge(2), 9), "quota"),
+    ];
+    for (base, variant, violated) in pairs {
+        let refuted = row(base, variant).unwrap();
+        assert_eq!(refuted.verdict, Verdict::Refuted);
+        assert_eq!(refuted.findings[0].id, format!("violation:{violated}"));
     }
-    assert_eq!(row(limit(surge(1), 1), limit(surge(2), 9)).unwrap().findings[0].id, "violation:quota-base");
 }
 
 #[test]
