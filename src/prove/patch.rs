@@ -267,7 +267,7 @@ impl Patch {
         self.notes = review_notes(&self.draft);
     }
 
-    /// The comments that [`Patch::deliver_as_diff`] found on the counts that this patch raises.
+    /// The comments on the counts that this patch, or only its diff, leaves alone.
     #[cfg(feature = "cli")]
     pub(crate) const fn remarks(&self) -> &Remarks {
         &self.draft.remarks

@@ -81,7 +81,7 @@ pub(crate) struct PlannedPatches {
     pub(crate) diff: Option<diff::SourceDiff>,
     #[cfg(feature = "cli")]
     changes: Vec<diff::ObjectChange>,
-    /// The comments that the diff found on the counts that these patches raise.
+    /// The comments on the counts that these patches leave alone, and on those that only their diff does.
     #[cfg(feature = "cli")]
     pub(crate) remarks: Remarks,
 }
@@ -119,7 +119,7 @@ pub(crate) fn plan_patches(
             #[cfg(feature = "cli")]
             changes: diff::object_changes(&planner, files),
             #[cfg(feature = "cli")]
-            remarks: Remarks::new(),
+            remarks: planner.withheld.clone(),
             files: folder::patch_files_in_apply_order(&planner),
             patched_input: apply_patches_to_input(files, &planner),
             source_files: source_file_names(files, input.objects),

@@ -81,7 +81,7 @@ pub(super) struct PatchPlanner<'r, 'a> {
     /// The scenario keys that must not change.
     pub(super) kept: Vec<String>,
     /// The workloads that need more replicas, which only their owners may add.
-    withheld: Remarks,
+    pub(super) withheld: Remarks,
     objects_by_kind: VecMap<(Kind, &'a str), Vec<Object<'a>>>,
     pub(super) pdbs: Vec<Object<'a>>,
     pub(super) apps_by_namespace: VecMap<&'a str, Vec<&'r App<'a>>>,

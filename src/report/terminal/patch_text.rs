@@ -194,9 +194,13 @@ fn print_first_steps(page: &mut Page, written: &WrittenPatch<'_>, room: usize) {
     shown.iter().for_each(|step| page.paragraph("  - ", step));
 }
 
-/// Sums up the review notes and the restarts, and says why there is no diff.
+/// Sums up the review notes and the restarts, and says why a patch or the diff is missing.
 fn print_reminders(page: &mut Page, written: &WrittenPatch<'_>) {
     let patch = written.patch;
+    if let Some((workload, remark)) = patch.remarks().iter().next() {
+        let text = format!("No patch for {workload}. {remark}");
+        page.paragraph("  ", &page.clip(&text, "  ", 2));
+    }
     if written.folder.is_none() {
         return;
     }

@@ -117,7 +117,7 @@ impl PlannedPatches {
                 Err(more) => refused.extend(more),
             }
         };
-        self.remarks = remarks(&self.changes, &refused);
+        self.remarks.extend(remarks(&self.changes, &refused));
         let in_bases = edits.iter().filter(|edit| edit.is_in_base).map(|edit| self.changes[edit.change].title.clone());
         let in_bases = Vec::from_iter(in_bases.collect_set());
         let manual =
