@@ -156,7 +156,8 @@ fn untested_changes(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPr
     // No endpoint is removed while kube-controller-manager has no leader.
     let may_lack_leader =
         problem.evidence.leaderless.is_some() || index.scenario.strategy.descriptor().overlaps_control_plane;
-    if sleeps && (may_lack_leader || index.waits_for_siblings(app)) { Vec::new() } else { changes }
+    let relies_on_sleep = sleeps || problem.severity == Severity::Errors;
+    if relies_on_sleep && (may_lack_leader || index.waits_for_siblings(app)) { Vec::new() } else { changes }
 }
 
 fn headline(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> String {

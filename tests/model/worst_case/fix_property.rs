@@ -160,3 +160,10 @@ fn a_sleep_that_must_outlast_other_evictions_is_not_named_without_a_test() {
     assert_eq!((finding.id.as_str(), finding.cause), ("errors:shop/feed", "short-pre-stop"));
     assert_eq!(finding.fix_overrides, [""; 0]);
 }
+
+#[test]
+fn a_probe_needs_a_test_if_the_present_sleep_must_outlast_other_evictions() {
+    let finding = finding_of_one_run(81_237_296, "system-upgrade-controller", "errors:shop/feed");
+    assert_eq!(finding.cause, "no-readiness");
+    assert_eq!(finding.fix_overrides, [""; 0]);
+}
