@@ -1,6 +1,5 @@
 //! Statistics collected over a run, about etcd, the Kubernetes API, pods and upgrade steps.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::applications::ReplicatedAppHistories;
@@ -9,6 +8,7 @@ use super::failovers::ControlPlaneFailovers;
 use super::identities::StatefulIdentities;
 use super::probed::ProbeResults;
 use super::removals::FaultInducedPodRemovals;
+use super::replacements::Replacements;
 use super::{ConditionTimer, ObservedEvent};
 use crate::base::vec_growth::push_grow_fast;
 use crate::base::{Collect, IdVec, Time};
@@ -110,8 +110,7 @@ pub struct AppPods {
     pub created: u64,
     /// The most times that any one replica was replaced.
     pub moves_max: u64,
-    /// The deleted pods that await a replacement, oldest first.
-    unreplaced: VecDeque<PodId>,
+    replacements: Replacements,
 }
 
 /// All statistics collected over a run.
@@ -410,19 +409,28 @@ impl RunStatistics {
     fn on_pod_created(&mut self, pod: PodId, store: &Store) {
         let app = &mut self.apps[store.pods().app(pod)];
         app.created += 1;
-        // A StatefulSet's pod replaces the one with its ordinal. Other pods have no identity.
-        let identity = store.index_of(pod);
-        let namesake = app.unreplaced.iter().position(|old| store.index_of(*old) == identity);
-        let replaced = app.unreplaced.remove(namesake.unwrap_or(0));
-        let moves =
-            replaced.map_or(0, |old| self.replacement_counts.get(old).map_or(1, |moves| moves.saturating_add(1)));
+        if let Some(old) = app.replacements.arrive(pod, store) {
+            self.count_move(old, pod, store);
+        }
+    }
+
+    fn on_pod_leaving(&mut self, pod: PodId, store: &Store) {
+        let app = &mut self.apps[store.pods().app(pod)];
+        if let Some(new) = app.replacements.depart(pod, app.scaled.is_some(), store) {
+            self.count_move(pod, new, store);
+        }
+    }
+
+    fn count_move(&mut self, old: PodId, new: PodId, store: &Store) {
+        let moves = self.replacement_counts.get(old).map_or(1, |moves| moves.saturating_add(1));
+        *self.replacement_counts.entry(new, 0) = moves;
+        let app = &mut self.apps[store.pods().app(new)];
         app.moves_max = app.moves_max.max(u64::from(moves));
-        *self.replacement_counts.entry(pod, 0) = moves;
     }
 
     fn on_pod_terminating(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
-        self.apps[object.app].unreplaced.push_back(pod);
+        self.on_pod_leaving(pod, store);
         if object.ready {
             self.adjust_healthy_count(object.app, false, occurrence);
             let app = &mut self.apps[object.app];
@@ -476,7 +484,7 @@ impl RunStatistics {
     fn on_pod_removed(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() {
-            self.apps[object.app].unreplaced.push_back(pod);
+            self.on_pod_leaving(pod, store);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.adjust_healthy_count(object.app, false, occurrence);
                 // If the pod's node still exists, this is a force deletion rather than garbage collection, so check

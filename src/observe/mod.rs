@@ -16,6 +16,7 @@ pub mod own;
 pub mod probed;
 pub(crate) mod propagation_outage;
 pub(crate) mod removals;
+mod replacements;
 pub mod tell;
 pub mod trace;
 

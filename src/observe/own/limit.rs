@@ -143,7 +143,7 @@ impl LimitSet {
                 (Scope::Nodes, _) => self.on_nodes.push(gauge),
                 (Scope::Workloads, None) => {
                     self.on_new_pod.push(gauge);
-                    self.on_any_pod.extend((limit.measure == Measure::PendingPods).then_some(gauge));
+                    self.on_any_pod.extend((limit.measure != Measure::PodMoves).then_some(gauge));
                 }
                 (Scope::Workloads, Some(app)) => {
                     // An application reports its leader under its main workload.

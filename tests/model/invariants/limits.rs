@@ -193,3 +193,17 @@ fn a_scale_up_is_not_blamed_on_the_disruption_budget() {
     ]);
     assert_eq!(outcome.findings.iter().find(|it| it.id == "violation:down").unwrap().cause, "scaled-limit");
 }
+
+#[test]
+fn a_rollout_moves_a_replica_but_scaling_and_new_nodes_do_not() {
+    let moves = |scenario: &Scenario| run(scenario, 1).invariants[0].worst;
+    let limit = "invariant.x={ measure = 'replica-moves', of = 'web', max = 'any' }";
+    let idle = platform(&[limit, "cluster.version.to='1.35.4'", "strategy.name=none"]);
+    let scale =
+        "kubectl -n shop scale deploy/web --replicas=2\nsleep 60\nkubectl -n shop scale deploy/web --replicas=3\n";
+    assert_eq!(moves(&idle.clone().with_runbook("scale.sh", scale).unwrap()), Some(0));
+    let restart = "kubectl -n shop rollout restart deploy/web\nsleep 5m\n".repeat(2);
+    assert_eq!(moves(&idle.with_runbook("restart.sh", &restart).unwrap()), Some(2));
+    let agent = ["app.agent={ kind = 'DaemonSet' }", limit, "invariant.x.of=agent", "strategy.name=gke-surge"];
+    assert_eq!(moves(&platform(&agent)), Some(0));
+}
