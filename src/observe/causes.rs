@@ -84,6 +84,19 @@ fn event_subject(fact: &Fact) -> EventSubject {
     }
 }
 
+/// The object whose history explains an event. A new pod has none, and its later node did not cause it.
+fn effect_subject(fact: &Fact, names: &DisplayNames) -> EventSubject {
+    if let Fact::PodCreated { pod } = *fact
+        && let Some(app) = names.app_of.get(pod)
+    {
+        App(*app)
+    } else if let Fact::NodeCordoned { node, .. } = *fact {
+        Node(node)
+    } else {
+        event_subject(fact)
+    }
+}
+
 /// Whether the trace event can be the root cause of later events: the start of an upgrade phase that changes the
 /// cluster, a workload rollout or an injected fault.
 fn can_be_root_cause_event(fact: &Fact) -> bool {
@@ -132,7 +145,7 @@ impl ObjectsInCausalChain {
             }
             // For the other causes of loss, such as missing endpoints, the pod named in the event is not at fault.
             Some((_, _)) => {}
-            None => subjects.add_event_subject_to_chain(event_subject(fact), trace),
+            None => subjects.add_event_subject_to_chain(effect_subject(fact, &trace.names), trace),
         }
         subjects.is_about_control_plane = matches!(fact, Fact::QuorumIs { .. } | Fact::ApiServes { .. });
         subjects
@@ -276,6 +289,10 @@ fn cause_indices(trace: &Trace, effect_index: usize) -> BTreeSet<usize> {
     let fact = &trace.records[effect_index].fact;
     if matches!(pod_and_loss_cause(fact), Some((None, LossCause::NoEndpoint))) {
         return endpoint_removal_causes(trace, effect_index);
+    }
+    // An autoscaler or a command sets the replica count, whatever event woke it.
+    if matches!(fact, Fact::AppScaled { .. }) {
+        return BTreeSet::new();
     }
     let subjects = ObjectsInCausalChain::from_event(fact, trace);
     let indices = collect_cause_indices(subjects, trace, effect_index);

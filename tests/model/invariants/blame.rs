@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rollproof::{ClusterState, Invariant, Scenario};
+use rollproof::{App, ClusterState, Invariant, Pool, Scenario};
 
 use super::platform;
 use crate::common::assert_contains;
@@ -91,4 +91,16 @@ fn a_runbook_that_skips_a_node_names_it_and_not_its_last_line() {
     let text = failure(&small.with_runbook("skip.sh", PLANE_ONLY).unwrap());
     assert_contains(&text, "(6 of 6 in node pool workers), such as workers-1");
     assert!(!text.contains("skip.sh:4"), "{text}");
+}
+
+#[test]
+fn a_second_move_is_blamed_on_the_drain_of_the_surge_node() {
+    let scenario = Scenario::builder("small")
+        .version("1.35.4", "1.36.2")
+        .pool(Pool::new("workers", 3))
+        .app(App::new("web").replicas(3).max_unavailable(1))
+        .strategy("aks")
+        .set("invariant.x={ measure = 'replica-moves', max = 1 }");
+    let outcome = scenario.build().unwrap().run(1).unwrap();
+    assert_contains(&outcome.findings[0].description(), "Cause: drain of workers-4 started");
 }
