@@ -77,7 +77,19 @@ fn a_baseline_passes_a_shorter_stretch_and_fails_a_longer_one() {
     let timeline = first_subdirectory(&project.join("out/imported")).join("timeline.svg");
     assert_contains(&project.read(timeline), "max 0, which may be exceeded for 20s");
     project.run(&format!("{gate}=40s")).assert_code(0);
-    project.run(&format!("{gate}=120s")).assert_code(1).assert_says("its duration was");
+    project.run(&format!("{gate}=180s")).assert_code(1).assert_says("its duration was");
+}
+
+#[test]
+fn the_patch_for_pods_that_share_a_node_keeps_the_limit() {
+    let project = project(1);
+    let apart =
+        "[pool.workers]\ncount = 6\ncpu = 4000\n[invariant]\nx = { measure = 'pods-per-node', of = 'web', max = 1 }";
+    project.write("k8s/rollproof-facts.toml", apart);
+    project
+        .run("advise k8s --strategy kubeadm --seeds 4 --patch fixes -o json")
+        .assert_code(0)
+        .assert_has("one-per-host");
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use super::rule::{Fix, RootCause, rules};
 use crate::observe::own::{Limit, Measure, Side};
-use crate::prove::remedies::Remedy;
 use crate::sim::result::invariants::Breach;
 use crate::world::fact::Fact;
 
@@ -36,7 +35,7 @@ rules! {
         explanation: "The scheduler may put several replicas on one node, unless a rule forbids it.",
         fix: "require pod anti-affinity or a spread over kubernetes.io/hostname, and keep a spare node",
         source: GUIDE,
-        remedy: Fix::Workload(|index, app| Remedy::default().with_alternative(index.node_spread_change(app))),
+        remedy: Fix::Workload(|index, app| index.spread_remedy(app)),
     }
     CapacityLimit "capacity-limit" Violation {
         explanation: "Nodes leave before their replacements are Ready.",

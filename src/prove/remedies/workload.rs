@@ -526,10 +526,19 @@ impl ScenarioIndex<'_> {
 
     /// Under the Local policy, pods that share a node are one target, which one drain removes.
     fn one_per_node_change(&self, app: AppId) -> Option<SettingChange> {
+        self.traffic_policy_change(app).and(self.anti_affinity_change(app))
+    }
+
+    /// Keeps a workload's pods apart. A spread constraint would not: as a patch writes it, it disregards a drained node.
+    pub(crate) fn spread_remedy(&self, app: AppId) -> Remedy {
+        Remedy::default().with_alternative(self.anti_affinity_change(app))
+    }
+
+    fn anti_affinity_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
         let can_share = spec.spread != Spread::OnePerHost && spec.replicas > 1 && !spec.is_daemon();
         let summary = "at most one pod on each node";
-        (can_share && self.traffic_policy_change(app).is_some())
+        can_share
             .then(|| self.workload_setting_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"one-per-host\"", summary))
     }
 
