@@ -1,10 +1,10 @@
 //! Says which findings, or which missed window, rest on an estimate.
 //!
 //! A verdict is always that of the default values. If another value of an estimate would remove a finding, or decide
-//! `objective.max_duration` the other way, the report says so in the same sentence.
+//! `objective.max_duration` or an invariant with a duration the other way, the report says so beside that result.
 
-use super::trial::Trial;
-use crate::base::Collect;
+use super::trial::{Trial, run_if_simulable};
+use crate::base::{Collect, VecSet};
 use crate::prove::catalog::RootCause;
 use crate::prove::diagnosis::examine;
 use crate::prove::runs::cases::MIN_CASES;
@@ -13,29 +13,37 @@ use crate::scenario::{Scenario, Severity};
 use crate::sim::caveats::DecisiveEstimate;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{DURATION, UpgradeResult, Verdict};
+use crate::sim::result::invariants::InvariantResult;
 use crate::sim::{Outcome, RunError, RunOptions};
 
 /// The causes that follow from a workload's own settings, however fast the cluster is.
 const TIMELESS_CAUSES: [RootCause; 3] =
     [RootCause::SingleReplica, RootCause::PdbAllowsNoEviction, RootCause::PdbOverlap];
+/// How many times longer a stretch can become at the slower end of an estimate. An estimate, a little above the 250% of
+/// the slowest pace.
+const MAX_SLOWDOWN: f64 = 3.0;
+
 /// Each estimate that applies to the scenario, once for each end of its range that is not the default.
 pub(in crate::prove) fn all(scenario: &Scenario) -> Vec<Estimate> {
     guesses::all().flat_map(|row| (row.estimates)(scenario)).collect_vec()
 }
 
 /// Finds the estimates that decide a finding of `outcome` or its window, and adds them to it. Simulates nothing if
-/// there is no such finding or window.
+/// there is no such finding or window, and no invariant comes close to its duration.
 pub(in crate::prove) fn review(
     scenario: &Scenario,
     outcome: &mut Outcome,
     trial: Trial,
     options: RunOptions<'_>,
 ) -> Result<(), RunError> {
+    let options = RunOptions { trace: false, progress: None, ..options };
+    if outcome.verdict != Verdict::Refuted {
+        warn_of_close_calls(scenario, &mut outcome.invariants, trial, options)?;
+    }
     let is_window_met = scenario.max_duration.is_some() && outcome.verdict != Verdict::Refuted;
     if !is_window_met && !outcome.findings.iter().any(depends_on_timing) {
         return Ok(());
     }
-    let options = RunOptions { trace: false, progress: None, ..options };
     let mut decisive = Vec::new();
     for estimate in all(scenario) {
         let ids = match estimate.end {
@@ -58,11 +66,51 @@ pub(in crate::prove) fn review(
     Ok(())
 }
 
+/// Warns of each invariant with a duration that holds, but not if its worst run is repeated at a slower pace.
+fn warn_of_close_calls(
+    scenario: &Scenario,
+    results: &mut [InvariantResult],
+    trial: Trial,
+    options: RunOptions<'_>,
+) -> Result<(), RunError> {
+    let close = results.iter().filter(|result| is_close_call(scenario, result));
+    let seeds = close.filter_map(|result| Some(result.replay.as_ref()?.seed)).collect_set();
+    if seeds.is_empty() {
+        return Ok(());
+    }
+    for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Slower) {
+        let cases = trial.cases(&estimate.scenario);
+        let mut overdue = VecSet::new();
+        for &seed in seeds.iter().take(MIN_CASES as usize) {
+            let slower = cases.as_ref().map_or(&estimate.scenario, |cases| cases.scenario(seed));
+            let Some(run) = run_if_simulable(slower, seed, options)? else { continue };
+            let timed = run.outcome.stated.breaches.into_iter().filter(|breach| breach.longest.is_some());
+            overdue.extend(timed.map(|breach| breach.claim.name));
+        }
+        for result in results.iter_mut().filter(|result| result.holds && overdue.contains(&result.name)) {
+            result
+                .warnings
+                .push(format!("that rests on an estimate, and fails if {} ({})", estimate.phrase, estimate.key));
+        }
+    }
+    Ok(())
+}
+
+fn is_close_call(scenario: &Scenario, result: &InvariantResult) -> bool {
+    let times = result.longest_s.zip(scenario.grace_of(&result.name));
+    result.holds && times.is_some_and(|(longest_s, grace)| longest_s * MAX_SLOWDOWN > grace.as_secs_f64())
+}
+
+/// Whether the finding is that the upgrade, or a recovery, took too long.
+fn is_late(finding: &Finding) -> bool {
+    finding.invariant == DURATION || finding.breach.as_ref().is_some_and(|breach| breach.longest.is_some())
+}
+
 fn depends_on_timing(finding: &Finding) -> bool {
     let is_severe = matches!(finding.severity, Severity::Blocks | Severity::Outage) && finding.workload.is_some();
     let is_timed =
         is_severe && !finding.is_preflight() && TIMELESS_CAUSES.iter().all(|cause| cause.rule().id() != finding.cause);
-    !finding.accepted && (finding.invariant == DURATION || is_timed)
+    !finding.accepted && (is_late(finding) || is_timed)
 }
 
 fn concerns(estimate: &Estimate, finding: &Finding) -> bool {
@@ -70,7 +118,7 @@ fn concerns(estimate: &Estimate, finding: &Finding) -> bool {
         Scope::Causes(causes) => causes.contains(&finding.cause),
         Scope::Workloads(names) => finding.workload.as_ref().is_some_and(|name| names.contains(name)),
     };
-    depends_on_timing(finding) && (is_in_scope || finding.invariant == DURATION)
+    depends_on_timing(finding) && (is_in_scope || is_late(finding))
 }
 
 /// The ids of the findings that none of the runs shows with this value. Other timing can hide a finding in one run

@@ -44,7 +44,7 @@ pub struct InvariantResult {
     /// The command that repeats the run of `at_s`. Null for `advise` and `compare`.
     #[cfg_attr(feature = "cli", schemars(with = "Option<String>"))]
     pub replay: Option<Replay>,
-    /// Reasons to doubt that a program's condition tests what was meant, such as an unknown name.
+    /// Reasons to doubt the result, such as an unknown name in a program's condition, or an estimate that decides it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     #[serde(skip)]

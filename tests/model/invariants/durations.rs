@@ -75,3 +75,17 @@ fn a_proof_times_the_stretches_beyond_the_bound_for_its_number_of_faults() {
     let lenient = platform(&[&slow[..], &["invariant.x.faults.1.max=2"]].concat());
     assert_eq!(lenient.prove(&one_fault("pod-delete")).unwrap().invariants[0].longest_s, Some(0.0));
 }
+
+#[test]
+fn a_duration_that_an_estimate_decides_says_so_either_way() {
+    let run = |grace: f64, more: &[&str]| {
+        let strategy = "strategy={ name = 'gke-surge', max_surge = 0, max_unavailable = 1 }";
+        let limit = format!("invariant.x={{ measure = 'pending-pods', max = 0, for = '{grace:.0}s' }}");
+        platform(&[&[strategy, "node_pool.workers.count=3", &limit], more].concat()).run(1).unwrap()
+    };
+    let longest = run(3600.0, &[]).invariants[0].longest_s.unwrap();
+    assert_contains(&run(longest + 5.0, &[]).invariants[0].warnings[0], "node_pool.workers.node_time");
+    let late = serde_json::to_value(run(longest - 5.0, &[])).unwrap();
+    assert_eq!(late["estimates"][0]["finding"], "violation:x");
+    assert_eq!(run(longest + 5.0, &["node_pool.workers.node_time=3m"]).invariants[0].warnings, [""; 0]);
+}
