@@ -9,6 +9,8 @@ use crate::sim::result::invariants::Series;
 const CAPTION_HEIGHT_PX: i32 = 17;
 /// The length of a dash of the limit's line, and of the gap after it.
 const DASH_PX: i32 = 6;
+/// The width of the curve.
+const LINE_PX: i32 = 2;
 
 pub(super) fn draw(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, series: &Series) {
     draw_panel_labels(
@@ -26,9 +28,13 @@ pub(super) fn draw(canvas: &mut Canvas, axis: &TimeAxis, area: PanelArea, series
             canvas.fill(x, area.top, width, area.height, VERMILLION.with_opacity(35));
         }
     }
-    let mut curve = Vec::new();
+    let mut curve: Vec<(i32, i32)> = Vec::new();
     for (interval, (value, _)) in axis.intervals(&series.steps) {
         if let Some((x, width)) = axis.pixel_span(interval, 0) {
+            // A bitmap omits a line that runs back over itself, but even the briefest recovery ends a stretch.
+            if let Some(&(_, before)) = curve.last().filter(|_| width < LINE_PX && series.grace.is_some()) {
+                canvas.fill(x - 1, y(value).min(before), LINE_PX, (y(value) - before).abs(), BLUE);
+            }
             curve.extend([(x, y(value)), (x + width, y(value))]);
         }
     }
