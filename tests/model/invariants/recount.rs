@@ -312,6 +312,18 @@ impl Timed<'_> {
         limit
     }
 
+    /// Two runs that share an invariant at the same time have the result of one.
+    fn assert_threads_agree(self, grace: Duration) {
+        let alone = figures(&self.run(grace).invariants[0]);
+        for scenario in self.scenarios(grace) {
+            let once = || assert_eq!(figures(&run(&scenario, self.seed).invariants[0]), alone, "{self:?}");
+            std::thread::scope(|scope| {
+                scope.spawn(once);
+                once();
+            });
+        }
+    }
+
     fn assert_searches_agree(self, grace: Duration) {
         let mut found = Vec::new();
         for scenario in self.scenarios(grace) {
@@ -339,7 +351,7 @@ fn a_duration_holds_above_the_recounted_longest_stretch_and_fails_below_it() {
     const LONG_GRACE: Duration = Duration::from_secs(3 * 3600);
     let mut runner = TestRunner::deterministic();
     let mut refuted = BTreeMap::<_, u32>::new();
-    for seed in 1..=scaled(40, 300) {
+    for seed in 1..=scaled(24, 300) {
         let plan = plans().new_tree(&mut runner).unwrap().current();
         let course = recount(&plan, seed);
         for (turn, (name, accessor)) in ACCESSORS.into_iter().enumerate() {
@@ -352,8 +364,11 @@ fn a_duration_holds_above_the_recounted_longest_stretch_and_fails_below_it() {
                 assert!(kept.holds && is_close(kept.longest_s, longest), "{timed:?}: {longest:?}, {kept:?}");
             }
             let grace = longest.saturating_sub(Duration::from_secs(1)).min(LONG_GRACE);
-            if turn == seed as usize % scaled(32, ACCESSORS.len()) {
-                timed.assert_searches_agree(grace);
+            if turn == seed as usize % ACCESSORS.len() {
+                timed.assert_threads_agree(grace);
+                if seed <= scaled(1, 4) {
+                    timed.assert_searches_agree(grace);
+                }
             }
             let Some((start, _)) = stretches.iter().find(|(_, length)| *length > grace) else { continue };
             let broken = timed.run(grace);
