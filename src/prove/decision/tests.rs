@@ -203,11 +203,13 @@ fn known_harm_fails_once_it_lasts_twice_as_long() {
     let fixture = Fixture::new(&[]);
     let known = fixture.baseline(&[fixture.outage(|_| true)]);
     for (seconds, expected) in [(19.0, Passes), (20.0, Fails)] {
-        let mut longer = fixture.outage(|_| true);
-        longer.finding.size_s = seconds;
-        longer.finding.at_risk_s = seconds;
-        longer.finding.downtime_s = Some(seconds);
-        assert_eq!(fixture.judge(&[longer], &known), expected);
+        for downtime_s in [Some(seconds), None] {
+            let mut longer = fixture.outage(|_| true);
+            longer.finding.size_s = seconds;
+            longer.finding.at_risk_s = seconds;
+            longer.finding.downtime_s = downtime_s;
+            assert_eq!(fixture.judge(&[longer], &known), expected);
+        }
     }
 }
 
