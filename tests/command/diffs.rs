@@ -377,6 +377,16 @@ fn a_shared_pdb_keeps_its_name_and_is_relaxed_only_with_the_second_replica() {
 }
 
 #[test]
+fn a_comment_on_a_count_is_read_from_standard_input_too() {
+    let dir = TestDir::with_files(&[]);
+    let ledger = app("ledger").replace("replicas: 1", "replicas: 1  # must stay 1");
+    let input = format!("{}---\n{ledger}", app("web"));
+    dir.run_with_stdin("advise - --seeds=1 --patch=fixes", input).assert_code(1).assert_says("must stay 1");
+    assert_contains(&dir.read("fixes/deployment-web.yaml"), "replicas");
+    assert!(!dir.join("fixes/deployment-ledger.yaml").exists());
+}
+
+#[test]
 fn no_file_of_the_patch_raises_a_count_with_a_comment() {
     for header in ["", "# DO NOT EDIT.\n"] {
         let ledger = app("ledger").replace("replicas: 1", "replicas: 1  # must stay 1");

@@ -774,3 +774,14 @@ fn a_manifest_that_is_also_a_values_file_keeps_its_objects() {
     dir.write("apps/app.yaml", application("shop", "path: chart, helm: {valueFiles: [/apps/web.yaml]}"));
     run(&dir, "run apps --render --seed 1 --no-out --full").assert_says("Deployment default/web");
 }
+
+#[test]
+fn a_count_with_a_comment_in_the_text_of_an_applications_values_is_not_raised() {
+    let dir = checkout();
+    dir.write("app.yaml", application("shop", r#"path: chart, helm: {values: "replicas: 1 # must stay 1"}"#));
+    let script = r#"has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
+    render_as(&dir, &Server { replicas: 1, ..Server::sound("cart") }.yaml(), script);
+    let result = run(&dir, "advise app.yaml --render --to 1.36 --seeds 1 --patch fixes -o json").json();
+    assert_eq!(result["patch"]["included"], serde_json::json!([]));
+    assert!(result["patch"]["manual"].to_string().contains("must stay 1"));
+}

@@ -252,3 +252,17 @@ fn replicas_that_a_template_refuses_are_not_forced_by_the_post_renderer() {
     assert_eq!(patch["manual"][0]["path"], "app.web.replicas");
     assert!(!dir.read("fixes/post-renderer/deployment-web.yaml").contains("replicas:"));
 }
+
+#[test]
+fn a_count_with_a_comment_in_a_chart_or_its_values_is_not_raised() {
+    let values = "replicaCount: 1 # must stay 1\n";
+    let template = workload("shop", "web").replace("replicas: 1", "replicas: 1 # must stay 1");
+    for (file, text) in [("deploy/chart/values.yaml", values), ("prod.yaml", values), ("rendered.yaml", &template)] {
+        let dir = shop();
+        with_replica_values(&dir);
+        dir.write(file, text);
+        let result = run(&dir, "advise deploy/chart --render -f prod.yaml --seeds 1 --patch fixes -o json").json();
+        assert_eq!(result["patch"]["included"], serde_json::json!([]), "{file}");
+        assert!(result["patch"]["manual"].to_string().contains("must stay 1"), "{file}");
+    }
+}

@@ -114,7 +114,7 @@ impl Adviser<'_> {
             return Ok(Proposal { advice, patch: None });
         };
         let mut patch = self.plan(&advice, manifests, &Remarks::new(), exec)?;
-        // Only the diff reads the comments of the source files.
+        // The comments behind a chart or an overlay come to light only as the patch is delivered.
         if !patch.remarks().is_empty() {
             patch = self.plan(&advice, manifests, patch.remarks(), exec)?;
         }

@@ -15,10 +15,11 @@ pub(crate) struct SettingChangeRequest {
 }
 
 impl SettingChangeRequest {
-    /// Whether it sets a replica count in the table `[app.NAME]`.
-    pub(super) fn scales(&self, name: &str) -> bool {
-        let Some(key) = self.path.strip_prefix(&format!("app.{name}.")) else { return false };
-        WorkloadChange::from_setting(key, &self.value).is_some_and(|change| change.is_count())
+    /// The workload's name and the change, if it sets a replica count.
+    pub(super) fn count(&self) -> Option<(&str, WorkloadChange)> {
+        let (name, key) = self.path.strip_prefix("app.")?.split_once('.')?;
+        let change = WorkloadChange::from_setting(key, &self.value)?;
+        change.is_count().then_some((name, change))
     }
 }
 

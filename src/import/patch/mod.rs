@@ -81,18 +81,23 @@ pub(crate) struct PlannedPatches {
     pub(crate) diff: Option<diff::SourceDiff>,
     #[cfg(feature = "cli")]
     changes: Vec<diff::ObjectChange>,
-    /// The comments on the counts that these patches leave alone, and on those that only their diff does.
-    #[cfg(feature = "cli")]
+    /// The comments on the counts that these patches leave alone, and on those behind a chart or an overlay, which only
+    /// their delivery finds.
     pub(crate) remarks: Remarks,
 }
 
 /// For each workload whose count has a comment, by title, a sentence that quotes it.
 pub(crate) type Remarks = VecMap<String, String>;
 
+fn remark(comment: &str) -> String {
+    format!("Its count has the comment {comment:?}, so check first that it may be raised.")
+}
+
 /// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`.
 ///
 /// A patch does not extend a grace period whose scenario key is in `kept`. The caller must leave requests for kept
-/// keys out of `requests`. A workload in `remarks` gets no patch if it needs more replicas.
+/// keys out of `requests`. A workload that needs more replicas gets no patch if its count has a comment, in `files` or
+/// in `remarks`.
 ///
 /// # Errors
 /// If the input cannot be imported.
@@ -108,7 +113,8 @@ pub(crate) fn plan_patches(
     import_with(files, options, &mut |input| {
         let mut planner = PatchPlanner::new(input, version);
         planner.kept = kept.to_vec();
-        let outcomes = planner.plan_all(requests, remarks);
+        planner.withhold(requests, files, remarks);
+        let outcomes = planner.plan_all(requests);
         draft = PlannedPatches {
             outcomes,
             helm: None,
@@ -118,7 +124,6 @@ pub(crate) fn plan_patches(
             diff: None,
             #[cfg(feature = "cli")]
             changes: diff::object_changes(&planner, files),
-            #[cfg(feature = "cli")]
             remarks: planner.withheld.clone(),
             files: folder::patch_files_in_apply_order(&planner),
             patched_input: apply_patches_to_input(files, &planner),

@@ -3,7 +3,7 @@
 use super::change::{SettingChangeRequest, WorkloadChange};
 use super::edit::{Edit, EditedObject, FieldPath};
 use super::yaml::Yaml;
-use super::{ImportedObjects, PatchOutcome, Remarks};
+use super::{ImportedObjects, PatchOutcome, Remarks, remark};
 use crate::base::{Collect, DynSort, VecMap, Version};
 use crate::config::Value;
 use crate::import::apps::network::services::Service;
@@ -13,6 +13,7 @@ use crate::import::objects::selector::Selector;
 use crate::import::objects::{Object, ObjectId};
 use crate::import::output::Origin;
 use crate::import::output::naming::to_dns_label;
+use crate::import::sources::files::InputFiles;
 use crate::import::syntax::tree::YamlRef;
 
 /// The note for an object of a Helm release, unless the patch is delivered through helm.
@@ -129,8 +130,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
     }
 
     /// Plans a patch for each requested setting change, and returns the outcomes in the same order.
-    pub(super) fn plan_all(&mut self, requests: &[SettingChangeRequest], remarks: &Remarks) -> Vec<PatchOutcome> {
-        self.withhold(requests, remarks);
+    pub(super) fn plan_all(&mut self, requests: &[SettingChangeRequest]) -> Vec<PatchOutcome> {
         let mut subjects =
             self.input.apps.iter().map(|app| WorkloadWithServices { app, services: Vec::new() }).collect_vec();
         for service in self.input.services {
@@ -165,14 +165,23 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
     }
 
     /// A comment in a release's values is in `remarks` for all its workloads, but concerns only those that would grow.
-    fn withhold(&mut self, requests: &[SettingChangeRequest], remarks: &Remarks) {
-        for app in self.input.apps {
+    pub(super) fn withhold(&mut self, requests: &[SettingChangeRequest], files: &InputFiles, remarks: &Remarks) {
+        for (name, change) in requests.iter().filter_map(SettingChangeRequest::count) {
+            let Some(app) = self.input.apps.iter().find(|app| app.name == name) else { continue };
             let title = app.object.display_name();
-            let Some(remark) = remarks.get(&title) else { continue };
-            if requests.iter().any(|request| request.scales(&app.name)) {
-                self.withheld.insert(title, remark.clone());
+            let own = self.comment(app, &change, files).map(remark);
+            if let Some(remark) = own.or_else(|| remarks.get(&title).cloned()) {
+                self.withheld.insert(title, remark);
             }
         }
+    }
+
+    /// The comment on a count that `change` would edit.
+    fn comment<'f>(&self, app: &'r App<'a>, change: &WorkloadChange, files: &'f InputFiles) -> Option<&'f str> {
+        let subject = WorkloadWithServices { app, services: Vec::new() };
+        let planned = self.plan_change(&subject, change).ok()?;
+        let mut counts = planned.edits.iter().filter_map(|(object, edit)| edit.path.find_value_in(object.yaml));
+        counts.find_map(|count| files.count_comments.get(&count.location())).map(String::as_str)
     }
 
     fn plan_change(&self, subject: &WorkloadWithServices<'r, 'a>, change: &WorkloadChange) -> PlanResult<'a> {

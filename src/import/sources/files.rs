@@ -50,6 +50,8 @@ pub struct InputFiles {
     /// The end of each block-style YAML file, by file index. A file that ends with a closing bracket is complete and
     /// has no entry.
     pub(super) block_yaml_ends: VecMap<u32, BlockStyleYamlLastLine>,
+    /// The comments at the end of lines with a replica count.
+    pub(in crate::import) count_comments: VecMap<Location, String>,
     pub(super) total_bytes: u64,
     /// The name of the directory, chart or context that was read.
     pub(in crate::import) title: Option<String>,

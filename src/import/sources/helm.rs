@@ -43,6 +43,8 @@ pub(crate) struct Release {
     pub(crate) values_files: Vec<PathBuf>,
     /// Values as YAML or JSON, which override the files. They may hold secrets, so helm gets them on standard input.
     pub(crate) inline_values: Option<String>,
+    /// The texts that were merged into `inline_values`, which lacks their comments.
+    pub(crate) merged_values: Vec<String>,
     /// `--set` and `--set-string` flags, which override all values. They may hold secrets, so they are never shown.
     pub(crate) parameters: Vec<String>,
     pub(crate) name: Option<String>,

@@ -22,9 +22,9 @@ use crate::import::objects::{FlattenedObjects, Object, ObjectFilter, unmodelled}
 use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, FileParseFailure, ParsedFile};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
-use crate::import::syntax::tree::{Document, YamlNode};
+use crate::import::syntax::tree::{Document, Location, YamlNode};
 use crate::import::syntax::yaml::MAX_DOCUMENTS;
-use crate::import::syntax::{encrypted, internal_format, unrendered};
+use crate::import::syntax::{comments, encrypted, internal_format, unrendered};
 
 /// The maximum number of files and subdirectories below one input directory.
 pub const MAX_FILES: usize = MAX_ENTRIES;
@@ -389,6 +389,9 @@ impl InputFiles {
             return self.add_file_without_objects(name, text, first, named_by_user);
         }
         self.file_names.read_origins(file, text);
+        for (line, comment) in comments::on_counts(text) {
+            self.count_comments.insert(Location { file, line }, comment.to_owned());
+        }
         if !text.trim_end().ends_with([']', '}']) {
             let line = text.trim_end().lines().count() as u32;
             self.block_yaml_ends.insert(file, BlockStyleYamlLastLine { line, has_final_newline: text.ends_with('\n') });

@@ -1,5 +1,6 @@
 //! Parses text into trees of YAML or JSON values, and parses scalars such as quantities and versions.
 
+pub(super) mod comments;
 pub(super) mod encrypted;
 pub(super) mod file_names;
 pub(super) mod internal_format;

@@ -166,9 +166,9 @@ impl Source {
     }
 }
 
-/// Whether the field is a number of pods, such as `replicas`, `minReplicas` or a chart's `replicaCount`.
+/// Whether the field is a number of pods, such as `minReplicas`, a kustomization's `count` or a chart's `replicaCount`.
 fn is_count(name: &str, value: &YamlNode) -> bool {
-    name.to_lowercase().contains("replica") && value.root().as_int().is_some()
+    (name == "count" || name.to_lowercase().contains("replica")) && value.root().as_int().is_some()
 }
 
 /// Collects the splices for one document.

@@ -94,7 +94,7 @@ impl SourceDiff {
 impl PlannedPatches {
     /// Plans the diff of `files`, from which the patches were made, unless no patched object comes from a file.
     pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, limits: Limits<'_>) {
-        let missing = releases::move_into_values(&mut self.changes, &self.fixes, files, limits);
+        let missing = releases::move_into_values(&mut self.changes, &self.fixes, files, limits, &mut self.remarks);
         self.missing_values.extend(missing);
         let Some(workspace) = Workspace::open(files, &self.changes, limits.stop) else { return };
         let mut refused = VecMap::new();
@@ -273,11 +273,15 @@ impl<'a> Workspace<'a> {
         let mut edits = Vec::new();
         for &copy in &change.copies {
             if let Some(edit) = self.plan_values(index, copy) {
+                self.sources[edit.path].check(&edit.rewrite)?;
                 edits.push(edit);
                 continue;
             }
             match self.plan_count(index, copy) {
-                Some((count, rest)) => edits.extend([self.plan_copy(index, copy, &rest)?, count]),
+                Some((count, rest)) => {
+                    self.sources[count.path].check(&count.rewrite)?;
+                    edits.extend([self.plan_copy(index, copy, &rest)?, count]);
+                }
                 None => edits.push(self.plan_copy(index, copy, &change.patched)?),
             }
         }

@@ -23,7 +23,7 @@ pub(super) enum Obstacle {
     Flow,
     #[error("The edit would delete a comment.")]
     Comment,
-    #[error("Its count has the comment {0:?}, so check first that it may be raised.")]
+    #[error("{}", crate::import::patch::remark(.0))]
     Remark(String),
     #[error("The layout of the field cannot be edited safely.")]
     Layout,

@@ -2,6 +2,7 @@
 
 use super::editor::Rewrite;
 use super::merge::same;
+use super::obstacle::Obstacle;
 use super::releases::entry;
 use super::{SourceEdit, Workspace};
 use crate::import::objects::Object;
@@ -38,7 +39,8 @@ impl Workspace<'_> {
         edit.filter(|edit| !edit.is_in_base)
     }
 
-    /// Edits the first document of the overlay's own files that `rewrite` accepts.
+    /// Edits the first document of the overlay's own files that `rewrite` accepts. The edit of a count with a comment is
+    /// returned too, so that the caller reports it and does not edit the base instead.
     fn plan_in_overlay(
         &self,
         change: usize,
@@ -51,9 +53,10 @@ impl Workspace<'_> {
         overlay.own_patches.iter().find_map(|path| {
             let (path, source) = self.sources.get_key_value(path)?;
             let rewrite = source.documents.iter().find_map(|document| rewrite(&document.node))?;
-            let is_editable =
-                source.check(&rewrite).is_ok() && !source.is_generated() && self.directory.name(path).is_ok();
-            is_editable.then_some(SourceEdit { change, copy, path, rewrite, is_in_base })
+            let checked = source.check(&rewrite);
+            let has_comment = matches!(checked, Err(Obstacle::Remark(_)));
+            let is_editable = checked.is_ok() && !source.is_generated() && self.directory.name(path).is_ok();
+            (is_editable || has_comment).then_some(SourceEdit { change, copy, path, rewrite, is_in_base })
         })
     }
 }

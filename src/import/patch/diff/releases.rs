@@ -4,6 +4,7 @@ use super::changes::ObjectChange;
 use super::editor::{Rewrite, Source};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::import::objects::{FlattenedObjects, Object};
+use crate::import::patch::Remarks;
 use crate::import::patch::helm::releases::{ValuesEdit, find_values};
 use crate::import::patch::helm::{Fix, Limits};
 use crate::import::patch::yaml::Yaml;
@@ -17,11 +18,13 @@ pub(super) fn move_into_values(
     fixes: &[Fix],
     files: &InputFiles,
     limits: Limits<'_>,
+    remarks: &mut Remarks,
 ) -> Vec<Vec<Fix>> {
     let objects = FlattenedObjects::from_documents(&files.documents).objects;
     let mut missing = Vec::new();
     for chart in &files.charts {
-        let Some(edit) = find_values(chart, fixes, &|titles| with_dependents(changes, titles), limits, &mut missing)
+        let Some(edit) =
+            find_values(chart, fixes, &|titles| with_dependents(changes, titles), limits, &mut missing, remarks)
         else {
             continue;
         };

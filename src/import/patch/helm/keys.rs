@@ -7,6 +7,7 @@ use crate::import::sources::chart::{Chart, packed_owner};
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::helm::Release;
 use crate::import::sources::values;
+use crate::import::syntax::comments;
 use crate::import::syntax::file_names::TemplatePath;
 use crate::import::syntax::tree::{YamlNode, YamlRef};
 use crate::import::syntax::yaml::parse_whole;
@@ -23,6 +24,8 @@ pub(super) struct Keys {
     pub(super) known: VecMap<Key, bool>,
     /// The keys that the object's own template names.
     used: VecSet<Key>,
+    /// The comments on replica counts in any of the values files.
+    pub(super) comments: VecMap<Key, String>,
     depth: usize,
 }
 
@@ -56,8 +59,8 @@ fn read_yaml(file: &Path) -> Option<YamlNode> {
 }
 
 impl Keys {
-    /// Reads the values, schema and templates of the chart that holds `template`. Of the user's values, only the keys
-    /// and types are kept.
+    /// Reads the values, schema and templates of the chart that holds `template`. Of the user's values, only the keys,
+    /// their types and the comments on counts are kept.
     pub(super) fn read(release: &Release, template: &TemplatePath) -> Keys {
         let prefix = &template.subcharts;
         let mut keys = Keys { depth: prefix.len(), ..Keys::default() };
@@ -66,16 +69,16 @@ impl Keys {
             keys.add_templates(&directory.join("templates"), prefix, MAX_TEMPLATE_LEVELS);
             keys.used.extend(references(&read_text(&directory.join(&template.file)).unwrap_or_default(), prefix));
             read_yaml(&directory.join("values.schema.json")).iter().for_each(|it| keys.add_schema(it.root(), prefix));
-            read_yaml(&directory.join("values.yaml")).iter().for_each(|it| keys.add_values(it.root(), prefix));
+            keys.add_file(&read_text(&directory.join("values.yaml")).unwrap_or_default(), prefix);
         } else if let Some(chart) = packed_owner(&release.chart, template) {
             chart.templates(false).for_each(|text| keys.add_template(text, prefix));
             keys.used.extend(references(chart.file(&template.file).unwrap_or_default(), prefix));
             chart.yaml("values.schema.json").iter().for_each(|it| keys.add_schema(it.root(), prefix));
-            chart.yaml("values.yaml").iter().for_each(|it| keys.add_values(it.root(), prefix));
+            keys.add_file(chart.file("values.yaml").unwrap_or_default(), prefix);
         }
         let files = [release.chart.join("values.yaml")].into_iter().chain(release.values_files.iter().cloned());
-        let inline = release.inline_values.as_deref().and_then(values::parse);
-        files.filter_map(|file| read_yaml(&file)).chain(inline).for_each(|values| keys.add_values(values.root(), &[]));
+        files.filter_map(|file| read_text(&file)).for_each(|text| keys.add_file(&text, &[]));
+        release.merged_values.iter().chain(&release.inline_values).for_each(|text| keys.add_file(text, &[]));
         keys.known.retain(|key, _| key.len() > prefix.len() && key.starts_with(prefix));
         keys
     }
@@ -103,10 +106,19 @@ impl Keys {
         }
     }
 
-    fn add_values(&mut self, values: YamlRef<'_>, prefix: &[String]) {
+    fn add_file(&mut self, text: &str, prefix: &[String]) {
+        if let Some(values) = values::parse(text) {
+            self.add_values(values.root(), prefix, &comments::on_counts(text));
+        }
+    }
+
+    fn add_values(&mut self, values: YamlRef<'_>, prefix: &[String], comments: &VecMap<u32, &str>) {
         for (name, value) in values.map_entries() {
             let key = [prefix, &[name.to_owned()]].concat();
-            self.add_values(value, &key);
+            self.add_values(value, &key, comments);
+            if let Some(comment) = comments.get(&value.node.line).filter(|_| value.text().is_some()) {
+                self.comments.insert(key.clone(), (*comment).to_owned());
+            }
             self.known.insert(key, value.is_quoted());
         }
     }

@@ -17,7 +17,7 @@ use super::edit::{Edit, EditedObject, FieldPath};
 use super::planner::{NewPdb, PatchPlanner};
 use super::yaml::Yaml;
 use super::{PatchFile, PlannedPatches};
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::import::objects::Object;
 use crate::import::sources::files::InputFiles;
 use crate::import::sources::helm::{Release, RenderedChart};
@@ -60,6 +60,8 @@ pub(super) struct Fix {
     name: String,
     namespace: String,
     pub(super) title: String,
+    /// The titles of the workloads for whose sake the object is edited.
+    subjects: VecSet<String>,
     /// The index of the file that has the object.
     file_index: u32,
     /// `None` if helm did not render the object.
@@ -107,6 +109,7 @@ pub(super) fn fixes(planner: &PatchPlanner<'_, '_>, files: &InputFiles) -> Vec<F
         name: object.name.to_owned(),
         namespace: object.namespace.to_owned(),
         title: object.display_name(),
+        subjects: planner.edited_objects.get(&object.identity()).map(|it| it.subjects.clone()).unwrap_or_default(),
         file_index: object.yaml.file_index,
         template: files.file_names.origin(object.yaml.location()).map(|origin| origin.template.clone()),
         goal,
@@ -144,6 +147,7 @@ impl PlannedPatches {
         let chart = files.charts.iter().find(|chart| chart.file_index == file_index);
         let (mut tree, mut by_values, mut refused) = (Yaml::Map(Vec::new()), Vec::new(), Vec::new());
         if let Some((chart, found)) = chart.and_then(|it| Some((it, Search::run(it, &self.fixes, limits)?))) {
+            self.remarks.extend(found.remarks);
             for (note, title) in found.notes {
                 self.objects_by_review_note.entry(note).or_default().push(title);
             }

@@ -3,6 +3,7 @@
 use super::search::Search;
 use super::{Fix, Limits};
 use crate::base::{Collect, VecSet};
+use crate::import::patch::Remarks;
 use crate::import::patch::yaml::Yaml;
 use crate::import::sources::gitops_resource::ValuesField;
 use crate::import::sources::helm::RenderedChart;
@@ -43,11 +44,13 @@ pub(in crate::import::patch) fn find_values<'a>(
     with_dependents: &dyn Fn(VecSet<String>) -> VecSet<String>,
     limits: Limits<'_>,
     missing: &mut Vec<Fix>,
+    remarks: &mut Remarks,
 ) -> Option<ValuesEdit<'a>> {
     let field = chart.release.values_field.as_ref()?;
     let mut wanted = fixes.iter().filter(|fix| fix.file_index == chart.file_index).cloned().collect_vec();
     while !wanted.is_empty() {
         let found = Search::run(chart, &wanted, limits)?;
+        remarks.extend(found.remarks);
         let unmade = wanted.iter().zip(&found.made).filter(|(_, is_made)| !**is_made);
         missing.extend(unmade.clone().map(|(fix, _)| fix.clone()));
         let left_out = with_dependents(unmade.map(|(fix, _)| fix.title.clone()).collect_set());

@@ -7,6 +7,7 @@ use super::rendering::{Noise, Rendering};
 use super::{Fix, Goal, Limits};
 use crate::base::{Collect, DynSort};
 use crate::import::patch::yaml::Yaml;
+use crate::import::patch::{Remarks, remark};
 use crate::import::sources::helm::Release;
 use crate::import::sources::helm::RenderedChart;
 use crate::import::sources::render::TEMPLATE_REFUSAL;
@@ -26,6 +27,8 @@ pub(super) struct Found {
     pub(super) made: Vec<bool>,
     /// The indexes of the replica counts that a template refuses. A post-renderer must not get around that.
     pub(super) refused: Vec<usize>,
+    /// The comments on the values that set a replica count.
+    pub(super) remarks: Remarks,
     /// helm's output with the values.
     pub(super) manifests: Vec<u8>,
     /// Review notes, each with its object.
@@ -41,6 +44,7 @@ pub(super) struct Search<'a> {
     found: Found,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Trial {
     Kept,
     Useless,
@@ -65,6 +69,7 @@ impl<'a> Search<'a> {
             values: Yaml::Map(Vec::new()),
             made: vec![false; fixes.len()],
             refused: Vec::new(),
+            remarks: Remarks::new(),
             manifests,
             notes: Vec::new(),
         };
@@ -77,14 +82,20 @@ impl<'a> Search<'a> {
         let fix = &self.fixes[index];
         let Some(template) = fix.template.as_ref().filter(|_| !self.found.made[index]) else { return };
         let (mut doubt, limits) = (None, self.limits);
-        let mut candidates = self.candidates(fix, &Keys::read(&self.chart.release, template));
+        let keys = Keys::read(&self.chart.release, template);
+        let mut candidates = self.candidates(fix, &keys);
         if self.chart.release.values_field.as_ref().is_some_and(|field| !field.is_complete) {
             // The key to remove may be in another object.
             candidates.retain(|it| it.assignments.iter().all(|(_, value)| *value != Yaml::Null));
         }
         let mut is_refused = false;
+        let made = self.found.made.clone();
         for candidate in candidates.iter().take(MAX_TRIALS_PER_FIX).take_while(|_| !(limits.is_out_of_time)()) {
-            let problem = match self.try_value(index, candidate) {
+            let trial = self.try_value(index, candidate);
+            if let Some(comment) = keys.comments.get(&candidate.key).filter(|_| trial != Trial::Useless) {
+                self.note_comment(index, comment, &made);
+            }
+            let problem = match trial {
                 Trial::Kept => return,
                 Trial::Useless => continue,
                 Trial::SideEffects => "makes the change but also changes other fields",
@@ -104,6 +115,15 @@ impl<'a> Search<'a> {
             );
             (note, fix.title.clone())
         }));
+    }
+
+    /// A comment concerns the fix at `index`, and all others that the same value has made since `before`.
+    fn note_comment(&mut self, index: usize, comment: &str, before: &[bool]) {
+        for (other, fix) in self.fixes.iter().enumerate() {
+            if other == index || self.found.made[other] != before[other] {
+                self.found.remarks.extend(fix.subjects.iter().map(|subject| (subject.clone(), remark(comment))));
+            }
+        }
     }
 
     fn try_value(&mut self, index: usize, candidate: &Candidate) -> Trial {

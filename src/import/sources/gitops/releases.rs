@@ -61,7 +61,8 @@ impl Context<'_> {
         let mut merged = values::empty();
         let mut targets = Vec::new();
         for reference in root.items_at("spec.valuesFrom") {
-            self.add_values(reference, release.namespace(), &mut merged, &mut targets)?;
+            let text = self.add_values(reference, release.namespace(), &mut merged, &mut targets)?;
+            installed.merged_values.extend(text.map(str::to_owned));
         }
         if let Some(own) = root.get("spec.values") {
             values::merge(&mut merged, own.node);
@@ -106,14 +107,14 @@ impl Context<'_> {
             .find(|it| it.namespace.as_ref().is_none_or(|own| own == namespace))
     }
 
-    /// Applies one entry of `valuesFrom`. It overrides the earlier ones.
+    /// Applies one entry of `valuesFrom`. It overrides the earlier ones. Returns its text.
     fn add_values(
         &self,
         reference: YamlRef<'_>,
         namespace: &str,
         merged: &mut YamlNode,
         targets: &mut Vec<Target>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<Option<&str>, Refusal> {
         let [kind, name] = ["kind", "name"].map(|key| reference.text_at(key).unwrap_or_default());
         let is_meant = |it: &&Object<'_>| kind == "ConfigMap" && it.name == name && it.namespace == namespace;
         let key = reference.text_at("valuesKey").unwrap_or(DEFAULT_VALUES_KEY);
@@ -134,7 +135,7 @@ impl Context<'_> {
             }
             (None, _) | (Some(_), Some(_)) => return Err(format!("it cannot read the values in the {kind} `{name}`")),
         }
-        Ok(())
+        Ok(data)
     }
 }
 
