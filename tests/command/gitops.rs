@@ -785,3 +785,22 @@ fn a_count_with_a_comment_in_the_text_of_an_applications_values_is_not_raised() 
     assert_eq!(result["patch"]["included"], serde_json::json!([]));
     assert!(result["patch"]["manual"].to_string().contains("must stay 1"));
 }
+
+#[test]
+fn a_count_with_a_comment_in_an_overlay_is_not_raised() {
+    let merge = r"kind: Deployment\nmetadata: {name: cart}\nspec:\n  replicas: 1 # must stay 1";
+    let operation = r"- op: replace\n  path: /spec/replicas\n  value: 1 # must stay 1";
+    for setting in [
+        "replicas:\n- name: cart\n  count: 1 # must stay 1".to_owned(),
+        format!("patches:\n- patch: \"{merge}\""),
+        format!("patches:\n- target: {{name: cart}}\n  patch: \"{operation}\""),
+    ] {
+        let dir = checkout();
+        dir.write("prod/cart.yaml", Server { replicas: 1, ..Server::sound("cart") }.yaml());
+        dir.write("prod/kustomization.yaml", format!("resources: [cart.yaml]\n{setting}\n"));
+        dir.write("render.sh", r#"cat "$2/cart.yaml""#);
+        let result = run(&dir, "advise prod --render --to 1.36 --seeds 1 --patch fixes -o json").json();
+        assert_eq!(result["patch"]["included"], serde_json::json!([]), "{setting}");
+        assert!(result["patch"]["manual"].to_string().contains("must stay 1"), "{setting}");
+    }
+}

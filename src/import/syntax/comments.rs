@@ -1,16 +1,28 @@
-//! Finds the comments on replica counts, which the parser drops. A patch does not raise such a count.
+//! Finds the comments at the ends of lines, which the parser drops. A patch does not raise a count that has one.
 
 use crate::base::{Collect, VecMap};
 
-/// The comment at the end of each line that names a count such as `replicas` or `minReplicaCount`, by line number.
-pub(crate) fn on_counts(text: &str) -> VecMap<u32, &str> {
-    let lines = (1..).zip(text.lines());
-    lines.filter_map(|(number, line)| Some((number, on_count(line)?))).collect_map()
+/// The comment at the end of each line, by line number.
+pub(crate) fn trailing(text: &str) -> VecMap<u32, &str> {
+    commented_lines(text).map(|(number, _, comment)| (number, comment)).collect_map()
 }
 
-fn on_count(line: &str) -> Option<&str> {
-    let (start, _) = line.match_indices('#').find(|(at, _)| line[..*at].ends_with([' ', '\t']))?;
-    let comment = line[start + 1..].trim();
-    let is_count = line[..start].to_lowercase().contains("replica");
-    (is_count && !comment.is_empty()).then_some(comment)
+/// Like [`trailing`], for the lines that name a count.
+pub(crate) fn on_counts(text: &str) -> VecMap<u32, &str> {
+    let counts = commented_lines(text).filter(|(_, code, _)| names_count(code));
+    counts.map(|(number, _, comment)| (number, comment)).collect_map()
+}
+
+/// Whether the text has a word such as `replicas` or `minReplicaCount`.
+pub(crate) fn names_count(text: &str) -> bool {
+    text.to_lowercase().contains("replica")
+}
+
+/// Yields the number of a line, its text before the comment, and the comment.
+fn commented_lines(text: &str) -> impl Iterator<Item = (u32, &str, &str)> {
+    (1..).zip(text.lines()).filter_map(|(number, line)| {
+        let (start, _) = line.match_indices('#').find(|(at, _)| line[..*at].ends_with([' ', '\t']))?;
+        let comment = line[start + 1..].trim();
+        (!comment.is_empty()).then(|| (number, &line[..start], comment))
+    })
 }

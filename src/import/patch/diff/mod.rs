@@ -4,6 +4,7 @@
 //! The edits for one workload are included together or not at all: a PDB without its second replica blocks a drain.
 
 mod changes;
+mod counts;
 mod editor;
 mod merge;
 mod neighbors;
@@ -272,6 +273,10 @@ impl<'a> Workspace<'a> {
         }
         let mut edits = Vec::new();
         for &copy in &change.copies {
+            // A comment also rules out the patch files, so no other obstacle may hide it.
+            if let Some(comment) = self.comment(&self.objects[copy], &change.patched) {
+                return Err(Obstacle::Remark(comment));
+            }
             if let Some(edit) = self.plan_values(index, copy) {
                 self.sources[edit.path].check(&edit.rewrite)?;
                 edits.push(edit);
@@ -288,6 +293,20 @@ impl<'a> Workspace<'a> {
         Ok(edits)
     }
 
+    /// The comment on a count that `patched` changes, in the object's file or in a kustomization that builds it.
+    fn comment(&self, object: &Object<'a>, patched: &YamlNode) -> Option<String> {
+        let origin = self.origins.get(&object.yaml.file_index).filter(|_| counts::differs(object, patched))?;
+        let mut folders = origin.overlay().into_iter().flat_map(|overlay| &overlay.folders);
+        if let Some(comment) = folders.find_map(|folder| counts::comment(folder, object)) {
+            return Some(comment);
+        }
+        if !is_own(object, self.files) {
+            return None;
+        }
+        let (path, own) = self.locate(object, origin).ok()?;
+        self.sources[path].remark(own.yaml.node, object.yaml.node, patched).map(str::to_owned)
+    }
+
     /// Plans the edit of an object's source that turns the object into `patched`.
     fn plan_copy(&self, index: usize, copy: usize, patched: &YamlNode) -> Result<SourceEdit<'_>, Obstacle> {
         let change = &self.changes[index];
@@ -297,10 +316,6 @@ impl<'a> Workspace<'a> {
         let is_in_release = releases.any(|chart| chart.file_index == object.yaml.file_index);
         let origin = origin.ok_or(if is_in_release { Obstacle::NoValues } else { Obstacle::NoFile })?;
         let (path, own) = self.locate(object, origin)?;
-        // A comment also rules out the patch files, so no other obstacle may hide it.
-        if let Some(comment) = self.sources[path].remark(own.yaml.node, object.yaml.node, patched) {
-            return Err(Obstacle::Remark(comment.to_owned()));
-        }
         self.directory.name(path)?;
         if self.sources[path].is_generated() {
             return Err(Obstacle::Generated);

@@ -24,8 +24,10 @@ pub(super) struct Keys {
     pub(super) known: VecMap<Key, bool>,
     /// The keys that the object's own template names.
     used: VecSet<Key>,
-    /// The comments on replica counts in any of the values files.
+    /// The comments on the values in any of the values files.
     pub(super) comments: VecMap<Key, String>,
+    /// The keys that the object's own template names on a line with a count.
+    pub(super) counts: Vec<Key>,
     depth: usize,
 }
 
@@ -60,19 +62,19 @@ fn read_yaml(file: &Path) -> Option<YamlNode> {
 
 impl Keys {
     /// Reads the values, schema and templates of the chart that holds `template`. Of the user's values, only the keys,
-    /// their types and the comments on counts are kept.
+    /// their types and their comments are kept.
     pub(super) fn read(release: &Release, template: &TemplatePath) -> Keys {
         let prefix = &template.subcharts;
         let mut keys = Keys { depth: prefix.len(), ..Keys::default() };
         let root = Chart::open(&release.chart);
         if let Some(Chart { directory, .. }) = root.as_ref().and_then(|chart| chart.owner_of(template)) {
             keys.add_templates(&directory.join("templates"), prefix, MAX_TEMPLATE_LEVELS);
-            keys.used.extend(references(&read_text(&directory.join(&template.file)).unwrap_or_default(), prefix));
+            keys.add_own_template(&read_text(&directory.join(&template.file)).unwrap_or_default(), prefix);
             read_yaml(&directory.join("values.schema.json")).iter().for_each(|it| keys.add_schema(it.root(), prefix));
             keys.add_file(&read_text(&directory.join("values.yaml")).unwrap_or_default(), prefix);
         } else if let Some(chart) = packed_owner(&release.chart, template) {
             chart.templates(false).for_each(|text| keys.add_template(text, prefix));
-            keys.used.extend(references(chart.file(&template.file).unwrap_or_default(), prefix));
+            keys.add_own_template(chart.file(&template.file).unwrap_or_default(), prefix);
             chart.yaml("values.schema.json").iter().for_each(|it| keys.add_schema(it.root(), prefix));
             keys.add_file(chart.file("values.yaml").unwrap_or_default(), prefix);
         }
@@ -81,6 +83,12 @@ impl Keys {
         release.merged_values.iter().chain(&release.inline_values).for_each(|text| keys.add_file(text, &[]));
         keys.known.retain(|key, _| key.len() > prefix.len() && key.starts_with(prefix));
         keys
+    }
+
+    fn add_own_template(&mut self, text: &str, prefix: &[String]) {
+        self.used.extend(references(text, prefix));
+        let counts = text.lines().filter(|line| comments::names_count(line));
+        self.counts.extend(counts.flat_map(|line| references(line, prefix)));
     }
 
     fn add_templates(&mut self, directory: &Path, prefix: &[String], levels: usize) {
@@ -108,7 +116,7 @@ impl Keys {
 
     fn add_file(&mut self, text: &str, prefix: &[String]) {
         if let Some(values) = values::parse(text) {
-            self.add_values(values.root(), prefix, &comments::on_counts(text));
+            self.add_values(values.root(), prefix, &comments::trailing(text));
         }
     }
 

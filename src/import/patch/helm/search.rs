@@ -12,6 +12,7 @@ use crate::import::sources::helm::Release;
 use crate::import::sources::helm::RenderedChart;
 use crate::import::sources::render::TEMPLATE_REFUSAL;
 use crate::import::sources::values;
+use crate::import::syntax::comments::names_count;
 
 /// The most renderings for one fix. An estimate: the right key nearly always ranks among the first three.
 const MAX_TRIALS_PER_FIX: usize = 6;
@@ -90,9 +91,10 @@ impl<'a> Search<'a> {
         }
         let mut is_refused = false;
         let made = self.found.made.clone();
+        let is_count = names_count(&fix.field());
         for candidate in candidates.iter().take(MAX_TRIALS_PER_FIX).take_while(|_| !(limits.is_out_of_time)()) {
             let trial = self.try_value(index, candidate);
-            if let Some(comment) = keys.comments.get(&candidate.key).filter(|_| trial != Trial::Useless) {
+            if let Some(comment) = keys.comments.get(&candidate.key).filter(|_| is_count && trial != Trial::Useless) {
                 self.note_comment(index, comment, &made);
             }
             let problem = match trial {
@@ -105,6 +107,10 @@ impl<'a> Search<'a> {
                 }
             };
             doubt.get_or_insert_with(|| (candidate.key.join("."), problem));
+        }
+        // No key with a usual name sets the count, and a post-renderer must not get around a comment either.
+        if let Some(comment) = keys.counts.iter().find_map(|key| keys.comments.get(key)).filter(|_| is_count) {
+            self.note_comment(index, comment, &made);
         }
         if is_refused && fix.replicas_key().is_some() {
             return self.found.refused.push(index);
