@@ -16,8 +16,8 @@ spec:
       version: 1.2.3
       sourceRef: {kind: HelmRepository, name: charts}
   values:
-    image: example.com/web:2
-    replicaCount: 1 # enough for the load
+    image: example.com/web:2 # the current release
+    replicaCount: 1
 ---
 apiVersion: v1
 kind: ConfigMap
