@@ -72,6 +72,7 @@ mod stack_recording;
 mod strategies;
 mod sweep;
 mod terraform;
+mod timing;
 mod tools;
 mod traffic_recording;
 mod verdicts;
