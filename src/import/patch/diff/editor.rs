@@ -7,6 +7,7 @@ use super::obstacle::Obstacle;
 use crate::base::{Collect, DynSort, VecMap};
 use crate::import::patch::replace_yaml_objects;
 use crate::import::patch::yaml::{Indents, Yaml};
+use crate::import::syntax::comments::names_count;
 use crate::import::syntax::spans::{Form, Span, parse_spans};
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 use crate::import::syntax::yaml::parse_whole;
@@ -168,7 +169,7 @@ impl Source {
 
 /// Whether the field is a number of pods, such as `minReplicas`, a kustomization's `count` or a chart's `replicaCount`.
 fn is_count(name: &str, value: &YamlNode) -> bool {
-    (name == "count" || name.to_lowercase().contains("replica")) && value.root().as_int().is_some()
+    (name == "count" || names_count(name)) && value.root().as_int().is_some()
 }
 
 /// Collects the splices for one document.
@@ -238,7 +239,8 @@ impl<'t> Editor<'t> {
                 Some(before) if same(before, value.node) => {}
                 Some(before) => {
                     let (key, at) = self.entry(span, name)?;
-                    if let Some(comment) = self.comment_after(at).filter(|_| is_count(name, before)) {
+                    let is_parameter = name == "value" && old.text_at("name").is_some_and(names_count);
+                    if let Some(comment) = self.comment_after(at).filter(|_| is_parameter || is_count(name, before)) {
                         return Err(Obstacle::Remark(comment.to_owned()));
                     }
                     self.change(Some(key).filter(|_| span.form == Form::Block), at, before, value.node)?;

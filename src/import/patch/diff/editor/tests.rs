@@ -68,3 +68,9 @@ fn a_count_with_a_comment_is_left_alone() {
         assert_eq!(refusal, Err(Obstacle::Remark("Never two.".to_owned())));
     }
 }
+
+#[test]
+fn an_applications_parameter_with_a_comment_is_left_alone() {
+    let refusal = edit("name: replicaCount\nvalue: '1' # Never two.\n", "name: replicaCount\nvalue: '2'\n");
+    assert_eq!(refusal, Err(Obstacle::Remark("Never two.".to_owned())));
+}
