@@ -255,13 +255,16 @@ fn replicas_that_a_template_refuses_are_not_forced_by_the_post_renderer() {
 
 #[test]
 fn a_post_renderer_does_not_raise_a_commented_count_with_an_unusual_name() {
-    let dir = shop();
-    dir.write("rendered.yaml", workload("shop", "web"));
-    dir.write("deploy/chart/templates/all.yaml", "kind: Deployment\nspec:\n  replicas: {{ .Values.instances }}\n");
-    dir.write("deploy/chart/values.yaml", "instances: 1 # must stay 1\n");
-    let result = run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").json();
-    assert_eq!(result["patch"]["included"], serde_json::json!([]));
-    assert!(result["patch"]["manual"].to_string().contains("must stay 1"));
+    for count in ["{{ .Values.instances }}", r#"{{ include "size" . }}"#] {
+        let dir = shop();
+        dir.write("rendered.yaml", workload("shop", "web"));
+        dir.write("deploy/chart/templates/all.yaml", format!("kind: Deployment\nspec:\n  replicas: {count}\n"));
+        dir.write("deploy/chart/templates/_size.tpl", r#"{{ define "size" }}{{ .Values.instances }}{{ end }}"#);
+        dir.write("deploy/chart/values.yaml", "instances: 1 # must stay 1\n");
+        let result = run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").json();
+        assert_eq!(result["patch"]["included"], serde_json::json!([]));
+        assert!(result["patch"]["manual"].to_string().contains("must stay 1"));
+    }
 }
 
 #[test]

@@ -26,8 +26,10 @@ pub(super) struct Keys {
     used: VecSet<Key>,
     /// The comments on the values in any of the values files.
     pub(super) comments: VecMap<Key, String>,
-    /// The keys that the object's own template names on a line with a count.
+    /// The keys that the object's own template names on a line with a count, directly or through helpers.
     pub(super) counts: Vec<Key>,
+    /// The text of each named template, up to the next one, by its name.
+    helpers: VecMap<String, String>,
     depth: usize,
 }
 
@@ -87,8 +89,11 @@ impl Keys {
 
     fn add_own_template(&mut self, text: &str, prefix: &[String]) {
         self.used.extend(references(text, prefix));
-        let counts = text.lines().filter(|line| comments::names_count(line));
-        self.counts.extend(counts.flat_map(|line| references(line, prefix)));
+        let mut pending = text.lines().filter(|line| comments::names_count(line)).map(str::to_owned).collect_vec();
+        while let Some(part) = pending.pop() {
+            self.counts.extend(references(&part, prefix));
+            pending.extend(part.split('"').filter_map(|name| self.helpers.remove(name)));
+        }
     }
 
     fn add_templates(&mut self, directory: &Path, prefix: &[String], levels: usize) {
@@ -101,6 +106,9 @@ impl Keys {
     }
 
     fn add_template(&mut self, text: &str, prefix: &[String]) {
+        for (name, body) in text.split("define \"").skip(1).filter_map(|rest| rest.split_once('"')) {
+            self.helpers.insert(name.to_owned(), body.to_owned());
+        }
         for key in references(text, prefix) {
             self.known.extend((1..=key.len()).map(|length| (key[..length].to_vec(), false)));
         }
