@@ -71,6 +71,7 @@ mod slow_start;
 mod stack_recording;
 mod strategies;
 mod sweep;
+mod task_recording;
 mod terraform;
 mod tools;
 mod traffic_recording;

@@ -25,7 +25,6 @@ _KUBELET_HEALTH_PORT = 10248
 _CRI_SOCKET = "/run/cri.sock"
 #: crun does not support cgroup v2 beside v1.
 _HYBRID_CGROUP = "/sys/fs/cgroup/unified"
-_CONTROLLERS = "deployment,replicaset,statefulset,disruption,endpointslice"
 _POLL_SECONDS = 0.5
 #: The workers and kubectl take much CPU time, which must not delay the control plane or kube-proxy. Estimate.
 _NICE = ("nice", "-n5")
@@ -33,6 +32,8 @@ _ENVIRONMENT = GO_ENVIRONMENT | {"PATH": sandbox.PATH}
 
 
 class Cluster:
+    controllers: tuple[str, ...] = ("deployment", "replicaset", "statefulset", "disruption", "endpointslice")
+
     def __init__(self, tools: Path, built: Path, cgroup: str) -> None:
         """Start the programs in `tools` with the images in `built`, and wait until all workers are Ready."""
         self.tools = tools
@@ -49,7 +50,8 @@ class Cluster:
             worker.import_images(built / images.ARCHIVE)
         self.wait(lambda: self.run_kubectl("get", "--raw=/readyz").returncode == 0, "kube-apiserver")
         common = [f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0"]
-        self.spawn("controllers", [tools / "kube-controller-manager", *common, f"--controllers={_CONTROLLERS}"])
+        controllers = ",".join(self.controllers)
+        self.spawn("controllers", [tools / "kube-controller-manager", *common, f"--controllers={controllers}"])
         self.spawn("scheduler", [tools / "kube-scheduler", *common])
         self._start_proxy()
         for worker in self.workers:

@@ -1,0 +1,94 @@
+//! Compares killed tasks and drains with those of real kubelets, which `.ci/conformance --tasks` recorded.
+
+use rollproof::import::InputFiles;
+use rollproof::{ImportOptions, Scenario};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::common::{repository_root, run};
+
+/// No case is near a limit, so every run must agree.
+const SEEDS: std::ops::RangeInclusive<u64> = 1..=5;
+/// The smallest sample that is scored.
+const MIN_DRAINS: usize = 12;
+/// In seconds: kubectl retries an eviction after 5 s, and a kubelet takes a moment to report that a pod has ended.
+const TOLERANCE: f64 = 8.0;
+/// A known false alarm: the real drain finished after its timeout. See "Task suite" in `tests/measured/RESULTS.md`.
+const FINISHED_AFTER_TIMEOUT: &str = "job-max-overrun";
+/// These real drains took longer for reasons that are not simulated, which the same section gives.
+const DELAYED: [&str; 3] = [FINISHED_AFTER_TIMEOUT, "job-max-long", "job-pair-min"];
+
+#[derive(Deserialize)]
+struct Drain {
+    name: String,
+    manifests: Vec<Value>,
+    facts: String,
+    /// The overrides that give the real placement and the start of the drain.
+    set: Vec<String>,
+    /// Its first command is the drain.
+    runbook: String,
+    real: Real,
+}
+
+#[derive(Deserialize)]
+struct Real {
+    drained: bool,
+    drain_s: f64,
+    killed: u64,
+}
+
+impl Drain {
+    fn scenario(&self) -> Scenario {
+        let list = json!({ "apiVersion": "v1", "kind": "List", "items": self.manifests }).to_string();
+        let input = InputFiles::of_text("manifests.json", &list).expect("manifests");
+        let input = input.with_facts("facts.toml", &self.facts).expect("facts");
+        let text = rollproof::import::import(&input, &ImportOptions::default()).expect("an import").scenario;
+        let cluster = rollproof::scenario::parse("recorded.toml", &text, &self.set, None).expect("a scenario");
+        cluster.with_runbook("runbook.sh", &self.runbook).expect("a runbook")
+    }
+}
+
+fn recorded() -> Vec<Drain> {
+    let path = repository_root().join("tests/conformance/recorded/tasks/drains.jsonl");
+    let text = std::fs::read_to_string(path).expect("the recording");
+    let drains: Vec<Drain> = text.lines().map(|line| serde_json::from_str(line).expect("a drain")).collect();
+    assert!(drains.len() >= MIN_DRAINS);
+    drains
+}
+
+#[test]
+fn drains_kill_as_many_tasks_as_the_real_ones_did() {
+    for drain in recorded() {
+        let scenario = drain.scenario();
+        for seed in SEEDS {
+            assert_eq!(run(&scenario, seed).killed_tasks(), drain.real.killed, "{}, seed {seed}", drain.name);
+        }
+    }
+}
+
+#[test]
+fn drains_finish_or_time_out_as_the_real_ones_did() {
+    for drain in recorded() {
+        let scenario = drain.scenario();
+        for seed in SEEDS {
+            let outcome = run(&scenario, seed);
+            let drained = outcome.upgrade.commands[0].exit_code == Some(0);
+            let expected = drain.real.drained && drain.name != FINISHED_AFTER_TIMEOUT;
+            assert_eq!(drained, expected, "{}, seed {seed}", drain.name);
+        }
+    }
+}
+
+#[test]
+fn drains_take_about_as_long_as_the_real_ones_did() {
+    for drain in recorded().iter().filter(|drain| !DELAYED.contains(&drain.name.as_str())) {
+        let scenario = drain.scenario();
+        for seed in SEEDS {
+            let outcome = run(&scenario, seed);
+            let command = &outcome.upgrade.commands[0];
+            let seconds = command.end_s.expect("the drain has a timeout") - command.start_s;
+            let real = drain.real.drain_s;
+            assert!((seconds - real).abs() <= TOLERANCE, "{}, seed {seed}: {seconds} s for {real} s", drain.name);
+        }
+    }
+}
