@@ -148,7 +148,8 @@ fn convert_workloads<'p, 'a>(
     profiles: &'p ProductProfiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> ImportedWorkloadsAndServices<'p, 'a> {
-    let (mut apps, mut messages) = workloads::find_workloads(objects, format_location);
+    let is_running = |job: &Object<'_>| request.facts.is_some_and(|facts| facts.runs_job(job.namespace, job.name));
+    let (mut apps, mut messages) = workloads::find_workloads(objects, &is_running, format_location);
     let mut general = ScenarioTable::new(Header::Cluster);
     general.unsupported_fields = std::mem::take(&mut cluster.unsupported_fields);
     general.unsimulated_inputs = custom_resources::operator_pod_gaps(objects, &apps);
@@ -183,6 +184,7 @@ fn convert_workloads<'p, 'a>(
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
+    apps.iter_mut().for_each(jobs::report_later_pods);
     add_stores(&mut apps, &products, lookup);
     apps.iter_mut().for_each(unsimulated::report);
     shared::import_shared_services(&mut apps);

@@ -37,7 +37,8 @@ pub fn unavailable_workloads<'a>(
         let (needed, since) = match scaled_by_hand(figures, spec, app) {
             Some((0, _)) if workload.replicas == 0 => return None,
             Some((replicas, at)) => (min_healthy_of(workload, replicas), pods.fell.unwrap_or(at)),
-            None => (min_healthy_pods(workload), pods.fell?),
+            None if pods.completed >= workload.replicas.max(1) => return None,
+            None => (min_healthy_of(workload, workload.replicas - pods.completed), pods.fell?),
         };
         (pods.healthy < needed).then_some((app, since))
     })

@@ -35,8 +35,8 @@ enum EventSubject {
     Fault,
     /// An effect on client requests. Such an event never counts as the cause of another event.
     ClientRequests,
-    /// An event that is never listed as the cause of another: the end of an upgrade step or of the upgrade, or a
-    /// cordon.
+    /// An event that is never listed as the cause of another: the end of an upgrade step or of the upgrade, a
+    /// cordon, or a killed task.
     NoEffect,
 }
 
@@ -48,6 +48,8 @@ fn event_subject(fact: &Fact) -> EventSubject {
         Fact::Evicted { pod } | Fact::EvictionRefused { pod, .. } | Fact::PodPreempted { pod, .. } => Pod(pod),
         Fact::PodDeleting { pod } | Fact::PodTerminating { pod } | Fact::PodKilled { pod } => Pod(pod),
         Fact::PodExited { pod } | Fact::PodSilent { pod } | Fact::PodGone { pod } => Pod(pod),
+        Fact::PodCompleted { pod } => Pod(pod),
+        Fact::TaskKilled { .. } => NoEffect,
         Fact::MachineLaunched { node } | Fact::MachineUp { node } => Node(node),
         Fact::MachineStopping { node } | Fact::MachineOff { node } => Node(node),
         Fact::NodeRegistered { node, .. } | Fact::NodeReadyIs { node, .. } => Node(node),
@@ -92,6 +94,8 @@ fn effect_subject(fact: &Fact, names: &DisplayNames) -> EventSubject {
         App(*app)
     } else if let Fact::NodeCordoned { node, .. } = *fact {
         Node(node)
+    } else if let Fact::TaskKilled { pod, .. } = *fact {
+        Pod(pod)
     } else {
         event_subject(fact)
     }

@@ -49,6 +49,9 @@ impl Digest {
 
     /// Adds a trace event and its time to the hash.
     pub fn hear(&mut self, heard: &ObservedEvent, names: &impl StableNames) {
+        if matches!(heard.fact, Fact::TaskKilled { .. }) {
+            return;
+        }
         let mut fact = [0_u64; 6];
         let used = encode_event(&heard.fact, names, &mut fact);
         self.absorb_u64_into_hash(heard.at.nanos());
@@ -220,6 +223,7 @@ fn type_tag(fact: &Fact) -> u64 {
         Fact::ClientServed { .. } => 84,
         Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::PodInSync { .. } => 110,
         Fact::EvictionDenied { .. } | Fact::OperatorDeletes { .. } => 111,
+        Fact::PodCompleted { .. } | Fact::TaskKilled { .. } => 112,
     }
 }
 
@@ -362,6 +366,8 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         | Fact::PodGone { pod }
         | Fact::PodInSync { pod }
         | Fact::OperatorDeletes { pod }
+        | Fact::PodCompleted { pod }
+        | Fact::TaskKilled { pod, .. }
         | Fact::Evicted { pod } => put(&[names.pod(pod).0]),
         Fact::PodPreempted { pod, by } => put(&[names.pod(pod).0, names.pod(by).0]),
         Fact::PodBound { pod, node } => put(&[names.pod(pod).0, names.node(node).0]),

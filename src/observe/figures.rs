@@ -9,13 +9,14 @@ use super::identities::StatefulIdentities;
 use super::probed::ProbeResults;
 use super::removals::FaultInducedPodRemovals;
 use super::replacements::Replacements;
+use super::tasks::KilledTasks;
 use super::{ConditionTimer, ObservedEvent};
 use crate::base::vec_growth::push_grow_fast;
 use crate::base::{Collect, IdVec, Time};
 use crate::world::ids::{ActorId, AppId, PodId};
-use crate::world::messages::{Fact, LossCause, StepPhase, UpgradeUnit};
+use crate::world::messages::{Fact, KillCause, LossCause, StepPhase, UpgradeUnit};
 use crate::world::spec::PdbRule;
-use crate::world::store::{ApiError, PodObject, Store};
+use crate::world::store::{ApiError, NodeReady, Phase, PodObject, Store};
 
 pub use super::occurrence::Occurrence;
 
@@ -110,6 +111,8 @@ pub struct AppPods {
     pub created: u64,
     /// The most times that any one replica was replaced.
     pub moves_max: u64,
+    /// The pods of a Job that have succeeded.
+    pub(crate) completed: u32,
     replacements: Replacements,
 }
 
@@ -164,6 +167,7 @@ pub struct RunStatistics {
     has_silent_server: bool,
     is_read_only: bool,
     pub(crate) replicated_apps: ReplicatedAppHistories,
+    pub(crate) killed_tasks: KilledTasks,
     pub(crate) failovers: ControlPlaneFailovers,
     /// Injected faults and the pod failures that followed them.
     pub(crate) pod_removals: FaultInducedPodRemovals,
@@ -237,6 +241,7 @@ impl RunStatistics {
             is_read_only: false,
             etcd_members_up: voters,
             replicated_apps: ReplicatedAppHistories::default(),
+            killed_tasks: KilledTasks::default(),
             failovers: ControlPlaneFailovers::default(),
             pod_removals: FaultInducedPodRemovals::default(),
             replacement_counts: IdVec::new(),
@@ -244,6 +249,12 @@ impl RunStatistics {
             steps_in_progress: Vec::new(),
             pdb_requirements_by_app: None,
         }
+    }
+
+    fn on_step_began(&mut self, actor: ActorId, unit: UpgradeUnit, phase: StepPhase, now: Time) {
+        self.record_upgrade_progress(now);
+        self.steps_in_progress.push((unit, self.steps.len()));
+        push_grow_fast(&mut self.steps, StepSpan { actor, unit, phase, start: now, end: None });
     }
 
     fn on_step_ended(&mut self, actor: ActorId, unit: UpgradeUnit, phase: StepPhase, now: Time) {
@@ -283,12 +294,9 @@ impl RunStatistics {
             Fact::EvictionRefused { pod, .. } => _ = self.pod_removals.protected_pods.insert(pod),
             Fact::PodDeleting { pod } => self.on_pod_terminating(pod, store, demands, first),
             Fact::PodGone { pod } => self.on_pod_removed(pod, store, demands, first),
-            Fact::StepBegan { actor, unit, phase } => {
-                self.record_upgrade_progress(heard.at);
-                self.steps_in_progress.push((unit, self.steps.len()));
-                let step = StepSpan { actor, unit, phase, start: heard.at, end: None };
-                push_grow_fast(&mut self.steps, step);
-            }
+            Fact::PodCompleted { pod } => self.on_pod_completed(pod, store, first),
+            Fact::TaskKilled { pod, cause } => self.on_task_killed(pod, cause, heard, store),
+            Fact::StepBegan { actor, unit, phase } => self.on_step_began(actor, unit, phase, heard.at),
             Fact::StepEnded { actor, unit, phase } => self.on_step_ended(actor, unit, phase, heard.at),
             Fact::RolloutStalled { app } => self.stalled.push((app, first)),
             Fact::SkewBroken { .. } => self.skew = (self.skew.0 + 1, self.skew.1.or(Some(first))),
@@ -324,6 +332,28 @@ impl RunStatistics {
             Fact::MemberStopped { .. } | Fact::MemberStarted { .. } if store.layout().etcd_pool.is_some() => {}
             fact => self.failovers.observe(fact, heard.at),
         }
+    }
+
+    fn on_pod_completed(&mut self, pod: PodId, store: &Store, occurrence: Occurrence) {
+        self.apps[store.pods().app(pod)].completed += 1;
+        if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
+            self.adjust_healthy_count(old.app, false, occurrence);
+        }
+    }
+
+    /// After a fault, a task counts only if a step of the upgrade has killed it on a healthy node.
+    fn on_task_killed(&mut self, pod: PodId, cause: KillCause, heard: &ObservedEvent, store: &Store) {
+        if let Some(((_, injection), node)) = self.pod_removals.injections.last().zip(store.pods().now(pod).node) {
+            let mut steps = self.steps.iter().filter(|step| step.unit == UpgradeUnit::Node(node));
+            let is_drain = cause != KillCause::NodeStopped;
+            let is_upgraded =
+                steps.any(|step| step.phase == StepPhase::Transition || is_drain && step.phase == StepPhase::Draining);
+            let is_struck = injection.event == heard.event || self.killed_tasks.faulted.contains(&pod);
+            if is_struck || !is_upgraded || store.nodes().now(node).ready == NodeReady::Unknown {
+                return;
+            }
+        }
+        self.killed_tasks.record(pod, cause, heard, store);
     }
 
     fn on_restore(&mut self, heard: &ObservedEvent, store: &Store) {
@@ -464,6 +494,7 @@ impl RunStatistics {
             return;
         }
         if self.pod_removals.is_caused_by_fault(pod, store, occurrence) {
+            self.killed_tasks.faulted.insert(id);
             return self.pod_removals.record_pod_failure(app, occurrence.at);
         }
         let healthy = |apps: &[AppId]| {
@@ -483,7 +514,7 @@ impl RunStatistics {
     /// Handles a removed Pod object. A pod removed without a graceful deletion also needs a replacement.
     fn on_pod_removed(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
-        if object.deleting.is_none() {
+        if object.deleting.is_none() && object.phase != Phase::Succeeded {
             self.on_pod_leaving(pod, store);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.adjust_healthy_count(object.app, false, occurrence);

@@ -93,6 +93,8 @@ pub(crate) struct WorkloadImpact {
     pub(crate) client_groups: BTreeSet<GroupId>,
     /// The first deletion that violated one of the workload's PodDisruptionBudgets.
     pub(crate) pdb_violation: Option<ObservedEvent>,
+    /// Whether that pod had waited while the drains of other nodes used up the PodDisruptionBudget.
+    pub(crate) was_queued: bool,
     longest_unready: Option<UnreadyPeriod>,
     /// The ongoing period in which the workload has no Ready pod, with the start-up stages that its pods have
     /// completed.
@@ -202,12 +204,10 @@ impl WorkloadImpactTracker {
             Fact::Evicted { pod } => self.record_eviction(pod, trace_event.at, state.store),
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => {
                 self.refused_evictions.remove(&pod);
+                self.record_disruption(pod, trace_event, state);
                 self.overtaken.remove(&pod);
-                self.record_disruption(state.store.pods().app(pod), trace_event, state);
             }
-            Fact::PodReady { pod, ready: false } => {
-                self.record_disruption(state.store.pods().app(pod), trace_event, state);
-            }
+            Fact::PodReady { pod, ready: false } => self.record_disruption(pod, trace_event, state),
             Fact::PodExited { pod } => *self.is_starting.entry(pod, false) = false,
             fact => {
                 if let Some((pod, stage)) = completed_startup_stage(fact) {
@@ -328,11 +328,16 @@ impl WorkloadImpactTracker {
     }
 
     /// Records a PDB violation or the loss of the Service's last Ready pod, if the event caused one.
-    fn record_disruption(&mut self, app: AppId, trace_event: &ObservedEvent, state: RunState<'_>) {
+    fn record_disruption(&mut self, pod: PodId, trace_event: &ObservedEvent, state: RunState<'_>) {
+        let app = state.store.pods().app(pod);
         let figures = state.statistics;
         if figures.budget.0 > self.pdb_violations {
             self.pdb_violations = figures.budget.0;
-            self.workloads.entry(app).or_default().pdb_violation.get_or_insert(*trace_event);
+            let harm = self.workloads.entry(app).or_default();
+            if harm.pdb_violation.is_none() {
+                harm.pdb_violation = Some(*trace_event);
+                harm.was_queued = self.overtaken.get(&pod).is_some_and(|progress| progress.is_on_other_node);
+            }
         }
         if !state.has_ready_pod(app) && figures.apps[app].fell.is_some_and(|fell| fell.event == trace_event.event) {
             let down = &mut self.workloads.entry(app).or_default().current_unready;

@@ -3,6 +3,7 @@
 
 use super::figures::{Occurrence, RunStatistics};
 use super::{ConditionTimer, availability};
+use crate::base::words::counted;
 use crate::base::{Collect, DynSort, Span, Time};
 use crate::config::CatalogEntry;
 use crate::world::ids::AppId;
@@ -137,6 +138,8 @@ pub const AVAILABILITY: &str = "availability";
 pub const COMPLETION: &str = "completion";
 /// Name of the invariant that no deletion violates a PodDisruptionBudget.
 pub(crate) const BUDGET: &str = "budget";
+/// Name of the invariant that no task is killed.
+pub(crate) const TASKS: &str = "task-completion";
 
 /// The findings of the whole cluster that can be accepted, each with its invariant. Leaving out any other invariant
 /// would hide the findings of workloads, or the rest of the upgrade.
@@ -290,6 +293,18 @@ pub static CATALOG: &[BuiltinInvariant] = &[
             matches!(fact, Fact::PodDeleting { .. } | Fact::PodReady { ready: false, .. } | Fact::PodGone { .. })
         },
     },
+    BuiltinInvariant {
+        entry: invariant_catalog_entry(
+            TASKS,
+            "No task is killed, and no pod's shutdown is cut short before its own grace period is over.",
+            "A workload has tasks if it states a `task_time`. Without one, a pod counts as a killed task if its node \
+             stops during its shutdown, or if it needs more than a shortened grace period. What an injected fault \
+             kills does not count.",
+            &["rollproof's choice: an upgrade that is faster because it discards work is not better"],
+        ),
+        judge: |evidence, _| check_tasks(evidence, |_| false),
+        shows: |fact| matches!(fact, Fact::TaskKilled { .. }),
+    },
 ];
 
 /// Looks up a built-in invariant by name.
@@ -319,6 +334,15 @@ fn check_etcd_quorum(evidence: &RunEvidence<'_>, objective: &Objective) -> Optio
         if up == 1 { " was" } else { "s were" },
     );
     Some(InvariantViolation { first, message })
+}
+
+/// Checks the tasks of each workload, except those for which `is_waived` holds.
+pub(crate) fn check_tasks(evidence: &RunEvidence<'_>, is_waived: impl Fn(AppId) -> bool) -> Option<InvariantViolation> {
+    let open = evidence.figures.killed_tasks.by_workload.iter().filter(|(app, _)| !is_waived(**app));
+    let (app, kills) = open.min_by_key(|(_, kills)| kills.first.at)?;
+    let tasks = counted(kills.count.into(), "task");
+    let message = format!("the upgrade killed {tasks} of {}", evidence.spec.apps[*app].name);
+    Some(InvariantViolation { first: Occurrence { at: kills.first.at, event: kills.first.event }, message })
 }
 
 /// Checks the quorum of each replicated application, except those for which `is_waived` holds.

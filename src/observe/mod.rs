@@ -17,6 +17,7 @@ pub mod probed;
 pub(crate) mod propagation_outage;
 pub(crate) mod removals;
 mod replacements;
+pub(crate) mod tasks;
 pub mod tell;
 pub mod trace;
 

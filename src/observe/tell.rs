@@ -78,6 +78,8 @@ fn describe_pod_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
         Fact::PodDeleting { pod } => format!("pod {} began terminating", name(pod)),
         Fact::PodTerminating { pod } => format!("pod {} received SIGTERM", name(pod)),
         Fact::PodKilled { pod } => format!("pod {} was killed with SIGKILL", name(pod)),
+        Fact::PodCompleted { pod } => format!("pod {} completed", name(pod)),
+        Fact::TaskKilled { pod, .. } => format!("pod {} could not finish its work", name(pod)),
         Fact::PodExited { pod } => format!("pod {} exited", name(pod)),
         Fact::PodSilent { pod } => format!("pod {} became unreachable: its IP address no longer responds", name(pod)),
         Fact::PodRestarted { pod } => format!("pod {} was restarted", name(pod)),

@@ -30,6 +30,10 @@ impl Policy {
         self.accepted.covers(app, severity)
     }
 
+    pub(super) fn exempts_tasks(&self, app: AppId) -> bool {
+        self.accepted.covers_tasks(app)
+    }
+
     /// The name by which such harm is exempt, if that name could mean another workload.
     pub(super) fn ambiguous_name(&self, app: AppId, severity: Severity) -> Option<&str> {
         self.accepted.ambiguous_name(app, severity)

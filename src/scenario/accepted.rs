@@ -76,6 +76,8 @@ pub(crate) struct AcceptList {
     ambiguous: VecMap<(AppId, Severity), String>,
     /// The invariants that may be violated. One that the user states can be named for one object, as `NAME@OBJECT`.
     invariants: VecSet<String>,
+    /// The workloads whose tasks may be killed.
+    tasks: VecSet<AppId>,
     /// The entries that accept a blocker which only a run can confirm, each with its workloads.
     pub(crate) unproven: VecMap<String, Vec<AppId>>,
 }
@@ -106,6 +108,10 @@ impl AcceptList {
             Some(_) => {}
             None => _ = self.ambiguous.remove(&(app, severity)),
         }
+    }
+
+    pub(crate) fn covers_tasks(&self, app: AppId) -> bool {
+        self.tasks.contains(&app)
     }
 
     pub(crate) fn covers_invariant(&self, name: &str) -> bool {
@@ -170,6 +176,7 @@ impl AcceptList {
                 }
             }
             Target::Invariant(name) => _ = self.invariants.insert(name.to_owned()),
+            Target::Tasks(workloads) => self.tasks.extend(workloads.into_iter().map(AppId::from_index)),
             Target::Other => {}
         }
     }

@@ -22,10 +22,12 @@ pub(super) fn always_blocks(spec: &Spec, ext: &SpecExtension, drain: Option<&Dra
     (is_held(spec, ext, app) || is_refused(spec, drain, app)) && !workload.is_daemon() && workload.replicas > 0
 }
 
-/// Whether PodDisruptionBudgets deny every eviction, because they overlap or allow none.
+/// Whether PodDisruptionBudgets deny every eviction, because they overlap or allow none. They only delay a drain
+/// for a Job that completes.
 fn is_held(spec: &Spec, ext: &SpecExtension, app: AppId) -> bool {
     let budgets = budgets_of(spec, app).collect_vec();
-    budgets.len() > 1 || budgets.iter().any(|budget| ext.evictions_allowed(spec, budget) == 0)
+    let allows_none = budgets.iter().any(|budget| ext.evictions_allowed(spec, budget) == 0);
+    budgets.len() > 1 || allows_none && !ext.pod(spec, app).completes()
 }
 
 fn is_refused(spec: &Spec, drain: Option<&DrainSettings>, app: AppId) -> bool {
@@ -135,7 +137,9 @@ fn remove_other_blockers(spec: &mut Spec, ext: &mut SpecExtension, apps: &VecSet
 /// it wait for a pod that returns to a drained node.
 fn remove_refusals(spec: &mut Spec, ext: &mut SpecExtension, app: AppId) {
     spec.apps[app].local_data = false;
-    spec.apps[app].keeper = PodController::Controller;
+    if !ext.pod(spec, app).completes() {
+        spec.apps[app].keeper = PodController::Controller;
+    }
     if let Some(pods) = ext.layout.apps.get_mut(app.index()) {
         pods.do_not_disrupt = None;
         pods.safe_to_evict = None;

@@ -37,6 +37,8 @@ pub(crate) enum Target<'e> {
     /// The findings that a pattern matches. It may also match gaps.
     Matches(Vec<(usize, Severity)>),
     Invariant(&'e str),
+    /// The killed tasks of these workloads.
+    Tasks(Vec<usize>),
     /// A gap or a pre-flight problem.
     Other,
 }
@@ -123,6 +125,12 @@ impl Resolver {
             let named = self.objects.iter().filter(|object| object.name == subject || object.qualified() == subject);
             let ambiguous_name = (named.collect_set().len() > 1).then_some(subject);
             return Ok(Target::Findings { workloads: workloads.clone(), severity, ambiguous_name });
+        }
+        if let Some((laws::TASKS, name)) = subject.split_once('@').filter(|_| severity == Severity::Violation) {
+            let workloads = self.subjects.get(name).cloned();
+            return workloads
+                .map(Target::Tasks)
+                .ok_or_else(|| Refusal::stale(format!("there is no workload `{name}`")));
         }
         let is_stated = severity == Severity::Violation && self.invariants.contains(subject);
         if is_stated || ACCEPTABLE_INVARIANTS.iter().any(|(known, _)| *known == id) {

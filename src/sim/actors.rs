@@ -214,7 +214,7 @@ impl ToolAndControllerRunners {
     pub(super) fn stop_causes(&self, world: &World) -> StopCauses {
         // A requested rollback is the cause only once it is over.
         let so_far = || StopCauses { is_requested: false, ..find_causes(&self.setbacks, world) };
-        let mut causes = self.failure.unwrap_or_else(so_far);
+        let mut causes = self.failure.clone().unwrap_or_else(so_far);
         let is_pdb = |it: &WaitReason| matches!(it, WaitReason::BudgetSpent { .. } | WaitReason::SeveralBudgets { .. });
         causes.has_pdb |= self.wait_reasons().any(is_pdb);
         causes
@@ -407,5 +407,7 @@ fn update_setbacks(setbacks: &mut Vec<Setback>, orders: &mut Orders) {
         false
     });
     let takes_down = |node| orders.phases.contains(&(UpgradeUnit::Node(node), StepPhase::Transition, true));
-    setbacks.retain(|setback| !matches!(setback, Setback::Eviction(node, ..) if takes_down(*node)));
+    setbacks.retain(
+        |setback| !matches!(setback, Setback::Eviction(node, ..) | Setback::Shutdown(node, _) if takes_down(*node)),
+    );
 }

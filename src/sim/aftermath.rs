@@ -34,9 +34,21 @@ impl Simulation {
         };
         let api_verdict = self.api_verdict_time(scenario).unwrap_or(Time::ZERO);
         let settled = recovery.max(calm_from + scenario.spec.tail).max(api_verdict).max(self.reaction_time());
+        let settled = settled.max(self.task_deadline());
         let overdue = self.monitors.as_ref().and_then(|monitors| monitors.deadline(scenario));
         // A stretch that is already too long gets time to end, so that its length does not depend on its limit.
         overdue.map_or(settled, |overdue| settled.max(overdue).max(calm_from + self.stall_timeout))
+    }
+
+    /// When the tasks that a successful upgrade has left in terminating pods are either finished or killed.
+    fn task_deadline(&self) -> Time {
+        if !matches!(self.actors.upgrade_result(), Some(Ok(()))) {
+            return Time::ZERO;
+        }
+        let store = self.world.store();
+        let busy = store.ext().apps.entries().filter(|(_, app)| app.task_time.is_some());
+        let pods = busy.flat_map(|(app, _)| store.pods_of(app)).map(|pod| store.pods().now(*pod));
+        pods.filter_map(|pod| Some(pod.deleting? + pod.grace + JUDGED_TAIL)).max().unwrap_or(Time::ZERO)
     }
 
     /// Until when the cluster's reaction to the last injection or repair is followed, even if no harm shows yet. A

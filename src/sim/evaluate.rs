@@ -174,6 +174,7 @@ fn outcome_with_figures(
         final_nodes: if run.totals_only { Vec::new() } else { end_state::final_node_counts(&run.world) },
         skew_violations: figures.skew.0,
         pdb_violations: figures.budget.0,
+        killed_tasks: figures.killed_tasks.total(),
         events: run.event_count,
         sim_seconds: now.secs_f64(),
         digest: run.digest.hex(),
@@ -303,6 +304,7 @@ fn violated_invariants(
         laws::APP_QUORUM => laws::check_app_quorum(&evidence, &scenario.objective, |app| {
             scenario.accept_list.covers(app, Severity::Outage)
         }),
+        laws::TASKS => laws::check_tasks(&evidence, |app| scenario.accept_list.covers_tasks(app)),
         _ => (law.judge)(&evidence, objective),
     };
     let mut reasons = asked

@@ -38,6 +38,9 @@ pub(super) fn collect_workload_problems(
         }
     }
     record_dns_delays(run, &mut all);
+    for (app, kills) in &run.statistics.killed_tasks.by_workload {
+        all.entry(*app).or_default().kills = Some(*kills);
+    }
     for (app, history) in &run.statistics.replicated_apps.0 {
         if let Some(state) = history.first_quorum_loss {
             all.entry(*app).or_default().quorum_loss = Some((state, history.without_quorum.figures(world.now()).0));
@@ -60,7 +63,7 @@ pub(super) fn collect_workload_problems(
     for (app, evidence) in all.iter_mut() {
         evidence.scaled_to = availability::scaled_by_hand(&run.statistics, spec, *app).map(|(replicas, _)| replicas);
         evidence.leaderless = failover_behind(run, *app, evidence);
-        evidence.is_failed_job = is_failed_job(world, *app);
+        evidence.is_failed_job = is_failed_job(world, *app, run.statistics.apps[*app].completed);
         evidence.pending_reason = pod_pending_reason(world, *app).filter(|_| !evidence.is_failed_job);
         evidence.is_over_quota = describe_exceeded_quota(world, *app).is_some();
         evidence.rejected_by = rejecting_backend(world, *app);
@@ -76,10 +79,10 @@ fn rejecting_backend(world: &World, app: AppId) -> Option<AppId> {
     (pods.count() < spec.apps[app].replicas as usize).then_some(webhook.app)
 }
 
-fn is_failed_job(world: &World, app: AppId) -> bool {
+fn is_failed_job(world: &World, app: AppId, completed: u32) -> bool {
     let (pods, job) = (world.store().pods(), world.store().layout().workload_layout(app));
     let ended = || pods.ids().filter(|pod| pods.app(*pod) == app && !pods.now(*pod).is_live()).count();
-    job.backoff_limit.is_some() && job.fails_job(ended() as u32)
+    job.backoff_limit.is_some() && job.fails_job((ended() as u32).saturating_sub(completed))
 }
 
 fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) -> ObservedWorkloadProblems {
@@ -102,6 +105,7 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
         is_ongoing: harm.symptoms.values().any(|effect| effect.at_risk.is_open()),
         unready: harm.longest_unready(now),
         pdb_violation: harm.pdb_violation,
+        was_queued: harm.was_queued,
         ..ObservedWorkloadProblems::default()
     }
 }

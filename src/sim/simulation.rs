@@ -210,6 +210,7 @@ impl Simulation {
         let spec = Arc::clone(&scenario.spec);
         let mut world = World::new_steady_state_cluster(Arc::clone(&spec), Arc::clone(&scenario.ext), seed)?;
         publish_node_image(scenario, &mut world);
+        world.begin_jobs(scenario.strategy.start());
         let actors = ToolAndControllerRunners::new(scenario, &mut world);
         let faults = FaultInjector::new(scenario, &mut world);
         let mut figures = RunStatistics::new(
@@ -229,6 +230,7 @@ impl Simulation {
             pdb_requirements: pdb_demands(&spec, scenario.runbook().is_some()),
             existing_problems: pre_upgrade_problems::describe_problems(&world).into(),
             stall_timeout: settles_within(&spec)
+                + scenario.ext.longest_task()
                 + (scenario.ext.operators.max_drain_delay() + scenario.ext.longest_container_start()) * 2,
             world,
             actors,

@@ -114,6 +114,9 @@ pub(super) fn cutover_question(scenario: &Scenario, run: &Simulation) -> Option<
         "faults are not tested with a second cluster; remove them, or use another strategy"
     } else if scenario.states_invariants() {
         "your invariants are not tested with a second cluster; remove them, or use another strategy"
+    } else if !scenario.ext.longest_task().is_zero() {
+        "tasks are not tested with a second cluster; let them finish before you delete the old one, and remove \
+         `task_time`"
     } else if outgrows_quota(run) {
         "the cluster grows during the cut-over, so that both clusters may exceed `cluster.cloud.quota`; raise the quota"
     } else if cutover.strands_clients() && has_error_budget(scenario) {

@@ -236,7 +236,11 @@ mod tests {
                     Role::Workers | Role::AllWorkers | Role::ControlPlane | Role::Surge => {
                         matches!(setting.kind, SettingKind::IntOrPercent | SettingKind::Count { .. })
                     }
-                    Role::DrainTimeout | Role::DrainDeadline | Role::PostDrainDelay => {
+                    Role::DrainTimeout
+                    | Role::DrainDeadline
+                    | Role::ProviderDeadline
+                    | Role::Grace
+                    | Role::PostDrainDelay => {
                         matches!(setting.kind, SettingKind::Duration { .. })
                     }
                     Role::DrainRetries(_) => matches!(setting.kind, SettingKind::Count { .. }),
@@ -246,7 +250,11 @@ mod tests {
                     }
                 };
                 assert!(fits && !tool.roles[..index].contains(&(role, key)), "{}: {role:?} {key}", tool.name());
-                assert!(!setting.about.contains("Not configurable"), "{}: {key}", tool.name());
+                assert!(
+                    role == Role::ProviderDeadline || !setting.about.contains("Not configurable"),
+                    "{}: {key}",
+                    tool.name()
+                );
             }
         }
     }

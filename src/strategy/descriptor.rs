@@ -51,8 +51,8 @@ pub(crate) struct Descriptor {
     pub(crate) skew: SkewPolicy,
     /// The strategy to test as well if this one was only a guess. `None` means kubeadm.
     pub(crate) related: Option<&'static StrategyEntry>,
-    /// The settings that advice may change, in the order in which to try them. A setting that a provider controls has
-    /// no role. Nor has one that only chooses between stopping and forcing after a drain has failed.
+    /// The settings that advice may change or name, in the order in which to try them. A setting that only chooses between
+    /// stopping and forcing after a drain has failed has no role.
     pub(crate) roles: &'static [(Role, &'static str)],
     /// Finds values that the real tool rejects or ignores, given the size of the largest node pool that they apply to.
     pub(crate) check: fn(&SettingValues, u32) -> Vec<Option<ToolSettingProblem>>,
@@ -183,6 +183,10 @@ pub(crate) enum Role {
     DrainTimeout,
     /// The time limit of a drain, which cannot be turned off.
     DrainDeadline,
+    /// The time limit of a drain that a provider sets. Advice names it, but never changes it.
+    ProviderDeadline,
+    /// The longest grace period that the tool gives a pod.
+    Grace,
     /// How often a blocked eviction is retried, at this interval.
     DrainRetries(Span),
     /// Nodes are drained through the Eviction API only if this is true, or above 0.

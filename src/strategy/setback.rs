@@ -9,6 +9,8 @@ use crate::world::store::ApiError;
 pub(crate) enum Setback {
     /// The drain of a node gave up on a pod, because its eviction failed.
     Eviction(NodeId, PodId, ApiError),
+    /// The drain of a node timed out, after most of its time had gone into the shutdown of this pod.
+    Shutdown(NodeId, PodId),
     /// The tool has found a PodDisruptionBudget that can never allow an eviction.
     UnsatisfiablePdb,
     Quota,

@@ -72,6 +72,7 @@ mod stack_recording;
 mod strategies;
 mod sweep;
 mod task_recording;
+mod tasks;
 mod terraform;
 mod tools;
 mod traffic_recording;

@@ -13,10 +13,8 @@ const SEEDS: std::ops::RangeInclusive<u64> = 1..=5;
 const MIN_DRAINS: usize = 12;
 /// In seconds: kubectl retries an eviction after 5 s, and a kubelet takes a moment to report that a pod has ended.
 const TOLERANCE: f64 = 8.0;
-/// A known false alarm: the real drain finished after its timeout. See "Task suite" in `tests/measured/RESULTS.md`.
-const FINISHED_AFTER_TIMEOUT: &str = "job-max-overrun";
-/// These real drains took longer for reasons that are not simulated, which the same section gives.
-const DELAYED: [&str; 3] = [FINISHED_AFTER_TIMEOUT, "job-max-long", "job-pair-min"];
+/// This real drain took longer for a reason that is not simulated. See "Task suite" in `tests/measured/RESULTS.md`.
+const DELAYED: &str = "job-pair-min";
 
 #[derive(Deserialize)]
 struct Drain {
@@ -61,7 +59,7 @@ fn drains_kill_as_many_tasks_as_the_real_ones_did() {
     for drain in recorded() {
         let scenario = drain.scenario();
         for seed in SEEDS {
-            assert_eq!(run(&scenario, seed).killed_tasks(), drain.real.killed, "{}, seed {seed}", drain.name);
+            assert_eq!(run(&scenario, seed).killed_tasks, drain.real.killed, "{}, seed {seed}", drain.name);
         }
     }
 }
@@ -73,15 +71,14 @@ fn drains_finish_or_time_out_as_the_real_ones_did() {
         for seed in SEEDS {
             let outcome = run(&scenario, seed);
             let drained = outcome.upgrade.commands[0].exit_code == Some(0);
-            let expected = drain.real.drained && drain.name != FINISHED_AFTER_TIMEOUT;
-            assert_eq!(drained, expected, "{}, seed {seed}", drain.name);
+            assert_eq!(drained, drain.real.drained, "{}, seed {seed}", drain.name);
         }
     }
 }
 
 #[test]
 fn drains_take_about_as_long_as_the_real_ones_did() {
-    for drain in recorded().iter().filter(|drain| !DELAYED.contains(&drain.name.as_str())) {
+    for drain in recorded().iter().filter(|drain| drain.name != DELAYED) {
         let scenario = drain.scenario();
         for seed in SEEDS {
             let outcome = run(&scenario, seed);

@@ -1,9 +1,10 @@
-//! Imports how many evictions a Job survives.
+//! Imports how many evictions a Job survives, and how many pods it runs.
 //!
 //! Source: kubernetes `pkg/controller/job/job_controller.go` (`syncJob`) and `pod_failure_policy.go`.
 
 use super::App;
 use crate::import::objects::kinds::Kind;
+use crate::import::output::UnsimulatedInput;
 use crate::import::syntax::tree::{Location, YamlRef};
 
 /// Source: kubernetes/api `batch/v1/types.go`, `JobSpec`.
@@ -27,6 +28,20 @@ pub(crate) fn import_backoff_limit(app: &mut App<'_>) {
     };
     if let Some((limit, location)) = EVICTION_EXIT_CODES.into_iter().filter_map(limit_for).min() {
         app.table.add_from_input("backoff_limit", limit.min(u32::MAX.into()), location);
+    }
+}
+
+/// Adds a gap for a Job with a `task_time` that starts more pods once its first ones have completed.
+pub(crate) fn report_later_pods(app: &mut App<'_>) {
+    let job = app.object.yaml;
+    let completions = job.u64_at("spec.completions").unwrap_or(0);
+    let left = completions.saturating_sub(job.u64_at("status.succeeded").unwrap_or(0));
+    if app.table.has_key("task_time") && left > u64::from(app.replicas.value) {
+        let message =
+            format!("{} needs {left} completions, but only its first pods are simulated", app.qualified_name());
+        let fix = "state the time of the whole Job as `task_time`, and accept this gap";
+        let gap = UnsimulatedInput::for_unsupported_field("completions", &app.object, message, fix);
+        app.table.unsimulated_inputs.push(gap);
     }
 }
 

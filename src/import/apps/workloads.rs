@@ -10,14 +10,17 @@ use crate::import::objects::{Object, labels_at, template_lacks_containers};
 use crate::import::output::{UniqueNameAllocator, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 
-/// The workloads, sorted by namespace and name, and a warning for each one that is skipped.
+/// The workloads, sorted by namespace and name, and a warning for each one that is skipped. `is_running` tells
+/// whether the user states that a Job runs.
 pub(crate) fn find_workloads<'a>(
     objects: &[Object<'a>],
+    is_running: &dyn Fn(&Object<'_>) -> bool,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> (Vec<App<'a>>, Vec<Message>) {
     let (mut apps, mut messages) = (Vec::new(), Vec::new());
     for object in objects {
-        let Some(workload_kind) = workload_kind_to_simulate(object, objects) else { continue };
+        let stated = (object.kind == Kind::Job && is_running(object)).then_some(WorkloadKind::Job);
+        let Some(workload_kind) = stated.or_else(|| workload_kind_to_simulate(object, objects)) else { continue };
         match app_from_template(object, workload_kind) {
             Ok(app) => apps.push(app),
             Err(why) => {

@@ -97,6 +97,13 @@ struct UserAcceptedFinding {
 }
 
 impl FactsFile {
+    /// Whether the file gives this Job a `task_time`, and so says that it runs during the upgrade.
+    pub(super) fn runs_job(&self, namespace: &str, name: &str) -> bool {
+        let name = format!("{namespace}/{name}");
+        let entries = self.workloads.iter().filter(|entry| entry.name.text.trim_start_matches("Job ") == name);
+        entries.flat_map(|entry| &entry.process_settings).any(|line| line.key == "task_time")
+    }
+
     /// These facts, for an import that may leave workloads out.
     pub(super) fn for_filter(&self, filter: &ObjectFilter) -> FactsFile {
         let is_filtered = !filter.namespaces.is_empty() || filter.selector.is_some() || !filter.exclude.is_empty();

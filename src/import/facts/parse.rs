@@ -55,6 +55,7 @@ const WORKLOAD_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("on_sigterm", ON_SIGTERM_TYPE),
     ("shutdown_timeout", DURATION_TYPE),
     ("lameduck", DURATION_TYPE),
+    ("task_time", DURATION_TYPE),
     ("pre_stop", DURATION_TYPE),
     ("has_sleep", SettingValueType::Bool),
     ("probed", SettingValueType::Bool),

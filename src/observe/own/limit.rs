@@ -171,7 +171,7 @@ impl LimitSet {
 
     pub(super) fn changed_by(&self, fact: Fact, view: View<'_>) -> [&[usize]; 2] {
         let of = |app| self.on_workload.get(app).map_or(&[][..], Vec::as_slice);
-        if let Fact::PodCreated { pod } = fact {
+        if let Fact::PodCreated { pod } | Fact::TaskKilled { pod, .. } = fact {
             [of(view.store.pods().app(pod)), &self.on_new_pod]
         } else if let Some(pod) = changed_pod(&fact) {
             [of(view.store.pods().app(pod)), &self.on_any_pod]

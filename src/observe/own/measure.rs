@@ -12,6 +12,7 @@ pub(crate) enum Measure {
     PodsPerNode,
     PodMoves,
     ReplicaMoves,
+    KilledTasks,
     LeaderChanges,
     ReadyNodes,
     CordonedNodes,
@@ -31,13 +32,14 @@ pub(crate) enum Scope {
 }
 
 impl Measure {
-    pub(crate) const ALL: [Measure; 14] = [
+    pub(crate) const ALL: [Measure; 15] = [
         Measure::ReadyPods,
         Measure::UnavailablePods,
         Measure::PendingPods,
         Measure::PodsPerNode,
         Measure::PodMoves,
         Measure::ReplicaMoves,
+        Measure::KilledTasks,
         Measure::LeaderChanges,
         Measure::ReadyNodes,
         Measure::CordonedNodes,
@@ -56,6 +58,7 @@ impl Measure {
             Measure::PodsPerNode => "pods-per-node",
             Measure::PodMoves => "pod-moves",
             Measure::ReplicaMoves => "replica-moves",
+            Measure::KilledTasks => "killed-tasks",
             Measure::LeaderChanges => "leader-changes",
             Measure::ReadyNodes => "ready-nodes",
             Measure::CordonedNodes => "cordoned-nodes",
@@ -76,6 +79,7 @@ impl Measure {
             Measure::PodsPerNode => "The most pods of a workload on one node, without terminating ones.",
             Measure::PodMoves => "The pods that have been created since the run began.",
             Measure::ReplicaMoves => "The most times that one replica has been replaced.",
+            Measure::KilledTasks => "The tasks that the upgrade has killed, and the shutdowns that it has cut short.",
             Measure::LeaderChanges => "The times that a member of a replicated application has become its leader.",
             Measure::ReadyNodes => "The registered nodes that are Ready, including cordoned ones.",
             Measure::CordonedNodes => "The registered nodes that are unschedulable, or that Karpenter is disrupting.",
@@ -95,6 +99,7 @@ impl Measure {
             | Measure::PodsPerNode
             | Measure::PodMoves
             | Measure::ReplicaMoves
+            | Measure::KilledTasks
             | Measure::LeaderChanges => Scope::Workloads,
             Measure::ReadyNodes
             | Measure::CordonedNodes
@@ -132,6 +137,7 @@ impl Measure {
             Measure::PodsPerNode => counted(count, "pod") + " on one node",
             Measure::PodMoves => counted(count, "pod move"),
             Measure::ReplicaMoves => counted(count, "move") + " of one replica",
+            Measure::KilledTasks => counted(count, "killed task"),
             Measure::LeaderChanges => counted(count, "leader change"),
             Measure::ReadyNodes => counted(count, "Ready node"),
             Measure::CordonedNodes => counted(count, "cordoned node"),

@@ -107,6 +107,11 @@ impl<'a> ClusterState<'a> {
         self.read(Measure::PodMoves, Target::Cluster.into())
     }
 
+    /// The measure `killed-tasks` of the whole cluster.
+    pub fn killed_tasks(&self) -> u32 {
+        self.read(Measure::KilledTasks, Target::Cluster.into())
+    }
+
     /// The measure `replica-moves` of the whole cluster.
     pub fn replica_moves(&self) -> u32 {
         self.read(Measure::ReplicaMoves, Target::Cluster.into())
@@ -334,6 +339,11 @@ impl<'a> WorkloadState<'a> {
     /// The measure `pod-moves`.
     pub fn moves(&self) -> u32 {
         self.read(Measure::PodMoves)
+    }
+
+    /// The measure `killed-tasks`.
+    pub fn killed_tasks(&self) -> u32 {
+        self.read(Measure::KilledTasks)
     }
 
     /// The measure `replica-moves`.

@@ -33,6 +33,7 @@ impl<'a> View<'a> {
             Measure::PodsPerNode => self.max(subject, |app| self.fullest_node(app).map_or(0, |(_, pods)| pods)),
             Measure::PodMoves => self.sum(subject, |app| self.pod_moves(app)),
             Measure::ReplicaMoves => self.max(subject, |app| self.statistics.apps[app].moves_max as u32),
+            Measure::KilledTasks => self.sum(subject, |app| self.statistics.killed_tasks.of(app)),
             Measure::LeaderChanges => self.sum(subject, |app| self.leader_changes(app)),
             Measure::ReadyNodes => self.ready_nodes(subject),
             Measure::CordonedNodes => self.cordoned_nodes(subject).count() as u32,

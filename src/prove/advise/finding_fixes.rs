@@ -36,6 +36,7 @@ pub(in crate::prove) fn test_fixes(
     let subject = |finding: &Finding| match (&finding.breach, finding.workload.as_ref().and_then(|name| apps.get(name)))
     {
         (Some(breach), _) => AffectedObject::Stated(breach.claim.clone()),
+        (None, Some(app)) if finding.is_of_tasks() => AffectedObject::Tasks(*app),
         (None, Some(app)) => AffectedObject::Workload(*app),
         (None, None) => AffectedObject::Cluster(finding.invariant.clone()),
     };

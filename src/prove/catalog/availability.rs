@@ -37,6 +37,13 @@ rules! {
         source: "rollproof guide scenarios, \"Invariants\"",
         remedy: Fix::Workload(|index, app| index.bypassed_pdb_remedy(app)),
     }
+    QueueForced "drain-queue-forced" Violation {
+        explanation: "Parallel drains queue for one PodDisruptionBudget, and one deletes a pod before its turn.",
+        fix: "upgrade fewer nodes at a time in the workload's node pool",
+        source: "rollproof guide scenarios, \"Invariants\"",
+        remedy: Fix::Workload(|index, app| index.drain_queue_remedy(app)),
+        details: |index, app| index.drain_limit(app).map(|it| format!("A drain waits {} ({}).", it.time, it.path)),
+    }
     AllPodsOnOneNode "same-node" Outage {
         explanation: "Pod affinity keeps all pods on one node.",
         fix: "remove the pod affinity, and spread the pods across nodes",
@@ -166,7 +173,9 @@ pub(super) fn budgets(index: &ScenarioIndex<'_>, applies: fn(u32, u32) -> bool, 
     let spec = &index.scenario.spec;
     let found = |budget: &PdbSpec| {
         let is_evicted = |app: &&AppId| {
-            !spec.apps[**app].is_daemon() && !index.scenario.ext.operators.deletes_pods_on_eviction(**app)
+            !spec.apps[**app].is_daemon()
+                && !index.pod(**app).completes()
+                && !index.scenario.ext.operators.deletes_pods_on_eviction(**app)
         };
         let evicted = *budget.apps.iter().find(is_evicted)?;
         let pods = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();

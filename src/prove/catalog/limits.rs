@@ -60,6 +60,11 @@ rules! {
         fix: "cordon all old nodes before the first drain, upgrade the leader's node last, or raise the limit",
         source: GUIDE,
     }
+    TaskLimit "task-limit" Violation {
+        explanation: "The upgrade kills more tasks than an invariant allows.",
+        fix: "apply the fix of the workload's own finding for killed tasks",
+        source: GUIDE,
+    }
     ScaledLimit "scaled-limit" Violation {
         explanation: "A scale-up raises the desired pods at once, and they count as unavailable until they are Ready.",
         fix: "state the invariant as a number of ready-pods, which a scale-up does not lower",
@@ -102,6 +107,7 @@ pub(in crate::prove) fn cause_of_breach(breach: &Breach, limit: Option<&Limit>) 
         Measure::PodMoves | Measure::ReplicaMoves | Measure::LeaderChanges | Measure::EtcdLeaderChanges => {
             RootCause::ChangeLimit
         }
+        Measure::KilledTasks => RootCause::TaskLimit,
         Measure::EtcdMembersUp => RootCause::OtherInvariant,
     }
 }

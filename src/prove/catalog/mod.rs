@@ -13,6 +13,7 @@ pub(super) mod operators;
 mod preflight;
 mod rollback;
 mod rule;
+mod tasks;
 mod traffic;
 
 pub(crate) use rule::{Check, RootCause, Rule};
@@ -33,6 +34,7 @@ use rule::{Fix, Help, Hit, Signal};
 pub(super) static TABLE: &[&[Rule]] = &[
     drains::RULES,
     availability::RULES,
+    tasks::RULES,
     rollback::RULES,
     cutover::RULES,
     traffic::RULES,

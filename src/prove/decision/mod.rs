@@ -96,7 +96,7 @@ pub(crate) fn waivers(table: &Table, policy: &Policy, terms: &Terms) -> Option<V
 
 /// A workload is named with its kind, because two kinds can share an id.
 fn ids_to_accept(harm: &Harm) -> Vec<String> {
-    if harm.is_stated {
+    if harm.is_stated || harm.is_of_tasks {
         return vec![harm.key.name.clone()];
     }
     let Some(object) = harm.key.row.object().filter(|_| harm.origin == Origin::Run) else {

@@ -21,7 +21,10 @@ const KEYS: [(&[RootCause], &[&str]); 16] = [
         &["pdb"],
     ),
     (&[RootCause::ShortPreStop], &["pre_stop", "pre_stop_kind"]),
-    (&[RootCause::PreStopUsesUpGracePeriod, RootCause::ShortGrace], &["grace", "pre_stop"]),
+    (
+        &[RootCause::PreStopUsesUpGracePeriod, RootCause::ShortGrace, RootCause::TaskOutlastsGrace],
+        &["grace", "pre_stop"],
+    ),
     (&[RootCause::ShortLameduck], &["lameduck"]),
     (&[RootCause::ShutdownTimeout], &["shutdown_timeout"]),
     (&[RootCause::IgnoresSigterm, RootCause::CutConnections], &["on_sigterm"]),

@@ -10,6 +10,7 @@ mod preflight;
 mod problems;
 mod runbook;
 mod stated;
+mod tasks;
 mod wording;
 
 use std::cmp::Reverse;
@@ -165,7 +166,7 @@ fn topic(problem: &DiagnosedProblem) -> (AffectedObject, bool) {
 /// Whether two findings of one workload both block the drain, or both concern its requests.
 fn is_comparable(one: &Finding, other: &Finding) -> bool {
     let drops_requests = |it: &Finding| matches!(it.severity, Severity::Outage | Severity::Errors);
-    let is_simulated = !one.is_preflight() && one.breach.is_none();
+    let is_simulated = !one.is_preflight() && one.breach.is_none() && !one.is_of_tasks();
     is_simulated && (one.severity == other.severity || drops_requests(one) && drops_requests(other))
 }
 
@@ -184,7 +185,8 @@ impl Blockers {
         const REFUSALS: [RootCause; 4] =
             [RootCause::EmptyDir, RootCause::BarePod, RootCause::DoNotDisrupt, RootCause::ToleratesCordon];
         let mut is_new = false;
-        for problem in problems.iter().filter(|problem| !problem.accepted) {
+        // A rerun would wait just as long for a task.
+        for problem in problems.iter().filter(|it| !it.accepted && it.causes != [RootCause::TaskOutlastsDrain]) {
             let is_refusal = problem.causes.iter().all(|cause| REFUSALS.contains(cause));
             let kind = if is_refusal { &mut self.refused } else { &mut self.held };
             is_new |= problem.workload_blocking_upgrade().is_some_and(|app| kind.insert(app));
@@ -296,7 +298,8 @@ impl FindingCollector<'_> {
     }
 
     fn has_finding(&self, app: AppId) -> bool {
-        [false, true].into_iter().any(|blocks| self.reported.contains(&(AffectedObject::Workload(app), blocks)))
+        self.reported.contains(&(AffectedObject::Tasks(app), false))
+            || [false, true].into_iter().any(|blocks| self.reported.contains(&(AffectedObject::Workload(app), blocks)))
     }
 
     /// Returns the workloads that receive requests and had no problem in `run`. `None` if the upgrade did not complete.

@@ -1,7 +1,7 @@
 //! Works out, from the evidence of one run, which workloads have a problem and why.
 
 use super::runbook::ResponsibleRunbookLine;
-use super::{operators, preflight};
+use super::{operators, preflight, tasks};
 use crate::base::{Collect, DynSort, Span};
 use crate::observe::harm::{RequestFailureSymptom, UnreadyPeriod};
 use crate::observe::{ObservedEvent, laws};
@@ -37,19 +37,28 @@ pub(crate) enum AffectedObject {
     Preflight(usize),
     /// An invariant that the user states, for one of its objects.
     Stated(Claim),
+    /// The tasks of a workload.
+    Tasks(AppId),
 }
 
 impl AffectedObject {
     pub(crate) const fn workload(&self) -> Option<AppId> {
         match self {
             AffectedObject::Workload(app) => Some(*app),
-            AffectedObject::Cluster(_) | AffectedObject::Preflight(_) | AffectedObject::Stated(_) => None,
+            AffectedObject::Cluster(_)
+            | AffectedObject::Preflight(_)
+            | AffectedObject::Stated(_)
+            | AffectedObject::Tasks(_) => None,
         }
     }
 
     /// The workload whose settings a fix would change.
     pub(crate) const fn target(&self) -> Option<AppId> {
-        if let AffectedObject::Stated(claim) = self { claim.target.workload() } else { self.workload() }
+        match self {
+            AffectedObject::Workload(app) | AffectedObject::Tasks(app) => Some(*app),
+            AffectedObject::Stated(claim) => claim.target.workload(),
+            AffectedObject::Cluster(_) | AffectedObject::Preflight(_) => None,
+        }
     }
 
     pub(crate) const fn is_stated(&self) -> bool {
@@ -128,6 +137,10 @@ pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) ->
     let mut problems = Vec::new();
     let mut explained: Vec<&str> = vec![PREFLIGHT];
     for (&app, evidence) in &outcome.problems {
+        if let Some(killed) = tasks::diagnose(index, app, evidence).filter(|it| it.accepted || violates(laws::TASKS)) {
+            explained.push(laws::TASKS);
+            problems.push(killed);
+        }
         let blocker = is_stopped.then(|| blocking_cause(index, outcome, app, pdbs_block)).flatten();
         let is_bypassed = evidence.pdb_violation.is_some() && (violates(laws::BUDGET) || is_pdb_violation_accepted);
         let is_exempt = || index.policy.exempt_blockers().any(|exempt| exempt == app);
@@ -203,7 +216,9 @@ fn merge_webhook_victims(problems: &mut Vec<DiagnosedProblem>) {
 }
 
 fn pdb_violation(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> DiagnosedProblem {
-    let problem = DiagnosedProblem::for_workload(app, Severity::Violation, vec![RootCause::PdbBypassed], evidence);
+    let queued = evidence.was_queued.then_some(RootCause::QueueForced);
+    let causes = queued.into_iter().chain([RootCause::PdbBypassed]).collect_vec();
+    let problem = DiagnosedProblem::for_workload(app, Severity::Violation, causes, evidence);
     DiagnosedProblem { accepted: index.policy.exempts(app, Severity::Violation), ..problem }
 }
 
@@ -290,6 +305,10 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
     if is_denied && index.scenario.ext.operators.eviction_hooks.iter().any(|hook| hook.workloads.contains(&app)) {
         return None;
     }
+    let is_awaited = index.pod(app).completes() && at_stop.is_held_by_pdb && index.pdbs(app).len() == 1;
+    if is_awaited || outcome.upgrade.causes.slow_workloads.contains(&app) {
+        return Some(RootCause::TaskOutlastsDrain);
+    }
     if spec.is_daemon() || !(at_stop.awaits_drain || at_stop.is_held_by_pdb) {
         return None;
     }
@@ -325,7 +344,7 @@ fn blocking_cause(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId, pdbs
 fn permanent_pdb_block_cause(index: &ScenarioIndex<'_>, app: AppId) -> Option<RootCause> {
     match *index.pdbs(app) {
         [] => None,
-        [_] if index.scenario.ext.operators.deletes_pods_on_eviction(app) => None,
+        [_] if index.pod(app).completes() || index.scenario.ext.operators.deletes_pods_on_eviction(app) => None,
         [budget] => (index.scenario.evictions_allowed(budget) == 0).then_some(RootCause::PdbAllowsNoEviction),
         [_, _, ..] => Some(RootCause::PdbOverlap),
     }

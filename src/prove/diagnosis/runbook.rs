@@ -50,12 +50,15 @@ impl ResponsibleRunbookLine {
             RootCause::NotEvicted => {
                 Some("drain each node before it stops. Only client retries can hide a fault".to_owned())
             }
+            RootCause::TaskOutlastsDrain => Some("raise --timeout of this drain, or remove it".to_owned()),
             RootCause::VersionSkew => {
                 Some("upgrade every control-plane node before any kubelet, one minor version at a time".to_owned())
             }
             _ => None,
         };
-        let is_cause = problem.cluster_violation.is_some() || fix.is_some() || cause == RootCause::PdbBypassed;
+        let is_cause = problem.cluster_violation.is_some()
+            || fix.is_some()
+            || matches!(cause, RootCause::PdbBypassed | RootCause::QueueForced);
         Some(ResponsibleRunbookLine { line, is_cause, fix })
     }
 }
@@ -66,9 +69,14 @@ fn override_fix(
     overrides: PodOverrides,
     problem: &DiagnosedProblem,
 ) -> Option<&'static str> {
-    const CUT_SHORT: [RootCause; 4] =
-        [RootCause::ShortPreStop, RootCause::ShortGrace, RootCause::CutConnections, RootCause::ShortLameduck];
-    let grace = index.app(problem.subject.workload()?).grace;
+    const CUT_SHORT: [RootCause; 5] = [
+        RootCause::ShortPreStop,
+        RootCause::ShortGrace,
+        RootCause::CutConnections,
+        RootCause::ShortLameduck,
+        RootCause::GraceOverridden,
+    ];
+    let grace = index.app(problem.subject.target()?).grace;
     let skips_pdb = problem.evidence.pdb_violation.is_some();
     let is_cut_short = problem.causes.iter().any(|cause| CUT_SHORT.contains(cause));
     match overrides {

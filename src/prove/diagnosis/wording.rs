@@ -30,6 +30,10 @@ pub(crate) fn describe_problem(
     trace: Option<&Trace>,
 ) -> Finding {
     let finding = build_finding(index, original_scenario, problem, trace);
+    if let (&AffectedObject::Tasks(app), Some(kills)) = (&problem.subject, problem.evidence.kills) {
+        let details = super::tasks::details(index, app, kills);
+        return Finding { problem: super::tasks::headline(index, app, kills), details, ..finding };
+    }
     match &problem.breach {
         Some(breach) => super::stated::describe(finding, breach, original_scenario, trace),
         None => finding,
@@ -42,15 +46,14 @@ fn build_finding(
     problem: &DiagnosedProblem,
     trace: Option<&Trace>,
 ) -> Finding {
-    let (scenario, evidence, app) = (index.scenario, &problem.evidence, problem.subject.workload());
-    let (object, subject) = match &problem.subject {
-        AffectedObject::Workload(app) => {
-            (scenario.workload_object_name(*app).clone(), scenario.workload_object_name(*app).qualified())
-        }
-        AffectedObject::Cluster(law) | AffectedObject::Stated(Claim { name: law, .. }) => {
-            (ObjectName { kind: "Cluster".to_owned(), namespace: None, name: scenario.name.clone() }, law.clone())
-        }
-        AffectedObject::Preflight(at) => return super::preflight::describe(scenario, original_scenario, *at, problem),
+    if let AffectedObject::Preflight(at) = problem.subject {
+        return super::preflight::describe(index.scenario, original_scenario, at, problem);
+    }
+    let (scenario, evidence) = (index.scenario, &problem.evidence);
+    let app = problem.subject.target().filter(|_| !problem.subject.is_stated());
+    let object = match app {
+        Some(app) => scenario.workload_object_name(app).clone(),
+        None => ObjectName { kind: "Cluster".to_owned(), namespace: None, name: scenario.name.clone() },
     };
     let rule = problem.causes.first().unwrap_or(&RootCause::OtherInvariant).rule();
     let (began, reason) = (problem_start_event(problem), problem.cluster_violation.as_ref());
@@ -63,7 +66,7 @@ fn build_finding(
     let own_location = app.and_then(|app| original_scenario.workload_source_location(app));
     let guessed = guesses.iter().map(|(_, sentence)| Some(sentence.clone()));
     Finding {
-        id: format!("{}:{subject}", problem.severity.name()),
+        id: id_of(problem, &object),
         severity: problem.severity,
         invariant: violated_invariant(problem).to_owned(),
         object,
@@ -105,6 +108,15 @@ fn build_finding(
         guesses: guesses.iter().map(|(guess, _)| *guess).collect_vec(),
         can_scale: app.is_some_and(|app| !index.cannot_spare_a_pod(app)),
     }
+}
+
+fn id_of(problem: &DiagnosedProblem, object: &ObjectName) -> String {
+    let subject = match &problem.subject {
+        AffectedObject::Workload(_) | AffectedObject::Preflight(_) => object.qualified(),
+        AffectedObject::Tasks(_) => format!("{}@{}", laws::TASKS, object.qualified()),
+        AffectedObject::Cluster(law) | AffectedObject::Stated(Claim { name: law, .. }) => law.clone(),
+    };
+    format!("{}:{subject}", problem.severity.name())
 }
 
 const fn is_of_requests(problem: &DiagnosedProblem) -> bool {
@@ -200,6 +212,7 @@ fn violated_invariant(problem: &DiagnosedProblem) -> &str {
     let evidence = &problem.evidence;
     match (&problem.subject, problem.severity) {
         (AffectedObject::Cluster(law) | AffectedObject::Stated(Claim { name: law, .. }), _) => law,
+        (AffectedObject::Tasks(_), _) => laws::TASKS,
         (AffectedObject::Preflight(_), _) | (_, Severity::Warning) => PREFLIGHT,
         (_, Severity::Blocks) if evidence.pdb_violation.is_none() => laws::COMPLETION,
         (_, Severity::Blocks | Severity::Violation) => laws::BUDGET,
@@ -232,7 +245,7 @@ pub(super) fn problem_start_event(problem: &DiagnosedProblem) -> Option<Observed
                 .or(unserved_period(problem).map(|down| down.start_event))
                 .or(evidence.symptoms.first().map(|(_, first)| *first))
         }
-        Severity::Violation => evidence.pdb_violation,
+        Severity::Violation => evidence.pdb_violation.or(evidence.kills.map(|kills| kills.first)),
         Severity::Warning => None,
     }
 }

@@ -88,7 +88,11 @@ pub(in crate::prove) fn describe_pass_criteria(
         clauses.extend(scenario.max_duration.map(|most| format!("the upgrade takes at most {most}")));
     }
     let described = [laws::NO_LOSS, laws::NO_EXPOSURE, laws::ETCD_QUORUM, laws::API_PATH, laws::COMPLETION];
-    let applies = |law: &str| law != laws::APP_QUORUM || !scenario.ext.operators.applications.is_empty();
+    let applies = |law: &str| match law {
+        laws::APP_QUORUM => !scenario.ext.operators.applications.is_empty(),
+        laws::TASKS => !scenario.ext.longest_task().is_zero(),
+        _ => true,
+    };
     let others = objective.laws.iter().filter(|law| !described.contains(law) && applies(law));
     clauses.extend(others.map(|law| format!("invariant {law} holds")));
     clauses.extend(scenario.invariant_names().map(|name| format!("invariant {name} holds")));

@@ -76,6 +76,7 @@ fn problem_explaining_flaw(
             claim.name == example.invariant && claim.target.workload().map(|app| &index.app(app).name) == name.as_ref()
         }
         (AffectedObject::Workload(app), Some(name)) => example.reading.is_none() && index.app(*app).name == *name,
+        (AffectedObject::Tasks(_), _) => example.invariant == laws::TASKS,
         (AffectedObject::Cluster(law), None) => *law == example.invariant,
         (AffectedObject::Workload(_), None) => {
             example.invariant == laws::APP_QUORUM && problem.evidence.quorum_loss.is_some()

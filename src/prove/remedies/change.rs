@@ -95,6 +95,16 @@ pub(crate) const PRE_STOP_SETTING: TunableSetting = TunableSetting {
     cost: "each pod takes that much longer to terminate",
     manifest_field: "spec.template.spec.containers[].lifecycle.preStop",
 };
+pub(crate) const TASK_GRACE_SETTING: TunableSetting = TunableSetting {
+    effect: "leaves the process time to finish its task",
+    cost: "drains and rollouts wait for the task",
+    ..GRACE_PERIOD_SETTING
+};
+pub(crate) const JOB_PDB_SETTING: TunableSetting = TunableSetting {
+    effect: "makes a drain wait until the Job's pods have completed",
+    cost: "the upgrade takes longer",
+    ..PDB_SETTING
+};
 pub(crate) const GRACE_PERIOD_SETTING: TunableSetting = TunableSetting {
     key: "grace",
     effect: "leaves the process time to shut down after the preStop hook",

@@ -14,6 +14,7 @@ mod pace;
 mod quorum;
 mod scenario_index;
 mod subnet;
+mod tasks;
 mod tolerance;
 mod tool;
 mod workload;
@@ -170,6 +171,7 @@ impl ScenarioIndex<'_> {
         Remedy::default()
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
             .with_alternative(self.taints_policy_change(app))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
             .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
@@ -208,8 +210,8 @@ impl ScenarioIndex<'_> {
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::UseEvictionApi))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
-            .with_alternative(self.grow_node_pool_change(Some(app)))
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+            .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
     pub(super) fn undrained_node_remedy(&self) -> Remedy {

@@ -10,6 +10,8 @@ use crate::world::ids::PoolId;
 
 /// The drain timeout to suggest, in minutes. An estimate.
 const DRAIN_MINS: u64 = 60;
+/// What a suggested drain timeout adds to the slowest pod's task, in minutes. An estimate.
+const DRAIN_MARGIN_MINS: u64 = 30;
 /// The delay after a drain to suggest, in minutes. An estimate: longer than any load balancer preset takes to
 /// deregister a node.
 const DELAY_MINS: u64 = 3;
@@ -26,6 +28,8 @@ pub(super) enum ToolAdjustment {
     /// Limit the life of a Karpenter node after its deletion.
     NodeDeadline,
     LongerDrainTimeout,
+    /// Let each pod have its own grace period.
+    LongerGrace,
     /// Drain nodes through the Eviction API, so that PodDisruptionBudgets are respected.
     UseEvictionApi,
     /// Wait between draining a node and stopping it.
@@ -43,6 +47,8 @@ impl ToolAdjustment {
             Role::Surge => self == Self::Surge,
             Role::DrainTimeout => matches!(self, Self::LongerDrainTimeout | Self::NodeDeadline),
             Role::DrainDeadline | Role::DrainRetries(_) => self == Self::LongerDrainTimeout,
+            Role::ProviderDeadline => false,
+            Role::Grace => self == Self::LongerGrace,
             Role::Evicts | Role::SkipsEviction => self == Self::UseEvictionApi,
             Role::PostDrainDelay => self == Self::PostDrainDelay,
             Role::EmptyDir => self == Self::EmptyDir,
@@ -60,7 +66,10 @@ impl ToolAdjustment {
                 "lets Karpenter taint a node on which a PodDisruptionBudget allows no eviction",
                 "after that time, pods are deleted despite PodDisruptionBudgets and do-not-disrupt",
             ),
-            ToolAdjustment::LongerDrainTimeout => ("gives drains more time to wait for PodDisruptionBudgets", slower),
+            ToolAdjustment::LongerDrainTimeout => {
+                ("gives drains more time to wait for pods and PodDisruptionBudgets", slower)
+            }
+            ToolAdjustment::LongerGrace => ("gives pods their whole grace period", slower),
             ToolAdjustment::UseEvictionApi => {
                 ("evicts a node's pods within their PodDisruptionBudgets before the node stops", slower)
             }
@@ -95,7 +104,8 @@ impl ScenarioIndex<'_> {
             let Some(own) = self.scenario.pool_strategies().iter().find(|own| own.pool == id) else { continue };
             let table = format!("node_pool.{}.strategy", pool.name);
             for &(role, key) in own.tool.roles.iter().filter(achieves) {
-                let value = suggest(&own.values, adjustment, role, key, pool.count).filter(|_| own.keys.contains(&key));
+                let value =
+                    self.suggest(&own.values, adjustment, role, key, pool.count).filter(|_| own.keys.contains(&key));
                 changes.extend(value.map(|value| adjustment.change(&table, key, value)));
             }
         }
@@ -160,33 +170,57 @@ impl ScenarioIndex<'_> {
             true => pools.iter().filter(|pool| pool.upgrade).map(|pool| pool.count).sum(),
             false => pools.iter().map(|pool| pool.count).max().unwrap_or_default(),
         };
-        suggest(&strategy.values, adjustment, role, key, nodes)
+        self.suggest(&strategy.values, adjustment, role, key, nodes)
+    }
+
+    /// The drain timeout to suggest, in minutes. Long tasks on one node may have to finish in turn, so a timeout that
+    /// covers only one of them is doubled.
+    fn drain_mins(&self, current: Option<Span>) -> u64 {
+        let slowest = self.scenario.spec.apps.ids().map(|app| self.pod(app).finish_time()).max().unwrap_or_default();
+        let needed = whole_mins(slowest) + DRAIN_MARGIN_MINS;
+        let has_long_tasks = needed > DRAIN_MINS || !self.scenario.ext.longest_task().is_zero();
+        let doubled = current.map(whole_mins).filter(|mins| has_long_tasks && *mins >= needed).map(|mins| mins * 2);
+        doubled.unwrap_or(needed).max(DRAIN_MINS)
+    }
+
+    /// The value to suggest for `key`, as TOML. A percentage is one of `nodes`. `None` if the setting needs no change,
+    /// or if a custom strategy has no such setting of a suitable kind.
+    fn suggest(
+        &self,
+        values: &SettingValues,
+        adjustment: ToolAdjustment,
+        role: Role,
+        key: &str,
+        nodes: u32,
+    ) -> Option<String> {
+        let (flag, span, amount) =
+            (values.find::<bool>(key), values.find::<Span>(key), values.find::<IntOrPercent>(key));
+        let count = super::pace::amount(values, key).map(|amount| amount.of_rounding_up(nodes));
+        let raise = |mins: u64| (span? < Span::mins(mins)).then(|| format!("\"{mins}m\""));
+        let one = || "1".to_owned();
+        if adjustment == ToolAdjustment::NodeDeadline {
+            return raise(self.drain_mins(span)).filter(|_| key == NODE_DEADLINE_KEY && span == Some(Span::ZERO));
+        }
+        match role {
+            Role::Workers | Role::ControlPlane => (count? > 1).then(one),
+            Role::AllWorkers => (count? != 1 && nodes > 1).then(one),
+            Role::Surge => (count? == 0).then(one),
+            Role::DrainTimeout if span?.is_zero() => None,
+            Role::DrainTimeout | Role::DrainDeadline => raise(self.drain_mins(span)),
+            Role::ProviderDeadline => None,
+            Role::Grace => raise(whole_mins(self.scenario.spec.apps.iter().map(|app| app.grace).max()?)),
+            Role::DrainRetries(interval) => {
+                let retries = Span::mins(self.drain_mins(None)).as_nanos() / interval.as_nanos();
+                (u64::from(count?) < retries).then(|| retries.to_string())
+            }
+            Role::PostDrainDelay => raise(DELAY_MINS),
+            Role::Evicts if amount.is_some() => (count? == 0).then(one),
+            Role::Evicts | Role::EmptyDir | Role::IgnoreDaemonSets => (!flag?).then(|| "true".to_owned()),
+            Role::SkipsEviction => flag?.then(|| "false".to_owned()),
+        }
     }
 }
 
-/// The value to suggest for `key`, as TOML. A percentage is one of `nodes`. `None` if the setting needs no change, or
-/// if a custom strategy has no such setting of a suitable kind.
-fn suggest(values: &SettingValues, adjustment: ToolAdjustment, role: Role, key: &str, nodes: u32) -> Option<String> {
-    let (flag, span, amount) = (values.find::<bool>(key), values.find::<Span>(key), values.find::<IntOrPercent>(key));
-    let count = super::pace::amount(values, key).map(|amount| amount.of_rounding_up(nodes));
-    let raise = |mins: u64| (span? < Span::mins(mins)).then(|| format!("\"{mins}m\""));
-    let one = || "1".to_owned();
-    if adjustment == ToolAdjustment::NodeDeadline {
-        return raise(DRAIN_MINS).filter(|_| key == NODE_DEADLINE_KEY && span == Some(Span::ZERO));
-    }
-    match role {
-        Role::Workers | Role::ControlPlane => (count? > 1).then(one),
-        Role::AllWorkers => (count? != 1 && nodes > 1).then(one),
-        Role::Surge => (count? == 0).then(one),
-        Role::DrainTimeout if span?.is_zero() => None,
-        Role::DrainTimeout | Role::DrainDeadline => raise(DRAIN_MINS),
-        Role::DrainRetries(interval) => {
-            let retries = Span::mins(DRAIN_MINS).as_nanos() / interval.as_nanos();
-            (u64::from(count?) < retries).then(|| retries.to_string())
-        }
-        Role::PostDrainDelay => raise(DELAY_MINS),
-        Role::Evicts if amount.is_some() => (count? == 0).then(one),
-        Role::Evicts | Role::EmptyDir | Role::IgnoreDaemonSets => (!flag?).then(|| "true".to_owned()),
-        Role::SkipsEviction => flag?.then(|| "false".to_owned()),
-    }
+fn whole_mins(span: Span) -> u64 {
+    span.as_nanos().div_ceil(Span::mins(1).as_nanos())
 }

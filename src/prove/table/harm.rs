@@ -123,6 +123,7 @@ pub(in crate::prove) struct Harm {
     sizes: Vec<f64>,
     /// Whether the harm violates an invariant that the user states.
     pub(in crate::prove) is_stated: bool,
+    pub(in crate::prove) is_of_tasks: bool,
     /// How far the worst measured run was beyond such a limit.
     pub(in crate::prove) excess: Option<u32>,
 }
@@ -152,6 +153,7 @@ impl Harm {
             needs: case.stress,
             sizes: Vec::new(),
             is_stated: finding.breach.is_some(),
+            is_of_tasks: finding.is_of_tasks(),
             excess: None,
         }
     }
@@ -208,6 +210,7 @@ impl Harm {
             needs: risk.example.stress,
             sizes: vec![risk.worst.harm_s],
             is_stated: risk.example.reading.is_some(),
+            is_of_tasks: false,
             excess: risk.example.excess(),
         }
     }

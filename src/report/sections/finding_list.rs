@@ -61,12 +61,15 @@ pub(crate) enum ListKind {
 pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
     let mut worst: VecMap<&str, Severity> = VecMap::new();
     let open = outcome.findings.iter().filter(|finding| !finding.accepted && finding.breach.is_none());
-    for finding in open.clone() {
+    let killed = open.clone().filter(|finding| finding.is_of_tasks()).count();
+    for finding in open.clone().filter(|finding| !finding.is_of_tasks()) {
         let Some(workload) = &finding.workload else { continue };
         let severity = worst.entry(workload).or_insert(finding.severity);
         *severity = finding.severity.min(*severity);
     }
-    worst.iter().next()?;
+    if worst.is_empty() && killed == 0 {
+        return None;
+    }
     let is_losing = |name: &str| matches!(worst.get(name), Some(Severity::Outage | Severity::Errors));
     let losing = open.filter(|finding| finding.workload.as_deref().is_some_and(is_losing));
     let (loses, lose) = loss_phrases(outcome, losing.collect_vec());
@@ -74,6 +77,7 @@ pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
     let parts = [
         (count_with(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
         (count_with(&[Severity::Outage, Severity::Errors]), &*loses, &*lose),
+        (killed, "has tasks killed", "have tasks killed"),
         (count_with(&[Severity::Violation]), "has its PDB violated", "have their PDBs violated"),
         (outcome.safe_workloads.len(), "is safe", "are safe"),
     ];
@@ -127,7 +131,8 @@ pub(crate) fn fold_groups<'f>(findings: &[&'f Finding]) -> Vec<Cow<'f, Finding>>
     for (finding, count) in folded.iter_mut().filter(|(_, count)| *count > 1) {
         let finding = finding.to_mut();
         let group = finding.group.clone().unwrap_or_default();
-        finding.id = format!("{}:{group}", finding.severity.name());
+        let prefix = finding.id.strip_suffix(&finding.object.qualified()).map(str::to_owned);
+        finding.id = prefix.unwrap_or_else(|| format!("{}:", finding.severity.name())) + &group;
         finding.object = group_object(&finding.object, &group, *count);
     }
     folded.into_iter().map(|(finding, _)| finding).collect_vec()
@@ -184,6 +189,7 @@ pub(crate) fn severity_label(finding: &Finding) -> (ColorRole, &'static str) {
         Severity::Outage => (ColorRole::Failure, "OUTAGE  "),
         Severity::Errors => (ColorRole::Warning, "ERRORS  "),
         Severity::Violation if finding.invariant == DURATION => (ColorRole::Warning, "LATE    "),
+        Severity::Violation if finding.is_of_tasks() => (ColorRole::Warning, "KILLED  "),
         Severity::Violation => (ColorRole::Warning, "UNSAFE  "),
     }
 }

@@ -79,7 +79,7 @@ fn leading_findings<'a>(findings: &[&'a Finding]) -> Vec<&'a Finding> {
     let losing = open.iter().filter(|it| it.downtime_s.is_some()).map(|it| &it.object).collect_set();
     let mut listed = VecSet::new();
     open.retain(|finding| {
-        if finding.workload.is_none() || finding.breach.is_some() {
+        if finding.workload.is_none() || finding.breach.is_some() || finding.is_of_tasks() {
             return true;
         }
         let precedes_downtime = finding.downtime_s.is_none() && losing.contains(&finding.object);

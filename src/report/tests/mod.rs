@@ -59,6 +59,7 @@ fn empty_outcome() -> Outcome {
         final_nodes: Vec::new(),
         skew_violations: 0,
         pdb_violations: 0,
+        killed_tasks: 0,
         events: 0,
         sim_seconds: 0.0,
         digest: String::new(),

@@ -211,7 +211,7 @@ settings! { static SIMULATION_LIMIT_SETTINGS = [
         "horizon",
         "\"24h\"",
         "Simulated time limit. A run that exceeds it ends with the verdict UNDECIDED. The default is extended to cover \
-         seven maintenance windows and `objective.max_duration`.",
+         seven maintenance windows, the tasks and `objective.max_duration`.",
         "rollproof's choice: the simulated time limit is 24 h, because no upgrade should take longer",
     ),
     EVENTS: u64 = count_setting(
@@ -503,11 +503,13 @@ fn read_invariant_names(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<Vec<&'
 }
 
 /// Reads `[limits]`. The default time limit is extended if the upgrade is expected or allowed to take longer.
+/// `tasks` is the time for one task of every pod, one after another.
 pub(crate) fn read_limits_table(
     ctx: &mut ReadContext<'_>,
     item: &Item<'_>,
     strategy: &SelectedStrategy,
     max_duration: Option<Span>,
+    tasks: Span,
 ) -> Limits {
     let fields = TableValues::read_or_defaults(&SIMULATION_LIMITS_TABLE, item);
     let (mut horizon, mut lines) = (fields.get(HORIZON), fields.to_toml_lines());
@@ -518,10 +520,12 @@ pub(crate) fn read_limits_table(
     let cutover = cutover.map(|duration| duration + fields.get(TAIL));
     let needed =
         windows.max(allowed).max(cutover).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(MAX_DURATION));
+    let needed = needed.max(horizon + tasks).min(MAX_DURATION);
     if fields.location_if_set(HORIZON.key).is_none() && needed > horizon {
         horizon = needed;
         let why = match cutover {
             Some(_) => "extended to cover the cut-over",
+            None if !tasks.is_zero() => "extended to cover the tasks",
             None => "extended to cover the maintenance windows and `objective.max_duration`",
         };
         lines.retain(|line| !line.starts_with("horizon "));

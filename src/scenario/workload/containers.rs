@@ -19,7 +19,15 @@ pub(crate) static APPLICATION_TABLE: TomlTableDefinition = TomlTableDefinition::
     APPLICATION_SETTINGS,
     &["kubernetes pkg/kubelet/prober/worker.go"],
 ))
-.with_optional_keys(&[&SHUTDOWN_TIMEOUT.setting]);
+.with_optional_keys(&[&SHUTDOWN_TIMEOUT.setting, &TASK_TIME.setting]);
+const TASK_TIME: Optional<Span> = duration_setting(
+    "task_time",
+    "\"10m\"",
+    "How long one piece of work takes. A Job's pod completes after that time, and starts again if it is evicted. Any \
+     other pod needs that long after SIGTERM to finish its task.",
+    "rollproof's choice: a pod has no work of its own, and a Job never completes",
+)
+.disabled_by_default("none");
 pub(super) const SHUTDOWN_TIMEOUT: Optional<Span> = duration_setting(
     "shutdown_timeout",
     "\"30s\"",
@@ -105,12 +113,13 @@ settings! { static CONTAINER_SETTINGS = [
 const APPLICATION_KEYS: [&str; 6] =
     [PROBED.key, PRE_STOP.key, LAMEDUCK.key, ON_SIGTERM.key, SHUTDOWN_TIMEOUT.key, START_UP.key];
 
-/// Reads the workload's `shutdown_timeout`, and returns its `probed`. Call this before any nested table is written to
-/// `ctx.resolved_toml`.
+/// Reads the workload's `shutdown_timeout` and `task_time`, and returns its `probed`. Call this before any nested
+/// table is written to `ctx.resolved_toml`.
 pub(super) fn read_application(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, ext: &mut AppExtension) -> bool {
     let fields = TableValues::read(&APPLICATION_TABLE, reader);
     ext.shutdown_timeout = read_shutdown_timeout(&fields);
-    if fields.location_if_set(APPLICATION_PROBED.key).is_some() || ext.shutdown_timeout.is_some() {
+    ext.task_time = fields.optional(TASK_TIME);
+    if fields.location_if_set(APPLICATION_PROBED.key).is_some() || ext.shutdown_timeout.or(ext.task_time).is_some() {
         ctx.resolved_toml.write_lines(&fields.to_toml_lines());
     }
     fields.get(APPLICATION_PROBED)

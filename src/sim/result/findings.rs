@@ -10,7 +10,7 @@ pub use super::replay::Replay;
 use super::scene::Scene;
 use crate::base::Collect;
 use crate::base::words::{counted, format_duration, listed, mentions};
-use crate::observe::laws::{NO_EXPOSURE, NO_LOSS};
+use crate::observe::laws::{NO_EXPOSURE, NO_LOSS, TASKS};
 use crate::observe::own::Target;
 use crate::scenario::MINOR_DOWNTIME;
 use crate::scenario::guesses::{self, Guess};
@@ -269,6 +269,11 @@ impl Finding {
         let assumed = (!phrases.is_empty()).then(|| format!(" (assumed: {})", phrases.join(", ")));
         let estimate = self.estimate.as_ref().map(|clause| format!("; {clause}"));
         format!("{}{}{}", self.harm(), assumed.unwrap_or_default(), estimate.unwrap_or_default())
+    }
+
+    /// Whether the finding is about killed tasks, which a workload can have beside any other.
+    pub(crate) fn is_of_tasks(&self) -> bool {
+        self.invariant == TASKS && self.breach.is_none()
     }
 
     /// Whether a pre-flight rule found the problem in the manifests, so that there is no run to replay.

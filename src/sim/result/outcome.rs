@@ -15,7 +15,7 @@ use super::workloads::{ProblemsByWorkload, RunClientImpact};
 use super::worst::Worst;
 use crate::base::Collect;
 use crate::strategy::descriptor::StrategyEvidence;
-use crate::world::ids::{PodId, WebhookId};
+use crate::world::ids::{AppId, PodId, WebhookId};
 use crate::world::spec::Spec;
 
 /// The result of one simulated upgrade, or of a search for its worst case.
@@ -153,6 +153,9 @@ pub struct Outcome {
     pub skew_violations: u64,
     /// Number of pod deletions that left a workload with fewer healthy pods than its PodDisruptionBudget requires.
     pub pdb_violations: u64,
+    /// Number of tasks that the upgrade killed, and of shutdowns that it cut short.
+    #[serde(default)]
+    pub killed_tasks: u64,
     /// Number of simulation events processed.
     pub events: u64,
     /// Simulated duration of the run, in seconds.
@@ -361,12 +364,14 @@ pub struct Upgrade {
 }
 
 /// What has kept an upgrade from completing. Several causes can apply, or none of these.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StopCauses {
     /// A PodDisruptionBudget allows no eviction, or several select one pod.
     pub(crate) has_pdb: bool,
     /// A webhook has denied the eviction of this pod.
     pub(crate) denial: Option<(WebhookId, PodId)>,
+    /// The workloads whose shutdown has made a drain time out.
+    pub(crate) slow_workloads: Vec<AppId>,
     pub(crate) lacks_quota: bool,
     /// The index of a subnet that has no addresses for another node.
     pub(crate) full_subnet: Option<usize>,

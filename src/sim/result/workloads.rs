@@ -7,6 +7,7 @@ use crate::observe::ObservedEvent;
 use crate::observe::applications::QuorumState;
 use crate::observe::failovers::ControlPlaneFailover;
 use crate::observe::harm::{RequestFailureSymptom, UnreadyPeriod};
+use crate::observe::tasks::Kills;
 use crate::scenario::{Scenario, Severity};
 use crate::world::ids::{AppId, FaultId, GroupId};
 use crate::world::spec::Spec;
@@ -32,6 +33,9 @@ pub(crate) struct ObservedWorkloadProblems {
     /// The longest period without a Ready pod.
     pub(crate) unready: Option<UnreadyPeriod>,
     pub(crate) pdb_violation: Option<ObservedEvent>,
+    /// Whether that pod had waited while the drains of other nodes used up the PodDisruptionBudget.
+    pub(crate) was_queued: bool,
+    pub(crate) kills: Option<Kills>,
     /// How long kube-controller-manager had no leader, if that was while a pod stopped that still got requests.
     pub(crate) leaderless: Option<Span>,
     /// If the workload is a replicated application that lost quorum: its state at the first loss, and its total time

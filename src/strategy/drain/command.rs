@@ -73,7 +73,7 @@ impl DrainCommand {
         }
         let (Some(&node), Verb::Drain(settings)) = (self.to_drain.front(), self.verb) else { return Progress::Exited };
         let Some(drain) = &mut self.drain else {
-            self.drain = Some(Drain::of_cordoned(node, settings));
+            self.drain = Some(Drain { is_kubectl: true, ..Drain::of_cordoned(node, settings) });
             return Progress::Draining(node);
         };
         let Some(result) = drain.step(turn) else {

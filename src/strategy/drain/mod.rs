@@ -147,6 +147,8 @@ pub struct Drain {
     node: NodeId,
     settings: Box<DrainSettings>,
     honored_annotations: DoNotDisruptAnnotationPolicy,
+    /// Whether this is the command `kubectl drain`, and not another tool that drains in the same way.
+    is_kubectl: bool,
     stage: DrainState,
     cached_wakeups: Option<Box<CachedDrainWakeupConditions>>,
 }
@@ -195,6 +197,7 @@ impl Drain {
             node,
             settings: Box::new(settings),
             honored_annotations: DoNotDisruptAnnotationPolicy::Nothing,
+            is_kubectl: false,
             stage: DrainState::ListingPods,
             cached_wakeups: None,
         }
@@ -244,7 +247,8 @@ impl Drain {
         let is_awaited = cache.eviction_retry_schedules.contains(&poll)
             && cache.recheck_at <= poll.after(turn.now()).min(task.bypass_pdb_at);
         if is_awaited {
-            task.advance(self.node, &self.settings, *deadline, turn);
+            let deadline = if self.is_kubectl { task.kubectl_deadline(*deadline, turn.seen) } else { *deadline };
+            task.advance(self.node, &self.settings, deadline, turn);
         }
         is_awaited
     }
@@ -268,7 +272,9 @@ impl Drain {
                 }
                 for task in tasks.iter_mut() {
                     if task.has_work_due(turn) {
-                        task.advance(self.node, &self.settings, *deadline, turn);
+                        let deadline =
+                            if self.is_kubectl { task.kubectl_deadline(*deadline, turn.seen) } else { *deadline };
+                        task.advance(self.node, &self.settings, deadline, turn);
                     }
                 }
                 evict_critical_pods(tasks, &self.settings, turn);
@@ -282,9 +288,21 @@ impl Drain {
         for error in drained.iter().flat_map(|drained| &drained.errors) {
             if let DrainError::Evict(pod, error) = *error {
                 turn.blame(Setback::Eviction(self.node, pod, error));
+            } else if let DrainError::Terminating(pod) = *error
+                && self.is_slow_to_stop(pod, turn.seen)
+            {
+                turn.blame(Setback::Shutdown(self.node, pod));
             }
         }
         drained
+    }
+
+    /// Whether a pod has been terminating for most of the drain's time, and is not merely stuck.
+    fn is_slow_to_stop(&self, pod: PodId, seen: &ReportedState<'_>) -> bool {
+        let object = seen.store().pods().now(pod);
+        let Some((since, timeout)) = object.deleting.zip(self.settings.timeout) else { return false };
+        let needed = seen.store().ext().pod(seen.spec, object.app).finish_time().min(object.grace);
+        seen.now.since(since).min(needed) > timeout / 2
     }
 
     /// Registers the next wake-up conditions on `turn` and reports what blocks progress.

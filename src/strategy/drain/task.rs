@@ -2,7 +2,7 @@
 
 use super::DrainError;
 use super::settings::DrainSettings;
-use crate::base::{Span, Time};
+use crate::base::{Id, Span, Time};
 use crate::strategy::checks::annotations::ActiveDoNotDisruptAnnotation;
 use crate::strategy::turn::ActorTurn;
 use crate::strategy::wait::{Poll, TaskWakeupConditions, WaitReason};
@@ -10,6 +10,10 @@ use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{Command, ReportedState, WatchedState};
 use crate::world::store::{ApiError, NodeReady, Revision};
 use EvictionState::*;
+
+/// How often kubectl checks its timeout while a PodDisruptionBudget has the status `SyncFailed`: after ten answers with
+/// `Retry-After: 10`, and its own pause. Source: "Task suite" in `tests/measured/RESULTS.md`.
+const UNSYNCED_ATTEMPT: Span = Span::secs(105);
 
 #[derive(Clone, Debug)]
 pub(super) struct EvictionTask {
@@ -67,6 +71,15 @@ pub(super) enum EvictionState {
 impl EvictionTask {
     pub(super) fn retry_schedule(&self, settings: &DrainSettings) -> Poll {
         Poll { phase: self.first_attempt_at, period: settings.retry }
+    }
+
+    /// When kubectl notices that `deadline` has passed. The delay can only change the result for a pod that completes.
+    pub(super) fn kubectl_deadline(&self, deadline: Time, seen: &ReportedState<'_>) -> Time {
+        let store = seen.store();
+        let app = store.pods().app(self.pod);
+        let needs_scale = store.budgets_of(app).iter().any(|pdb| seen.spec.budgets[pdb.index()].needs_scale());
+        let is_late = deadline != Time::NEVER && needs_scale && store.ext().pod(seen.spec, app).completes();
+        if is_late { deadline.next_tick(self.first_attempt_at, UNSYNCED_ATTEMPT) } else { deadline }
     }
 
     /// Whether `now` falls within a drain attempt rather than a pause between attempts.

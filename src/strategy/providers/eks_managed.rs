@@ -24,7 +24,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Eks,
     related: Some(&EKS_MANAGED_MINIMAL),
     awaits_empty_node: true,
-    roles: &[(Role::Workers, MAX_UNAVAILABLE.key)],
+    roles: &[(Role::Workers, MAX_UNAVAILABLE.key), (Role::ProviderDeadline, EVICTION_LIMIT.key)],
     check: |values, nodes| vec![check_unavailable(values, nodes)],
     pool_keys: &[
         MAX_UNAVAILABLE.key,

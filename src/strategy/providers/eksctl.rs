@@ -26,6 +26,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     roles: &[
         (Role::Workers, PARALLEL.key),
         (Role::DrainDeadline, DRAIN_TIMEOUT.key),
+        (Role::Grace, MAX_GRACE_PERIOD.key),
         (Role::SkipsEviction, DISABLE_EVICTION.key),
     ],
     pool_keys: &[PARALLEL.key, DRAIN_TIMEOUT.key, MAX_GRACE_PERIOD.key, DISABLE_EVICTION.key],

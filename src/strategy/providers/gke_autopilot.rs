@@ -9,7 +9,7 @@ use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::actor::Window;
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
 use crate::strategy::checks::setting_checks::check_window;
-use crate::strategy::descriptor::{Descriptor, Platform, PoolTool};
+use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
@@ -29,6 +29,7 @@ pub static GKE_AUTOPILOT: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Gke,
     related: Some(&GKE_SURGE),
+    roles: &[(Role::ProviderDeadline, DRAIN_LIMIT.key)],
     check: |values, _| vec![check_window(values, MAINTENANCE_WINDOW_DURATION)],
     pool_keys: &[NODES_AT_ONCE.key, SPOT.key, DRAIN_LIMIT.key],
     pool_tool: Some(PoolTool::Plan(gke_autopilot_upgrade_tool)),

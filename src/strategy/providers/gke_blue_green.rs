@@ -26,6 +26,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     skips_blocked_pods: true,
     roles: &[
         (Role::Workers, BATCH.key),
+        (Role::ProviderDeadline, DRAIN_LIMIT.key),
         (Role::Evicts, BATCH.key),
         (Role::Evicts, RESPECT_PDB.key),
         (Role::PostDrainDelay, NODE_POOL_SOAK_DURATION.key),

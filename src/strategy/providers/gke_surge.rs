@@ -25,7 +25,12 @@ pub static GKE_SURGE: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     platform: Platform::Gke,
     related: Some(&GKE_BLUE_GREEN),
-    roles: &[(Role::Workers, MAX_UNAVAILABLE.key), (Role::Workers, MAX_SURGE.key), (Role::Surge, MAX_SURGE.key)],
+    roles: &[
+        (Role::Workers, MAX_UNAVAILABLE.key),
+        (Role::Workers, MAX_SURGE.key),
+        (Role::Surge, MAX_SURGE.key),
+        (Role::ProviderDeadline, DRAIN_LIMIT.key),
+    ],
     // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
     check: |values, nodes| {
         let window = check_window(values, MAINTENANCE_WINDOW_DURATION);

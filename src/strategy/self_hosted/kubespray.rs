@@ -23,7 +23,12 @@ pub static KUBESPRAY: StrategyEntry = StrategyEntry {
 pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     packaging: |_| Packaging::EtcdService,
     replaces_nodes: false,
-    roles: &[(Role::AllWorkers, SERIAL.key), (Role::DrainDeadline, DRAIN_TIMEOUT.key), (Role::Evicts, DRAIN_NODES.key)],
+    roles: &[
+        (Role::AllWorkers, SERIAL.key),
+        (Role::DrainDeadline, DRAIN_TIMEOUT.key),
+        (Role::Grace, DRAIN_GRACE_PERIOD.key),
+        (Role::Evicts, DRAIN_NODES.key),
+    ],
     ..Descriptor::new(&KUBESPRAY)
 };
 

@@ -4,7 +4,7 @@ use crate::world::behaviour::Behaviour;
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{PodId, RequestId};
 use crate::world::messages::{ApiResult, Fact};
-use crate::world::store::{Change, ModifiedObject, NodeReady, Revision};
+use crate::world::store::{Change, ModifiedObject, NodeReady, Phase, Revision};
 use crate::world::tables::ClientKind;
 
 impl World {
@@ -153,6 +153,9 @@ impl World {
                 }
             }
             Change::Bind { pod, node } => facts.push(Fact::PodBound { pod, node }),
+            Change::PodStatus { pod, phase: Phase::Succeeded, .. } if store.pods().now(pod).gone => {
+                facts.extend([Fact::PodCompleted { pod }, Fact::PodGone { pod }]);
+            }
             Change::PodStatus { pod, ready, .. } => {
                 if pod_before(pod).is_some_and(|old| old.ready != ready) {
                     facts.push(Fact::PodReady { pod, ready });

@@ -108,6 +108,7 @@ impl World {
     }
 
     fn on_pod_sigkill(&mut self, pod: PodId) {
+        self.kubelets.drop_task(pod);
         self.stop_ingress_controller(pod);
         self.traffic.sigkill(pod, &mut ctx!(self));
         self.set_kube_proxy_pod_running(pod, false);

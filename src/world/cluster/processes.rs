@@ -1,6 +1,6 @@
 //! Starts and stops the control plane's processes, kubelets and kube-proxies.
 
-use crate::base::Version;
+use crate::base::{Span, Version};
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
 use crate::world::components::static_pods::StaticPodEvent;
@@ -100,6 +100,15 @@ impl World {
         }
         if let Some(version) = scheduler {
             self.schedulers.start(master, version, &mut ctx!(self));
+        }
+    }
+
+    /// Lets the running pods of Jobs begin their tasks after `delay`.
+    pub(crate) fn begin_jobs(&mut self, delay: Span) {
+        for app in self.spec.apps.ids().filter(|app| self.store.ext().pod(&self.spec, *app).completes()) {
+            for &pod in self.store.pods_of(app) {
+                self.kubelets.begin_job(pod, delay, &mut ctx!(self));
+            }
         }
     }
 

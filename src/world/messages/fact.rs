@@ -176,6 +176,20 @@ pub enum RolloutStage {
     Completed,
 }
 
+/// Why a pod could not finish its task or its shutdown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum KillCause {
+    /// The pod's own grace period was over.
+    GraceExpired,
+    /// The pod was deleted with less than its own grace period.
+    GraceShortened,
+    /// Its node was shut down.
+    NodeStopped,
+    /// The process of a Job exited on SIGTERM.
+    Evicted,
+}
+
 /// A trace event. Trace events are hashed into the run's digest (a fingerprint of the run) in the order in which they
 /// are emitted.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -324,6 +338,11 @@ pub enum Fact {
     EvictionDenied { pod: PodId, webhook: WebhookId },
     /// An operator deletes one of its pods to move it off a node that is being drained.
     OperatorDeletes { pod: PodId },
+    /// The pod of a Job has succeeded.
+    PodCompleted { pod: PodId },
+    /// A pod was stopped within a task, or during its shutdown before its own grace period was over. This follows
+    /// from other events, and is not part of the digest.
+    TaskKilled { pod: PodId, cause: KillCause },
 }
 
 // Names from earlier releases.

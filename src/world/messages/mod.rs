@@ -15,7 +15,7 @@ pub(crate) use disturbance::{
 };
 pub(crate) use effects::{ApiResult, Ctx, Effects, Notice, ReplyPolicy, ReplyTo, Request};
 pub(crate) use event::Event;
-pub(crate) use fact::{Fact, LaunchFailure, LossCause, RolloutStage, StepPhase, UpgradeUnit};
+pub(crate) use fact::{Fact, KillCause, LaunchFailure, LossCause, RolloutStage, StepPhase, UpgradeUnit};
 pub(crate) use membership::{MemberChange, MemberRefusal, Membership};
 pub(crate) use reported::{
     Course, Instance, MemberList, RefusedLaunch, ReportedState, StaticPod, TargetVersions, VisibleChanges, WatchedState,

@@ -4,7 +4,7 @@
 //! and `kuberuntime_termination_order.go`. Simplification: native sidecars stop together and not in reverse order. The
 //! pod has stopped serving by then, unless both its proxy and its application are sidecars.
 
-use super::{AppExtension, AppSpec, OnSigterm};
+use super::{AppExtension, AppSpec, OnSigterm, PodController};
 use crate::base::{Collect, Span};
 use crate::engine::Dist;
 
@@ -155,6 +155,23 @@ impl<'a> PodSpec<'a> {
         let regular = self.needed().filter(|container| container.kind == ContainerKind::Regular);
         let delay = |process: Process| process.pre_stop + process.lameduck;
         regular.map(|container| delay(self.process(container))).min().unwrap_or_else(|| delay(self.application()))
+    }
+
+    /// Whether the pod belongs to a Job, and ends after its `task_time`.
+    pub(crate) fn completes(self) -> bool {
+        self.ext.task_time.is_some() && self.app.keeper == PodController::Job
+    }
+
+    /// The longest time for which a drain must wait so that the pod can finish its work.
+    pub(crate) fn finish_time(self) -> Span {
+        let own = self.application();
+        let shutdown = match self.ext.task_time {
+            Some(task) => own.pre_stop + task.max(own.lameduck),
+            None if own.on_sigterm == OnSigterm::Ignore => self.app.grace,
+            None => (own.pre_stop + own.lameduck).min(self.app.grace),
+        };
+        let others = self.usual_stops().into_iter().filter(|stop| stop.container.process.is_some());
+        others.map(|stop| stop.exits).fold(shutdown, Span::max)
     }
 
     pub(crate) fn usual_stops(self) -> Vec<ContainerStop<'a>> {

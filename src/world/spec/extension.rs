@@ -52,6 +52,11 @@ impl SpecExtension {
         self.apps.iter().map(of_app).max().unwrap_or_default()
     }
 
+    /// Zero if no workload has a `task_time`.
+    pub(crate) fn longest_task(&self) -> Span {
+        self.apps.iter().filter_map(|app| app.task_time).max().unwrap_or_default()
+    }
+
     /// Whether the workload's volumes can be attached to any node of one zone.
     pub(crate) fn has_zonal_volume(&self, spec: &Spec, app: AppId) -> bool {
         spec.apps[app].volume.is_some_and(|volume| !volume.on_node) && !self.app(app).has_regional_volume
@@ -68,6 +73,8 @@ pub(crate) struct AppExtension {
     pub(crate) lameduck: Option<Lameduck>,
     /// See [`Process::shutdown_timeout`].
     pub(crate) shutdown_timeout: Option<Span>,
+    /// How long one piece of work takes.
+    pub(crate) task_time: Option<Span>,
     /// Whether this is an ingress controller whose readiness probe passes before its first endpoint sync.
     pub(crate) ready_early: bool,
     /// Whether an ingress controller that has got SIGTERM never answers a connection that has sent no request yet.
@@ -94,6 +101,7 @@ impl AppExtension {
     pub(crate) const PLAIN: AppExtension = AppExtension {
         lameduck: None,
         shutdown_timeout: None,
+        task_time: None,
         ready_early: false,
         ignores_spare: false,
         resends: true,

@@ -129,7 +129,10 @@ impl Store {
     }
 
     fn set_pod_status(&mut self, pod: PodId, phase: Phase, ready: bool, now: Time) -> Result<(), ApiError> {
-        self.existing_pod(pod)?;
+        let object = self.existing_pod(pod)?;
+        if phase == Phase::Succeeded && object.is_live() && self.ext.app(object.app).task_time.is_some() {
+            return self.complete_pod(pod, object);
+        }
         self.update_pod(pod, |pod| {
             pod.phase = phase;
             if pod.ready != ready {
@@ -138,6 +141,14 @@ impl Store {
             }
         });
         Ok(())
+    }
+
+    /// Removes the finished pod of a Job, which then needs one pod less. A real one stays, but delays no drain.
+    fn complete_pod(&mut self, pod: PodId, object: PodObject) -> Result<(), ApiError> {
+        self.remove_pod_in(pod, Phase::Succeeded)?;
+        let replicas = self.workload_revisions.now(object.set).replicas.saturating_sub(1);
+        self.scale_replica_set(object.set, replicas)?;
+        self.update_deployment(object.app, |job| job.replicas = replicas)
     }
 
     /// Deletes a pod gracefully. Removes it immediately if it is unbound or finished, or if the grace period is zero
@@ -159,6 +170,10 @@ impl Store {
     }
 
     fn remove_pod(&mut self, pod: PodId) -> Result<(), ApiError> {
+        self.remove_pod_in(pod, self.pods.now(pod).phase)
+    }
+
+    fn remove_pod_in(&mut self, pod: PodId, phase: Phase) -> Result<(), ApiError> {
         let object = self.existing_pod(pod)?;
         let (app, node) = (object.app, object.node);
         if let Ok(at) = self.pods_by_app[app].binary_search(&pod) {
@@ -173,6 +188,7 @@ impl Store {
             }
         }
         self.update_pod(pod, |pod| {
+            pod.phase = phase;
             pod.gone = true;
             pod.ready = false;
         });

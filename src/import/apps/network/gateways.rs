@@ -165,7 +165,7 @@ pub(crate) fn generate_data_planes(objects: &[Object<'_>], profiles: &ProductPro
     if !objects.iter().any(|object| is_route(&object)) {
         return Vec::new();
     }
-    let (lookup, (apps, _)) = (ObjectIndex::new(objects), find_workloads(objects, &|_| String::new()));
+    let (lookup, (apps, _)) = (ObjectIndex::new(objects), find_workloads(objects, &|_| false, &|_| String::new()));
     let routers = ProxyWorkloads::new(&apps, profiles);
     let parents = objects.iter().filter(is_route).flat_map(|route| {
         let resolve = |parent| Gateway::from_route_parent_ref(parent, route.namespace, &lookup, profiles);

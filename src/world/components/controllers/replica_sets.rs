@@ -16,7 +16,7 @@ use crate::base::{IdVec, Span, Time};
 use crate::world::ids::{PodId, SetId};
 use crate::world::messages::{Ctx, Event};
 use crate::world::spec::{PodController, WorkloadKind};
-use crate::world::store::Change;
+use crate::world::store::{Change, Phase};
 
 /// Maximum number of pods that one sync creates or deletes. Source: `replica_set.go` `BurstReplicas`.
 const MAX_POD_WRITES_PER_SYNC: u32 = 500;
@@ -69,7 +69,11 @@ impl ReplicaSetController {
         if !new.active {
             state.expected_deletions.retain(|other| *other != pod);
         }
-        if old.active && !new.active && ctx.spec.apps[ctx.store.pods().app(pod)].keeper == PodController::Job {
+        if old.active
+            && !new.active
+            && ctx.spec.apps[ctx.store.pods().app(pod)].keeper == PodController::Job
+            && ctx.store.pods().now(pod).phase != Phase::Succeeded
+        {
             state.start_job_backoff(set, manager, ctx);
         }
         self.enqueue_if_needed(set, cache, queue, manager, ctx);
@@ -163,7 +167,9 @@ impl ReplicaSetController {
 /// The number of pods that the ReplicaSet should have: `replicas`, or none if it stands for a Job that has failed.
 fn desired_pods(set: SetId, replicas: u32, cache: &PodCache, ctx: &Ctx<'_>) -> u32 {
     let (app, pods) = (ctx.store.sets().now(set).app, cache.replica_set_counts(set));
-    if ctx.store.layout().workload_layout(app).fails_job(pods.created - pods.active) { 0 } else { replicas }
+    let completed = ctx.spec.apps[app].replicas.saturating_sub(replicas);
+    let failed = (pods.created - pods.active).saturating_sub(completed);
+    if ctx.store.layout().workload_layout(app).fails_job(failed) { 0 } else { replicas }
 }
 
 impl ReplicaSetState {

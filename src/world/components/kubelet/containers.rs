@@ -10,7 +10,7 @@ use super::worker::PodWorkerStage;
 use crate::base::{Name, Span};
 use crate::engine::Dist;
 use crate::world::ids::PodId;
-use crate::world::messages::Ctx;
+use crate::world::messages::{Ctx, KillCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{ContainerRole, ContainerStop, StopDelays};
 use crate::world::traffic::schedule_container_stop;
@@ -51,6 +51,10 @@ impl Kubelets {
         if self.workers.get(pod).is_none_or(|worker| !worker.is_deleted()) {
             return;
         }
+        let spec = ctx.pod_spec(ctx.store.pods().app(pod));
+        if self.has_short_grace(pod, ctx) && others.iter().any(|it| it.sigterm < spec.process(it.container).pre_stop) {
+            self.cut_shutdown(pod, KillCause::GraceShortened, ctx);
+        }
         self.last_exits.extend(others.iter().map(|stop| (pod, ctx.now + stop.exits)).max());
         // A mesh proxy that stops gracefully passes on the connections that are still open.
         let matters = |stop: &&ContainerStop<'_>| stop.container.role != ContainerRole::Mesh || stop.is_abrupt;
@@ -61,7 +65,10 @@ impl Kubelets {
 
     /// Keeps a deleted pod terminating until its last container has exited. Returns whether one still runs.
     pub(super) fn await_other_containers(&mut self, pod: PodId, ctx: &mut Ctx<'_>) -> bool {
-        let Some(at) = self.last_exits.remove(&pod).filter(|at| *at > ctx.now) else { return false };
+        let Some(at) = self.last_exits.get(&pod).copied().filter(|at| *at > ctx.now) else {
+            self.last_exits.remove(&pod);
+            return false;
+        };
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.stage_timestamp = at;
         }

@@ -11,7 +11,7 @@ use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::base::{IdSet, Name, Span, Time, Version};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
-use crate::world::messages::{Ctx, Event, Fact, Notice};
+use crate::world::messages::{Ctx, Event, Fact, KillCause, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::spec::MachineSpec;
 
@@ -254,9 +254,13 @@ impl Kubelets {
     pub fn machine_stops(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.end_kubelet_process(node, ctx);
         for pod in self.nodes[node].pods.clone() {
-            if self.workers.get(pod).is_some_and(|worker| worker.process_running) {
-                ctx.note(Fact::PodTerminating { pod });
-                ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
+            let Some(worker) = self.workers.get(pod).filter(|worker| worker.process_running) else { continue };
+            ctx.note(Fact::PodTerminating { pod });
+            ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
+            if worker.stage == PreStopHook {
+                self.cut_shutdown(pod, KillCause::NodeStopped, ctx);
+            } else if worker.stage != Stopping {
+                self.begin_task(pod, Span::ZERO, ctx);
             }
         }
     }
@@ -267,6 +271,9 @@ impl Kubelets {
         self.mark_runtime_idle(node, ctx);
         for pod in std::mem::take(&mut self.nodes[node].pods) {
             if let Some(worker) = self.workers.get(pod) {
+                if worker.process_running || self.last_exits.get(&pod).is_some_and(|at| *at > ctx.now) {
+                    self.kill_task(pod, KillCause::NodeStopped, ctx);
+                }
                 if worker.process_running {
                     ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
                 }

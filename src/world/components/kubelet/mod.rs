@@ -24,6 +24,7 @@ mod shutdown;
 mod start;
 mod status;
 mod stop;
+mod tasks;
 #[cfg(test)]
 mod tests;
 mod worker;
@@ -138,7 +139,7 @@ pub enum KubeletEvent {
         /// cancelled.
         generation: u32,
     },
-    /// A container crashes because of an injected fault.
+    /// A container crashes because of an injected fault, or finishes its task.
     Dies {
         /// The pod whose container crashes.
         pod: PodId,
@@ -171,6 +172,7 @@ pub struct Kubelets {
     crash_faults: Vec<(CrashTarget, Span)>,
     /// When the last container of each terminating pod with several containers exits.
     last_exits: std::collections::BTreeMap<PodId, Time>,
+    tasks: std::collections::BTreeMap<PodId, tasks::Task>,
 }
 
 impl Kubelets {
@@ -185,6 +187,7 @@ impl Kubelets {
             missing_images: Vec::new(),
             crash_faults: Vec::new(),
             last_exits: std::collections::BTreeMap::new(),
+            tasks: std::collections::BTreeMap::new(),
         }
     }
 
@@ -270,6 +273,7 @@ impl Kubelets {
                     self.on_readiness_threshold(pod, ctx);
                 }
             }
+            KubeletEvent::Dies { pod, restarts: tasks::TASK_TIMER } => self.on_task_timer(pod, ctx),
             KubeletEvent::Dies { pod, restarts } => self.on_crash_timer(pod, restarts, ctx),
             KubeletEvent::Liveness { pod, generation } => {
                 if self.workers.get(pod).is_some_and(|worker| worker.probe_generation == generation) {

@@ -25,6 +25,9 @@ const POD_WORKER_RETRY_INTERVAL: Span = Span::secs(10);
 impl Kubelets {
     /// Records that the pod's container process has exited without being killed by the kubelet.
     pub fn container_exited(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        if self.awaits_task(pod, ctx) {
+            return;
+        }
         let Some(worker) = self.workers.get_mut(pod).filter(|worker| worker.process_running) else { return };
         worker.process_running = false;
         ctx.note(Fact::PodExited { pod });
@@ -91,6 +94,9 @@ impl Kubelets {
     /// Restarts the container: immediately after the first failure, and with exponential backoff after later ones.
     fn restart_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
+        if worker.succeeded {
+            return worker.cancel_pending_events();
+        }
         worker.restarts = worker.restarts.saturating_add(1);
         let is_reset = worker.stage_timestamp.since(worker.backoff_used_at) > RESTART_BACKOFF_RESET_AFTER;
         let at = if worker.backoff_step == 0 || is_reset {

@@ -5,6 +5,7 @@
 
 use super::worker::{PodWorker, PodWorkerStage};
 use super::{KubeletEvent, KubeletNotice, Kubelets};
+use crate::base::Span;
 use crate::base::vec_growth::push_grow_slowly;
 use crate::world::ids::{NodeId, PodId, VolumeId};
 use crate::world::messages::{Ctx, Event, Fact, Notice};
@@ -112,6 +113,7 @@ impl Kubelets {
         ctx.notify(Notice::Kubelet(KubeletNotice::ContainerStarted(pod)));
         self.on_cni_started(pod, ctx);
         self.schedule_crash(pod, ctx);
+        self.begin_job(pod, Span::ZERO, ctx);
         self.schedule_pleg_check(pod, ctx);
     }
 

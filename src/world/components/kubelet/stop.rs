@@ -11,7 +11,7 @@ use super::{KubeletNotice, Kubelets};
 use crate::base::{Span, Time};
 use crate::engine::Dist;
 use crate::world::ids::PodId;
-use crate::world::messages::{Ctx, Fact, Notice};
+use crate::world::messages::{Ctx, Fact, KillCause, Notice};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{MIN_SIGTERM_GRACE, PreStopKind};
 use crate::world::store::PodObject;
@@ -130,6 +130,7 @@ impl Kubelets {
         worker.stage_timestamp = ctx.now;
         let grace = worker.grace_period();
         self.stop_other_containers(pod, ctx);
+        self.begin_task(pod, ctx.spec.apps[ctx.store.pods().app(pod)].pre_stop.min(grace), ctx);
         let hook = self.pre_stop_duration(pod, ctx);
         if hook.is_zero() || grace.is_zero() {
             return self.send_sigterm(pod, grace.max(MIN_SIGTERM_GRACE), ctx);
@@ -163,8 +164,12 @@ impl Kubelets {
     /// Sends SIGTERM to the container and schedules SIGKILL for after the remaining grace period `remaining_grace`.
     fn send_sigterm(&mut self, pod: PodId, remaining_grace: Span, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
+        let hook_time = ctx.now.since(worker.stage_timestamp);
         worker.stage_timestamp = ctx.now + remaining_grace;
         let node = worker.node;
+        if hook_time < ctx.pod_spec(ctx.store.pods().app(pod)).server().pre_stop && self.has_short_grace(pod, ctx) {
+            self.cut_shutdown(pod, KillCause::GraceShortened, ctx);
+        }
         ctx.note(Fact::PodTerminating { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
         self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_DURATION, ctx);
@@ -178,6 +183,9 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if std::mem::take(&mut worker.process_running) {
             ctx.note(Fact::PodKilled { pod });
+            let cause =
+                if self.has_short_grace(pod, ctx) { KillCause::GraceShortened } else { KillCause::GraceExpired };
+            self.kill_task(pod, cause, ctx);
             ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
         }
         self.advance_after_exit(pod, ctx);

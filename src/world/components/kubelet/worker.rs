@@ -86,6 +86,10 @@ pub(super) struct PodWorker {
     pub(super) blocked_by_readiness_gate: bool,
     /// Whether the scenario specifies that this pod never becomes Ready.
     pub(super) never_ready: bool,
+    /// Whether this pod of a Job has completed its task.
+    pub(super) succeeded: bool,
+    /// Whether its shutdown has been reported as cut short.
+    pub(super) is_cut_short: bool,
 }
 
 impl PodWorker {
@@ -124,6 +128,8 @@ impl PodWorker {
             sandbox_dead: false,
             blocked_by_readiness_gate: false,
             never_ready: false,
+            succeeded: false,
+            is_cut_short: false,
         }
     }
 
@@ -146,6 +152,9 @@ impl PodWorker {
 
     /// Returns the pod phase and readiness that the kubelet should report to the API server.
     pub(super) fn status_to_report(&self) -> (Phase, bool) {
+        if self.succeeded {
+            return (Phase::Succeeded, false);
+        }
         let phase = if self.reached_running { Phase::Running } else { Phase::Pending };
         match self.ready && self.seen_by_pleg && !self.is_replacing_sandbox() && !self.never_ready {
             true if self.blocked_by_readiness_gate => (Phase::Gated, false),

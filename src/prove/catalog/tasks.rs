@@ -1,0 +1,70 @@
+//! Rules for long tasks and long shutdowns.
+
+use super::rule::Check::Workload;
+use super::rule::{Fix, rules};
+use crate::prove::remedies::ScenarioIndex;
+use crate::world::ids::AppId;
+use crate::world::spec::MIN_SIGTERM_GRACE;
+
+const KILL: &str = "kubernetes pkg/kubelet/kuberuntime/kuberuntime_container.go";
+const DRAIN: &str = "kubectl pkg/drain/drain.go";
+const GUIDE: &str = "rollproof guide scenarios, \"Tasks\"";
+
+rules! {
+    TaskOutlastsGrace "task-outlasts-grace" Violation {
+        explanation: "SIGKILL ends a task, because the pod's grace period is shorter.",
+        fix: "raise terminationGracePeriodSeconds above the preStop hook and the task together",
+        source: KILL,
+        checks: &[("task-outlasts-grace", Workload(outlasts_grace))],
+        remedy: Fix::Workload(|index, app| index.task_grace_remedy(app)),
+    }
+    TaskOutlastsDrain "task-outlasts-drain" Blocks {
+        explanation: "The drain times out before a pod has finished its task or its shutdown.",
+        fix: "give drains more time",
+        source: DRAIN,
+        checks: &[("task-outlasts-drain", Workload(outlasts_drain))],
+        remedy: Fix::Workload(|index, app| index.longer_drain_remedy(app)),
+    }
+    ForcedStop "forced-stop" Violation {
+        explanation: "The upgrade tool stops waiting before a pod has finished its task or its shutdown.",
+        fix: "drain nodes through the Eviction API, and give drains more time",
+        source: GUIDE,
+        remedy: Fix::Workload(|index, app| index.longer_drain_remedy(app)),
+    }
+    GraceOverridden "grace-overridden" Violation {
+        explanation: "Pods are deleted with less than their own grace period.",
+        fix: "let pods have their own grace period",
+        source: DRAIN,
+        remedy: Fix::Workload(|index, app| index.own_grace_remedy(app)),
+    }
+    JobEvicted "job-evicted" Violation {
+        explanation: "The drain evicts a running pod of the Job, whose replacement starts the task again.",
+        fix: "add a PodDisruptionBudget whose minAvailable is the Job's parallelism, or upgrade after the Job",
+        source: "kubernetes pkg/controller/job/job_controller.go",
+        remedy: Fix::Workload(|index, app| index.job_remedy(app)),
+    }
+    TaskNotDrained "task-not-drained" Violation {
+        explanation: "The node stops while a pod that was not evicted is within a task.",
+        fix: "stop the pods before their node; a drain skips those of a DaemonSet",
+        source: GUIDE,
+        remedy: Fix::Cluster(|index| index.undrained_node_remedy()),
+    }
+}
+
+fn outlasts_grace(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let pod = index.pod(app);
+    let task = pod.ext.task_time.filter(|_| !pod.completes())?;
+    let left = pod.app.grace.saturating_sub(pod.app.pre_stop).max(MIN_SIGTERM_GRACE);
+    (task > left)
+        .then(|| format!("a task of `{}` takes {task}, but SIGKILL follows SIGTERM after {left}", pod.app.name))
+}
+
+fn outlasts_drain(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let pod = index.pod(app);
+    if pod.completes() || pod.app.is_daemon() || pod.app.replicas == 0 {
+        return None;
+    }
+    let needed = pod.finish_time().min(pod.app.grace);
+    let limit = index.drain_limit(app).filter(|limit| limit.time < needed)?;
+    Some(format!("a pod of `{}` takes {needed} to stop, but {} is {}", pod.app.name, limit.path, limit.time))
+}

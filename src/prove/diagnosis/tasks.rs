@@ -1,0 +1,44 @@
+//! The findings for killed tasks.
+
+use super::{AffectedObject, DiagnosedProblem};
+use crate::base::words::{counted, format_duration};
+use crate::observe::tasks::Kills;
+use crate::prove::catalog::RootCause;
+use crate::prove::remedies::ScenarioIndex;
+use crate::scenario::Severity;
+use crate::sim::result::workloads::ObservedWorkloadProblems;
+use crate::world::ids::AppId;
+use crate::world::messages::KillCause;
+
+pub(super) fn diagnose(
+    index: &ScenarioIndex<'_>,
+    app: AppId,
+    evidence: &ObservedWorkloadProblems,
+) -> Option<DiagnosedProblem> {
+    let kills = evidence.kills?;
+    let was_drained = kills.after.is_some() || evidence.pdb_violation.is_some();
+    let cause = match kills.cause {
+        KillCause::NodeStopped if !was_drained => RootCause::TaskNotDrained,
+        _ if index.is_awaited_job(app) => RootCause::ForcedStop,
+        _ if index.pod(app).completes() => RootCause::JobEvicted,
+        KillCause::NodeStopped | KillCause::Evicted => RootCause::ForcedStop,
+        KillCause::GraceExpired => RootCause::TaskOutlastsGrace,
+        KillCause::GraceShortened => RootCause::GraceOverridden,
+    };
+    let mut problem = DiagnosedProblem::new(AffectedObject::Tasks(app), Severity::Violation, vec![cause]);
+    problem.accepted = index.policy.exempts_tasks(app);
+    problem.evidence.kills = Some(kills);
+    Some(problem)
+}
+
+pub(super) fn headline(index: &ScenarioIndex<'_>, app: AppId, kills: Kills) -> String {
+    match index.pod(app).ext.task_time {
+        Some(time) => format!("{} of {time} killed", counted(kills.count.into(), "task")),
+        None => format!("{} killed during shutdown", counted(kills.count.into(), "pod")),
+    }
+}
+
+pub(super) fn details(index: &ScenarioIndex<'_>, app: AppId, kills: Kills) -> Option<String> {
+    let after = format_duration(kills.after.filter(|_| kills.cause != KillCause::Evicted)?.as_secs_f64());
+    Some(format!("The first had {after} of its grace period of {}.", index.app(app).grace))
+}

@@ -1,0 +1,101 @@
+//! The tasks of pods with a `task_time`, and the shutdowns that are cut short.
+//!
+//! A Job's pod works on one task from its start. Any other pod is taken at its worst: it has just begun a task when it
+//! gets SIGTERM. Source: `tests/conformance/recorded/tasks`.
+
+use super::worker::PodWorkerStage;
+use super::{KubeletEvent, KubeletNotice, Kubelets};
+use crate::base::{Span, Time};
+use crate::world::ids::PodId;
+use crate::world::messages::{Ctx, Event, Fact, KillCause, Notice};
+use crate::world::spec::{OnSigterm, PodSpec};
+
+/// The restart count that marks a [`KubeletEvent::Dies`] as the end of a task, because that enum cannot grow.
+pub(super) const TASK_TIMER: u16 = u16::MAX;
+
+/// A task in progress.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Task {
+    ends: Time,
+    /// Whether the process has stopped serving, and runs only for this task.
+    delays_exit: bool,
+}
+
+fn spec_of<'a>(pod: PodId, ctx: &Ctx<'a>) -> PodSpec<'a> {
+    ctx.pod_spec(ctx.store.pods().app(pod))
+}
+
+impl Kubelets {
+    /// Begins the task of a running pod after `delay`, if it belongs to a Job.
+    pub(crate) fn begin_job(&mut self, pod: PodId, delay: Span, ctx: &mut Ctx<'_>) {
+        if spec_of(pod, ctx).completes() && self.workers.get(pod).is_some_and(|worker| worker.process_running) {
+            self.begin_task(pod, delay, ctx);
+        }
+    }
+
+    /// Begins a task after `delay`, unless the pod is within one or has no `task_time`.
+    pub(super) fn begin_task(&mut self, pod: PodId, delay: Span, ctx: &mut Ctx<'_>) {
+        let Some(time) = spec_of(pod, ctx).ext.task_time.filter(|_| !self.tasks.contains_key(&pod)) else { return };
+        let ends = ctx.now + delay + time;
+        self.tasks.insert(pod, Task { ends, delays_exit: false });
+        ctx.at(ends, Event::Kubelet(KubeletEvent::Dies { pod, restarts: TASK_TIMER }));
+    }
+
+    pub(super) fn on_task_timer(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        let Some(task) = self.tasks.get(&pod).copied().filter(|task| task.ends == ctx.now) else { return };
+        self.tasks.remove(&pod);
+        let Some(worker) = self.workers.get_mut(pod) else { return };
+        let spec = spec_of(pod, ctx);
+        worker.succeeded = spec.completes() && worker.stage == PodWorkerStage::Running;
+        if task.delays_exit || spec.completes() || spec.server().on_sigterm == OnSigterm::Ignore {
+            ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
+            ctx.notify(Notice::ContainerExited(pod));
+        }
+    }
+
+    /// Whether a process that has handled SIGTERM goes on until its task is done. That of a Job abandons it.
+    pub(super) fn awaits_task(&mut self, pod: PodId, ctx: &mut Ctx<'_>) -> bool {
+        let Some(task) = self.tasks.get_mut(&pod) else { return false };
+        if !spec_of(pod, ctx).completes() {
+            task.delays_exit = true;
+            return true;
+        }
+        let is_node_stopping = self.workers.get(pod).is_some_and(|worker| self.is_down(worker.node));
+        self.kill_task(pod, if is_node_stopping { KillCause::NodeStopped } else { KillCause::Evicted }, ctx);
+        false
+    }
+
+    /// Forgets the task of a process that has ended, as in a crash.
+    pub(crate) fn drop_task(&mut self, pod: PodId) {
+        self.tasks.remove(&pod);
+    }
+
+    /// Whether the pod was deleted with less than its own grace period.
+    pub(super) fn has_short_grace(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
+        self.workers.get(pod).is_some_and(|worker| worker.grace_period() < spec_of(pod, ctx).app.grace)
+    }
+
+    /// Reports the work that is lost because the pod's process is killed now.
+    pub(super) fn kill_task(&mut self, pod: PodId, cause: KillCause, ctx: &mut Ctx<'_>) {
+        if self.tasks.remove(&pod).is_some() {
+            ctx.note(Fact::TaskKilled { pod, cause });
+        } else if cause != KillCause::GraceExpired {
+            self.cut_shutdown(pod, cause, ctx);
+        }
+    }
+
+    /// Reports, once, a pod whose shutdown ends before its own grace period. A `task_time` says better what it needs,
+    /// and no tool waits for the pods of a DaemonSet.
+    pub(super) fn cut_shutdown(&mut self, pod: PodId, cause: KillCause, ctx: &mut Ctx<'_>) {
+        let spec = spec_of(pod, ctx);
+        let is_exempt = spec.ext.task_time.is_some() || spec.app.is_daemon();
+        let is_overdue = ctx.store.pods().now(pod).deleting.is_some_and(|since| since + spec.app.grace <= ctx.now);
+        if is_exempt || is_overdue || self.workers.get(pod).is_none_or(|it| !it.is_deleted() || it.is_cut_short) {
+            return;
+        }
+        if let Some(worker) = self.workers.get_mut(pod) {
+            worker.is_cut_short = true;
+        }
+        ctx.note(Fact::TaskKilled { pod, cause });
+    }
+}
