@@ -64,6 +64,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("open-budget.json", 36, "no-pre-stop-repaired holds"),
         ("own-pods.json", 37, "no-pre-stop-repaired holds"),
         ("lasting-taint.json", 38, "no-pre-stop-repaired holds"),
+        ("silent-kill.json", 39, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)
