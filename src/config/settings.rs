@@ -350,6 +350,16 @@ impl SettingValues {
         }
     }
 
+    /// Like [`Self::set_default`], for a duration that is computed.
+    pub(crate) fn set_default_span(&mut self, key: &str, default: Span) {
+        for (setting, field) in self.entry.settings.iter().zip(&mut self.fields) {
+            if setting.key == key && field.location.is_none() {
+                field.parsed = ParsedValue::Duration(default);
+                field.text = format!("\"{default}\"");
+            }
+        }
+    }
+
     /// Returns the declaration of the item (such as a strategy or fault kind) that these settings belong to.
     pub const fn entry(&self) -> &'static CatalogEntry {
         self.entry

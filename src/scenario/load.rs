@@ -162,7 +162,8 @@ impl Scenario {
         }
         let tool = self.build_forward_tool();
         let Some(rollback) = self.obeyed_rollback() else { return tool };
-        Box::new(Reverting::new(tool, rollback.at, self.strategy.start()))
+        let stops_late = self.rollback_rules().any(|(_, rule)| rule.stop.is_late());
+        Box::new(Reverting::new(tool, rollback.at, self.strategy.start(), stops_late))
     }
 
     fn build_forward_tool(&self) -> Box<dyn Actor> {
@@ -571,6 +572,7 @@ fn build_scenario(
     if let Some(rollback) = scenario.obeyed_rollback() {
         Arc::make_mut(&mut scenario.ext).new_node_errors = rollback.error_rate;
     }
+    Arc::make_mut(&mut scenario.ext).has_window = scenario.strategy.window().is_some();
     scenario.add_derived_gaps();
     scenario.apply_stress();
     scenario

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use super::blocker::{append_root_causes, describe_wait_reason, describe_webhook_rejection, find_causes};
 use super::end_state;
-use super::pool_times::PdbWaits;
+use super::pool_times::Waits;
 use super::result::outcome::StopCauses;
+use super::rollback_log::{RollbackLog, Signals};
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::figures::RunStatistics;
 use crate::scenario::Scenario;
@@ -67,23 +68,14 @@ pub(super) struct ToolAndControllerRunners {
     /// The actor that rebalances node groups across zones. It joins `runners` only once rebalancing removes a node,
     /// which most runs never do.
     zone_rebalancer: Option<ZoneRebalancer>,
-    /// Whether the scenario has a `[rollback]` that has not begun yet.
-    awaits_rollback: bool,
-    pub(super) rollback: Option<RollbackStart>,
+    /// `None` unless the tool obeys a `[rollback]`.
+    pub(super) rollback: Option<RollbackLog>,
     /// `None` if the run needs no times by node pool.
-    pub(super) pdb_waits: Option<PdbWaits>,
+    pub(super) waits: Option<Waits>,
     /// The failures that the upgrade tool has not overcome.
     setbacks: Vec<Setback>,
     /// What held the upgrade up when the tool failed. The cluster can recover afterwards.
     failure: Option<StopCauses>,
-}
-
-/// The state of the cluster when the operator begins to roll back.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct RollbackStart {
-    pub(super) at: Time,
-    pub(super) new_nodes: u64,
-    pub(super) lost_requests: u64,
 }
 
 impl ToolAndControllerRunners {
@@ -91,8 +83,8 @@ impl ToolAndControllerRunners {
         let mut actors = Self {
             must_reach_target_version: end_state::must_reach_target(scenario),
             zone_rebalancer: Some(scenario.rebalancing.clone()),
-            awaits_rollback: scenario.obeyed_rollback().is_some(),
-            pdb_waits: Some(PdbWaits::default()),
+            rollback: scenario.obeyed_rollback().map(|_| RollbackLog::default()),
+            waits: Some(Waits::default()),
             ..Self::default()
         };
         actors.add_actor(scenario.build_upgrade_tool(), None, world);
@@ -146,6 +138,15 @@ impl ToolAndControllerRunners {
 
     pub(super) fn maintenance_window(&self) -> Option<Window> {
         self.runners.first()?.actor.maintenance_window()
+    }
+
+    /// The upgrade tool's waits, including the one that it is still in.
+    pub(super) fn take_waits(&mut self, world: &World) -> Option<Waits> {
+        let mut waits = self.waits.take()?;
+        if let Some(tool) = self.runners.first().filter(|tool| tool.result.is_none()) {
+            waits.count(&tool.wait_reasons, world);
+        }
+        Some(waits)
     }
 
     /// The runbook that the upgrade tool is executing, if the strategy is a runbook.
@@ -327,7 +328,7 @@ impl ToolAndControllerRunners {
         if runner.result.is_some() || runner.is_crashed {
             return;
         }
-        if let Some(waits) = self.pdb_waits.as_mut().filter(|_| actor_index == 0) {
+        if let Some(waits) = self.waits.as_mut().filter(|_| actor_index == 0) {
             waits.count(&runner.wait_reasons, world);
         }
         let orders = &mut self.command_buffer;
@@ -351,8 +352,7 @@ impl ToolAndControllerRunners {
         if !orders.remarks.is_empty() {
             runner.log_messages.extend(orders.remarks.drain(..).map(|remark| (world.now(), remark)));
         }
-        let turns_back =
-            self.awaits_rollback && orders.phases.contains(&(UpgradeUnit::Cluster, StepPhase::Rollback, true));
+        let signals = (actor_index == 0 && self.rollback.is_some()).then(|| Signals::of(orders));
         let facts = &mut world.effects().facts;
         for (unit, phase, begins) in orders.phases.drain(..) {
             facts.push(if begins {
@@ -384,16 +384,9 @@ impl ToolAndControllerRunners {
             (runner.result, runner.ended_at) = (Some(ended), Some(world.now()));
         }
         self.reset_wakeup_timer(actor_index, world);
-        if turns_back {
-            self.begin_rollback(world);
+        if let Some((log, signals)) = self.rollback.as_mut().zip(signals) {
+            log.update(signals, &self.runners[0].wait_reasons, world);
         }
-    }
-
-    fn begin_rollback(&mut self, world: &mut World) {
-        self.awaits_rollback = false;
-        let new_nodes = world.withdraw_node_image();
-        let lost_requests = world.traffic().ledgers().iter().map(|ledger| ledger.lost_in_all()).sum();
-        self.rollback = Some(RollbackStart { at: world.now(), new_nodes, lost_requests });
     }
 }
 

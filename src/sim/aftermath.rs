@@ -187,18 +187,22 @@ impl Simulation {
     }
 
     /// The part of `sent` to which a percentage in `max_lost` refers. It omits the calm time of a long tail, or of a
-    /// wait for a fault to end or the cluster to settle, because a longer run would otherwise allow more losses.
+    /// wait for the first window, for a fault to end or for the cluster to settle, because a longer run would otherwise
+    /// allow more losses.
     pub(super) fn judged_requests(&self, scenario: &Scenario, sent: u64) -> u64 {
         let end = self.world.now();
         let repair = self.faults.last_repair(&self.world, |_| true).unwrap_or(Time::ZERO);
         let surplus = scenario.spec.tail.saturating_sub(JUDGED_TAIL);
         let may_wait = self.awaits_pods(scenario) || self.awaits_applications(scenario) || !surplus.is_zero();
         let is_prolonged = may_wait || repair.max(self.reaction_time()) > self.faults.closes_at;
-        if !is_prolonged || self.statistics.exposed.is_open() {
-            return sent;
-        }
-        let judged = (self.faults.closes_at - surplus).max(self.statistics.last_exposed).min(end);
-        (u128::from(sent) * u128::from(judged.nanos()) / u128::from(end.nanos().max(1))) as u64
+        let idle = scenario.strategy.idle_time();
+        let judged = if is_prolonged && !self.statistics.exposed.is_open() {
+            (self.faults.closes_at - surplus).max(self.statistics.last_exposed).min(end)
+        } else {
+            end
+        };
+        let judged = judged.since(Time::ZERO + idle);
+        (u128::from(sent) * u128::from(judged.as_nanos()) / u128::from(end.nanos().max(1))) as u64
     }
 }
 

@@ -1,5 +1,6 @@
 //! Runs a simulation to its end and returns its outcome.
 
+use super::periods::Period;
 use super::result::outcome::Outcome;
 use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached, Stop};
 use super::{evaluate, pool_times};
@@ -70,7 +71,7 @@ impl Simulation {
         self.impact_tracker =
             self.impact_tracker.filter(|_| detail_level == OutcomeDetailLevel::Findings || self.accepts_findings);
         self.world.disable_latency_recording();
-        self.actors.pdb_waits = None;
+        self.actors.waits = None;
         self
     }
 
@@ -124,9 +125,13 @@ impl Simulation {
         if self.totals_only {
             return Ok(FinishedRun { outcome, trace });
         }
-        if let Some(waits) = &self.actors.pdb_waits {
-            let end = self.statistics.last_progress;
-            outcome.upgrade.pools = pool_times::measure(&self.statistics.steps, waits, end, &self.world);
+        if let Some(waits) = self.actors.take_waits(&self.world) {
+            let from = Time::ZERO + scenario.strategy.start();
+            let upgrade = Period { from, to: from + evaluate::upgrade_duration(scenario, &self, ending) };
+            let window = scenario.strategy.window();
+            let times = pool_times::measure(&self.statistics.steps, &waits, upgrade, window, &self.world);
+            outcome.upgrade.pools = times.pools;
+            outcome.upgrade.window_wait_s = (!times.closed.is_zero()).then(|| times.closed.as_secs_f64());
         }
         // A large cluster has many upgrade steps. To limit peak memory, keep only the node names, joined into one
         // string, and free the cluster model before building the list of steps.

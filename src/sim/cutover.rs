@@ -239,13 +239,15 @@ impl CutoverLosses {
         let nodes = cutover::node_count(spec);
         let overlap = self.cutover.retired_at.secs_f64().min(outcome.sim_seconds) - self.cutover.start.secs_f64();
         let hours = overlap.max(0.0) / SECONDS_PER_HOUR;
+        // Neither control plane is upgraded, so the idle one of the simulation says nothing.
+        outcome.etcd = None;
         outcome.peak_extra_nodes += nodes;
         outcome.cost.extra_node_hours += nodes as f64 * hours;
         let price = |(pool, count)| Some(scenario.prices.iter().find(|(it, _)| *it == pool)?.1 * f64::from(count));
         let hourly: f64 = cutover::copied_pools(spec).filter_map(price).sum();
         outcome.extra_cost = outcome.extra_cost.map(|cost| cost + hourly * hours);
         if outcome.upgrade.result == UpgradeResult::Completed && self.cutover.rollback_at.is_none() {
-            outcome.upgrade.upgraded_nodes = nodes;
+            outcome.upgrade.upgraded_nodes = cutover::worker_count(spec);
             for group in &mut outcome.final_nodes {
                 group.version = spec.control_plane.to.to_string();
             }

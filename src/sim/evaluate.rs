@@ -464,6 +464,7 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
         rollback_s: rollback.map(Span::as_secs_f64),
         maintenance_windows: window.and_then(|window| end_state::maintenance_windows_used(&run.statistics, window)),
         pools: Vec::new(),
+        window_wait_s: None,
         steps: Vec::new(),
         remarks: remarks.collect_vec(),
         commands: runbook.map(command_results).unwrap_or_default(),
@@ -480,11 +481,13 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
 }
 
 /// The time from the start of the upgrade tool until its last progress, or until a simulation limit.
-fn upgrade_duration(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Span {
+pub(super) fn upgrade_duration(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Span {
     let end = match ending {
         UpgradeEnding::Completed | UpgradeEnding::Failed(_) | UpgradeEnding::Stalled(_) => run.statistics.last_progress,
         UpgradeEnding::Horizon(_) => run.world.now(),
     };
+    // Clients can go on failing after the old cluster is deleted, but the operator's work is over.
+    let end = run.cutover.as_ref().map_or(end, |losses| end.min(losses.cutover.retired_at));
     end.since(Time::ZERO + scenario.strategy.start())
 }
 

@@ -1,14 +1,16 @@
 //! Evaluates a scenario's `[rollback]`.
 
-use super::actors::RollbackStart;
 use super::result::outcome::{LIMIT, Reason, Requests, Upgrade};
 use super::result::rollback::RollbackFigures;
+use super::rollback_log::{RollbackLog, Snapshot};
 use super::simulation::Simulation;
 use crate::scenario::Scenario;
 use crate::strategy::cutover;
+use crate::strategy::rollback::{Budgets, RollbackRule, Stop};
+use crate::world::ids::PoolId;
 
-fn start(run: &Simulation) -> Option<RollbackStart> {
-    let mut start = run.actors.rollback?;
+fn start(run: &Simulation) -> Option<Snapshot> {
+    let mut start = run.actors.rollback.as_ref()?.decided?;
     if let Some(losses) = &run.cutover {
         let has_traffic = !losses.cutover.shifts.is_empty();
         start.new_nodes = if has_traffic { cutover::node_count(run.world.spec()) } else { 0 };
@@ -19,10 +21,12 @@ fn start(run: &Simulation) -> Option<RollbackStart> {
 
 pub(super) fn figures(run: &Simulation, upgrade: &Upgrade, requests: &Requests) -> Option<RollbackFigures> {
     let start = start(run)?;
+    let stop = if run.cutover.is_some() { Some(start) } else { run.actors.rollback.as_ref()?.stopped };
     Some(RollbackFigures {
         at_s: start.at.secs_f64(),
         seconds: upgrade.rollback_s,
-        nodes: start.new_nodes,
+        stopping_s: stop.map(|stop| stop.at.since(start.at).as_secs_f64()),
+        nodes: stop.unwrap_or(start).new_nodes,
         lost: requests.lost.saturating_sub(start.lost_requests),
     })
 }
@@ -31,11 +35,40 @@ pub(super) fn figures(run: &Simulation, upgrade: &Upgrade, requests: &Requests) 
 pub(super) fn open_question(scenario: &Scenario, run: &Simulation) -> Option<Reason> {
     let message = match scenario.rollback_obstacle() {
         Some(obstacle) => format!("the rollback was not simulated: {obstacle}"),
-        None => {
-            start(run).filter(|start| start.new_nodes == 0)?;
-            let event = if run.cutover.is_some() { "traffic was shifted" } else { "worker had the new image" };
-            format!("the rollback began before any {event}, so nothing was tested; raise `rollback.at`")
-        }
+        None => doubt(scenario, run)?,
     };
     Some(Reason { law: LIMIT.to_owned(), at_s: run.world.now().secs_f64(), message, cause: Vec::new() })
+}
+
+fn doubt(scenario: &Scenario, run: &Simulation) -> Option<String> {
+    let log = run.actors.rollback.as_ref()?;
+    let Some(start) = start(run) else {
+        let message = "no client's request reached a new worker, so the rollback never began; give a workload on the \
+                       upgraded nodes some clients, or use `rollback.at`";
+        return matches!(run.actors.upgrade_result(), Some(Ok(()))).then(|| message.to_owned());
+    };
+    if start.new_nodes == 0 {
+        let event = if run.cutover.is_some() { "traffic was shifted" } else { "worker had the new image" };
+        return Some(format!(
+            "the rollback began before any {event}, so nothing was tested; raise `rollback.at`, or use `rollback.after`"
+        ));
+    }
+    scenario.rollback_rules().find_map(|(pool, rule)| missing_rule(scenario, log, pool, rule))
+}
+
+/// What a node pool's way back relied on, although its provider does not promise it.
+fn missing_rule(scenario: &Scenario, log: &RollbackLog, pool: PoolId, rule: RollbackRule) -> Option<String> {
+    let name = &scenario.spec.pools[pool].name;
+    if rule.stop == Stop::InFinalSoak && log.replaced.contains(&pool) {
+        return Some(format!(
+            "node pool {name} can be rolled back only during its final soak, which was over; lengthen the soak, or \
+             roll back sooner"
+        ));
+    }
+    let (_, app) = log.budget_waits.iter().find(|(of, _)| *of == pool && rule.budgets == Budgets::Undocumented)?;
+    Some(format!(
+        "the rollback of node pool {name} relied on the PDB of {}, but the provider does not document that a rollback \
+         respects PDBs; test that on a real cluster",
+        scenario.spec.apps[*app].name
+    ))
 }

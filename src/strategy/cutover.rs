@@ -2,7 +2,7 @@
 //!
 //! DNS caches and keep-alive connections are taken to have uniformly distributed ages.
 
-use super::rollback::RollbackTrigger;
+use super::rollback::{RollbackTrigger, first_request};
 use crate::base::{Span, Time};
 use crate::world::ids::PoolId;
 use crate::world::spec::{ClientGroupSpec, ClientPlacement, Connections, Spec, slowest};
@@ -76,10 +76,11 @@ pub(crate) struct Cutover {
 
 impl Cutover {
     /// The same cut-over with a rollback, which ends when the new cluster has answered its last request. `None` if the
-    /// old cluster is gone by then.
+    /// old cluster is gone by then, or the trigger never fires.
     pub(crate) fn rolled_back(mut self, trigger: RollbackTrigger, spec: &Spec) -> Option<Cutover> {
         let at = match trigger {
-            RollbackTrigger::After(delay) => self.start + delay,
+            RollbackTrigger::SinceStart(delay) => self.start + delay,
+            RollbackTrigger::SinceServing(delay) => self.first_served(spec)? + delay,
             RollbackTrigger::Share(share) => {
                 let last = self.shifts.iter().position(|shift| shift.weight >= share.as_f64())?;
                 self.shifts.truncate(last + 1);
@@ -96,6 +97,13 @@ impl Cutover {
         let latencies = spec.groups.iter().filter(|group| is_shifted(group)).map(|group| latency(spec, group));
         self.retired_at = at + self.lag.of_connections() + latencies.max().unwrap_or_default();
         Some(self)
+    }
+
+    /// When the new cluster can first receive a client's request.
+    pub(crate) fn first_served(&self, spec: &Spec) -> Option<Time> {
+        let shift = self.shifts.first().filter(|_| self.lag.stale_share < 1.0)?;
+        let groups = spec.groups.iter().filter(|group| is_shifted(group));
+        groups.filter_map(|group| first_request(group, shift.at + self.lag.propagation)).min()
     }
 
     /// An upper bound on the duration, with any rollback, apart from the requests in flight at its end.
@@ -165,7 +173,11 @@ pub(crate) fn copied_pools(spec: &Spec) -> impl Iterator<Item = (PoolId, u32)> {
 /// The instances of the second cluster, without a managed control plane.
 pub(crate) fn node_count(spec: &Spec) -> u64 {
     let plane = if spec.control_plane.managed { 0 } else { spec.control_plane.replicas };
-    u64::from(plane) + copied_pools(spec).map(|(_, count)| u64::from(count)).sum::<u64>()
+    u64::from(plane) + worker_count(spec)
+}
+
+pub(crate) fn worker_count(spec: &Spec) -> u64 {
+    copied_pools(spec).map(|(_, count)| u64::from(count)).sum()
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::actor::Actor;
+use super::actor::{Actor, Window};
 use super::checks::setting_checks::ToolSettingProblem;
 use super::checks::skew::SkewPolicy;
 use super::entry::{ManagedProvider, StrategyEntry};
@@ -60,6 +60,8 @@ pub(crate) struct Descriptor {
     pub(crate) is_limited_by_zones: fn(&SettingValues) -> bool,
     /// Changes the defaults that depend on other settings.
     pub(crate) settle_defaults: fn(&mut SettingValues),
+    /// The hours that the schedule of a tool without a maintenance window leaves for the workers.
+    pub(crate) open_hours: fn(&SettingValues) -> Option<Window>,
     /// The settings that a node pool may override. Empty if `pool_tool` is `None`.
     pub(crate) pool_keys: &'static [&'static str],
     pub(crate) pool_tool: Option<PoolTool>,
@@ -96,6 +98,7 @@ impl Descriptor {
             check: |_, _| Vec::new(),
             is_limited_by_zones: |_| false,
             settle_defaults: |_| {},
+            open_hours: |_| None,
             pool_keys: &[],
             pool_tool: None,
             mixes: true,

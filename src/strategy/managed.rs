@@ -57,7 +57,7 @@ impl WorkerOnlyUpgradeWrapper {
 
 impl Actor for WorkerOnlyUpgradeWrapper {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        if let Some(tool) = self.pending_worker_upgrade.take_if(|_| seen.course == Course::Back) {
+        if let Some(tool) = self.pending_worker_upgrade.take_if(|_| matches!(seen.course, Course::Back(_))) {
             self.sequence.switch_to(tool, orders);
         }
         if self.pending_worker_upgrade.is_some() {

@@ -1,16 +1,26 @@
 //! When an upgrade is rolled back, and how each tool does that.
 
-use crate::base::{Ratio, Span};
+use crate::base::{Ratio, Span, Time};
+use crate::world::spec::ClientGroupSpec;
 
 /// The settings with which a blue-green strategy rolls back by itself.
 pub(crate) const SETTINGS: [&str; 2] = ["cancel_after", "rollback_after"];
 
+/// The setting that makes a rollback with [`Budgets::OnRequest`] respect PodDisruptionBudgets.
+pub(crate) const RESPECT_PDB_KEY: &str = "respect_pdb";
+
+/// How long a rollback waits for a new node or pod that does not become Ready. An estimate.
+pub(super) const READY_TIMEOUT: Span = Span::mins(30);
+
+/// When the operator decides to roll back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RollbackTrigger {
-    /// The tool has upgraded this share of the workers, and has started no other.
+    /// This share of the workers is upgraded. A tool that can be stopped has started no other.
     Share(Ratio),
-    /// This long after the upgrade starts, whatever the tool is doing to the workers.
-    After(Span),
+    /// This long after the upgrade starts.
+    SinceStart(Span),
+    /// This long after a new worker can first receive a client's request.
+    SinceServing(Span),
 }
 
 impl RollbackTrigger {
@@ -20,10 +30,59 @@ impl RollbackTrigger {
     }
 }
 
+/// The first time from `from` on at which these clients send requests.
+pub(crate) fn first_request(group: &ClientGroupSpec, from: Time) -> Option<Time> {
+    let changes = group.steps.iter().map(|step| Time::ZERO + step.at).filter(|at| *at > from);
+    changes.chain([from]).filter(|at| group.has_streams() || group.rate_at(*at).micros() > 0).min()
+}
+
+/// When a node pool's upgrade ends, once the operator wants it to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stop {
+    AtOnce,
+    /// The nodes in progress are finished first.
+    AfterNodes,
+    AfterPool,
+    /// When all old nodes are drained. There is no way back once they are deleted.
+    InFinalSoak,
+}
+
+impl Stop {
+    /// Whether the tool goes on to the pool's other nodes.
+    pub(crate) const fn is_late(self) -> bool {
+        match self {
+            Stop::AtOnce | Stop::AfterNodes => false,
+            Stop::AfterPool | Stop::InFinalSoak => true,
+        }
+    }
+}
+
+/// Whether PodDisruptionBudgets hold on the way back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Budgets {
+    AsInUpgrade,
+    /// Only with [`RESPECT_PDB_KEY`], unless the pool's upgrade was complete.
+    OnRequest,
+    /// They are simulated as in the upgrade, and a run in which one delays the way back is undecided.
+    Undocumented,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct RollbackRule {
+    pub(crate) stop: Stop,
+    pub(crate) budgets: Budgets,
+}
+
+impl RollbackRule {
+    /// The operator interrupts a command, and runs it again.
+    pub(crate) const BY_HAND: RollbackRule = RollbackRule { stop: Stop::AtOnce, budgets: Budgets::AsInUpgrade };
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RollbackNote {
-    /// Whether the tool obeys `[rollback]`. The last stage of its plan must then upgrade the workers, pool by pool.
-    pub(crate) is_simulated: bool,
+    /// `None` unless the tool obeys `[rollback]`. The last stage of its plan must then upgrade the workers, pool by
+    /// pool, and its executor needs `with_rollback` for any rule but [`RollbackRule::BY_HAND`].
+    pub(crate) rule: Option<RollbackRule>,
     /// Whole sentences, with commands and settings in backticks.
     pub(crate) text: &'static str,
     #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only reports read it"))]
@@ -31,64 +90,74 @@ pub(crate) struct RollbackNote {
 }
 
 pub(super) static GKE_SURGE: RollbackNote = RollbackNote {
-    is_simulated: true,
-    text: "`gcloud container node-pools rollback` reverts a cancelled or failed upgrade, as a best effort. Old nodes \
-           are not kept, so each upgraded node is replaced again. The command does not undo a completed upgrade.",
-    source: "gcloud reference, \"gcloud container node-pools rollback\"; GKE API, nodePools.rollback",
+    rule: Some(RollbackRule { stop: Stop::AfterNodes, budgets: Budgets::OnRequest }),
+    text: "A cancelled upgrade finishes the nodes in progress. Old nodes are not kept, so each upgraded node is \
+           replaced again. `gcloud container node-pools rollback` ignores PDBs without `--respect-pdb`. A completed \
+           pool needs a downgrade instead.",
+    source: "GKE documentation, \"Node upgrade strategies\"; GKE API, nodePools.rollback, which exempts no strategy \
+             from respectPdb",
 };
 
 pub(super) static GKE_BLUE_GREEN: RollbackNote = RollbackNote {
-    is_simulated: true,
-    text: "The old nodes are kept while the workloads are validated on the new ones, so a rollback needs no new \
-           nodes.",
-    source: "GKE documentation, \"Node upgrade strategies\"",
+    rule: Some(RollbackRule { stop: Stop::AtOnce, budgets: Budgets::OnRequest }),
+    text: "The upgrade can be cancelled until GKE starts to delete the old nodes, and a rollback then needs no new \
+           nodes. It ignores PDBs without `--respect-pdb`. A completed pool needs a downgrade instead.",
+    source: "GKE documentation, \"Node upgrade strategies\"; GKE API, nodePools.rollback",
 };
 
 pub(super) static EKS: RollbackNote = RollbackNote {
-    is_simulated: true,
-    text: "EKS can return the control plane to the previous minor version within 7 days. You roll back the node \
-           groups yourself, and their old nodes are not kept.",
-    source: "Amazon EKS, \"Best Practices for Cluster Version Rollback\"",
-};
-
-pub(super) static EKS_AUTO: RollbackNote = RollbackNote {
-    is_simulated: true,
-    text: "Within 7 days, EKS can return the cluster to the previous minor version: first the Auto Mode nodes, then \
-           the control plane.",
-    source: "Amazon EKS, \"Rollback cluster to previous Kubernetes version\" and \"Best Practices for Cluster Version \
+    rule: Some(RollbackRule { stop: Stop::AfterPool, budgets: Budgets::AsInUpgrade }),
+    text: "A node group's update cannot be cancelled, and its old nodes are not kept. You roll the group back \
+           yourself, with a second update. EKS can return the control plane to the previous minor version within 7 \
+           days.",
+    source: "EKS API, CancelUpdate and UpdateNodegroupVersion; Amazon EKS, \"Best Practices for Cluster Version \
              Rollback\"",
 };
 
+pub(super) static EKSCTL: RollbackNote = RollbackNote {
+    rule: Some(RollbackRule::BY_HAND),
+    text: "eksctl drains from your own machine, so you can interrupt it, uncordon the old node group and delete the \
+           new one.",
+    source: "eksctl pkg/drain/nodegroup.go",
+};
+
+pub(super) static EKS_AUTO: RollbackNote = RollbackNote {
+    rule: Some(RollbackRule { stop: Stop::AfterNodes, budgets: Budgets::AsInUpgrade }),
+    text: "Within 7 days, EKS can return the cluster to the previous minor version: first the Auto Mode nodes, \
+           which drift back within their disruption controls, and then the control plane.",
+    source: "EKS user guide, \"Rollback EKS Auto Mode clusters\"",
+};
+
 pub(super) static AKS_ROLLING: RollbackNote = RollbackNote {
-    is_simulated: true,
-    text: "For 7 days after the upgrade, you can start a rollback of a node pool to its previous version and image. \
-           Disable the automatic upgrade channel first.",
-    source: "AKS documentation, roll-back-node-pool-version",
+    rule: Some(RollbackRule { stop: Stop::AtOnce, budgets: Budgets::Undocumented }),
+    text: "You can abort the upgrade, and roll a node pool back to its previous version and image for 7 days. \
+           Disable the automatic upgrade channel first. AKS does not say whether the rollback respects PDBs.",
+    source: "AKS API, \"Abort Latest Operation\"; AKS documentation, roll-back-node-pool-version",
 };
 
 pub(super) static AKS_BLUE_GREEN: RollbackNote = RollbackNote {
-    is_simulated: true,
-    text: "The old nodes keep running until the upgrade is committed, so a rollback needs no new nodes. AKS never \
-           starts one by itself.",
+    rule: Some(RollbackRule { stop: Stop::InFinalSoak, budgets: Budgets::AsInUpgrade }),
+    text: "A rollback is possible only during the final soak, after all batches are drained, and needs no new \
+           nodes. AKS never starts one by itself.",
     source: "AKS documentation, blue-green-node-pool-upgrade",
 };
 
 pub(super) static KARPENTER: RollbackNote = RollbackNote {
-    is_simulated: true,
-    text: "Old nodes are not kept. If you select the earlier image again, the upgraded nodes count as drifted, and \
-           Karpenter replaces them once more.",
-    source: "karpenter designs/drift.md",
+    rule: Some(RollbackRule { stop: Stop::AfterNodes, budgets: Budgets::AsInUpgrade }),
+    text: "Karpenter finishes the nodes in progress, and keeps no old node. If you select the earlier image again, \
+           the upgraded nodes count as drifted, and are replaced once more.",
+    source: "karpenter designs/drift.md, pkg/controllers/disruption/queue.go",
 };
 
 pub(super) static KOPS: RollbackNote = RollbackNote {
-    is_simulated: true,
-    text: "Old nodes are not kept. After you change the workers' specification back, another rolling update replaces \
-           each upgraded node again.",
-    source: "kops docs/changing_configuration.md",
+    rule: Some(RollbackRule::BY_HAND),
+    text: "A rolling update can be interrupted, and keeps no old node. After you change the workers' specification \
+           back, another one replaces each upgraded node again, within the PDBs.",
+    source: "kops docs/changing_configuration.md, docs/operations/rolling-update.md",
 };
 
 pub(super) static KUBEADM: RollbackNote = RollbackNote {
-    is_simulated: false,
+    rule: None,
     text: "`kubeadm upgrade apply` restores the control-plane components if one is not Running in time, but not if it \
            crashes. It leaves backups of etcd and of the static pod manifests in `/etc/kubernetes/tmp`, to restore by \
            hand.",
@@ -96,27 +165,27 @@ pub(super) static KUBEADM: RollbackNote = RollbackNote {
 };
 
 pub(super) static TALOS_OS: RollbackNote = RollbackNote {
-    is_simulated: false,
+    rule: None,
     text: "Each node keeps its previous image, and returns to it if the new one fails to boot. `talosctl rollback` \
            does the same on request, with a reboot.",
     source: "Talos documentation, \"Upgrading Talos Linux\"",
 };
 
 pub(super) static OPENSHIFT: RollbackNote = RollbackNote {
-    is_simulated: false,
+    rule: None,
     text: "Red Hat does not support rolling a cluster back to a previous version.",
     source: "OpenShift documentation on the OpenShift Update Service",
 };
 
 pub(super) static SECOND_POOL: RollbackNote = RollbackNote {
-    is_simulated: true,
+    rule: Some(RollbackRule::BY_HAND),
     text: "The old node pool is kept during the soak. A failed drain or health check uncordons its nodes, and drains \
            and deletes the new ones.",
     source: "rollproof's definition of this strategy",
 };
 
 pub(super) static SECOND_CLUSTER: RollbackNote = RollbackNote {
-    is_simulated: true,
+    rule: Some(RollbackRule::BY_HAND),
     text: "Until the old cluster is deleted, the traffic can return to it as fast as it left.",
     source: "rollproof's definition of this strategy",
 };

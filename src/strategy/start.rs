@@ -7,10 +7,14 @@ use crate::config::{Handle, Setting, SettingKind};
 /// Upper limit of the `start` setting, the delay before the upgrade begins. Idle time costs nothing to simulate.
 const MAX_START_DELAY: Span = Span::mins(365 * 24 * 60);
 
+/// The default of [`START`], which gives its source.
+pub(crate) const LEAD_TIME: Span = Span::mins(1);
+
 /// The `start` setting that strategies share: the delay from the start of the simulation until the upgrade begins.
 pub const START: Setting = Setting {
     key: "start",
-    about: "Time from the start of the simulation until the upgrade starts.",
+    about: "Time from the start of the simulation until the upgrade starts. With a maintenance window, the default \
+            counts from its opening.",
     kind: SettingKind::Duration { min: Span::ZERO, max: MAX_START_DELAY },
     default: "\"1m\"",
     unit: "",

@@ -64,15 +64,20 @@ impl<'a, 'r> ActorTurn<'a, 'r> {
     pub(super) fn workers_left(&self) -> usize {
         match self.seen.course {
             Course::UpTo(limit) => limit.saturating_sub(self.command_ids.workers_begun) as usize,
-            Course::Forward | Course::Back => usize::MAX,
+            Course::Stop => 0,
+            Course::Forward | Course::Back(_) => usize::MAX,
         }
     }
     pub(super) fn count_worker(&mut self) {
         self.command_ids.workers_begun += 1;
     }
+    /// Whether the operator has decided to roll back, and waits for the tool to end.
+    pub(super) fn is_canceled(&self) -> bool {
+        self.seen.course == Course::Stop
+    }
     /// Whether the tool is returning the workers to the old image.
     pub(super) fn goes_back(&self) -> bool {
-        self.seen.course == Course::Back
+        matches!(self.seen.course, Course::Back(_))
     }
     /// Draws the startup delay of the operator's next shell command from the distribution `time`.
     pub fn command_time(&mut self, time: Dist) -> Span {

@@ -2,8 +2,9 @@
 
 use rollproof::sim::Outcome;
 use rollproof::sim::outcome::{UpgradeResult, Verdict};
+use rollproof::world::messages::fact::Fact;
 
-use crate::common::{TestDir, assert_conserved, assert_contains, parse, run, scaled, try_parse};
+use crate::common::{TestDir, assert_conserved, assert_contains, parse, run, run_traced, scaled, try_parse};
 
 const RPS: f64 = 100.0;
 const FLEET: &str = r#"
@@ -154,7 +155,7 @@ fn a_rollback_that_is_not_tested_is_undecided() {
 #[test]
 fn impossible_values_are_refused() {
     let tables = ["{}", "{at='0%'}", "{at='0s'}", "{at='150%'}", "{at=5}", "{at='soon'}", "{at='5%',error_rate=2}"];
-    for table in tables {
+    for table in tables.into_iter().chain(["{after='5%'}", "{after='10m',at='50%'}"]) {
         assert!(try_parse("fleet.toml", FLEET, &[&format!("rollback={table}")]).is_err(), "{table}");
     }
 }
@@ -173,7 +174,7 @@ fn a_report_gives_the_way_back_and_blames_the_new_nodes() {
 fn a_strategy_that_rolls_back_by_its_own_setting_has_no_error_to_resolve() {
     let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
     let run = "run fleet.toml --seed 1 --no-out --strategy gke-blue-green --set strategy.rollback_after=5m";
-    let report = home.run(run).assert_code(1).assert_says("rolled back in").assert_says("rollback.at=50%");
+    let report = home.run(run).assert_code(1).assert_says("rolled back in").assert_says("rollback.after=10m");
     assert!(!report.text().contains("resolve the error"));
 }
 
@@ -202,4 +203,132 @@ fn green_nodes_leave_the_load_balancer_before_they_are_removed() {
     let outcome = simulate("gke-blue-green", &[outside, back].concat());
     assert_back(&outcome, "gke-blue-green");
     assert_eq!(outcome.requests.lost, 0);
+}
+
+/// With this, an evicted pod is missing for longer than the replacement of a node takes.
+const SLOW: [&str; 2] = ["app.web.start_up=6m", "app.web.pdb.max_unavailable=1"];
+
+#[test]
+fn eks_finishes_the_node_group_and_starts_no_other() {
+    let pools = ["node_pool=[{ name = 'a', count = 6 }, { name = 'b', count = 6 }]", "app.web={ replicas = 2 }"];
+    for trigger in ["rollback.at=10%", "rollback.at=20m"] {
+        let outcome = simulate("eks-managed", &[&pools[..], &[trigger]].concat());
+        let rollback = outcome.rollback.unwrap();
+        assert_eq!(rollback.nodes, 6, "{trigger}");
+        assert!(rollback.stopping_s > Some(300.0) && rollback.stopping_s < rollback.seconds, "{rollback:?}");
+    }
+}
+
+#[test]
+fn aks_blue_green_goes_back_only_during_its_final_soak() {
+    let early = simulate("aks-blue-green", &["rollback.at=30%"]);
+    assert_eq!(early.verdict, Verdict::Holds);
+    assert_near(early.rollback.unwrap().stopping_s.unwrap(), 4.0 * 900.0, "four more batch soaks");
+    for late in [
+        ["rollback.after=3h", "strategy.final_soak_duration=1h"],
+        ["rollback.after=1m", "strategy.final_soak_duration=0s"],
+    ] {
+        let outcome = simulate("aks-blue-green", &late);
+        assert_eq!(outcome.verdict, Verdict::Undecided, "{late:?}");
+        assert_contains(&outcome.reasons[0].message, "only during its final soak");
+    }
+}
+
+#[test]
+fn gke_surge_and_karpenter_finish_the_nodes_in_progress() {
+    for (strategy, finishes) in
+        [("gke-surge", true), ("karpenter-drift", true), ("aks-rolling", false), ("kops", false)]
+    {
+        let outcome = simulate(strategy, &["rollback.after=1s", "app.web.pre_stop=5m", "app.web.grace=6m"]);
+        assert_back(&outcome, strategy);
+        assert_eq!(outcome.rollback.unwrap().stopping_s > Some(60.0), finishes, "{strategy}");
+    }
+}
+
+#[test]
+fn gke_surge_ignores_budgets_unless_asked_or_complete() {
+    let violations = |settings: &[&str]| simulate("gke-surge", &[&SLOW[..], settings].concat()).pdb_violations;
+    assert!(violations(&["rollback.at=50%"]) > 0);
+    assert!(violations(&["rollback.at=84%"]) > 0);
+    assert_eq!(violations(&["rollback.at=50%", "strategy.respect_pdb=true"]), 0);
+    assert_eq!(violations(&["rollback.after=5h"]), 0);
+}
+
+#[test]
+fn respect_pdb_is_advised_only_for_a_rollback() {
+    let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
+    let run = format!("run fleet.toml --seeds 2 --no-out --set {}", SLOW.join(" --set "));
+    home.run(&format!("{run} --set rollback.at=50%")).assert_code(1).assert_says("respect_pdb");
+    let forced = home.run(&format!("{run} --set strategy.drain_limit=1m")).assert_code(1);
+    assert!(!forced.text().contains("respect_pdb"));
+}
+
+#[test]
+fn a_budget_that_the_provider_does_not_promise_decides_nothing() {
+    let outcome = simulate("aks-rolling", &[&SLOW[..], &["rollback.at=50%"]].concat());
+    assert_eq!(outcome.verdict, Verdict::Undecided);
+    assert_contains(&outcome.reasons[0].message, "relied on the PDB of web");
+}
+
+#[test]
+fn a_share_counts_workers_with_the_new_image() {
+    for (strategy, at, nodes) in [("karpenter-drift", 50, 3), ("eks-auto", 50, 3), ("eks-managed-minimal", 100, 6)] {
+        let outcome = simulate(strategy, &["app.web.cpu=100m", &format!("rollback.at={at}%")]);
+        assert_back(&outcome, strategy);
+        assert_eq!(outcome.rollback.unwrap().nodes, nodes, "{strategy}");
+    }
+}
+
+#[test]
+fn after_counts_from_the_first_request_that_a_new_worker_can_get() {
+    for strategy in OBEYING {
+        let name = format!("strategy.name={strategy}");
+        let scenario = parse("fleet.toml", FLEET, &[&name, "rollback={ after = '10m', error_rate = '50%' }"]);
+        let (outcome, trace) = run_traced(&scenario, 1);
+        assert_back(&outcome, strategy);
+        let losses = trace.records.iter().filter_map(|record| {
+            let Fact::RequestsLost { since, .. } = record.fact else { return None };
+            Some(since.secs_f64())
+        });
+        let delay = outcome.rollback.unwrap().at_s - losses.fold(f64::INFINITY, f64::min);
+        assert!((delay - 600.0).abs() < 5.0, "{strategy}: {delay}");
+    }
+}
+
+#[test]
+fn after_is_undecided_if_no_request_reaches_a_new_worker() {
+    for strategy in ["gke-surge", "second-cluster"] {
+        let outcome = simulate(strategy, &["rollback.after=10m", "app.web.traffic.users.rps=0"]);
+        assert_eq!(outcome.verdict, Verdict::Undecided, "{strategy}");
+        assert_contains(&outcome.reasons[0].message, "no client's request");
+    }
+}
+
+const CANARY: [&str; 6] = [
+    "node_pool.workers.count=20",
+    "app.web.replicas=20",
+    "app.web.cpu=3000m",
+    "rollback.after=10m",
+    "rollback.error_rate=20%",
+    "objective.max_lost=any",
+];
+
+#[test]
+fn a_canary_loses_its_share_of_the_errors_until_the_rollback() {
+    for nodes in [1, 3, 10] {
+        let outcome = simulate("canary-pool", &[&CANARY[..], &[&format!("strategy.canary={nodes}")]].concat());
+        // The canary nodes are emptied at the pace at which they were filled, so each serves for ten minutes.
+        let expected = RPS * 0.2 * 600.0 * f64::from(nodes) / 20.0;
+        assert_near(outcome.requests.lost as f64, expected, &format!("{nodes} nodes"));
+    }
+}
+
+#[test]
+fn a_smaller_canary_ranks_higher() {
+    let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
+    let settings = CANARY.join(" --set ");
+    let compare = "compare fleet.toml --strategy canary-pool --vary strategy.canary=10,1,3 --seeds 3 -o json";
+    let compared = home.run(&format!("{compare} --set {settings}")).json();
+    let sizes = [0, 1, 2].map(|rank| compared["rows"][rank]["rollback"]["nodes"]["median"].as_f64());
+    assert_eq!(sizes, [1.0, 3.0, 10.0].map(Some));
 }

@@ -244,3 +244,20 @@ fn advice_lengthens_the_soak() {
     assert_contains(&dir.read("fixed.toml"), "7m");
     dir.run("run fixed.toml --seeds 2").assert_code(0);
 }
+
+#[test]
+fn after_counts_from_the_first_shift_that_reaches_clients() {
+    for build_time in ["strategy.build_time=5m", "strategy.build_time=2h"] {
+        let outcome = simulate(&[build_time, "strategy.steps=4", "rollback={ after = '15m', error_rate = '5%' }"]);
+        // The rollback propagates for a minute too, so the first quarter stays for 16 min, and the second for 6.
+        assert_near(outcome.requests.lost as f64, 100.0 * 0.05 * 0.25 * (960.0 + 360.0));
+    }
+}
+
+#[test]
+fn the_figures_are_those_of_the_workers_until_the_old_cluster_is_deleted() {
+    let home = TestDir::with_files(&[("shop.toml", &SHOP.replace("cluster.control_plane.managed", "# "))]);
+    let report = home.run("run shop.toml --seed 1 --no-out --full --set strategy.ttl=1h --set strategy.soak=15m");
+    let report = report.assert_code(1).assert_says("6 nodes upgraded in an estimated 45 min");
+    assert!(!report.text().contains("etcd failure") && !report.text().contains("ETCD"), "{}", report.text());
+}

@@ -74,6 +74,7 @@ mod sweep;
 mod task_recording;
 mod tasks;
 mod terraform;
+mod timing;
 mod tools;
 mod traffic_recording;
 mod verdicts;

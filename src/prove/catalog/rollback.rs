@@ -16,7 +16,7 @@ rules! {
     }
     RolledBack "rolled-back" Blocks {
         explanation: "The strategy's settings ask for this rollback, so the upgrade does not complete.",
-        fix: "to judge the way back, replace `cancel_after` or `rollback_after` with --set rollback.at=50%",
+        fix: "to judge the way back, replace `cancel_after` or `rollback_after` with --set rollback.after=10m",
         source: MANUAL,
         signal: Stop(|causes| causes.is_requested),
     }

@@ -6,6 +6,7 @@ use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::SettingValues;
 use crate::strategy::aks::SPOT;
 use crate::strategy::descriptor::{Platform, Role};
+use crate::strategy::rollback::RESPECT_PDB_KEY;
 use crate::world::ids::PoolId;
 
 /// The drain timeout to suggest, in minutes. An estimate.
@@ -94,7 +95,8 @@ impl ScenarioIndex<'_> {
     /// Returns changes to the upgrade tools' settings that achieve `adjustment`, such as `max_unavailable = 1`: first
     /// in `[strategy]`, then in each node pool that overrides the setting or has its own tool.
     pub(super) fn tool_setting_changes_for(&self, adjustment: ToolAdjustment) -> Vec<SettingChange> {
-        let achieves = |(role, _): &&(Role, &str)| adjustment.uses(*role);
+        let rolls_back = self.scenario.rollback.is_some() || self.scenario.strategy.rolls_back();
+        let achieves = |(role, key): &&(Role, &str)| adjustment.uses(*role) && (rolls_back || *key != RESPECT_PDB_KEY);
         let mut changes = Vec::new();
         for &(role, key) in self.scenario.strategy.descriptor().roles.iter().filter(achieves) {
             let value = self.shared_value(adjustment, role, key);

@@ -28,8 +28,8 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
         0 => "no requests sent".to_owned(),
         sent => format!("{} of {} lost{rates}{until}", format_count(measured.lost), counted(sent, "request")),
     };
-    let plane = control_plane(measured);
-    page.paragraph("  ", &format!("{condition}seed {}: {upgrade}; {requests}; {plane}", measured.seed));
+    let plane = if measured.is_calculated { String::new() } else { format!("; {}", control_plane(measured)) };
+    page.paragraph("  ", &format!("{condition}seed {}: {upgrade}; {requests}{plane}", measured.seed));
     if measured.is_calculated {
         page.paragraph("  second cluster: ", "its losses are calculated, and faults are not tested");
     }

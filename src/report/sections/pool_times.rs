@@ -4,6 +4,7 @@ use crate::base::{Collect, DynSort};
 use crate::report::figures::{counted, format_duration, rough_duration};
 use crate::report::layout::page::Page;
 use crate::report::safe::{columns, padded};
+use crate::sim::outcome::Upgrade;
 use crate::sim::result::pools::PoolTime;
 use crate::sim::result::rollback::RollbackFigures;
 
@@ -36,7 +37,8 @@ pub(crate) fn wait_phrase(time: &PoolTime) -> Option<String> {
 }
 
 /// Draws a bar for each node group, in the order of the upgrade.
-pub(crate) fn print_chart(page: &mut Page, pools: &[PoolTime]) {
+pub(crate) fn print_chart(page: &mut Page, upgrade: &Upgrade) {
+    let pools = &upgrade.pools;
     if pools.len() < 2 {
         return;
     }
@@ -51,14 +53,20 @@ pub(crate) fn print_chart(page: &mut Page, pools: &[PoolTime]) {
         page.paragraph(&label, &format!("{}{wait}", rough_duration(time.seconds)));
     }
     page.append_omitted_count("  ", pools.len() - drawn.len(), " in the JSON result");
+    if let Some(seconds) = upgrade.window_wait_s {
+        page.paragraph("  ", &format!("and {} waiting for a maintenance window", rough_duration(seconds)));
+    }
 }
 
 /// Such as `15 new nodes rolled back in 51 min 04 s, losing 0 requests`.
 pub(crate) fn describe_rollback(rollback: &RollbackFigures) -> String {
     let nodes = counted(rollback.nodes, "new node");
     let lost = format!("losing {}", counted(rollback.lost, "request"));
+    let stopping = rollback.stopping_s.filter(|seconds| *seconds > 0.0);
+    let stopping = stopping.map(|seconds| format!(" ({} until the tool could stop)", format_duration(seconds)));
+    let stopping = stopping.unwrap_or_default();
     match rollback.seconds {
-        Some(seconds) => format!("{nodes} rolled back in {}, {lost}", format_duration(seconds)),
+        Some(seconds) => format!("{nodes} rolled back in {}{stopping}, {lost}", format_duration(seconds)),
         None => format!("the rollback of {nodes} did not finish, {lost}"),
     }
 }

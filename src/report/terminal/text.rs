@@ -108,7 +108,7 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
     losses::print_requests_section(page, outcome);
     print_upgrade(page, outcome);
     end_state::print_capacity(page, outcome);
-    pool_times::print_chart(page, &outcome.upgrade.pools);
+    pool_times::print_chart(page, &outcome.upgrade);
     end_state::print_final_state(page, outcome);
     if let Some(trace) = trace {
         versions::print_versions_section(page, outcome, trace);
@@ -220,6 +220,7 @@ fn print_upgrade(page: &mut Page, outcome: &Outcome) {
 
 fn print_control_plane(page: &mut Page, outcome: &Outcome) {
     match &outcome.etcd {
+        None if outcome.upgrade.calculated => return,
         None => page.heading("ETCD", "not observable (managed control plane)"),
         Some(etcd) if etcd.quorum_breaks > 0 => {
             let (breaks, lost_for) = (counted(etcd.quorum_breaks, "time"), format_duration(etcd.quorum_lost_s));

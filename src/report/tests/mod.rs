@@ -97,6 +97,7 @@ fn empty_upgrade() -> Upgrade {
         start_s: 0.0,
         max_duration_s: None,
         has_hit_limit: false,
+        window_wait_s: None,
         skips_rollback: false,
         causes: Default::default(),
         runbook_stop: None,

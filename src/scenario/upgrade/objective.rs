@@ -513,8 +513,7 @@ pub(crate) fn read_limits_table(
 ) -> Limits {
     let fields = TableValues::read_or_defaults(&SIMULATION_LIMITS_TABLE, item);
     let (mut horizon, mut lines) = (fields.get(HORIZON), fields.to_toml_lines());
-    let window = strategy.maintenance_window().filter(|window| window.lasts < window.every);
-    let windows = window.map(|window| window.opens + window.every * SIMULATED_WINDOWS);
+    let windows = strategy.window().map(|window| window.opens + window.every * SIMULATED_WINDOWS);
     let allowed = max_duration.map(|most| most + fields.get(TAIL) + Span::secs(1));
     let cutover = strategy.is_calculated().then(|| second_cluster::schedule(&strategy.values).longest_duration());
     let cutover = cutover.map(|duration| duration + fields.get(TAIL));

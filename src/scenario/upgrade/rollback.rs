@@ -5,13 +5,18 @@ use crate::base::{Ratio, Span};
 use crate::config::{Diagnostic, Item, code};
 use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
-use crate::scenario::settings::key::{Shape, keys, optional, required};
-use crate::strategy::rollback::{RollbackTrigger, SETTINGS};
+use crate::scenario::settings::key::{Shape, keys, optional};
+use crate::strategy::rollback::{RollbackRule, RollbackTrigger, SETTINGS};
+use crate::world::ids::PoolId;
 
 keys! { pub(in crate::scenario) static ROLLBACK_KEYS = [
-    AT = required("at", Shape::Text).about(
-        "When the operator rolls back: once a share of the workers is upgraded, such as \"50%\", or this long after \
-         the upgrade starts, such as \"30m\".",
+    AFTER = optional("after", Shape::Text).about(
+        "The operator decides to roll back this long after a new worker can first receive a client's request, such \
+         as \"10m\". Set either this or `at`.",
+    ),
+    AT = optional("at", Shape::Text).about(
+        "The operator decides to roll back once a share of the workers is upgraded, such as \"50%\", or this long \
+         after the upgrade starts, such as \"30m\".",
     ),
     ERROR_RATE = optional("error_rate", Shape::Schema(|| serde_json::json!({ "type": ["number", "string"] })))
         .default("0")
@@ -28,10 +33,18 @@ pub(crate) struct RollbackSpec {
 pub(in crate::scenario) fn read_rollback(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Option<RollbackSpec> {
     let mut reader = item.table()?;
     ctx.resolved_toml.write_table_header("[rollback]");
+    let after = ctx.read_and_record(&mut reader, AFTER);
     let at = ctx.read_and_record(&mut reader, AT);
     let error_rate = ctx.read_and_record(&mut reader, ERROR_RATE).ratio().unwrap_or(Ratio::ZERO);
     reader.finish();
-    Some(RollbackSpec { at: read_trigger(ctx, &at)?, error_rate })
+    let problem = match (after.is_given(), at.is_given()) {
+        (true, false) => return Some(RollbackSpec { at: RollbackTrigger::SinceServing(after.span()?), error_rate }),
+        (false, true) => return Some(RollbackSpec { at: read_trigger(ctx, &at)?, error_rate }),
+        (true, true) => Diagnostic::error(code::VALUE, "`rollback` has both `after` and `at`", after.place()),
+        (false, false) => Diagnostic::error(code::MISSING, "`rollback` has neither `after` nor `at`", item.place()),
+    };
+    ctx.problems.report(problem.help("set exactly one of them, such as `after = \"10m\"`"));
+    None
 }
 
 fn read_trigger(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<RollbackTrigger> {
@@ -40,7 +53,7 @@ fn read_trigger(ctx: &ReadContext<'_>, item: &Item<'_>) -> Option<RollbackTrigge
         (RollbackTrigger::Share(share), share == Ratio::ZERO)
     } else {
         let delay = item.span()?;
-        (RollbackTrigger::After(delay), delay.is_zero())
+        (RollbackTrigger::SinceStart(delay), delay.is_zero())
     };
     if is_zero {
         let message = "`rollback.at` is zero, so there would be nothing to roll back";
@@ -63,10 +76,25 @@ impl Scenario {
         self.rollback.filter(|_| self.rollback_obstacle().is_none())
     }
 
+    /// The upgraded node pools whose tool can roll back, each with its rule.
+    pub(crate) fn rollback_rules(&self) -> impl Iterator<Item = (PoolId, RollbackRule)> {
+        let pools = self.spec.pools.ids().filter(|pool| self.spec.pools[*pool].upgrade);
+        pools.filter_map(|pool| {
+            let own = self.pool_strategies().iter().find(|own| own.pool == pool);
+            let note = own.map_or(self.strategy.descriptor().rollback, |own| own.tool.rollback)?;
+            Some((pool, note.rule?))
+        })
+    }
+
     /// Why the scenario's rollback is not simulated. `None` if it is, or if there is none.
     pub(crate) fn rollback_obstacle(&self) -> Option<String> {
-        self.rollback?;
+        let needs_clients = matches!(self.rollback?.at, RollbackTrigger::SinceServing(_));
         if let Some(cutover) = self.cutover().filter(|cutover| cutover.rollback_at.is_none()) {
+            if needs_clients && cutover.first_served(&self.spec).is_none() {
+                return Some(
+                    "no client's request reaches the second cluster; add clients, or use `rollback.at`".into(),
+                );
+            }
             let retired = cutover.retired_at.since(cutover.start);
             return Some(format!(
                 "the old cluster is deleted after {retired}; raise `strategy.soak`, or roll back sooner"
@@ -74,7 +102,7 @@ impl Scenario {
         }
         let of_pools = self.pool_strategies().iter().map(|pool| *pool.tool);
         let mut tools = std::iter::once(self.strategy.descriptor()).chain(of_pools);
-        if let Some(tool) = tools.find(|tool| tool.rollback.is_none_or(|note| !note.is_simulated)) {
+        if let Some(tool) = tools.find(|tool| tool.rollback.is_none_or(|note| note.rule.is_none())) {
             let name = tool.name();
             return Some(match tool.rollback {
                 Some(note) => format!("strategy `{name}` cannot roll its workers back on request. {}", note.text),

@@ -18,7 +18,7 @@ use crate::strategy::catalog::{CATALOG, StrategyEntry, check_settings};
 use crate::strategy::descriptor::Descriptor;
 use crate::strategy::machinery::{Plan, PlanExecutor, toml};
 use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY, Runbook};
-use crate::strategy::start::START;
+use crate::strategy::start::{LEAD_TIME, START};
 use crate::strategy::{Actor, MultiVersionUpgrade, own_plan, second_cluster};
 use crate::world::messages::TargetVersions;
 use crate::world::spec::{ClusterLayout, ControlPlaneSpec, Spec};
@@ -77,9 +77,32 @@ impl SelectedStrategy {
         Some(Arc::new(Runbook::parse_after(earlier, text, cluster)))
     }
 
-    /// The tool's maintenance window. A runbook has none.
-    pub(in crate::scenario) fn maintenance_window(&self) -> Option<Window> {
-        if self.is_runbook_strategy() { None } else { self.actor().maintenance_window() }
+    /// The tool's maintenance window, or the hours that its schedule leaves. `None` if it can work at any time.
+    pub(crate) fn window(&self) -> Option<Window> {
+        if self.is_runbook_strategy() {
+            return None;
+        }
+        let window = self.single_hop_actor().maintenance_window();
+        let window = window.or_else(|| (self.descriptor().open_hours)(&self.values));
+        window.filter(|window| window.lasts < window.every)
+    }
+
+    /// The first part of a run, which only brings the clock to the hour of the window.
+    pub(crate) fn idle_time(&self) -> Span {
+        let idle = self.start().saturating_sub(LEAD_TIME);
+        if !idle.is_zero() && self.window().is_some() { idle } else { Span::ZERO }
+    }
+
+    /// Counts an unstated `start` from the opening of the window, so that the window's hour changes no result.
+    fn start_in_window(&mut self) {
+        let Some(delay) = self.values.find::<Span>(START.key) else { return };
+        let Some(window) = self.window() else { return };
+        let delay = if delay < window.lasts { delay } else { Span::ZERO };
+        self.values.set_default_span(START.key, window.opens + delay);
+        let start = self.start();
+        if let Some(plan) = &mut self.plan {
+            plan.start = start;
+        }
     }
 
     /// Whether the strategy builds a second cluster.
@@ -143,13 +166,15 @@ pub(crate) fn read_strategy_table(
     ctx.resolved_toml.write_string("name", entry.entry.name);
     let hops = intermediate_versions::read_intermediate_versions(ctx, &mut reader);
     reader.finish();
-    ctx.resolved_toml.write_lines(&resolved(&values));
-    let plan = stages.map(|stages| {
-        ctx.resolved_toml.write_key_if_set(UPGRADE_PLAN_STAGES_KEY, &stages);
-        let pools = pools.iter().map(|pool| pool.spec.name.as_str()).collect_vec();
-        toml::plan(&values, &stages, &pools)
-    });
-    SelectedStrategy { entry, values, plan, hops, goals: Vec::new() }
+    let pools = pools.iter().map(|pool| pool.spec.name.as_str()).collect_vec();
+    let plan = stages.as_ref().map(|stages| toml::plan(&values, stages, &pools));
+    let mut strategy = SelectedStrategy { entry, values, plan, hops, goals: Vec::new() };
+    strategy.start_in_window();
+    ctx.resolved_toml.write_lines(&resolved(&strategy.values));
+    if let Some(stages) = &stages {
+        ctx.resolved_toml.write_key_if_set(UPGRADE_PLAN_STAGES_KEY, stages);
+    }
+    strategy
 }
 
 const UPGRADE_PLAN_STAGES_KEY: &str = "stage";

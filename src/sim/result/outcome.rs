@@ -329,6 +329,9 @@ pub struct Upgrade {
     /// The elapsed time of the control plane and of each node pool, in the order of their starts.
     #[serde(default)]
     pub pools: Vec<super::pools::PoolTime>,
+    /// Time in which the tool only waited for a maintenance window, in seconds. Omitted if there was none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub window_wait_s: Option<f64>,
     /// The phases of every node and node group, in order of start time.
     pub steps: Vec<Step>,
     /// Messages that the upgrade tool would have printed, such as retries and non-fatal errors.

@@ -6,6 +6,10 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+/// The names of the time between phases: on a timer of the tool, and otherwise.
+pub(crate) const PAUSE: &str = "pause";
+pub(crate) const WAITING: &str = "waiting";
+
 /// The elapsed time of one node pool's upgrade. Node pools that are upgraded together overlap.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
@@ -13,11 +17,12 @@ use serde::Serialize;
 pub struct PoolTime {
     /// Name of the node pool. Null for the control plane.
     pub pool: Option<String>,
-    /// Start of its first phase, in seconds since the start of the run.
+    /// When its turn began, in seconds since the start of the run.
     pub start_s: f64,
-    /// Time in which the tool worked on it, in seconds.
+    /// Time in which the tool worked on it or waited for it, in seconds. A wait for a maintenance window is left out.
     pub seconds: f64,
-    /// That time by phase, in seconds. Phases that run at once share the time equally.
+    /// That time by phase, in seconds. Phases that run at once share the time equally. The time between phases is
+    /// `pause`, such as a batch soak, or else `waiting`.
     pub phases: BTreeMap<String, f64>,
     /// Time in which one of its drains waited for a workload's PodDisruptionBudget, by workload and in seconds.
     pub pdb_waits: BTreeMap<String, f64>,
@@ -32,7 +37,11 @@ impl PoolTime {
     /// What took the most time, with its seconds: a workload's PodDisruptionBudget, or else a phase.
     pub(crate) fn main_wait(&self) -> Option<(String, f64)> {
         let phase = longest(&self.phases)?;
-        let other_phases = self.phases.iter().filter(|(name, _)| *name != "draining").map(|(_, seconds)| *seconds);
+        let other_phases = self
+            .phases
+            .iter()
+            .filter(|(name, _)| !["draining", WAITING].contains(&name.as_str()))
+            .map(|(_, seconds)| *seconds);
         let rival = other_phases.fold(0.0, f64::max);
         Some(match longest(&self.pdb_waits).filter(|(_, seconds)| *seconds > rival) {
             Some((workload, seconds)) => (format!("waiting for the PDB of {workload}"), seconds),
@@ -55,6 +64,8 @@ fn activity(phase: &str) -> &str {
         "gate" => "in health checks",
         "soak" => "in soak periods",
         "premarked" | "cordoned" => "preparing nodes",
+        PAUSE => "in pauses between steps",
+        WAITING => "waiting between steps",
         "rollback" => "rolling back",
         other => other,
     }

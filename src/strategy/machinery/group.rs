@@ -64,6 +64,8 @@ pub(super) struct NodeGroupUpgrade {
     quarantined_nodes: usize,
     /// Whether the old nodes have been deleted, which makes a rollback impossible.
     old_nodes_deleted: bool,
+    /// Whether the tool goes back on an upgrade of this group that was not complete.
+    was_canceled: bool,
     state: NodeGroupState,
 }
 
@@ -142,6 +144,7 @@ impl NodeGroupUpgrade {
             surplus_instances,
             initial_size: group_size.saturating_sub(own.len()),
             partly_upgraded,
+            was_canceled: rollback::was_canceled(group, nodes.len() < group_size, seen),
             waiting_since: plan_start,
             leftover_surge_nodes: own,
             ..NodeGroupUpgrade::of(group, nodes)
@@ -169,6 +172,7 @@ impl NodeGroupUpgrade {
             provisioned: None,
             quarantined_nodes: 0,
             old_nodes_deleted: false,
+            was_canceled: false,
             state: Begin,
         }
     }
@@ -264,7 +268,7 @@ impl NodeGroupUpgrade {
         if let FinalDrain(_) = self.state {
             return self.options.final_drain.map(Step::Drain).into_iter().collect();
         }
-        let RemovingSurgeNodes(step_index) = self.state else { return Cow::Borrowed(&stage.steps) };
+        let RemovingSurgeNodes(step_index) = self.state else { return self.rolling_steps(stage) };
         Cow::Borrowed(match stage.finish.get(step_index) {
             Some(FinalStep::RemoveExtras(steps) | FinalStep::ShrinkGroup(steps)) => steps.as_slice(),
             Some(FinalStep::Soak { .. } | FinalStep::Gate(_) | FinalStep::RetireOld) | None => &[],
@@ -398,7 +402,7 @@ impl NodeGroupUpgrade {
             return Some(next_state);
         }
         let finished_count = before - self.running_node_upgrades.len();
-        if turn.workers_left() == 0 && self.is_idle() {
+        if self.workers_left(turn) == 0 && self.is_idle() {
             return None;
         }
         if self.pending_nodes.is_empty() && self.running_node_upgrades.is_empty() {
@@ -420,20 +424,19 @@ impl NodeGroupUpgrade {
         let waited = stage.limit.is_some_and(|limit| limit.waited) && self.start_time.is_none();
         let since = if waited { self.waiting_since } else { turn.now() };
         let running_count = self.running_node_upgrades.len();
-        for _ in 0..startable_count.min(turn.workers_left()) {
+        for _ in 0..startable_count.min(self.workers_left(turn)) {
             let next = self.next_pending_node_index(stage, turn).and_then(|next| self.pending_nodes.remove(next));
             let Some(node) = next else { break };
             let step_index = self.partly_upgraded.iter().find(|(other, _)| *other == node).map_or(0, |(_, at)| *at);
             let mut upgrade = NodeUpgrade::resume_at_step(node, step_index, since);
             if self.options.uses_spare_room && self.fits_elsewhere(node, turn) {
                 upgrade.forgo_replacement();
+            } else if self.group != UpgradeGroup::Masters {
+                turn.count_worker();
             }
             self.running_node_upgrades.push(upgrade);
             self.zone = Some(turn.seen.instance(node).zone);
             self.start_time.get_or_insert(turn.now());
-            if self.group != UpgradeGroup::Masters {
-                turn.count_worker();
-            }
         }
         (self.running_node_upgrades.len() > running_count).then_some(Rolling)
     }
@@ -560,6 +563,7 @@ impl NodeGroupUpgrade {
             turn.until(at);
         }
         self.watch_pending_pods(turn);
+        self.watch_unready_nodes(turn);
         let steps = self.current_node_steps(stage);
         let (running, context) = self.split_borrow(stage, &stage.on_error);
         for upgrade in running {

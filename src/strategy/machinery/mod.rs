@@ -25,6 +25,7 @@ mod order;
 pub mod parts;
 pub mod plan;
 mod revert;
+mod revert_trigger;
 mod rollback_steps;
 pub(super) mod rollout;
 mod run;

@@ -1,7 +1,9 @@
 //! Behaviour of built-in strategies that a [`Plan`](super::Plan) cannot express, because it is public API.
 
 use super::plan::Drain;
+use crate::base::Time;
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
+use crate::strategy::rollback::RollbackRule;
 
 /// What a tool waits for once the pods that it has evicted are gone. The drain's timeout also limits this wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +31,9 @@ pub(super) struct ToolOptions {
     pub(super) final_drain: Option<Drain>,
     /// Whether a node gets no replacement if its pods fit on other nodes.
     pub(super) uses_spare_room: bool,
+    /// The time from which the nodes' agents poll the reboot lock.
+    pub(super) lock_origin: Time,
+    pub(super) rollback: RollbackRule,
 }
 
 impl ToolOptions {
@@ -41,5 +46,7 @@ impl ToolOptions {
         zone_by_zone: false,
         final_drain: None,
         uses_spare_room: false,
+        lock_origin: Time::ZERO,
+        rollback: RollbackRule::BY_HAND,
     };
 }

@@ -1,15 +1,20 @@
 //! The operator of `[rollback]`, who cancels an upgrade and runs the same tool again with the old node image.
+//!
+//! The cluster has two phases `Rollback`: from the decision until the tool has stopped, and the way back itself.
 
 use super::arrival::{InstanceRef, NodeSlot, UpgradeGroup};
 use super::command_batch::NodeApiRequestBatch;
+use super::revert_trigger::{TriggerWatch, WATCH, new_workers};
 use super::select::just_terminated_instances;
-use crate::base::{Collect, Span, Time};
+use crate::base::{Collect, Ratio, Span, Time};
 use crate::strategy::actor::{Actor, Orders, Wakeups, Window};
 use crate::strategy::actor_sequence::UpgradeToolSequence;
-use crate::strategy::rollback::RollbackTrigger;
+use crate::strategy::rollback::{READY_TIMEOUT, RollbackTrigger};
 use crate::strategy::turn::{ActorTurn, CommandIds};
-use crate::world::ids::{NodeId, PoolId};
-use crate::world::messages::{Command, CommandResponse, Course, ReportedState, StepPhase, TargetVersions, UpgradeUnit};
+use crate::world::ids::PoolId;
+use crate::world::messages::{
+    Command, CommandResponse, Course, ReportedState, StepPhase, TargetVersions, UpgradeUnit, WatchedState,
+};
 
 /// The time to cancel a tool, in which its last requests arrive. An estimate.
 const CANCEL_TIME: Span = Span::secs(5);
@@ -20,12 +25,11 @@ pub(crate) struct Reverting {
     /// The tool in its initial state.
     tool: Box<dyn Actor>,
     sequence: UpgradeToolSequence,
-    trigger: RollbackTrigger,
-    /// When the upgrade starts.
-    start: Time,
+    watch: TriggerWatch,
     state: State,
-    /// Whether the tool has reached the workers. An upgrade of the control plane is never interrupted.
-    has_begun: bool,
+    /// The node pool that the tool works on. `None` during the control plane's upgrade, which is never interrupted, and
+    /// once the upgrade is complete.
+    pool: Option<PoolId>,
     /// The tool's unfinished phases.
     phases: Vec<(UpgradeUnit, StepPhase)>,
     /// The nodes that the tool has requested, and that are not launched yet.
@@ -37,8 +41,10 @@ enum State {
     /// The tool has not acted since it was started.
     Starting,
     Upgrading(Course),
-    /// The tool has finished before the time of the rollback.
-    Waiting,
+    /// The tool ended at this time, before the operator's decision.
+    Waiting(Time),
+    /// The operator has decided, and the tool goes on until it can stop.
+    Stopping,
     Canceling,
     Restoring,
     Returning,
@@ -52,45 +58,38 @@ struct Launch {
 }
 
 impl Reverting {
-    pub(crate) fn new(tool: Box<dyn Actor>, trigger: RollbackTrigger, start: Span) -> Reverting {
+    /// `stops_late` is whether some node pool's upgrade cannot be stopped between two nodes.
+    pub(crate) fn new(tool: Box<dyn Actor>, trigger: RollbackTrigger, start: Span, stops_late: bool) -> Reverting {
+        Reverting::watching(tool, TriggerWatch::new(trigger, start, stops_late))
+    }
+
+    fn watching(tool: Box<dyn Actor>, watch: TriggerWatch) -> Reverting {
         Reverting {
             sequence: UpgradeToolSequence::new(tool.clone()),
             tool,
-            trigger,
-            start: Time::ZERO + start,
+            watch,
             state: State::Starting,
-            has_begun: false,
+            pool: None,
             phases: Vec::new(),
             launches: Vec::new(),
         }
-    }
-
-    fn due_at(&self) -> Option<Time> {
-        match self.trigger {
-            RollbackTrigger::After(delay) => Some(self.start + delay),
-            RollbackTrigger::Share(_) => None,
-        }
-    }
-
-    /// How far the tool may go. After a crash, the workers that it had upgraded count too.
-    fn course(&self, seen: &ReportedState<'_>) -> Course {
-        let RollbackTrigger::Share(share) = self.trigger else { return Course::Forward };
-        let pools = seen.spec.pools.iter().filter(|pool| pool.upgrade);
-        let workers = pools.map(|pool| pool.count).sum();
-        let limit = RollbackTrigger::workers(share, workers);
-        Course::UpTo(limit.saturating_sub(new_workers(seen).count() as u32))
     }
 
     /// Runs the tool, and notes what it would leave behind if it were canceled now.
     fn upgrade(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let first_phase = orders.phases.len();
         let first_command = orders.commands.len();
-        self.launches.retain(|launch| launch.instance.node(seen).is_none());
         let wait = self.sequence.run_current_actor(seen, answers, orders);
         for &(unit, phase, begins) in &orders.phases[first_phase..] {
             self.phases.retain(|open| *open != (unit, phase));
             self.phases.extend(begins.then_some((unit, phase)));
-            self.has_begun |= is_of_workers(unit, seen);
+            let Some(pool) = pool_of(unit, seen) else { continue };
+            self.pool = Some(pool);
+            if let (UpgradeUnit::Node(node), StepPhase::Draining, false) = (unit, phase, begins)
+                && seen.old_images.contains(node)
+            {
+                self.watch.count_drain(node);
+            }
         }
         for (_, command) in &orders.commands[first_command..] {
             if let Command::Grow { pool, slot } = *command {
@@ -103,7 +102,41 @@ impl Reverting {
         wait
     }
 
-    /// Abandons the tool. The simulation reverts the launch templates when it sees the phase begin.
+    fn on_tool_ended(&mut self, now: Time, orders: &mut Orders) {
+        orders.ended = None;
+        let was_stopped = matches!(self.watch.trigger, RollbackTrigger::Share(share) if share < Ratio::ONE);
+        self.pool = self.pool.filter(|_| was_stopped);
+        self.state = State::Waiting(now);
+    }
+
+    /// Waits for the trigger after the tool has ended. `None` once the operator decides.
+    fn await_trigger(&mut self, ended_at: Time, seen: &ReportedState<'_>, orders: &mut Orders) -> Option<Wakeups> {
+        let mut wait = Wakeups::default();
+        if self.watch.is_due(seen, &mut wait) {
+            return None;
+        }
+        if self.watch.due_at().is_some() {
+            return Some(wait);
+        }
+        let deadline = ended_at + READY_TIMEOUT;
+        if seen.now < deadline && (!self.launches.is_empty() || self.watch.awaits_start(seen)) {
+            wait.alarm = Some(deadline);
+            wait.polls.push((WATCH, WatchedState::Anything));
+            return Some(wait);
+        }
+        if let RollbackTrigger::Share(_) = self.watch.trigger {
+            return None;
+        }
+        orders.ended = Some(Ok(()));
+        Some(Wakeups::default())
+    }
+
+    fn decide(&mut self, orders: &mut Orders) {
+        orders.begin(UpgradeUnit::Cluster, StepPhase::Rollback);
+        self.phases.push((UpgradeUnit::Cluster, StepPhase::Rollback));
+    }
+
+    /// Abandons the tool. The simulation reverts the launch templates when it sees the first phase `Rollback` end.
     fn cancel(&mut self, seen: &ReportedState<'_>, orders: &mut Orders) {
         for (unit, phase) in self.phases.drain(..) {
             orders.end(unit, phase);
@@ -119,7 +152,7 @@ impl Reverting {
 
     fn go_back(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let goal = TargetVersions { nodes: seen.spec.control_plane.from, ..seen.goal };
-        let seen = &ReportedState { goal, course: Course::Back, workers_only: true, ..*seen };
+        let seen = &ReportedState { goal, course: Course::Back(self.pool), workers_only: true, ..*seen };
         let wait = self.sequence.run_current_actor(seen, answers, orders);
         if let Some(result) = orders.ended.take() {
             let result = result.and_then(|()| check_all_old(seen, orders));
@@ -134,29 +167,35 @@ impl Reverting {
 
 impl Actor for Reverting {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
-        let due_at = self.due_at();
-        let is_due = due_at.is_some_and(|at| seen.now >= at);
+        self.launches.retain(|launch| launch.instance.node(seen).is_none());
         loop {
             match self.state {
-                State::Starting => self.state = State::Upgrading(self.course(seen)),
+                State::Starting => self.state = State::Upgrading(self.watch.course(seen)),
                 State::Upgrading(course) => {
                     let mut wait = self.upgrade(&ReportedState { course, ..*seen }, answers, orders);
                     match orders.ended {
-                        Some(Err(_)) => return wait,
-                        Some(Ok(())) => self.state = State::Waiting,
-                        None if is_due && self.has_begun => self.state = State::Canceling,
-                        None => {
-                            wait.alarm = wait.alarm.into_iter().chain(due_at.filter(|_| !is_due)).min();
-                            return wait;
+                        Some(Ok(())) => self.on_tool_ended(seen.now, orders),
+                        None if self.pool.is_some() && self.watch.is_due(seen, &mut wait) => {
+                            self.decide(orders);
+                            self.state = State::Stopping;
+                            return Wakeups::until(seen.now);
                         }
+                        Some(Err(_)) | None => return wait,
                     }
                 }
-                State::Waiting => {
-                    orders.ended = None;
-                    match due_at {
-                        Some(at) if !is_due => return Wakeups::until(at),
-                        Some(_) | None => self.state = State::Canceling,
+                State::Waiting(ended_at) => {
+                    if let Some(wait) = self.await_trigger(ended_at, seen, orders) {
+                        return wait;
                     }
+                    self.decide(orders);
+                    self.state = State::Canceling;
+                }
+                State::Stopping => {
+                    let wait = self.upgrade(&ReportedState { course: Course::Stop, ..*seen }, answers, orders);
+                    if orders.ended != Some(Ok(())) {
+                        return wait;
+                    }
+                    self.state = State::Canceling;
                 }
                 State::Canceling => self.cancel(seen, orders),
                 State::Restoring => {
@@ -188,25 +227,22 @@ impl Actor for Reverting {
     fn resumed(&self) -> Option<Box<dyn Actor>> {
         let state = match self.state {
             State::Starting | State::Upgrading(_) => State::Starting,
-            State::Waiting => State::Waiting,
+            State::Waiting(_) => self.state,
+            // The trigger is still due, so this repeats the decision, whose phase the crash has ended.
+            State::Stopping => State::Waiting(Time::ZERO),
             State::Canceling | State::Restoring | State::Returning => State::Canceling,
         };
-        let fresh = Reverting::new(self.tool.clone(), self.trigger, self.start.since(Time::ZERO));
-        Some(Box::new(Reverting { state, has_begun: self.has_begun, ..fresh }))
+        let fresh = Reverting::watching(self.tool.clone(), self.watch.clone());
+        Some(Box::new(Reverting { state, pool: self.pool, ..fresh }))
     }
 }
 
-fn is_of_workers(unit: UpgradeUnit, seen: &ReportedState<'_>) -> bool {
+fn pool_of(unit: UpgradeUnit, seen: &ReportedState<'_>) -> Option<PoolId> {
     match unit {
-        UpgradeUnit::Pool(_) => true,
-        UpgradeUnit::Node(node) => seen.instance(node).pool.is_some(),
-        UpgradeUnit::Masters | UpgradeUnit::Cluster => false,
+        UpgradeUnit::Pool(pool) => Some(pool),
+        UpgradeUnit::Node(node) => seen.instance(node).pool,
+        UpgradeUnit::Masters | UpgradeUnit::Cluster => None,
     }
-}
-
-fn new_workers<'s>(seen: &'s ReportedState<'_>) -> impl Iterator<Item = NodeId> + 's {
-    let workers = UpgradeGroup::AllWorkers.machines(seen).map(|(node, _)| node);
-    workers.filter(|node| !seen.old_images.contains(*node))
 }
 
 fn check_all_old(seen: &ReportedState<'_>, orders: &Orders) -> Result<(), String> {

@@ -12,6 +12,7 @@ use super::select::leftover_surge_nodes;
 use crate::base::{Collect, DynSort, Name, Time};
 use crate::strategy::actor::{Actor, Orders, WaitReason, Wakeups, Window};
 use crate::strategy::checks::annotations::DoNotDisruptAnnotationPolicy;
+use crate::strategy::rollback::RollbackNote;
 use crate::strategy::start::waits_for_start;
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::{NodeId, PoolId};
@@ -54,7 +55,8 @@ impl PlanRunConfig {
     /// reference to one of this plan's own stages, because it is compared by address.
     fn effective_stage<'p>(&'p self, stage: &'p Stage, node_group: UpgradeGroup) -> (&'p Stage, ToolOptions) {
         let UpgradeGroup::Workers(pool) = node_group else {
-            return (stage, ToolOptions { runs_kubeadm: self.options.runs_kubeadm, ..ToolOptions::DEFAULT });
+            let ToolOptions { runs_kubeadm, lock_origin, .. } = self.options;
+            return (stage, ToolOptions { runs_kubeadm, lock_origin, ..ToolOptions::DEFAULT });
         };
         let is_last = self.plan.stages.last().is_some_and(|last| std::ptr::eq(last, stage));
         let pool_override = self.pool_overrides.get(&pool).filter(|_| is_last);
@@ -93,7 +95,9 @@ impl Actor for PlanExecutor {
 impl PlanExecutor {
     /// Creates an upgrade tool that will execute the upgrade plan `plan` from its first stage.
     pub fn new(plan: Plan) -> Self {
-        let options = ToolOptions::DEFAULT;
+        let window = plan.window.filter(|window| window.lasts < window.every && window.opens <= plan.start);
+        let lock_origin = window.map_or(Time::ZERO, |window| Time::ZERO + window.opens);
+        let options = ToolOptions { lock_origin, ..ToolOptions::DEFAULT };
         let config = PlanRunConfig { plan, options, pool_overrides: BTreeMap::new() };
         Self {
             config: Arc::new(config),
@@ -155,6 +159,14 @@ impl PlanExecutor {
     /// Removes a node without a replacement if its pods fit on other nodes.
     pub(in crate::strategy) fn using_spare_room(mut self) -> Self {
         Arc::make_mut(&mut self.config).options.uses_spare_room = true;
+        self
+    }
+
+    /// Makes the tool stop and go back as `note` says.
+    pub(in crate::strategy) fn with_rollback(mut self, note: &RollbackNote) -> Self {
+        if let Some(rule) = note.rule {
+            Arc::make_mut(&mut self.config).options.rollback = rule;
+        }
         self
     }
 
@@ -253,7 +265,7 @@ impl PlanExecutor {
             return self.fail_after_rollbacks(rolled_back, turn);
         }
         if turn.workers_left() == 0 {
-            if self.running_groups.iter().all(NodeGroupUpgrade::is_idle) {
+            if self.can_stop(config, stage, turn) {
                 self.finish_with_errors(turn);
             }
             return false;
@@ -290,6 +302,10 @@ impl PlanExecutor {
             return true;
         }
         began
+    }
+
+    fn can_stop(&self, config: &PlanRunConfig, stage: &Stage, turn: &ActorTurn<'_, '_>) -> bool {
+        self.running_groups.iter().all(|group| group.can_stop(config.effective_stage(stage, group.group()).0, turn))
     }
 
     /// Fails the upgrade after a node group has failed, once no group is rolling back any more. Returns true while a
@@ -340,7 +356,7 @@ impl PlanExecutor {
 
 impl Window {
     /// Returns when the window next opens, or `None` if it is open at `now`.
-    pub(super) fn next_opening_if_closed(self, now: Time) -> Option<Time> {
+    pub(crate) fn next_opening_if_closed(self, now: Time) -> Option<Time> {
         if self.closing_time_if_open(now).is_some() {
             return None;
         }
@@ -349,7 +365,7 @@ impl Window {
     }
     /// Returns when the window closes, or `None` if it is closed at `now`. A window that opened before the simulation
     /// started, such as 22:00 to 04:00, counts as open.
-    pub(super) fn closing_time_if_open(self, now: Time) -> Option<Time> {
+    pub(crate) fn closing_time_if_open(self, now: Time) -> Option<Time> {
         let first = Time::ZERO + self.opens;
         let closes = match now.last_tick(first, self.every) {
             Some(opened) => opened + self.lasts,

@@ -63,8 +63,7 @@ static BLUE_GREEN_ENTRY: CatalogEntry = CatalogEntry {
               that no pod is evicted twice. Blue nodes are drained one at a time with `kubectl drain`, with no \
               timeout unless `drain_timeout` is set. Every workload must then be Ready, and the blue nodes are \
               deleted after the soak.\n\nA failed drain or health check triggers a rollback: the blue nodes are \
-              uncordoned, and the green nodes are cordoned, drained and deleted. `rollback_after` simulates an \
-              operator who rolls back during the soak; `cancel_after` does the same during the drains. rollproof \
+              uncordoned, and the green nodes are cordoned, drained and deleted. rollproof \
               simulates green nodes as new members of the same node pool, whose name labels have its \
               `replacement_name`.",
     settings: MANUAL_BLUE_GREEN_SETTINGS,

@@ -51,7 +51,7 @@ pub(crate) static ROLLING: Descriptor = Descriptor {
 /// The `aks-blue-green` strategy, a preview feature of AKS.
 pub static AKS_BLUE_GREEN: StrategyEntry = StrategyEntry {
     entry: &AKS_BLUE_GREEN_CATALOG_ENTRY,
-    build: |values| Box::new(PlanExecutor::new(aks_blue_green_plan(values))),
+    build: |values| Box::new(blue_green_executor(values)),
     target: TargetVersionUse::Needed,
     hides_etcd: true,
 };
@@ -72,7 +72,7 @@ pub(crate) static BLUE_GREEN: Descriptor = Descriptor {
         FINAL_SOAK_DURATION.key,
         PARALLEL_POOLS.key,
     ],
-    pool_tool: Some(PoolTool::Plan(|values| PlanExecutor::new(aks_blue_green_plan(values)))),
+    pool_tool: Some(PoolTool::Plan(blue_green_executor)),
     rollback: Some(&rollback::AKS_BLUE_GREEN),
     ..Descriptor::new(&AKS_BLUE_GREEN)
 };
@@ -98,16 +98,15 @@ static AKS_ROLLING_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
 static AKS_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     name: "aks-blue-green",
     about: "AKS blue-green upgrade: doubles each node pool and drains the old nodes in batches. You can roll back \
-            until the final soak ends.",
+            during the final soak.",
     details: "AKS rejects a blue-green upgrade if any PodDisruptionBudget has maxUnavailable = 0. Otherwise it \
               upgrades the managed control plane, then one node pool at a time, unless `parallel_pools` is \
               set.\n\nIn each pool, the old (blue) \
               nodes are cordoned before the same number of new (green) nodes is added, so new pods stay Pending until \
               green nodes are Ready. Blue nodes are drained in batches, with a soak after each batch, and are deleted \
-              after the final soak. A drain that times out fails the upgrade.\n\n`rollback_after` simulates an \
-              operator who aborts and rolls back during the final soak; `cancel_after` does the same during the \
-              drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes. \
-              rollproof simulates green nodes as new members of the same node pool.",
+              after the final soak. A drain that times out fails the upgrade.\n\nA rollback is possible only \
+              during the final soak. It uncordons the blue nodes, then cordons, drains and deletes the green \
+              nodes. rollproof simulates green nodes as new members of the same node pool.",
     settings: AKS_BLUE_GREEN_SETTINGS,
     sources: &[AKS_BLUE_GREEN_CITATION, AKS_PDB_PRECHECK_CITATION],
 };
@@ -266,7 +265,7 @@ fn rolling_executor(values: &SettingValues) -> PlanExecutor {
 
 /// AKS waits for a node's disks to detach before it reimages the node. Source: AKS release notes of 2024-05-13.
 pub(super) fn executor(rolling_plan: Plan) -> PlanExecutor {
-    PlanExecutor::new(rolling_plan).with_drain_end(DrainEnd::Detached)
+    PlanExecutor::new(rolling_plan).with_drain_end(DrainEnd::Detached).with_rollback(&rollback::AKS_ROLLING)
 }
 
 /// Builds the plan for an AKS rolling upgrade. Its last stage upgrades the node pools.
@@ -321,6 +320,10 @@ fn aks_upgrade_stages(checks_pdbs: bool, node_pool_stage: Stage) -> Vec<Stage> {
     };
     let asked = checks_pdbs.then_some(validation);
     asked.into_iter().chain([managed_control_plane(), node_pool_stage]).collect_vec()
+}
+
+fn blue_green_executor(values: &SettingValues) -> PlanExecutor {
+    PlanExecutor::new(aks_blue_green_plan(values)).with_rollback(&rollback::AKS_BLUE_GREEN)
 }
 
 fn aks_blue_green_plan(values: &SettingValues) -> Plan {

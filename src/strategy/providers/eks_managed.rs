@@ -189,7 +189,9 @@ settings! { pub(in crate::strategy) static EKS_MANAGED_SETTINGS = [
 
 /// EKS expects a drained node to be empty. Source: EKS user guide, "Understand each phase of node updates".
 fn executor(values: &SettingValues, adds_surge_nodes: bool) -> PlanExecutor {
-    PlanExecutor::new(eks_managed_upgrade_plan(values, adds_surge_nodes)).with_drain_end(DrainEnd::Empty)
+    PlanExecutor::new(eks_managed_upgrade_plan(values, adds_surge_nodes))
+        .with_drain_end(DrainEnd::Empty)
+        .with_rollback(&rollback::EKS)
 }
 
 fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> Plan {

@@ -31,7 +31,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     ],
     pool_keys: &[PARALLEL.key, DRAIN_TIMEOUT.key, MAX_GRACE_PERIOD.key, DISABLE_EVICTION.key],
     pool_tool: Some(PoolTool::Plan(eksctl_upgrade_tool)),
-    rollback: Some(&rollback::EKS),
+    rollback: Some(&rollback::EKSCTL),
     ..Descriptor::new(&EKSCTL)
 };
 

@@ -1,6 +1,9 @@
 //! Google Kubernetes Engine: blue-green upgrades of node pools.
 
-use super::gke_surge::{GKE_DRAIN_TIMEOUT_SETTING, GKE_EXCLUSION_CITATION, GKE_WINDOW_CITATION, gke_error_policy};
+use super::gke_surge::{
+    GKE_DRAIN_TIMEOUT_SETTING, GKE_EXCLUSION_CITATION, GKE_WINDOW_CITATION, RESPECT_PDB_SETTING, gke_error_policy,
+    rollback_drain,
+};
 use crate::base::{IntOrPercent, Span};
 use crate::config::{CatalogEntry, SettingKind, SettingValues, settings};
 use crate::strategy::actor::Window;
@@ -8,7 +11,7 @@ use crate::strategy::checks::setting_checks::check_window;
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
 use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
-use crate::strategy::machinery::parts::{FORCED_DELETION_WAIT, WATCH_POLL, blue_green, managed_control_plane};
+use crate::strategy::machinery::parts::{WATCH_POLL, blue_green, managed_control_plane};
 use crate::strategy::machinery::*;
 use crate::strategy::rollback;
 use crate::strategy::start::{START, START_DELAY};
@@ -38,6 +41,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         NODE_POOL_SOAK_DURATION.key,
         DRAIN_LIMIT.key,
         NODE_TIMEOUT.key,
+        RESPECT_PDB.key,
         PARALLEL_POOLS.key,
     ],
     pool_tool: Some(PoolTool::Plan(executor)),
@@ -54,9 +58,8 @@ static GKE_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          nodes. Blue nodes are excluded from load balancers and drained in batches, with a soak after each batch. \
          A pod that a PodDisruptionBudget (PDB) protects stays on its node. GKE does not document how long a batch \
          waits for it; rollproof uses `drain_limit`. After the node pool soak, all remaining pods are deleted \
-         together, regardless of PDBs, and then the blue nodes. A node pool upgrade continues when the maintenance window closes.\n\n`rollback_after` \
-         simulates an operator who cancels and rolls back during the node pool soak; `cancel_after` does the same \
-         during the drains. A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes, \
+         together, regardless of PDBs, and then the blue nodes. A node pool upgrade continues when the maintenance \
+         window closes.\n\nA rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes, \
          ignoring PDBs unless `respect_pdb` is set. rollproof simulates green nodes as new members of the same node \
          pool.",
     settings: GKE_BLUE_GREEN_SETTINGS,
@@ -118,13 +121,7 @@ settings! { static GKE_BLUE_GREEN_SETTINGS = [
          disables the rollback.",
         "rollproof's choice: the operator does not roll back the upgrade unless the scenario schedules it",
     ),
-    RESPECT_PDB: bool = setting(
-        "respect_pdb",
-        SettingKind::Bool,
-        "false",
-        "Whether a rollback respects PodDisruptionBudgets while draining the new (green) nodes (--respect-pdb).",
-        "gcloud container node-pools rollback",
-    ),
+    RESPECT_PDB: bool = RESPECT_PDB_SETTING,
     MAINTENANCE_WINDOW_START: Span = window_opens("maintenance_window_start", GKE_WINDOW_CITATION),
     MAINTENANCE_WINDOW_DURATION: Span = window_lasts("maintenance_window_duration", GKE_WINDOW_CITATION),
     PARALLEL_POOLS: bool = parts::PARALLEL_POOLS_SETTING,
@@ -137,7 +134,9 @@ const MAX_FINAL_GRACE_PERIOD: Span = Span::mins(60);
 fn executor(values: &SettingValues) -> PlanExecutor {
     let longest = Some(MAX_FINAL_GRACE_PERIOD);
     let how = DrainSettings { past_budgets: true, grace_max: longest, timeout: longest, ..DrainSettings::new() };
-    PlanExecutor::new(gke_blue_green_plan(values)).with_final_drain(Drain { how, on_deadline: OnDeadline::GoOn })
+    PlanExecutor::new(gke_blue_green_plan(values))
+        .with_final_drain(Drain { how, on_deadline: OnDeadline::GoOn })
+        .with_rollback(&rollback::GKE_BLUE_GREEN)
 }
 
 fn gke_blue_green_plan(values: &SettingValues) -> Plan {
@@ -152,15 +151,10 @@ fn gke_blue_green_plan(values: &SettingValues) -> Plan {
     } else {
         (Amount::down(batch), vec![Step::Exclude, Step::Drain(Drain { how, on_deadline: OnDeadline::GoOn })])
     };
-    let back = if values.get(RESPECT_PDB) {
-        Drain { how, on_deadline: OnDeadline::Force(FORCED_DELETION_WAIT) }
-    } else {
-        Drain { how: DrainSettings { past_budgets: true, ..DrainSettings::new() }, ..parts::untimed_drain() }
-    };
     let pools = Stage {
         skips_gone: true,
         pace: Concurrency::Batches { size, soak: values.get(BATCH_SOAK_DURATION) },
-        rollback: Rollback { after: values.nonzero(CANCEL_AFTER), drain: back },
+        rollback: Rollback { after: values.nonzero(CANCEL_AFTER), drain: rollback_drain(values) },
         together: values.get(PARALLEL_POOLS),
         order: Order::Random,
         finish: vec![finish, FinalStep::RetireOld],

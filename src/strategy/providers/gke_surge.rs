@@ -6,6 +6,7 @@ use crate::config::{CatalogEntry, Setting, SettingKind, SettingValues, settings}
 use crate::strategy::actor::Window;
 use crate::strategy::checks::setting_checks::{ToolSettingProblem, check_progress, check_window};
 use crate::strategy::descriptor::{Descriptor, Platform, PoolTool, Role};
+use crate::strategy::drain::DrainSettings;
 use crate::strategy::entry::{StrategyEntry, TargetVersionUse};
 use crate::strategy::machinery::parts::{
     WATCH_POLL, drain_then_force, managed_control_plane, node_ready, surge_first, surge_plus_unavailable,
@@ -30,6 +31,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         (Role::Workers, MAX_SURGE.key),
         (Role::Surge, MAX_SURGE.key),
         (Role::ProviderDeadline, DRAIN_LIMIT.key),
+        (Role::Evicts, RESPECT_PDB.key),
     ],
     // Source: terraform-provider-google documentation, google_container_node_pool, upgrade_settings.
     check: |values, nodes| {
@@ -40,7 +42,15 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
         let at_once = [MAX_SURGE, MAX_UNAVAILABLE].map(|amount| values.get(amount).of_rounding_up(MAX_NODES_AT_ONCE));
         !matches!(at_once, [0, 1] | [1, 0])
     },
-    pool_keys: &[MAX_SURGE.key, MAX_UNAVAILABLE.key, DRAIN_LIMIT.key, NODE_TIMEOUT.key, SPOT.key, PARALLEL_POOLS.key],
+    pool_keys: &[
+        MAX_SURGE.key,
+        MAX_UNAVAILABLE.key,
+        DRAIN_LIMIT.key,
+        NODE_TIMEOUT.key,
+        SPOT.key,
+        RESPECT_PDB.key,
+        PARALLEL_POOLS.key,
+    ],
     pool_tool: Some(PoolTool::Plan(executor)),
     rollback: Some(&rollback::GKE_SURGE),
     ..Descriptor::new(&GKE_SURGE)
@@ -98,6 +108,14 @@ pub(in crate::strategy) const GKE_DRAIN_TIMEOUT_SETTING: Setting = setting(
     "GKE documentation, \"Node upgrade strategies\"",
 );
 
+pub(super) const RESPECT_PDB_SETTING: Setting = setting(
+    rollback::RESPECT_PDB_KEY,
+    SettingKind::Bool,
+    "false",
+    "Whether a rollback respects PodDisruptionBudgets while draining the new nodes (--respect-pdb).",
+    "gcloud container node-pools rollback",
+);
+
 settings! { static GKE_SURGE_SETTINGS = [
     START,
     MAX_SURGE: IntOrPercent = setting(
@@ -132,6 +150,7 @@ settings! { static GKE_SURGE_SETTINGS = [
         "Whether the nodes are Spot VMs. GKE then drains an old node without waiting for its surge node to be Ready.",
         "GKE documentation, \"Node upgrade strategies\"",
     ),
+    RESPECT_PDB: bool = RESPECT_PDB_SETTING,
     PARALLEL_POOLS: bool = parts::PARALLEL_POOLS_SETTING,
 ]}
 
@@ -139,6 +158,16 @@ settings! { static GKE_SURGE_SETTINGS = [
 pub(in crate::strategy) fn gke_error_policy() -> OnError {
     let again = ErrorAction::Retry(GKE_ERROR_RETRY_DELAY);
     OnError { api: again, drain: again, ..OnError::all(ErrorAction::StopRun) }
+}
+
+/// How `gcloud container node-pools rollback` empties a node.
+pub(super) fn rollback_drain(values: &SettingValues) -> Drain {
+    if values.get(RESPECT_PDB) {
+        let how = DrainSettings { timeout: Some(values.get(DRAIN_LIMIT)), ..DrainSettings::new() };
+        Drain { how, on_deadline: OnDeadline::Force(parts::FORCED_DELETION_WAIT) }
+    } else {
+        Drain { how: DrainSettings { past_budgets: true, ..DrainSettings::new() }, ..parts::untimed_drain() }
+    }
 }
 
 fn check_concurrency(values: &SettingValues, pool_size: u32) -> Option<ToolSettingProblem> {
@@ -168,9 +197,10 @@ fn executor(values: &SettingValues) -> PlanExecutor {
         order: Order::Random,
         pace: surge_plus_unavailable(surge, unavailable),
         on_error: gke_error_policy(),
+        rollback: Rollback { after: None, drain: rollback_drain(values) },
         ..Stage::of("node pools", Groups::Workers, steps)
     };
     let window = Window::daily(values, MAINTENANCE_WINDOW_START, MAINTENANCE_WINDOW_DURATION, false);
     let plan = Plan { window, ..Plan::of(values.get(START_DELAY), vec![managed_control_plane(), workers]) };
-    PlanExecutor::new(plan).awaiting_balancers().zone_by_zone()
+    PlanExecutor::new(plan).awaiting_balancers().zone_by_zone().with_rollback(&rollback::GKE_SURGE)
 }

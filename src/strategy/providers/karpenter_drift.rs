@@ -28,6 +28,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     related: Some(&EKS_MANAGED),
     roles: &[(Role::Workers, BUDGET.key), (Role::DrainTimeout, TERMINATION_GRACE_PERIOD.key)],
     check: |values, _| vec![check_schedule(values)],
+    open_hours,
     pool_keys: &[
         BUDGET.key,
         SCHEDULED_BUDGET.key,
@@ -165,7 +166,7 @@ pub(in crate::strategy) struct KarpenterDriftSettings {
 impl KarpenterDriftSettings {
     pub(in crate::strategy) fn executor(&self, plan: Plan) -> PlanExecutor {
         let executor = PlanExecutor::new(plan).honoring_annotations(self.honored_annotations());
-        let executor = executor.with_drain_end(DrainEnd::Detached);
+        let executor = executor.with_drain_end(DrainEnd::Detached).with_rollback(&rollback::KARPENTER);
         if self.is_static { executor } else { executor.using_spare_room() }
     }
 
@@ -232,6 +233,17 @@ fn karpenter_drift_tool(values: &SettingValues) -> PlanExecutor {
     let pools = Stage { delay: DRIFT_DETECTION_DELAY, ..drift_replacement_stage(&drift) };
     let stages = vec![managed_control_plane(), pools];
     drift.executor(Plan::of(values.get(START_DELAY), stages))
+}
+
+/// The rest of the day, if the scheduled budget allows no disruption.
+fn open_hours(values: &SettingValues) -> Option<Window> {
+    let freeze = Window::daily(values, SCHEDULE, DURATION, false)?;
+    if !is_zero(values.get(SCHEDULED_BUDGET)) || freeze.lasts >= freeze.every {
+        return None;
+    }
+    let ends = freeze.opens + freeze.lasts;
+    let opens = if ends < freeze.every { ends } else { ends - freeze.every };
+    Some(Window { opens, lasts: freeze.every - freeze.lasts, ..freeze })
 }
 
 fn check_schedule(values: &SettingValues) -> Option<ToolSettingProblem> {

@@ -100,12 +100,19 @@ impl World {
         self.cloud.outdate_images(groups);
     }
 
-    /// Restores the old image in the launch templates of the pools to upgrade, and brings the ledgers up to date.
-    /// Returns the number of running workers that have the new image.
-    pub(crate) fn withdraw_node_image(&mut self) -> u64 {
+    /// Gives the upgraded node pools their old launch templates back.
+    pub(crate) fn withdraw_node_image(&mut self) {
         let pools = self.spec.pools.ids().filter(|pool| self.spec.pools[*pool].upgrade).collect_vec();
         self.cloud.revert_templates(&pools, self.spec.control_plane.from);
+    }
+
+    /// The requests that all clients have lost up to now.
+    pub(crate) fn count_lost_requests(&mut self) -> u64 {
         self.traffic.count_all_requests(&mut ctx!(self));
+        self.traffic.ledgers().iter().map(|ledger| ledger.lost_in_all()).sum()
+    }
+
+    pub(crate) fn new_worker_count(&self) -> u64 {
         self.cloud.instances().ids().filter(|node| self.has_new_image(*node)).count() as u64
     }
 

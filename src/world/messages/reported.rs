@@ -83,10 +83,13 @@ impl TargetVersions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Course {
     Forward,
-    /// The tool upgrades this many workers, and then ends without cleaning up.
+    /// The tool starts this many workers, and then ends as soon as it can, without cleaning up.
     UpTo(u32),
-    /// The tool returns the workers to the old image. It skips maintenance windows and the final soak.
-    Back,
+    /// Like `UpTo(0)`, but a tool that can be interrupted abandons the nodes in progress.
+    Stop,
+    /// The tool returns the workers to the old image. It skips maintenance windows and the final soak. Holds the node
+    /// pool that it worked on last, if it was stopped.
+    Back(Option<PoolId>),
 }
 
 /// The cluster state that a polling tool or controller is waiting to see change.
@@ -202,7 +205,7 @@ impl<'a> ReportedState<'a> {
     /// Whether an instance has both its target version and the wanted node image.
     pub(crate) fn is_upgraded(&self, node: NodeId) -> bool {
         let instance = self.instance(node);
-        let wants_old = self.course == Course::Back && instance.pool.is_some();
+        let wants_old = matches!(self.course, Course::Back(_)) && instance.pool.is_some();
         instance.version == self.target(instance.pool) && self.old_images.contains(node) == wants_old
     }
     /// All instances ever launched, in launch order. Check `running` to exclude terminated ones.

@@ -22,6 +22,8 @@ pub(crate) struct SpecExtension {
     pub(crate) network: NetworkSpec,
     /// The share of requests that pods on nodes with the new image fail.
     pub(crate) new_node_errors: Ratio,
+    /// Whether the upgrade tool works only at certain hours.
+    pub(crate) has_window: bool,
     /// The names of PodDisruptionBudgets in the cluster, by their different names in the scenario. Only for messages.
     pub(crate) pdb_names: VecMap<String, String>,
     /// Empty if a program built the `Spec` itself, so read it through [`SpecExtension::app`].

@@ -169,8 +169,12 @@ fn schema_discriminator_value(variant: &Value) -> Option<&str> {
 fn setting_rows(table: &Value) -> Vec<SettingRow> {
     let is_required = |key: &str| array_items(&table["required"]).iter().any(|required| required == key);
     let keys = sorted_entries(&table["properties"]).into_iter();
+    let keys = keys.filter(|(key, _)| !SUPERSEDED_KEYS.iter().any(|old| key == old));
     keys.map(|(key, schema)| SettingRow::new(key, schema, is_required(key))).collect()
 }
+
+/// Keys that still work, but that the manual leaves out in favour of `[rollback]`.
+const SUPERSEDED_KEYS: [&str; 2] = ["cancel_after", "rollback_after"];
 
 #[derive(Default)]
 struct ScenarioReferenceWriter<'a> {

@@ -88,10 +88,10 @@ impl NodeGroupUpgrade {
             is_evictable && annotations.replacement_blocker(*node, turn.seen).is_none()
         };
         match (stage.pace, stage.order) {
-            (Concurrency::Lock { .. }, _) => self
-                .pending_nodes
-                .iter()
-                .position(|node| reboot_lock_poll_schedule(*node, stage, turn).is_some_and(|poll| poll.ticks_at(now))),
+            (Concurrency::Lock { .. }, _) => self.pending_nodes.iter().position(|node| {
+                reboot_lock_poll_schedule(*node, stage, self.options.lock_origin, turn)
+                    .is_some_and(|poll| poll.ticks_at(now))
+            }),
             (_, Order::EmptyFirst) => {
                 let empty = |node: &NodeId| turn.seen.pods_to_move(*node) == 0 && admitted(node);
                 self.pending_nodes.iter().position(empty).or_else(|| self.pending_nodes.iter().position(admitted))
@@ -148,7 +148,10 @@ impl NodeGroupUpgrade {
                 if self.reboot_lock_holder_count(ttl, now) >= capacity.max(1) as usize {
                     return;
                 }
-                let looks = self.pending_nodes.iter().filter_map(|node| reboot_lock_poll_schedule(*node, stage, turn));
+                let looks = self
+                    .pending_nodes
+                    .iter()
+                    .filter_map(|node| reboot_lock_poll_schedule(*node, stage, self.options.lock_origin, turn));
                 if let Some(next) = looks.map(|poll| poll.after(now)).min() {
                     turn.pause_until(next);
                 }

@@ -1,17 +1,26 @@
 //! Rollback of a node group's upgrade: returns the old nodes to service and removes the new ones.
 
+use std::borrow::Cow;
+
 use super::{GroupUpgradeAbortReason, NodeGroupState, NodeGroupUpgrade};
 use crate::base::{Collect, Time};
 use crate::strategy::machinery::arrival::UpgradeGroup;
 use crate::strategy::machinery::command_batch::NodeApiRequestBatch;
 use crate::strategy::machinery::node_upgrade::NodeUpgrade;
-use crate::strategy::machinery::plan::{ErrorAction, ErrorClass, Stage, Step};
+use crate::strategy::machinery::plan::{ErrorAction, ErrorClass, FinalStep, Stage, Step};
 use crate::strategy::machinery::rollback_steps;
 use crate::strategy::machinery::select::surplus_new_nodes;
+use crate::strategy::rollback::{Budgets, READY_TIMEOUT, Stop};
 use crate::strategy::setback::Setback;
 use crate::strategy::turn::ActorTurn;
 use crate::world::ids::PoolId;
-use crate::world::messages::{Command, StepPhase};
+use crate::world::messages::{Command, Course, ReportedState, StepPhase};
+
+/// Whether the tool goes back on an upgrade of `group` that was not complete.
+pub(super) fn was_canceled(group: UpgradeGroup, has_old_nodes: bool, seen: &ReportedState<'_>) -> bool {
+    let Course::Back(stopped) = seen.course else { return false };
+    has_old_nodes || stopped.map(UpgradeGroup::Workers) == Some(group)
+}
 
 impl NodeGroupUpgrade {
     /// Starts to remove the new nodes that a canceled upgrade has added to a pool. `None` if there are none.
@@ -28,8 +37,52 @@ impl NodeGroupUpgrade {
     }
 
     /// Whether no node is being upgraded or rolled back.
-    pub(in crate::strategy::machinery) fn is_idle(&self) -> bool {
+    pub(super) fn is_idle(&self) -> bool {
         self.running_node_upgrades.is_empty() && !self.is_rolling_back()
+    }
+
+    /// How many more of this group's nodes the tool starts.
+    pub(super) fn workers_left(&self, turn: &ActorTurn<'_, '_>) -> usize {
+        if self.options.rollback.stop.is_late() { usize::MAX } else { turn.workers_left() }
+    }
+
+    /// Whether the operator can leave the group's upgrade unfinished now.
+    pub(in crate::strategy::machinery) fn can_stop(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> bool {
+        match self.options.rollback.stop {
+            Stop::AtOnce | Stop::AfterNodes if !turn.is_canceled() => self.is_idle(),
+            Stop::AtOnce => !self.old_nodes_deleted,
+            Stop::AfterNodes => self.running_node_upgrades.iter().all(|upgrade| {
+                let awaits_node =
+                    matches!(stage.steps.get(upgrade.step_index()), Some(Step::Surge { .. } | Step::Gate(_)));
+                awaits_node && turn.now() >= upgrade.started_at() + READY_TIMEOUT
+            }),
+            Stop::AfterPool => false,
+            Stop::InFinalSoak => matches!(self.state, NodeGroupState::FinishSoak { .. }),
+        }
+    }
+
+    /// Wakes a canceled tool when it gives up on a node in progress.
+    pub(super) fn watch_unready_nodes(&self, turn: &mut ActorTurn<'_, '_>) {
+        if turn.is_canceled() && self.options.rollback.stop == Stop::AfterNodes {
+            let deadlines = self.running_node_upgrades.iter().map(|upgrade| upgrade.started_at() + READY_TIMEOUT);
+            let next = deadlines.filter(|at| *at > turn.now()).min();
+            turn.until(next.unwrap_or(Time::NEVER));
+        }
+    }
+
+    /// The stage's steps, with the drain of the provider's rollback command if that is what replaces the nodes.
+    pub(super) fn rolling_steps<'s>(&self, stage: &'s Stage) -> Cow<'s, [Step]> {
+        let has_own_drain = self.was_canceled && self.options.rollback.budgets == Budgets::OnRequest;
+        if !has_own_drain || stage.finish.contains(&FinalStep::RetireOld) {
+            return Cow::Borrowed(&stage.steps);
+        }
+        let mut steps = stage.steps.clone();
+        for step in &mut steps {
+            if let Step::Drain(drain) = step {
+                *drain = stage.rollback.drain;
+            }
+        }
+        Cow::Owned(steps)
     }
 
     /// Returns when the operator will cancel this group's upgrade, if that is configured and still possible.

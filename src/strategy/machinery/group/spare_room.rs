@@ -86,7 +86,7 @@ impl NodeGroupUpgrade {
         for slot in 0..seen.spec.pools[pool].count {
             if let Some(at) = taken.iter().position(|other| other % zones == slot % zones) {
                 taken.swap_remove(at);
-            } else if missing > 0 {
+            } else if missing > 0 && turn.workers_left() > 0 {
                 missing -= 1;
                 self.launch(pool, slot, turn);
             }
@@ -115,6 +115,7 @@ impl NodeGroupUpgrade {
         let slot = free_ordinal(self.group, slot, &self.claimed_slots, turn.seen);
         self.claimed_slots.push(slot);
         turn.give(Command::Grow { pool, slot });
+        turn.count_worker();
         InstanceRef::Coming(NodeSlot::in_pool(pool, slot), launched_instance_count(turn.seen))
     }
 }

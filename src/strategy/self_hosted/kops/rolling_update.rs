@@ -59,7 +59,11 @@ impl Actor for RollingUpdate {
     fn act(&mut self, seen: &ReportedState<'_>, answers: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         let mut command_ids = self.command_ids;
         let mut turn = ActorTurn::new(seen, answers, orders, &mut command_ids);
-        self.advance_update(&mut turn);
+        if turn.is_canceled() {
+            turn.orders.ended = Some(Ok(()));
+        } else {
+            self.advance_update(&mut turn);
+        }
         turn.finish(&mut self.command_ids)
     }
 

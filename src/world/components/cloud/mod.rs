@@ -325,10 +325,20 @@ impl Cloud {
         }
     }
 
+    /// Tells the launches at one position of a node group apart. The time does that, except with a maintenance window,
+    /// whose hour must not change a random value.
+    fn launch_ordinal(&self, pool: Option<PoolId>, slot: u32, ctx: &Ctx<'_>) -> u64 {
+        if !ctx.store.ext().has_window {
+            return ctx.now.nanos();
+        }
+        self.instances().iter().filter(|instance| instance.pool == pool && instance.slot == slot).count() as u64
+    }
+
     /// Requests that a node pool scale up by one instance. `slot` is the new instance's zero-based index in the pool.
     pub fn grow(&mut self, pool: PoolId, slot: u32, ctx: &mut Ctx<'_>) {
         let name = Name::new("grown").part(pool.index() as u64).part(u64::from(slot));
-        let wait = ctx.spec.pools[pool].machine.launch.sample(&mut ctx.draw(Purpose::Launch, name, ctx.now.nanos()));
+        let ordinal = self.launch_ordinal(Some(pool), slot, ctx);
+        let wait = ctx.spec.pools[pool].machine.launch.sample(&mut ctx.draw(Purpose::Launch, name, ordinal));
         self.pool_size_deltas[pool] += 1;
         ctx.after(wait, Event::Cloud(CloudEvent::Grows { pool, slot }));
     }
@@ -337,7 +347,8 @@ impl Cloud {
     pub fn grow_masters(&mut self, slot: u32, ctx: &mut Ctx<'_>) {
         let name = Name::new("grown-masters").part(u64::from(slot));
         let launch = ctx.spec.control_plane.machine.launch;
-        let wait = launch.sample(&mut ctx.draw(Purpose::Launch, name, ctx.now.nanos()));
+        let ordinal = self.launch_ordinal(None, slot, ctx);
+        let wait = launch.sample(&mut ctx.draw(Purpose::Launch, name, ordinal));
         ctx.after(wait, Event::Cloud(CloudEvent::GrowsMasters { slot }));
     }
 

@@ -1,0 +1,75 @@
+//! Follows the operator of `[rollback]`, and restores the old node image once the upgrade tool has stopped.
+
+use crate::base::{Time, VecSet};
+use crate::strategy::{Orders, WaitReason};
+use crate::world::cluster::World;
+use crate::world::ids::{AppId, PoolId};
+use crate::world::messages::{StepPhase, UpgradeUnit};
+
+/// What one call of the upgrade tool has reported about the cluster's phase `Rollback`.
+#[derive(Clone, Copy)]
+pub(super) struct Signals {
+    begins: bool,
+    ends: bool,
+}
+
+impl Signals {
+    pub(super) fn of(orders: &Orders) -> Signals {
+        let has = |begins| orders.phases.contains(&(UpgradeUnit::Cluster, StepPhase::Rollback, begins));
+        Signals { begins: has(true), ends: has(false) }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Snapshot {
+    pub(super) at: Time,
+    pub(super) new_nodes: u64,
+    pub(super) lost_requests: u64,
+}
+
+impl Snapshot {
+    fn take(world: &mut World) -> Snapshot {
+        Snapshot { at: world.now(), new_nodes: world.new_worker_count(), lost_requests: world.count_lost_requests() }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct RollbackLog {
+    pub(super) decided: Option<Snapshot>,
+    pub(super) stopped: Option<Snapshot>,
+    /// The node pools that had only new nodes when the tool stopped.
+    pub(super) replaced: VecSet<PoolId>,
+    /// The workloads whose PodDisruptionBudget has delayed a pool's way back.
+    pub(super) budget_waits: VecSet<(PoolId, AppId)>,
+}
+
+impl RollbackLog {
+    pub(super) fn update(&mut self, signals: Signals, reasons: &[WaitReason], world: &mut World) {
+        if self.stopped.is_some() {
+            return self.note_waits(reasons, world);
+        }
+        if signals.begins && self.decided.is_none() {
+            self.decided = Some(Snapshot::take(world));
+        }
+        if signals.begins && signals.ends {
+            world.withdraw_node_image();
+            self.stopped = Some(Snapshot::take(world));
+            let running = || world.cloud().instances().entries().filter(|(_, instance)| instance.running);
+            self.replaced = running().filter_map(|(_, instance)| instance.pool).collect();
+            let old = running().filter(|(node, _)| world.cloud().old_images().contains(*node));
+            for pool in old.filter_map(|(_, instance)| instance.pool) {
+                self.replaced.remove(&pool);
+            }
+        }
+    }
+
+    fn note_waits(&mut self, reasons: &[WaitReason], world: &World) {
+        for reason in reasons.iter().flat_map(WaitReason::each) {
+            let WaitReason::BudgetSpent { pod } = reason else { continue };
+            let pod = world.store().pods().now(*pod);
+            if let Some(pool) = pod.node.and_then(|node| world.cloud().instances()[node].pool) {
+                self.budget_waits.insert((pool, pod.app));
+            }
+        }
+    }
+}
