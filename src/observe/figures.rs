@@ -6,6 +6,7 @@ use super::applications::ReplicatedAppHistories;
 use super::covered::IntervalUnion;
 use super::failovers::ControlPlaneFailovers;
 use super::identities::StatefulIdentities;
+use super::pending::PendingPods;
 use super::probed::ProbeResults;
 use super::removals::FaultInducedPodRemovals;
 use super::replacements::Replacements;
@@ -166,6 +167,7 @@ pub struct RunStatistics {
     /// Whether an API server in rotation does not respond.
     has_silent_server: bool,
     is_read_only: bool,
+    pub(crate) pending: PendingPods,
     pub(crate) replicated_apps: ReplicatedAppHistories,
     pub(crate) killed_tasks: KilledTasks,
     pub(crate) failovers: ControlPlaneFailovers,
@@ -240,6 +242,7 @@ impl RunStatistics {
             has_silent_server: false,
             is_read_only: false,
             etcd_members_up: voters,
+            pending: PendingPods::default(),
             replicated_apps: ReplicatedAppHistories::default(),
             killed_tasks: KilledTasks::default(),
             failovers: ControlPlaneFailovers::default(),
@@ -283,7 +286,8 @@ impl RunStatistics {
                 self.probed.hear((probe, target), sent, result.is_ok(), took);
             }
             Fact::ApiFailed { error } => self.api_errors += u64::from(error != ApiError::Conflict),
-            Fact::PodCreated { pod } => self.on_pod_created(pod, store),
+            Fact::PodCreated { pod } => self.on_pod_created(pod, store, heard.at),
+            Fact::PodBound { pod, .. } => self.pending.end(pod, heard.at),
             Fact::PodReady { pod, ready } => {
                 self.on_pod_readiness(store.pods().now(pod), ready, first);
                 if !ready {
@@ -358,6 +362,7 @@ impl RunStatistics {
 
     fn on_restore(&mut self, heard: &ObservedEvent, store: &Store) {
         self.restores.push((heard.at, heard.fact));
+        self.pending.retain(|pod| store.pods_of(store.pods().app(pod)).contains(&pod));
         for app in self.apps.ids() {
             if let Some((replicas, _)) = &mut self.apps[app].scaled {
                 *replicas = store.deployments().now(app).replicas;
@@ -436,7 +441,10 @@ impl RunStatistics {
         app.healthy_min = app.healthy_min.min(app.healthy);
     }
 
-    fn on_pod_created(&mut self, pod: PodId, store: &Store) {
+    fn on_pod_created(&mut self, pod: PodId, store: &Store, now: Time) {
+        if store.pods().now(pod).node.is_none() {
+            self.pending.begin(pod, now);
+        }
         let app = &mut self.apps[store.pods().app(pod)];
         app.created += 1;
         if let Some(old) = app.replacements.arrive(pod, store) {
@@ -444,7 +452,8 @@ impl RunStatistics {
         }
     }
 
-    fn on_pod_leaving(&mut self, pod: PodId, store: &Store) {
+    fn on_pod_leaving(&mut self, pod: PodId, store: &Store, now: Time) {
+        self.pending.end(pod, now);
         let app = &mut self.apps[store.pods().app(pod)];
         if let Some(new) = app.replacements.depart(pod, app.scaled.is_some(), store) {
             self.count_move(pod, new, store);
@@ -460,7 +469,7 @@ impl RunStatistics {
 
     fn on_pod_terminating(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
-        self.on_pod_leaving(pod, store);
+        self.on_pod_leaving(pod, store, occurrence.at);
         if object.ready {
             self.adjust_healthy_count(object.app, false, occurrence);
             let app = &mut self.apps[object.app];
@@ -515,7 +524,7 @@ impl RunStatistics {
     fn on_pod_removed(&mut self, pod: PodId, store: &Store, demands: &[PdbDemand], occurrence: Occurrence) {
         let object = store.pods().now(pod);
         if object.deleting.is_none() && object.phase != Phase::Succeeded {
-            self.on_pod_leaving(pod, store);
+            self.on_pod_leaving(pod, store, occurrence.at);
             if let Some(old) = store.pods().before(pod).filter(|old| old.ready) {
                 self.adjust_healthy_count(object.app, false, occurrence);
                 // If the pod's node still exists, this is a force deletion rather than garbage collection, so check

@@ -13,6 +13,7 @@ pub mod invariants;
 pub mod laws;
 mod occurrence;
 pub mod own;
+pub(crate) mod pending;
 pub mod probed;
 pub(crate) mod propagation_outage;
 pub(crate) mod removals;

@@ -168,6 +168,7 @@ fn outcome_with_figures(
         api: collect_api_statistics(run),
         probes: probe_figures(run),
         pods: collect_pod_statistics(run),
+        disruption: super::disruption::count(&run.world, figures),
         cost: Cost { extra_node_hours: end_state::span_in_hours(run.world.cloud().extra_machine_time(now)) },
         peak_extra_nodes: run.world.cloud().peak_extra_nodes().into(),
         extra_cost: end_state::extra_capacity_cost(scenario, &run.world),

@@ -10,6 +10,7 @@ mod blocker;
 mod complete;
 mod cutover;
 mod deadlock;
+mod disruption;
 mod downtime;
 mod early_stop;
 mod end_state;

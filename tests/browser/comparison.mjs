@@ -35,6 +35,10 @@ for (const width of [1280, 390]) {
   await page.goto(pathToFileURL(resolve(file)).href);
   check("the report opens with the recommendation", (await page.getAttribute("main > section", "id")) === "recommendation");
   check("the table has a row for each variant", (await page.locator("#ranking tbody tr").count()) === Number(variants));
+  check("only one table is open", (await page.locator("table:visible").count()) === 1);
+  check("the decision is that of the title", (await page.title()).endsWith(await page.textContent("#recommendation h2")));
+  await page.click("#statistics summary");
+  check("the statistics open", await page.isVisible("#method"));
   check("the report has its command", (await page.textContent("#reproduce code")).startsWith("rollproof compare "));
   check(`${width} px: the page does not scroll sideways`, await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
   const unreadable = await page.evaluate(unreadableLabels);

@@ -13,6 +13,7 @@ mod blockers;
 mod cli;
 mod cluster_facts;
 mod compare;
+mod compare_table;
 mod conformance;
 mod context;
 mod counts;

@@ -374,7 +374,10 @@ fn a_compared_scenario_wins_only_with_a_counterexample_or_a_significant_differen
     let slower = found(5);
     assert_eq!(slower.ties[0].ranked_by.expect("one variant is slower").figure, ComparedMetric::Length);
     let page = compare_text::render(&slower, false).split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(page.contains(": no winner among 2 variants: 2 are statistically tied three ranks first"), "{page}");
+    assert!(
+        page.contains(": no winner among 2 variants: too few seeds to confirm the ranking three ranks first"),
+        "{page}"
+    );
 }
 
 #[test]

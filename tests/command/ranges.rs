@@ -130,6 +130,7 @@ fn each_range_equals_that_of_an_exhaustive_comparison() {
     for case in 0..scaled(1, 30) {
         let dir = plan(&generated(case));
         let advice = dir.run("advise plan.toml --seeds 1 --apply fixed.toml -o json").json();
+        assert_advises_within_ranges(&advice);
         for range in rows(&advice["ranges"]) {
             let path = range["path"].as_str().unwrap();
             let allows_zero = !rows(&range["fails"]).iter().any(|it| it["value"] == 0 && it["cause"] == "setting");
@@ -140,4 +141,34 @@ fn each_range_equals_that_of_an_exhaustive_comparison() {
         }
     }
     assert!(compared >= scaled(1, 25), "{compared}");
+}
+
+fn assert_advises_within_ranges(advice: &Value) {
+    for range in rows(&advice["ranges"]).iter().filter(|range| !holding(range).is_empty()) {
+        assert_eq!(advice["verdict"], "holds", "{range:#}");
+        if let Some(value) = range["value"].as_str().and_then(|value| value.parse::<u64>().ok()) {
+            assert!(holding(range).contains(&value.min(number(&range["nodes"]))), "{range:#}");
+        }
+    }
+}
+
+/// EKS removes its extra nodes one by one, so both few and many nodes at a time are late.
+#[test]
+fn a_late_upgrade_gets_the_nearest_value_of_its_range_from_either_side() {
+    let dir = TestDir::with_files(&[("plan.toml", WEB), ("web.yaml", crate::cluster_facts::WEB)]);
+    let options = "--strategy eks --to 1.34 --seeds 1 --set node_pool.workers.count=16 --set node_pool.workers.zones=3 \
+                   --set objective.max_duration=42m -o json";
+    for (input, own, end) in [("web.yaml", 1, "min"), ("web.yaml", 16, "max"), ("plan.toml", 16, "max")] {
+        let advice = dir.run(&format!("advise {input} {options} --set strategy.max_unavailable={own}")).json();
+        assert_advises_within_ranges(&advice);
+        let nearest = format!("strategy.max_unavailable={}", advice["ranges"][0]["holds"][0][end]);
+        assert!(changes(&advice).contains(&nearest), "{input} at {own}: {:#}", advice["ranges"]);
+    }
+}
+
+#[test]
+fn a_short_report_has_only_the_range_that_it_advises() {
+    let report = plan(BROKERS).run("advise plan.toml --seeds 1").assert_code(0).stdout;
+    assert_eq!(report.matches("RANGE").count(), 1, "{report}");
+    assert!(!report.contains("worst of all runs"), "{report}");
 }

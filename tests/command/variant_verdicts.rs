@@ -114,7 +114,7 @@ fn a_percentage_does_not_reward_the_slower_variant() {
 fn the_smallest_surge_that_fits_and_the_slowest_pool_are_named() {
     let compare = "compare pools.toml --seeds 6 --set objective.max_duration=85m --vary strategy.max_surge=1,2,4";
     let report = home().run(compare).assert_code(0).assert_says("max_surge=2 fits into 85m");
-    report.assert_says("waiting for the PDB of store").assert_says("also covers the search of `rollproof run`");
+    report.assert_says("waiting for the PDB of store");
 }
 
 #[test]

@@ -28,7 +28,7 @@ use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use super::runs::cases::{Cases, none_if_unhealthy};
-use super::sensitivity::{self, ProgressAndCancellation};
+use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation};
 use super::survey::{Request, Survey};
 use super::table::Column;
 use crate::base::{Collect, DynSort, VecMap, VecSet};
@@ -124,32 +124,31 @@ pub fn advise(
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
     let fault_fixes =
         (options.faults > 0 && holds).then(|| search.add_fault_tolerance_fixes(&mut state)).transpose()?;
-    let had_flaws = fault_fixes.as_ref().is_some_and(|fault_fixes| !fault_fixes.results.flaws_before.is_empty());
-    if had_flaws {
+    if fault_fixes.as_ref().is_some_and(|fixes| !fixes.results.flaws_before.is_empty()) {
         (confirmed, _) = search.confirm_on_unused_seeds(&state, &all, false)?;
     }
+    let left = confirmed.normal_start.problems.values().chain(state.unfixed_drain_blockers.values());
+    let left = left.cloned().collect_vec();
     let mut advice = search.build_advice(scenario, &unchanged, &state, confirmed)?;
     advice.under_faults.incomplete = options.faults > 0;
     if let Some(fault_fixes) = fault_fixes {
         search.add_fault_results(&mut advice, scenario, &state, fault_fixes);
     }
-    // Show each change's benefit by simulating the scenario without it. Skip this if runs are slow, or if some changes
-    // protect against faults: these simulations inject no faults, so such a change would look useless.
-    if search.trial_runner.estimated_cpu_cost_per_run() <= SHORT_RUN && !had_flaws {
-        search.measure_benefits(&state, &mut advice.changes)?;
-    }
-    advice.application_changes = search.needing_code_changes(&state)?;
-    let changed = CandidateFixRunner::new(scenario, &runner).scenario_with_steps(&state.steps);
-    advice.existing_problems = sim::pre_upgrade_problems(&effective, ENUMERATED_SEED);
-    advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
     advice.original_findings = survey.findings_without_replays();
-    advice.size_fixes();
-    let mut advice = match changed.filter(|_| !state.steps.is_empty()) {
-        Some(changed) => conclude(advice, Survey::under(survey.review, &changed, request, &runner)?, &changed, &runner),
-        None => conclude(advice, survey, scenario, &runner),
-    }?;
-    if options.ranges && options.faults == 0 {
-        search.add_ranges(&state, &mut advice)?;
+    let review = survey.review.clone();
+    let mut advice = search.complete(advice, scenario, &state, &review, Some(survey))?;
+    if !options.ranges || options.faults > 0 {
+        return Ok(advice);
+    }
+    search.add_ranges(&state, &mut advice)?;
+    // The ranges cover more values than the search for fixes has tried.
+    if advice.verdict == Verdict::Refuted
+        && let Some((moved, confirmed)) = search.move_into_range(&state, &left, &all, &mut advice)?
+    {
+        let mut fixed = search.build_advice(scenario, &unchanged, &moved, confirmed)?;
+        fixed.original_findings = advice.original_findings;
+        advice = search.complete(fixed, scenario, &moved, &review, None)?;
+        search.add_ranges(&moved, &mut advice)?;
     }
     Ok(advice)
 }
@@ -223,6 +222,35 @@ pub fn quick_advice(
 }
 
 impl FixSearch<'_, '_> {
+    /// Adds the effects of the changes and the verdict. `unchanged` saves a survey if there is no change.
+    fn complete(
+        &self,
+        mut advice: Advice,
+        original: &Scenario,
+        state: &CandidateFixWithResults,
+        review: &AssumptionReview,
+        unchanged: Option<Survey>,
+    ) -> Result<Advice, SearchFailure> {
+        // The runs that show a change's benefit inject no faults, so one that protects against them would look useless.
+        let had_flaws = advice.with_faults.as_ref().is_some_and(|results| !results.flaws_before.is_empty());
+        if self.trial_runner.estimated_cpu_cost_per_run() <= SHORT_RUN && !had_flaws {
+            self.measure_benefits(state, &mut advice.changes)?;
+        }
+        advice.application_changes = self.needing_code_changes(state)?;
+        let changed = CandidateFixRunner::new(original, self.runner).scenario_with_steps(&state.steps);
+        advice.existing_problems = sim::pre_upgrade_problems(self.index.scenario, ENUMERATED_SEED);
+        advice.document = changed.as_ref().map(scenario::document).unwrap_or_default();
+        advice.size_fixes();
+        let changed = changed.filter(|_| !state.steps.is_empty());
+        let advised = changed.as_ref().unwrap_or(original);
+        let request = Request { is_timed: true, ..Request::new(self.runner.stop_flag()) };
+        let survey = match unchanged.filter(|_| changed.is_none()) {
+            Some(survey) => survey,
+            None => Survey::under(review.clone(), advised, request, self.runner)?,
+        };
+        conclude(advice, survey, advised, self.runner)
+    }
+
     /// Finds scenario changes that make the upgrade pass, and confirms them on `all_seeds`. A seed that shows a new
     /// problem joins the search, and the original scenario (`without_fixes`) is then simulated on it too.
     fn find_confirmed_fixes(

@@ -18,8 +18,8 @@ use crate::world::ids::AppId;
 
 /// The runs that a search for the pace may always make. An estimate: enough to double a setting up to 1,000 nodes.
 const MIN_RUNS: u64 = 16;
-/// An upgrade that takes this many times its window at the highest value is late at every value. An estimate of how
-/// much the duration varies between values.
+/// An upgrade that takes this many times its window at a low and at the highest value is late at every value. An
+/// estimate of how much the duration varies between values.
 const HOPELESS_FACTOR: f64 = 1.1;
 
 /// The `--set` arguments of a trial, and the workloads whose pods it makes evictable.
@@ -280,14 +280,28 @@ impl FixSearch<'_, '_> {
         pace: &Pace,
         tolerates: Tolerance<'_>,
     ) -> Result<Option<CandidateFixWithResults>, SearchFailure> {
-        let window = self.index.scenario.max_duration.map_or(f64::INFINITY, |window| window.as_secs_f64());
-        if let Some(Screening::Ran(top)) = self.screen(&setup.with(pace.change(pace.nodes)))?
-            && top.totals.seconds > window * HOPELESS_FACTOR
-            && is_tolerable(&top, &|it| it.subject == lateness() || tolerates(it))
-        {
+        if self.is_hopeless(setup, pace, tolerates)? {
             return Ok(None);
         }
         self.nearest(setup, pace, (pace.value + 1, pace.nodes), tolerates)
+    }
+
+    /// Whether the highest value is far too slow, and no lower one is likely to be faster.
+    fn is_hopeless(&self, setup: &Setup<'_>, pace: &Pace, tolerates: Tolerance<'_>) -> Result<bool, SearchFailure> {
+        let window = self.index.scenario.max_duration.map_or(f64::INFINITY, |window| window.as_secs_f64());
+        let Some(Screening::Ran(top)) = self.screen(&setup.with(pace.change(pace.nodes)))? else { return Ok(false) };
+        let is_only_late = is_tolerable(&top, &|it| it.subject == lateness() || tolerates(it));
+        if top.totals.seconds <= window * HOPELESS_FACTOR || !is_only_late {
+            return Ok(false);
+        }
+        // A tool that removes its extra nodes one by one, as EKS does, is fastest at a low value. The runs do not
+        // suffice to test that for each pool.
+        let low = pace.nodes.isqrt().max(pace.value + 1);
+        if pace.pool.is_some() {
+            return Ok(true);
+        }
+        let Some(Screening::Ran(run)) = self.screen(&setup.with(pace.change(low)))? else { return Ok(true) };
+        Ok(run.totals.seconds > window * HOPELESS_FACTOR)
     }
 
     /// The setup with the fastest screened value of `pace` that is only late.

@@ -5,12 +5,12 @@ use serde::Serialize;
 use super::pace::{Screening, Setup};
 use super::result::Advice;
 use super::search::{CandidateFixWithResults, FixSearch};
-use super::trials::MultiSeedResults;
+use super::trials::{MultiSeedResults, NormalAndSlowPodStartResults, ScenarioFixStep};
 use crate::base::{Collect, IntOrPercent, VecMap};
 use crate::prove::catalog::RootCause;
-use crate::prove::diagnosis::describe_problem;
+use crate::prove::diagnosis::{DiagnosedProblem, describe_problem};
 use crate::prove::policy::Policy;
-use crate::prove::remedies::{Pace, ScenarioIndex};
+use crate::prove::remedies::{Pace, ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::guesses::Guess;
 use crate::sim::outcome::{LIMIT, Verdict};
@@ -99,6 +99,11 @@ impl RangeLimit {
 }
 
 impl SettingRange {
+    fn nearest(&self, value: u32) -> Option<u32> {
+        let candidates = self.holds.iter().map(|interval| value.clamp(interval.min, interval.max));
+        candidates.min_by_key(|candidate| candidate.abs_diff(value))
+    }
+
     fn new(pace: &Pace, samples: &[Sample]) -> SettingRange {
         let mut holds: Vec<Interval> = Vec::new();
         let mut fails: Vec<RangeLimit> = Vec::new();
@@ -179,6 +184,48 @@ impl FixSearch<'_, '_> {
             }
         }
         Ok(())
+    }
+
+    /// Adds a value from the ranges of a refuted `advice` to `state`, as the fix of its `problems`, and confirms it on
+    /// `seeds`. A seed on which the value fails narrows the ranges. `None` if none is left.
+    pub(super) fn move_into_range(
+        &mut self,
+        state: &CandidateFixWithResults,
+        problems: &[DiagnosedProblem],
+        seeds: &[u64],
+        advice: &mut Advice,
+    ) -> Result<Option<(CandidateFixWithResults, NormalAndSlowPodStartResults)>, SearchFailure> {
+        for _ in 0..=self.retries {
+            let Some(change) = self.nearest_in_range(state, advice).filter(|_| !problems.is_empty()) else { break };
+            let mut steps = state.steps.clone();
+            for problem in problems {
+                let subject = problem.subject.clone();
+                self.original_problems.entry(subject.clone()).or_insert_with(|| problem.clone());
+                steps.push(ScenarioFixStep { changes: vec![change.clone()], is_standard_practice: false, subject });
+            }
+            let Some(moved) = self.evaluate_candidate(steps, &VecMap::new())? else { break };
+            let (confirmed, _) = self.confirm_on_unused_seeds(&moved, seeds, false)?;
+            let Some(&(seed, _)) = confirmed.normal_start.failing_seeds.first() else {
+                return Ok(Some((moved, confirmed)));
+            };
+            self.seeds.push(seed);
+            advice.ranges.clear();
+            advice.unsearched.clear();
+            self.add_ranges(state, advice)?;
+        }
+        let unconfirmed = advice.ranges.extract_if(.., |range| !range.holds.is_empty());
+        advice.unsearched.extend(unconfirmed.map(|range| range.path));
+        Ok(None)
+    }
+
+    /// The value nearest to the user's own, of the first setting that has one that holds.
+    fn nearest_in_range(&self, state: &CandidateFixWithResults, advice: &Advice) -> Option<SettingChange> {
+        let mut paces = self.index.paces();
+        paces.extend(ScenarioIndex::new(&state.scenario).paces());
+        advice.ranges.iter().find_map(|range| {
+            let own = paces.iter().find(|pace| pace.path() == range.path)?;
+            Some(own.change(range.nearest(own.value)?))
+        })
     }
 
     /// Screens the values in ascending order. After `runs` of them, it doubles the value in each step.

@@ -2,8 +2,9 @@
 
 use super::rule::Check::{Pool, Scenario, Served, Workload};
 use super::rule::{Fix, Hit, rules};
-use crate::base::Collect;
+use crate::base::{Collect, IntOrPercent};
 use crate::prove::remedies::{BARE_POD_FIX, ScenarioIndex};
+use crate::strategy::descriptor::Role;
 use crate::strategy::kubectl_drain_settings;
 use crate::world::ids::{AppId, PoolId};
 use crate::world::spec::{AppSpec, PdbSpec, PodController, Spread, WorkloadKind};
@@ -246,12 +247,31 @@ pub(super) fn full_pool(index: &ScenarioIndex<'_>, id: PoolId, with_pdb: bool) -
     let full = cpu > left * u64::from(pool.cpu) || memory > left * u64::from(pool.memory);
     let waits = here().any(|(id, app)| !app.is_daemon() && has_pdb(index, id));
     let name = &pool.name;
+    let fix = full_pool_fix(index, id)?;
     (full && waits == with_pdb).then(|| {
         Hit::new(
             format!(
                 "node pool `{name}` lacks the capacity for its pods while one node is drained (nodes left: {left})"
             ),
-            "add a node to the pool, or use a strategy that adds a surge node before each drain",
+            fix,
         )
     })
+}
+
+/// `None` if the pool's tool adds a node before each drain.
+fn full_pool_fix(index: &ScenarioIndex<'_>, id: PoolId) -> Option<&'static str> {
+    let strategy = &index.scenario.strategy;
+    let own = index.scenario.pool_strategies().iter().find(|own| own.pool == id);
+    let tool = own.map_or_else(|| strategy.descriptor(), |own| *own.tool);
+    let values = own.map_or(&strategy.values, |own| &own.values);
+    let is_positive = |key: &str| {
+        let count = values.find::<u64>(key).is_some_and(|count| count > 0);
+        count || values.find::<IntOrPercent>(key).is_some_and(|amount| amount.of_rounding_up(1) > 0)
+    };
+    match tool.roles.iter().find(|(role, _)| *role == Role::Surge) {
+        Some((_, key)) if is_positive(key) => None,
+        Some(_) => Some("add a node to the pool, or raise the strategy's surge above 0"),
+        None if tool.replaces_nodes => Some("add a node to the pool, unless the tool adds one before each drain"),
+        None => Some("add a node to the pool, or use a strategy that adds a surge node before each drain"),
+    }
 }

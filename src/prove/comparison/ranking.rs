@@ -111,6 +111,16 @@ pub struct Tie {
     pub differs: Vec<Difference>,
 }
 
+impl Tie {
+    /// Whether no difference, however large, would have been significant with so few seeds.
+    #[cfg(feature = "cli")]
+    pub(crate) fn lacks_seeds(&self) -> bool {
+        self.ranked_by.is_some_and(|lead| {
+            lead.interval.is_none() && matches!(lead.figure.per_run_accessor(), PerRunMetricAccessor::Amount(_))
+        })
+    }
+}
+
 /// Why the top-ranked variant of a comparison is not declared the winner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]

@@ -10,6 +10,7 @@ use crate::prove::fault_harm::cost::to_nanos;
 use crate::scenario::stress::Stress;
 use crate::sim::Outcome;
 use crate::sim::outcome::{FiredFault, LIMIT, UpgradeResult, Verdict};
+use crate::sim::result::disruption::Disruption;
 use crate::sim::result::rollback::RollbackFigures;
 
 /// How an upgrade ended.
@@ -108,6 +109,8 @@ pub struct RunMetrics {
     /// `None` in the shards of releases before model 35.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     expected_lost_bits: Option<u64>,
+    #[serde(default, skip_serializing_if = "Disruption::is_none")]
+    pub(crate) disruption: Disruption,
 }
 
 /// [`RollbackFigures`] in integers.
@@ -168,6 +171,7 @@ impl RunMetrics {
             most_moves: outcome.pods.max_moves_of_one,
             rollback: outcome.rollback.and_then(WayBack::of),
             expected_lost_bits: Some(outcome.requests.expected_lost.to_bits()),
+            disruption: outcome.disruption,
         }
     }
 

@@ -13,7 +13,8 @@ use super::palette::{
 use crate::base::Collect;
 use crate::prove::compare::{Comparison, VariantResult};
 use crate::report::figures::counted;
-use crate::report::sections::compare_content::{self as content, VariantStatus};
+use crate::report::sections::compare_columns;
+use crate::report::sections::compare_content::VariantStatus;
 use crate::report::sections::winner;
 
 pub(in crate::report) const TITLE_HEIGHT_PX: i32 = 50;
@@ -108,11 +109,11 @@ fn time_label(seconds: f64) -> String {
 fn draw_cost_time_chart(comparison: &Comparison, top: i32) -> Canvas {
     let mut canvas = Canvas::new(CHART_WIDTH_PX, 0);
     let items = vec![
-        LegendEntry::new(Swatch::Dot, GREEN, "safe on every seed"),
+        LegendEntry::new(Swatch::Dot, GREEN, "holds on every seed"),
         LegendEntry::new(Swatch::Solid, VERMILLION, "violates an objective"),
         LegendEntry::new(Swatch::Dot, ORANGE, "inconclusive"),
         LegendEntry::new(Swatch::Ring, BLUE, "recommended"),
-        LegendEntry::new(Swatch::Bar, MUTED_TEXT_COLOR, "5th to 95th percentile of the duration"),
+        LegendEntry::new(Swatch::Bar, MUTED_TEXT_COLOR, "spread between seeds, at the assumed pace"),
     ];
     legend::draw_legend_row(&mut canvas, CONTENT_LEFT_PX, top + 12, &items, NOTE_FONT_PX);
     let list_bottom = draw_variant_list(&mut canvas, comparison, top + 50);
@@ -228,7 +229,7 @@ fn draw_variant_list(canvas: &mut Canvas, comparison: &Comparison, top: i32) -> 
             canvas.text((left, y), &line, TEXT_FONT_PX, TEXT_COLOR, Align::Start);
             y += TEXT_LINE_HEIGHT_PX;
         }
-        let duration = content::median_duration_text(row);
+        let duration = compare_columns::median_duration_text(row);
         let figures = match row.completed {
             0 => format!("not plotted: {duration}"),
             _ => format!("{duration}, {:.2} node-hours, {}", row.extra_node_hours, status.short_label(row)),

@@ -8,7 +8,8 @@ use super::legend::{self, LegendEntry, Swatch};
 use super::palette::{BLUE, GRID_LINE_COLOR, MUTED_TEXT_COLOR, ORANGE, TEXT_COLOR, VERMILLION};
 use crate::base::Collect;
 use crate::prove::compare::Comparison;
-use crate::report::sections::compare_content::{self as content, VariantStatus};
+use crate::report::sections::compare_columns;
+use crate::report::sections::compare_content::VariantStatus;
 use crate::scenario::grid::Factor;
 
 const CELL_GRID_LEFT_PX: i32 = 270;
@@ -67,8 +68,12 @@ fn draw_heat_map(comparison: &Comparison, top: i32) -> Option<Canvas> {
     let [(row_factor, rows), (column_factor, columns)] = axis_factors(comparison)?;
     let mut canvas = Canvas::new(CHART_WIDTH_PX, 0);
     let items = vec![
-        LegendEntry::new(Swatch::Solid, BLUE.with_opacity(CELL_OPACITY_RANGE_PERCENT.0 as u8 * 2), "safe and fast"),
-        LegendEntry::new(Swatch::Solid, BLUE.with_opacity(CELL_OPACITY_RANGE_PERCENT.1 as u8), "safe and slow"),
+        LegendEntry::new(
+            Swatch::Solid,
+            BLUE.with_opacity(CELL_OPACITY_RANGE_PERCENT.0 as u8 * 2),
+            "holds, and is fast",
+        ),
+        LegendEntry::new(Swatch::Solid, BLUE.with_opacity(CELL_OPACITY_RANGE_PERCENT.1 as u8), "holds, and is slow"),
         LegendEntry::new(Swatch::Hatched, VERMILLION, "violates an objective"),
         LegendEntry::new(Swatch::Solid, ORANGE.with_opacity(35), "inconclusive"),
     ];
@@ -126,7 +131,7 @@ struct HeatMapCellArea {
 fn draw_heat_map_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize, area: HeatMapCellArea) {
     let HeatMapCellArea { x, y, width, height } = area;
     let (row, status) = (&comparison.rows[index], VariantStatus::for_ranked_variant(comparison, index));
-    let mut note = format!("{} node-hours", content::format_total(row, row.extra_node_hours));
+    let mut note = format!("{} node-hours", compare_columns::format_total(row, row.extra_node_hours));
     match status {
         VariantStatus::Winner | VariantStatus::Safe => {
             canvas.fill(x, y, width, height, BLUE.with_opacity(heat_map_cell_opacity(comparison, row.seconds.median)))
@@ -149,7 +154,7 @@ fn draw_heat_map_cell(canvas: &mut Canvas, comparison: &Comparison, index: usize
     }
     let middle = (x + width / 2, y + height / 2);
     let duration =
-        truncate_to(&content::median_duration_text(row), width - HEAT_MAP_CELL_GAP_PX, TEXT_FONT_PX + 3, true);
+        truncate_to(&compare_columns::median_duration_text(row), width - HEAT_MAP_CELL_GAP_PX, TEXT_FONT_PX + 3, true);
     canvas.bold_text((middle.0, middle.1 - 9), &duration, TEXT_FONT_PX + 3, TEXT_COLOR, Align::Middle);
     let note = if status == VariantStatus::Winner { format!("recommended, {note}") } else { note };
     let note = truncate_to(&format!("#{}: {note}", index + 1), width - HEAT_MAP_CELL_GAP_PX, NOTE_FONT_PX, false);

@@ -10,7 +10,7 @@ use crate::report::html::inputs::{self, Row};
 use crate::report::html::{self, Document, assumptions, definitions, figure, prose, section};
 use crate::report::layout::command;
 use crate::report::safe::escape_html;
-use crate::report::sections::compare_content::{self as content, MetricColumn, MetricTable, VariantStatus};
+use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
 use crate::report::sections::winner;
 use crate::scenario::inputs::Inputs;
 use crate::sim::outcome::Verdict;
@@ -22,30 +22,23 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
     let stated = comparison.rows.iter().map(stated).collect::<Option<Vec<_>>>().unwrap_or_default();
     let (shared, own) = split_inputs(&stated);
     let chart = figure(&compare_plot::chart_without_title(comparison).svg()?, "Cost against duration of each variant");
-    let mut body = vec![
-        recommendation_html(comparison),
-        section("ranking", "Ranking", &table_html(comparison, &content::wide_table(comparison))),
-    ];
-    let table_section = |id: &str, table: MetricTable| {
-        (!table.columns.is_empty()).then(|| section(id, table.title, &table_html(comparison, &table)))
-    };
-    body.extend(table_section("way-back", content::rollback_table(comparison)));
-    body.extend(table_section("risks", content::risk_table(comparison)));
-    body.push(section("rollback", "How each variant rolls back", &rollbacks_html(&stated)));
-    let clients = stated.first().map(inputs::client_note).unwrap_or_default();
-    body.push(section("inputs", "Inputs of all variants", &(definitions(shared) + &clients)));
+    let mut ranking = table_html(comparison, &content::page_table(comparison));
+    let problems = wrap_each_in_tags(&content::problem_lines(comparison), "<li>", "</li>");
+    if !problems.is_empty() {
+        ranking += &format!("<ul class=\"prose\">{problems}</ul>");
+    }
+    let mut body = vec![recommendation_html(comparison), section("ranking", "Ranking", &ranking)];
     body.push(section("cost", "Cost against duration", &chart));
     if let Some(heat_map) = HeatMap::draw_without_title(comparison) {
         let chart = figure(&heat_map.svg()?, "Duration of each combination of the two factors");
         body.push(section("heat-map", "Duration by combination", &chart));
     }
+    body.push(section("rollback", "How each variant rolls back", &rollbacks_html(&stated)));
+    let clients = stated.first().map(inputs::client_note).unwrap_or_default();
+    body.push(section("inputs", "Inputs of all variants", &(definitions(shared) + &clients)));
     let assumed = assumptions::render(&comparison.caveats, &comparison.existing_problems);
     body.push(section("assumptions", "Assumptions, as tested with the first variant", &assumed));
-    body.push(section("method", "Method", &method_section(comparison)));
-    body.push(section("variants", "Variants in detail", &variant_details_html(comparison, &own)));
-    body.extend(table_section("disruption", content::disruption_table(comparison)));
-    body.extend(table_section("margins", content::safety_margins_table(comparison)));
-    body.extend(table_section("paired", content::same_seed_comparison_table(comparison)));
+    body.push(details_html(comparison, &own));
     if !comparison.command.is_empty() {
         body.push(section("reproduce", "Reproduce", &html::command(&command::shell_quoted_line(&comparison.command))));
     }
@@ -64,6 +57,17 @@ pub(crate) fn render_comparison_html(comparison: &Comparison) -> Result<String, 
         scripts_html: String::new(),
     };
     Ok(document.render())
+}
+
+fn details_html(comparison: &Comparison, inputs: &[Vec<Row>]) -> String {
+    let tables = std::iter::once(content::ranking_metrics_table(comparison)).chain(content::detail_tables(comparison));
+    let mut html = String::new();
+    for (id, table) in ["seeds", "capacity", "disruption", "margins"].into_iter().zip(tables) {
+        html += &section(id, table.title, &table_html(comparison, &table));
+    }
+    html += &section("method", "Method", &method_section(comparison));
+    html += &section("variants", "Variants in detail", &variant_details_html(comparison, inputs));
+    format!("<details id=\"statistics\"><summary>{}</summary>\n{html}</details>\n", content::DETAILS)
 }
 
 /// Separates the inputs that all variants share from those of each variant.
@@ -87,7 +91,7 @@ fn rollbacks_html(variants: &[Inputs]) -> String {
 
 /// Escapes each text and wraps it in the `open` and `close` tags.
 fn wrap_each_in_tags(texts: &[String], open: &str, close: &str) -> String {
-    texts.iter().map(|text| format!("{open}{}{close}", escape_html(text))).collect()
+    texts.iter().map(|text| format!("{open}{}{close}", prose(text))).collect()
 }
 
 const fn status_css_class(status: VariantStatus) -> &'static str {
@@ -106,36 +110,21 @@ fn status_badge_html(comparison: &Comparison, variant_index: usize) -> String {
 }
 
 fn recommendation_html(comparison: &Comparison) -> String {
-    let mut cautions = winner::ranking_warnings(comparison);
-    if comparison.verdict() == Verdict::Undecided {
-        cautions.insert(0, format!("Undecided: {}.", content::why_undecided(comparison)));
-    }
-    let mut headline = winner::comparison_headline(comparison);
-    let mut figures = String::new();
-    if let Some(row) = comparison.rows.first().filter(|_| comparison.winner.is_some()) {
-        headline = format!("Use {}", row.label);
-        let table = content::wide_table(comparison);
-        // Make summary tiles only of the table's columns from "duration" on. The earlier columns are the ranking
-        // criteria, which the text that recommends the winner already states.
-        let first_tile_column =
-            table.columns.iter().position(|column| column.short_heading == "duration").unwrap_or_default();
-        let tile = |it: &MetricColumn| format!("<div><dt>{}</dt><dd>{}</dd></div>", it.long_heading, it.cells[0]);
-        let tiles: String = table.columns[first_tile_column..].iter().map(tile).collect();
-        figures = format!("<dl class=\"figures\">{tiles}</dl>");
-    }
+    let is_undecided = comparison.verdict() == Verdict::Undecided;
+    let undecided = is_undecided.then(|| format!("Undecided: {}.", content::why_undecided(comparison)));
     format!(
-        "<section id=\"recommendation\" class=\"{}\">\n<p class=\"eyebrow\">Recommendation</p><h2>{}</h2>\n\
-         {}{figures}{}\n</section>\n",
-        if comparison.winner.is_some() { "has-winner" } else { "no-winner" },
-        escape_html(&headline),
-        wrap_each_in_tags(&winner::ranking_reason_sentences(comparison), "<p>", "</p>"),
-        wrap_each_in_tags(&cautions, "<p class=\"caution\">", "</p>"),
+        "<section id=\"recommendation\" class=\"{}\">\n{}<h2>{}</h2>\n{}<p>{}</p>\n</section>\n",
+        if comparison.winner.is_some() && !is_undecided { "has-winner" } else { "no-winner" },
+        wrap_each_in_tags(undecided.as_slice(), "<p><strong>", "</strong></p>"),
+        escape_html(&winner::comparison_headline(comparison)),
+        wrap_each_in_tags(&content::cautions(comparison), "<p class=\"caution\">", "</p>"),
+        escape_html(&winner::ranking_reason_sentences(comparison).join(" ")),
     )
 }
 
 fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
     let headings: String =
-        table.columns.iter().map(|it| format!("<th scope=\"col\">{}</th>", it.long_heading)).collect();
+        table.columns.iter().map(|it| format!("<th scope=\"col\">{}</th>", escape_html(&it.long_heading))).collect();
     let line = |(index, cells): (usize, Vec<&str>)| {
         format!(
             "<tr class=\"{}\"><td class=\"rank\">{rank}</td><th scope=\"row\"><a href=\"#variant-{rank}\">{}</a></th>\
@@ -150,9 +139,10 @@ fn table_html(comparison: &Comparison, table: &MetricTable) -> String {
     format!(
         "<div class=\"scroll\" tabindex=\"0\"><table class=\"figures\">\n<thead><tr><th scope=\"col\">#</th><th \
          scope=\"col\" class=\"left\">Variant</th><th scope=\"col\" class=\"left\">Result</th>{headings}</tr></thead>\n\
-         <tbody>\n{}</tbody></table></div>\n<p class=\"note\">{}</p>",
+         <tbody>\n{}</tbody></table></div>\n{}<p class=\"note\">{}</p>",
         table.rows().map(line).collect::<String>(),
-        escape_html(&table.column_definitions_text(|column| column.long_heading))
+        wrap_each_in_tags(table.common_text(|column| &column.long_heading).as_slice(), "<p>", "</p>"),
+        escape_html(&table.column_definitions_text(|column| &column.long_heading))
     )
 }
 
@@ -184,7 +174,7 @@ fn variant_details_html(comparison: &Comparison, inputs: &[Vec<Row>]) -> String 
             escape_html(&row.label),
             status_badge_html(comparison, index),
             html::codes(&row.settings),
-            content::variant_detail_lines(row, comparison.seeds).iter().map(item).collect::<String>(),
+            content::variant_detail_lines(row, row.causes(), comparison.seeds).iter().map(item).collect::<String>(),
             definitions(inputs.get(index).cloned().unwrap_or_default()),
             rank = index + 1,
         )

@@ -15,15 +15,11 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     if comparison.verdict() == Verdict::Undecided {
         blocks.push(format!("**Undecided:** {}.", content::why_undecided(comparison)));
     }
-    blocks.push("## Recommendation".to_owned());
-    blocks.push(bullet_list(winner::ranking_reason_sentences(comparison).iter().map(|it| escape_md(it))));
-    let cautions = winner::ranking_warnings(comparison);
+    let cautions = content::cautions(comparison);
     blocks.extend(cautions.iter().map(|caution| format!("> **Caution:** {}", escape_md(caution))));
-    blocks.push(markdown_table(comparison, "Ranking", &content::wide_table(comparison)));
-    let table_section =
-        |table: MetricTable| (!table.columns.is_empty()).then(|| markdown_table(comparison, table.title, &table));
-    blocks.extend(table_section(content::rollback_table(comparison)));
-    blocks.extend(table_section(content::risk_table(comparison)));
+    blocks.push(bullet_list(winner::ranking_reason_sentences(comparison).iter().map(|it| escape_md(it))));
+    blocks.push(markdown_table(comparison, "Ranking", &content::page_table(comparison)));
+    blocks.push(bullet_list(content::problem_lines(comparison).iter().map(|line| escape_md(line))));
     blocks.push("![Cost against duration, with the unsafe variants marked](compare.svg)".to_owned());
     if HeatMap::can_draw_comparison(comparison) {
         blocks.push("![Heat map of the two factors](heat-map.svg)".to_owned());
@@ -31,27 +27,28 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     blocks.extend(["## Assumptions".to_owned(), escape_md(&content::ranking_method_text(comparison))]);
     let notes = content::assumptions_section_notes(comparison).into_iter();
     blocks.push(bullet_list(notes.map(|(label, note)| format!("**{label}:** {}", escape_md(&note)))));
+    if !comparison.command.is_empty() {
+        blocks.push(format!("## Reproduce\n\n    {}", command::shell_quoted_line(&comparison.command)));
+    }
+    blocks.push(format!("<details><summary>{}</summary>", content::DETAILS));
     if !comparison.differences.is_empty() {
         let differences = comparison.differences.iter();
         let rows = differences.map(|it| format!("| {} | {} |\n", escape_md(&it.key), escape_md(&it.message)));
         blocks.push("These settings differ although you did not vary them:".to_owned());
         blocks.push(format!("| Setting | Values |\n|---|---|\n{}", rows.collect::<String>()));
     }
-    if !comparison.command.is_empty() {
-        blocks.push(format!("## Reproduce\n\n    {}", command::shell_quoted_line(&comparison.command)));
-    }
-    blocks.extend(table_section(content::disruption_table(comparison)));
-    blocks.extend(table_section(content::safety_margins_table(comparison)));
-    blocks.extend(table_section(content::same_seed_comparison_table(comparison)));
+    let tables = std::iter::once(content::ranking_metrics_table(comparison)).chain(content::detail_tables(comparison));
+    blocks.extend(tables.map(|table| markdown_table(comparison, table.title, &table)));
     blocks.push("## Variants".to_owned());
     for (index, row) in comparison.rows.iter().enumerate() {
         blocks.push(format!("### {}. {}", index + 1, escape_md(&row.name)));
         let settings = (!row.settings.is_empty()).then(|| format!("settings: {}", row.settings.join(", ")));
-        let lines = settings.into_iter().chain(content::variant_detail_lines(row, comparison.seeds));
+        let lines = settings.into_iter().chain(content::variant_detail_lines(row, row.causes(), comparison.seeds));
         let item =
             |line: String| format!("{}- {}\n", if line.starts_with(' ') { "  " } else { "" }, escape_md(line.trim()));
         blocks.push(lines.map(item).collect());
     }
+    blocks.push("</details>".to_owned());
     let blocks = blocks.iter().map(|block| block.trim_end()).filter(|block| !block.is_empty()).collect_vec();
     blocks.join("\n\n") + "\n"
 }
@@ -61,16 +58,23 @@ fn bullet_list(items: impl Iterator<Item = String>) -> String {
 }
 
 fn markdown_table(comparison: &Comparison, title: &str, table: &MetricTable) -> String {
-    let headings: String = table.columns.iter().map(|column| format!(" {} |", column.long_heading)).collect();
+    let headings: String =
+        table.columns.iter().map(|column| format!(" {} |", escape_md(&column.long_heading))).collect();
     let line = |(index, cells): (usize, Vec<&str>)| {
         let row = &comparison.rows[index];
         let status = VariantStatus::for_ranked_variant(comparison, index).short_label(row);
-        format!("| {} | {} | {status} | {} |\n", index + 1, escape_md(&row.label), cells.join(" | "))
+        format!(
+            "| {} | {} | {status} | {} |\n",
+            index + 1,
+            escape_md(&row.label),
+            cells.into_iter().map(escape_md).collect_vec().join(" | ")
+        )
     };
+    let common = table.common_text(|column| &column.long_heading).map(|text| text + " ").unwrap_or_default();
     format!(
         "## {title}\n\n| # | Variant | Result |{headings}\n|--:|---|---|{}\n{}\n{}",
         "--:|".repeat(table.columns.len()),
         table.rows().map(line).collect::<String>(),
-        escape_md(&table.column_definitions_text(|column| column.long_heading))
+        escape_md(&(common + &table.column_definitions_text(|column| &column.long_heading)))
     )
 }

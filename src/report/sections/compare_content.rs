@@ -1,17 +1,26 @@
 //! The tables and notes of a comparison, which the text, Markdown and HTML reports lay out.
 
-use super::winner::{most_common_failure, signed_duration};
-use crate::base::words::mentions;
-use crate::base::{Collect, VecMap};
+use super::compare_columns::{self as metrics, Labels, MetricColumn};
+use super::compare_times;
+use super::winner::{self, most_common_failure, signed_duration};
+use crate::base::words::{abbreviated_list, mentions};
+use crate::base::{Collect, DynSort, VecMap};
+use crate::observe::laws;
 use crate::prove::compare::{Comparison, FinalState, PairedComparison, VariantResult};
 use crate::prove::drawn::RunEnding;
+use crate::prove::finding_sort_key;
 use crate::prove::risk::Chance;
 use crate::report::figures::{counted, format_count, format_duration, reformat_timestamp, short_length};
-use crate::report::sections::{caveats, pool_times, risk_text};
+use crate::report::sections::{caveats, finding_list, pool_times, risk_text};
+use crate::sim::findings::Finding;
 use crate::sim::outcome::{NodeCount, Verdict};
 
-const NOT_OBSERVABLE_CELL_TEXT: &str = "n/o";
-
+/// The most variants that are named for one finding.
+const MAX_NAMED_VARIANTS: usize = 3;
+/// The most gaps and assumptions beside the recommendation of a page.
+const MAX_LEADING_CAVEATS: usize = 3;
+/// The title of the closed section of a page.
+pub(crate) const DETAILS: &str = "Statistics and details";
 const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 
 /// Why the ranking of an undecided comparison could change.
@@ -56,7 +65,8 @@ impl VariantStatus {
         match self {
             VariantStatus::Winner => "recommended",
             VariantStatus::Safe if !row.shortfalls.is_empty() => "less available",
-            VariantStatus::Safe => "safe",
+            VariantStatus::Safe if row.expected_lost > 0.0 => "allowed loss",
+            VariantStatus::Safe => "holds",
             VariantStatus::Unsafe if row.violations.keys().eq([crate::sim::outcome::DURATION]) => "too slow",
             VariantStatus::Unsafe if row.verdict != Verdict::Refuted => "unsafe with one fault",
             VariantStatus::Unsafe if row.minor => "minor loss",
@@ -70,17 +80,6 @@ impl VariantStatus {
     }
 }
 
-/// A table column: one metric for every variant.
-pub(crate) struct MetricColumn {
-    /// The column's shorter heading, for terminal reports.
-    pub(crate) short_heading: &'static str,
-    /// The column's heading in Markdown and HTML reports.
-    pub(crate) long_heading: &'static str,
-    /// An explanation of the metric for the table's legend, if the heading needs one.
-    pub(crate) definition: Option<&'static str>,
-    pub(crate) cells: Vec<String>,
-}
-
 /// A table with one row for each variant and one column for each metric.
 pub(crate) struct MetricTable {
     pub(crate) title: &'static str,
@@ -89,93 +88,59 @@ pub(crate) struct MetricTable {
     /// The zero-based rank of the compared scenario that the table's first row shows.
     pub(crate) first_row_index: usize,
     pub(crate) columns: Vec<MetricColumn>,
-}
-
-/// The headings and the definition of a table column. `definition` is empty if the heading explains itself.
-struct MetricColumnLabels {
-    short_heading: &'static str,
-    long_heading: &'static str,
-    definition: &'static str,
-    /// The cell's text for a variant that has no value.
-    placeholder: &'static str,
-}
-
-impl MetricColumnLabels {
-    const fn new(short_heading: &'static str, long_heading: &'static str, definition: &'static str) -> Self {
-        Self { short_heading, long_heading, definition, placeholder: "-" }
-    }
-
-    /// Builds the table column by calling `cell_text` for each row in `rows`. `None` if no row has a value.
-    fn column_if_not_empty<T>(self, rows: &[T], cell_text: impl Fn(&T) -> Option<String>) -> Option<MetricColumn> {
-        let cells = rows.iter().map(cell_text).collect_vec();
-        cells.iter().any(Option::is_some).then(|| MetricColumn {
-            short_heading: self.short_heading,
-            long_heading: self.long_heading,
-            definition: (!self.definition.is_empty()).then_some(self.definition),
-            cells: cells.into_iter().map(|cell| cell.unwrap_or_else(|| self.placeholder.to_owned())).collect_vec(),
-        })
-    }
+    /// The columns that are left out, because they are equal in all rows.
+    common: Vec<MetricColumn>,
 }
 
 fn build_metric_table(title: &'static str, note: &str, columns: Vec<Option<MetricColumn>>) -> MetricTable {
     let columns = columns.into_iter().flatten().collect_vec();
-    MetricTable { title, note: note.to_owned(), first_row_index: 0, columns }
+    MetricTable { title, note: note.to_owned(), first_row_index: 0, columns, common: Vec::new() }
 }
 
-/// A variant's median upgrade duration, or how its upgrade ends if it never completes.
-pub(crate) fn median_duration_text(row: &VariantResult) -> String {
-    match most_common_failure(row).filter(|_| row.completed == 0) {
-        Some(ending) => ending.name().to_owned(),
-        None => short_length(row.seconds.median),
-    }
-}
-
-/// Formats a total that accumulates during a run, such as node-hours, with two decimals. Appends `+` (at least) if one
-/// of the runs in `row` stopped before its upgrade ended.
-pub(crate) fn format_total(row: &VariantResult, amount: f64) -> String {
-    format!("{amount:.2}{}", if row.endings.keys().all(|ending| ending.is_final()) { "" } else { "+" })
-}
-
-/// The one table of the short report, and further columns for it, the most useful first.
-pub(crate) fn summary_table(comparison: &Comparison) -> (MetricTable, Vec<MetricColumn>) {
-    const HEADINGS: [&str; 6] = ["duration", "lost", "downtime", "API gap", "tolerance", "cost"];
-    let mut all = wide_table(comparison).columns;
-    all.extend(safety_margins_table(comparison).columns);
-    all.extend(disruption_table(comparison).columns);
-    let mut take = |heading| Some(all.swap_remove(all.iter().position(|column| column.short_heading == heading)?));
-    let mut columns = HEADINGS.map(&mut take).into_iter().collect_vec();
-    if columns.last().is_some_and(Option::is_none) {
-        columns.push(take("node-hours"));
-    }
-    let peak = take("peak nodes").filter(|column| column.cells.iter().any(|cell| cell != "0"));
-    let peak = peak.map(|column| MetricColumn { short_heading: "peak", ..column });
-    let further = [peak, take("degraded"), take("moves (max)")].into_iter().flatten().collect_vec();
-    (build_metric_table("Results", "", columns), further)
-}
-
-/// The table of how often pods move, and for how long the API is degraded.
-pub(crate) fn disruption_table(comparison: &Comparison) -> MetricTable {
-    /// A shorter time is not worth a column. An estimate.
-    const NOTABLE_DEGRADED_S: f64 = 1.0;
-    let labels = MetricColumnLabels::new;
+/// The duration, and the metrics in which the variants differ.
+pub(crate) fn summary_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
-    let moves = labels("moves (max)", "Moves per pod (most)", "is how often a pod is replaced, on average and at most");
-    let most = |row: &VariantResult| row.runs.iter().map(|run| run.most_moves).max();
-    let degraded = labels("degraded", "API degraded", "is the median time for which some API requests fail");
-    let is_degraded = rows.iter().any(|row| row.usual_api_degraded() >= NOTABLE_DEGRADED_S);
-    let columns = vec![
-        moves.column_if_not_empty(rows, |row| Some(format!("{:.2} ({})", row.moves_per_pod, most(row)?))),
-        degraded.column_if_not_empty(rows, |row| is_degraded.then(|| short_length(row.usual_api_degraded()))),
-    ];
+    let range = metrics::RANGE.column(rows);
+    let mut table = build_metric_table("Results", endless_note(rows), vec![metrics::DURATION.column(rows)]);
+    table.add_differing(range.into_iter().chain(metrics::candidates(rows)));
+    table
+}
+
+/// The one table of a page, which has room for the way back and the risks.
+pub(crate) fn page_table(comparison: &Comparison) -> MetricTable {
+    /// An estimate of the columns that fit on a printed page.
+    const ROOM: usize = 9;
+    let mut table = summary_table(comparison);
+    let optional = table.columns.extract_if(.., |column| column.is_optional).collect_vec();
+    for further in [rollback_table(comparison), risk_table(comparison)] {
+        if !further.columns.is_empty() {
+            table.note = format!("{} {}", table.note, further.note);
+            table.add_differing(further.columns);
+        }
+    }
+    let room = ROOM.saturating_sub(table.columns.len());
+    table.columns.extend(optional.into_iter().take(room));
+    table
+}
+
+/// The tables of all metrics that the ranking does not count.
+pub(crate) fn detail_tables(comparison: &Comparison) -> [MetricTable; 3] {
+    [costs_table(comparison), disruption_table(comparison), safety_margins_table(comparison)]
+}
+
+fn disruption_table(comparison: &Comparison) -> MetricTable {
+    let rows = &comparison.rows;
+    let mut columns = metrics::HARM.iter().map(|metric| metric.column(rows)).collect_vec();
+    columns.extend([metrics::MOVES.column(rows), metrics::DEGRADED.column(rows)]);
+    columns.extend(metrics::own_measures(rows).into_iter().map(Some));
     build_metric_table("Disruption", "", columns)
 }
 
 /// The table of the metrics that the ranking is based on.
 pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
-    let labels = MetricColumnLabels::new;
+    let labels = Labels::new;
     let (rows, of_seeds) = (&comparison.rows, |some: u64| Some(format!("{some}/{}", comparison.seeds)));
     let failed = labels("failed", "Failed", "counts the seeds that violate an objective");
-    let downtime = labels("downtime", "Downtime", "is the usual downtime of the workload that has the most");
     let p95 = labels("p95", "p95", "is the 95th percentile of the duration");
     let faults = labels("faults", "Faults fired", "counts the faults that fired during the upgrade, over all seeds");
     let has_faults = rows.iter().any(|row| row.faults_fired > 0 || !row.faults_missed.is_empty());
@@ -183,10 +148,13 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
         failed.column_if_not_empty(rows, |row| of_seeds(row.refuted)),
         labels("complete", "Completed", "").column_if_not_empty(rows, |row| of_seeds(row.completed)),
         faults.column_if_not_empty(rows, |row| has_faults.then(|| format_count(row.faults_fired))),
-        labels("lost", "Requests lost", "").column_if_not_empty(rows, |row| Some(format_count(row.lost.median as u64))),
-        downtime.column_if_not_empty(rows, |row| row.usual_downtime().map(short_length)),
-        labels("duration", "Duration", "").column_if_not_empty(rows, |row| Some(median_duration_text(row))),
-        p95.column_if_not_empty(rows, |row| (row.completed > 0).then(|| short_length(row.seconds.high))),
+        metrics::LOST.full_column(rows),
+        metrics::DOWNTIME.full_column(rows).filter(|_| rows.iter().any(|row| row.usual_downtime().is_some())),
+        metrics::DURATION.column(rows),
+        metrics::RANGE.column(rows),
+        p95.column_if_not_empty(rows, |row| {
+            (row.completed > 0 && row.estimated_s.is_none()).then(|| compare_times::length(row, row.seconds.high))
+        }),
     ];
     let note = "Requests and times are medians. Only a completed upgrade has a duration.";
     build_metric_table("Request loss and duration", note, columns)
@@ -194,13 +162,13 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
 
 /// The table of the way back. It has no columns unless a variant made the scenario's rollback.
 pub(crate) fn rollback_table(comparison: &Comparison) -> MetricTable {
-    let labels = MetricColumnLabels::new;
+    let labels = Labels::new;
     let rows = &comparison.rows;
     let time = labels("time back", "Time back", "lasts until all workers run the old version again");
     let nodes = labels("new nodes", "Nodes changed", "counts the workers that had the new image");
     let lost = labels("lost on the way", "Lost on the way", "");
     let columns = vec![
-        time.column_if_not_empty(rows, |row| Some(short_length(row.rollback?.seconds.median))),
+        time.column_if_not_empty(rows, |row| Some(compare_times::length(row, row.rollback?.seconds.median))),
         nodes.column_if_not_empty(rows, |row| Some(format_count(row.rollback?.nodes.median as u64))),
         lost.column_if_not_empty(rows, |row| Some(format_count(row.rollback?.lost.median as u64))),
     ];
@@ -209,7 +177,7 @@ pub(crate) fn rollback_table(comparison: &Comparison) -> MetricTable {
 
 /// The table of flaws and residual risks. It has no columns unless that harm was measured.
 pub(crate) fn risk_table(comparison: &Comparison) -> MetricTable {
-    let labels = MetricColumnLabels::new;
+    let labels = Labels::new;
     let rows = &comparison.rows;
     let odds =
         |chance: Option<Chance>| chance.map_or_else(|| "none".to_owned(), |it| risk_text::format_odds(it.chance));
@@ -236,67 +204,47 @@ pub(crate) fn risk_table(comparison: &Comparison) -> MetricTable {
 }
 
 /// The comparison table of maintenance windows used, extra capacity and its price.
-pub(crate) fn costs_table(comparison: &Comparison) -> MetricTable {
-    let labels = MetricColumnLabels::new;
+fn costs_table(comparison: &Comparison) -> MetricTable {
     let rows = &comparison.rows;
-    let windows = labels("windows", "Windows", "is the number of maintenance windows needed at the 95th percentile");
-    let peak = labels("peak nodes", "Peak extra nodes", "is the most nodes above the normal cluster size in any run");
-    let hours = labels("node-hours", "Extra node-hours", "is the mean use above that size");
-    let cost = labels("cost", "Cost", "is the price of those node-hours");
     let columns = vec![
-        windows.column_if_not_empty(rows, |row| row.maintenance_windows.map(format_count)),
-        peak.column_if_not_empty(rows, |row| Some(format_count(row.peak_extra_nodes))),
-        hours.column_if_not_empty(rows, |row| Some(format_total(row, row.extra_node_hours))),
-        cost.column_if_not_empty(rows, |row| row.extra_cost.map(|cost| format_total(row, cost))),
+        metrics::WINDOWS.column(rows),
+        metrics::PEAK.full_column(rows),
+        metrics::NODE_HOURS.column(rows),
+        metrics::COST.column(rows),
     ];
-    let never_ends = rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final()));
-    let note = "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.";
-    build_metric_table("Capacity and cost", if never_ends { note } else { "" }, columns)
+    build_metric_table("Capacity and cost", endless_note(rows), columns)
 }
 
-/// The columns of [`ranking_metrics_table`] followed by those of [`costs_table`], for reports that are wide enough.
-pub(crate) fn wide_table(comparison: &Comparison) -> MetricTable {
-    let (mut table, costs) = (ranking_metrics_table(comparison), costs_table(comparison));
-    table.columns.extend(costs.columns);
-    MetricTable { note: format!("{} {}", table.note, costs.note), ..table }
+fn endless_note(rows: &[VariantResult]) -> &'static str {
+    match rows.iter().any(|row| row.endings.keys().any(|ending| !ending.is_final())) {
+        true => "\"+\" marks an upgrade that never ends, and is counted only until the simulation stops.",
+        false => "",
+    }
 }
 
 /// The comparison table that shows how close each variant came to an outage.
-pub(crate) fn safety_margins_table(comparison: &Comparison) -> MetricTable {
-    let labels = MetricColumnLabels::new;
+fn safety_margins_table(comparison: &Comparison) -> MetricTable {
+    let labels = Labels::new;
     let rows = &comparison.rows;
-    let tolerance = labels(
-        "tolerance",
-        "etcd tolerance",
-        "is the lowest number of further etcd members that could have failed (negative if quorum was lost)",
-    );
     let at_risk = labels("at risk", "Time at risk", "is the median time in which a request could have been lost");
-    let gap = labels("API gap", "API gap", "is the longest API server outage");
-    let ready = labels("min ready", "Lowest Ready share", "is the lowest share of Ready pods in any workload");
     let no_return = labels(
         "no return",
         "Point of no return",
         "is the time until a control-plane node runs the new version and cannot be rolled back",
     );
-    let hidden_if_managed = |metric| MetricColumnLabels { placeholder: NOT_OBSERVABLE_CELL_TEXT, ..metric };
     let columns = vec![
-        hidden_if_managed(tolerance)
-            .column_if_not_empty(rows, |row| row.quorum_margin.map(|margin| format!("{margin:+}"))),
+        metrics::TOLERANCE.column(rows),
         at_risk.column_if_not_empty(rows, |row| Some(short_length(row.exposed_s.median))),
-        gap.column_if_not_empty(rows, |row| row.api_gap_s.map(short_length)),
-        ready
-            .column_if_not_empty(rows, |row| row.min_ready.as_ref().map(|(_, share)| format!("{:.0}%", share * 100.0))),
+        metrics::API_GAP.full_column(rows),
+        metrics::CAPACITY.column(rows),
         no_return.column_if_not_empty(rows, |row| row.no_return_s.map(short_length)),
     ];
-    let is_hidden =
-        columns.iter().flatten().flat_map(|column| &column.cells).any(|cell| cell == NOT_OBSERVABLE_CELL_TEXT);
-    let note = "\"n/o\" means not observable, because the control plane is managed.";
-    build_metric_table("Safety margins", if is_hidden { note } else { "" }, columns)
+    build_metric_table("Safety margins", "", columns)
 }
 
 /// The table that compares every other variant with the top-ranked variant on the same seeds.
 pub(crate) fn same_seed_comparison_table(comparison: &Comparison) -> MetricTable {
-    let labels = MetricColumnLabels::new;
+    let labels = Labels::new;
     let pairs = &comparison.pairs;
     let range = |interval: Option<(f64, f64)>| {
         interval.map(|(low, high)| format!("{}..{}", signed_duration(low), signed_duration(high)))
@@ -324,9 +272,26 @@ pub(crate) fn confidence_percent_text(comparison: &Comparison) -> String {
 }
 
 impl MetricTable {
+    fn add_differing(&mut self, columns: impl IntoIterator<Item = MetricColumn>) {
+        for column in columns {
+            if column.common_cell().is_none() {
+                self.columns.push(column);
+            } else if !column.is_optional {
+                self.common.push(column);
+            }
+        }
+    }
+
+    /// A sentence with the figures that all variants share.
+    pub(crate) fn common_text(&self, heading: fn(&MetricColumn) -> &str) -> Option<String> {
+        let figures = self.common.iter().filter_map(|it| Some(format!("{} {}", heading(it), it.common_cell()?)));
+        (!self.common.is_empty()).then(|| format!("Equal in all: {}.", figures.collect_vec().join("; ")))
+    }
+
     /// The table's note and the definitions of its columns. `heading` gives the name to use for each column.
-    pub(crate) fn column_definitions_text(&self, heading: fn(&MetricColumn) -> &'static str) -> String {
-        let definitions = self.columns.iter().filter_map(|it| Some(format!("\"{}\" {}.", heading(it), it.definition?)));
+    pub(crate) fn column_definitions_text(&self, heading: fn(&MetricColumn) -> &str) -> String {
+        let defined = self.columns.iter().chain(&self.common).filter(|it| !it.definition.is_empty());
+        let definitions = defined.map(|it| format!("\"{}\" {}.", heading(it), it.definition));
         definitions.chain([self.note.clone()]).collect_vec().join(" ").trim_end().to_owned()
     }
 
@@ -357,14 +322,67 @@ pub(crate) fn comparison_setup_notes(comparison: &Comparison) -> Vec<(&'static s
     let shared = comparison.shared_infrastructure.iter().map(|note| ("Shared", note.clone()));
     let kinds = (!comparison.fault_kinds.is_empty()).then(|| ("Faults", comparison.fault_kinds.join(", ")));
     let warnings = variant_warnings(comparison).into_iter().map(|warning| ("Warning", warning));
-    let search = search_note(comparison).map(|note| ("Search", note));
-    settings.chain(search).chain(kinds).chain(shared).chain(warnings).collect_vec()
+    settings.chain(kinds).chain(shared).chain(warnings).collect_vec()
 }
 
-/// Says that the variants had more runs than the comparison has seeds, if they had.
-pub(crate) fn search_note(comparison: &Comparison) -> Option<String> {
-    let runs = comparison.rows.iter().map(|row| row.search_runs).max().filter(|runs| *runs > comparison.seeds)?;
-    Some(format!("each verdict also covers the search of `rollproof run`, with up to {}", counted(runs, "run")))
+/// What could make the ranking misleading, for the top of a page.
+pub(crate) fn cautions(comparison: &Comparison) -> Vec<String> {
+    let mut cautions = winner::ranking_warnings(comparison, &format!("under \"{DETAILS}\""));
+    let caveats = &comparison.caveats;
+    let gaps = caveats.gaps.iter().filter(|gap| !gap.accepted);
+    let mut doubts = gaps.map(|gap| format!("Not simulated: {}.", gap.located_message())).collect_vec();
+    doubts.extend(caveats.assumptions.iter().filter_map(|it| Some(format!("{}.", it.consequence.as_ref()?))));
+    if let more @ 1.. = doubts.len().saturating_sub(MAX_LEADING_CAVEATS) {
+        doubts.truncate(MAX_LEADING_CAVEATS);
+        doubts.push(format!("The assumptions below have {more} more."));
+    }
+    cautions.extend(doubts);
+    cautions
+}
+
+/// Each finding of any variant once, worst first. Its text names the variants that have it, unless all do.
+pub(crate) fn findings<'c>(comparison: &'c Comparison) -> Vec<(Finding, String)> {
+    let fold = |row: &'c VariantResult| finding_list::fold_groups(&row.findings.iter().collect_vec());
+    let folded = comparison.rows.iter().map(fold).collect_vec();
+    let mut variants: VecMap<_, (&Finding, Vec<&str>)> = VecMap::new();
+    for (row, findings) in comparison.rows.iter().zip(&folded) {
+        for finding in findings.iter().map(AsRef::<Finding>::as_ref) {
+            // Every tool that stops has the same id, but its own error. So has every variant's value of a measure.
+            let is_stop = finding.invariant == laws::COMPLETION && finding.workload.is_none();
+            let error = Some(&finding.problem).filter(|_| is_stop || finding.breach.is_some());
+            let key = (finding.accepted, finding.severity, &finding.id, &finding.object, error);
+            let (largest, labels) = variants.entry(key).or_insert((finding, Vec::new()));
+            if finding.downtime_s > largest.downtime_s {
+                *largest = finding;
+            }
+            labels.push(&row.label);
+            labels.dedup();
+        }
+    }
+    let mut entries = variants.into_values().collect_vec();
+    entries.dyn_sort_by_key(|(finding, _)| finding_sort_key(finding));
+    let mut findings = Vec::new();
+    for (finding, labels) in entries {
+        let only = match labels.len() == comparison.rows.len() {
+            true => String::new(),
+            false => format!(" ({})", abbreviated_list(&labels, MAX_NAMED_VARIANTS, "more variant")),
+        };
+        findings.push((finding.clone(), finding.title() + &only));
+    }
+    findings
+}
+
+/// The worst findings and the warnings, for the list below the table of a page.
+pub(crate) fn problem_lines(comparison: &Comparison) -> Vec<String> {
+    const MAX_FINDINGS: usize = 8;
+    let all = findings(comparison);
+    let worst = all.iter().take(MAX_FINDINGS);
+    let mut lines = worst.map(|(finding, text)| format!("{}: {text}", finding.label())).collect_vec();
+    if let more @ 1.. = all.len().saturating_sub(MAX_FINDINGS) {
+        lines.push(format!("and {more} more under \"{DETAILS}\""));
+    }
+    lines.extend(variant_warnings(comparison).iter().map(|warning| format!("warning: {warning}")));
+    lines
 }
 
 /// The warnings about the variants' scenarios. One that applies to only some variants names them.
@@ -390,8 +408,8 @@ pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'stati
 
 /// Lines that explain one compared scenario's result, such as the causes of a failure and the final state of its nodes.
 /// An indented line belongs to the line before it.
-pub(crate) fn variant_detail_lines(row: &VariantResult, seeds: u64) -> Vec<String> {
-    let mut lines = row.mechanism.iter().map(|line| reformat_timestamp(line)).collect_vec();
+pub(crate) fn variant_detail_lines(row: &VariantResult, mechanism: &[String], seeds: u64) -> Vec<String> {
+    let mut lines = mechanism.iter().map(|line| reformat_timestamp(line)).collect_vec();
     lines.extend(row.findings.iter().map(|finding| format!("{}: {}", finding.label(), finding.title())));
     lines.extend(row.replay.iter().map(|replay| format!("replay, in the result directory: {replay}")));
     lines.extend(row.assumptions.iter().filter_map(|it| Some(format!("assumed: {}", it.consequence.as_ref()?))));

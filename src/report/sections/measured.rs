@@ -24,10 +24,7 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
     // Findings can come from a rerun without the blocker.
     let is_blocked = matches!(measured.result, UpgradeResult::Failed | UpgradeResult::Stalled);
     let until = if is_blocked && measured.lost == 0 { " until then" } else { "" };
-    let requests = match measured.sent {
-        0 => "no requests sent".to_owned(),
-        sent => format!("{} of {} lost{rates}{until}", format_count(measured.lost), counted(sent, "request")),
-    };
+    let requests = traffic(measured, &format!("{rates}{until}"));
     let plane = if measured.is_calculated { String::new() } else { format!("; {}", control_plane(measured)) };
     page.paragraph("  ", &format!("{condition}seed {}: {upgrade}; {requests}{plane}", measured.seed));
     if measured.is_calculated {
@@ -47,6 +44,24 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
     for line in worse_figures(measured) {
         page.paragraph("  ", &line);
     }
+}
+
+/// The lost requests, followed by `qualifier`, and the sessions that ended.
+fn traffic(measured: &Measured, qualifier: &str) -> String {
+    let counts = measured.disruption;
+    let sent = measured.sent.saturating_sub(counts.opened_sessions);
+    let lost = measured.lost.saturating_sub(counts.cut_sessions);
+    let mut parts = Vec::new();
+    if sent > 0 {
+        parts.push(format!("{} of {} lost{qualifier}", format_count(lost), counted(sent, "request")));
+    }
+    if counts.closed_sessions > 0 {
+        let closed = counted(counts.closed_sessions, "session");
+        parts.push(format!("{closed} closed gracefully and {} cut", format_count(counts.cut_sessions)));
+    } else if counts.opened_sessions > 0 {
+        parts.push(format!("{} cut", counted(counts.cut_sessions, "session")));
+    }
+    if parts.is_empty() { "no requests sent".to_owned() } else { parts.join("; ") }
 }
 
 /// Prints how far the downtime of a plan that holds stays below its allowance.
@@ -104,8 +119,11 @@ fn etcd(margin: i64) -> String {
 fn worse_figures(measured: &Measured) -> Vec<String> {
     /// An API outage that is longer by less than this many seconds is not worth a line. An estimate.
     const NOTABLE_GAP_S: f64 = 1.0;
+    /// The same for a provider's control plane, whose elections the user cannot change. An estimate.
+    const NOTABLE_MANAGED_GAP_S: f64 = 10.0;
     let worst = &measured.worst;
-    let is_longer = worst.api_gap_s >= measured.api_gap_s + NOTABLE_GAP_S;
+    let notable = if measured.etcd_margin.is_some() { NOTABLE_GAP_S } else { NOTABLE_MANAGED_GAP_S };
+    let is_longer = worst.api_gap_s >= measured.api_gap_s + notable;
     let api = is_longer.then(|| format!("API outage {}", format_duration(worst.api_gap_s)));
     let margin = worst.etcd_margin.filter(|_| worst.etcd_margin < measured.etcd_margin).map(etcd);
     let figures = [api.zip(worst.replays.api_gap_s.as_ref()), margin.zip(worst.replays.etcd_margin.as_ref())];

@@ -3,7 +3,9 @@
 
 mod assumptions;
 pub(super) mod caveats;
+pub(super) mod compare_columns;
 pub(super) mod compare_content;
+mod compare_times;
 pub(super) mod end_state;
 pub(super) mod finding_list;
 mod gaps;

@@ -14,16 +14,25 @@ const LABEL: &str = "RANGE   ";
 const MAX_LIMITS: usize = 3;
 
 pub(crate) fn print(page: &mut Page, advice: &Advice) {
-    for (index, range) in advice.ranges.iter().enumerate() {
-        let is_advised = advice.changes.iter().any(|change| change.path == range.path);
-        let weight = if index == 0 || is_advised { Weight::Gap } else { Weight::Note };
-        page.part(weight, |page, form| print_range(page, range, form));
+    let shown = if page.is_full() { advice.ranges.iter().collect_vec() } else { relevant(advice) };
+    for range in &shown {
+        page.part(Weight::Gap, |page, form| print_range(page, range, form));
     }
-    if !advice.unsearched.is_empty() {
+    if !advice.unsearched.is_empty() && (page.is_full() || shown.is_empty() || !advice.holds()) {
         let paths = abbreviated_list(&advice.unsearched, 1, "more setting");
         let text = format!("not searched, for lack of time: {paths}. Use `rollproof compare --vary`.");
         page.part(Weight::Note, |page, _| page.styled_paragraph(ColorRole::Dim, LABEL, &text));
     }
+}
+
+/// The ranges of the changed settings. Without any, the first range, unless other changes are the whole answer.
+fn relevant(advice: &Advice) -> Vec<&SettingRange> {
+    let is_changed = |range: &&SettingRange| advice.changes.iter().any(|change| change.path == range.path);
+    let mut ranges = advice.ranges.iter().filter(is_changed).collect_vec();
+    if ranges.is_empty() && (advice.changes.is_empty() || !advice.holds()) {
+        ranges.extend(advice.ranges.first());
+    }
+    ranges
 }
 
 fn print_range(page: &mut Page, range: &SettingRange, form: Form) {

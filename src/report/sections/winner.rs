@@ -2,6 +2,8 @@
 
 use crate::base::Collect;
 use crate::base::words::abbreviated_list;
+use crate::observe::own::Measure;
+use crate::observe::pending::SCHEDULING_TIME;
 use crate::prove::compare::{Comparison, DifferenceKind, PairedComparison, VariantResult, VariantRisk};
 use crate::prove::drawn::RunEnding;
 use crate::prove::ranking::ComparedMetric::{
@@ -11,7 +13,7 @@ use crate::prove::ranking::ComparedMetric::{
 use crate::prove::ranking::{ComparedMetric, Difference, NoWinner, Tie};
 use crate::prove::risk::Chance;
 use crate::report::figures::{counted, expected, format_count, listed, short_length};
-use crate::report::sections::{pool_times, risk_text};
+use crate::report::sections::{compare_times, pool_times, risk_text};
 use crate::sim::outcome::Verdict;
 use crate::strategy::descriptor::Descriptor;
 
@@ -25,7 +27,8 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
     let (all, first) = (comparison.rows.len(), comparison.rows.first().map_or("", |row| row.name.as_str()));
     let reason = match comparison.no_winner {
         None => {
-            let clauses = [risk_clause(comparison), upset_clause(comparison)].map(Option::unwrap_or_default).concat();
+            let clauses = [risk_clause(comparison), upset_clause(comparison), pending_clause(comparison)];
+            let clauses = clauses.map(Option::unwrap_or_default).concat();
             return format!("{first} is the best of {all} variants{clauses}");
         }
         Some(NoWinner::FaultMissed) => "a fault did not fire in the top-ranked variant".to_owned(),
@@ -39,12 +42,69 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(NoWinner::RollbackIgnored) => "the top-ranked variant does not roll back".to_owned(),
         Some(NoWinner::DilutedLoss) => "the top-ranked variant meets max_lost only by taking longer".to_owned(),
         Some(NoWinner::OwnGap) => "the top-ranked variant has a gap that others do not".to_owned(),
-        Some(NoWinner::Tie) => format!("{} are statistically tied", comparison.ties.len() + 1),
+        Some(NoWinner::Tie) => tie_reason(comparison),
     };
     match comparison.smallest_fit.as_ref().filter(|_| comparison.no_winner == Some(NoWinner::Tie)) {
-        Some(fit) => format!("{fit} fits with the fewest extra nodes; the first {reason}"),
+        Some(fit) => format!("{fit} fits with the fewest extra nodes; {reason}"),
         None => format!("no winner among {all} variants: {reason}"),
     }
+}
+
+/// Whether a variant ties with the first only because there are too few seeds for any test.
+pub(crate) fn lacks_seeds(comparison: &Comparison) -> bool {
+    comparison.ties.iter().any(Tie::lacks_seeds)
+}
+
+fn tie_reason(comparison: &Comparison) -> String {
+    let tied = comparison.ties.len() + 1;
+    if lacks_seeds(comparison) {
+        "too few seeds to confirm the ranking".to_owned()
+    } else if comparison.ties.iter().all(|tie| tie.differs.is_empty()) {
+        format!("{tied} are statistically tied")
+    } else {
+        format!("none of {tied} is clearly ahead")
+    }
+}
+
+/// The best of the sound variants with the fewest Pending pods, if `row` has over twice as many.
+fn roomier<'c>(comparison: &'c Comparison, row: &VariantResult) -> Option<&'c VariantResult> {
+    let sound = comparison.rows.iter().filter(|other| other.is_sound());
+    let rival = sound.min_by_key(|other| other.disruption.pending_pods)?;
+    (row.disruption.pending_pods > 2 * rival.disruption.pending_pods).then_some(rival)
+}
+
+fn pending_clause(comparison: &Comparison) -> Option<String> {
+    let first = comparison.rows.first()?;
+    let rival = roomier(comparison, first)?;
+    let own = counted(first.disruption.pending_pods, "pod");
+    let theirs = match rival.disruption.pending_pods {
+        0 => "none".to_owned(),
+        pods => format!("only {}", format_count(pods)),
+    };
+    let joint =
+        if comparison.upsets.is_empty() && risk_clause(comparison).is_none() { ", but" } else { "; the winner" };
+    Some(format!("{joint} leaves {own} Pending; {} is the best that leaves {theirs}", rival.label))
+}
+
+/// Says how to rule out Pending pods, if a variant that may be recommended has some.
+fn pending_warning(comparison: &Comparison) -> Option<String> {
+    let measure = Measure::PendingPods.name();
+    let row = comparison.contenders().find(|row| row.could_win() && row.disruption.pending_pods > 0)?;
+    let is_limited = row.invariants.iter().any(|it| it.measure == Some(measure) && it.limit.is_some());
+    (!is_limited).then(|| {
+        format!(
+            "With {}, pods wait for a node. The ranking counts that only with --set \
+             'invariant.room={{measure=\"{measure}\",max=0,for=\"{}\"}}'.",
+            row.label,
+            short_length(SCHEDULING_TIME.as_secs_f64())
+        )
+    })
+}
+
+/// The default of the estimate that the headline names.
+fn estimate_warning(comparison: &Comparison) -> Option<String> {
+    let upset = comparison.upsets.first()?;
+    Some(format!("The ranking rests on an estimate of {} for {}.", upset.default.as_ref()?, upset.key))
 }
 
 /// Names a rival that loses more requests than the winner, although they are at risk for a clearly shorter time.
@@ -66,9 +126,11 @@ fn upset_clause(comparison: &Comparison) -> Option<String> {
 pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
     let Some(first) = comparison.rows.first() else { return Vec::new() };
     let subject =
-        if comparison.winner.is_some() { "It".to_owned() } else { format!("{} ranks first. It", first.label) };
+        if comparison.winner.is_some() { first.label.clone() } else { format!("{} ranks first. It", first.label) };
     let mut sentences = vec![format!("{subject} {}.", variant_result_phrase(first, comparison.seeds))];
-    sentences.extend(first.rollback.map(|way| format!("Its way back takes {}.", short_length(way.seconds.median))));
+    sentences.extend(
+        first.rollback.map(|way| format!("Its way back takes {}.", compare_times::length(first, way.seconds.median))),
+    );
     sentences.extend(dilution_note(comparison, first));
     sentences.extend(first.risk.as_ref().map(|risk| match risk.flaw_total {
         Some(chance) => {
@@ -87,14 +149,15 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         let reason = why_ranked_lower(second, lead, comparison.seeds);
         sentences.extend(reason.map(|reason| format!("Next is {}: it {reason}.", second.label)));
     }
-    let named_ties = comparison.ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1);
-    sentences.extend(named_ties.map(|tie| describe_variant_tie(comparison, tie)));
-    if let more @ 1.. = comparison.ties.len().saturating_sub(MAX_VARIANTS_LISTED_BY_NAME - 1) {
+    let ties = comparison.ties.iter().filter(|tie| !tie.lacks_seeds()).collect_vec();
+    let named_ties = ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1);
+    sentences.extend(named_ties.filter_map(|tie| describe_variant_tie(comparison, tie)));
+    if let more @ 1.. = ties.len().saturating_sub(MAX_VARIANTS_LISTED_BY_NAME - 1) {
         sentences.push(format!("Also tied with it: {}.", counted(more as u64, "more variant")));
     }
     let mut leads =
         comparison.ties.iter().filter_map(|tie| tie.ranked_by).filter(|_| comparison.no_winner == Some(NoWinner::Tie));
-    if let Some(lead) = leads.next() {
+    if let Some(lead) = leads.next().filter(|_| !lacks_seeds(comparison)) {
         let remedy = if lead.chance_interval.is_some() { "A lower --bound" } else { "More seeds" };
         sentences.push(format!("{remedy} may separate them."));
     }
@@ -110,7 +173,7 @@ fn dilution_note(comparison: &Comparison, first: &VariantResult) -> Option<Strin
     Some(format!(
         "But its {} would exceed max_lost in the {} that {} takes. State max_lost as a number to compare them.",
         counted(first.lost.median as u64, "lost request"),
-        short_length(faster.seconds.median),
+        compare_times::median(faster),
         faster.label
     ))
 }
@@ -123,7 +186,7 @@ fn smallest_fit_note(comparison: &Comparison) -> Option<String> {
         row.label,
         short_length(row.max_duration_s?),
         format_count(row.peak_extra_nodes),
-        short_length(row.seconds.median),
+        compare_times::median(row),
         doubt.unwrap_or_default()
     ))
 }
@@ -143,12 +206,8 @@ fn rival_assumptions(comparison: &Comparison) -> Vec<String> {
 }
 
 /// Warnings about anything that could make the ranking of the variants misleading.
-pub(crate) fn ranking_warnings(comparison: &Comparison) -> Vec<String> {
-    ranking_warnings_listed(comparison, "below")
-}
-
-/// Like [`ranking_warnings`]. `place` says where the differences between the variants are listed.
-pub(crate) fn ranking_warnings_listed(comparison: &Comparison, place: &str) -> Vec<String> {
+/// `place` says where the differences between the variants are listed.
+pub(crate) fn ranking_warnings(comparison: &Comparison, place: &str) -> Vec<String> {
     let names = |keep: fn(&VariantResult) -> bool| {
         let labels = comparison.rows.iter().filter(|row| keep(row)).map(|row| row.label.as_str()).collect_vec();
         match labels.len() {
@@ -199,7 +258,8 @@ pub(crate) fn ranking_warnings_listed(comparison: &Comparison, place: &str) -> V
         comparison.fault_invariants.as_ref().map(|laws| format!("The runs with faults check only {}.", listed(laws)));
     let warnings =
         [missed, forward, skipped, unjudged, calculated, unmeasured, partial, defaults, ignored].into_iter().flatten();
-    warnings.chain(rival_assumptions(comparison)).collect_vec()
+    let leading = estimate_warning(comparison).into_iter().chain(pending_warning(comparison));
+    leading.chain(warnings).chain(rival_assumptions(comparison)).collect_vec()
 }
 
 fn format_on_n_of_m_seeds(matching_seeds: u64, total_seeds: u64) -> String {
@@ -222,17 +282,15 @@ fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
     }
     let partly = (row.completed < seeds).then(|| format!(" {}", format_on_n_of_m_seeds(row.completed, seeds)));
     let partly = partly.unwrap_or_default();
-    let windows = row.maintenance_windows.map(|windows| format!(", {}", counted(windows, "maintenance window")));
+    let windows = row.used_windows().map(|windows| format!(" and {}", counted(windows, "maintenance window")));
     let nodes = match row.peak_extra_nodes {
         0 => "no extra nodes".to_owned(),
         peak => format!("at most {}", counted(peak, "extra node")),
     };
-    format!(
-        "{objectives} and completes{partly} in {} (p95: {}{}) with {nodes}",
-        short_length(row.seconds.median),
-        short_length(row.seconds.high),
-        windows.unwrap_or_default()
-    )
+    let about = if compare_times::is_estimate(row) { "an estimated " } else { "" };
+    let range = compare_times::range(row, " to ").map(|range| format!(" ({range})")).unwrap_or_default();
+    let time = compare_times::median(row);
+    format!("{objectives} and completes{partly} in {about}{time}{range}{}, with {nodes}", windows.unwrap_or_default())
 }
 
 fn violated_objectives(row: &VariantResult) -> String {
@@ -254,7 +312,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         Refuted if row.holds == seeds => Some("is refuted by `rollproof run`".to_owned()),
         Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
-        Loss | Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(lead),
+        Loss | Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(row, lead),
         ApiOutage | FaultDowntime => describe_shortfall(row, lead.figure),
         FlawChance => {
             let risk = row.risk.as_ref()?;
@@ -298,7 +356,7 @@ fn cheaper_variant_note(comparison: &Comparison, first: &VariantResult) -> Optio
             cheapest.label,
             cheapest.extra_node_hours,
             first.extra_node_hours,
-            short_length(cheapest.seconds.median)
+            compare_times::median(cheapest)
         )
     })
 }
@@ -317,16 +375,25 @@ fn safer_quorum_note(comparison: &Comparison, first: &VariantResult) -> Option<S
 }
 
 /// Explains why a variant is tied with the top-ranked variant, and lists their significant differences.
-fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> String {
-    let label = comparison.rows.iter().rfind(|row| row.name == tie.name).map_or(&tie.name, |row| &row.label);
-    let reason = tie.ranked_by.as_ref().map(describe_insignificant);
+fn describe_variant_tie(comparison: &Comparison, tie: &Tie) -> Option<String> {
+    let row = comparison.rows.iter().rfind(|row| row.name == tie.name)?;
+    let reason = tie.ranked_by.as_ref().map(|lead| describe_insignificant(row, lead));
     let reason = reason.as_deref().unwrap_or("all ranking criteria are equal");
-    let differs = tie.differs.iter().filter_map(describe_significant).collect_vec();
+    let differs = tie.differs.iter().filter_map(|it| describe_significant(row, it)).collect_vec();
     let differs = if differs.is_empty() { String::new() } else { format!(" It {}.", listed(&differs)) };
-    format!("{label} is tied with it: {reason}.{differs}")
+    Some(format!("{} is tied with it: {reason}.{differs}", row.label))
 }
 
-fn describe_insignificant(difference: &Difference) -> String {
+/// What the variant's losses consist of.
+fn lost_things(row: &VariantResult) -> &'static str {
+    match (row.disruption.cut_sessions, row.usual_lost_requests()) {
+        (0, _) => "requests",
+        (_, 0) => "sessions",
+        (_, _) => "requests and sessions",
+    }
+}
+
+fn describe_insignificant(row: &VariantResult, difference: &Difference) -> String {
     let too_few = |fewer: &str| format!("it {fewer} on fewer seeds, but the difference is not significant");
     let figure = match difference.figure {
         Refuted => return too_few("meets the objectives"),
@@ -337,31 +404,30 @@ fn describe_insignificant(difference: &Difference) -> String {
         }
         ApiOutage => "API outage",
         FaultDowntime => "fault harm",
-        Loss if difference.interval.is_some() => return "their lost requests do not differ significantly".to_owned(),
-        Loss => "lost requests",
+        Loss => return format!("their lost {} do not differ significantly", lost_things(row)),
         Exposure => "time at risk",
         Length => "duration",
         RollbackTime => "time back",
         ExtraNodeHours => "extra node-hours",
     };
-    match difference.interval.map(|(low, high)| (signed_duration(low), signed_duration(high))) {
-        None => format!("there are too few seeds to compare their {figure}"),
-        Some((low, high)) => format!("the difference in {figure} ({low} to {high}) is not significant"),
-    }
+    let interval =
+        difference.interval.map(|(low, high)| format!(" ({} to {})", signed_duration(low), signed_duration(high)));
+    format!("the difference in {figure}{} is not significant", interval.unwrap_or_default())
 }
 
 /// Describes a statistically significant difference between two compared scenarios, as a phrase about the second one,
 /// such as `is slower by 2m10s`.
-fn describe_significant(difference: &Difference) -> Option<String> {
+fn describe_significant(row: &VariantResult, difference: &Difference) -> Option<String> {
     let (low, high) = difference.interval?;
     let (least, most) = (low.abs().min(high.abs()), low.abs().max(high.abs()));
     let word = |more, less| if low > 0.0 { more } else { less };
     let range = |[least, most]: [String; 2]| if least == most { most } else { format!("{least} to {most}") };
-    let (times, hours) = (range([least, most].map(short_length)), range([least, most].map(|it| format!("{it:.2}"))));
+    let times = range([least, most].map(|seconds| compare_times::length(row, seconds)));
+    let hours = range([least, most].map(|it| format!("{it:.2}")));
     Some(match difference.figure {
         Refuted | Completed | FlawChance | ResidualChance | ApiOutage | FaultDowntime => return None,
         ExtraNodeHours if most < MIN_NODE_HOURS => return None,
-        Loss => format!("loses {} {} requests", range([least, most].map(expected)), word("more", "fewer")),
+        Loss => format!("loses {} {} {}", range([least, most].map(expected)), word("more", "fewer"), lost_things(row)),
         Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Length => format!("is {} by {times}", word("slower", "faster")),
         RollbackTime => format!("is back {times} {}", word("later", "sooner")),

@@ -53,6 +53,7 @@ fn empty_outcome() -> Outcome {
         api: ApiFigures::default(),
         probes: BTreeMap::new(),
         pods: PodFigures::default(),
+        disruption: Default::default(),
         cost: Cost::default(),
         peak_extra_nodes: 0,
         extra_cost: None,

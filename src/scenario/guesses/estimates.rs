@@ -27,6 +27,8 @@ pub(crate) struct Estimate {
     pub(crate) key: String,
     /// The value at this end, as a clause that follows "if".
     pub(crate) phrase: String,
+    /// The value that is simulated otherwise, in words.
+    pub(crate) default: Option<String>,
     pub(crate) end: End,
     /// The scenario with that value. Its `table` is still the original's, so do not parse or save it.
     pub(crate) scenario: Scenario,
@@ -101,8 +103,10 @@ fn pace(scenario: &Scenario, end: End, percent: u64) -> Option<Estimate> {
         Arc::make_mut(&mut other.ext).layout.paces[pool].node_time = Some(time);
         times.push(time);
     }
+    let defaults = pools.iter().map(|pool| scenario.spec.pools[*pool].machine.replacement_time()).collect_vec();
     Some(Estimate {
         key: pool_path(scenario, &pools, "node_time"),
+        default: describe(&defaults),
         phrase: format!("replacing an empty node takes {}", describe(&times)?),
         end,
         scenario: other,
@@ -124,6 +128,7 @@ pub(super) fn stop_delay(scenario: &Scenario) -> Option<Estimate> {
     }
     Some(Estimate {
         key: pool_path(scenario, &pools, "stop_delay"),
+        default: None,
         phrase: format!("nodes stop {} later and release their volumes", describe(&[LONG_STOP_DELAY])?),
         end: End::Faster,
         scenario: other,
@@ -150,6 +155,7 @@ pub(super) fn catch_up(scenario: &Scenario) -> Option<Estimate> {
     }
     Some(Estimate {
         key: path("app", &names, "replication.catch_up"),
+        default: describe(&times.iter().map(|time| *time * FAST_CATCH_UP_DIVISOR).collect_vec()),
         phrase: format!("a restarted member catches up in {}", describe(&times)?),
         end: End::Faster,
         scenario: other,
@@ -168,6 +174,7 @@ pub(super) fn strategy_setting(scenario: &Scenario) -> Option<Estimate> {
     other.strategy.values.set_default(setting.key, setting.slow);
     Some(Estimate {
         key: format!("strategy.{}", setting.key),
+        default: describe(scenario.strategy.values.find::<Span>(setting.key).as_slice()),
         phrase: setting.phrase.to_owned(),
         end: End::Slower,
         scenario: other,

@@ -1,5 +1,6 @@
 //! The figures that a report states under its verdict.
 
+use super::disruption::Disruption;
 use super::outcome::{LIMIT, Outcome, UpgradeResult};
 use super::pools::PoolTime;
 use super::rollback::RollbackFigures;
@@ -25,6 +26,7 @@ pub(crate) struct Measured {
     pub(crate) rollback_s: Option<f64>,
     pub(crate) sent: u64,
     pub(crate) lost: u64,
+    pub(crate) disruption: Disruption,
     /// The longest API outage of that run, in seconds.
     pub(crate) api_gap_s: f64,
     /// Its lowest etcd failure tolerance. `None` if a provider runs etcd.
@@ -51,6 +53,7 @@ impl Measured {
             rollback_s: outcome.upgrade.rollback_s,
             sent: outcome.requests.sent,
             lost: outcome.requests.lost,
+            disruption: outcome.disruption,
             api_gap_s: outcome.api.longest_gap_s,
             etcd_margin: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             is_cut_short: !outcome.upgrade.is_idle && limits > usize::from(outcome.upgrade.skips_rollback),

@@ -3,6 +3,7 @@
 pub(crate) mod backdrop;
 pub mod caveats;
 pub(super) mod commands;
+pub(crate) mod disruption;
 pub(crate) mod downtime;
 pub mod findings;
 pub(crate) mod gate;

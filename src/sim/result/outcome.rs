@@ -139,6 +139,8 @@ pub struct Outcome {
     pub probes: BTreeMap<String, BTreeMap<String, ProbeFigures>>,
     /// Pod replacement and readiness statistics.
     pub pods: PodFigures,
+    #[serde(skip)]
+    pub(crate) disruption: super::disruption::Disruption,
     /// Extra capacity that the upgrade used.
     pub cost: Cost,
     /// Highest number of nodes that ran at once above the cluster's normal size. Nodes that are shutting down and the

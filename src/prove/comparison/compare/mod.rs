@@ -2,6 +2,7 @@
 
 mod differences;
 mod downtime;
+mod duration;
 mod risk;
 mod row;
 mod surveys;

@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
+use super::duration::DurationRange;
 use super::{Variant, VariantRisk};
 use crate::base::{Collect, DynSort, Ratio, Span, VecMap, VecSet};
 use crate::prove::explain;
@@ -20,6 +21,7 @@ use crate::scenario::stress::Stress;
 use crate::sim::caveats::Assumption;
 use crate::sim::findings::Replay;
 use crate::sim::outcome::{NodeCount, Verdict};
+use crate::sim::result::disruption::Disruption;
 use crate::sim::result::gate::GateResult;
 use crate::sim::result::pools::PoolTime;
 use crate::sim::{FinishedRun, Outcome};
@@ -119,6 +121,10 @@ pub struct VariantResult {
     pub exposed_s: MetricSpread,
     /// Duration of the completed upgrades, in seconds. Infinite, and `null` in JSON, if none completed.
     pub seconds: MetricSpread,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) estimated_s: Option<DurationRange>,
+    /// The median of each count.
+    pub(crate) disruption: Disruption,
     /// The variant's `objective.max_duration`, in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_duration_s: Option<f64>,
@@ -229,6 +235,25 @@ impl VariantResult {
         self.workloads.iter().filter_map(|workload| Some(workload.downtime_s?.usual)).reduce(f64::max)
     }
 
+    /// The median number of lost requests, without cut sessions.
+    #[cfg(feature = "cli")]
+    pub(crate) fn usual_lost_requests(&self) -> u64 {
+        self.median(|run| run.lost.saturating_sub(run.disruption.cut_sessions)) as u64
+    }
+
+    /// `maintenance_windows`, if the strategy has such a window.
+    #[cfg(feature = "cli")]
+    pub(crate) fn used_windows(&self) -> Option<u64> {
+        self.maintenance_windows.filter(|_| self.runs.iter().any(|run| run.windows.is_some()))
+    }
+
+    /// `mechanism` without the line on the longest phases, which only a variant without a failing seed has.
+    #[cfg(feature = "cli")]
+    pub(crate) fn causes(&self) -> &[String] {
+        let lines = if self.refuted > 0 { self.mechanism.len() } else { usize::from(!self.by_cause.is_empty()) };
+        self.mechanism.get(..lines).unwrap_or_default()
+    }
+
     /// The median of the runs' longest API outages, in seconds.
     pub(crate) fn usual_api_gap(&self) -> f64 {
         percentiles(self.runs.iter().map(|run| run.api_gap), nanos_to_seconds).median
@@ -302,7 +327,7 @@ impl VariantRuns<'_> {
         self.variant.name == row.name && self.variant.plan.hash == row.hash
     }
 
-    /// Summarises the variant's runs. Simulates up to two seeds again to get details for the report.
+    /// Summarises the variant's runs. Makes a few more runs to get details for the report.
     pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<VariantResult, SearchFailure> {
         let (Variant { name, plan: scenario }, runs) = (self.variant, self.runs);
         let mean = |sum: f64| sum / runs.len().max(1) as f64;
@@ -333,6 +358,8 @@ impl VariantRuns<'_> {
             expected_lost: mean(runs.iter().map(RunMetrics::expected_lost).sum()),
             exposed_s: percentiles(runs.iter().map(|run| run.exposed), nanos_to_seconds),
             seconds: percentiles(runs.iter().filter_map(|run| run.duration), nanos_to_seconds),
+            estimated_s: DurationRange::find(scenario, runs, stop)?,
+            disruption: usual_disruption(runs),
             maintenance_windows: self.maintenance_windows_needed(),
             quorum_margin: runs.iter().map(|run| run.margin).min().flatten(),
             api_gap_s: runs.iter().map(|run| run.api_gap).max().map(nanos_to_seconds),
@@ -481,6 +508,20 @@ impl VariantRuns<'_> {
             None => lines.extend(longest_upgrade_phases(&finished.outcome)),
         }
         lines
+    }
+}
+
+fn usual_disruption(runs: &[RunMetrics]) -> Disruption {
+    let median = |count: fn(&Disruption) -> u64| {
+        let counts = collect_ascending(runs.iter().map(|run| count(&run.disruption)));
+        quantiles::of_integers(&counts, MEDIAN_QUANTILE).unwrap_or_default()
+    };
+    Disruption {
+        pending_pods: median(|run| run.pending_pods),
+        opened_sessions: median(|run| run.opened_sessions),
+        cut_sessions: median(|run| run.cut_sessions),
+        closed_sessions: median(|run| run.closed_sessions),
+        failovers: median(|run| run.failovers),
     }
 }
 

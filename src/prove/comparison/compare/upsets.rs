@@ -25,6 +25,20 @@ pub(crate) struct Upset {
     pub(crate) condition: String,
     /// The name of the variant that is then better, or that then misses its window.
     pub(crate) variant: String,
+    /// The value that the ranking assumes, in words.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) default: Option<String>,
+}
+
+impl Upset {
+    fn new(estimate: &Estimate, row: &VariantResult) -> Upset {
+        Upset {
+            key: estimate.key.clone(),
+            condition: estimate.phrase.clone(),
+            variant: row.name.clone(),
+            default: estimate.default.clone(),
+        }
+    }
 }
 
 /// The ranking criteria that a run has, the most important first. Less is better.
@@ -49,8 +63,7 @@ pub(super) fn find(
             let first = counterpart(&own, estimate).unwrap_or(&winner.plan);
             let second = counterpart(&theirs, estimate).unwrap_or(&rival.plan);
             if upsets.iter().all(|known| known.key != estimate.key) && beats(second, first, runner)? {
-                let key = estimate.key.clone();
-                upsets.push(Upset { key, condition: estimate.phrase.clone(), variant: row.name.clone() });
+                upsets.push(Upset::new(estimate, row));
             }
         }
     }
@@ -67,7 +80,7 @@ pub(super) fn find_miss(
     let options = RunOptions::cancellable(runner.stop_flag());
     for estimate in estimates::all(&variant.plan).into_iter().filter(|estimate| estimate.end == End::Slower) {
         if catch_enumerated_failure(|| estimates::misses_window(&estimate, Trial::Cases(MIN_CASES), options))? {
-            return Ok(Some(Upset { key: estimate.key, condition: estimate.phrase, variant: row.name.clone() }));
+            return Ok(Some(Upset::new(&estimate, row)));
         }
     }
     Ok(None)
