@@ -296,10 +296,10 @@ impl FixSearch<'_, '_> {
         }
         // A tool that removes its extra nodes one by one, as EKS does, is fastest at a low value. The runs do not
         // suffice to test that for each pool.
-        let low = pace.nodes.isqrt().max(pace.value + 1);
         if pace.pool.is_some() {
             return Ok(true);
         }
+        let low = pace.nodes.isqrt().max(pace.value + 1);
         let Some(Screening::Ran(run)) = self.screen(&setup.with(pace.change(low)))? else { return Ok(true) };
         Ok(run.totals.seconds > window * HOPELESS_FACTOR)
     }

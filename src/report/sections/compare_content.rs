@@ -97,12 +97,16 @@ fn build_metric_table(title: &'static str, note: &str, columns: Vec<Option<Metri
     MetricTable { title, note: note.to_owned(), first_row_index: 0, columns, common: Vec::new() }
 }
 
-/// The duration, and the metrics in which the variants differ.
-pub(crate) fn summary_table(comparison: &Comparison) -> MetricTable {
+/// The duration, and the metrics in which the variants differ. If room `is_tight`, the duration's range comes late.
+pub(crate) fn summary_table(comparison: &Comparison, is_tight: bool) -> MetricTable {
     let rows = &comparison.rows;
-    let range = metrics::RANGE.column(rows);
+    let mut columns = metrics::candidates(rows);
+    if let Some(range) = metrics::RANGE.column(rows) {
+        let place = if is_tight { columns.partition_point(|column| !column.is_optional) } else { 0 };
+        columns.insert(place, range);
+    }
     let mut table = build_metric_table("Results", endless_note(rows), vec![metrics::DURATION.column(rows)]);
-    table.add_differing(range.into_iter().chain(metrics::candidates(rows)));
+    table.add_differing(columns);
     table
 }
 
@@ -110,7 +114,7 @@ pub(crate) fn summary_table(comparison: &Comparison) -> MetricTable {
 pub(crate) fn page_table(comparison: &Comparison) -> MetricTable {
     /// An estimate of the columns that fit on a printed page.
     const ROOM: usize = 9;
-    let mut table = summary_table(comparison);
+    let mut table = summary_table(comparison, false);
     let optional = table.columns.extract_if(.., |column| column.is_optional).collect_vec();
     for further in [rollback_table(comparison), risk_table(comparison)] {
         if !further.columns.is_empty() {

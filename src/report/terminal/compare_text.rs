@@ -14,7 +14,7 @@ use crate::report::sections::{caveats, finding_list, winner};
 use crate::sim::outcome::Verdict;
 
 /// The most variants with which the columns that do not fit get a second table. An estimate of what keeps to 40 lines.
-const MAX_ROWS_FOR_SECOND_TABLE: usize = 5;
+const MAX_ROWS_FOR_SECOND_TABLE: usize = 4;
 /// The fewest variants with which optional columns alone get one. The report of fewer keeps to one screen.
 const MIN_ROWS_FOR_OPTIONAL_COLUMNS: usize = 3;
 /// The columns of a table that must fit beside the names of the variants.
@@ -72,7 +72,9 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
 }
 
 fn tables(comparison: &Comparison, is_full: bool) -> Vec<MetricTable> {
-    let main = if is_full { content::ranking_metrics_table(comparison) } else { content::summary_table(comparison) };
+    let is_tight = comparison.rows.len() > MAX_ROWS_FOR_SECOND_TABLE;
+    let main =
+        if is_full { content::ranking_metrics_table(comparison) } else { content::summary_table(comparison, is_tight) };
     let mut tables = vec![main, content::rollback_table(comparison), content::risk_table(comparison)];
     if is_full {
         tables.extend(content::detail_tables(comparison));
@@ -117,7 +119,7 @@ fn next_step(comparison: &Comparison) -> &'static str {
         _ if comparison.verdict() == Verdict::Undecided => "Resolve the problem named above, and compare again.",
         None if !comparison.upsets.is_empty() => "State the real value with --set, and compare again.",
         None => "Add --write html for a page to review.",
-        Some(NoWinner::Tie) if winner::lacks_seeds(comparison) => "Compare again with more --seeds.",
+        Some(NoWinner::Tie) if winner::lacks_seeds(comparison) => "Compare again with more --seeds, at least 6.",
         Some(NoWinner::Tie) => "Choose by capacity, cost and safety margins.",
         Some(NoWinner::LessAvailable) => "Choose by the kind of downtime that matters more to you.",
         Some(NoWinner::NotCompleted | NoWinner::ObjectivesNotMet) => {
