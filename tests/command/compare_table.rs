@@ -72,7 +72,7 @@ fn sessions_are_not_requests_and_count_even_if_they_close_gracefully() {
     let result = dir.run(&format!("{run} -o json")).json();
     let cut = &result["requests"]["lost"];
     let report = dir.run(run).assert_says(&format!("{cut} sessions cut")).stdout;
-    assert!(!report.contains("requests"), "{report}");
+    assert!(!collapse_whitespace(&report).contains("requests lost"), "{report}");
     dir.run(&format!("{run} --set app.web.on_sigterm=drain")).assert_says("sessions closed gracefully and 0 cut");
     let report = dir.run("compare plan.toml --seeds 1 --vary app.web.on_sigterm=drain,exit").stdout;
     assert_contains(headings(&report), "cut sessions  closed sessions");

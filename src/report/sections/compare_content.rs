@@ -155,9 +155,10 @@ pub(crate) fn ranking_metrics_table(comparison: &Comparison) -> MetricTable {
         metrics::LOST.full_column(rows),
         metrics::DOWNTIME.full_column(rows).filter(|_| rows.iter().any(|row| row.usual_downtime().is_some())),
         metrics::DURATION.column(rows),
-        metrics::RANGE.column(rows),
-        p95.column_if_not_empty(rows, |row| {
-            (row.completed > 0 && row.estimated_s.is_none()).then(|| compare_times::length(row, row.seconds.high))
+        metrics::RANGE.column(rows).or_else(|| {
+            p95.column_if_not_empty(rows, |row| {
+                (row.completed > 0).then(|| compare_times::length(row, row.seconds.high))
+            })
         }),
     ];
     let note = "Requests and times are medians. Only a completed upgrade has a duration.";

@@ -17,8 +17,9 @@ use crate::sim::outcome::Verdict;
 const MAX_ROWS_FOR_SECOND_TABLE: usize = 4;
 /// The fewest variants with which optional columns alone get one. The report of fewer keeps to one screen.
 const MIN_ROWS_FOR_OPTIONAL_COLUMNS: usize = 3;
-/// The columns of a table that must fit beside the names of the variants.
+/// The columns of a table that must fit beside the names of the variants, in a short and in a full report.
 const MIN_COLUMNS: usize = 4;
+const MIN_FULL_COLUMNS: usize = 6;
 
 /// The number of spaces before a table and between its columns.
 const SPACES_BETWEEN_COLUMNS: usize = 2;
@@ -45,7 +46,8 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     let mut page = Page::with_width(columns, style.color).with_detail(detail);
     print_recommendation(&mut page, comparison);
     let tables = tables(comparison, page.is_full());
-    let least_width = |table: &MetricTable| table.columns.iter().take(MIN_COLUMNS).map(width).sum::<usize>();
+    let needed = if page.is_full() { MIN_FULL_COLUMNS } else { MIN_COLUMNS };
+    let least_width = |table: &MetricTable| table.columns.iter().take(needed).map(width).sum::<usize>();
     let metrics_width = tables.iter().map(least_width).max().unwrap_or_default();
     let mut names = comparison.rows.iter().map(|row| safe::escaped(&row.label).into_owned()).collect_vec();
     // If a scenario's name is too long to fit beside the metrics, list the names separately and label the table rows

@@ -334,8 +334,6 @@ impl VariantRuns<'_> {
         let count = |keep: fn(&RunMetrics) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
         let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
         let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
-        let mut sweep = SeedHistograms::default();
-        runs.iter().for_each(|run| sweep.add(run.point));
         let refuted = self.first_seed_where(|run| run.refuted);
         let described = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
         Ok(VariantResult {
@@ -387,7 +385,7 @@ impl VariantRuns<'_> {
             invariants: Vec::new(),
             risk: None,
             final_state: self.first_incomplete_state(stop)?,
-            sweep,
+            sweep: histograms(runs),
             front: false,
             mechanism: self.explanation_lines(&by_cause, refuted, &described),
             pools: described.outcome.upgrade.pools,
@@ -509,6 +507,14 @@ impl VariantRuns<'_> {
         }
         lines
     }
+}
+
+fn histograms(runs: &[RunMetrics]) -> SeedHistograms {
+    let mut histograms = SeedHistograms::default();
+    for run in runs {
+        histograms.add(run.point);
+    }
+    histograms
 }
 
 fn usual_disruption(runs: &[RunMetrics]) -> Disruption {
