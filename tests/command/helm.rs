@@ -255,15 +255,21 @@ fn replicas_that_a_template_refuses_are_not_forced_by_the_post_renderer() {
 
 #[test]
 fn a_post_renderer_does_not_raise_a_commented_count_with_an_unusual_name() {
-    for count in ["{{ .Values.instances }}", r#"{{ include "size" . }}"#] {
+    for (script, is_raised) in [
+        ("has web:instances:2 && count=2", false),
+        ("has web:instances:2 && exit 1", false),
+        ("has alone:false && count=3", false),
+        ("has port:81 && exit 1", true),
+        ("", true),
+    ] {
         let dir = shop();
         dir.write("rendered.yaml", workload("shop", "web"));
-        dir.write("deploy/chart/templates/all.yaml", format!("kind: Deployment\nspec:\n  replicas: {count}\n"));
-        dir.write("deploy/chart/templates/_size.tpl", r#"{{ define "size" }}{{ .Values.instances }}{{ end }}"#);
-        dir.write("deploy/chart/values.yaml", "instances: 1 # must stay 1\n");
+        let values = "alone: true # holds a lock\nport: 80 # HTTP\nweb:\n  instances: 1 # holds a lock\n";
+        dir.write("deploy/chart/values.yaml", values);
+        dir.write("render.sh", format!("count=1\n{script}\nsed \"s/replicas: 1/replicas: $count/\" rendered.yaml\n"));
         let result = run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").json();
-        assert_eq!(result["patch"]["included"], serde_json::json!([]));
-        assert!(result["patch"]["manual"].to_string().contains("must stay 1"));
+        assert_eq!(result["patch"]["included"] != serde_json::json!([]), is_raised, "{script}");
+        assert_eq!(result["patch"]["manual"].to_string().contains("holds a lock"), !is_raised, "{script}");
     }
 }
 

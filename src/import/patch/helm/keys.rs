@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::base::{Collect, VecMap, VecSet};
+use crate::import::patch::yaml::Yaml;
 use crate::import::sources::chart::{Chart, packed_owner};
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::helm::Release;
@@ -26,10 +27,8 @@ pub(super) struct Keys {
     used: VecSet<Key>,
     /// The comments on the values in any of the values files.
     pub(super) comments: VecMap<Key, String>,
-    /// The keys that the object's own template names on a line with a count, directly or through helpers.
-    pub(super) counts: Vec<Key>,
-    /// The text of each named template, up to the next one, by its name.
-    helpers: VecMap<String, String>,
+    /// The last value of each key that is a number or a switch.
+    pub(super) scalars: VecMap<Key, Yaml>,
     depth: usize,
 }
 
@@ -64,19 +63,19 @@ fn read_yaml(file: &Path) -> Option<YamlNode> {
 
 impl Keys {
     /// Reads the values, schema and templates of the chart that holds `template`. Of the user's values, only the keys,
-    /// their types and their comments are kept.
+    /// their types, their comments, numbers and switches are kept.
     pub(super) fn read(release: &Release, template: &TemplatePath) -> Keys {
         let prefix = &template.subcharts;
         let mut keys = Keys { depth: prefix.len(), ..Keys::default() };
         let root = Chart::open(&release.chart);
         if let Some(Chart { directory, .. }) = root.as_ref().and_then(|chart| chart.owner_of(template)) {
             keys.add_templates(&directory.join("templates"), prefix, MAX_TEMPLATE_LEVELS);
-            keys.add_own_template(&read_text(&directory.join(&template.file)).unwrap_or_default(), prefix);
+            keys.used.extend(references(&read_text(&directory.join(&template.file)).unwrap_or_default(), prefix));
             read_yaml(&directory.join("values.schema.json")).iter().for_each(|it| keys.add_schema(it.root(), prefix));
             keys.add_file(&read_text(&directory.join("values.yaml")).unwrap_or_default(), prefix);
         } else if let Some(chart) = packed_owner(&release.chart, template) {
             chart.templates(false).for_each(|text| keys.add_template(text, prefix));
-            keys.add_own_template(chart.file(&template.file).unwrap_or_default(), prefix);
+            keys.used.extend(references(chart.file(&template.file).unwrap_or_default(), prefix));
             chart.yaml("values.schema.json").iter().for_each(|it| keys.add_schema(it.root(), prefix));
             keys.add_file(chart.file("values.yaml").unwrap_or_default(), prefix);
         }
@@ -85,15 +84,6 @@ impl Keys {
         release.merged_values.iter().chain(&release.inline_values).for_each(|text| keys.add_file(text, &[]));
         keys.known.retain(|key, _| key.len() > prefix.len() && key.starts_with(prefix));
         keys
-    }
-
-    fn add_own_template(&mut self, text: &str, prefix: &[String]) {
-        self.used.extend(references(text, prefix));
-        let mut pending = text.lines().filter(|line| comments::names_count(line)).map(str::to_owned).collect_vec();
-        while let Some(part) = pending.pop() {
-            self.counts.extend(references(&part, prefix));
-            pending.extend(part.split('"').filter_map(|name| self.helpers.remove(name)));
-        }
     }
 
     fn add_templates(&mut self, directory: &Path, prefix: &[String], levels: usize) {
@@ -106,9 +96,6 @@ impl Keys {
     }
 
     fn add_template(&mut self, text: &str, prefix: &[String]) {
-        for (name, body) in text.split("define \"").skip(1).filter_map(|rest| rest.split_once('"')) {
-            self.helpers.insert(name.to_owned(), body.to_owned());
-        }
         for key in references(text, prefix) {
             self.known.extend((1..=key.len()).map(|length| (key[..length].to_vec(), false)));
         }
@@ -134,6 +121,10 @@ impl Keys {
             self.add_values(value, &key, comments);
             if let Some(comment) = comments.get(&value.node.line).filter(|_| value.text().is_some()) {
                 self.comments.insert(key.clone(), (*comment).to_owned());
+            }
+            let number = value.text().and_then(|text| text.parse().ok()).map(Yaml::Integer);
+            if let Some(scalar) = number.or(value.as_bool().map(Yaml::Bool)) {
+                self.scalars.insert(key.clone(), scalar);
             }
             self.known.insert(key, value.is_quoted());
         }

@@ -1,5 +1,6 @@
 //! Delivers patches to a Helm release: as values where the chart has them, and the rest as a post-renderer.
 
+mod counts;
 mod keys;
 #[cfg(feature = "cli")]
 pub(crate) mod margins;

@@ -72,6 +72,13 @@ impl Rendering {
         self.objects.iter().position(|object| is_subject(identity(object)))
     }
 
+    /// The number that a fix would replace.
+    pub(super) fn number(&self, fix: &Fix) -> Option<i64> {
+        let Goal::Edits(edits) = &fix.goal else { return None };
+        let object = self.objects[self.position(fix)?].root();
+        edits.first()?.path.find_value_in(object)?.as_int()
+    }
+
     /// The object of a fix, once the fix is made.
     pub(super) fn fixed_object(&self, fix: &Fix) -> Option<YamlNode> {
         let mut object = self.objects[self.position(fix)?].clone();

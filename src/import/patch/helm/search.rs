@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use super::keys::{Key, Keys, words};
 use super::rendering::{Noise, Rendering};
-use super::{Fix, Goal, Limits};
+use super::{Fix, Goal, Limits, counts};
 use crate::base::{Collect, DynSort};
 use crate::import::patch::yaml::Yaml;
 use crate::import::patch::{Remarks, remark};
@@ -16,6 +16,8 @@ use crate::import::syntax::comments::names_count;
 
 /// The most renderings for one fix. An estimate: the right key nearly always ranks among the first three.
 const MAX_TRIALS_PER_FIX: usize = 6;
+/// The count of an object that states none. Source: kubernetes/api `apps/v1/types.go`, `DeploymentSpec`.
+const DEFAULT_REPLICAS: i64 = 1;
 /// The keys with which charts switch an optional object or block on.
 const SWITCHES: [&str; 2] = ["enabled", "create"];
 
@@ -75,7 +77,12 @@ impl<'a> Search<'a> {
             notes: Vec::new(),
         };
         let mut search = Search { chart, fixes, limits, original, noise: Noise::default(), found };
-        (0..fixes.len()).for_each(|index| search.find_value(index));
+        for (index, fix) in fixes.iter().enumerate() {
+            if let Some(remark) = search.remark_on_count(fix) {
+                search.found.remarks.extend(fix.subjects.iter().map(|subject| (subject.clone(), remark.clone())));
+            }
+            search.find_value(index);
+        }
         Some(search.found)
     }
 
@@ -90,14 +97,8 @@ impl<'a> Search<'a> {
             candidates.retain(|it| it.assignments.iter().all(|(_, value)| *value != Yaml::Null));
         }
         let mut is_refused = false;
-        let made = self.found.made.clone();
-        let is_count = names_count(&fix.field());
         for candidate in candidates.iter().take(MAX_TRIALS_PER_FIX).take_while(|_| !(limits.is_out_of_time)()) {
-            let trial = self.try_value(index, candidate);
-            if let Some(comment) = keys.comments.get(&candidate.key).filter(|_| is_count && trial != Trial::Useless) {
-                self.note_comment(index, comment, &made);
-            }
-            let problem = match trial {
+            let problem = match self.try_value(index, candidate) {
                 Trial::Kept => return,
                 Trial::Useless => continue,
                 Trial::SideEffects => "makes the change but also changes other fields",
@@ -107,10 +108,6 @@ impl<'a> Search<'a> {
                 }
             };
             doubt.get_or_insert_with(|| (candidate.key.join("."), problem));
-        }
-        // No key with a usual name sets the count, and a post-renderer must not get around a comment either.
-        if let Some(comment) = keys.counts.iter().find_map(|key| keys.comments.get(key)).filter(|_| is_count) {
-            self.note_comment(index, comment, &made);
         }
         if is_refused && fix.replicas_key().is_some() {
             return self.found.refused.push(index);
@@ -123,13 +120,19 @@ impl<'a> Search<'a> {
         }));
     }
 
-    /// A comment concerns the fix at `index`, and all others that the same value has made since `before`.
-    fn note_comment(&mut self, index: usize, comment: &str, before: &[bool]) {
-        for (other, fix) in self.fixes.iter().enumerate() {
-            if other == index || self.found.made[other] != before[other] {
-                self.found.remarks.extend(fix.subjects.iter().map(|subject| (subject.clone(), remark(comment))));
-            }
-        }
+    /// This ignores the time budget, because a post-renderer would otherwise raise the count.
+    fn remark_on_count(&self, fix: &Fix) -> Option<String> {
+        let template = fix.template.as_ref().filter(|_| names_count(&fix.field()))?;
+        let keys = Keys::read(&self.chart.release, template);
+        let count = self.original.number(fix).unwrap_or(DEFAULT_REPLICAS);
+        counts::comment(&keys, count, &|values| self.render_number(fix, values)).map(remark)
+    }
+
+    fn render_number(&self, fix: &Fix, values: Yaml) -> Option<i64> {
+        let release = with_values(&self.chart.release, values);
+        let manifests = release.render(self.chart.version, self.limits.stop).ok()?;
+        let number = Rendering::parse(&manifests)?.number(fix);
+        number.or_else(|| self.original.number(fix).is_none().then_some(DEFAULT_REPLICAS))
     }
 
     fn try_value(&mut self, index: usize, candidate: &Candidate) -> Trial {
