@@ -2,7 +2,7 @@
 
 use super::apps::job_pods::JobPodIndex;
 use super::apps::lifecycle::termination::PreStopHookCheckContext;
-use super::apps::lifecycle::{containers, mesh, probes, start, termination, unsimulated};
+use super::apps::lifecycle::{containers, mesh, probes, sigterm, start, termination, unsimulated};
 use super::apps::network::clients::ClientImportContext;
 use super::apps::network::{addons, clients, clouds, service_options, services, shared};
 use super::apps::scheduling::inventory::NodeInventory;
@@ -185,6 +185,7 @@ fn convert_workloads<'p, 'a>(
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
     apps.iter_mut().for_each(jobs::report_later_pods);
+    apps.iter_mut().for_each(sigterm::report_doubtful_task);
     add_stores(&mut apps, &products, lookup);
     apps.iter_mut().for_each(unsimulated::report);
     shared::import_shared_services(&mut apps);

@@ -62,12 +62,15 @@ fn summary(outcome: &Outcome) -> String {
     if outcome.pdb_violations > 0 && outcome.verdict == Verdict::Refuted {
         parts.push(counted(outcome.pdb_violations, "PodDisruptionBudget violation"));
     }
+    if outcome.killed_tasks > 0 {
+        parts.push(format!("{} killed", counted(outcome.killed_tasks, "task")));
+    }
     if outcome.skew_violations > 0 && outcome.verdict == Verdict::Refuted {
         parts.push("version skew policy violated".to_owned());
     }
     parts.extend(violated_invariants(outcome));
     let at_rest = outcome.upgrade.steps.is_empty().then(|| "no node was upgraded".to_owned());
-    let notes = [failed_probes_note(outcome), at_rest, unavailable_workloads_note(outcome)];
+    let notes = [failed_probes_note(outcome), at_rest, unavailable_workloads_note(outcome), jobs_note(outcome)];
     let notes_suffix: String = notes.into_iter().flatten().map(|note| format!("; {note}")).collect();
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
         (Some(_), ..) => parts.join("; "),
@@ -114,9 +117,19 @@ fn failed_probes_note(outcome: &Outcome) -> Option<String> {
     (failed > 0).then(|| format!("{} failed (not judged)", counted(failed, "probe request")))
 }
 
+/// A short Job can complete before the first drain, which says nothing about one that starts later.
+fn jobs_note(outcome: &Outcome) -> Option<String> {
+    let is_relevant = outcome.verdict == Verdict::Holds && !outcome.timed_jobs.is_empty();
+    is_relevant.then(|| "Jobs that start after the upgrade has begun are not tested".to_owned())
+}
+
 /// Names the workloads without simulated clients that lost all their Ready pods, since real clients may depend on them.
 fn unavailable_workloads_note(outcome: &Outcome) -> Option<String> {
-    let is_left_out = |app: &String| outcome.requests.by_app.contains_key(app) || outcome.scaled_to_zero.contains(app);
+    let is_left_out = |app: &String| {
+        outcome.requests.by_app.contains_key(app)
+            || outcome.scaled_to_zero.contains(app)
+            || outcome.timed_jobs.contains(app)
+    };
     let mut down = outcome.pods.min_ready.iter().filter(|(app, ready)| **ready == 0 && !is_left_out(app));
     let first = down.next()?.0;
     Some(match down.count() {

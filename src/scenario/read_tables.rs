@@ -182,6 +182,15 @@ impl InputGapsAndAssumptions {
         }
     }
 
+    /// An import writes `on_sigterm` even if it has only guessed it.
+    fn unstate_guessed_sigterm(&self, spec: &Spec, ext: &mut SpecExtension) {
+        let entries = self.assumed.iter().filter(|entry| entry.topic == Guess::Sigterm);
+        let names = entries.flat_map(|entry| &entry.applies_to).collect_set();
+        for (app, own) in spec.apps.iter().zip(ext.apps.iter_mut()) {
+            own.states_sigterm &= !names.contains(&app.name);
+        }
+    }
+
     /// The client groups whose request rate is assumed.
     fn assumed_rates(&self, spec: &Spec) -> BTreeSet<GroupId> {
         let entries = self.assumed.iter().filter(|entry| entry.topic == Guess::RequestRate);
@@ -292,6 +301,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
     let mut ext = SpecExtension { layout, plane, operators, network, ..base_extension(&ctx, &cluster, &apps) };
     services::resolve(&apps, &spec, &mut ext, problems);
+    verdict_settings.unstate_guessed_sigterm(&spec, &mut ext);
     ext.plane.distant_zones = etcd::resolve_zones(&cluster.distant_zones, &spec, &ext.layout, problems);
     check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, hosting), problems);
     let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });

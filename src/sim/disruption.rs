@@ -1,4 +1,4 @@
-//! Counts the Pending pods, sessions and failovers of a run.
+//! Counts the killed tasks, Pending pods, sessions and failovers of a run.
 
 use super::result::disruption::Disruption;
 use crate::observe::figures::RunStatistics;
@@ -9,6 +9,7 @@ pub(super) fn count(world: &World, statistics: &RunStatistics) -> Disruption {
     // A DaemonSet's pod waits for its own node, however much room the cluster has.
     let needs_room = |pod| !spec.apps[world.store().pods().app(pod)].is_daemon();
     let mut counts = Disruption {
+        killed_tasks: statistics.killed_tasks.total(),
         pending_pods: statistics.pending.peak(world.now(), needs_room),
         failovers: statistics.replicated_apps.0.values().map(|history| history.leader_changes).sum(),
         ..Disruption::default()

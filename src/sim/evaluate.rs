@@ -138,6 +138,7 @@ fn outcome_with_figures(
         never_struck: run.faults.describe_unfired_faults(&run.world),
         faults_fired: if run.totals_only { Vec::new() } else { run.faults.fired_faults(&run.world, ended_at) },
         existing_problems: run.existing_problems.to_vec(),
+        timed_jobs: scenario.ext.timed_jobs(&scenario.spec).map(str::to_owned).collect_vec(),
         scaled_to_zero: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
         backdrop: Backdrop::default(),
         impact: run.collect_client_impact(),

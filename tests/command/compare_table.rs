@@ -59,6 +59,22 @@ fn own_measures_are_columns_unless_they_are_equal() {
 }
 
 #[test]
+fn a_tool_does_not_win_by_killing_tasks_even_if_that_is_accepted() {
+    let dir = plan("task_time = '2h'\ngrace = '3h'\n");
+    let report =
+        dir.run("compare plan.toml --seeds 6 --strategies gke,karpenter --accept violation:task-completion@web");
+    let report = report.assert_says("karpenter-drift is the best of 2").assert_says("kills 3 tasks");
+    assert_contains(headings(&report.stdout), "killed tasks");
+}
+
+#[test]
+fn a_job_that_completes_is_not_called_unavailable() {
+    let report = plan("kind = 'Job'\ntask_time = '2m'\n").run("run plan.toml --seed 1");
+    let report = report.assert_says("Jobs that start after the upgrade has begun are not tested");
+    assert!(!report.stdout.contains("no ready pods"), "{}", report.stdout);
+}
+
+#[test]
 fn windows_and_failovers_are_shown() {
     let dir = plan("kind = 'StatefulSet'\nreplication = { leader = true, catch_up = '1s' }\n");
     let report = dir.run("compare plan.toml --seeds 1 --vary strategy.maintenance_window_duration=18m,4h");

@@ -26,6 +26,15 @@ fn run(strategy: &str, overrides: &[&str]) -> Outcome {
     scenario(strategy, overrides).run(1).expect("a run")
 }
 
+/// Runs the workload `data/etl` of `manifest`.
+fn run_imported(manifest: &str, task_time: &str) -> Outcome {
+    let facts = format!("schema = 1\n[workload.\"data/etl\"]\ntask_time = \"{task_time}\"");
+    let input = rollproof::import::InputFiles::of_text("etl.yaml", manifest).expect("a manifest");
+    let input = input.with_facts("facts.toml", &facts).expect("facts");
+    let text = rollproof::import::import(&input, &ImportOptions::default()).expect("an import").scenario;
+    parse("etl.toml", &text, &[]).run(1).expect("a run")
+}
+
 fn finding<'o>(outcome: &'o Outcome, id: &str) -> &'o Finding {
     outcome.findings.iter().find(|it| it.id == id).unwrap_or_else(|| panic!("no {id} in {:#?}", outcome.findings))
 }
@@ -63,6 +72,38 @@ fn a_task_must_fit_into_what_the_hook_leaves_of_the_grace_period() {
         let outcome = run("gke-surge", &["app.batch.task_time=4m", "app.batch.pre_stop=2m", &grace]);
         assert_eq!(outcome.killed_tasks, killed);
         assert!(outcome.findings.iter().all(|it| it.cause == "task-outlasts-grace"));
+    }
+}
+
+#[test]
+fn a_process_that_does_not_wait_for_its_task_kills_it() {
+    for (setting, cause) in [
+        ("on_sigterm=exit", Some("task-abandoned")),
+        ("shutdown_timeout=25s", Some("task-abandoned")),
+        ("on_sigterm=ignore", Some("task-ignores-sigterm")),
+        ("on_sigterm=drain", None),
+        ("shutdown_timeout=3m", None),
+    ] {
+        let setting = format!("app.batch.{setting}");
+        let outcome = run("gke-surge", &["app.batch.task_time=2m", "app.batch.grace=5m", &setting]);
+        assert_eq!(outcome.findings.first().map(|it| it.cause), cause, "{setting}");
+        assert_eq!(outcome.killed_tasks, if cause.is_some() { 2 } else { 0 }, "{setting}");
+    }
+}
+
+#[test]
+fn an_imported_worker_finishes_its_task_unless_its_command_says_otherwise() {
+    for (command, verdict) in [
+        ("[/app/work]", Verdict::Holds),
+        ("[npm, start]", Verdict::Undecided),
+        ("[sh, -c, 'while true; do /app/work; done']", Verdict::Refuted),
+    ] {
+        let worker = format!(
+            "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: etl, namespace: data}}, spec: {{replicas: 2, \
+             selector: {{matchLabels: {{app: etl}}}}, template: {{metadata: {{labels: {{app: etl}}}}, spec: \
+             {{terminationGracePeriodSeconds: 130, containers: [{{name: etl, image: etl, command: {command}}}]}}}}}}}}"
+        );
+        assert_eq!(run_imported(&worker, "2m").verdict, verdict, "{command}");
     }
 }
 
@@ -138,10 +179,7 @@ fn a_task_time_makes_a_job_run_and_its_later_pods_are_a_gap() {
             "{{apiVersion: batch/v1, kind: Job, metadata: {{name: etl, namespace: data}}, spec: {{completions: \
              {completions}, template: {{spec: {{restartPolicy: Never, containers: [{{name: etl, image: etl}}]}}}}}}}}"
         );
-        let input = rollproof::import::InputFiles::of_text("job.yaml", &job).unwrap();
-        let input = input.with_facts("facts.toml", "schema = 1\n[workload.\"data/etl\"]\ntask_time = \"2h\"").unwrap();
-        let text = rollproof::import::import(&input, &ImportOptions::default()).unwrap().scenario;
-        let outcome = parse("job.toml", &text, &[]).run(1).unwrap();
+        let outcome = run_imported(&job, "2h");
         assert_eq!(finding(&outcome, "violation:task-completion@data/etl").cause, "job-evicted");
         assert_eq!(!outcome.caveats.gaps.is_empty(), has_gap);
     }

@@ -57,8 +57,12 @@ impl WorkloadNameResolver<'_> {
                 let meant = may_hint.then(|| did_you_mean_hint(&name.text, names.map(String::as_str))).flatten();
                 let is_gap = meant.is_some() || !self.facts.covers_more || !may_hint;
                 self.hints_left -= usize::from(may_hint && is_gap);
-                let help =
-                    meant.unwrap_or_else(|| "correct the name, or remove the entry if the workload is gone".to_owned());
+                let usual = if self.facts.has_task(&name.text) {
+                    "correct the name; for a CronJob, add one of its Jobs to the input, and name that"
+                } else {
+                    "correct the name, or remove the entry if the workload is gone"
+                };
+                let help = meant.unwrap_or_else(|| usual.to_owned());
                 let text = format!("the input has no workload \"{}\", so these facts are not used", name.text);
                 let warning = self.facts.unused_override_warning(name.location, text, help);
                 self.gaps.extend(is_gap.then(|| UnsimulatedInput::for_fact(&name.text, &warning, name.location)));

@@ -107,6 +107,9 @@ impl<'a> PatchPlanner<'_, 'a> {
             let shared = shared.display_name();
             return Err(format!("A pod must not have two, so change {shared} or exclude these pods from it."));
         }
+        if app.workload_kind == WorkloadKind::Job {
+            return Err("Select its pods by the label `job-name`, and delete the budget with the Job.".to_owned());
+        }
         check_template_patchable(app)?;
         self.require_field_support(fields)?;
         if app.workload_kind == WorkloadKind::DaemonSet {

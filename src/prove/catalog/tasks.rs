@@ -18,6 +18,16 @@ rules! {
         checks: &[("task-outlasts-grace", Workload(outlasts_grace))],
         remedy: Fix::Workload(|index, app| index.task_grace_remedy(app)),
     }
+    TaskAbandoned "task-abandoned" Violation {
+        explanation: "After SIGTERM, the process exits before its task is done.",
+        fix: "make the process wait for its task: on_sigterm must not be exit, and shutdown_timeout must cover the task",
+        source: GUIDE,
+    }
+    TaskIgnoresSigterm "task-ignores-sigterm" Violation {
+        explanation: "The process does not act on SIGTERM, so it takes new tasks until it is killed.",
+        fix: "start it with `exec`, and take no new task after SIGTERM; then state on_sigterm = \"drain\"",
+        source: KILL,
+    }
     TaskOutlastsDrain "task-outlasts-drain" Blocks {
         explanation: "The drain times out before a pod has finished its task or its shutdown.",
         fix: "give drains more time",
@@ -38,7 +48,7 @@ rules! {
         remedy: Fix::Workload(|index, app| index.own_grace_remedy(app)),
     }
     JobEvicted "job-evicted" Violation {
-        explanation: "The drain evicts a running pod of the Job, whose replacement starts the task again.",
+        explanation: "The drain evicts a running pod of the Job, whose work so far is lost.",
         fix: "add a PodDisruptionBudget whose minAvailable is the Job's parallelism, or upgrade after the Job",
         source: "kubernetes pkg/controller/job/job_controller.go",
         remedy: Fix::Workload(|index, app| index.job_remedy(app)),

@@ -47,12 +47,15 @@ pub enum ComparedMetric {
     RollbackTime,
     /// The number of requests that a run is expected to lose.
     Loss,
+    /// The number of tasks that a run kills.
+    KilledTasks,
 }
 
 /// The most important metric comes first.
-const RANKING_METRICS: [ComparedMetric; 10] = [
+const RANKING_METRICS: [ComparedMetric; 11] = [
     ComparedMetric::Refuted,
     ComparedMetric::Completed,
+    ComparedMetric::KilledTasks,
     ComparedMetric::Loss,
     ComparedMetric::Exposure,
     ComparedMetric::ApiOutage,
@@ -174,6 +177,7 @@ impl ComparedMetric {
             Self::Refuted => Success(|_, run| run.holds),
             Self::Completed => Success(|row, run| run.is_completed() && !row.skips_upgrade),
             Self::Loss => Amount(|run| Some(to_nanos(run.expected_lost()).min(i64::MAX as u64))),
+            Self::KilledTasks => Amount(|run| Some(to_nanos(run.disruption.killed_tasks as f64))),
             Self::Exposure => Amount(|run| Some(run.exposed)),
             Self::Length => Amount(|run| run.duration),
             Self::RollbackTime => Amount(|run| run.rollback.map(|way| way.nanos)),
@@ -194,6 +198,7 @@ impl ComparedMetric {
             }
             ComparedMetric::Completed => other.upgraded_seeds().cmp(&one.upgraded_seeds()),
             ComparedMetric::Loss => to_nanos(one.expected_lost).cmp(&to_nanos(other.expected_lost)),
+            ComparedMetric::KilledTasks => one.disruption.killed_tasks.cmp(&other.disruption.killed_tasks),
             ComparedMetric::Exposure => by(|row| row.exposed_s.median).then(by(|row| row.exposed_s.high)),
             ComparedMetric::Length => by(|row| row.seconds.median),
             ComparedMetric::RollbackTime => match one.rollback.zip(other.rollback) {

@@ -6,7 +6,7 @@ use crate::scenario::Scenario;
 use crate::world::ids::AppId;
 
 /// The keys of a workload's table that can hold the mistake, likeliest first. A cause that is a missing field has none.
-const KEYS: [(&[RootCause], &[&str]); 16] = [
+const KEYS: [(&[RootCause], &[&str]); 17] = [
     (&[RootCause::SingleReplica, RootCause::QuorumTooSmall], &["replicas"]),
     (
         &[
@@ -27,7 +27,8 @@ const KEYS: [(&[RootCause], &[&str]); 16] = [
     ),
     (&[RootCause::ShortLameduck], &["lameduck"]),
     (&[RootCause::ShutdownTimeout], &["shutdown_timeout"]),
-    (&[RootCause::IgnoresSigterm, RootCause::CutConnections], &["on_sigterm"]),
+    (&[RootCause::IgnoresSigterm, RootCause::CutConnections, RootCause::TaskIgnoresSigterm], &["on_sigterm"]),
+    (&[RootCause::TaskAbandoned], &["shutdown_timeout", "on_sigterm"]),
     (&[RootCause::EarlyReadiness, RootCause::NeverReady], &["readiness"]),
     (&[RootCause::AllPodsOnOneNode, RootCause::Unschedulable], &["node_selector", "spread", "rules"]),
     (&[RootCause::SharedVolume, RootCause::LocalVolume, RootCause::PdbAwaitsLocalVolume], &["volume"]),

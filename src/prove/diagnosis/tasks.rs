@@ -21,7 +21,9 @@ pub(super) fn diagnose(
         KillCause::NodeStopped if !was_drained => RootCause::TaskNotDrained,
         _ if index.is_awaited_job(app) => RootCause::ForcedStop,
         _ if index.pod(app).completes() => RootCause::JobEvicted,
-        KillCause::NodeStopped | KillCause::Evicted => RootCause::ForcedStop,
+        _ if index.pod(app).works_until_killed() => RootCause::TaskIgnoresSigterm,
+        KillCause::Exited => RootCause::TaskAbandoned,
+        KillCause::NodeStopped => RootCause::ForcedStop,
         KillCause::GraceExpired => RootCause::TaskOutlastsGrace,
         KillCause::GraceShortened => RootCause::GraceOverridden,
     };
@@ -39,6 +41,6 @@ pub(super) fn headline(index: &ScenarioIndex<'_>, app: AppId, kills: Kills) -> S
 }
 
 pub(super) fn details(index: &ScenarioIndex<'_>, app: AppId, kills: Kills) -> Option<String> {
-    let after = format_duration(kills.after.filter(|_| kills.cause != KillCause::Evicted)?.as_secs_f64());
+    let after = format_duration(kills.after.filter(|_| kills.cause != KillCause::Exited)?.as_secs_f64());
     Some(format!("The first had {after} of its grace period of {}.", index.app(app).grace))
 }

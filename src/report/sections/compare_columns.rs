@@ -152,6 +152,11 @@ pub(super) const MOVES: Metric = Metric {
 /// The harm other than lost requests, the most important first.
 pub(super) const HARM: &[Metric] = &[
     Metric {
+        labels: Labels::new("killed tasks", "Killed tasks", "counts the tasks and shutdowns that are cut short")
+            .or("0"),
+        cell: |row| nonzero(row.disruption.killed_tasks),
+    },
+    Metric {
         labels: Labels::new("cut sessions", "Cut sessions", "counts the streams that end with an error").or("0"),
         cell: |row| nonzero(row.disruption.cut_sessions),
     },

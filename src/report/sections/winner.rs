@@ -7,8 +7,8 @@ use crate::observe::pending::SCHEDULING_TIME;
 use crate::prove::compare::{Comparison, DifferenceKind, PairedComparison, VariantResult, VariantRisk};
 use crate::prove::drawn::RunEnding;
 use crate::prove::ranking::ComparedMetric::{
-    ApiOutage, Completed, Exposure, ExtraNodeHours, FaultDowntime, FlawChance, Length, Loss, Refuted, ResidualChance,
-    RollbackTime,
+    ApiOutage, Completed, Exposure, ExtraNodeHours, FaultDowntime, FlawChance, KilledTasks, Length, Loss, Refuted,
+    ResidualChance, RollbackTime,
 };
 use crate::prove::ranking::{ComparedMetric, Difference, NoWinner, Tie};
 use crate::prove::risk::Chance;
@@ -226,7 +226,7 @@ pub(crate) fn ranking_warnings(comparison: &Comparison, place: &str) -> Vec<Stri
     let forward = names(|row| row.ignores_rollback).map(|names| {
         format!(
             "No rollback is simulated in {names}, which cannot win. `rollproof guide scenarios` lists the strategies \
-             that obey --set rollback.at=50%."
+             that obey --set rollback.after=10m."
         )
     });
     let skipped = names(|row| row.skips_upgrade).map(|names| {
@@ -312,7 +312,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         Refuted if row.holds == seeds => Some("is refuted by `rollproof run`".to_owned()),
         Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
-        Loss | Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(row, lead),
+        KilledTasks | Loss | Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(row, lead),
         ApiOutage | FaultDowntime => describe_shortfall(row, lead.figure),
         FlawChance => {
             let risk = row.risk.as_ref()?;
@@ -405,6 +405,7 @@ fn describe_insignificant(row: &VariantResult, difference: &Difference) -> Strin
         ApiOutage => "API outage",
         FaultDowntime => "fault harm",
         Loss => return format!("their lost {} do not differ significantly", lost_things(row)),
+        KilledTasks => return "their killed tasks do not differ significantly".to_owned(),
         Exposure => "time at risk",
         Length => "duration",
         RollbackTime => "time back",
@@ -428,6 +429,7 @@ fn describe_significant(row: &VariantResult, difference: &Difference) -> Option<
         Refuted | Completed | FlawChance | ResidualChance | ApiOutage | FaultDowntime => return None,
         ExtraNodeHours if most < MIN_NODE_HOURS => return None,
         Loss => format!("loses {} {} {}", range([least, most].map(expected)), word("more", "fewer"), lost_things(row)),
+        KilledTasks => format!("kills {}", counted(row.disruption.killed_tasks, "task")),
         Exposure => format!("spends {times} {} at risk of dropping requests", word("more", "less")),
         Length => format!("is {} by {times}", word("slower", "faster")),
         RollbackTime => format!("is back {times} {}", word("later", "sooner")),

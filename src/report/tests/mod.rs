@@ -29,6 +29,7 @@ fn empty_outcome() -> Outcome {
         faults_fired: Vec::new(),
         existing_problems: Vec::new(),
         scaled_to_zero: Vec::new(),
+        timed_jobs: Vec::new(),
         backdrop: Default::default(),
         impact: Default::default(),
         verdict: Verdict::Holds,

@@ -104,7 +104,7 @@ fn read_workload_table<'a>(
 ) -> ParsedWorkload<'a> {
     let header = format!("app.{}", printed_key(&key.name));
     let fields = TableValues::read(&WORKLOAD_TABLE, &mut reader);
-    write_resolved(ctx, &header, &fields);
+    write_resolved(ctx, &header, &fields, reader.optional(containers::TASK_TIME.key).is_string());
     let pods = ParsedPodPlacement::read(&mut reader);
     ctx.resolved_toml.write_lines(&pods.toml_lines);
     let role = super::role::read_workload_role(ctx, &mut reader);
@@ -114,7 +114,7 @@ fn read_workload_table<'a>(
     let (object, pdb_name) = read_names(ctx, &mut reader, &mut ext);
     let limits = super::workload_limit::read(ctx, &mut reader);
     let mut network = ParsedAnnouncement::read(ctx, &mut reader, &mut ext);
-    let probed = containers::read_application(ctx, &mut reader, &mut ext);
+    let probed = containers::read_application(ctx, &mut reader, &fields, &mut ext);
     let probes = [keys::READINESS, keys::LIVENESS, keys::STARTUP]
         .map(|probe| read_container_probe(ctx, probe, &reader.get(probe)));
     let uses_apis = apis::read_used_api_versions(ctx, &reader.get(keys::USES_APIS));
@@ -181,8 +181,11 @@ fn read_names(
 }
 
 /// Writes a workload's own keys. Omits the default `start_up` if stating it would turn off `cluster.slow_start`.
-fn write_resolved(ctx: &mut ReadContext<'_>, header: &str, fields: &TableValues) {
+fn write_resolved(ctx: &mut ReadContext<'_>, header: &str, fields: &TableValues, has_task: bool) {
     let mut lines = fields.to_toml_lines();
+    if has_task && fields.location_if_set(keys::ON_SIGTERM.key).is_none() {
+        lines.retain(|line| line.split(' ').next() != Some(keys::ON_SIGTERM.key));
+    }
     if ctx.slows_defaults && fields.location_if_set(keys::START_UP.key).is_none() {
         lines.retain(|line| line.split(' ').next() != Some(keys::START_UP.key));
     }

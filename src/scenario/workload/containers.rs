@@ -20,7 +20,7 @@ pub(crate) static APPLICATION_TABLE: TomlTableDefinition = TomlTableDefinition::
     &["kubernetes pkg/kubelet/prober/worker.go"],
 ))
 .with_optional_keys(&[&SHUTDOWN_TIMEOUT.setting, &TASK_TIME.setting]);
-const TASK_TIME: Optional<Span> = duration_setting(
+pub(super) const TASK_TIME: Optional<Span> = duration_setting(
     "task_time",
     "\"10m\"",
     "How long one piece of work takes. A Job's pod completes after that time, and starts again if it is evicted. Any \
@@ -115,12 +115,21 @@ const APPLICATION_KEYS: [&str; 6] =
 
 /// Reads the workload's `shutdown_timeout` and `task_time`, and returns its `probed`. Call this before any nested
 /// table is written to `ctx.resolved_toml`.
-pub(super) fn read_application(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, ext: &mut AppExtension) -> bool {
+pub(super) fn read_application(
+    ctx: &mut ReadContext<'_>,
+    reader: &mut Reader<'_>,
+    workload: &TableValues,
+    ext: &mut AppExtension,
+) -> bool {
     let fields = TableValues::read(&APPLICATION_TABLE, reader);
     ext.shutdown_timeout = read_shutdown_timeout(&fields);
     ext.task_time = fields.optional(TASK_TIME);
+    ext.states_sigterm = ext.task_time.is_some() && workload.location_if_set(ON_SIGTERM.key).is_some();
     if fields.location_if_set(APPLICATION_PROBED.key).is_some() || ext.shutdown_timeout.or(ext.task_time).is_some() {
-        ctx.resolved_toml.write_lines(&fields.to_toml_lines());
+        let mut lines = fields.to_toml_lines();
+        // Stored files have the hashes of scenarios without this key.
+        lines.retain(|line| ext.task_time.is_some() || !line.starts_with(TASK_TIME.key));
+        ctx.resolved_toml.write_lines(&lines);
     }
     fields.get(APPLICATION_PROBED)
 }

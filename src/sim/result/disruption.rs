@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Disruption {
+    /// Includes those whose finding is accepted.
+    pub(crate) killed_tasks: u64,
     /// The most pods at one time that waited for a node for longer than scheduling takes.
     pub(crate) pending_pods: u64,
     /// Includes those at the start. The run's `requests.sent` counts them too.

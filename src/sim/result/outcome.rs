@@ -68,6 +68,9 @@ pub struct Outcome {
     /// The workloads that start with no replicas.
     #[serde(skip)]
     pub(crate) scaled_to_zero: Vec<String>,
+    /// The Jobs with a `task_time`.
+    #[serde(skip)]
+    pub(crate) timed_jobs: Vec<String>,
     /// Client-impact metrics, which `rollproof prove` compares with runs that have the same faults but no upgrade.
     #[serde(skip)]
     pub(crate) impact: RunClientImpact,

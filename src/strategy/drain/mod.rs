@@ -247,7 +247,7 @@ impl Drain {
         let is_awaited = cache.eviction_retry_schedules.contains(&poll)
             && cache.recheck_at <= poll.after(turn.now()).min(task.bypass_pdb_at);
         if is_awaited {
-            let deadline = if self.is_kubectl { task.kubectl_deadline(*deadline, turn.seen) } else { *deadline };
+            let deadline = task.noticed_deadline(*deadline, self.is_kubectl, turn.seen);
             task.advance(self.node, &self.settings, deadline, turn);
         }
         is_awaited
@@ -272,8 +272,7 @@ impl Drain {
                 }
                 for task in tasks.iter_mut() {
                     if task.has_work_due(turn) {
-                        let deadline =
-                            if self.is_kubectl { task.kubectl_deadline(*deadline, turn.seen) } else { *deadline };
+                        let deadline = task.noticed_deadline(*deadline, self.is_kubectl, turn.seen);
                         task.advance(self.node, &self.settings, deadline, turn);
                     }
                 }

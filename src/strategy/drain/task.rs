@@ -73,12 +73,15 @@ impl EvictionTask {
         Poll { phase: self.first_attempt_at, period: settings.retry }
     }
 
-    /// When kubectl notices that `deadline` has passed. The delay can only change the result for a pod that completes.
-    pub(super) fn kubectl_deadline(&self, deadline: Time, seen: &ReportedState<'_>) -> Time {
+    /// When the drain notices that `deadline` has passed. kubectl can be late, which matters for a pod that completes.
+    pub(super) fn noticed_deadline(&self, deadline: Time, is_kubectl: bool, seen: &ReportedState<'_>) -> Time {
+        if !is_kubectl || deadline == Time::NEVER {
+            return deadline;
+        }
         let store = seen.store();
         let app = store.pods().app(self.pod);
         let needs_scale = store.budgets_of(app).iter().any(|pdb| seen.spec.budgets[pdb.index()].needs_scale());
-        let is_late = deadline != Time::NEVER && needs_scale && store.ext().pod(seen.spec, app).completes();
+        let is_late = needs_scale && store.ext().pod(seen.spec, app).completes();
         if is_late { deadline.next_tick(self.first_attempt_at, UNSYNCED_ATTEMPT) } else { deadline }
     }
 

@@ -186,8 +186,8 @@ pub enum KillCause {
     GraceShortened,
     /// Its node was shut down.
     NodeStopped,
-    /// The process of a Job exited on SIGTERM.
-    Evicted,
+    /// The process exited on SIGTERM.
+    Exited,
 }
 
 /// A trace event. Trace events are hashed into the run's digest (a fingerprint of the run) in the order in which they

@@ -162,11 +162,29 @@ impl<'a> PodSpec<'a> {
         self.ext.task_time.is_some() && self.app.keeper == PodController::Job
     }
 
+    /// How long after SIGTERM a worker exits, if that is before the end of its task.
+    pub(crate) fn quits_task_after(self) -> Option<Span> {
+        let task = self.ext.task_time.filter(|_| !self.completes())?;
+        let own = self.application();
+        let wait = match own.on_sigterm {
+            OnSigterm::Exit if self.ext.states_sigterm => Span::ZERO,
+            OnSigterm::Exit | OnSigterm::CloseIdle | OnSigterm::Drain => own.shutdown_timeout?,
+            OnSigterm::Ignore => return None,
+        };
+        Some(own.lameduck + wait).filter(|exit| *exit < task)
+    }
+
+    /// Whether a worker goes on taking new tasks after SIGTERM.
+    pub(crate) fn works_until_killed(self) -> bool {
+        self.ext.task_time.is_some() && !self.completes() && self.app.on_sigterm == OnSigterm::Ignore
+    }
+
     /// The longest time for which a drain must wait so that the pod can finish its work.
     pub(crate) fn finish_time(self) -> Span {
         let own = self.application();
         let shutdown = match self.ext.task_time {
-            Some(task) => own.pre_stop + task.max(own.lameduck),
+            Some(_) if self.works_until_killed() => self.app.grace,
+            Some(task) => own.pre_stop + self.quits_task_after().unwrap_or(task).max(own.lameduck),
             None if own.on_sigterm == OnSigterm::Ignore => self.app.grace,
             None => (own.pre_stop + own.lameduck).min(self.app.grace),
         };

@@ -54,6 +54,12 @@ impl SpecExtension {
         self.apps.iter().map(of_app).max().unwrap_or_default()
     }
 
+    /// The names of the Jobs with a `task_time`.
+    pub(crate) fn timed_jobs<'a>(&'a self, spec: &'a Spec) -> impl Iterator<Item = &'a str> {
+        let pods = spec.apps.ids().map(|app| self.pod(spec, app));
+        pods.filter(|pod| pod.completes()).map(|pod| pod.app.name.as_str())
+    }
+
     /// Zero if no workload has a `task_time`.
     pub(crate) fn longest_task(&self) -> Span {
         self.apps.iter().filter_map(|app| app.task_time).max().unwrap_or_default()
@@ -77,6 +83,8 @@ pub(crate) struct AppExtension {
     pub(crate) shutdown_timeout: Option<Span>,
     /// How long one piece of work takes.
     pub(crate) task_time: Option<Span>,
+    /// Whether the user states `on_sigterm`. A `task_time` overrides an `exit` that is only a default or a guess.
+    pub(crate) states_sigterm: bool,
     /// Whether this is an ingress controller whose readiness probe passes before its first endpoint sync.
     pub(crate) ready_early: bool,
     /// Whether an ingress controller that has got SIGTERM never answers a connection that has sent no request yet.
@@ -104,6 +112,7 @@ impl AppExtension {
         lameduck: None,
         shutdown_timeout: None,
         task_time: None,
+        states_sigterm: false,
         ready_early: false,
         ignores_spare: false,
         resends: true,

@@ -8,7 +8,9 @@ use crate::config::quantity::span;
 use crate::import::apps::network::clients;
 use crate::import::apps::settings::{configured_duration, settings_of};
 use crate::import::apps::{App, PodContainer, flag_value, image_name};
+use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::Origin;
 use crate::import::products;
 use crate::import::syntax::tree::YamlRef;
@@ -105,6 +107,18 @@ pub(crate) fn import_sigterm_reactions<'a>(app: &mut App<'a>, running: &[PodCont
     // The pods of a custom resource have no containers in the input.
     if !app.table.has_key("on_sigterm") {
         import_sigterm_reaction(app, None, gunicorn_options);
+    }
+}
+
+/// Adds a gap for a worker with a `task_time` whose manifest suggests that it exits at once.
+pub(crate) fn report_doubtful_task(app: &mut App<'_>) {
+    let line = app.table.find_line_by_key("on_sigterm").filter(|line| line.value.as_str() == Some("exit"));
+    let Some(Origin::Guessed(reason)) = line.map(|line| &line.origin) else { return };
+    if app.table.has_key("task_time") && app.object.kind != Kind::Job && reason != DEFAULT_SIGTERM_REACTION.1 {
+        let message = format!("{} may not finish its task after SIGTERM: {reason}", app.qualified_name());
+        let fix = "state its `on_sigterm` in the facts file: \"drain\" if it does, or else \"exit\"";
+        let gap = UnsimulatedInput::for_unsupported_field("command", &app.object, message, fix);
+        app.table.unsimulated_inputs.push(gap);
     }
 }
 

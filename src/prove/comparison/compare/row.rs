@@ -448,9 +448,10 @@ impl VariantRuns<'_> {
         let apps = self.variant.plan.spec.apps.iter();
         // Sort the replica counts by workload name, to match the order of the Ready pod counts in `RunMetrics::ready`.
         let replicas = apps.map(|app| (app.name.as_str(), app.replicas)).collect_map();
+        let jobs = self.variant.plan.ext.timed_jobs(&self.variant.plan.spec).collect_set();
         let share = |(index, (name, replicas)): (usize, (&str, u32))| {
             let least = self.runs.iter().filter_map(|run| run.ready.get(index)).min()?;
-            (replicas > 0).then(|| (name.to_owned(), *least as f64 / f64::from(replicas)))
+            (replicas > 0 && !jobs.contains(&name)).then(|| (name.to_owned(), *least as f64 / f64::from(replicas)))
         };
         replicas.into_iter().enumerate().filter_map(share).min_by(|one, other| one.1.total_cmp(&other.1))
     }
@@ -523,6 +524,7 @@ fn usual_disruption(runs: &[RunMetrics]) -> Disruption {
         quantiles::of_integers(&counts, MEDIAN_QUANTILE).unwrap_or_default()
     };
     Disruption {
+        killed_tasks: median(|run| run.killed_tasks),
         pending_pods: median(|run| run.pending_pods),
         opened_sessions: median(|run| run.opened_sessions),
         cut_sessions: median(|run| run.cut_sessions),

@@ -8,7 +8,7 @@ use super::{KubeletEvent, KubeletNotice, Kubelets};
 use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::{Ctx, Event, Fact, KillCause, Notice};
-use crate::world::spec::{OnSigterm, PodSpec};
+use crate::world::spec::PodSpec;
 
 /// The restart count that marks a [`KubeletEvent::Dies`] as the end of a task, because that enum cannot grow.
 pub(super) const TASK_TIMER: u16 = u16::MAX;
@@ -35,10 +35,13 @@ impl Kubelets {
 
     /// Begins a task after `delay`, unless the pod is within one or has no `task_time`.
     pub(super) fn begin_task(&mut self, pod: PodId, delay: Span, ctx: &mut Ctx<'_>) {
-        let Some(time) = spec_of(pod, ctx).ext.task_time.filter(|_| !self.tasks.contains_key(&pod)) else { return };
-        let ends = ctx.now + delay + time;
+        let spec = spec_of(pod, ctx);
+        let Some(time) = spec.ext.task_time.filter(|_| !self.tasks.contains_key(&pod)) else { return };
+        let ends = ctx.now + delay + spec.quits_task_after().unwrap_or(time);
         self.tasks.insert(pod, Task { ends, delays_exit: false });
-        ctx.at(ends, Event::Kubelet(KubeletEvent::Dies { pod, restarts: TASK_TIMER }));
+        if !spec.works_until_killed() {
+            ctx.at(ends, Event::Kubelet(KubeletEvent::Dies { pod, restarts: TASK_TIMER }));
+        }
     }
 
     pub(super) fn on_task_timer(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
@@ -47,7 +50,10 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         let spec = spec_of(pod, ctx);
         worker.succeeded = spec.completes() && worker.stage == PodWorkerStage::Running;
-        if task.delays_exit || spec.completes() || spec.server().on_sigterm == OnSigterm::Ignore {
+        if spec.quits_task_after().is_some() {
+            ctx.note(Fact::TaskKilled { pod, cause: KillCause::Exited });
+        }
+        if task.delays_exit || spec.completes() {
             ctx.notify(Notice::Kubelet(KubeletNotice::Sigkill(pod)));
             ctx.notify(Notice::ContainerExited(pod));
         }
@@ -61,7 +67,7 @@ impl Kubelets {
             return true;
         }
         let is_node_stopping = self.workers.get(pod).is_some_and(|worker| self.is_down(worker.node));
-        self.kill_task(pod, if is_node_stopping { KillCause::NodeStopped } else { KillCause::Evicted }, ctx);
+        self.kill_task(pod, if is_node_stopping { KillCause::NodeStopped } else { KillCause::Exited }, ctx);
         false
     }
 
