@@ -258,13 +258,15 @@ fn a_post_renderer_does_not_raise_a_commented_count_with_an_unusual_name() {
     for (script, is_raised) in [
         ("has web:instances:2 && count=2", false),
         ("has web:instances:2 && exit 1", false),
+        ("has apps:-spare:false-size:2 && count=2", false),
         ("has alone:false && count=3", false),
         ("has port:81 && exit 1", true),
         ("", true),
     ] {
         let dir = shop();
         dir.write("rendered.yaml", workload("shop", "web"));
-        let values = "alone: true # holds a lock\nport: 80 # HTTP\nweb:\n  instances: 1 # holds a lock\n";
+        let values = "alone: true # holds a lock\nport: 80 # HTTP\nweb:\n  instances: 1 # holds a lock\n\
+                      apps:\n- spare: false\n- size: 1 # holds a lock\n";
         dir.write("deploy/chart/values.yaml", values);
         dir.write("render.sh", format!("count=1\n{script}\nsed \"s/replicas: 1/replicas: $count/\" rendered.yaml\n"));
         let result = run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").json();

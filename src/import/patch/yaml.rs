@@ -90,9 +90,14 @@ impl Yaml {
         }
     }
 
-    /// Sets the value below `keys`, and creates the mappings that lead there.
+    /// Sets the value below `keys`, and creates the mappings that lead there. In a list, a key is an index.
     pub(super) fn set(&mut self, keys: &[String], value: Yaml) {
         let Some((key, rest)) = keys.split_first() else { return *self = value };
+        if let Yaml::List(items) = self
+            && let Some(item) = key.parse::<usize>().ok().and_then(|index| items.get_mut(index))
+        {
+            return item.set(rest, value);
+        }
         let mut entries = if let Yaml::Map(entries) = self { std::mem::take(entries) } else { Vec::new() };
         let index = entries.iter().position(|entry| entry.key == *key).unwrap_or_else(|| {
             entries.push(CommentedMapEntry::new(key, Yaml::Null));

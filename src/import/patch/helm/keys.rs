@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use super::counts::CommentedValues;
 use crate::base::{Collect, VecMap, VecSet};
-use crate::import::patch::yaml::Yaml;
 use crate::import::sources::chart::{Chart, packed_owner};
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::helm::Release;
@@ -25,10 +25,7 @@ pub(super) struct Keys {
     pub(super) known: VecMap<Key, bool>,
     /// The keys that the object's own template names.
     used: VecSet<Key>,
-    /// The comments on the values in any of the values files.
-    pub(super) comments: VecMap<Key, String>,
-    /// The last value of each key that is a number or a switch.
-    pub(super) scalars: VecMap<Key, Yaml>,
+    pub(super) commented: CommentedValues,
     depth: usize,
 }
 
@@ -62,8 +59,7 @@ fn read_yaml(file: &Path) -> Option<YamlNode> {
 }
 
 impl Keys {
-    /// Reads the values, schema and templates of the chart that holds `template`. Of the user's values, only the keys,
-    /// their types, their comments, numbers and switches are kept.
+    /// Reads the values, schema and templates of the chart that holds `template`.
     pub(super) fn read(release: &Release, template: &TemplatePath) -> Keys {
         let prefix = &template.subcharts;
         let mut keys = Keys { depth: prefix.len(), ..Keys::default() };
@@ -111,21 +107,15 @@ impl Keys {
 
     fn add_file(&mut self, text: &str, prefix: &[String]) {
         if let Some(values) = values::parse(text) {
-            self.add_values(values.root(), prefix, &comments::trailing(text));
+            self.add_values(values.root(), prefix);
+            self.commented.add(values.root(), prefix, &comments::trailing(text));
         }
     }
 
-    fn add_values(&mut self, values: YamlRef<'_>, prefix: &[String], comments: &VecMap<u32, &str>) {
+    fn add_values(&mut self, values: YamlRef<'_>, prefix: &[String]) {
         for (name, value) in values.map_entries() {
             let key = [prefix, &[name.to_owned()]].concat();
-            self.add_values(value, &key, comments);
-            if let Some(comment) = comments.get(&value.node.line).filter(|_| value.text().is_some()) {
-                self.comments.insert(key.clone(), (*comment).to_owned());
-            }
-            let number = value.text().and_then(|text| text.parse().ok()).map(Yaml::Integer);
-            if let Some(scalar) = number.or(value.as_bool().map(Yaml::Bool)) {
-                self.scalars.insert(key.clone(), scalar);
-            }
+            self.add_values(value, &key);
             self.known.insert(key, value.is_quoted());
         }
     }

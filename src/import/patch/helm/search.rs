@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use super::keys::{Key, Keys, words};
 use super::rendering::{Noise, Rendering};
-use super::{Fix, Goal, Limits, counts};
+use super::{Fix, Goal, Limits};
 use crate::base::{Collect, DynSort};
 use crate::import::patch::yaml::Yaml;
 use crate::import::patch::{Remarks, remark};
@@ -125,7 +125,7 @@ impl<'a> Search<'a> {
         let template = fix.template.as_ref().filter(|_| names_count(&fix.field()))?;
         let keys = Keys::read(&self.chart.release, template);
         let count = self.original.number(fix).unwrap_or(DEFAULT_REPLICAS);
-        counts::comment(&keys, count, &|values| self.render_number(fix, values)).map(remark)
+        keys.commented.comment_on(count, &|values| self.render_number(fix, values)).map(remark)
     }
 
     fn render_number(&self, fix: &Fix, values: Yaml) -> Option<i64> {
