@@ -237,6 +237,10 @@ fn write_fields(words: &mut [u64; 6], fields: &[u64]) -> usize {
 fn encode_etcd_event(fact: &Fact, words: &mut [u64; 6]) -> usize {
     let mut put = |fields: &[u64]| write_fields(words, fields);
     match *fact {
+        Fact::MemberStarted { member } | Fact::MemberStopped { member } => put(&[encode_etcd_member(member)]),
+        Fact::MemberLeads { member, term } | Fact::MemberYields { member, term } => {
+            put(&[encode_etcd_member(member), term])
+        }
         Fact::MemberIs { member, standing } => put(&[encode_etcd_member(member), standing as u64]),
         Fact::MemberCorrupt { member } => put(&[encode_etcd_member(member)]),
         Fact::QuorumIs { up, voters } => put(&[u64::from(up), u64::from(voters)]),
@@ -384,10 +388,8 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         | Fact::NodeCordoned { .. }
         | Fact::NodeDeleted { .. } => encode_node_event(fact, names, words),
         Fact::EvictionRefused { pod, error: why } => put(&[names.pod(pod).0, encode_api_error(why)]),
-        Fact::MemberStarted { member } | Fact::MemberStopped { member } => put(&[encode_etcd_member(member)]),
-        Fact::MemberLeads { member, term } | Fact::MemberYields { member, term } => {
-            put(&[encode_etcd_member(member), term])
-        }
+        Fact::MemberStarted { .. } | Fact::MemberStopped { .. } => encode_etcd_event(fact, words),
+        Fact::MemberLeads { .. } | Fact::MemberYields { .. } => encode_etcd_event(fact, words),
         Fact::SnapshotTaken
         | Fact::QuorumIs { .. }
         | Fact::Restored { .. }

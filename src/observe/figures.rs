@@ -170,6 +170,7 @@ pub struct RunStatistics {
     pub(crate) pending: PendingPods,
     pub(crate) replicated_apps: ReplicatedAppHistories,
     pub(crate) killed_tasks: KilledTasks,
+    pub(crate) refused_launches: u64,
     pub(crate) failovers: ControlPlaneFailovers,
     /// Injected faults and the pod failures that followed them.
     pub(crate) pod_removals: FaultInducedPodRemovals,
@@ -245,6 +246,7 @@ impl RunStatistics {
             pending: PendingPods::default(),
             replicated_apps: ReplicatedAppHistories::default(),
             killed_tasks: KilledTasks::default(),
+            refused_launches: 0,
             failovers: ControlPlaneFailovers::default(),
             pod_removals: FaultInducedPodRemovals::default(),
             replacement_counts: IdVec::new(),
@@ -294,6 +296,7 @@ impl RunStatistics {
                     self.check_overridden(pod, store, demands, first);
                 }
             }
+            Fact::LaunchRefused { .. } => self.refused_launches += 1,
             Fact::MachineStopping { node } => self.pod_removals.record_shutdown(store.pods_on(node)),
             Fact::EvictionRefused { pod, .. } => _ = self.pod_removals.protected_pods.insert(pod),
             Fact::PodDeleting { pod } => self.on_pod_terminating(pod, store, demands, first),

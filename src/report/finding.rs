@@ -69,9 +69,7 @@ fn summary(outcome: &Outcome) -> String {
         parts.push("version skew policy violated".to_owned());
     }
     parts.extend(violated_invariants(outcome));
-    let at_rest = outcome.upgrade.steps.is_empty().then(|| "no node was upgraded".to_owned());
-    let notes = [failed_probes_note(outcome), at_rest, unavailable_workloads_note(outcome), jobs_note(outcome)];
-    let notes_suffix: String = notes.into_iter().flatten().map(|note| format!("; {note}")).collect();
+    let notes_suffix = notes_suffix(outcome);
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
         (Some(_), ..) => parts.join("; "),
         (None, Some(reason), Verdict::Undecided) if reason.law == LIMIT && !outcome.upgrade.has_hit_limit => {
@@ -88,6 +86,13 @@ fn summary(outcome: &Outcome) -> String {
         }
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{notes_suffix}"),
     }
+}
+
+/// What limits the meaning of "no requests lost". Each note follows a semicolon.
+fn notes_suffix(outcome: &Outcome) -> String {
+    let at_rest = outcome.upgrade.steps.is_empty().then(|| "no node was upgraded".to_owned());
+    let notes = [failed_probes_note(outcome), at_rest, unavailable_workloads_note(outcome), jobs_note(outcome)];
+    notes.into_iter().flatten().map(|note| format!("; {note}")).collect()
 }
 
 /// Says that the upgrade took too long, and whether an estimate decides that.

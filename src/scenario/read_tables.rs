@@ -286,9 +286,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let rollback = read_rollback(&mut ctx, &reader.get(keys::ROLLBACK));
     let rollouts = rollout::read_rollouts(&mut ctx, &reader.get(keys::ROLLOUT), &mut apps);
     let objectives = objective::read_objectives(&mut ctx, &reader.get(keys::OBJECTIVE), collect_allowances(&apps));
-    let tasks = apps.iter().filter_map(|app| Some(app.ext.task_time? * u64::from(app.spec.replicas))).sum();
-    let limits =
-        objective::read_limits_table(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration, tasks);
+    let limits = objective::read_limits(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration, &apps);
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
     let webhooks = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
     let (hosting, plane) = ctx.resolve_plane(&mut cluster, &mut strategy, &mut pools);

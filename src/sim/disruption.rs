@@ -1,4 +1,4 @@
-//! Counts the killed tasks, Pending pods, sessions and failovers of a run.
+//! Counts what a run disturbs besides requests.
 
 use super::result::disruption::Disruption;
 use crate::observe::figures::RunStatistics;
@@ -10,6 +10,7 @@ pub(super) fn count(world: &World, statistics: &RunStatistics) -> Disruption {
     let needs_room = |pod| !spec.apps[world.store().pods().app(pod)].is_daemon();
     let mut counts = Disruption {
         killed_tasks: statistics.killed_tasks.total(),
+        refused_launches: statistics.refused_launches,
         pending_pods: statistics.pending.peak(world.now(), needs_room),
         failovers: statistics.replicated_apps.0.values().map(|history| history.leader_changes).sum(),
         ..Disruption::default()

@@ -63,7 +63,7 @@ fn a_tool_does_not_win_by_killing_tasks_even_if_that_is_accepted() {
     let dir = plan("task_time = '2h'\ngrace = '3h'\n");
     let report =
         dir.run("compare plan.toml --seeds 6 --strategies gke,karpenter --accept violation:task-completion@web");
-    let report = report.assert_says("karpenter-drift is the best of 2").assert_says("kills 3 tasks");
+    let report = report.assert_says("karpenter-drift is the best of 2").assert_says("gke-surge: it kills");
     assert_contains(headings(&report.stdout), "killed tasks");
 }
 
@@ -72,6 +72,22 @@ fn a_job_that_completes_is_not_called_unavailable() {
     let report = plan("kind = 'Job'\ntask_time = '2m'\n").run("run plan.toml --seed 1");
     let report = report.assert_says("Jobs that start after the upgrade has begun are not tested");
     assert!(!report.stdout.contains("no ready pods"), "{}", report.stdout);
+}
+
+#[test]
+fn a_surge_that_does_not_fit_is_named_although_the_upgrade_completes() {
+    let dir = plan("");
+    let input = "plan.toml --strategy aks --set cluster.cloud.quota=6";
+    let compare = format!("compare {input} --seeds 1 --vary strategy.max_surge=1,4");
+    dir.run(&compare).assert_says("With max_surge=4, some new nodes do not fit");
+    dir.run(&format!("run {input} --seed 1 --set strategy.max_surge=4")).assert_code(0).assert_says("did not fit");
+}
+
+#[test]
+fn a_winner_that_stops_all_pods_of_a_workload_says_so() {
+    let compare = "compare plan.toml --seeds 1 --set strategy.max_surge=0 --set strategy.max_unavailable=4 \
+                   --vary app.web.pdb.max_unavailable=1,3";
+    plan("").run(compare).assert_says("web has no Ready pod").assert_says("max_unavailable=1 is the best that keeps");
 }
 
 #[test]

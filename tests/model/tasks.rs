@@ -57,6 +57,14 @@ fn a_tool_that_stops_waiting_kills_a_task_or_a_shutdown_and_the_fix_names_its_li
 }
 
 #[test]
+fn blue_green_lets_a_task_finish_during_its_soak() {
+    let long = ["app.batch.task_time=5h", "app.batch.grace=6h"];
+    assert_contains(&finding(&run("gke-blue-green", &long), ID).fix, "node_pool_soak_duration");
+    let soaked = [&long[..], &["strategy.node_pool_soak_duration=5h"]].concat();
+    assert_eq!(run("gke-blue-green", &soaked).verdict, Verdict::Holds);
+}
+
+#[test]
 fn a_tool_that_waits_lets_each_task_finish() {
     for work in [TASK, HOOK] {
         let outcome = run("karpenter-drift", &[work]);

@@ -30,6 +30,9 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
     if measured.is_calculated {
         page.paragraph("  second cluster: ", "its losses are calculated, and faults are not tested");
     }
+    if measured.result == UpgradeResult::Completed && measured.disruption.refused_launches > 0 {
+        page.paragraph("  capacity: ", "some new nodes did not fit into the quota, a subnet or a zone");
+    }
     if measured.skips_rollback {
         page.paragraph("  rollback: ", "not tested");
     } else if let Some(rollback) = &measured.rollback {

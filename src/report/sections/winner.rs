@@ -101,6 +101,19 @@ fn pending_warning(comparison: &Comparison) -> Option<String> {
     })
 }
 
+/// Says that the first variant stops all pods of a workload without clients, if a sound variant does not.
+fn unready_warning(comparison: &Comparison) -> Option<String> {
+    let first = comparison.rows.first().filter(|row| row.could_win() && row.expected_lost <= 0.0)?;
+    let (workload, _) = first.min_ready.as_ref().filter(|(_, share)| *share <= 0.0)?;
+    let mut sound = comparison.rows.iter().filter(|row| row.is_sound());
+    let rival = sound.find(|row| row.min_ready.as_ref().is_some_and(|(_, share)| *share > 0.0))?;
+    Some(format!(
+        "With {}, {workload} has no Ready pod for a time, which counts only if requests fail. {} is the best that \
+         keeps one.",
+        first.label, rival.label
+    ))
+}
+
 /// The default of the estimate that the headline names.
 fn estimate_warning(comparison: &Comparison) -> Option<String> {
     let upset = comparison.upsets.first()?;
@@ -232,6 +245,8 @@ pub(crate) fn ranking_warnings(comparison: &Comparison, place: &str) -> Vec<Stri
     let skipped = names(|row| row.skips_upgrade).map(|names| {
         format!("The Kubernetes version stays unchanged with {names}, which ranks as an incomplete upgrade.")
     });
+    let cramped = names(|row| row.completed > 0 && row.disruption.refused_launches > 0)
+        .map(|names| format!("With {names}, some new nodes do not fit into the quota, a subnet or a zone."));
     let unjudged = names(|row| !row.own_gaps.is_empty()).map(|names| {
         let gaps = comparison.rows.iter().flat_map(|row| &row.own_gaps).map(String::as_str).collect_set();
         let gaps = abbreviated_list(&Vec::from_iter(gaps), MAX_VARIANTS_LISTED_BY_NAME, "more gap");
@@ -256,10 +271,11 @@ pub(crate) fn ranking_warnings(comparison: &Comparison, place: &str) -> Vec<Stri
     });
     let partial =
         comparison.fault_invariants.as_ref().map(|laws| format!("The runs with faults check only {}.", listed(laws)));
-    let warnings =
-        [missed, forward, skipped, unjudged, calculated, unmeasured, partial, defaults, ignored].into_iter().flatten();
-    let leading = estimate_warning(comparison).into_iter().chain(pending_warning(comparison));
-    leading.chain(warnings).chain(rival_assumptions(comparison)).collect_vec()
+    let warnings = [missed, forward, skipped, cramped, unjudged, calculated, unmeasured, partial, defaults, ignored]
+        .into_iter()
+        .flatten();
+    let leading = [estimate_warning(comparison), unready_warning(comparison), pending_warning(comparison)];
+    leading.into_iter().flatten().chain(warnings).chain(rival_assumptions(comparison)).collect_vec()
 }
 
 fn format_on_n_of_m_seeds(matching_seeds: u64, total_seeds: u64) -> String {

@@ -120,7 +120,7 @@ fn next_step(comparison: &Comparison) -> &'static str {
     match comparison.no_winner {
         _ if comparison.verdict() == Verdict::Undecided => "Resolve the problem named above, and compare again.",
         None if !comparison.upsets.is_empty() => "State the real value with --set, and compare again.",
-        None => "Add --write html for a page to review.",
+        None => "Review the page that --write html saves.",
         Some(NoWinner::Tie) if winner::lacks_seeds(comparison) => "Compare again with more --seeds, at least 6.",
         Some(NoWinner::Tie) => "Choose by capacity, cost and safety margins.",
         Some(NoWinner::LessAvailable) => "Choose by the kind of downtime that matters more to you.",

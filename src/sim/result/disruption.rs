@@ -18,6 +18,8 @@ pub(crate) struct Disruption {
     pub(crate) closed_sessions: u64,
     /// The leader changes of all replicated applications.
     pub(crate) failovers: u64,
+    /// How often the cloud had no quota, addresses or capacity for a new node.
+    pub(crate) refused_launches: u64,
 }
 
 impl Disruption {

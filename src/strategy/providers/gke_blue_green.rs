@@ -29,7 +29,7 @@ pub(crate) static DESCRIPTOR: Descriptor = Descriptor {
     skips_blocked_pods: true,
     roles: &[
         (Role::Workers, BATCH.key),
-        (Role::ProviderDeadline, DRAIN_LIMIT.key),
+        (Role::DrainDeadline, NODE_POOL_SOAK_DURATION.key),
         (Role::Evicts, BATCH.key),
         (Role::Evicts, RESPECT_PDB.key),
         (Role::PostDrainDelay, NODE_POOL_SOAK_DURATION.key),
@@ -58,8 +58,9 @@ static GKE_BLUE_GREEN_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
          nodes. Blue nodes are excluded from load balancers and drained in batches, with a soak after each batch. \
          A pod that a PodDisruptionBudget (PDB) protects stays on its node. GKE does not document how long a batch \
          waits for it; rollproof uses `drain_limit`. After the node pool soak, all remaining pods are deleted \
-         together, regardless of PDBs, and then the blue nodes. A node pool upgrade continues when the maintenance \
-         window closes.\n\nA rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes, \
+         together, regardless of PDBs and with at most an hour of grace, and then the blue nodes. A long task can thus \
+         finish during the soak. A node pool upgrade continues when the maintenance window closes.\n\n\
+         A rollback uncordons the blue nodes, then cordons, drains and deletes the green nodes, \
          ignoring PDBs unless `respect_pdb` is set. rollproof simulates green nodes as new members of the same node \
          pool.",
     settings: GKE_BLUE_GREEN_SETTINGS,

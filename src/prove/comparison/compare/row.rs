@@ -530,6 +530,7 @@ fn usual_disruption(runs: &[RunMetrics]) -> Disruption {
         cut_sessions: median(|run| run.cut_sessions),
         closed_sessions: median(|run| run.closed_sessions),
         failovers: median(|run| run.failovers),
+        refused_launches: median(|run| run.refused_launches),
     }
 }
 
