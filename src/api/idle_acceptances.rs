@@ -27,6 +27,7 @@ pub(crate) fn revoke(scenario: Scenario) -> Scenario {
 }
 
 fn warning(entry: &str) -> Diagnostic {
-    let message = format!("accepting `{entry}` has no effect: that workload does not block a drain");
+    let message =
+        format!("accepting `{entry}` has no effect: that workload does not block a drain, or is only slow to finish");
     Diagnostic::warning(code::UNKNOWN_CHOICE, message, InputLocation::Nowhere).help("remove it")
 }

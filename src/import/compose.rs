@@ -148,7 +148,7 @@ fn convert_workloads<'p, 'a>(
     profiles: &'p ProductProfiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> ImportedWorkloadsAndServices<'p, 'a> {
-    let is_running = |job: &Object<'_>| request.facts.is_some_and(|facts| facts.runs_job(job.namespace, job.name));
+    let is_running = |job: &Object<'_>| request.has_task(job, job.name);
     let (mut apps, mut messages) = workloads::find_workloads(objects, &is_running, format_location);
     let mut general = ScenarioTable::new(Header::Cluster);
     general.unsupported_fields = std::mem::take(&mut cluster.unsupported_fields);
@@ -179,13 +179,16 @@ fn convert_workloads<'p, 'a>(
     role_evidence::add_inferred_roles(&mut apps, &services, lookup);
     let version = start_version(cluster, request).value;
     let context = PreStopHookCheckContext { object_index: lookup, profiles, version, format_location };
-    messages.extend(termination::import_pod_termination(&mut apps, &context));
+    let has_task = |app: &App<'_>| request.has_task(&app.object, &app.name);
+    messages.extend(termination::import_pod_termination(&mut apps, &has_task, &context));
     apps.iter_mut().for_each(|app| start::import_container_starts(app, lookup));
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
-    apps.iter_mut().for_each(jobs::report_later_pods);
-    apps.iter_mut().for_each(sigterm::report_doubtful_task);
+    for app in apps.iter_mut().filter(|app| has_task(app)) {
+        jobs::report_later_pods(app);
+        sigterm::report_doubtful_task(app);
+    }
     add_stores(&mut apps, &products, lookup);
     apps.iter_mut().for_each(unsimulated::report);
     shared::import_shared_services(&mut apps);

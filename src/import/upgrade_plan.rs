@@ -4,6 +4,7 @@ use super::cluster::pool_tools::{self, DetectedAndChosenUpgradeStrategy};
 use super::cluster::{Cluster, UpgradeTool, are_same_family};
 use super::facts::FactsFile;
 use super::message::{Message, code};
+use super::objects::Object;
 use super::output::tables::{Header, Origin, ScenarioTable, TomlLine, ValueWithOrigin};
 use super::sources::files::ServerVersion;
 use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_partial_version};
@@ -26,6 +27,19 @@ pub(super) struct UpgradeRequest<'o> {
     pub(super) runbook_labels: &'o [String],
     /// The namespaces to which unread releases deploy. `None` stands for any.
     pub(super) unread_namespaces: &'o [Option<String>],
+    pub(super) task_apps: &'o [String],
+}
+
+impl UpgradeRequest<'_> {
+    /// Whether a fact or an override gives a `task_time` to `object`, which the scenario calls `name`.
+    pub(super) fn has_task(&self, object: &Object<'_>, name: &str) -> bool {
+        let is_named =
+            |own: &String| own == name || own.split_once('*').is_some_and(|(start, _)| name.starts_with(start));
+        let key = format!("{}/{}", object.namespace, object.name);
+        let keys = [format!("{} {key}", object.kind_name), key];
+        self.task_apps.iter().any(is_named)
+            || self.facts.is_some_and(|facts| keys.iter().any(|key| facts.has_task(key)))
+    }
 }
 
 /// Validates the `--to` and `--strategy` options.
@@ -53,6 +67,7 @@ pub(super) fn parse_upgrade_options<'o>(
         server_version: None,
         facts: None,
         runbook_labels: &[],
+        task_apps: &[],
         unread_namespaces: &[],
     })
 }

@@ -1,6 +1,8 @@
 //! Decides how long a run goes on after its upgrade has ended.
 
 use super::monitors::view;
+use super::periods::Period;
+use super::pool_times::{self, Waits};
 use super::simulation::Simulation;
 use crate::base::{Span, Time};
 use crate::observe::availability;
@@ -187,7 +189,7 @@ impl Simulation {
     }
 
     /// The part of `sent` to which a percentage in `max_lost` refers. It omits the calm time of a long tail, or of a
-    /// wait for the first window, for a fault to end or for the cluster to settle, because a longer run would otherwise
+    /// wait for a window, for a fault to end or for the cluster to settle, because a longer run would otherwise
     /// allow more losses.
     pub(super) fn judged_requests(&self, scenario: &Scenario, sent: u64) -> u64 {
         let end = self.world.now();
@@ -201,8 +203,18 @@ impl Simulation {
         } else {
             end
         };
-        let judged = judged.since(Time::ZERO + idle);
+        let judged = judged.since(Time::ZERO + idle).saturating_sub(self.window_wait(scenario));
         (u128::from(sent) * u128::from(judged.as_nanos()) / u128::from(end.nanos().max(1))) as u64
+    }
+
+    /// The time in which the window was closed and no step ran.
+    fn window_wait(&self, scenario: &Scenario) -> Span {
+        if !scenario.ext.has_window || scenario.max_lost_share.get().is_none() {
+            return Span::ZERO;
+        }
+        let upgrade = Period { from: Time::ZERO + scenario.strategy.start(), to: self.statistics.last_progress };
+        let window = scenario.strategy.window();
+        pool_times::measure(&self.statistics.steps, &Waits::default(), upgrade, window, &self.world).closed
     }
 }
 

@@ -68,6 +68,21 @@ fn a_tool_does_not_win_by_killing_tasks_even_if_that_is_accepted() {
 }
 
 #[test]
+fn a_task_time_on_the_command_line_reaches_imported_workers_and_jobs() {
+    let dir = TestDir::with_files(&[(
+        "all.yaml",
+        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: worker}, spec: {selector: {matchLabels: {app: w}}, \
+         template: {metadata: {labels: {app: w}}, spec: {containers: [{name: w, image: w, command: [sh, -c, 'a | b']}]}}}}
+---
+{apiVersion: batch/v1, kind: Job, metadata: {name: etl}, spec: {template: {spec: {restartPolicy: Never, \
+         containers: [{name: etl, image: etl}]}}}}",
+    )]);
+    dir.run("run all.yaml --seed 1 --set app.worker.task_time=5s").assert_code(1).assert_says("not act on SIGTERM");
+    dir.run("compare all.yaml --seeds 1 --vary app.worker.task_time=5s,9s").assert_says("KILLED");
+    dir.run("run all.yaml --seed 1 --set app.etl.task_time=2h").assert_code(1).assert_says("KILLED");
+}
+
+#[test]
 fn a_job_that_completes_is_not_called_unavailable() {
     let report = plan("kind = 'Job'\ntask_time = '2m'\n").run("run plan.toml --seed 1");
     let report = report.assert_says("Jobs that start after the upgrade has begun are not tested");

@@ -259,6 +259,9 @@ fn a_post_renderer_does_not_raise_a_commented_count_with_an_unusual_name() {
         ("has web:instances:2 && count=2", false),
         ("has web:instances:2 && exit 1", false),
         ("has apps:-spare:false-size:2 && count=2", false),
+        ("has web:instances:0 && count=0", false),
+        ("has same:2 && count=2", false),
+        ("has web:instances:2 && exit 1; has replicas:2 && count=2", true),
         ("has alone:false && count=3", false),
         ("has port:81 && exit 1", true),
         ("", true),
@@ -266,7 +269,7 @@ fn a_post_renderer_does_not_raise_a_commented_count_with_an_unusual_name() {
         let dir = shop();
         dir.write("rendered.yaml", workload("shop", "web"));
         let values = "alone: true # holds a lock\nport: 80 # HTTP\nweb:\n  instances: 1 # holds a lock\n\
-                      apps:\n- spare: false\n- size: 1 # holds a lock\n";
+                      apps:\n- spare: false\n- size: &one 1 # holds a lock\nsame: *one\nreplicas: 1\n";
         dir.write("deploy/chart/values.yaml", values);
         dir.write("render.sh", format!("count=1\n{script}\nsed \"s/replicas: 1/replicas: $count/\" rendered.yaml\n"));
         let result = run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").json();

@@ -45,8 +45,15 @@ fn faults_are_injected_past_a_finding_that_the_gate_lets_pass() {
 fn a_known_finding_that_keeps_faults_from_being_injected_leaves_the_gate_undecided() {
     let home = TestDir::new();
     let late = manifests(&[Server { sleep: 1800, ..Server::sound("web") }]);
-    run(&home, &late, &format!("{RUN} {UPDATE}")).assert_code(0).assert_says("blocks:completion");
+    run(&home, &late, &format!("{RUN} {UPDATE}")).assert_code(0).assert_says("blocks:shop/web");
     run(&home, &late, &format!("{PROVE} {CHECK}")).assert_code(3).assert_says("runs with 1 fault were not tested");
+}
+
+#[test]
+fn a_shutdown_that_outlasts_the_drain_cannot_be_accepted() {
+    let late = manifests(&[Server { sleep: 1800, ..Server::sound("web") }]);
+    let report = run(&TestDir::new(), &late, &format!("{RUN} --accept blocks:shop/web")).assert_code(1);
+    assert!(!report.assert_says("has no effect").stdout.contains("KNOWN"));
 }
 
 #[test]

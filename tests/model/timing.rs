@@ -145,15 +145,15 @@ fn a_stated_start_waits_for_the_window() {
 }
 
 #[test]
-fn the_hours_before_a_window_add_nothing_to_an_error_budget() {
+fn the_hours_outside_a_window_add_nothing_to_an_error_budget() {
     let clients = "app.web.traffic.users={ from = 'outside', rps = 100 }";
     let lossy = ["app.web.replicas=1", "app.web.start_up=1m", "app.web.service=LoadBalancer", clients];
     for (share, verdict) in [("1%", Verdict::Refuted), ("30%", Verdict::Holds)] {
         let limit = format!("objective.max_lost={share}");
-        for hour in [0, 22] {
-            let settings = window("gke-surge", hour, 240).unwrap();
+        for (hour, minutes) in [(0, 240), (22, 240), (0, 20)] {
+            let settings = window("gke-surge", hour, minutes).unwrap();
             let outcome = simulate("gke-surge", &settings, &[&lossy[..], &[&limit]].concat());
-            assert_eq!(outcome.verdict, verdict, "{share} from {hour}:00");
+            assert_eq!(outcome.verdict, verdict, "{share}, {minutes} min from {hour}:00");
         }
     }
 }

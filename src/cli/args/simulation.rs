@@ -57,6 +57,9 @@ pub(crate) struct ScenarioArgs {
     #[arg(long = "set", env = SCENARIO_OVERRIDES_ENV_VAR, value_name = "PATH=VALUE")]
     #[arg(value_parser = values::parse_key_path, help_heading = SCENARIO_HELP_HEADING)]
     pub(crate) overrides: Vec<String>,
+    /// The values of `--vary`, for the import.
+    #[arg(skip)]
+    pub(crate) varied: Vec<String>,
 
     /// Upgrade tool, such as eks, gke, aks or kubeadm
     ///

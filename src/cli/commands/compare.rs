@@ -188,7 +188,8 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
         }
         request.strategies.retain(|name| request.runbooks.is_empty() || name != RUNBOOK_STRATEGY.entry.name);
     }
-    let input = ScenarioArgs { strategy: base_args.strategy.clone(), ..flags.input.clone() };
+    let input =
+        ScenarioArgs { strategy: base_args.strategy.clone(), varied: flags.vary.clone(), ..flags.input.clone() };
     let mut source = ScenarioSource::resolve(&input, terminal)?;
     let base = source.scenario(&base_args).or_else(|failure| {
         // Loading failed, so retry without the `--set strategy.*` overrides. They may be valid only for the strategies

@@ -186,6 +186,7 @@ mod tests {
         let overrides = vec!["app.web.replicas=3".to_owned()];
         let rerun_command_for = |scenario: &str| {
             let scenario_args = ScenarioArgs {
+                varied: Vec::new(),
                 scenario: Some(scenario.into()),
                 sources: ManifestInputArgs::default(),
                 more: Vec::new(),

@@ -107,6 +107,13 @@ fn changes_node_count(setting: &str) -> bool {
     is_count && (path.starts_with("node_pool") || path.starts_with("cluster.control_plane"))
 }
 
+/// The workloads to which `--set` or `--vary` gives a `task_time`.
+fn task_apps(args: &ScenarioArgs) -> Vec<String> {
+    let paths = args.overrides.iter().chain(&args.varied).filter_map(|setting| setting.split('=').next());
+    let names = paths.filter_map(|path| path.trim().strip_prefix("app.")?.strip_suffix(".task_time"));
+    names.map(|name| name.trim_matches(['"', '\'']).to_owned()).collect_vec()
+}
+
 impl ScenarioSource {
     /// Resolves the SCENARIO argument. An existing path takes precedence over a scenario name. Anything else is treated
     /// as a file, so that reading it reports the error.
@@ -151,6 +158,7 @@ impl ScenarioSource {
         input.to.clone_from(&options.to);
         let mut files = manifests::read_manifest_files(&input, stdin, terminal).map_err(with_hint)?;
         files.runbook_labels = super::runbook::node_labels(&scenario_args.runbook);
+        files.task_apps = task_apps(scenario_args);
         // The shell learns its commands only later.
         if scenario_args.runbook.is_empty() && scenario_args.strategy.as_deref() == Some(RUNBOOK_STRATEGY.entry.name) {
             files.runbook_labels.push(rollproof::config::selector::ALL_LABELS.to_owned());

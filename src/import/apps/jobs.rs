@@ -36,7 +36,7 @@ pub(crate) fn report_later_pods(app: &mut App<'_>) {
     let job = app.object.yaml;
     let completions = job.u64_at("spec.completions").unwrap_or(0);
     let left = completions.saturating_sub(job.u64_at("status.succeeded").unwrap_or(0));
-    if app.table.has_key("task_time") && left > u64::from(app.replicas.value) {
+    if left > u64::from(app.replicas.value) {
         let message =
             format!("{} needs {left} completions, but only its first pods are simulated", app.qualified_name());
         let fix = "state the time of the whole Job as `task_time`, and accept this gap";

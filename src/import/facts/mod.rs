@@ -97,12 +97,8 @@ struct UserAcceptedFinding {
 }
 
 impl FactsFile {
-    /// Whether the file gives this Job a `task_time`, and so says that it runs during the upgrade.
-    pub(super) fn runs_job(&self, namespace: &str, name: &str) -> bool {
-        self.has_task(&format!("{namespace}/{name}")) || self.has_task(&format!("Job {namespace}/{name}"))
-    }
-
-    fn has_task(&self, name: &str) -> bool {
+    /// Whether the entry with this name has a `task_time`.
+    pub(super) fn has_task(&self, name: &str) -> bool {
         let entries = self.workloads.iter().filter(|entry| entry.name.text == name);
         entries.flat_map(|entry| &entry.process_settings).any(|line| line.key == "task_time")
     }

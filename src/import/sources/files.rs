@@ -28,6 +28,8 @@ pub struct InputFiles {
     pub(in crate::import) start_version: Option<String>,
     /// The node labels that a runbook selects by. The scenario keeps them, like those that workloads refer to.
     pub(crate) runbook_labels: Vec<String>,
+    /// The names, perhaps with a wildcard, of the workloads to which the command line gives a `task_time`.
+    pub(crate) task_apps: Vec<String>,
     pub(in crate::import) profiles: ProductProfiles,
     /// The facts files that were met in input directories.
     pub(super) nested_facts: Vec<PathBuf>,

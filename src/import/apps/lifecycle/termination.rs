@@ -39,6 +39,7 @@ struct PreStopHook<'a> {
 /// for each needed container whose preStop hook does not keep it serving.
 pub(crate) fn import_pod_termination<'a>(
     apps: &mut [App<'a>],
+    has_task: &dyn Fn(&App<'_>) -> bool,
     context: &PreStopHookCheckContext<'_, 'a>,
 ) -> Vec<Message> {
     let events = PreStopHookEvents::new(context.object_index);
@@ -56,7 +57,7 @@ pub(crate) fn import_pod_termination<'a>(
         if let Some((count, at)) = grace.zip(app.pod_spec.field("terminationGracePeriodSeconds")) {
             app.table.add_from_input("grace", toml_seconds(count), at.location());
         }
-        if app.has_clients() {
+        if app.has_clients() || has_task(app) {
             sigterm::import_sigterm_reactions(app, &running, context.object_index);
         }
     }

@@ -6,15 +6,40 @@ use crate::base::{Collect, VecMap};
 use crate::import::patch::yaml::Yaml;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 
-/// Returns the count with additional values, or `None` if the chart rejects them or then has no such count.
-type Render<'a> = &'a dyn Fn(Yaml) -> Option<i64>;
+/// The count to explain.
+pub(super) struct Count<'a> {
+    pub(super) value: i64,
+    /// Whether a value is known to raise it.
+    pub(super) can_rise: bool,
+    /// Returns the count with additional values, or `None` if the chart rejects them or then has no such count.
+    pub(super) render: &'a dyn Fn(Yaml) -> Option<i64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Scalar {
+    Number(i64),
+    Switch(bool),
+}
+
+impl Scalar {
+    fn read(value: YamlRef<'_>) -> Option<Scalar> {
+        let number = value.text()?.parse().ok();
+        number.map(Scalar::Number).or(value.as_bool().map(Scalar::Switch))
+    }
+
+    const fn changed(self, step: i64) -> Yaml {
+        match self {
+            Scalar::Number(number) => Yaml::Integer(number.saturating_add(step)),
+            Scalar::Switch(is_on) => Yaml::Bool(!is_on),
+        }
+    }
+}
 
 /// What the values files of a release say. In a key, an item of a list has its index.
 #[derive(Default)]
 pub(super) struct CommentedValues {
     comments: VecMap<Key, String>,
-    /// Another value for each number and switch.
-    changes: VecMap<Key, Yaml>,
+    scalars: VecMap<Key, Scalar>,
     /// helm replaces a list whole. These may hold secrets, and are never shown.
     lists: VecMap<Key, Yaml>,
 }
@@ -32,40 +57,41 @@ impl CommentedValues {
         for (name, inner) in entries.chain(items) {
             self.add(inner, &[key, &[name]].concat(), comments);
         }
-        let Some(changed) = changed(value) else { return };
-        self.changes.insert(key.to_vec(), changed);
+        let Some(scalar) = Scalar::read(value) else { return };
+        self.scalars.insert(key.to_vec(), scalar);
         if let Some(comment) = comments.get(&value.node.line) {
             self.comments.insert(key.to_vec(), (*comment).to_owned());
         }
     }
 
     /// The comment on a value that `count` depends on.
-    pub(super) fn comment_on(&self, count: i64, render: Render<'_>) -> Option<&str> {
-        // A switch could hide the effect of a number.
+    pub(super) fn comment_on(&self, count: &Count<'_>) -> Option<&str> {
+        // A switch could hide the effect of a number, and a template may cap a number.
         let (switches, numbers): (Vec<_>, Vec<_>) =
-            self.comments.keys().partition(|key| matches!(self.changes[*key], Yaml::Bool(_)));
-        let key = self.bisect(&numbers, count, render).or_else(|| self.bisect(&switches, count, render))?;
+            self.comments.keys().partition(|key| matches!(self.scalars[*key], Scalar::Switch(_)));
+        let rounds = [(&numbers, 1), (&numbers, -1), (&switches, 1)];
+        let key = rounds.into_iter().find_map(|(keys, step)| self.bisect(keys, step, count))?;
         Some(&self.comments[key])
     }
 
-    fn bisect<'k>(&self, keys: &[&'k Key], count: i64, render: Render<'_>) -> Option<&'k Key> {
+    fn bisect<'k>(&self, keys: &[&'k Key], step: i64, count: &Count<'_>) -> Option<&'k Key> {
         if keys.is_empty() {
             return None;
         }
-        let rendered = render(self.with_changes(keys));
-        if rendered == Some(count) {
+        let rendered = (count.render)(self.with_changes(keys, step));
+        if rendered == Some(count.value) {
             return None;
         }
         if let [key] = *keys {
-            // A number that equals the count and cannot be raised is probably that count.
-            let sets_count = rendered.is_some() || self.changes[key] == Yaml::Integer(count.saturating_add(1));
-            return sets_count.then_some(key);
+            // If neither the count nor an equal number can be raised, they are probably the same.
+            let is_suspect = step > 0 && !count.can_rise && self.scalars[key] == Scalar::Number(count.value);
+            return (rendered.is_some() || is_suspect).then_some(key);
         }
         let (first, second) = keys.split_at(keys.len() / 2);
-        self.bisect(first, count, render).or_else(|| self.bisect(second, count, render))
+        self.bisect(first, step, count).or_else(|| self.bisect(second, step, count))
     }
 
-    fn with_changes(&self, keys: &[&Key]) -> Yaml {
+    fn with_changes(&self, keys: &[&Key], step: i64) -> Yaml {
         let mut values = Yaml::Map(Vec::new());
         for (outer, list) in &self.lists {
             if keys.iter().any(|key| key.starts_with(outer)) {
@@ -73,16 +99,9 @@ impl CommentedValues {
             }
         }
         for &key in keys {
-            values.set(key, self.changes[key].clone());
+            values.set(key, self.scalars[key].changed(step));
         }
         values
-    }
-}
-
-fn changed(value: YamlRef<'_>) -> Option<Yaml> {
-    match value.text()?.parse::<i64>() {
-        Ok(number) => Some(Yaml::Integer(number.saturating_add(1))),
-        Err(_) => Some(Yaml::Bool(!value.as_bool()?)),
     }
 }
 

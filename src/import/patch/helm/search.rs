@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use super::counts::Count;
 use super::keys::{Key, Keys, words};
 use super::rendering::{Noise, Rendering};
 use super::{Fix, Goal, Limits};
@@ -78,10 +79,10 @@ impl<'a> Search<'a> {
         };
         let mut search = Search { chart, fixes, limits, original, noise: Noise::default(), found };
         for (index, fix) in fixes.iter().enumerate() {
-            if let Some(remark) = search.remark_on_count(fix) {
+            search.find_value(index);
+            if let Some(remark) = search.remark_on_count(fix, search.found.made[index]) {
                 search.found.remarks.extend(fix.subjects.iter().map(|subject| (subject.clone(), remark.clone())));
             }
-            search.find_value(index);
         }
         Some(search.found)
     }
@@ -121,11 +122,12 @@ impl<'a> Search<'a> {
     }
 
     /// This ignores the time budget, because a post-renderer would otherwise raise the count.
-    fn remark_on_count(&self, fix: &Fix) -> Option<String> {
+    fn remark_on_count(&self, fix: &Fix, can_rise: bool) -> Option<String> {
         let template = fix.template.as_ref().filter(|_| names_count(&fix.field()))?;
         let keys = Keys::read(&self.chart.release, template);
-        let count = self.original.number(fix).unwrap_or(DEFAULT_REPLICAS);
-        keys.commented.comment_on(count, &|values| self.render_number(fix, values)).map(remark)
+        let value = self.original.number(fix).unwrap_or(DEFAULT_REPLICAS);
+        let count = Count { value, can_rise, render: &|values| self.render_number(fix, values) };
+        keys.commented.comment_on(&count).map(remark)
     }
 
     fn render_number(&self, fix: &Fix, values: Yaml) -> Option<i64> {
