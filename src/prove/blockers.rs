@@ -16,6 +16,6 @@ pub(crate) fn find(scenario: &Scenario) -> Option<VecSet<String>> {
         ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let table = Survey::take(scenario, Request::new(&stop), &BatchRunner::new(&mut exec).ok()?).ok()?.table;
     let blocking = table.harms().filter(|harm| harm.severity == Severity::Blocks);
-    let blocking = blocking.filter(|harm| harm.finding.cause != RootCause::TaskOutlastsDrain.rule().id());
+    let blocking = blocking.filter(|harm| harm.causes.keys().ne([&RootCause::TaskOutlastsDrain.rule().id()]));
     table.is_complete().then(|| blocking.filter_map(|harm| harm.workload.clone()).collect_set())
 }

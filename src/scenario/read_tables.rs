@@ -286,7 +286,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let rollback = read_rollback(&mut ctx, &reader.get(keys::ROLLBACK));
     let rollouts = rollout::read_rollouts(&mut ctx, &reader.get(keys::ROLLOUT), &mut apps);
     let objectives = objective::read_objectives(&mut ctx, &reader.get(keys::OBJECTIVE), collect_allowances(&apps));
-    let limits = objective::read_limits(&mut ctx, &reader.get(keys::LIMITS), &strategy, objectives.max_duration, &apps);
+    let limits = ctx.read_limits(&mut reader, &strategy, objectives.max_duration, &apps);
     let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
     let webhooks = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
     let (hosting, plane) = ctx.resolve_plane(&mut cluster, &mut strategy, &mut pools);
@@ -447,6 +447,18 @@ impl<'a> ReadContext<'a> {
         if versions.len() > 1 && !strategy.is_runbook_strategy() {
             strategy.goals = hop_targets(plane.from, &versions, strategy.hops.jump.then_some(skew));
         }
+    }
+
+    fn read_limits(
+        &mut self,
+        reader: &mut Reader<'_>,
+        strategy: &SelectedStrategy,
+        max_duration: Option<Span>,
+        apps: &[ParsedWorkload<'_>],
+    ) -> Limits {
+        // At worst, the pods finish their tasks one after another.
+        let tasks = apps.iter().filter_map(|app| Some(app.ext.task_time? * u64::from(app.spec.replicas))).sum();
+        objective::read_limits(self, &reader.get(keys::LIMITS), strategy, max_duration, tasks)
     }
 
     fn read_caveats(&mut self, reader: &mut Reader<'_>) -> InputGapsAndAssumptions {

@@ -15,7 +15,6 @@ use crate::observe::laws::{self, Completion, Objective};
 use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, optional};
 use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition, resolve_name};
-use crate::scenario::workload::parsed::ParsedWorkload;
 use crate::strategy::second_cluster;
 use crate::world::ids::AppId;
 
@@ -509,7 +508,7 @@ pub(in crate::scenario) fn read_limits(
     item: &Item<'_>,
     strategy: &SelectedStrategy,
     max_duration: Option<Span>,
-    apps: &[ParsedWorkload<'_>],
+    tasks: Span,
 ) -> Limits {
     let fields = TableValues::read_or_defaults(&SIMULATION_LIMITS_TABLE, item);
     let (mut horizon, mut lines) = (fields.get(HORIZON), fields.to_toml_lines());
@@ -519,8 +518,6 @@ pub(in crate::scenario) fn read_limits(
     let cutover = cutover.map(|duration| duration + fields.get(TAIL));
     let needed =
         windows.max(allowed).max(cutover).map_or(Span::ZERO, |needed| (strategy.start() + needed).min(MAX_DURATION));
-    // At worst, the pods finish their tasks one after another.
-    let tasks: Span = apps.iter().filter_map(|app| Some(app.ext.task_time? * u64::from(app.spec.replicas))).sum();
     let needed = needed.max(horizon + tasks).min(MAX_DURATION);
     if fields.location_if_set(HORIZON.key).is_none() && needed > horizon {
         horizon = needed;
