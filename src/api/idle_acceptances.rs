@@ -27,7 +27,6 @@ pub(crate) fn revoke(scenario: Scenario) -> Scenario {
 }
 
 fn warning(entry: &str) -> Diagnostic {
-    let message =
-        format!("accepting `{entry}` has no effect: that workload does not block a drain, or is only slow to finish");
+    let message = format!("accepting `{entry}` has no effect: that workload does not block a drain");
     Diagnostic::warning(code::UNKNOWN_CHOICE, message, InputLocation::Nowhere).help("remove it")
 }

@@ -2,20 +2,17 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::catalog::RootCause;
 use super::runs::batch::{BatchRunner, ExecOptions, NoJournal};
 use super::survey::{Request, Survey};
 use crate::base::{Collect, VecSet};
 use crate::scenario::{Scenario, Severity};
 
-/// Their names, or `None` if the search cannot tell. A pod that is slow to stop does not count, because accepting it
-/// cannot remove that cause.
+/// Their names, or `None` if the search cannot tell.
 pub(crate) fn find(scenario: &Scenario) -> Option<VecSet<String>> {
     let stop = AtomicBool::new(false);
     let mut exec =
         ExecOptions { jobs: 1, progress: &|_, _, _| {}, stop: &stop, over: &|| false, journal: &mut NoJournal };
     let table = Survey::take(scenario, Request::new(&stop), &BatchRunner::new(&mut exec).ok()?).ok()?.table;
     let blocking = table.harms().filter(|harm| harm.severity == Severity::Blocks);
-    let blocking = blocking.filter(|harm| harm.causes.keys().ne([&RootCause::TaskOutlastsDrain.rule().id()]));
     table.is_complete().then(|| blocking.filter_map(|harm| harm.workload.clone()).collect_set())
 }

@@ -34,6 +34,7 @@ rules! {
         source: DRAIN,
         checks: &[("task-outlasts-drain", Workload(outlasts_drain))],
         remedy: Fix::Workload(|index, app| index.longer_drain_remedy(app)),
+        details: useless_acceptance,
     }
     ForcedStop "forced-stop" Violation {
         explanation: "The upgrade tool stops waiting before a pod has finished its task or its shutdown.",
@@ -59,6 +60,11 @@ rules! {
         source: GUIDE,
         remedy: Fix::Cluster(|index| index.undrained_node_remedy()),
     }
+}
+
+fn useless_acceptance(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let is_accepted = index.policy.exempt_blockers().any(|exempt| exempt == app);
+    is_accepted.then(|| "Accepting this has no effect, because the upgrade still stops.".to_owned())
 }
 
 fn outlasts_grace(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {

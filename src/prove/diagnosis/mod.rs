@@ -94,7 +94,7 @@ pub(super) fn add_findings(
     let mut report =
         FindingCollector { index: &index, original_scenario, findings: Vec::new(), reported: VecSet::new() };
     let mut problems = diagnose_problems(&index, &finished.outcome);
-    problems.extend(accepted_blockers(&index));
+    problems.extend(accepted_blockers(&index, &problems));
     let mut blockers = Blockers::default();
     let mut is_blocked = blockers.extend(&problems);
     report.add_problems(&problems, finished, false);
@@ -212,12 +212,16 @@ pub(crate) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
 
 /// Returns a problem, marked as accepted, for each workload that the user allows to block drains. No run shows these
 /// problems, because the pods of these workloads are made evictable when the scenario is loaded.
-fn accepted_blockers(index: &ScenarioIndex<'_>) -> impl Iterator<Item = DiagnosedProblem> {
-    index.policy.exempt_blockers().map(|app| {
-        let subject = AffectedObject::Workload(app);
-        let problem = DiagnosedProblem::new(subject, Severity::Blocks, vec![RootCause::ManualEviction]);
-        DiagnosedProblem { accepted: true, ..problem }
-    })
+/// That does not help a pod that is slow to finish, whose problem is among those `found`.
+fn accepted_blockers(index: &ScenarioIndex<'_>, found: &[DiagnosedProblem]) -> Vec<DiagnosedProblem> {
+    let mut accepted = Vec::new();
+    for subject in index.policy.exempt_blockers().map(AffectedObject::Workload) {
+        if !found.iter().any(|it| it.subject == subject && it.causes == [RootCause::TaskOutlastsDrain]) {
+            let problem = DiagnosedProblem::new(subject, Severity::Blocks, vec![RootCause::ManualEviction]);
+            accepted.push(DiagnosedProblem { accepted: true, ..problem });
+        }
+    }
+    accepted
 }
 
 /// Collects the problems to report from a run and, if a drain was blocked, from reruns in which the blocking pods are

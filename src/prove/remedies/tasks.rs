@@ -84,10 +84,13 @@ impl ScenarioIndex<'_> {
     }
 
     pub(in crate::prove) fn longer_drain_remedy(&self, app: AppId) -> Remedy {
-        let words = self.drain_limit(app).map(|limit| limit.fix(self.pod(app).finish_time()));
-        Remedy::with_only_manual_steps(words.unwrap_or_default())
+        let needed = self.pod(app).finish_time();
+        let evictions = self.tool_setting_changes_for(ToolAdjustment::UseEvictionApi);
+        // A limit that is long enough is not the cause if the tool skips the drain.
+        let limit = self.drain_limit(app).filter(|limit| limit.time < needed || evictions.is_empty());
+        Remedy::with_only_manual_steps(limit.map(|limit| limit.fix(needed)).unwrap_or_default())
             .with_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
-            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::UseEvictionApi))
+            .with_each_as_alternative(evictions)
     }
 
     pub(in crate::prove) fn own_grace_remedy(&self, app: AppId) -> Remedy {
