@@ -30,8 +30,8 @@ fn schema_rejects_missing_keys_and_invalid_values() {
     for key in sound.as_object().expect("an object").keys() {
         let mut without_key = sound.clone();
         without_key.as_object_mut().expect("an object").remove(key);
-        // Only the two nullable keys are optional, and `minor`, which the results of older releases lack.
-        let is_optional = ["etcd", "extra_cost", "minor"].contains(&key.as_str());
+        // Only the two nullable keys are optional, and those that the results of older releases lack.
+        let is_optional = ["etcd", "extra_cost", "minor", "killed_tasks"].contains(&key.as_str());
         assert!(!schema.is_valid(&without_key) || is_optional, "without {key}");
     }
     let mut wrong = sound.clone();
