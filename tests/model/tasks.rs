@@ -112,6 +112,12 @@ fn an_imported_worker_finishes_its_task_unless_its_command_says_otherwise() {
              {{terminationGracePeriodSeconds: 130, containers: [{{name: etl, image: etl, command: {command}}}]}}}}}}}}"
         );
         assert_eq!(run_imported(&worker, "2m").verdict, verdict, "{command}");
+
+        let input = rollproof::import::InputFiles::of_text("etl.yaml", &worker).unwrap();
+        let text = rollproof::import::import(&input, &ImportOptions::default()).unwrap().scenario;
+        let edits = ["app.etl.task_time=2m", "app.etl.on_sigterm=drain"];
+        assert_eq!(parse("etl.toml", &text, &edits[..1]).run(1).unwrap().verdict, Verdict::Undecided);
+        assert_eq!(parse("etl.toml", &text, &edits).run(1).unwrap().verdict, Verdict::Holds);
     }
 }
 
