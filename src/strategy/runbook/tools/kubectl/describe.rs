@@ -2,28 +2,30 @@
 //!
 //! Source: kubectl `pkg/describe/describe.go`.
 
+use serde_json::Value as Json;
+
+use super::documents::{self, document, pdb_status, phase_name, truth};
 use super::events::{self, Event, Subject};
-use super::get::{NONE, UNKNOWN, format_age, format_endpoints, format_labels, node_roles, phase_name, service_type};
-use super::selection::{ObjectSelection, ResourceKind, SelectedPods, pdb_namespace};
-use super::static_pods::{MirrorPod, SYSTEM_NAMESPACE};
-use crate::base::{Collect, Id, Span};
+use super::items::{Item, NONE, Source, format_age};
+use super::jsonpath::plain;
+use super::partial::elements;
+use super::selection::{ObjectSelection, ResourceKind};
+use super::static_pods::MirrorPod;
+use super::table::{self, cell};
+use crate::base::{Collect, DynSort, Span};
 use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
+use crate::strategy::runbook::objects::ObjectUse;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
-use crate::world::ids::{AppId, BudgetId, NodeId, PodId};
+use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::ControlPlaneProcess;
-use crate::world::spec::{
-    AppSpec, ExternalPolicy, NodeLocation, PdbRule, ProbeSpec, RolloutKind, RolloutSpec, WorkloadKind,
-};
-use crate::world::store::{NodeObject, NodeReady, Phase};
+use crate::world::spec::{AppSpec, ExternalPolicy, NodeLocation, ProbeSpec, RolloutKind, RolloutSpec, WorkloadKind};
+use crate::world::store::Phase;
 
 const COLUMN_GAP_SPACES: usize = 2;
 
 #[derive(Debug)]
 pub(crate) struct DescribeCommand(pub(super) ObjectSelection);
-
-/// The subject of an object's events, and the lines that precede them.
-type Description = (Option<Subject>, Vec<String>);
 
 pub(super) fn parse_describe(
     arguments: &mut CommandArguments,
@@ -35,53 +37,59 @@ pub(super) fn parse_describe(
 }
 
 impl DescribeCommand {
+    pub(super) fn object_use(&self) -> ObjectUse {
+        self.0.object_use(".spec")
+    }
+
     pub(super) fn print(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandExitResult {
         // Describing changes nothing, so an unknown name leaves no effect untested.
-        let objects = self.describe(context).map_err(|error| CommandError { names_unknown_object: false, ..error })?;
-        if objects.is_empty() {
-            context.print(self.0.nothing_found());
+        let items =
+            self.0.find(context)?.all().map_err(|error| CommandError { names_unknown_object: false, ..error })?;
+        if items.is_empty() {
+            context.print_stderr(self.0.nothing_found());
         }
         let events = events::list(context);
-        for (index, (subject, mut lines)) in objects.into_iter().enumerate() {
+        for (index, item) in items.iter().enumerate() {
             if index > 0 {
                 context.print("");
             }
-            lines.extend(event_lines(events.iter().filter(|event| Some(event.subject) == subject)));
-            align(&lines).iter().for_each(|line| context.print(line));
+            align(&describe(item, &events, context)).iter().for_each(|line| context.print(line));
         }
         Ok(())
     }
+}
 
-    fn describe(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<Description>, CommandError> {
-        use ResourceKind::{DaemonSet, Deployment, Endpoints, Event, Node, Pdb, Pod, Service, StatefulSet};
-        let selection = &self.0;
-        let mut eventless = Vec::new();
-        let subjects = match selection.resource {
-            Node => selection.nodes(context)?.into_iter().map(Subject::Node).collect_vec(),
-            Pod => {
-                let SelectedPods { pods, mirrors } = selection.listed_pods(context)?;
-                eventless.extend(mirrors.into_iter().map(|pod| (None, mirror_pod(pod, context))));
-                pods.into_iter().map(Subject::Pod).collect_vec()
-            }
-            Deployment | StatefulSet | DaemonSet => {
-                selection.workloads(context)?.into_iter().map(Subject::Workload).collect_vec()
-            }
-            Service => selection.services(context)?.into_iter().map(Subject::Service).collect_vec(),
-            Pdb => return Ok(selection.pdbs(context)?.into_iter().map(|it| (None, pdb(it, context))).collect_vec()),
-            Endpoints => {
-                eventless.extend(selection.services(context)?.into_iter().map(|app| (None, endpoints(app, context))));
-                Vec::new()
-            }
-            Event => Vec::new(),
-        };
-        let lines = |subject| match subject {
-            Subject::Node(id) => node(id, context),
-            Subject::Pod(id) => pod(id, context),
-            Subject::Workload(app) => workload(app, context),
-            Subject::Service(app) => service(app, context),
-        };
-        Ok(subjects.into_iter().map(|subject| (Some(subject), lines(subject))).chain(eventless).collect_vec())
+fn describe(item: &Item, events: &[Event], context: &CommandContext<'_, '_, '_>) -> Vec<String> {
+    let object = document(item, context);
+    let spec = &object["spec"];
+    let mut lines = vec![format!("Name:\t{}", item.name)];
+    if let Source::Node(id) = item.source {
+        lines.push(format!("Roles:\t{}", table::roles(id, context)));
+    } else {
+        lines.push(format!("Namespace:\t{}", item.namespace));
     }
+    if item.kind != ResourceKind::Pdb {
+        lines.extend(listing("Labels:", table::assignments(&object["metadata"]["labels"])));
+    }
+    let (body, subjects) = match item.source {
+        Source::Node(id) => (node(id, context), vec![Subject::Node(id)]),
+        Source::Pod(id) => (pod(id, spec, context), vec![Subject::Pod(id)]),
+        Source::Mirror(pod) => (mirror_pod(pod, context), Vec::new()),
+        Source::Workload(app) => (workload(app, spec, context), vec![Subject::Workload(app)]),
+        Source::Pdb(_) | Source::Stored if item.kind == ResourceKind::Pdb => (pdb(item, spec, context), Vec::new()),
+        Source::Service(_) | Source::Stored if item.kind == ResourceKind::Service => {
+            (service(item, spec, context), item.apps(context).into_iter().map(Subject::Service).collect_vec())
+        }
+        Source::Service(_) | Source::Stored if item.kind == ResourceKind::Endpoints => {
+            (vec!["Subsets:".to_owned(), format!("  Addresses:\t{}", table::endpoints(item, context))], Vec::new())
+        }
+        Source::ReplicaSet(_) | Source::Pdb(_) | Source::Service(_) | Source::Stored => {
+            (vec![selector(spec)], Vec::new())
+        }
+    };
+    lines.extend(body);
+    lines.extend(event_lines(events.iter().filter(|event| subjects.contains(&event.subject))));
+    lines
 }
 
 /// Pads the tab-separated cells of each run of lines that have the same number of them.
@@ -114,29 +122,19 @@ fn event_lines<'e>(events: impl Iterator<Item = &'e Event>) -> Vec<String> {
     table_head("Events:", &["Type", "Reason", "Age", "From", "Message"]).into_iter().chain(rows).collect_vec()
 }
 
-fn identity(name: &str, namespace: &str) -> Vec<String> {
-    vec![format!("Name:\t{name}"), format!("Namespace:\t{namespace}")]
+/// A field with one value on each line.
+fn listing(mut title: &str, mut values: Vec<String>) -> Vec<String> {
+    values.dyn_sort();
+    values.extend(values.is_empty().then(|| NONE.to_owned()));
+    values.iter().map(|value| format!("{}\t{value}", std::mem::take(&mut title))).collect_vec()
 }
 
-const fn condition(is_true: bool) -> &'static str {
-    if is_true { "True" } else { "False" }
+fn selector(spec: &Json) -> String {
+    format!("Selector:\t{}", table::selector(spec))
 }
 
 fn seconds(span: Span) -> String {
     format!("{}s", span.as_secs_f64())
-}
-
-/// The taints that Kubernetes and upgrade tools add. A node's own are resolved before the simulation starts.
-fn taints(node: &NodeObject) -> Vec<String> {
-    let unready = if node.ready == NodeReady::Unknown { "unreachable" } else { "not-ready" };
-    let known = [
-        (node.no_execute.is_some(), unready, "NoExecute"),
-        (node.no_schedule, unready, "NoSchedule"),
-        (node.out_of_service, "out-of-service", "NoExecute"),
-        (node.unschedulable, "unschedulable", "NoSchedule"),
-    ];
-    let present = known.into_iter().filter(|(is_set, ..)| *is_set);
-    present.map(|(_, key, effect)| format!("node.kubernetes.io/{key}:{effect}")).collect_vec()
 }
 
 fn node(id: NodeId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
@@ -144,11 +142,7 @@ fn node(id: NodeId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     let (object, instance) = (seen.store().nodes().now(id), seen.instance(id));
     let location = NodeLocation { node: Some(id), pool: instance.pool, zone: instance.zone };
     let capacity = seen.store().layout().node_capacity(seen.spec, location);
-    let mut lines = vec![format!("Name:\t{}", context.node_name(id)), format!("Roles:\t{}", node_roles(id, context))];
-    let title = |index: usize| if index == 0 { "Taints:" } else { "" };
-    let mut taints = taints(object);
-    taints.extend(taints.is_empty().then(|| UNKNOWN.to_owned()));
-    lines.extend(taints.iter().enumerate().map(|(index, taint)| format!("{}\t{taint}", title(index))));
+    let mut lines = listing("Taints:", documents::taints(id, seen).iter().map(ToString::to_string).collect_vec());
     lines.push(format!("Unschedulable:\t{}", object.unschedulable));
     lines.extend(table_head("Conditions:", &["Type", "Status"]));
     lines.extend([
@@ -167,7 +161,8 @@ fn node(id: NodeId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     let share = |used: u64, unit: &str, of: u32| format!("{used}{unit} ({}%)", used * 100 / u64::from(of.max(1)));
     let (mut all_cpu, mut all_memory) = (0, 0);
     for (pod, object) in pods {
-        let (cpu, memory) = (u64::from(seen.spec.apps[object.app].cpu), u64::from(seen.spec.apps[object.app].memory));
+        let template = &seen.spec.apps[seen.store().pods().template(pod)];
+        let (cpu, memory) = (u64::from(template.cpu), u64::from(template.memory));
         (all_cpu, all_memory) = (all_cpu + cpu, all_memory + memory);
         let (cpu, memory) = (share(cpu, "m", capacity.cpu), share(memory, "Mi", capacity.memory));
         let (namespace, age) = (context.namespace_of(object.app), format_age(object.created, context));
@@ -179,11 +174,11 @@ fn node(id: NodeId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     lines
 }
 
-fn pod(id: PodId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
-    let object = context.turn.seen.store().pods().now(id);
-    let app = &context.turn.seen.spec.apps[object.app];
-    let mut lines = identity(&context.pod_name(id), context.namespace_of(object.app));
-    lines.push(format!("Node:\t{}", object.node.map_or(NONE, |node| context.node_name(node))));
+fn pod(id: PodId, spec: &Json, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
+    let seen = context.turn.seen;
+    let object = seen.store().pods().now(id);
+    let app = &seen.spec.apps[seen.store().pods().template(id)];
+    let mut lines = vec![format!("Node:\t{}", object.node.map_or(NONE, |node| context.node_name(node)))];
     if object.deleting.is_some() {
         lines.extend([
             "Status:\tTerminating".to_owned(),
@@ -192,10 +187,10 @@ fn pod(id: PodId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     } else {
         lines.push(format!("Status:\t{}", phase_name(object.phase)));
     }
-    lines.extend(containers(app, ""));
+    lines.extend(containers(app, spec, ""));
     lines.extend(["Conditions:".to_owned(), "  Type\tStatus".to_owned()]);
-    lines.push(format!("  Ready\t{}", condition(object.ready)));
-    lines.push(format!("  PodScheduled\t{}", condition(object.node.is_some())));
+    lines.push(format!("  Ready\t{}", truth(object.ready)));
+    lines.push(format!("  PodScheduled\t{}", truth(object.node.is_some())));
     lines
 }
 
@@ -211,16 +206,14 @@ fn mirror_pod(pod: MirrorPod, context: &CommandContext<'_, '_, '_>) -> Vec<Strin
     } else {
         format!("v{}", state.version)
     };
-    let mut lines = identity(&pod.name(seen), SYSTEM_NAMESPACE);
-    lines.extend([
+    let mut lines = vec![
         format!("Node:\t{host}"),
-        format!("Labels:\t{}", format_labels(&pod.labels())),
         format!("Status:\t{}", pod.phase(seen)),
         format!("Controlled By:\tNode/{host}"),
         "Containers:".to_owned(),
         format!("  {name}:"),
         format!("    Image:\t{name}:{tag}"),
-    ]);
+    ];
     if is_etcd {
         lines.extend([
             "    Command:".to_owned(),
@@ -233,24 +226,22 @@ fn mirror_pod(pod: MirrorPod, context: &CommandContext<'_, '_, '_>) -> Vec<Strin
         ]);
     }
     lines.extend(["Conditions:".to_owned(), "  Type\tStatus".to_owned()]);
-    lines.push(format!("  Ready\t{}", condition(state.ready)));
+    lines.push(format!("  Ready\t{}", truth(state.ready)));
     lines
 }
 
-fn endpoints(app: AppId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
-    let mut lines = identity(&context.workload_name(app), context.namespace_of(app));
-    lines.extend(["Subsets:".to_owned(), format!("  Addresses:\t{}", format_endpoints(app, context))]);
-    lines
-}
-
-/// The requests and probes, which are simulated for the pod as a whole.
-fn containers(app: &AppSpec, indent: &str) -> Vec<String> {
-    let mut lines = vec![
-        "Containers:".to_owned(),
+/// The images, and then the requests and probes, which are simulated for the pod as a whole.
+fn containers(app: &AppSpec, pod_spec: &Json, indent: &str) -> Vec<String> {
+    let mut lines = vec!["Containers:".to_owned()];
+    for container in elements(&pod_spec["containers"]) {
+        lines.push(format!("  {}:", cell(container, "name", NONE)));
+        lines.push(format!("    Image:\t{}", cell(container, "image", NONE)));
+    }
+    lines.extend([
         "  Requests:".to_owned(),
         format!("    cpu:\t{}m", app.cpu),
         format!("    memory:\t{}Mi", app.memory),
-    ];
+    ]);
     for (name, probe) in [("Liveness", app.liveness), ("Readiness", app.readiness), ("Startup", app.startup)] {
         let Some(ProbeSpec { initial_delay, period, timeout, successes, failures }) = probe else { continue };
         let [delay, timeout, period] = [initial_delay, timeout, period].map(seconds);
@@ -262,7 +253,7 @@ fn containers(app: &AppSpec, indent: &str) -> Vec<String> {
     lines.iter().map(|line| format!("{indent}{line}")).collect_vec()
 }
 
-fn workload(app: AppId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
+fn workload(app: AppId, stored: &Json, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     let seen = context.turn.seen;
     let (spec, wanted) = (&seen.spec.apps[app], seen.pods_wanted(app));
     let RolloutSpec { kind: strategy, max_surge, max_unavailable, min_ready, .. } = spec.rollout;
@@ -273,7 +264,7 @@ fn workload(app: AppId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
         .map(|phase| pods.iter().filter(|pod| phase_name(pod.phase) == phase).count());
     let status =
         format!("Pods Status:\t{running} Running / {waiting} Waiting / {succeeded} Succeeded / {failed} Failed");
-    let mut lines = identity(&context.workload_name(app), context.namespace_of(app));
+    let mut lines = vec![selector(stored)];
     match spec.kind {
         WorkloadKind::Deployment => {
             let unavailable = wanted.saturating_sub(available);
@@ -300,19 +291,20 @@ fn workload(app: AppId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
         }
     }
     lines.push("Pod Template:".to_owned());
-    lines.extend(containers(spec, "  "));
+    let labels = super::items::template_labels(app, true, context);
+    lines.extend(listing("  Labels:", table::assignments(&labels)));
+    lines.extend(containers(&seen.spec.apps[seen.store().newest_template(app)], &stored["template"]["spec"], "  "));
     lines
 }
 
-fn pdb(index: usize, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
-    let seen = context.turn.seen;
-    let (spec, status) = (&seen.spec.budgets[index], seen.store().budgets().now(BudgetId::from_index(index)));
-    let mut lines = identity(&spec.name, pdb_namespace(index, context));
+fn pdb(item: &Item, spec: &Json, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
+    let status = pdb_status(item, context);
+    let mut lines = Vec::new();
+    for (title, key) in [("Min available", "minAvailable"), ("Max unavailable", "maxUnavailable")] {
+        lines.extend((!spec[key].is_null()).then(|| format!("{title}:\t{}", plain(&spec[key]))));
+    }
     lines.extend([
-        match spec.rule {
-            PdbRule::MinAvailable(least) => format!("Min available:\t{least}"),
-            PdbRule::MaxUnavailable(most) => format!("Max unavailable:\t{most}"),
-        },
+        selector(spec),
         "Status:".to_owned(),
         format!("    Allowed disruptions:\t{}", status.allowed),
         format!("    Current:\t{}", status.healthy),
@@ -322,18 +314,29 @@ fn pdb(index: usize, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     lines
 }
 
-fn service(app: AppId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
+fn service(item: &Item, spec: &Json, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     let seen = context.turn.seen;
-    let policy = |is_local: bool| if is_local { "Local" } else { "Cluster" };
-    let mut lines = identity(&context.workload_name(app), context.namespace_of(app));
-    lines.extend([
-        format!("Type:\t{}", service_type(seen.spec.apps[app].service)),
-        format!("IP:\t{UNKNOWN}"),
-        format!("Endpoints:\t{}", format_endpoints(app, context)),
-    ]);
-    if let Some(balancer) = &seen.spec.apps[app].balancer {
-        lines.push(format!("External Traffic Policy:\t{}", policy(balancer.policy == ExternalPolicy::Local)));
+    let mut lines = vec![
+        selector(spec),
+        format!("Type:\t{}", cell(spec, "type", NONE)),
+        format!("IP:\t{}", cell(spec, "clusterIP", NONE)),
+    ];
+    for port in elements(&spec["ports"]) {
+        let protocol = cell(port, "protocol", "TCP");
+        lines.push(format!("Port:\t{}  {}/{protocol}", cell(port, "name", "<unset>"), port["port"]));
+        lines.push(format!("TargetPort:\t{}/{protocol}", cell(port, "targetPort", NONE)));
     }
-    lines.push(format!("Internal Traffic Policy:\t{}", policy(seen.store().ext().app(app).is_node_local)));
+    lines.push(format!("Endpoints:\t{}", table::endpoints(item, context)));
+    // Without a manifest, the policies are those of the scenario's workload.
+    let app = item.apps(context).first().copied().filter(|_| spec["ports"].is_null());
+    let external =
+        app.and_then(|app| seen.spec.apps[app].balancer.as_ref()).map(|it| it.policy == ExternalPolicy::Local);
+    let internal = app.map(|app| seen.store().ext().app(app).is_node_local);
+    for (title, key, is_local) in
+        [("External", "externalTrafficPolicy", external), ("Internal", "internalTrafficPolicy", internal)]
+    {
+        let policy = is_local.map(|is_local| if is_local { "Local" } else { "Cluster" }).or(spec[key].as_str());
+        lines.extend(policy.map(|policy| format!("{title} Traffic Policy:\t{policy}")));
+    }
     lines
 }

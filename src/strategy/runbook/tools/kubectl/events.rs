@@ -4,9 +4,9 @@
 //! logs. Such events come from `rollproof`, and say so. Source of the kubelet's reasons: kubernetes
 //! `pkg/kubelet/events/event.go`.
 
-use super::get::{UNKNOWN, format_age};
-use super::selection::ResourceKind;
-use crate::base::Collect;
+use super::items::{UNKNOWN, format_age};
+use super::kinds::ResourceKind;
+use crate::base::{Collect, Time};
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, is_listed_by_kubectl};
 use crate::strategy::runbook::context::CommandContext;
 use crate::world::ids::{AppId, NodeId, PodId};
@@ -34,6 +34,8 @@ pub(super) struct Event {
     pub(super) kind: &'static str,
     /// The subject's name.
     pub(super) name: String,
+    /// `None` for a state that lasts.
+    pub(super) at: Option<Time>,
     pub(super) age: String,
     /// The event's `type`.
     pub(super) severity: &'static str,
@@ -49,11 +51,11 @@ type Content = (Subject, &'static str, &'static str, &'static str, String);
 pub(super) fn list(context: &CommandContext<'_, '_, '_>) -> Vec<Event> {
     let seen = context.turn.seen;
     let logged = seen.events.into_iter().flat_map(|log| log.iter());
-    let logged = logged.filter_map(|(at, fact)| event(content(fact, context)?, format_age(at, context), context));
+    let logged = logged.filter_map(|(at, fact)| event(content(fact, context)?, Some(at), context));
     let pods = seen.spec.apps.ids().flat_map(|app| seen.store().pods_of(app));
     let unschedulable = pods.filter_map(|pod| {
         let why = seen.why_unschedulable(*pod)?.to_string();
-        event((Subject::Pod(*pod), WARNING, "FailedScheduling", SCHEDULER, why), UNKNOWN.to_owned(), context)
+        event((Subject::Pod(*pod), WARNING, "FailedScheduling", SCHEDULER, why), None, context)
     });
     let mut events = logged.chain(unschedulable).collect_vec();
     // Several groups of clients can run into the same failure.
@@ -62,7 +64,7 @@ pub(super) fn list(context: &CommandContext<'_, '_, '_>) -> Vec<Event> {
 }
 
 /// `None` if kubectl does not list the subject.
-fn event(content: Content, age: String, context: &CommandContext<'_, '_, '_>) -> Option<Event> {
+fn event(content: Content, at: Option<Time>, context: &CommandContext<'_, '_, '_>) -> Option<Event> {
     let (seen, (subject, severity, reason, source, message)) = (context.turn.seen, content);
     let (namespace, kind, name) = match subject {
         Subject::Pod(pod) => {
@@ -81,7 +83,8 @@ fn event(content: Content, age: String, context: &CommandContext<'_, '_, '_>) ->
         Subject::Service(app) => (context.namespace_of(app), "Service", context.workload_name(app)),
     };
     let message = if source == SIMULATOR { format!("({SIMULATOR}) {message}") } else { message };
-    Some(Event { subject, namespace: namespace.to_owned(), kind, name, age, severity, reason, source, message })
+    let age = at.map_or(UNKNOWN.to_owned(), |at| format_age(at, context));
+    Some(Event { subject, namespace: namespace.to_owned(), kind, name, at, age, severity, reason, source, message })
 }
 
 fn content(fact: Fact, context: &CommandContext<'_, '_, '_>) -> Option<Content> {

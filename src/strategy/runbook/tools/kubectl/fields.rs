@@ -1,7 +1,11 @@
 //! The `--field-selector` flag of `kubectl get`.
 
-use super::selection::ResourceKind;
+use super::documents::phase_name;
+use super::events::Event;
+use super::items::{Item, Source};
+use super::kinds::ResourceKind;
 use crate::base::Collect;
+use crate::strategy::runbook::context::CommandContext;
 use crate::strategy::runbook::tools::arguments::UsageError;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,10 +36,47 @@ impl Field {
         }
     }
 
+    pub(super) fn of_item<'v>(self, item: &'v Item, context: &'v CommandContext<'_, '_, '_>) -> &'v str {
+        let seen = context.turn.seen;
+        let (node, phase) = match item.source {
+            Source::Node(node) => (Some(node), ""),
+            Source::Pod(id) => {
+                let pod = seen.store().pods().now(id);
+                (pod.node, phase_name(pod.phase))
+            }
+            Source::Mirror(pod) => (Some(pod.node), pod.phase(seen)),
+            Source::Workload(_) | Source::ReplicaSet(_) | Source::Pdb(_) | Source::Service(_) | Source::Stored => {
+                (None, "")
+            }
+        };
+        match self {
+            Self::Name => &item.name,
+            Self::Namespace => &item.namespace,
+            Self::NodeName => node.map_or("", |node| context.node_name(node)),
+            Self::Phase => phase,
+            Self::Unschedulable if node.is_some_and(|node| seen.store().nodes().now(node).unschedulable) => "true",
+            Self::Unschedulable => "false",
+            Self::ObjectKind | Self::ObjectName | Self::Reason | Self::Type => "",
+        }
+    }
+
+    pub(super) fn of_event(self, event: &Event) -> &str {
+        match self {
+            Self::Namespace => &event.namespace,
+            Self::ObjectKind => event.kind,
+            Self::ObjectName => &event.name,
+            Self::Reason => event.reason,
+            Self::Type => event.severity,
+            Self::Name | Self::NodeName | Self::Phase | Self::Unschedulable => "",
+        }
+    }
+
     const fn of(kind: ResourceKind) -> &'static [Self] {
-        use ResourceKind::{DaemonSet, Deployment, Endpoints, Event, Node, Pdb, Pod, Service, StatefulSet};
+        use ResourceKind::*;
         match kind {
             Node => &[Self::Name, Self::Unschedulable],
+            Namespace => &[Self::Name],
+            ReplicaSet => &[Self::Namespace],
             Pod => &[Self::Name, Self::Namespace, Self::NodeName, Self::Phase],
             Event => &[Self::Namespace, Self::ObjectKind, Self::ObjectName, Self::Reason, Self::Type],
             Deployment | StatefulSet | DaemonSet | Pdb | Service | Endpoints => &[Self::Name, Self::Namespace],
@@ -43,14 +84,14 @@ impl Field {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Term {
     field: Field,
     value: String,
     is_negated: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct FieldSelector(Vec<Term>);
 
 impl FieldSelector {
@@ -58,6 +99,10 @@ impl FieldSelector {
     pub(super) fn parse(text: &str, kinds: &[ResourceKind]) -> Result<Self, UsageError> {
         let terms = text.split(',').filter(|term| !term.is_empty()).map(|term| Term::parse(term, kinds));
         terms.collect::<Result<_, _>>().map(Self)
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     pub(super) fn matches<'v>(&self, value_of: impl Fn(Field) -> &'v str) -> bool {
@@ -76,7 +121,7 @@ impl Term {
         for &kind in kinds {
             field = Field::of(kind).iter().copied().find(|field| field.path() == path).ok_or_else(|| {
                 let supported = Field::of(kind).iter().map(|field| field.path()).collect_vec().join(", ");
-                let message = format!("the {} field `{path}` is not supported in a runbook", kind.singular());
+                let message = format!("the {} field `{path}` is not supported", kind.singular());
                 UsageError::new(message, format!("supported: {supported}"))
             })?;
         }

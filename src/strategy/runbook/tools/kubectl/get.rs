@@ -1,337 +1,370 @@
-//! Simulates `kubectl get`. The simulation has no addresses or ports, so a Service's endpoints are shown as pod names.
-//!
-//! Source: kubernetes `pkg/printers/internalversion/printers.go`.
+//! Simulates `kubectl get`.
 
+use serde_json::{Value as Json, json};
+
+use super::documents::{self, document};
 use super::events::{self, Event};
-use super::fields::{Field, FieldSelector};
-use super::selection::{ObjectSelection, ResourceKind, SelectedPods, pdb_namespace};
-use super::static_pods::{MirrorPod, SYSTEM_NAMESPACE};
-use crate::base::{Collect, DynSort, Id, Time};
-use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
+use super::fields::FieldSelector;
+use super::items::{Item, NONE};
+use super::jsonpath::{Path, Template, plain};
+use super::kinds::ResourceKind;
+use super::partial::{has_gap, prune};
+use super::selection::{Found, ObjectSelection};
+use super::table;
+use crate::base::{Collect, DynSort, Span};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
+use crate::strategy::runbook::objects::ObjectUse;
+use crate::strategy::runbook::print;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
-use crate::strategy::runbook::tools::node_list;
-use crate::world::ids::{AppId, BudgetId, NodeId, PodId};
-use crate::world::spec::{PdbRule, ServiceKind};
-use crate::world::store::{Endpoint, NodeReady, Phase};
 
-pub(super) const NONE: &str = "<none>";
-/// Stands for a value that is not simulated.
-pub(super) const UNKNOWN: &str = "<unknown>";
-/// The most endpoints that are listed for one Service.
-const MAX_LISTED_ENDPOINTS: usize = 3;
+const CREATION_TIME: &str = ".metadata.creationTimestamp";
 /// The values of `--sort-by` that ask for the order in which events are listed anyway.
-const EVENT_TIME_PATHS: [&str; 2] = ["lastTimestamp", "metadata.creationTimestamp"];
+const EVENT_TIMES: [&str; 2] = [".lastTimestamp", CREATION_TIME];
+/// The most objects in one List. Estimate: it bounds memory, and their names alone would fill a command's output.
+const MAX_DOCUMENTS: usize = 10_000;
+/// The most custom columns. Estimate.
+const MAX_COLUMNS: usize = 64;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum OutputFormat {
-    Table,
-    Wide,
+#[derive(Clone, Debug)]
+enum Format {
+    Table { is_wide: bool },
+    Columns(Vec<(String, Path)>),
     Name,
+    Text(Encoding),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
+enum Encoding {
+    Yaml,
+    Json,
+    Template(Template),
+}
+
+#[derive(Clone, Debug)]
 pub(crate) struct GetCommand {
     /// One for each resource type.
     pub(super) selections: Vec<ObjectSelection>,
     fields: FieldSelector,
-    format: OutputFormat,
-    has_header: bool,
+    format: Format,
+    order: Option<Path>,
+    /// The text of `-o` and `--sort-by`.
+    paths: String,
+    pub(super) has_header: bool,
     shows_labels: bool,
+    label_columns: Vec<String>,
+    pub(super) ignores_missing: bool,
+    pub(super) watches: bool,
+    pub(super) timeout: Option<Span>,
 }
 
-struct TableRow {
-    /// The object's namespace. Empty for a node.
-    namespace: String,
-    /// Empty for an event.
-    name: String,
-    /// The row's columns after the object's name.
-    cells: Vec<String>,
-    /// The fields that `--field-selector` can test, apart from the name and namespace.
-    fields: Vec<(Field, String)>,
-    /// The labels that `--selector` can test, as `--show-labels` prints them.
-    labels: String,
+impl Format {
+    fn parse(text: &str) -> Result<Format, UsageError> {
+        Ok(match text.split_once('=').unwrap_or((text, "")) {
+            ("" | "wide", "") => Format::Table { is_wide: text == "wide" },
+            ("name", "") => Format::Name,
+            ("yaml", "") => Format::Text(Encoding::Yaml),
+            ("json", "") => Format::Text(Encoding::Json),
+            ("jsonpath", template) => Format::Text(Encoding::Template(Template::parse(template)?)),
+            ("custom-columns", list) => {
+                let mut columns = Vec::new();
+                for column in list.split(',') {
+                    let Some((title, path)) = column.split_once(':').filter(|_| columns.len() < MAX_COLUMNS) else {
+                        let help = format!("write up to {MAX_COLUMNS} columns such as NAME:.metadata.name");
+                        return Err(UsageError::new(format!("unexpected custom-columns spec: {column:.80}"), help));
+                    };
+                    columns.push((title.to_owned(), Path::parse(path)?));
+                }
+                Format::Columns(columns)
+            }
+            (other, _) => {
+                let supported = ["wide", "name", "yaml", "json", "jsonpath", "custom-columns"];
+                return Err(UsageError::unsupported_argument(&format!("kubectl get -o {other}"), other, &supported));
+            }
+        })
+    }
 }
 
-impl TableRow {
-    fn field(&self, field: Field) -> &str {
-        let other = self.fields.iter().find(|(known, _)| *known == field).map(|(_, value)| value);
-        other.unwrap_or(if field == Field::Namespace { &self.namespace } else { &self.name })
+impl Encoding {
+    fn encode(&self, mut object: Json) -> Result<String, CommandError> {
+        match self {
+            Encoding::Template(template) => template.render(&object),
+            Encoding::Json => {
+                prune(&mut object);
+                Ok(print::json(&object))
+            }
+            Encoding::Yaml => {
+                let note =
+                    if has_gap(&object) { "# rollproof omits the fields that it does not simulate.\n" } else { "" };
+                prune(&mut object);
+                Ok(print::yaml(&object) + note)
+            }
+        }
     }
 }
 
 pub(super) fn parse_get(arguments: &mut CommandArguments, namespace: String) -> Result<GetCommand, UsageError> {
-    use ResourceKind::{DaemonSet, Deployment, Endpoints, Event, Node, Pdb, Pod, Service, StatefulSet};
-    let format = match arguments.take_flag_value(&["--output", "-o"])?.as_deref() {
-        None => OutputFormat::Table,
-        Some("wide") => OutputFormat::Wide,
-        Some("name") => OutputFormat::Name,
-        Some(other) => {
-            return Err(UsageError::unsupported_argument(&format!("kubectl get -o {other}"), other, &["wide", "name"]));
-        }
-    };
-    let has_header = !arguments.take_bool_flag(&["--no-headers"])?;
-    let shows_labels = arguments.take_bool_flag(&["--show-labels"])?;
-    let fields = arguments.take_flag_value(&["--field-selector"])?;
+    let output = arguments.take_flag_value(&["--output", "-o"])?.unwrap_or_default();
     let order = arguments.take_flag_value(&["--sort-by"])?;
-    let supported = [Node, Pod, Pdb, Deployment, StatefulSet, DaemonSet, Service, Endpoints, Event];
-    let selections = ObjectSelection::parse_list(arguments, namespace, &supported)?;
-    let kinds = selections.iter().map(|selection| selection.resource).collect_vec();
-    let has_names = selections.iter().any(|selection| !selection.names.is_empty());
-    if kinds.contains(&Event) && (has_names || format == OutputFormat::Name) {
-        let help = "select an object's events with --field-selector involvedObject.name=NAME";
-        return Err(UsageError::new("simulated events have no names", help));
-    }
-    if order.is_some_and(|path| kinds != [Event] || !EVENT_TIME_PATHS.contains(&path.trim_matches(['.', '{', '}']))) {
-        let help = "remove --sort-by; events are listed by .lastTimestamp, and other objects by name";
-        return Err(UsageError::new("this order is not supported in a runbook", help));
-    }
-    if has_names && fields.is_some() {
-        return Err(UsageError::new("--field-selector cannot be combined with names", "remove the names"));
-    }
-    let fields = FieldSelector::parse(fields.as_deref().unwrap_or_default(), &kinds)?;
-    Ok(GetCommand { selections, fields, format, has_header, shows_labels })
+    let fields = arguments.take_flag_value(&["--field-selector"])?.unwrap_or_default();
+    let label_columns = arguments.take_flag_values(&["--label-columns", "-L"])?;
+    let mut command = GetCommand {
+        format: Format::parse(&output)?,
+        order: order.as_deref().map(Path::parse).transpose()?,
+        paths: output + &order.unwrap_or_default(),
+        has_header: !arguments.take_bool_flag(&["--no-headers"])?,
+        shows_labels: arguments.take_bool_flag(&["--show-labels"])?,
+        label_columns: label_columns.iter().flat_map(|list| list.split(',')).map(str::to_owned).collect_vec(),
+        ignores_missing: arguments.take_bool_flag(&["--ignore-not-found"])?,
+        watches: arguments.take_bool_flag(&["--watch", "-w"])?,
+        timeout: arguments.take_duration_flag(&["--request-timeout"])?.filter(|timeout| !timeout.is_zero()),
+        selections: ObjectSelection::parse_list(arguments, namespace, &ResourceKind::ALL)?,
+        fields: FieldSelector::default(),
+    };
+    let kinds = command.selections.iter().map(|selection| selection.resource).collect_vec();
+    command.fields = FieldSelector::parse(&fields, &kinds)?;
+    command.conflict(&kinds).map_or(Ok(command), |(message, help)| Err(UsageError::new(message, help)))
 }
 
 impl GetCommand {
+    /// The error and its help, if the flags and operands do not go together.
+    fn conflict(&self, kinds: &[ResourceKind]) -> Option<(&'static str, &'static str)> {
+        let names: usize = self.selections.iter().map(|selection| selection.names.len()).sum();
+        let is_table = matches!(self.format, Format::Table { .. });
+        let is_plain = is_table && names == 0;
+        let has_events = kinds.contains(&ResourceKind::Event);
+        Some(if has_events && !is_plain {
+            (
+                "simulated events have no names or manifests",
+                "list them without -o, and with --field-selector involvedObject.name=NAME",
+            )
+        } else if has_events && self.order.as_ref().is_some_and(|path| !EVENT_TIMES.contains(&path.text.as_str())) {
+            ("this order of events is not supported", "remove --sort-by; events are listed by .lastTimestamp")
+        } else if kinds.contains(&ResourceKind::ReplicaSet) && !is_plain {
+            ("simulated ReplicaSets have no names or manifests", "use `kubectl get rs` without a name or -o")
+        } else if kinds.contains(&ResourceKind::Endpoints) && matches!(self.format, Format::Text(_)) {
+            ("the addresses of endpoints are not simulated", "remove -o to see the names of the ready pods")
+        } else if names > 0 && !self.fields.is_empty() {
+            ("--field-selector cannot be combined with names", "remove the names")
+        } else if self.shows_labels && !is_table {
+            ("--show-labels works only for a table", "remove it, or -o")
+        } else if self.watches && (kinds.len() > 1 || names > 1) {
+            ("a watch takes one resource type, and at most one name", "use one command for each")
+        } else {
+            return None;
+        })
+    }
+
+    fn prints_manifests(&self) -> bool {
+        matches!(self.format, Format::Text(Encoding::Yaml | Encoding::Json))
+    }
+
+    pub(super) fn reads_labels(&self) -> bool {
+        self.shows_labels || !self.label_columns.is_empty() || self.prints_manifests() || self.paths.contains("labels")
+    }
+
+    pub(super) fn object_use(&self) -> ObjectUse {
+        let is_wide = matches!(self.format, Format::Table { is_wide: true });
+        let mut most = ObjectUse::Nothing;
+        for selection in self.selections.iter().filter(|selection| selection.resource != ResourceKind::Node) {
+            if self.prints_manifests() || is_wide && ResourceKind::WORKLOADS.contains(&selection.resource) {
+                return ObjectUse::Whole;
+            }
+            let labels = if self.reads_labels() { ObjectUse::Outline } else { ObjectUse::Nothing };
+            most = most.max(labels).max(selection.object_use(&self.paths));
+        }
+        most
+    }
+
     pub(super) fn print(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandExitResult {
-        let mut is_first = true;
+        let mut missing = None;
+        let mut listed = Vec::new();
+        let mut tables: Vec<Vec<Vec<String>>> = Vec::new();
         for selection in &self.selections {
-            let mut rows = table_rows(selection, context)?;
-            rows.retain(|row| self.fields.matches(|field| row.field(field)));
-            if selection.names.is_empty() && selection.resource != ResourceKind::Event {
-                rows.dyn_sort_by(|one, other| (&one.namespace, &one.name).cmp(&(&other.namespace, &other.name)));
+            let found = self.find(selection, context)?;
+            missing = missing.or(found.missing).filter(|_| !self.ignores_missing);
+            if self.is_text() {
+                listed.extend(found.items);
+                continue;
             }
-            if self.format == OutputFormat::Name {
-                rows.iter().for_each(|row| context.print(selection.resource.qualified_name(&row.name)));
-            } else if !rows.is_empty() {
-                if !std::mem::take(&mut is_first) && self.has_header {
-                    context.print("");
-                }
-                context.print_table(&self.table(selection, rows));
+            let mut rows = self.events(selection, context).iter().map(|event| self.event_row(event)).collect_vec();
+            for item in &found.items {
+                rows.push(self.row(item, context)?);
+            }
+            if !rows.is_empty() || matches!(self.format, Format::Columns(_)) && selection.names.is_empty() {
+                rows.splice(..0, self.header(selection.resource).filter(|_| self.has_header));
+                tables.push(rows);
             }
         }
-        if let Some(selection) = self.selections.first().filter(|_| is_first && self.format != OutputFormat::Name) {
-            context.print(selection.nothing_found());
+        let is_table = matches!(self.format, Format::Table { .. });
+        for (index, rows) in tables.iter().enumerate() {
+            if index > 0 && self.has_header && is_table {
+                context.print("");
+            }
+            context.print_table(rows);
         }
-        Ok(())
+        let shows_empty = missing.is_none() && !self.ignores_missing;
+        if let Format::Text(encoding) = &self.format
+            && (shows_empty || !listed.is_empty())
+        {
+            let text = encoding.encode(self.root(&listed, context)?)?;
+            text.split_inclusive('\n').for_each(|line| context.print_raw(line));
+        } else if is_table && tables.is_empty() && shows_empty {
+            context.print_stderr(self.selections[0].nothing_found());
+        }
+        missing.map_or(Ok(()), Err)
     }
 
-    fn table(&self, selection: &ObjectSelection, rows: Vec<TableRow>) -> Vec<Vec<String>> {
-        let (resource, headings) = (selection.resource, self.headings(selection.resource));
-        let line = |namespace: String, name: String, cells: Vec<String>, labels: String| {
-            let namespace = (selection.namespace.is_none() && resource != ResourceKind::Node).then_some(namespace);
-            let name = (resource != ResourceKind::Event).then_some(name);
-            let cells = cells.into_iter().take(headings.len());
-            namespace.into_iter().chain(name).chain(cells).chain(self.shows_labels.then_some(labels)).collect_vec()
-        };
-        let titles = headings.iter().map(|&it| it.to_owned()).collect_vec();
-        let header = line("NAMESPACE".into(), "NAME".into(), titles, "LABELS".into());
-        let rows = rows.into_iter().map(|row| {
-            let name = if self.selections.len() > 1 { resource.qualified_name(&row.name) } else { row.name };
-            line(row.namespace, name, row.cells, row.labels)
+    /// The object that the command names, or else a List.
+    fn root(&self, items: &[Item], context: &CommandContext<'_, '_, '_>) -> Result<Json, CommandError> {
+        if let ([selection], [item]) = (&self.selections[..], items)
+            && selection.names.len() == 1
+        {
+            return Ok(document(item, context));
+        }
+        if items.len() > MAX_DOCUMENTS {
+            let error = CommandError::not_simulated(&format!("this format takes at most {MAX_DOCUMENTS} objects"));
+            return Err(error.with_suggested_fix("select fewer with -n or -l"));
+        }
+        let mut list = json!({ "apiVersion": "v1", "kind": "List", "metadata": { "resourceVersion": "" } });
+        list["items"] = items.iter().map(|item| document(item, context)).collect_vec().into();
+        Ok(list)
+    }
+
+    /// The objects to print, in order.
+    pub(super) fn find(
+        &self,
+        selection: &ObjectSelection,
+        context: &CommandContext<'_, '_, '_>,
+    ) -> Result<Found, CommandError> {
+        let mut found = selection.find(context)?;
+        found.items.retain(|item| self.fields.matches(|field| field.of_item(item, context)));
+        if selection.names.is_empty() {
+            found.items.dyn_sort_by(|one, other| (&one.namespace, &one.name).cmp(&(&other.namespace, &other.name)));
+        }
+        if let Some(path) = &self.order {
+            found.items = sorted(found.items, path, context)?;
+        }
+        Ok(found)
+    }
+
+    /// Empty unless the selection is of events.
+    pub(super) fn events(&self, selection: &ObjectSelection, context: &CommandContext<'_, '_, '_>) -> Vec<Event> {
+        let mut events = if selection.resource == ResourceKind::Event { events::list(context) } else { Vec::new() };
+        events.retain(|it| {
+            selection.includes_namespace(&it.namespace) && self.fields.matches(|field| field.of_event(it))
         });
-        self.has_header.then_some(header).into_iter().chain(rows).collect_vec()
+        events
     }
 
-    fn headings(&self, resource: ResourceKind) -> &'static [&'static str] {
-        match resource {
-            ResourceKind::Node => &["STATUS", "ROLES", "AGE", "VERSION"],
-            ResourceKind::Pod if self.format == OutputFormat::Wide => &["READY", "STATUS", "AGE", "NODE"],
-            ResourceKind::Pod => &["READY", "STATUS", "AGE"],
-            ResourceKind::Deployment => &["READY", "UP-TO-DATE", "AVAILABLE"],
-            ResourceKind::StatefulSet => &["READY"],
-            ResourceKind::DaemonSet => &["DESIRED", "READY", "UP-TO-DATE", "AVAILABLE"],
-            ResourceKind::Pdb => &["MIN AVAILABLE", "MAX UNAVAILABLE", "ALLOWED DISRUPTIONS"],
-            ResourceKind::Service => &["TYPE", "CLUSTER-IP", "EXTERNAL-IP", "PORT(S)", "AGE"],
-            ResourceKind::Endpoints => &["ENDPOINTS", "AGE"],
-            ResourceKind::Event => &["LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"],
+    /// Whether a row is one cell, to be printed as it is.
+    pub(super) const fn is_text(&self) -> bool {
+        matches!(self.format, Format::Text(_))
+    }
+
+    pub(super) fn header(&self, kind: ResourceKind) -> Option<Vec<String>> {
+        match &self.format {
+            Format::Name | Format::Text(_) => None,
+            Format::Columns(columns) => Some(columns.iter().map(|(title, _)| title.clone()).collect_vec()),
+            Format::Table { is_wide } => {
+                let mut titles = self.row_start(kind, "NAMESPACE", "NAME");
+                titles.extend(table::headings(kind, *is_wide).into_iter().map(str::to_owned));
+                titles
+                    .extend(self.label_columns.iter().filter_map(|key| key.rsplit('/').next()).map(str::to_uppercase));
+                titles.extend(self.shows_labels.then(|| "LABELS".to_owned()));
+                Some(titles)
+            }
         }
     }
-}
 
-fn table_rows(
-    selection: &ObjectSelection,
-    context: &CommandContext<'_, '_, '_>,
-) -> Result<Vec<TableRow>, CommandError> {
-    let rows_of = |apps: Vec<AppId>, row: fn(AppId, &CommandContext<'_, '_, '_>) -> TableRow| {
-        apps.into_iter().map(|app| row(app, context)).collect_vec()
-    };
-    Ok(match selection.resource {
-        ResourceKind::Node => {
-            let mut labels = node_list::known_labels(context);
-            let labelled = |row: TableRow| TableRow { labels: labels.remove(&row.name).unwrap_or_default(), ..row };
-            selection.nodes(context)?.into_iter().filter_map(|node| node_row(node, context)).map(labelled).collect_vec()
-        }
-        ResourceKind::Pod => {
-            let SelectedPods { pods, mirrors } = selection.listed_pods(context)?;
-            let mirrors = mirrors.into_iter().map(|pod| mirror_pod_row(pod, context));
-            pods.into_iter().map(|pod| pod_row(pod, context)).chain(mirrors).collect_vec()
-        }
-        ResourceKind::Deployment | ResourceKind::StatefulSet | ResourceKind::DaemonSet => {
-            rows_of(selection.workloads(context)?, workload_row)
-        }
-        ResourceKind::Pdb => selection.pdbs(context)?.into_iter().map(|index| pdb_row(index, context)).collect_vec(),
-        ResourceKind::Service => rows_of(selection.services(context)?, service_row),
-        ResourceKind::Endpoints => rows_of(selection.services(context)?, endpoints_row),
-        ResourceKind::Event => {
-            let events = events::list(context).into_iter().filter(|it| selection.includes_namespace(&it.namespace));
-            events.map(event_row).collect_vec()
-        }
-    })
-}
+    fn row_start(&self, kind: ResourceKind, namespace: &str, name: &str) -> Vec<String> {
+        let namespace = (self.selections[0].namespace.is_none() && kind.is_namespaced()).then_some(namespace);
+        let name = (kind != ResourceKind::Event).then_some(name);
+        namespace.into_iter().chain(name).map(str::to_owned).collect_vec()
+    }
 
-/// Formats the AGE column of `kubectl get`. Objects that exist from the start count as created at time zero.
-pub(super) fn format_age(created: Time, context: &CommandContext<'_, '_, '_>) -> String {
-    let seconds = context.turn.now().since(created).as_secs_f64() as u64;
-    match (seconds / 60, seconds % 60) {
-        (0..2, _) => format!("{seconds}s"),
-        (minutes @ 2..10, rest @ 1..) => format!("{minutes}m{rest}s"),
-        (minutes @ 2..180, _) => format!("{minutes}m"),
-        (minutes, _) => format!("{}h", minutes / 60),
+    pub(super) fn row(&self, item: &Item, context: &CommandContext<'_, '_, '_>) -> Result<Vec<String>, CommandError> {
+        let qualified = item.kind.qualified_name(&item.name);
+        let mut row = Vec::new();
+        match &self.format {
+            Format::Name => row.push(qualified),
+            Format::Text(encoding) => {
+                let separator = if matches!(encoding, Encoding::Yaml) { "---\n" } else { "" };
+                row.push(separator.to_owned() + &encoding.encode(document(item, context))?);
+            }
+            Format::Columns(columns) => {
+                let object = document(item, context);
+                for (_, path) in columns {
+                    row.push(table::join(path.values(&object)?.iter().map(go_syntax).collect_vec(), NONE));
+                }
+            }
+            Format::Table { is_wide } => {
+                let name = if self.selections.len() > 1 { &qualified } else { &item.name };
+                row = self.row_start(item.kind, &item.namespace, name);
+                row.extend(table::cells(item, context).into_iter().take(table::headings(item.kind, *is_wide).len()));
+                if self.reads_labels() {
+                    self.push_labels(&documents::labels(item, context), &mut row);
+                }
+            }
+        }
+        Ok(row)
+    }
+
+    pub(super) fn event_row(&self, event: &Event) -> Vec<String> {
+        let mut row = self.row_start(ResourceKind::Event, &event.namespace, "");
+        let object = format!("{}/{}", event.kind.to_lowercase(), event.name);
+        row.extend([event.age.as_str(), event.severity, event.reason, &object, &event.message].map(str::to_owned));
+        self.push_labels(&Json::Null, &mut row);
+        row
+    }
+
+    fn push_labels(&self, labels: &Json, row: &mut Vec<String>) {
+        row.extend(self.label_columns.iter().map(|key| table::cell(labels, key, "")));
+        row.extend(self.shows_labels.then(|| table::join(table::assignments(labels), NONE)));
     }
 }
 
-/// When a node joined the cluster. For a replacement node, that is approximated by its last boot.
-fn node_join_time(node: NodeId, context: &CommandContext<'_, '_, '_>) -> Time {
-    let seen = context.turn.seen;
-    let initial = seen.spec.pools.iter().map(|pool| pool.count).sum::<u32>() + seen.spec.control_plane.replicas;
-    seen.node(node).filter(|_| node.0 >= initial).map_or(Time::ZERO, |object| object.registered)
-}
-
-fn node_row(node: NodeId, context: &CommandContext<'_, '_, '_>) -> Option<TableRow> {
-    let object = context.turn.seen.node(node)?;
-    let ready = if object.ready == NodeReady::True { "Ready" } else { "NotReady" };
-    let status = format!("{ready}{}", if object.unschedulable { ",SchedulingDisabled" } else { "" });
-    let age = format_age(node_join_time(node, context), context);
-    let cells = vec![status, node_roles(node, context).to_owned(), age, format!("v{}", object.version)];
-    let fields = vec![(Field::Unschedulable, object.unschedulable.to_string())];
-    let name = context.node_name(node).to_owned();
-    Some(TableRow { namespace: String::new(), name, cells, fields, labels: String::new() })
-}
-
-pub(super) fn node_roles(node: NodeId, context: &CommandContext<'_, '_, '_>) -> &'static str {
-    if context.turn.seen.instance(node).master.is_some() { "control-plane" } else { NONE }
-}
-
-pub(super) const fn phase_name(phase: Phase) -> &'static str {
-    match phase {
-        Phase::Pending => "Pending",
-        Phase::Running | Phase::Gated => "Running",
-        Phase::Succeeded => "Succeeded",
-        Phase::Failed => "Failed",
+/// A value as a custom column shows it.
+fn go_syntax(value: &Json) -> String {
+    match value {
+        Json::Array(items) => format!("[{}]", items.iter().map(go_syntax).collect_vec().join(" ")),
+        Json::Object(fields) => {
+            let fields = fields.iter().map(|(key, value)| format!("{key}:{}", go_syntax(value)));
+            format!("map[{}]", fields.collect_vec().join(" "))
+        }
+        scalar => plain(scalar),
     }
 }
 
-fn format_ready_column(is_ready: bool) -> String {
-    format!("{}/1", u8::from(is_ready))
-}
-
-fn pod_row(pod: PodId, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let object = context.turn.seen.store().pods().now(pod);
-    let status = match object.phase {
-        _ if object.deleting.is_some() => "Terminating",
-        Phase::Pending if object.node.is_none() => "Pending",
-        Phase::Pending => "ContainerCreating",
-        Phase::Running | Phase::Gated => "Running",
-        Phase::Succeeded => "Completed",
-        Phase::Failed => "Error",
-    };
-    let node = object.node.map(|node| context.node_name(node));
-    let phase = phase_name(object.phase).to_owned();
-    let fields = vec![(Field::NodeName, node.unwrap_or_default().to_owned()), (Field::Phase, phase)];
-    let node = node.unwrap_or(NONE).to_owned();
-    let cells = vec![format_ready_column(object.ready), status.to_owned(), format_age(object.created, context), node];
-    let namespace = context.namespace_of(object.app).to_owned();
-    TableRow { namespace, name: context.pod_name(pod), cells, fields, labels: app_label(object.app, context) }
-}
-
-fn mirror_pod_row(pod: MirrorPod, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let seen = context.turn.seen;
-    let host = context.node_name(pod.node).to_owned();
-    let status = pod.phase(seen).to_owned();
-    let age = format_age(node_join_time(pod.node, context), context);
-    let fields = vec![(Field::NodeName, host.clone()), (Field::Phase, status.clone())];
-    let cells = vec![format_ready_column(pod.state(seen).ready), status, age, host];
-    let labels = format_labels(&pod.labels());
-    TableRow { namespace: SYSTEM_NAMESPACE.to_owned(), name: pod.name(seen), cells, fields, labels }
-}
-
-pub(super) fn format_labels(labels: &[(&str, &str)]) -> String {
-    labels.iter().map(|(key, value)| format!("{key}={value}")).collect_vec().join(",")
-}
-
-/// The label by which a workload's objects are selected.
-fn app_label(app: AppId, context: &CommandContext<'_, '_, '_>) -> String {
-    format!("app={}", context.workload_name(app))
-}
-
-fn workload_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let seen = context.turn.seen;
-    let WorkloadRolloutPodCounts { updated, ready, available, .. } = WorkloadRolloutPodCounts::count_pods_of(app, seen);
-    let wanted = seen.pods_wanted(app);
-    let cells = match seen.spec.apps[app].is_daemon() {
-        true => [wanted, ready, updated, available].map(|count| count.to_string()).to_vec(),
-        false => vec![format!("{ready}/{wanted}"), updated.to_string(), available.to_string()],
-    };
-    row_named_after(app, cells, context)
-}
-
-fn row_named_after(app: AppId, cells: Vec<String>, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let (namespace, name) = (context.namespace_of(app).to_owned(), context.workload_name(app));
-    TableRow { namespace, name, cells, fields: Vec::new(), labels: app_label(app, context) }
-}
-
-pub(super) const fn service_type(kind: ServiceKind) -> &'static str {
-    match kind {
-        ServiceKind::ClusterIp => "ClusterIP",
-        ServiceKind::LoadBalancer => "LoadBalancer",
+/// Objects without the field come first, and runs of digits compare as numbers.
+fn sorted(items: Vec<Item>, path: &Path, context: &CommandContext<'_, '_, '_>) -> Result<Vec<Item>, CommandError> {
+    let mut keyed = Vec::new();
+    let mut has_field = false;
+    let mut units = Vec::new();
+    for item in items {
+        let time = table::created(&item, context).filter(|_| path.text == CREATION_TIME);
+        let values = if time.is_some() { Vec::new() } else { path.values(&document(&item, context))? };
+        has_field |= time.is_some() || !values.is_empty();
+        let text = values.first().map(plain).unwrap_or_default();
+        let unit = text.trim_start_matches(|c: char| c.is_ascii_digit());
+        units.extend((unit != text && unit.chars().all(char::is_alphabetic)).then(|| unit.to_owned()));
+        keyed.push(((time, pad_numbers(&text)), item));
     }
-}
-
-fn service_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let kind = context.turn.seen.spec.apps[app].service;
-    let external = if kind == ServiceKind::LoadBalancer { UNKNOWN } else { NONE };
-    let cells = [service_type(kind), UNKNOWN, external, UNKNOWN, UNKNOWN];
-    row_named_after(app, cells.map(str::to_owned).to_vec(), context)
-}
-
-/// The pods that the EndpointSlices of a workload's Service list as ready.
-pub(super) fn format_endpoints(app: AppId, context: &CommandContext<'_, '_, '_>) -> String {
-    let store = context.turn.seen.store();
-    let ready = store.pods_of(app).iter().filter(|pod| store.pods().endpoint(**pod) == Endpoint::Ready).collect_vec();
-    let listed = ready.iter().take(MAX_LISTED_ENDPOINTS).map(|pod| context.pod_name(**pod)).collect_vec().join(",");
-    match ready.len() {
-        0 => NONE.to_owned(),
-        1..=MAX_LISTED_ENDPOINTS => listed,
-        count => format!("{listed} + {} more...", count - MAX_LISTED_ENDPOINTS),
+    if !keyed.is_empty() && !has_field {
+        return Err(CommandError::new(format!("error: couldn't find any field with path \"{{{}}}\"", path.text)));
     }
+    if units.iter().any(|unit| *unit != units[0]) {
+        let error = CommandError::not_simulated("sorting quantities with different units is not supported");
+        return Err(error.with_suggested_fix("remove --sort-by"));
+    }
+    keyed.dyn_sort_by(|one, other| one.0.cmp(&other.0));
+    Ok(keyed.into_iter().map(|(_, item)| item).collect_vec())
 }
 
-fn endpoints_row(app: AppId, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    row_named_after(app, vec![format_endpoints(app, context), UNKNOWN.to_owned()], context)
-}
-
-fn event_row(event: Event) -> TableRow {
-    let Event { namespace, kind, name, age, severity, reason, message, .. } = event;
-    let cells = vec![age, severity.to_owned(), reason.to_owned(), format!("{}/{name}", kind.to_lowercase()), message];
-    let fields = vec![
-        (Field::ObjectKind, kind.to_owned()),
-        (Field::ObjectName, name),
-        (Field::Reason, reason.to_owned()),
-        (Field::Type, severity.to_owned()),
-    ];
-    TableRow { namespace, name: String::new(), cells, fields, labels: NONE.to_owned() }
-}
-
-fn pdb_row(index: usize, context: &CommandContext<'_, '_, '_>) -> TableRow {
-    let (seen, unset) = (context.turn.seen, "N/A".to_owned());
-    let allowed = seen.store().budgets().now(BudgetId::from_index(index)).allowed.to_string();
-    let cells = match seen.spec.budgets[index].rule {
-        PdbRule::MinAvailable(least) => vec![least.to_string(), unset, allowed],
-        PdbRule::MaxUnavailable(most) => vec![unset, most.to_string(), allowed],
-    };
-    let (namespace, name) = (pdb_namespace(index, context).to_owned(), seen.spec.budgets[index].name.clone());
-    let labels = seen.spec.budgets[index].apps.first().map_or(NONE.to_owned(), |app| app_label(*app, context));
-    TableRow { namespace, name, cells, fields: Vec::new(), labels }
+fn pad_numbers(text: &str) -> String {
+    let mut padded = String::new();
+    for run in text.as_bytes().chunk_by(|one, next| one.is_ascii_digit() == next.is_ascii_digit()) {
+        let width = if run[0].is_ascii_digit() { u64::MAX.ilog10() as usize } else { 0 };
+        padded += &format!("{:0>width$}", String::from_utf8_lossy(run));
+    }
+    padded
 }

@@ -2,25 +2,39 @@
 
 mod delete;
 mod describe;
+mod documents;
 mod drain;
 mod events;
 mod fields;
 mod get;
+mod items;
+mod jsonpath;
+mod kinds;
+pub(crate) mod nodes;
+mod partial;
 mod rollout;
 mod scale;
 mod selection;
 mod static_pods;
+mod table;
 mod wait;
+mod watch;
+
+use std::sync::Arc;
 
 use super::arguments::{CommandArguments, UsageError};
+use super::edit::Edit;
+use crate::base::Collect;
 use crate::config::selector::Selector;
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, oldest_api_server_version};
 use crate::strategy::runbook::context::{CommandContext, CommandStartResult};
+use crate::strategy::runbook::objects::ObjectUse;
 
 #[derive(Debug)]
 pub(crate) enum KubectlCommand {
     Version,
-    Get(get::GetCommand),
+    Get(Arc<get::GetCommand>),
+    Nodes(nodes::NodeCommand),
     Describe(describe::DescribeCommand),
     Scale(scale::ScaleCommand),
     CordonOrDrain(Box<drain::CordonOrDrainCommand>),
@@ -32,16 +46,22 @@ pub(crate) enum KubectlCommand {
 pub(super) fn parse_kubectl(arguments: &mut CommandArguments) -> Result<KubectlCommand, UsageError> {
     arguments.skip_flags_with_values(&["--context", "--kubeconfig"])?;
     let namespace = arguments.take_flag_value(&["--namespace", "-n"])?.unwrap_or_else(|| DEFAULT_NAMESPACE.to_owned());
-    let verbs = ["get", "describe", "cordon", "uncordon", "drain", "delete", "scale", "rollout", "wait", "version"];
-    Ok(match arguments.take_subcommand(&verbs)? {
+    // `edit::parse` has taken the last four already. They are here for the help.
+    let verbs = "get describe cordon uncordon drain delete scale rollout wait version label taint patch \
+                 apply create expose set";
+    Ok(match arguments.take_subcommand(&verbs.split(' ').collect_vec())? {
         "version" => arguments.expect_end().map(|()| KubectlCommand::Version)?,
-        "get" => KubectlCommand::Get(get::parse_get(arguments, namespace)?),
+        "get" => KubectlCommand::Get(Arc::new(get::parse_get(arguments, namespace)?)),
         "describe" => KubectlCommand::Describe(describe::parse_describe(arguments, namespace)?),
         "scale" => KubectlCommand::Scale(scale::parse_scale(arguments, namespace)?),
         "delete" => KubectlCommand::Delete(delete::parse_delete(arguments, namespace)?),
         "rollout" => KubectlCommand::Rollout(rollout::parse_rollout(arguments, namespace)?),
         "wait" => KubectlCommand::Wait(wait::parse_wait(arguments, namespace)?),
-        verb => KubectlCommand::CordonOrDrain(Box::new(drain::parse_drain(arguments, verb)?)),
+        verb @ ("label" | "taint" | "patch") => KubectlCommand::Nodes(nodes::parse(arguments, verb)?),
+        verb @ ("cordon" | "uncordon" | "drain") => {
+            KubectlCommand::CordonOrDrain(Box::new(drain::parse_drain(arguments, verb)?))
+        }
+        verb => return Err(UsageError::new(format!("`{verb}` must follow `kubectl`"), "put the flags after it")),
     })
 }
 
@@ -53,6 +73,8 @@ impl KubectlCommand {
                 context.print(format!("Server Version: v{}", oldest_api_server_version(context.turn.seen)));
                 Ok(None)
             }
+            KubectlCommand::Nodes(command) => command.start(context),
+            KubectlCommand::Get(command) if command.watches => watch::start(command, context),
             KubectlCommand::Get(command) => command.print(context).map(|()| None),
             KubectlCommand::Describe(command) => command.print(context).map(|()| None),
             KubectlCommand::Scale(command) => command.start(context),
@@ -63,11 +85,50 @@ impl KubectlCommand {
         }
     }
 
+    /// The change that the planner mirrors on the stored objects.
+    pub(crate) fn as_edit(&self) -> Option<Edit> {
+        match self {
+            Self::Scale(command) => command.as_edit(),
+            Self::Rollout(command) => command.as_edit(),
+            Self::Version | Self::Get(_) | Self::Describe(_) | Self::Wait(_) => None,
+            Self::Nodes(_) | Self::CordonOrDrain(_) | Self::Delete(_) => None,
+        }
+    }
+
+    pub(crate) fn object_use(&self) -> ObjectUse {
+        match self {
+            Self::Version | Self::Nodes(_) | Self::CordonOrDrain(_) => ObjectUse::Nothing,
+            Self::Get(command) => command.object_use(),
+            Self::Describe(command) => command.object_use(),
+            Self::Wait(command) => command.object_use(),
+            Self::Scale(command) => command.selection.object_use(""),
+            Self::Delete(command) => command.selection.object_use(""),
+            Self::Rollout(command) => command.selection.object_use(""),
+        }
+    }
+
+    pub(crate) fn is_watch(&self) -> bool {
+        matches!(self, Self::Get(command) if command.watches)
+    }
+
+    /// Whether the import must keep every label of the nodes.
+    pub(crate) fn shows_node_labels(&self) -> bool {
+        let is_nodes = |selection: &selection::ObjectSelection| selection.resource == kinds::ResourceKind::Node;
+        match self {
+            Self::Get(command) => command.reads_labels() && command.selections.iter().any(is_nodes),
+            Self::Describe(command) => is_nodes(&command.0),
+            Self::Wait(command) => is_nodes(&command.selection) && command.path().contains("labels"),
+            Self::Version | Self::Nodes(_) | Self::CordonOrDrain(_) => false,
+            Self::Scale(_) | Self::Delete(_) | Self::Rollout(_) => false,
+        }
+    }
+
     pub(super) fn node_selector(&self) -> Option<&Selector> {
         match self {
             Self::Version | Self::Scale(_) | Self::Delete(_) | Self::Rollout(_) => None,
             Self::CordonOrDrain(command) => command.selector.as_ref(),
-            Self::Get(command) => command.selections.first()?.node_selector(),
+            Self::Get(command) => command.selections.iter().find_map(|selection| selection.node_selector()),
+            Self::Nodes(command) => command.selection.node_selector(),
             Self::Describe(command) => command.0.node_selector(),
             Self::Wait(command) => command.selection.node_selector(),
         }
@@ -77,6 +138,7 @@ impl KubectlCommand {
         match self {
             KubectlCommand::Version | KubectlCommand::Get(_) | KubectlCommand::Wait(_) => false,
             KubectlCommand::Describe(_) => false,
+            KubectlCommand::Nodes(command) => command.is_disruptive(),
             KubectlCommand::CordonOrDrain(command) => command.drains(),
             KubectlCommand::Delete(_) | KubectlCommand::Scale(_) => true,
             KubectlCommand::Rollout(command) => command.is_restart,
@@ -86,7 +148,7 @@ impl KubectlCommand {
     pub(super) fn pod_overrides(&self) -> PodOverrides {
         match self {
             Self::Version | Self::Get(_) | Self::Wait(_) | Self::Rollout(_) => PodOverrides::default(),
-            Self::Describe(_) => PodOverrides::default(),
+            Self::Describe(_) | Self::Nodes(_) => PodOverrides::default(),
             Self::Scale(command) => PodOverrides { scales_to_zero: command.replicas == 0, ..PodOverrides::default() },
             Self::CordonOrDrain(command) => command.settings().map_or_else(PodOverrides::default, |drain| {
                 PodOverrides { disables_eviction: drain.past_budgets, grace: drain.grace, ..PodOverrides::default() }
@@ -101,7 +163,7 @@ impl KubectlCommand {
     pub(super) fn has_timeout_flag(&self) -> bool {
         match self {
             KubectlCommand::Version | KubectlCommand::Get(_) => false,
-            KubectlCommand::Describe(_) | KubectlCommand::Scale(_) => false,
+            KubectlCommand::Describe(_) | KubectlCommand::Scale(_) | KubectlCommand::Nodes(_) => false,
             KubectlCommand::CordonOrDrain(command) => command.drains(),
             KubectlCommand::Delete(_) | KubectlCommand::Wait(_) => true,
             KubectlCommand::Rollout(command) => !command.is_restart,

@@ -1,89 +1,21 @@
 //! The objects that a kubectl command names, as in `pod web-0`, `deployment/web` or `pods -l app=web`.
 
-use super::static_pods::{self, MirrorPod, SYSTEM_NAMESPACE};
-use crate::base::Collect;
+use serde_json::Value as Json;
+
+use super::items::{self, Item, Source};
+pub(super) use super::kinds::ResourceKind;
+use super::partial::{GAP, knows, pairs};
+use crate::base::{Collect, Id};
 use crate::config::selector::{LabelRequirement, Selector, SelectorOperator};
-use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, is_listed_by_kubectl, kubectl_visible_nodes};
+use crate::strategy::runbook::cluster::kubectl_visible_nodes;
 use crate::strategy::runbook::context::{CommandContext, CommandError};
+use crate::strategy::runbook::objects::{ObjectKey, ObjectUse};
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::tools::node_list;
 use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::spec::{AppSpec, PodController, WorkloadKind};
 
-/// Label keys whose value is assumed to be a workload's name. A scenario does not store the pods' other labels.
+/// Label keys whose value is taken as a workload's name if no object has the label.
 const WORKLOAD_NAME_LABEL_KEYS: [&str; 4] = ["app", "app.kubernetes.io/name", "k8s-app", "name"];
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ResourceKind {
-    Node,
-    Pod,
-    Deployment,
-    StatefulSet,
-    DaemonSet,
-    Pdb,
-    Service,
-    Endpoints,
-    Event,
-}
-
-struct ResourceNames {
-    singular: &'static str,
-    short: &'static str,
-    /// The API group with a leading dot, or nothing for the core group.
-    group: &'static str,
-}
-
-impl ResourceKind {
-    pub(super) const WORKLOADS: [Self; 3] = [Self::Deployment, Self::StatefulSet, Self::DaemonSet];
-    /// The simulated kinds of the category `all`, in kubectl's order.
-    const IN_ALL: [Self; 5] = [Self::Pod, Self::Service, Self::DaemonSet, Self::Deployment, Self::StatefulSet];
-
-    const fn names(self) -> ResourceNames {
-        let (singular, short, group) = match self {
-            Self::Node => ("node", "no", ""),
-            Self::Pod => ("pod", "po", ""),
-            Self::Deployment => ("deployment", "deploy", ".apps"),
-            Self::StatefulSet => ("statefulset", "sts", ".apps"),
-            Self::DaemonSet => ("daemonset", "ds", ".apps"),
-            Self::Pdb => ("poddisruptionbudget", "pdb", ".policy"),
-            Self::Service => ("service", "svc", ""),
-            Self::Endpoints => ("endpoints", "ep", ""),
-            Self::Event => ("event", "ev", ""),
-        };
-        ResourceNames { singular, short, group }
-    }
-
-    pub(super) const fn singular(self) -> &'static str {
-        self.names().singular
-    }
-
-    fn matches_name(self, word: &str) -> bool {
-        let (ResourceNames { singular, short, group }, word) = (self.names(), word.to_lowercase());
-        let word = word.strip_suffix(group).unwrap_or(&word);
-        word == singular || word == short || word.strip_suffix('s') == Some(singular)
-    }
-
-    /// An object as kubectl prints it, such as `deployment.apps/web`.
-    pub(super) fn qualified_name(self, name: &str) -> String {
-        format!("{}{}/{name}", self.singular(), self.names().group)
-    }
-
-    pub(super) fn not_found_error(self, name: &str) -> CommandError {
-        let (stem, group) = (self.singular().trim_end_matches('s'), self.names().group);
-        let fix = format!("use a name that `kubectl get {stem}s -A` shows in `rollproof shell`");
-        CommandError::new(format!("Error from server (NotFound): {stem}s{group} \"{name}\" not found"))
-            .with_suggested_fix(fix)
-    }
-
-    /// The kind of a workload's controller. `None` for Jobs and for pods without a controller.
-    pub(super) fn of_workload_controller(workload: &AppSpec) -> Option<Self> {
-        (workload.keeper == PodController::Controller).then_some(match workload.kind {
-            WorkloadKind::Deployment => Self::Deployment,
-            WorkloadKind::StatefulSet { .. } => Self::StatefulSet,
-            WorkloadKind::DaemonSet { .. } => Self::DaemonSet,
-        })
-    }
-}
 
 #[derive(Clone, Debug)]
 pub(super) struct ObjectSelection {
@@ -94,14 +26,19 @@ pub(super) struct ObjectSelection {
     pub(super) namespace: Option<String>,
     /// The workload name in the command's label selector, such as `web` in `-l app=web`.
     pub(super) workload: Option<String>,
-    /// The label selector, if it is one for nodes or static pods.
     selector: Option<Selector>,
 }
 
-/// The selected pods, of workloads and of the control plane.
-pub(super) struct SelectedPods {
-    pub(super) pods: Vec<PodId>,
-    pub(super) mirrors: Vec<MirrorPod>,
+pub(super) struct Found {
+    pub(super) items: Vec<Item>,
+    /// The error for a name that no object has.
+    pub(super) missing: Option<CommandError>,
+}
+
+impl Found {
+    pub(super) fn all(self) -> Result<Vec<Item>, CommandError> {
+        self.missing.map_or(Ok(self.items), Err)
+    }
 }
 
 impl ObjectSelection {
@@ -116,56 +53,49 @@ impl ObjectSelection {
         only.map(|[selection]| selection).map_err(|_| several_types_error())
     }
 
-    /// Like [`ObjectSelection::parse`], but also accepts several types without names, as in `pods,svc` or `all`.
+    /// Like [`ObjectSelection::parse`], but also accepts several types, as in `pods,svc`, `all` or `deploy/a pdb/a`.
     pub(super) fn parse_list(
         arguments: &mut CommandArguments,
         namespace: String,
         supported: &[ResourceKind],
     ) -> Result<Vec<Self>, UsageError> {
         let namespace = (!arguments.take_bool_flag(&["--all-namespaces", "-A"])?).then_some(namespace);
-        let labels = arguments.take_flag_value(&["--selector", "-l"])?;
-        let mut operands = arguments.take_operands(1.., "a resource type")?;
-        let kinds = operands[0].split_once('/').map(|(kind, _)| kind.to_owned()).unwrap_or_else(|| operands.remove(0));
-        let mut resources = Vec::new();
-        for kind in kinds.split(',') {
-            match supported.iter().find(|resource| resource.matches_name(kind)) {
-                Some(resource) => resources.push(*resource),
-                None if kind == "all" && ResourceKind::IN_ALL.iter().all(|it| supported.contains(it)) => {
-                    resources.extend(ResourceKind::IN_ALL);
-                }
-                None => {
-                    let supported = supported.iter().map(|resource| resource.singular()).collect_vec();
-                    let command_text = format!("{} {kind}", arguments.command_name);
-                    return Err(UsageError::unsupported_argument(&command_text, kind, &supported));
+        let selector = node_list::take_selector(arguments)?.filter(|selector| !selector.is_empty());
+        let operands = arguments.take_operands(1.., "a resource type")?;
+        let workload = selector.as_ref().and_then(workload_name);
+        let blank = Self { resource: ResourceKind::Pod, names: Vec::new(), namespace, workload, selector };
+        let mut selections: Vec<Self> = Vec::new();
+        let mut kinds = Vec::new();
+        for word in &operands {
+            let (types, name) = match word.split_once('/') {
+                Some((kind, name)) => (Some(kind), Some(name)),
+                None if kinds.is_empty() => (Some(word.as_str()), None),
+                None => (None, Some(word.as_str())),
+            };
+            if let Some(types) = types {
+                kinds = parse_kinds(types, &arguments.command_name, supported)?;
+            }
+            for &resource in &kinds {
+                let names = name.map(str::to_owned).into_iter().collect_vec();
+                match selections.iter_mut().find(|selection| selection.resource == resource) {
+                    Some(selection) => selection.names.extend(names),
+                    None => selections.push(Self { resource, names, ..blank.clone() }),
                 }
             }
         }
-        let name = |word: &String| match (&resources[..], word.split_once('/')) {
-            ([resource], Some((kind, name))) if resource.matches_name(kind) => Ok(name.to_owned()),
-            ([_], None) => Ok(word.clone()),
-            _ => Err(several_types_error()),
-        };
-        let names: Vec<String> = operands.iter().map(name).collect::<Result<_, _>>()?;
-        let selector = labels.as_deref().and_then(|text| parse_general_selector(text, &resources));
-        let workload = labels.as_deref().filter(|_| selector.is_none()).map(parse_selector).transpose()?;
-        let is_unlabelled = |resource: &ResourceKind| matches!(resource, ResourceKind::Node | ResourceKind::Event);
-        if labels.is_some() && !names.is_empty() || workload.is_some() && resources.iter().any(is_unlabelled) {
-            let message = "a selector works for one kind of labelled objects, and without names";
-            return Err(UsageError::new(message, "use names only"));
+        let named = selections.iter().filter(|selection| !selection.names.is_empty()).count();
+        if named > 0 && named < selections.len() {
+            return Err(UsageError::new("a resource type lacks a name", "write each object as TYPE/NAME"));
         }
-        let select = |resource| Self {
-            resource,
-            names: names.clone(),
-            namespace: namespace.clone(),
-            workload: workload.clone(),
-            selector: selector.clone(),
-        };
-        Ok(resources.into_iter().map(select).collect_vec())
+        if blank.selector.is_some() && (named > 0 || kinds.contains(&ResourceKind::Event)) {
+            return Err(UsageError::new("a selector works for labelled objects, and without names", "remove -l"));
+        }
+        Ok(selections)
     }
 
     /// Checks that the command has an object name, a label selector or the flag `--all`.
     pub(super) fn require_target(self, has_all_flag: bool) -> Result<Self, UsageError> {
-        if has_all_flag || !self.names.is_empty() || self.workload.is_some() || self.selector.is_some() {
+        if has_all_flag || !self.names.is_empty() || self.selector.is_some() {
             return Ok(self);
         }
         Err(UsageError::new(format!("no {} is named", self.resource.singular()), "add a name, or -l app=NAME"))
@@ -179,17 +109,26 @@ impl ObjectSelection {
         self.namespace.as_ref().is_none_or(|own| own == namespace)
     }
 
-    /// Returns the objects in `candidates` that the kubectl command names, in command-line order, or all objects if it
-    /// names none. Fails if a name matches no object.
-    pub(super) fn select_named<T: Copy>(
-        &self,
-        candidates: Vec<T>,
-        has_name: impl Fn(T, &str) -> bool,
-    ) -> Result<Vec<T>, CommandError> {
-        let find = |name: &String| {
-            candidates.iter().copied().find(|it| has_name(*it, name)).ok_or_else(|| self.resource.not_found_error(name))
+    pub(super) fn label_selector(&self) -> Option<&Selector> {
+        self.selector.as_ref()
+    }
+
+    /// What it takes to find the objects, and to read the JSONPaths in `paths`.
+    pub(super) fn object_use(&self, paths: &str) -> ObjectUse {
+        use ResourceKind::*;
+        let has_template = match self.resource {
+            Node | Event => return ObjectUse::Nothing,
+            Pod | Deployment | StatefulSet | DaemonSet | ReplicaSet => true,
+            Pdb | Service | Endpoints | Namespace => false,
         };
-        if self.names.is_empty() { Ok(candidates) } else { self.names.iter().map(find).collect() }
+        let paths = paths.replace("spec.replicas", "").replace("spec.nodeName", "");
+        if paths.contains("annotations") || has_template && (paths.contains("spec") || paths.contains("container")) {
+            ObjectUse::Whole
+        } else if !has_template || self.selector.is_some() || paths.contains("metadata") {
+            ObjectUse::Outline
+        } else {
+            ObjectUse::Nothing
+        }
     }
 
     pub(super) fn nodes(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
@@ -202,91 +141,140 @@ impl ObjectSelection {
         }
     }
 
-    /// The workloads of any kind that are in the namespace and match the selector.
-    fn matching_workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
-        let matches = |app: &AppId| self.workload.as_ref().is_none_or(|name| *name == context.workload_name(*app));
-        let apps = context.turn.seen.spec.apps.ids().filter(|app| self.includes_namespace(context.namespace_of(*app)));
-        let apps = apps.filter(matches).collect_vec();
-        match self.workload.as_ref().filter(|_| apps.is_empty()) {
-            // Only workload names are simulated, not pod labels. A selector that matches no workload name might match
-            // pods in the real cluster, so fail rather than select nothing.
-            Some(name) => {
-                Err(CommandError::not_simulated(&format!("this namespace has no workload called \"{name}\""))
-                    .with_suggested_fix("use the workload's name in the selector, and its namespace in -n"))
+    /// The selected objects, with named ones in the order of the command line.
+    pub(super) fn find(&self, context: &CommandContext<'_, '_, '_>) -> Result<Found, CommandError> {
+        let mut found = Found { items: Vec::new(), missing: None };
+        let is_node = self.resource == ResourceKind::Node;
+        let namespace = self.namespace.as_deref().filter(|_| self.resource.is_namespaced());
+        let candidates = if is_node { Vec::new() } else { items::list(self.resource, namespace, context) };
+        for name in &self.names {
+            match self.named(name, &candidates, context) {
+                Ok(item) => found.items.push(item),
+                Err(error) => found.missing = found.missing.filter(|_| !error.names_unknown_object).or(Some(error)),
             }
-            None => Ok(apps),
         }
+        if self.names.is_empty() && is_node {
+            found.items = self.nodes(context)?.into_iter().map(|node| Item::of_node(node, context)).collect_vec();
+        } else if self.names.is_empty() {
+            found.items = self.labelled(candidates, context)?;
+        }
+        Ok(found)
+    }
+
+    /// A pod or PDB is also found by its name in rollproof's reports.
+    fn named(
+        &self,
+        name: &str,
+        candidates: &[Item],
+        context: &CommandContext<'_, '_, '_>,
+    ) -> Result<Item, CommandError> {
+        let seen = context.turn.seen;
+        if self.resource == ResourceKind::Node {
+            return find_node(name, context).map(|node| Item::of_node(node, context));
+        }
+        let is_initial = context.state.effects == 0;
+        let has_alias = |item: &&Item| {
+            matches!(item.source, Source::Pod(pod) if seen.store().pod_label(pod, seen.spec) == name)
+                || matches!(item.source, Source::Pdb(pdb) if is_initial && seen.spec.budgets[pdb.index()].name == name)
+        };
+        if let Some(item) =
+            candidates.iter().find(|item| item.name == name).or_else(|| candidates.iter().find(has_alias))
+        {
+            return Ok(item.clone());
+        }
+        let namespace = self.namespace.as_deref();
+        let is_known = if self.resource == ResourceKind::Pod {
+            let apps = items::apps_in(namespace, context);
+            apps.iter().any(|app| {
+                name.starts_with(&context.workload_name(*app)) || name.starts_with(&seen.spec.apps[*app].name)
+            })
+        } else {
+            items::is_known(&ObjectKey::new(self.resource.stored_as(), namespace.unwrap_or_default(), name), context)
+        };
+        Err(CommandError { names_unknown_object: !is_known, ..self.resource.not_found_error(name) })
+    }
+
+    /// The candidates that match the label selector.
+    fn labelled(
+        &self,
+        mut candidates: Vec<Item>,
+        context: &CommandContext<'_, '_, '_>,
+    ) -> Result<Vec<Item>, CommandError> {
+        let Some(selector) = &self.selector else { return Ok(candidates) };
+        let is_for_static_pods = super::static_pods::is_selected_by(selector);
+        let mut matching = Vec::new();
+        for item in &candidates {
+            let labels = item.labels(context);
+            let is_assumed = labels.get(GAP).is_some();
+            let is_match = match fits(selector, &labels) {
+                Some(is_match) => is_match,
+                None if is_assumed && (self.workload.is_some() || is_for_static_pods) => {
+                    self.names_owner(item, context)
+                }
+                None => {
+                    let name = item.kind.qualified_name(&item.name);
+                    let error =
+                        CommandError::not_simulated(&format!("it is not known whether {name} matches `{selector}`"));
+                    return Err(
+                        error.with_suggested_fix("use names, or the labels that `kubectl get --show-labels` lists")
+                    );
+                }
+            };
+            matching.extend(is_match.then(|| item.clone()));
+        }
+        if matching.is_empty() && self.workload.is_some() {
+            candidates.retain(|item| self.names_owner(item, context));
+            return Ok(candidates);
+        }
+        Ok(matching)
+    }
+
+    fn names_owner(&self, item: &Item, context: &CommandContext<'_, '_, '_>) -> bool {
+        item.apps(context).into_iter().any(|app| self.workload == Some(context.workload_name(app)))
+    }
+
+    /// Like [`ObjectSelection::find`], for a command that acts or waits. A selector that fits no workload might match
+    /// something in the real cluster, so it fails rather than select nothing.
+    pub(super) fn targets(&self, context: &CommandContext<'_, '_, '_>) -> Result<Found, CommandError> {
+        let found = self.find(context)?;
+        let is_empty = found.items.is_empty() && self.resource != ResourceKind::Node;
+        let Some(selector) = self.selector.as_ref().filter(|_| is_empty) else { return Ok(found) };
+        for app in items::apps_in(self.namespace.as_deref(), context) {
+            let labels = items::template_labels(app, true, context);
+            if self.workload == Some(context.workload_name(app)) || fits(selector, &labels) == Some(true) {
+                return Ok(found);
+            }
+        }
+        let error = CommandError::not_simulated(&format!("this namespace has no workload that matches `{selector}`"));
+        Err(error.with_suggested_fix("use a namespace and labels that `kubectl get pods -A --show-labels` lists"))
     }
 
     pub(super) fn workloads(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
-        let mut apps = self.matching_workloads(context)?;
-        apps.retain(|app| {
-            ResourceKind::of_workload_controller(&context.turn.seen.spec.apps[*app]) == Some(self.resource)
-        });
-        self.select_named(apps, |app, name| context.workload_name(app) == name)
-            .map_err(|error| CommandError { names_unknown_object: true, ..error })
-    }
-
-    /// The workloads whose Service is selected. A Service has its workload's name, and is known to exist only if
-    /// clients, a load balancer or an admission webhook use it.
-    pub(super) fn services(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<AppId>, CommandError> {
-        let spec = context.turn.seen.spec;
-        let called = spec.groups.iter().flat_map(|group| [Some(group.app), group.via]).flatten();
-        let used = called.chain(spec.webhooks.iter().map(|webhook| webhook.app)).collect_set();
-        let mut apps = self.matching_workloads(context)?;
-        apps.retain(|app| used.contains(app) || spec.apps[*app].balancer.is_some());
-        self.select_named(apps, |app, name| context.workload_name(app) == name)
-    }
-
-    /// The indices of the selected PodDisruptionBudgets.
-    pub(super) fn pdbs(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<usize>, CommandError> {
-        let budgets = &context.turn.seen.spec.budgets;
-        let apps = self.matching_workloads(context)?;
-        let is_selected =
-            |index: &usize| self.workload.is_none() || budgets[*index].apps.iter().any(|it| apps.contains(it));
-        let all = (0..budgets.len()).filter(|index| self.includes_namespace(pdb_namespace(*index, context)));
-        let all = all.filter(is_selected);
-        self.select_named(all.collect_vec(), |index, name| budgets[index].name == name)
+        let mut apps = Vec::new();
+        for item in self.targets(context)?.all()? {
+            if let Source::Workload(app) = item.source {
+                apps.push(app);
+            } else if !self.names.is_empty() {
+                let error = CommandError::not_simulated(&format!("the pods of {} are not simulated", item.name));
+                return Err(error.with_suggested_fix("give the workload at least one replica in the input"));
+            }
+        }
+        Ok(apps)
     }
 
     /// What kubectl prints if nothing is selected.
     pub(super) fn nothing_found(&self) -> String {
-        let scope = self.namespace.as_ref().filter(|_| self.resource != ResourceKind::Node);
+        let scope = self.namespace.as_ref().filter(|_| self.resource.is_namespaced());
         format!(
             "No resources found{}",
             scope.map(|namespace| format!(" in {namespace} namespace.")).unwrap_or_default()
         )
     }
 
-    /// The selected static pods.
-    fn mirror_pods(&self, context: &CommandContext<'_, '_, '_>) -> Vec<MirrorPod> {
-        let seen = context.turn.seen;
-        if self.workload.is_some() || !self.includes_namespace(SYSTEM_NAMESPACE) {
-            return Vec::new();
-        }
-        let mut pods = MirrorPod::all(seen);
-        pods.retain(|pod| self.names.is_empty() || self.names.contains(&pod.name(seen)));
-        pods.retain(|pod| self.selector.as_ref().is_none_or(|selector| selector.fits(&pod.labels())));
-        pods
-    }
-
-    /// The selected pods, for a command that only reads them.
-    pub(super) fn listed_pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<SelectedPods, CommandError> {
-        let mirrors = self.mirror_pods(context);
-        let mirror_names = mirrors.iter().map(|pod| pod.name(context.turn.seen)).collect_vec();
-        let names = self.names.iter().filter(|name| !mirror_names.contains(name)).cloned().collect_vec();
-        if self.selector.is_some() && mirrors.is_empty() {
-            let error = CommandError::not_simulated("only static pods have this label, and none is selected");
-            return Err(error.with_suggested_fix("add `-n kube-system`, or select a workload with -l app=NAME"));
-        }
-        let has_others = self.selector.is_none() && (self.names.is_empty() || !names.is_empty());
-        let pods = if has_others { Self { names, ..self.clone() }.pods(context)? } else { Vec::new() };
-        Ok(SelectedPods { pods, mirrors })
-    }
-
     /// Fails if the command names static pods, or selects them by their labels.
     pub(super) fn refuse_static_pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<(), CommandError> {
-        if self.selector.is_none() && (self.names.is_empty() || self.mirror_pods(context).is_empty()) {
+        let takes_all = self.selector.is_none() && self.names.is_empty();
+        if takes_all || !self.find(context)?.items.iter().any(|item| matches!(item.source, Source::Mirror(_))) {
             return Ok(());
         }
         let error =
@@ -294,70 +282,66 @@ impl ObjectSelection {
         Err(error.with_suggested_fix("on its node, `mv` the manifest out of /etc/kubernetes/manifests and back"))
     }
 
-    /// Returns the selected pods of workloads. A name matches either a pod's kubectl name or its name in rollproof's reports.
+    /// The selected pods of workloads.
     pub(super) fn pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
-        let seen = context.turn.seen;
-        let is_visible = |pod: &PodId| {
-            seen.pod(*pod).is_some_and(|pod| pod.node.is_none_or(|node| is_listed_by_kubectl(node, seen)))
-        };
-        let apps = self.matching_workloads(context)?;
-        let pods = apps.iter().flat_map(|app| seen.store().pods_of(*app)).copied();
-        let has_workload = |name: &String| {
-            apps.iter().any(|app| {
-                name.starts_with(&context.workload_name(*app)) || name.starts_with(&seen.spec.apps[*app].name)
-            })
-        };
-        let is_called =
-            |pod, name: &str| context.pod_name(pod) == name || seen.store().pod_label(pod, seen.spec) == name;
-        self.select_named(pods.filter(is_visible).collect_vec(), is_called)
-            .map_err(|error| CommandError { names_unknown_object: !self.names.iter().all(has_workload), ..error })
+        Ok(pod_ids(&self.targets(context)?.all()?))
     }
 
-    /// Returns the selected pods like [`ObjectSelection::pods`], but skips the names that no pod has.
+    /// Like [`ObjectSelection::pods`], but skips the names that no pod has.
     pub(super) fn existing_pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
-        let named =
-            |name: &String| Self { names: vec![name.clone()], ..self.clone() }.pods(context).unwrap_or_default();
-        if self.names.is_empty() { self.pods(context) } else { Ok(self.names.iter().flat_map(named).collect_vec()) }
+        Ok(pod_ids(&self.targets(context)?.items))
     }
+}
+
+fn pod_ids(items: &[Item]) -> Vec<PodId> {
+    items.iter().filter_map(|item| if let Source::Pod(pod) = item.source { Some(pod) } else { None }).collect_vec()
+}
+
+/// `None` if the answer depends on a label that is not known.
+fn fits(selector: &Selector, labels: &Json) -> Option<bool> {
+    let known = selector.clone().without_keys(|key| !knows(labels, key));
+    if known.fits(&pairs(labels)) { (known == *selector).then_some(true) } else { Some(false) }
 }
 
 fn several_types_error() -> UsageError {
     UsageError::new("a command can name only one resource type", "use one command for each type")
 }
 
-pub(super) fn pdb_namespace<'c>(index: usize, context: &CommandContext<'c, '_, '_>) -> &'c str {
-    context.turn.seen.spec.budgets[index].apps.first().map_or(DEFAULT_NAMESPACE, |app| context.namespace_of(*app))
-}
-
 pub(super) fn find_nodes(names: &[String], context: &CommandContext<'_, '_, '_>) -> Result<Vec<NodeId>, CommandError> {
-    let find = |name: &String| {
-        let known = context.state.node_name_index.find(name);
-        let node = known.filter(|node| context.turn.seen.node(*node).is_some());
-        node.ok_or_else(|| CommandError {
-            names_unknown_object: known.is_none(),
-            ..ResourceKind::Node.not_found_error(name)
-        })
-    };
-    names.iter().map(find).collect()
+    names.iter().map(|name| find_node(name, context)).collect()
 }
 
-/// Parses a selector for nodes, or one for the labels of static pods.
-fn parse_general_selector(text: &str, resources: &[ResourceKind]) -> Option<Selector> {
-    let selector: Selector = text.parse().ok()?;
-    let is_for_static_pods = resources == [ResourceKind::Pod] && static_pods::is_selected_by(&selector);
-    (is_for_static_pods || resources == [ResourceKind::Node]).then_some(selector)
+fn find_node(name: &str, context: &CommandContext<'_, '_, '_>) -> Result<NodeId, CommandError> {
+    let known = context.state.node_name_index.find(name);
+    let node = known.filter(|node| context.turn.seen.node(*node).is_some());
+    node.ok_or_else(|| CommandError {
+        names_unknown_object: known.is_none(),
+        ..ResourceKind::Node.not_found_error(name)
+    })
 }
 
-fn parse_selector(selector: &str) -> Result<String, UsageError> {
-    match &selector.parse::<Selector>().unwrap_or_default().requirements[..] {
-        [LabelRequirement { key, operator: SelectorOperator::In(names) }]
-            if WORKLOAD_NAME_LABEL_KEYS.contains(&key.as_str()) && names.len() == 1 =>
-        {
-            Ok(names.concat())
+fn parse_kinds(list: &str, command: &str, supported: &[ResourceKind]) -> Result<Vec<ResourceKind>, UsageError> {
+    let mut kinds = Vec::new();
+    for word in list.split(',') {
+        match supported.iter().find(|kind| kind.matches_name(word)) {
+            Some(kind) if kinds.contains(kind) => {}
+            Some(kind) => kinds.push(*kind),
+            None if word == "all" && ResourceKind::IN_ALL.iter().all(|kind| supported.contains(kind)) => {
+                kinds.retain(|kind| !ResourceKind::IN_ALL.contains(kind));
+                kinds.extend(ResourceKind::IN_ALL);
+            }
+            None => {
+                let supported = supported.iter().map(|kind| kind.singular()).collect_vec();
+                return Err(UsageError::unsupported_argument(&format!("{command} {word}"), word, &supported));
+            }
         }
-        _ => Err(UsageError::new(
-            format!("the selector `{selector}` is not supported in a runbook"),
-            "select a workload by its name with -l app=NAME; `kubectl get --show-labels` lists the simulated labels",
-        )),
     }
+    Ok(kinds)
+}
+
+fn workload_name(selector: &Selector) -> Option<String> {
+    let [LabelRequirement { key, operator: SelectorOperator::In(names) }] = &selector.requirements[..] else {
+        return None;
+    };
+    (WORKLOAD_NAME_LABEL_KEYS.contains(&key.as_str()) && names.len() == 1).then(|| names.concat())
 }

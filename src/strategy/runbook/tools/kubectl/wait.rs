@@ -2,8 +2,11 @@
 
 use std::collections::VecDeque;
 
-use super::selection::{ObjectSelection, ResourceKind, SelectedPods};
-use super::static_pods::MirrorPod;
+use super::documents::{document, is_available};
+use super::items::{self, Item, Source};
+use super::jsonpath::{Path, plain};
+use super::kinds::ResourceKind::{self, DaemonSet, Deployment, Node, Pdb, Pod, Service, StatefulSet};
+use super::selection::ObjectSelection;
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
 use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
@@ -11,151 +14,158 @@ use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
     still_running,
 };
+use crate::strategy::runbook::objects::ObjectUse;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::wait::WaitReason;
-use crate::world::ids::{AppId, NodeId, PodId};
-use crate::world::messages::ReportedState;
-use crate::world::spec::RolloutKind;
 use crate::world::store::NodeReady;
-use KubectlWaitObject::*;
 
 const KUBECTL_WAIT_DEFAULT_TIMEOUT: Span = Span::secs(30);
+/// The simulated conditions, and the kinds that have them.
+const CONDITIONS: [(&str, &[ResourceKind]); 6] = [
+    ("Ready", &[Node, Pod]),
+    ("Available", &[Deployment]),
+    ("Progressing", &[Deployment]),
+    ("ContainersReady", &[Pod]),
+    ("PodScheduled", &[Pod]),
+    ("DisruptionAllowed", &[Pdb]),
+];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WaitCondition {
-    /// The Ready condition of a node or pod has this status.
-    Ready(NodeReady),
-    /// A Deployment has its minimum number of available pods.
-    Available,
+#[derive(Clone, Debug)]
+enum Goal {
+    /// A node or pod is Ready, or a Deployment is Available. Most waits are these, and they need no JSON.
+    Healthy,
+    /// The field exists, with this value if one is given.
+    Field(Path, Option<String>),
     Deleted,
-}
-
-impl WaitCondition {
-    const fn of_pod(is_ready: bool) -> WaitCondition {
-        WaitCondition::Ready(if is_ready { NodeReady::True } else { NodeReady::False })
-    }
 }
 
 #[derive(Debug)]
 pub(crate) struct WaitCommand {
     pub(super) selection: ObjectSelection,
-    condition: WaitCondition,
+    goal: Goal,
     timeout: Span,
 }
 
 pub(super) fn parse_wait(arguments: &mut CommandArguments, namespace: String) -> Result<WaitCommand, UsageError> {
-    let text = arguments.take_flag_value(&["--for"])?.unwrap_or_default();
-    let (condition, resources): (WaitCondition, &[ResourceKind]) = match text.to_lowercase().trim_end_matches("=true") {
-        "condition=ready" => (WaitCondition::Ready(NodeReady::True), &[ResourceKind::Node, ResourceKind::Pod]),
-        "condition=ready=false" => (WaitCondition::Ready(NodeReady::False), &[ResourceKind::Node, ResourceKind::Pod]),
-        "condition=ready=unknown" => (WaitCondition::Ready(NodeReady::Unknown), &[ResourceKind::Node]),
-        "condition=available" => (WaitCondition::Available, &[ResourceKind::Deployment]),
-        "delete" => (WaitCondition::Deleted, &[ResourceKind::Pod]),
-        _ => {
-            let supported = ["condition=Ready", "condition=Available", "delete"];
-            return Err(UsageError::unsupported_argument(&format!("kubectl wait --for={text}"), &text, &supported));
-        }
-    };
+    let (goal, kinds) = Goal::parse(&arguments.take_flag_value(&["--for"])?.unwrap_or_default())?;
     let timeout = arguments.take_duration_flag(&["--timeout"])?.unwrap_or(KUBECTL_WAIT_DEFAULT_TIMEOUT);
     let has_all = arguments.take_bool_flag(&["--all"])?;
-    Ok(WaitCommand {
-        selection: ObjectSelection::parse(arguments, namespace, resources)?.require_target(has_all)?,
-        condition,
-        timeout,
-    })
+    let selection = ObjectSelection::parse(arguments, namespace, kinds)?.require_target(has_all)?;
+    Ok(WaitCommand { selection, goal, timeout })
+}
+
+impl Goal {
+    /// Also returns the kinds for which the goal is simulated.
+    fn parse(text: &str) -> Result<(Goal, &'static [ResourceKind]), UsageError> {
+        if text.eq_ignore_ascii_case("delete") {
+            return Ok((Goal::Deleted, &[Pod, Deployment, Pdb, Service]));
+        }
+        if let Some(test) = text.strip_prefix("jsonpath=") {
+            let split = test.rsplit_once('=').filter(|(path, value)| !path.ends_with('=') && !value.is_empty());
+            let path = Path::parse(split.map_or(test, |(path, _)| path))?;
+            let value = split.map(|(_, value)| value.trim_matches(['\'', '"']).to_owned());
+            return Ok((Goal::Field(path, value), &[Node, Pod, Deployment, StatefulSet, DaemonSet, Pdb, Service]));
+        }
+        let lower = text.to_lowercase();
+        let test = lower.strip_prefix("condition=").unwrap_or_default();
+        let (name, status) = test.split_once('=').unwrap_or((test, "true"));
+        let condition = CONDITIONS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
+        let status = ["True", "False", "Unknown"].into_iter().find(|known| known.eq_ignore_ascii_case(status));
+        match condition.zip(status) {
+            Some((("Ready" | "Available", kinds), "True")) => Ok((Goal::Healthy, kinds)),
+            Some(((name, kinds), status)) => {
+                let path = Path::parse(&format!(".status.conditions[?(@.type=='{name}')].status"))?;
+                Ok((Goal::Field(path, Some(status.to_owned())), kinds))
+            }
+            None => {
+                let supported = ["condition=Ready", "condition=Available", "jsonpath={PATH}=VALUE", "delete"];
+                Err(UsageError::unsupported_argument(&format!("kubectl wait --for={text}"), text, &supported))
+            }
+        }
+    }
+
+    fn is_met(&self, item: &Item, context: &CommandContext<'_, '_, '_>) -> Result<bool, CommandError> {
+        let seen = context.turn.seen;
+        if seen.api.is_err() {
+            return Ok(false);
+        }
+        let health = match item.source {
+            Source::Node(node) => seen.node(node).map(|node| node.ready == NodeReady::True),
+            Source::Pod(pod) => seen.pod(pod).map(|pod| pod.ready),
+            Source::Mirror(pod) => Some(pod.state(seen).ready),
+            Source::Workload(app) => seen.store().exists(app).then(|| is_available(app, seen)),
+            Source::ReplicaSet(_) | Source::Pdb(_) | Source::Service(_) | Source::Stored => {
+                (!items::is_deleted(&item.key(), context)).then(|| item.object(context)["spec"]["replicas"] == 0)
+            }
+        };
+        match (self, health) {
+            (Goal::Deleted, _) => Ok(health.is_none()),
+            (Goal::Healthy | Goal::Field(..), None) => Err(item.kind.not_found_error(&item.name)),
+            (Goal::Healthy, Some(is_healthy)) => Ok(is_healthy),
+            (Goal::Field(path, wanted), Some(_)) => match (&path.values(&document(item, context))?[..], wanted) {
+                ([], _) => Ok(false),
+                ([_], None) => Ok(true),
+                ([value], Some(wanted)) if !value.is_object() && !value.is_array() => Ok(plain(value) == *wanted),
+                _ => Err(CommandError::new("error: given jsonpath expression matches more than one value")),
+            },
+        }
+    }
 }
 
 impl WaitCommand {
+    /// The path of the awaited field, or nothing.
+    pub(super) fn path(&self) -> &str {
+        if let Goal::Field(path, _) = &self.goal { &path.text } else { "" }
+    }
+
+    pub(super) fn object_use(&self) -> ObjectUse {
+        self.selection.object_use(self.path())
+    }
+
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
-        let (selection, condition) = (&self.selection, self.condition);
-        let objects: VecDeque<KubectlWaitObject> = match (condition, selection.resource) {
-            (WaitCondition::Deleted, _) => {
-                selection.refuse_static_pods(context)?;
-                selection.existing_pods(context)?.into_iter().map(Pod).collect()
-            }
-            (WaitCondition::Available, _) => selection.workloads(context)?.into_iter().map(Deployment).collect(),
-            (WaitCondition::Ready(_), ResourceKind::Node) => selection.nodes(context)?.into_iter().map(Node).collect(),
-            (WaitCondition::Ready(_), _) => {
-                let SelectedPods { pods, mirrors } = selection.listed_pods(context)?;
-                pods.into_iter().map(Pod).chain(mirrors.into_iter().map(Mirror)).collect()
-            }
-        };
-        if objects.is_empty() && condition != WaitCondition::Deleted {
+        let found = self.selection.targets(context)?;
+        if matches!(self.goal, Goal::Deleted) {
+            self.selection.refuse_static_pods(context)?;
+        } else if let Some(error) = found.missing {
+            return Err(error);
+        } else if found.items.is_empty() {
             return Err(CommandError::new("error: no matching resources found"));
         }
-        let poll_schedule = PollScheduleWithDeadline::new(context.turn.now(), WATCH_POLL, Some(self.timeout));
-        let resource = selection.resource;
-        still_running(RunningKubectlWait { resource, objects, condition, poll_schedule })
-    }
-}
-
-#[derive(Clone, Copy, Debug)]
-enum KubectlWaitObject {
-    Node(NodeId),
-    Pod(PodId),
-    Mirror(MirrorPod),
-    Deployment(AppId),
-}
-
-impl KubectlWaitObject {
-    fn name(self, context: &CommandContext<'_, '_, '_>) -> String {
-        match self {
-            Node(node) => context.node_name(node).to_owned(),
-            Pod(pod) => context.pod_name(pod),
-            Mirror(pod) => pod.name(context.turn.seen),
-            Deployment(app) => context.workload_name(app),
-        }
-    }
-
-    /// Whether the object meets `condition`. `None` if it no longer exists.
-    fn meets_condition(self, condition: WaitCondition, cluster_view: &ReportedState<'_>) -> Option<bool> {
-        Some(match self {
-            Node(node) => condition == WaitCondition::Ready(cluster_view.node(node)?.ready),
-            Pod(pod) => condition == WaitCondition::of_pod(cluster_view.pod(pod)?.ready),
-            Mirror(pod) => condition == WaitCondition::of_pod(pod.state(cluster_view).ready),
-            Deployment(app) => {
-                let (rollout, wanted) = (&cluster_view.spec.apps[app].rollout, cluster_view.pods_wanted(app));
-                let recreates = rollout.kind == RolloutKind::Recreate;
-                let spare = if recreates { 0 } else { rollout.max_unavailable.of_rounding_down(wanted) };
-                WorkloadRolloutPodCounts::count_pods_of(app, cluster_view).available + spare >= wanted
-            }
-        })
+        let schedule = PollScheduleWithDeadline::new(context.turn.now(), WATCH_POLL, Some(self.timeout));
+        still_running(RunningWait { items: found.items.into(), goal: self.goal.clone(), schedule })
     }
 }
 
 #[derive(Clone, Debug)]
-struct RunningKubectlWait {
-    resource: ResourceKind,
-    /// The objects that have not met the condition yet. kubectl waits for them one after another.
-    objects: VecDeque<KubectlWaitObject>,
-    condition: WaitCondition,
-    poll_schedule: PollScheduleWithDeadline,
+struct RunningWait {
+    /// The objects that have not met the goal yet. kubectl waits for them one after another.
+    items: VecDeque<Item>,
+    goal: Goal,
+    schedule: PollScheduleWithDeadline,
 }
 
-impl RunningCommand for RunningKubectlWait {
+impl RunningCommand for RunningWait {
     fn poll_for_exit(&mut self, context: &mut CommandContext<'_, '_, '_>) -> Option<CommandExitResult> {
-        let seen = context.turn.seen;
-        while let Some(&object) = self.objects.front() {
-            let name = object.name(context);
-            match if seen.api.is_ok() { object.meets_condition(self.condition, seen) } else { Some(false) } {
-                None if self.condition != WaitCondition::Deleted => {
-                    return Some(Err(self.resource.not_found_error(&name)));
-                }
-                None | Some(true) => context.print(format!("{} condition met", self.resource.qualified_name(&name))),
-                Some(false) => {
-                    let why = format!("timed out waiting for the condition on {}s/{name}", self.resource.singular());
+        while let Some(item) = self.items.front() {
+            let name = &item.name;
+            match self.goal.is_met(item, context) {
+                Err(error) => return Some(Err(error)),
+                Ok(true) => context.print(format!("{} condition met", item.kind.qualified_name(name))),
+                Ok(false) => {
                     let reason = WaitReason::Gate(format!("{name} does not meet the condition"));
-                    if !context.keep_waiting(self.poll_schedule, reason) {
-                        let error = CommandError::new(format!("error: {why}"));
-                        return Some(Err(error.with_suggested_fix("wait with a longer --timeout")));
+                    if !context.keep_waiting(self.schedule, reason) {
+                        let why =
+                            format!("error: timed out waiting for the condition on {}s/{name}", item.kind.singular());
+                        return Some(Err(CommandError::new(why).with_suggested_fix("wait with a longer --timeout")));
                     }
-                    if let Deployment(app) = object {
-                        context.turn.until(WorkloadRolloutPodCounts::count_pods_of(app, seen).next_available_at);
+                    if let Source::Workload(app) = item.source {
+                        let counts = WorkloadRolloutPodCounts::count_pods_of(app, context.turn.seen);
+                        context.turn.until(counts.next_available_at);
                     }
                     return None;
                 }
             }
-            self.objects.pop_front();
+            self.items.pop_front();
         }
         Some(Ok(()))
     }

@@ -1,0 +1,69 @@
+//! JSON of which only a part is simulated. `null` is a field that is known to be absent.
+
+use serde_json::Value as Json;
+
+/// Stands for what is not simulated: a value, a list's other items, or as a key, an object's other fields.
+pub(super) const GAP: &str = "\0";
+
+pub(super) fn is_gap(value: &Json) -> bool {
+    value.as_str() == Some(GAP)
+}
+
+pub(super) fn has_gap(value: &Json) -> bool {
+    is_gap(value) || children(value).any(has_gap)
+}
+
+/// Whether it is known what an object has under `key`, which may be nothing.
+pub(super) fn knows(object: &Json, key: &str) -> bool {
+    !is_gap(object.get(key).or(object.get(GAP)).unwrap_or(object))
+}
+
+pub(super) fn children(value: &Json) -> impl Iterator<Item = &Json> {
+    let fields = value.as_object().into_iter().flat_map(|fields| fields.values());
+    fields.chain(elements(value)).filter(|child| !child.is_null())
+}
+
+pub(super) fn elements(list: &Json) -> &[Json] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The known entries of a map of strings, such as labels.
+pub(super) fn pairs(map: &Json) -> Vec<(&str, &str)> {
+    let entries = map.as_object().into_iter().flatten().filter(|(_, value)| !is_gap(value));
+    entries.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?))).collect()
+}
+
+/// The field at a dotted path, which is created if necessary. Unlike indexing, it never panics.
+pub(super) fn entry<'j>(mut value: &'j mut Json, path: &str) -> &'j mut Json {
+    for key in path.split('.') {
+        if !value.is_object() {
+            *value = Json::Null;
+        }
+        value = &mut value[key];
+    }
+    value
+}
+
+/// Marks those of `keys` that the object lacks as not simulated.
+pub(super) fn mark(object: &mut Json, keys: &[&str]) {
+    for &key in keys {
+        if object[key].is_null() && (object.is_object() || object.is_null()) {
+            object[key] = GAP.into();
+        }
+    }
+}
+
+/// Removes what is absent or not simulated.
+pub(super) fn prune(value: &mut Json) {
+    if let Some(fields) = value.as_object_mut() {
+        fields.retain(|_, field| keep(field));
+    } else if let Some(items) = value.as_array_mut() {
+        items.retain_mut(keep);
+    }
+}
+
+fn keep(value: &mut Json) -> bool {
+    let is_unknown = has_gap(value) && children(value).all(is_gap);
+    prune(value);
+    !is_unknown && !value.is_null()
+}
