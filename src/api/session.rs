@@ -7,11 +7,14 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use crate::base::{Collect, Span, debug_as_display};
+use crate::import::changes::Planner;
 use crate::scenario::{Scenario, ScenarioError};
-use crate::sim::outcome::Upgrade;
 use crate::sim::runbook::{Checkpoint, ClusterStatus, CommandResult, simulate_runbook_commands};
 use crate::sim::{RunError, RunOptions};
-use crate::strategy::runbook::{Runbook, RunbookStep, statement_ranges};
+use crate::strategy::runbook::typed::Typed;
+use crate::strategy::runbook::{
+    MAX_RUNBOOK_BYTES, Objects, Runbook, RunbookStep, statement_ranges, without_unused_values,
+};
 
 /// The comment at the top of a script that is saved from an interactive `rollproof shell` session.
 pub(crate) const SAVED_RUNBOOK_HEADER: &str = "# Saved from `rollproof shell`.\n";
@@ -19,6 +22,9 @@ const RUNBOOK_NAME_IN_ERRORS: &str = "shell";
 /// `rollproof shell` adds a timeout flag to a command that would otherwise wait forever. This limits how many commands
 /// in one shell statement, such as a loop, get that flag.
 const MAX_ADDED_TIMEOUTS: usize = 16;
+/// A statement above the first size must leave the second free in the runbook, so that the session can go on.
+const LARGE_STATEMENT_BYTES: usize = 4 << 10;
+const RESERVED_BYTES: usize = 64 << 10;
 
 /// Commands that are typed against a simulated cluster. They are never executed.
 ///
@@ -42,10 +48,17 @@ pub struct Session {
     runbook_header: String,
     /// The runbook text that this session has added, in the pieces that `undo` removes. Each ends with a newline.
     runbook_entries: Vec<String>,
-    /// The runbook as it was last accepted, so that only new commands are parsed.
-    parsed: Option<Arc<Runbook>>,
+    kept: Kept,
     checkpoint: Checkpoint,
-    host: Option<String>,
+}
+
+/// What is known about the session's runbook, so that only new commands are parsed and planned.
+#[derive(Clone, Debug)]
+struct Kept {
+    runbook: Arc<Runbook>,
+    planner: Planner,
+    /// `None` until the runbook is simulated.
+    status: Option<ClusterStatus>,
 }
 
 /// The result of entering commands in a simulated shell session.
@@ -58,6 +71,10 @@ pub struct SessionReply {
     pub timed_out: bool,
     /// The state of the simulated cluster after the last command.
     pub status: ClusterStatus,
+    /// Whether the command only looked at the cluster, as the same one did just before.
+    pub(crate) is_repeat: bool,
+    /// Whether some of `commands` were taken back, because a change in the same statement did not run.
+    pub(crate) is_taken_back: bool,
 }
 
 /// The reason that a simulated shell session rejected the entered commands. The session is left unchanged.
@@ -79,6 +96,9 @@ pub enum SessionError {
     /// The simulation failed or was cancelled.
     #[error("{0}")]
     Run(#[from] RunError),
+    /// The input does not fit into the session's runbook.
+    #[error("the session's commands and the files that they read may have at most {} MiB", MAX_RUNBOOK_BYTES >> 20)]
+    TooLarge,
 }
 
 debug_as_display!(SessionError);
@@ -87,8 +107,12 @@ debug_as_display!(SessionError);
 /// hangs, without waiting for the cluster to settle.
 struct SimulatedRunbook {
     scenario: Scenario,
-    upgrade: Upgrade,
+    planner: Planner,
+    commands: Vec<CommandResult>,
     status: ClusterStatus,
+    /// The index of the first step that the session does not have yet.
+    first: usize,
+    timed_out: bool,
 }
 
 impl Session {
@@ -98,13 +122,12 @@ impl Session {
     /// Starts a session on the cluster of a scenario. The scenario's own upgrade strategy does not run.
     pub fn new(cluster: Scenario, seed: u64) -> Session {
         Session {
+            kept: Kept { runbook: Arc::default(), planner: Planner::new(&cluster), status: None },
             cluster,
             seed,
             runbook_header: SAVED_RUNBOOK_HEADER.to_owned(),
             runbook_entries: Vec::new(),
-            parsed: None,
             checkpoint: Checkpoint::default(),
-            host: None,
         }
     }
 
@@ -113,11 +136,17 @@ impl Session {
     /// # Errors
     /// If the runbook is invalid, or does not reach its last line.
     pub fn load(&mut self, file: &str, text: &str, stop: &AtomicBool) -> Result<(), SessionError> {
-        self.checkpoint = Checkpoint::default();
-        if let Some(command) = self.simulate_runbook(file, text, stop)?.failed_or_hung_command() {
+        let text = text.trim_start_matches('\u{feff}');
+        let text = if text.is_empty() || text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
+        let scenario = self.cluster.with_verbatim_runbook(file, &text, None)?;
+        let mut checkpoint = Checkpoint::default();
+        if let Some(runbook) = scenario.runbook() {
+            checkpoint.share(runbook);
+        }
+        let loaded = SimulatedRunbook::new(scenario, Planner::new(&self.cluster), self.seed, &mut checkpoint, stop)?;
+        if let Some(command) = loaded.failed_or_hung_command() {
             return Err(SessionError::Stuck(Box::new(command.clone())));
         }
-        let text = if text.is_empty() || text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
         // Split the loaded script into chunks that `undo` removes one at a time. Each shell statement starts a new
         // chunk at the beginning of its line, unless the previous statement ends on that same line.
         let (mut entry_starts, mut statement_end) = (Vec::new(), 0);
@@ -129,69 +158,172 @@ impl Session {
         entry_starts.push(text.len());
         self.runbook_header = text[..entry_starts[0]].to_owned();
         self.runbook_entries = entry_starts.windows(2).map(|pair| text[pair[0]..pair[1]].to_owned()).collect_vec();
-        self.restart();
+        self.checkpoint = checkpoint;
+        self.accept(loaded);
         Ok(())
     }
 
-    /// Whether `input` is a whole command, rather than the start of a quote, a loop or a continued line.
+    /// Whether `input` is a whole command, rather than the start of a quote, here-document, loop or continued line.
     pub fn is_complete(input: &str) -> bool {
         statement_ranges(&format!("{}\n", input.trim_end_matches('\n'))).is_some()
     }
 
     /// Simulates one or more commands and appends them to the runbook. A command that fails is appended with
-    /// `|| true`, and one that would wait forever with a timeout. Setting `stop` cancels the simulation.
+    /// `|| true`, and one that would wait forever with a timeout. A file that a command reads is recorded with it.
+    /// `cat`, `ls` and a change that fails without an effect are not appended. Setting `stop` cancels the
+    /// simulation.
     ///
     /// # Errors
     /// If the input cannot be simulated.
     pub fn enter(&mut self, input: &str, stop: &AtomicBool) -> Result<SessionReply, SessionError> {
         let input = format!("{}\n", input.trim_end_matches('\n'));
-        let statements = statement_ranges(&input).ok_or(SessionError::Incomplete)?;
-        let mut text = self.runbook();
-        let (start, first_line) = (text.len(), text.lines().count() + 1);
-        // Parse the runbook with all the new statements first, so that none is simulated if any of them is invalid.
-        if statements.len() != 1 {
-            self.cluster.with_verbatim_runbook(
-                RUNBOOK_NAME_IN_ERRORS,
-                &format!("{text}{input}"),
-                self.parsed.as_deref(),
-            )?;
+        if input.len() > MAX_RUNBOOK_BYTES {
+            return Err(SessionError::TooLarge);
         }
-        let (mut last_trial, mut timed_out, mut accepted) = (None, false, None);
+        let statements = Typed::split(&input).ok_or(SessionError::Incomplete)?;
+        // Parse all the statements first, so that none is simulated if any of them is invalid.
+        if statements.len() > 1 {
+            self.extended(&input)?;
+        }
+        let mut reply = SessionReply {
+            commands: Vec::new(),
+            timed_out: false,
+            status: self.status(stop)?,
+            is_repeat: false,
+            is_taken_back: false,
+        };
+        let before = (self.kept.clone(), self.checkpoint.clone());
+        let entries = self.runbook_entries.len();
+        let mut goes_on = Ok(true);
         for statement in statements {
-            let mut longer = format!("{text}{}", &input[statement]);
-            let mut trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
-            for _ in 0..MAX_ADDED_TIMEOUTS {
-                // A function that was defined earlier must stay as it is, because it may have run.
-                let place = trial.missing_timeout_flag().filter(|(at, _)| *at >= text.len());
-                let Some((at, flag)) = place else { break };
-                longer.insert_str(at, &format!(" {flag}={}", Session::TIMEOUT));
-                (trial, timed_out) = (self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?, true);
-            }
-            let failed = trial.failed_or_hung_command().cloned();
-            if failed.as_ref().is_some_and(|failed| failed.exit_code.is_some() && failed.name != "ssh") {
-                longer.push_str(" || true");
-                trial = self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &longer, stop)?;
-            }
-            let stuck = trial.failed_or_hung_command().cloned();
-            let runbook = trial.scenario.runbook().cloned();
-            last_trial = Some(trial);
-            match stuck {
-                None => (text, accepted) = (longer + "\n", runbook),
-                // Leave out of the runbook a failed `ssh` login, which opened no remote shell, and a command whose
-                // effect was not simulated.
-                Some(failed) if failed.exit_code.is_some() => break,
-                Some(command) => return Err(SessionError::Stuck(Box::new(command))),
+            if matches!(goes_on, Ok(true)) {
+                goes_on = self.enter_statement(statement, &mut reply, stop);
             }
         }
-        let SimulatedRunbook { upgrade, status, .. } =
-            last_trial.map_or_else(|| self.simulate_runbook(RUNBOOK_NAME_IN_ERRORS, &text, stop), Ok)?;
-        self.runbook_entries.extend((text.len() > start).then(|| text[start..].to_owned()));
-        if let Some(runbook) = accepted {
-            self.accept(&runbook);
-            self.parsed = Some(runbook);
+        let entry = self.runbook_entries.split_off(entries).concat();
+        if let Err(error) = goes_on {
+            (self.kept, self.checkpoint) = before;
+            return Err(error);
         }
-        let commands = upgrade.commands.into_iter().filter(|command| command.line >= first_line).collect_vec();
-        Ok(SessionReply { commands, timed_out, status })
+        self.runbook_entries.extend((!entry.is_empty()).then_some(entry));
+        Ok(reply)
+    }
+
+    fn status(&mut self, stop: &AtomicBool) -> Result<ClusterStatus, SessionError> {
+        if let Some(status) = self.kept.status {
+            return Ok(status);
+        }
+        let trial = self.simulate("", self.kept.planner.clone(), stop)?;
+        let status = trial.status;
+        self.accept(trial);
+        Ok(status)
+    }
+
+    /// Keeps as much of a statement as can be replayed. Returns whether the next one may run.
+    fn enter_statement(
+        &mut self,
+        mut typed: Typed,
+        reply: &mut SessionReply,
+        stop: &AtomicBool,
+    ) -> Result<bool, SessionError> {
+        let (mut text, mut trial) = self.attempt(&typed, stop)?;
+        let shown = trial.new_commands().cloned().collect_vec();
+        let acted = trial.count_actions();
+        let goes_on = trial.failed_or_hung_command().is_none();
+        reply.timed_out |= trial.timed_out;
+        reply.is_repeat = trial.is_repeat();
+        reply.commands.extend(shown);
+        // In `drain && patch`, a drain that fails has still cordoned its node.
+        while text.is_none()
+            && goes_on
+            && acted > 0
+            && let Some(shorter) = typed.shortened()
+        {
+            typed = shorter;
+            (text, trial) = self.attempt(&typed, stop)?;
+        }
+        let Some(text) = text else {
+            reply.is_taken_back |= acted > 0;
+            return Ok(goes_on);
+        };
+        reply.is_taken_back |= trial.count_actions() < acted;
+        reply.status = trial.status;
+        self.runbook_entries.push(text);
+        self.accept(trial);
+        Ok(goes_on)
+    }
+
+    /// Simulates a statement. Also returns its text for the runbook, if it can be kept.
+    fn attempt(
+        &mut self,
+        typed: &Typed,
+        stop: &AtomicBool,
+    ) -> Result<(Option<String>, SimulatedRunbook), SessionError> {
+        let parsed = self.parse(&(self.runbook() + &typed.text()));
+        let steps = parsed.steps.get(self.kept.runbook.steps.len()..).unwrap_or_default();
+        let only_shows =
+            !steps.is_empty() && steps.iter().all(|it| it.action.file_command().is_some() && it.only_reads());
+        let has_loop = steps.iter().any(|step| step.repeat.as_ref().is_some_and(|repeat| repeat.timeout.is_none()));
+        let reads = if only_shows { None } else { self.kept.planner.workspace().disk_reads(steps) };
+        let Some(reads) = reads else { return Ok((None, self.complete(typed.clone(), "", has_loop, stop)?.1)) };
+        if let ([_], [(path, content)]) = (steps, &reads.iter().collect_vec()[..])
+        && let Some(inlined) = typed.inlined(&path.to_string_lossy(), content)
+        && let Ok((text, trial)) = self.complete(inlined, "", false, stop)
+        // An error should name the file.
+        && trial.new_commands().all(|command| command.exit_code == Some(0))
+        {
+            return Ok((Some(text), trial));
+        }
+        let copies: String =
+            reads.iter().map(|(path, content)| Typed::copy(&path.to_string_lossy(), content)).collect();
+        let (text, trial) = self.complete(typed.clone(), &copies, has_loop, stop)?;
+        Ok((trial.can_be_kept().then_some(text), trial))
+    }
+
+    /// Adds the timeouts and the `|| true` that a statement needs to return and not stop the runbook. Returns its text,
+    /// after `copies`.
+    fn complete(
+        &mut self,
+        mut typed: Typed,
+        copies: &str,
+        has_loop: bool,
+        stop: &AtomicBool,
+    ) -> Result<(String, SimulatedRunbook), SessionError> {
+        let limit = if has_loop { format!("{}={}; ", Runbook::LOOP_TIMEOUT, Session::TIMEOUT) } else { String::new() };
+        let prefix = limit + copies;
+        let start = self.runbook().len() + prefix.len();
+        let mut planner = self.kept.planner.clone();
+        let mut timeouts = 0;
+        let mut may_fail = false;
+        let mut trial = loop {
+            let trial = self.simulate(&(prefix.clone() + &typed.text()), planner, stop)?;
+            // A function that was defined earlier must stay as it is, because it may have run.
+            let place = trial.missing_timeout_flag().and_then(|(at, flag)| Some((at.checked_sub(start)?, flag)));
+            let place = place.filter(|(at, _)| timeouts < MAX_ADDED_TIMEOUTS && typed.head.is_char_boundary(*at));
+            match (place, trial.failed_or_hung_command()) {
+                (Some((at, flag)), _) => {
+                    typed.head.insert_str(at, &format!(" {flag}={}", Session::TIMEOUT));
+                    timeouts += 1;
+                }
+                (None, Some(stuck)) if stuck.exit_code.is_none() || stuck.step < trial.first => {
+                    return Err(SessionError::Stuck(Box::new(stuck.clone())));
+                }
+                // A failed `ssh` login has opened no remote shell, so it is left out.
+                (None, Some(failed)) if !may_fail && (failed.name != "ssh" || is_stopped_loop(failed)) => {
+                    typed.head.push_str(" || true");
+                    may_fail = true;
+                }
+                (None, _) => break trial,
+            }
+            planner = trial.planner;
+        };
+        let mut text = prefix + &typed.text();
+        if has_loop && !trial.new_commands().any(is_stopped_loop) {
+            text = copies.to_owned() + &typed.text();
+            trial = self.simulate(&text, trial.planner, stop)?;
+        }
+        trial.timed_out = timeouts > 0;
+        Ok((text, trial))
     }
 
     /// Removes the most recently entered commands from the session's runbook, and returns their text.
@@ -205,32 +337,45 @@ impl Session {
     #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only the shell calls it"))]
     pub(crate) fn undo_change(&mut self) -> Option<String> {
         let mut undone = Vec::new();
-        loop {
-            let steps = self.parse().steps;
-            let Some(entry) = self.undo() else { break };
+        let whole = Arc::clone(&self.kept.runbook);
+        let mut end = whole.steps.len();
+        while let Some(entry) = self.runbook_entries.pop() {
             undone.insert(0, entry);
-            let own = steps.get(self.parse().steps.len()..).unwrap_or_default();
+            let start = self.parse(&self.runbook()).steps.len();
+            let own = whole.steps.get(start..end).unwrap_or_default();
             if own.is_empty() || !own.iter().all(|step| step.only_looks()) {
                 break;
             }
+            end = start;
         }
+        self.restart();
         (!undone.is_empty()).then(|| undone.concat())
     }
 
-    fn parse(&self) -> Runbook {
-        Runbook::parse_for(&self.runbook(), Some((&self.cluster.spec, &self.cluster.ext.layout)))
+    fn parse(&self, text: &str) -> Runbook {
+        Runbook::parse_after(Some(&self.kept.runbook), text, Some((&self.cluster.spec, &self.cluster.ext.layout)))
     }
 
-    /// Records that the session's runbook has grown to `runbook`.
-    fn accept(&mut self, runbook: &Runbook) {
-        self.checkpoint.share(runbook);
-        self.host.clone_from(&runbook.open_ssh_host);
+    /// Records that the session's runbook has grown to that of `trial`.
+    fn accept(&mut self, trial: SimulatedRunbook) {
+        let runbook = trial.scenario.runbook().cloned().unwrap_or_default();
+        self.checkpoint.share(&runbook);
+        self.kept = Kept { runbook, planner: trial.planner, status: Some(trial.status) };
     }
 
-    /// Records that the session's runbook has changed in any other way.
+    /// Records that the session's runbook has become shorter.
     fn restart(&mut self) {
+        let runbook = Arc::new(self.parse(&self.runbook()));
         self.checkpoint = Checkpoint::default();
-        self.accept(&self.parse());
+        self.checkpoint.share(&runbook);
+        self.kept = Kept { runbook, planner: Planner::new(&self.cluster), status: None };
+    }
+
+    /// The API objects after the commands so far.
+    #[cfg_attr(not(feature = "cli"), allow(dead_code))]
+    pub(crate) fn objects(&mut self) -> Result<&Objects, SessionError> {
+        self.status(&AtomicBool::new(false))?;
+        Ok(self.kept.planner.objects())
     }
 
     /// The commands so far, as a runbook.
@@ -244,48 +389,111 @@ impl Session {
     /// # Errors
     /// If the cluster cannot be upgraded by any runbook.
     pub fn scenario(&self, file: &str) -> Result<Scenario, ScenarioError> {
-        self.cluster.with_runbook(file, &self.runbook())
+        let text = without_unused_values(&self.runbook());
+        let scenario = self.cluster.with_verbatim_runbook(file, &text, Some(&self.kept.runbook))?;
+        self.kept.planner.clone().prepare(scenario)
     }
 
     /// The node of the `ssh` session that is open, if there is one.
     pub fn host(&self) -> Option<String> {
-        self.host.clone()
+        self.kept.runbook.open_ssh_host.clone()
     }
 
-    fn simulate_runbook(
-        &mut self,
-        file: &str,
-        text: &str,
-        stop: &AtomicBool,
-    ) -> Result<SimulatedRunbook, SessionError> {
-        let scenario = self.cluster.with_verbatim_runbook(file, text, self.parsed.as_deref())?;
-        if scenario.runbook().is_some_and(|runbook| runbook.steps.iter().any(|step| step.job_end.is_some())) {
-            return Err(SessionError::Background);
+    /// The scenario whose runbook is the session's, followed by `more`.
+    fn extended(&self, more: &str) -> Result<Scenario, SessionError> {
+        let text = self.runbook() + more;
+        if more.len() > LARGE_STATEMENT_BYTES && text.len() + RESERVED_BYTES > MAX_RUNBOOK_BYTES {
+            return Err(SessionError::TooLarge);
         }
-        let (upgrade, status) =
-            simulate_runbook_commands(&scenario, self.seed, &mut self.checkpoint, RunOptions::cancellable(stop))?;
-        Ok(SimulatedRunbook { scenario, upgrade, status })
+        Ok(self.cluster.with_verbatim_runbook(RUNBOOK_NAME_IN_ERRORS, &text, Some(&self.kept.runbook))?)
+    }
+
+    fn simulate(&mut self, more: &str, planner: Planner, stop: &AtomicBool) -> Result<SimulatedRunbook, SessionError> {
+        let trial = SimulatedRunbook::new(self.extended(more)?, planner, self.seed, &mut self.checkpoint, stop)?;
+        Ok(SimulatedRunbook { first: self.kept.runbook.steps.len(), ..trial })
     }
 }
 
+fn is_stopped_loop(command: &CommandResult) -> bool {
+    command.exit_code == Some(Runbook::LOOP_TIMEOUT_EXIT_CODE)
+}
+
 impl SimulatedRunbook {
-    fn runbook_step_of(&self, command: &CommandResult) -> Option<&RunbookStep> {
-        self.scenario.runbook()?.steps.get(command.step).map(Arc::as_ref)
+    fn new(
+        scenario: Scenario,
+        mut planner: Planner,
+        seed: u64,
+        checkpoint: &mut Checkpoint,
+        stop: &AtomicBool,
+    ) -> Result<SimulatedRunbook, SessionError> {
+        if scenario.runbook().is_some_and(|runbook| runbook.steps.iter().any(|step| step.job_end.is_some())) {
+            return Err(SessionError::Background);
+        }
+        let scenario = planner.prepare(scenario)?;
+        let (upgrade, status) = simulate_runbook_commands(&scenario, seed, checkpoint, RunOptions::cancellable(stop))?;
+        Ok(SimulatedRunbook { scenario, planner, commands: upgrade.commands, status, first: 0, timed_out: false })
+    }
+
+    fn steps(&self) -> &[Arc<RunbookStep>] {
+        self.scenario.runbook().map_or(&[], |runbook| &runbook.steps)
+    }
+
+    fn new_commands(&self) -> impl Iterator<Item = &CommandResult> {
+        self.commands.iter().filter(|command| command.step >= self.first)
+    }
+
+    fn is_repeat(&self) -> bool {
+        let latest = self.first.checked_sub(1).and_then(|previous| self.steps().get(previous..));
+        matches!(latest, Some([previous, step]) if step.polls() && previous.text == step.text)
+    }
+
+    /// Whether a change failed without an effect.
+    fn is_rejected(&self, command: &CommandResult) -> bool {
+        let step = &self.steps()[command.step];
+        step.is_prepared() && step.repeat.is_none() && command.exit_code != Some(0) && !command.has_effect
+    }
+
+    /// How many of the new commands changed something, or waited.
+    fn count_actions(&self) -> usize {
+        let simulated = self.new_commands().filter(|command| !command.is_unsimulated && !self.is_rejected(command));
+        simulated.filter(|command| !self.steps()[command.step].only_looks()).count()
+    }
+
+    fn can_be_kept(&self) -> bool {
+        let is_void = self.steps().len() > self.first && self.new_commands().all(|command| self.is_rejected(command));
+        self.failed_or_hung_command().is_none() && !is_void && !self.skips_change()
+    }
+
+    /// Whether later results would assume a new change that did not take place.
+    fn skips_change(&self) -> bool {
+        let done = self.new_commands().filter(|command| command.exit_code == Some(0) || command.has_effect);
+        let done = done.map(|command| command.step).collect_vec();
+        let prepared = self.steps().iter().enumerate().filter(|(_, step)| step.is_prepared());
+        prepared.enumerate().any(|(slot, (at, _))| {
+            // A command such as `kubectl scale` is planned only once another one needs the objects.
+            let has_effect = self.scenario.prepared.steps.get(slot).is_none_or(|step| step.has_effect);
+            at >= self.first && has_effect && done.binary_search(&at).is_err()
+        })
     }
 
     /// The command that kept the runbook from reaching its end, because it failed or never returned.
     fn failed_or_hung_command(&self) -> Option<&CommandResult> {
-        let last = self.upgrade.commands.last()?;
-        let is_tolerated = last.exit_code.is_some()
-            && !last.is_unsimulated
-            && self.runbook_step_of(last)?.next_step_on_failure.is_some();
+        let last = self.commands.last()?;
+        let is_tolerated =
+            last.exit_code.is_some() && !last.is_unsimulated && self.steps()[last.step].next_step_on_failure.is_some();
         (last.exit_code != Some(0) && !is_tolerated).then_some(last)
     }
 
-    /// If the last command would wait forever, returns the byte offset in the runbook at which to insert its timeout
-    /// flag, and the flag's name.
+    /// If a new command would wait forever, or watches for too long, returns the byte offset in the runbook at which to
+    /// insert its timeout flag, and the flag's name.
     fn missing_timeout_flag(&self) -> Option<(usize, &'static str)> {
-        let step = self.runbook_step_of(self.upgrade.commands.last().filter(|last| last.exit_code.is_none())?)?;
+        let endless = self.new_commands().find(|command| {
+            let step = &self.steps()[command.step];
+            let is_limited =
+                !step.action.is_watch() || step.action.timeout_flag().is_some_and(|it| step.text.contains(it));
+            command.end_s.is_none_or(|end_s| !is_limited && end_s - command.start_s > Session::TIMEOUT.as_secs_f64())
+        })?;
+        let step = &self.steps()[endless.step];
         Some((step.end_offset, step.action.timeout_flag()?))
     }
 }

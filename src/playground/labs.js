@@ -51,6 +51,8 @@ export class Labs {
   #written = new Map();
   /** The lines of a command that is not complete yet. */
   #unfinished = "";
+  /** The quote or the end of a here-document that those lines lack, if the shell has named one. */
+  #closing;
 
   constructor() {
     $("lab").onchange = () => (location.hash = `#labs/${$("lab").value}`);
@@ -205,13 +207,12 @@ export class Labs {
   async #enter(line) {
     this.#terminal.echo(line);
     const command = this.#unfinished + line;
+    if (this.#unfinished && this.#closing && !line.includes(this.#closing)) return this.#continue(command, this.#closing);
     const [name, file] = command.trim().split(/\s+/);
     this.#unfinished = "";
     if (command.trim() === "clear") this.#terminal.clear();
     else if (command.trim() === "reload") await this.#reload();
     else if (/^(rollproof +lab +)?(check|hint)$/.test(command.trim())) await this.#ask(command.trim().split(" ").pop());
-    else if (command.trim() === "ls") this.#terminal.print([...this.#editor.files.keys()].join("  "));
-    else if (name === "cat" && this.#editor.has(file)) this.#terminal.print(this.#editor.files.get(file));
     else if (/^(vim?|nano|less)$/.test(name) && this.#editor.has(file)) this.#editor.reveal(file, 1);
     else if (name === "rollproof") await this.#rollproof(command);
     else if (name) await this.#step({ command });
@@ -239,7 +240,8 @@ export class Labs {
     else this.#print(await this.#run(args));
   }
 
-  #continue(command) {
+  #continue(command, closing) {
+    this.#closing = closing;
     this.#unfinished = `${command}\n`;
     this.#terminal.prompt = "> ";
   }
@@ -263,7 +265,7 @@ export class Labs {
 
   async #step(request, { isQuiet = false } = {}) {
     const { result, reply } = await this.#shell(request);
-    if (reply?.is_incomplete) return this.#continue(request.command);
+    if (reply?.is_incomplete) return this.#continue(request.command, reply.closing);
     if (!isQuiet) this.#print(result);
     this.#terminal.prompt = `${reply?.host ?? ""}$ `;
     const part = isPlanned(this.#lab) ? PARTS.timeline : PARTS.cluster;

@@ -121,6 +121,8 @@ pub(crate) struct Checkpoint {
     shared_steps: usize,
     /// The number of `fault` commands among those steps. A run must know all its faults from the start.
     faults: usize,
+    /// The [`Scenario::changes_hash`] of `run`, which must know its changes from the start too.
+    changes: [u8; 16],
     run: Option<Arc<Simulation>>,
 }
 
@@ -136,6 +138,9 @@ impl Checkpoint {
         let Some(runbook) = scenario.runbook().filter(|runbook| runbook.faults.len() == self.faults) else {
             return Simulation::new(scenario, seed, false);
         };
+        let changes = scenario.changes_hash();
+        self.run.take_if(|_| self.changes != changes);
+        self.changes = changes;
         let mut run = self.run.as_deref().cloned().map_or_else(|| Simulation::new(scenario, seed, false), Ok)?;
         run.actors.extend_runbook(runbook);
         // The event in which a step returns also starts the next, so the copy must be made during the last shared step.

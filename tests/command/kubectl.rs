@@ -213,10 +213,7 @@ fn kops_lists_instance_groups_and_etcdctl_shows_the_leader() {
 #[test]
 fn a_well_known_command_that_is_not_simulated_names_an_alternative() {
     for (command, alternative) in [
-        ("kubectl get deploy web -o yaml", "`kubectl describe`"),
-        ("kubectl get pods -w", "`kubectl wait`"),
-        ("kubectl apply -f web.yaml", "`reload`"),
-        ("k edit pdb web", "edit the manifests"),
+        ("k edit node workers-1", "`kubectl label`"),
         ("kubectl logs web-0", "`kubectl get events`"),
         ("kubectl top nodes", "`kubectl describe node`"),
         ("kubectl drain --help", "--ignore-daemonsets"),

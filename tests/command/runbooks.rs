@@ -56,8 +56,7 @@ fn common_mistakes_are_reported_at_their_line() {
 
 #[test]
 fn unsupported_runbook_lines_exit_2_and_nothing_is_executed() {
-    let folder =
-        temp_dir_with_runbook("rm r.sh\ncurl -o made file:///dev/null\necho a | tee made\necho $(touch made)\n");
+    let folder = temp_dir_with_runbook("rm r.sh\ncurl -o made file:///dev/null\ndate | tee made\necho $(touch made)\n");
     let stderr = folder.run("run book-ch18 --runbook r.sh").assert_code(2).stderr;
     assert!((1..=4).all(|line| stderr.contains(&format!("r.sh:{line}:"))), "{stderr}");
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1);
@@ -111,9 +110,9 @@ const SAMPLE_RUNBOOK_COMMANDS: [&str; 14] = [
     "fault node-power-off master-2 lasting=2m",
     "sleep 45",
 ];
-const SHELL_SYNTAX_FRAGMENTS: [&str; 20] = [
+const SHELL_SYNTAX_FRAGMENTS: [&str; 24] = [
     "for", "x", "in", "do", "done", ";", "\n", "'", "\"", "\\", "$x", "${", "&&", "||", "true", "ssh", "exit", "é",
-    "#", "x=1",
+    "#", "x=1", "cat", "<<x", "\nx\n", "until",
 ];
 
 proptest! {

@@ -211,3 +211,31 @@ test("a runbook that does not run is not replaced by what is typed", async (t) =
   assert.match(await type(page, "kubectl get nodes"), /runbook.sh does not run to its end/);
   assert.equal((await page.textContent("#labs .cm-content")).trim(), "kubectl drian workers-1");
 });
+
+test("a pasted here-document relaxes a budget, and the drain finishes", async (t) => {
+  const page = await open(t, "#labs/13");
+  await idle(page);
+  const drain = "kubectl drain workers-3 --ignore-daemonsets --timeout=1m";
+  assert.match(await type(page, drain), /disruption budget/);
+  assert.match(await type(page, "kubectl edit pdb web"), /cannot open an editor[^]*kubectl patch/);
+  const manifest = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata:\n  name: web\n\nspec:\n  minAvailable: 1\n" +
+    "  selector:\n    matchLabels:\n      app: web\n";
+  await page.locator("#line").evaluate((line, text) => {
+    const clipboardData = new DataTransfer();
+    clipboardData.setData("text", text);
+    line.dispatchEvent(new ClipboardEvent("paste", { clipboardData, cancelable: true }));
+  }, `cat <<EOF | tee pdb.yaml | kubectl apply -f -\n${manifest}EOF\n`);
+  await page.locator("#log").getByText("poddisruptionbudget.policy/web configured").waitFor();
+  await idle(page);
+  assert.match(await type(page, drain), /workers-3 drained/);
+  await shot(page, "lab-13-apply");
+  await page.reload();
+  await idle(page);
+  assert.match(await type(page, "cat pdb.yaml"), /minAvailable: 1/);
+  assert.match(await type(page, "cat ../step/commands.sh"), /outside the folders/);
+  assert.match(await type(page, "kubectl apply -f web.yaml"), /policy\/web configured/);
+  assert.match(await type(page, "kubectl get pdb"), /web +2 /);
+  assert.match(await type(page, "kubectl get pdb"), /sleep 30/);
+  await type(page, "undo");
+  assert.match(await type(page, "kubectl get pdb"), /web +1 /);
+});

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag, TagEnd};
 use rollproof::strategy::runbook::Runbook;
+use rollproof::strategy::runbook::typed::Closing;
 
 const SCRIPT_LANGUAGES: [&str; 7] = ["", "sh", "bash", "ksh", "zsh", "shell", "shell-script"];
 /// The languages of blocks in which only the lines after a prompt are commands, if there is a prompt.
@@ -66,14 +67,27 @@ pub(super) fn commands(text: &str) -> Result<String, usize> {
     let line_starts: Vec<usize> = text.match_indices('\n').map(|(at, _)| at + 1).collect();
     let mut script = vec![String::new(); line_starts.len() + 1];
     let mut place = Place::Prose;
+    // The end of the here-document or quote that is open in a block with prompts.
+    let mut closing: Option<Closing> = None;
     for (event, range) in Parser::new(text).into_offset_iter() {
         let first = line_starts.partition_point(|start| *start <= range.start);
         match event {
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(info))) => place = Place::of_block(&info, &text[range]),
             Event::Start(Tag::CodeBlock(CodeBlockKind::Indented)) => place = Place::Unread,
-            Event::End(TagEnd::CodeBlock) => place = Place::Prose,
+            Event::End(TagEnd::CodeBlock) => {
+                place = Place::Prose;
+                closing = None;
+            }
             Event::Text(piece) | Event::Code(piece) | Event::Html(piece) => {
                 for (index, line) in (first..script.len()).zip(piece.lines()) {
+                    if let Some(end) = &closing {
+                        let typed = line.strip_prefix("> ").unwrap_or(if line == ">" { "" } else { line });
+                        script[index].push_str(typed);
+                        if end.may_be_in(typed) {
+                            closing = None;
+                        }
+                        continue;
+                    }
                     let is_continued = index > 0 && script[index - 1].ends_with('\\');
                     match place.command(line, is_continued) {
                         Some(command) => script[index].push_str(command),
@@ -81,6 +95,9 @@ pub(super) fn commands(text: &str) -> Result<String, usize> {
                             return Err(index + 1);
                         }
                         None => {}
+                    }
+                    if place != Place::Script && (!is_continued || script[index].contains("<<")) {
+                        closing = Closing::awaited_by(&script[index]);
                     }
                 }
             }

@@ -35,6 +35,9 @@ pub struct CommandResult {
     /// Whether the command failed because its effect cannot be simulated. `|| true` does not skip such a command.
     #[serde(skip)]
     pub(crate) is_unsimulated: bool,
+    /// Whether a change that was worked out before the run took place.
+    #[serde(skip)]
+    pub(crate) has_effect: bool,
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     #[serde(skip)]
     pub(in crate::sim) is_disruptive: bool,
@@ -96,6 +99,7 @@ pub(in crate::sim) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
             output: entry.output.to_string(),
             step: entry.runbook_step_index,
             is_unsimulated: entry.is_unsimulated,
+            has_effect: entry.has_effect,
             is_disruptive: step.action.is_disruptive(),
             is_local: step.action.is_local(),
             overrides: step.action.pod_overrides(),

@@ -1,9 +1,11 @@
 //! The context of a running runbook command: the cluster, the state of the operator's tools, and terminal output.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
 use super::cluster::{DEFAULT_NAMESPACE, WorkloadName};
+use super::prepared::{Prepared, Slot};
 use super::side_effects::RunbookCommandSideEffects;
 use super::tools::filters::{self, Filter};
 use crate::base::{Collect, Id, IntOrPercent, Span, Time};
@@ -20,7 +22,7 @@ use crate::world::store::ApiError;
 const MAX_COMMAND_OUTPUT_BYTES: usize = 64 << 10;
 const TABLE_COLUMN_GAP_SPACES: usize = 3;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct RunbookConfig {
     /// The runbook's file name, as printed in error messages.
     pub(super) file: String,
@@ -34,6 +36,9 @@ pub(super) struct RunbookConfig {
     pub(super) kops_release: &'static str,
     pub(super) kops_max_surge: Option<IntOrPercent>,
     pub(super) kops_max_unavailable: Option<IntOrPercent>,
+    pub(super) prepared: Arc<Prepared>,
+    /// By the index of the step.
+    pub(super) slots: BTreeMap<usize, Slot>,
 }
 
 /// The failure of a runbook command: its non-zero exit code, its error message and a suggested fix.
@@ -150,13 +155,31 @@ pub(super) struct CommandContext<'c, 'a, 'r> {
     pub(super) phase: &'c mut Option<(UpgradeUnit, StepPhase)>,
     pub(super) log_index: usize,
     pub(super) output: &'c mut Arc<String>,
+    /// Whether another command reads the output.
+    pub(super) is_piped: bool,
 }
 
 impl CommandContext<'_, '_, '_> {
     pub(super) fn print(&mut self, line: impl AsRef<str>) {
+        self.write(line.as_ref(), "\n");
+    }
+
+    /// Prints without a newline.
+    pub(super) fn print_raw(&mut self, text: impl AsRef<str>) {
+        self.write(text.as_ref(), "");
+    }
+
+    /// Prints a line that a pipe does not get.
+    pub(super) fn print_stderr(&mut self, line: impl AsRef<str>) {
+        if !self.is_piped {
+            self.print(line);
+        }
+    }
+
+    fn write(&mut self, text: &str, ending: &str) {
         if self.output.len() <= MAX_COMMAND_OUTPUT_BYTES {
             let output = Arc::make_mut(self.output);
-            output.extend([line.as_ref(), "\n"]);
+            output.extend([text, ending]);
             output.push_str(if output.len() > MAX_COMMAND_OUTPUT_BYTES { "(rollproof omits the rest)\n" } else { "" });
         }
     }
@@ -176,8 +199,7 @@ impl CommandContext<'_, '_, '_> {
         }
         let filtered = filters::apply(filters, self.output);
         *self.output = Arc::new(filtered.text);
-        let no_match =
-            || CommandError::new("grep: no line matches").with_suggested_fix("append `|| true` if that is fine");
+        let no_match = || CommandError::new(Filter::NO_MATCH).with_suggested_fix("append `|| true` if that is fine");
         if filtered.has_failed { Err(no_match()) } else { Ok(()) }
     }
 

@@ -1,12 +1,16 @@
 //! Executes a runbook in the simulation: one command at a time, and its background jobs beside them.
 
+mod repeat;
+
 use std::sync::Arc;
 
 use super::cluster::control_plane_nodes;
 use super::context::{CommandContext, CommandError, CommandExitResult, RunbookConfig, RunningCommand};
+use super::prepared::{self, Prepared};
 use super::side_effects::RunbookCommandSideEffects;
 use super::syntax::{Runbook, RunbookStep};
 use super::tools::RunbookCommandKind;
+use super::tools::filters::Filter;
 use super::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
 use crate::base::Time;
 use crate::config::SettingValues;
@@ -45,11 +49,13 @@ struct Thread {
     /// The index in the log of the latest command.
     log_index: usize,
     phase: Option<(UpgradeUnit, StepPhase)>,
+    /// The progress of the loop whose condition is `step`.
+    rounds: Option<Box<repeat::Rounds>>,
 }
 
 impl Thread {
     fn interrupted(&self) -> Thread {
-        Thread { progress: RunbookStepState::NotStarted, phase: None, ..*self }
+        Thread { progress: RunbookStepState::NotStarted, phase: None, rounds: None, ..*self }
     }
 }
 
@@ -73,6 +79,8 @@ pub(crate) struct RunbookCommandLogEntry {
     pub(crate) exit_time_and_code: Option<(Time, u8)>,
     pub(crate) output: Arc<String>,
     pub(crate) is_unsimulated: bool,
+    /// Whether a change that was worked out before the run took place.
+    pub(crate) has_effect: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -115,9 +123,15 @@ impl Actor for RunbookRun {
 impl RunbookRun {
     /// Creates the simulated operator who executes `runbook`. `values` holds the settings of the `runbook` strategy.
     /// `workloads` holds each workload's Kubernetes name; if it is empty, the scenario's workload names are used.
-    pub(crate) fn new(values: &SettingValues, runbook: Arc<Runbook>, workloads: Vec<WorkloadName>) -> RunbookRun {
+    pub(crate) fn new(
+        values: &SettingValues,
+        runbook: Arc<Runbook>,
+        workloads: Vec<WorkloadName>,
+        prepared: Arc<Prepared>,
+    ) -> RunbookRun {
         let [kops_max_surge, kops_max_unavailable] =
             KOPS_SPEC_SETTING_KEYS.map(|key| values.given(key).map(|_| values.int_or_percent(key)));
+        let state = RunbookCommandSideEffects { objects: prepared.objects.clone(), ..Default::default() };
         let config = RunbookConfig {
             file: values.text(RUNBOOK_FILE_SETTING_KEY).to_owned(),
             workloads,
@@ -128,6 +142,8 @@ impl RunbookRun {
             kops_release: values.choice(KOPS_RELEASE_SETTING_KEY),
             kops_max_surge,
             kops_max_unavailable,
+            slots: prepared.slots(&runbook),
+            prepared,
         };
         RunbookRun {
             runbook,
@@ -136,7 +152,7 @@ impl RunbookRun {
             main: Thread::default(),
             jobs: Vec::new(),
             failed_job: None,
-            state: RunbookCommandSideEffects::default(),
+            state,
             log: Vec::new(),
             failure: None,
         }
@@ -149,7 +165,8 @@ impl RunbookRun {
 
     /// This run, continued with a runbook that has the same steps up to and including the present one.
     pub(crate) fn with_runbook(&self, runbook: Arc<Runbook>) -> RunbookRun {
-        RunbookRun { runbook, ..self.clone() }
+        let config = RunbookConfig { slots: self.config.prepared.slots(&runbook), ..(*self.config).clone() };
+        RunbookRun { runbook, config: Arc::new(config), ..self.clone() }
     }
 
     pub(crate) fn command_log(&self) -> &[RunbookCommandLogEntry] {
@@ -247,8 +264,9 @@ impl RunbookRun {
         let step = &runbook.steps[thread.step];
         let exit = self.run_step(step, thread, turn)?;
         thread.progress = RunbookStepState::NotStarted;
+        thread.rounds = None;
         match (exit, step.next_step_on_failure) {
-            (Ok(()), _) => thread.step += 1,
+            (Ok(()), _) => thread.step = step.repeat.as_ref().map_or(thread.step + 1, |repeat| repeat.end),
             (Err(failure), Some(next)) if !failure.is_unsimulated => thread.step = next,
             (Err(failure), _) => return Some(Err(RunbookFailure { command_index: thread.log_index, failure })),
         }
@@ -277,6 +295,7 @@ impl RunbookRun {
                 exit_time_and_code: None,
                 output: Arc::default(),
                 is_unsimulated: false,
+                has_effect: false,
             });
             thread.progress = RunbookStepState::Starting(CommandStartupDelay::default());
         }
@@ -284,6 +303,7 @@ impl RunbookRun {
             Arc::make_mut(&mut self.state.node_name_index).update(turn.seen);
         }
         let log_index = thread.log_index;
+        let effects = self.state.effects;
         let entry = &mut self.log[log_index];
         let mut context = CommandContext {
             turn,
@@ -292,14 +312,23 @@ impl RunbookRun {
             phase: &mut thread.phase,
             log_index,
             output: &mut entry.output,
+            is_piped: !step.filters.iter().all(Filter::is_tee),
         };
-        let exit = thread.progress.advance(step, &mut context)?.and_then(|()| context.filter_output(&step.filters));
+        let exit = if let Some(repeat) = &step.repeat {
+            let rounds = thread.rounds.get_or_insert_with(|| repeat::Rounds::new(thread.step, repeat, &context));
+            rounds.advance(&self.runbook, repeat, &mut context)?
+        } else {
+            let exit = thread.progress.advance(step, &mut context)?;
+            let exit = exit.and_then(|()| prepared::commit(step, thread.step, &mut context));
+            exit.and_then(|()| context.filter_output(&step.filters))
+        };
+        entry.has_effect = context.state.effects > effects;
         context.leave_phase();
         if let Err(failure) = &exit {
             context.print(&failure.message);
             failure.fix.iter().filter(|_| failure.is_unsimulated).for_each(|fix| context.print(format!("help: {fix}")));
         }
-        let untested = exit.as_ref().err().filter(|failure| failure.names_unknown_object && step.name != "kubectl get");
+        let untested = exit.as_ref().err().filter(|failure| is_untested(step, failure));
         if let Some(failure) = untested {
             self.state.unknown_object.get_or_insert_with(|| (log_index, failure.clone()));
         }
@@ -391,6 +420,11 @@ impl RunbookStepState {
             }
         }
     }
+}
+
+/// Whether the command would have acted on an object that only the real cluster may have.
+fn is_untested(step: &RunbookStep, failure: &CommandError) -> bool {
+    failure.names_unknown_object && step.name != "kubectl get"
 }
 
 /// Returns the node and component names of the first self-hosted control-plane component below the target version.

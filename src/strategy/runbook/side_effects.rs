@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::cluster::NodeNameIndex;
 use super::context::CommandError;
+use super::objects::Objects;
 use crate::base::{Time, Version};
 use crate::world::ids::NodeId;
 use crate::world::messages::ControlPlaneProcess;
@@ -29,6 +30,10 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) running_jobs: usize,
     pub(super) snapshots: Vec<SavedEtcdSnapshot>,
     pub(super) kops: Option<KopsSpecAndTemplateVersions>,
+    /// `None` if no command needs them.
+    pub(super) objects: Option<Arc<Objects>>,
+    /// How many prepared steps have had their effect.
+    pub(super) effects: usize,
 }
 
 /// A static pod's manifest that is outside the kubelet's directory.

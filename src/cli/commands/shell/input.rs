@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use crate::base::Collect;
 use rollproof::api::Session;
+use rollproof::config::escape::shell_quote;
 
 #[cfg(not(target_family = "wasm"))]
 use super::editor::LineEditor;
@@ -13,20 +14,28 @@ use crate::cli::input::stdin::stdin_read_failure;
 
 /// The longest line that is read from a pipe, in bytes. It is just over the size limit of a whole runbook.
 const MAX_PIPED_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
+/// How much more of such a line is skipped. Beyond that, the input may never end.
+const MAX_SKIPPED_BYTES: u64 = 256 << 20;
 
 /// Tab completions: pairs of a word and the words that can follow it. The empty word stands for the start of a command.
-const COMPLETIONS: [(&str, &str); 21] = [
+const COMPLETIONS: [(&str, &str); 24] = [
     (
         "",
         "kubectl kops ssh sudo kubeadm apt-get apt-mark apt-cache systemctl reboot etcdctl sleep fault \
-         undo save replay history clear check hint reload help exit",
+         cat ls watch until undo save replay history clear check hint reload help exit",
     ),
-    ("kubectl", "get describe cordon uncordon drain delete scale rollout wait version"),
+    (
+        "kubectl",
+        "get describe cordon uncordon drain apply create patch edit set label taint delete scale rollout wait version",
+    ),
     ("get", "nodes pods deployments statefulsets daemonsets pdb services endpoints events all"),
     ("describe", "node pod deployment statefulset daemonset pdb service"),
     ("scale", "deployment/ statefulset/"),
-    ("delete", "pod"),
-    ("rollout", "restart status"),
+    ("delete", "pod deployment pdb service"),
+    ("create", "deployment pdb service namespace"),
+    ("patch", "deployment pdb service"),
+    ("apply", "-f"),
+    ("rollout", "restart status undo history"),
     ("kops", "get edit upgrade update rolling-update reconcile validate"),
     ("edit", "cluster"),
     ("update", "cluster"),
@@ -44,9 +53,11 @@ const COMPLETIONS: [(&str, &str); 21] = [
 ];
 
 /// Tab completions: pairs of a command word, such as `drain`, and its usual flags.
-const FLAG_COMPLETIONS_BY_COMMAND: [(&str, &str); 8] = [
+const FLAG_COMPLETIONS_BY_COMMAND: [(&str, &str); 10] = [
+    ("create", "--image= --replicas= --selector= --min-available= --max-unavailable= --dry-run=client --output=yaml"),
+    ("patch", "--type=merge --type=json --patch="),
     ("drain", "--ignore-daemonsets --delete-emptydir-data --force --disable-eviction --grace-period= --timeout="),
-    ("get", "--all-namespaces --namespace --output=wide --field-selector="),
+    ("get", "--all-namespaces --namespace --output=wide --output=yaml --field-selector= --watch"),
     ("scale", "--replicas="),
     ("wait", "--for=condition=Ready --for=condition=Available --for=delete --all --timeout="),
     ("edit", "--set=spec.kubernetesVersion="),
@@ -93,8 +104,12 @@ fn read_piped_line() -> Result<ReadLineOutcome, Failure> {
     let mut bytes = Vec::new();
     let mut stdin = io::stdin().lock().take(MAX_PIPED_LINE_BYTES);
     stdin.read_until(b'\n', &mut bytes).map_err(|error| stdin_read_failure(&error))?;
-    if bytes.len() as u64 == MAX_PIPED_LINE_BYTES {
-        return Err(stdin_read_failure(&"a line is longer than 1 MiB"));
+    if bytes.len() as u64 == MAX_PIPED_LINE_BYTES && !bytes.ends_with(b"\n") {
+        stdin.set_limit(MAX_SKIPPED_BYTES);
+        stdin.skip_until(b'\n').map_err(|error| stdin_read_failure(&error))?;
+        if stdin.limit() == 0 {
+            return Err(stdin_read_failure(&"a line is longer than 1 MiB"));
+        }
     }
     let text = String::from_utf8_lossy(&bytes).trim_end_matches(['\n', '\r']).to_owned();
     Ok(if bytes.is_empty() { ReadLineOutcome::Eof } else { ReadLineOutcome::Text(text) })
@@ -104,12 +119,23 @@ fn read_piped_line() -> Result<ReadLineOutcome, Failure> {
 struct TabCompleter<'s>(&'s Session);
 
 impl TabCompleter<'_> {
+    fn output_of(&self, command: &str) -> String {
+        let reply = self.0.clone().enter(command, &AtomicBool::new(false));
+        let listed = reply.into_iter().flat_map(|reply| reply.commands).find(|command| command.exit_code == Some(0));
+        listed.map(|command| command.output).unwrap_or_default()
+    }
+
     /// The names of the objects of a resource type, as the session's cluster has them now.
     fn object_names_of_resource(&self, resource: &str) -> Vec<String> {
-        let reply = self.0.clone().enter(&format!("kubectl get {resource} -A -o name"), &AtomicBool::new(false));
-        let listed = reply.into_iter().flat_map(|reply| reply.commands).find(|command| command.exit_code == Some(0));
-        let output = listed.map(|command| command.output).unwrap_or_default();
+        let output = self.output_of(&format!("kubectl get {resource} -A -o name"));
         output.lines().filter_map(|line| Some(line.split_once('/')?.1.to_owned())).collect_vec()
+    }
+
+    /// The files in the folder that `word` starts with.
+    fn file_names(&self, word: &str) -> Vec<String> {
+        let folder = &word[..word.rfind('/').map_or(0, |slash| slash + 1)];
+        let operand = if folder.is_empty() { String::new() } else { shell_quote(folder) };
+        self.output_of(&format!("ls {operand}")).lines().map(|name| format!("{folder}{name}")).collect_vec()
     }
 
     /// The words that can follow `previous_words` and start like `word`.
@@ -128,11 +154,16 @@ impl TabCompleter<'_> {
                 let names = self.object_names_of_resource("deployments");
                 names.iter().map(|name| format!("deployment/{name}")).collect_vec()
             }
-            [] | [.., "sudo" | "&&"] | [.., "ssh", _] => next(""),
+            [] | [.., "sudo" | "&&" | "watch" | "until"] | [.., "ssh", _] => next(""),
             [.., "ssh" | "cordon" | "uncordon" | "drain" | "node" | "nodes"] | ["fault", _] => {
                 self.object_names_of_resource("nodes")
             }
             [.., "pod" | "pods"] => self.object_names_of_resource("pods"),
+            [.., "-f" | "cat" | "ls"] => self.file_names(word),
+            [.., kind @ ("deployment" | "deploy" | "pdb" | "service" | "svc")] => self.object_names_of_resource(kind),
+            [.., "kubectl" | "k", "edit"] => next("patch"),
+            [.., "label" | "taint"] => words("node"),
+            [.., "upgrade", "apply"] => Vec::new(),
             ["fault"] => rollproof::fault::CATALOG.iter().map(|kind| kind.entry.name.to_owned()).collect_vec(),
             [.., "kops", "get"] => words("instancegroups"),
             [.., "k"] => next("kubectl"),

@@ -66,7 +66,7 @@ impl OpenLab {
     }
 
     /// The files of the cluster and the runbook that changed since the last call, other than by saving `commands`.
-    fn take_changed_files(&mut self, commands: &str) -> Vec<String> {
+    pub(super) fn take_changed_files(&mut self, commands: &str) -> Vec<String> {
         // `check` and `reload` report a file that cannot be read.
         let Ok(now) = student_dir::read_submission(dir(), &self.definition) else { return Vec::new() };
         if now.files.get(RUNBOOK_FILE).is_some_and(|text| text == commands) {
@@ -133,6 +133,11 @@ impl Shell<'_> {
         if changed.is_empty() {
             return Ok(());
         }
-        self.print(&format!("(you changed {}; type `reload` to start again from your files)", changed.join(" and ")))
+        let advice = if changed.iter().all(|name| name.ends_with(".yaml")) {
+            "use `kubectl apply -f`, or `reload` to start again"
+        } else {
+            "type `reload` to start again from your files"
+        };
+        self.print(&format!("(you changed {}; {advice})", changed.join(" and ")))
     }
 }

@@ -1,5 +1,6 @@
 //! `rollproof shell`: simulates commands as they are typed, and saves them as a runbook.
 
+mod edit;
 #[cfg(not(target_family = "wasm"))]
 mod editor;
 mod input;
@@ -24,13 +25,15 @@ use rollproof::report::{json, replay};
 use rollproof::scenario::Scenario;
 use rollproof::sim::runbook::ClusterStatus;
 use rollproof::sim::{FinishedRun, RunError, RunOptions};
-use rollproof::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
+use rollproof::strategy::runbook::typed::Closing;
+use rollproof::strategy::runbook::{MAX_RUNBOOK_BYTES, RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 
 use crate::cli::args::{self, Args, OutputFormat, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure, run_failure};
 use crate::cli::input::{runbook, source};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result::render_run_report;
+use edit::EditRequest;
 use input::{CommandReader, ReadLineOutcome};
 use lab::OpenLab;
 use saving::SessionFiles;
@@ -151,9 +154,11 @@ impl Shell<'_> {
         matches!(self.input, CommandReader::Pipe)
     }
 
-    /// Prints text with control characters escaped, because it may contain user input. Prints nothing in JSON mode.
+    /// Prints text with control characters other than tabs escaped, because it may contain user input. Prints nothing
+    /// in JSON mode.
     fn print(&mut self, text: &str) -> Result<(), Failure> {
-        let lines: String = text.lines().map(|line| format!("{}\n", escaped(line))).collect();
+        let lines: String =
+            text.lines().map(|line| line.split('\t').map(escaped).collect_vec().join("\t") + "\n").collect();
         if self.options.is_json { Ok(()) } else { self.terminal.print(&lines) }
     }
 
@@ -207,6 +212,7 @@ impl Shell<'_> {
     /// Reads lines until they form a whole command. `None` at the end of the input.
     fn read_command(&mut self) -> Result<Option<String>, Failure> {
         let mut command = String::new();
+        let mut closing: Option<Closing> = None;
         loop {
             let prompt = if command.is_empty() {
                 format!("{}$ ", self.session.host().unwrap_or_default())
@@ -218,15 +224,22 @@ impl Shell<'_> {
                     if self.reads_commands_from_pipe() {
                         self.print(&format!("{prompt}{line}"))?;
                     }
-                    command.extend([&line, "\n"]);
+                    // The session refuses a longer command, but the rest of its here-document must not be run.
+                    if command.len() <= MAX_RUNBOOK_BYTES {
+                        command.extend([&line, "\n"]);
+                    }
+                    if closing.as_ref().is_some_and(|closing| !closing.may_be_in(&line)) {
+                        continue;
+                    }
                 }
                 ReadLineOutcome::Cancelled => command.clear(),
                 ReadLineOutcome::Eof if command.is_empty() && self.confirm_exit()? => return Ok(None),
                 ReadLineOutcome::Eof => return Ok(Some(command)),
             }
-            if !command.is_empty() && Session::is_complete(&command) {
+            if command.len() > MAX_RUNBOOK_BYTES || !command.is_empty() && Session::is_complete(&command) {
                 return Ok(Some(command));
             }
+            closing = Closing::awaited_by(&command);
         }
     }
 
@@ -265,9 +278,17 @@ impl Shell<'_> {
                 }
             }
             _ => {
-                self.report_changed_files()?;
-                let reply = self.simulate_command(command)?;
-                self.print_reply(&reply)?;
+                // To apply a changed file is as good as to reload it.
+                match &mut self.lab {
+                    Some(lab) if rest.starts_with("apply ") => _ = lab.take_changed_files(&self.session.runbook()),
+                    Some(_) | None => self.report_changed_files()?,
+                }
+                if let Some(request) = EditRequest::parse(command) {
+                    self.edit(&request)?;
+                } else {
+                    let reply = self.simulate_command(command)?;
+                    self.print_reply(&reply)?;
+                }
             }
         }
         Ok(ControlFlow::Continue(()))
@@ -296,7 +317,8 @@ impl Shell<'_> {
             SessionError::Stuck(_) => {
                 (error.to_string(), "it would run past the simulated time limit (limits.horizon)")
             }
-            SessionError::Incomplete => (error.to_string(), "close the quote or the loop"),
+            SessionError::Incomplete => (error.to_string(), "close the quote, the here-document or the loop"),
+            SessionError::TooLarge => (error.to_string(), "keep only the objects that you want to change"),
             SessionError::Background => (error.to_string(), "remove the `&`, or use `rollproof run`"),
         };
         Failure::Input(format_error(&message, Some(help)))
@@ -314,6 +336,13 @@ impl Shell<'_> {
         }
         if reply.timed_out {
             self.print(&format!("(it would wait forever, so the shell gave it a timeout of {})", Session::TIMEOUT))?;
+        }
+        if reply.is_taken_back {
+            self.print("(not all of this could run, so the shell took it back; see `history`, and type")?;
+            self.print(" each change on a line of its own)")?;
+        }
+        if reply.is_repeat {
+            self.print("(time passes only while a command runs: try `sleep 30`, or `kubectl get ... -w`)")?;
         }
         if reply.commands.is_empty() { Ok(()) } else { self.print_status(reply.status) }
     }

@@ -8,6 +8,7 @@ use std::path::Path;
 use rollproof::api::Session;
 use rollproof::report::{json, replay};
 use rollproof::sim::{self, RunOptions};
+use rollproof::strategy::runbook::typed::Closing;
 use serde::{Deserialize, Serialize};
 
 use super::Shell;
@@ -34,6 +35,8 @@ enum Request {
 struct Reply {
     /// Whether the command needs another line.
     is_incomplete: bool,
+    /// The page need not ask again before a line contains this.
+    closing: Option<String>,
     /// The lines that the requested one can become.
     completions: Vec<String>,
     /// The node of the open `ssh` session.
@@ -46,8 +49,16 @@ struct Reply {
 impl Shell<'_> {
     /// Answers one request in `dir`, and saves the session.
     pub(super) fn step(&mut self, dir: &Path) -> Result<Exit, Failure> {
-        let request = serde_json::from_reader(io::stdin()).map_err(|error| stdin_read_failure(&error))?;
+        let request: Request = serde_json::from_reader(io::stdin()).map_err(|error| stdin_read_failure(&error))?;
         std::fs::create_dir_all(dir).map_err(|error| Failure::from_output_write_error(dir, &error))?;
+        if let Request::Command(command) = &request
+            && !Session::is_complete(command)
+        {
+            let closing = Closing::awaited_by(command).map(|closing| closing.0);
+            let reply = Reply { is_incomplete: true, closing, ..Reply::default() };
+            write_user_file(&dir.join(REPLY_FILE), &json::render(&reply))?;
+            return Ok(Exit::Success);
+        }
         self.file.clone_from(&self.options.file);
         // A runbook that does not run is the student's unfinished work, so it must not be replaced.
         let broken = self.load_runbook().err().and_then(|_| self.file.take());
@@ -66,9 +77,6 @@ impl Shell<'_> {
                 let (start, words) = complete(&self.session, &line);
                 let completions = words.iter().map(|word| format!("{}{word}", &line[..start])).collect_vec();
                 Reply { completions, ..Reply::default() }
-            }
-            Request::Command(command) if !Session::is_complete(&command) => {
-                Reply { is_incomplete: true, ..Reply::default() }
             }
             Request::Command(command) => {
                 if let Err(failure) = self.execute(&command) {

@@ -9,8 +9,7 @@ use super::word::{ShellWord, is_variable_name};
 use super::{FaultCommand, MAX_DEPTH, Runbook, RunbookStep, SyntaxError};
 use crate::base::{Collect, DynSort, Id};
 use crate::config::escape::shell_quote;
-use crate::strategy::runbook::tools::filters::{self, Filter};
-use crate::strategy::runbook::tools::{self, RunbookCommandKind, UsageError, harmless, node_list};
+use crate::strategy::runbook::tools::{self, RunbookCommandKind, UsageError, filters, harmless, node_list};
 use crate::world::ids::FaultId;
 use crate::world::spec::{ClusterLayout, Spec};
 
@@ -87,7 +86,14 @@ pub(super) fn expand_runbook(start: &Runbook, text: &str, cluster: Option<(&Spec
     let line = 1 + done.text.bytes().filter(|byte| *byte == b'\n').count();
     let tokens = tokenize_from(text, done.text.len(), line, &mut expander.runbook.errors);
     let statements = parse_tokens(tokens, line, &mut expander.runbook.errors);
-    expander.expand_statements(&statements, &mut shell, false);
+    for statement in &statements {
+        if let Some((name, document)) = statement.as_copy() {
+            expander.record_copy(name, document, &mut shell);
+        } else {
+            expander.expand_statements(std::slice::from_ref(statement), &mut shell, false);
+            shell.copies = Arc::default();
+        }
+    }
     expander.reject_tested_pipes();
     let Expander { mut runbook, expanded_bytes, context, .. } = expander;
     runbook.open_ssh_host.clone_from(&shell.host);
@@ -116,6 +122,9 @@ impl Expander<'_> {
             text,
             host,
             action,
+            stdin: None,
+            pipe: None,
+            repeat: None,
             filters: Vec::new(),
             next_step_on_failure: None,
             job_end: None,
@@ -167,7 +176,8 @@ impl Expander<'_> {
     /// which commands run.
     fn reject_tested_pipes(&mut self) {
         for (index, step) in self.runbook.steps.iter().enumerate() {
-            if !step.filters.is_empty() && step.next_step_on_failure.is_some_and(|next| next != index + 1) {
+            let is_pipe = !step.filters.is_empty() && step.repeat.is_none();
+            if is_pipe && step.next_step_on_failure.is_some_and(|next| next != index + 1) {
                 let message = "the result of a pipe cannot decide which commands run".to_owned();
                 self.runbook.errors.push(SyntaxError::new(step.line, message, "put the pipe on its own line"));
             }
@@ -176,7 +186,7 @@ impl Expander<'_> {
 
     /// Expands shell statements into runbook steps. `may_fail` means that an enclosing statement has a `||`. Then, as
     /// in bash, only the exit status of the last of `statements` counts.
-    fn expand_statements(&mut self, statements: &[Statement], shell: &mut Shell, may_fail: bool) {
+    pub(super) fn expand_statements(&mut self, statements: &[Statement], shell: &mut Shell, may_fail: bool) {
         for (index, statement) in statements.iter().enumerate() {
             if statement.is_job {
                 self.expand_job(statement, shell);
@@ -225,8 +235,8 @@ impl Expander<'_> {
         let ending = shell.ending.take();
         (shell.is_handling, shell.ending) = outer;
         // Without a number, `exit` and `return` pass on the status of the previous command.
-        let is_direct = matches!(handler, ShellCommand::Simple { words, .. }
-            if words.iter().any(|word| word.is_keyword("exit") || word.is_keyword("return")));
+        let is_direct = matches!(handler, ShellCommand::Simple(pipe)
+            if pipe.words.iter().any(|word| word.is_keyword("exit") || word.is_keyword("return")));
         let ends = ending.filter(|it| it.status.map_or(is_direct, |status| status != 0)).map(|it| it.scope);
         let stops_runbook = ends == Some(Scope::Shell) && shell.outermost_ssh_end_offset.is_none();
         let only_prints = self.runbook.steps[steps..].iter().all(|it| it.action.only_prints() && it.host == shell.host);
@@ -250,8 +260,8 @@ impl Expander<'_> {
             return self.report_error(command.line(), UsageError::new(message, "remove one of the two"));
         }
         match command {
-            ShellCommand::Simple { words, filters } if filters.is_empty() => self.expand_simple(words, shell, may_fail),
-            ShellCommand::Simple { words, filters } => _ = self.expand_pipe(words, filters, shell),
+            ShellCommand::Simple(pipe) => _ = self.expand_pipe(pipe, shell, may_fail),
+            ShellCommand::Wait(wait) => _ = self.expand_wait(wait, shell, may_fail),
             ShellCommand::Loop(repeated) => self.unroll_loop(repeated, shell, may_fail),
             ShellCommand::Group { body, .. } => self.expand_statements(body, shell, may_fail),
             ShellCommand::Function { line, .. } if may_fail || shell.is_handling || shell.is_in_function() => {
@@ -287,70 +297,7 @@ impl Expander<'_> {
         }
     }
 
-    /// Parses the commands after `|`. Also returns them as text.
-    pub(super) fn parse_filters(
-        &mut self,
-        stages: &[Vec<ShellWord>],
-        shell: &Shell,
-        line: usize,
-    ) -> Option<(Vec<Filter>, String)> {
-        let (mut filters, mut text) = (Vec::new(), String::new());
-        for stage in stages {
-            let words = self.expand_words(stage, shell)?;
-            text += &format!(" | {}", words.iter().map(|word| shell_quote(word)).collect_vec().join(" "));
-            let filter = match words.first().filter(|name| shell.functions.contains_key(*name)) {
-                Some(name) => {
-                    Err(UsageError::new(format!("the function `{name}` cannot read a pipe"), "remove the pipe"))
-                }
-                None if filters.len() == MAX_DEPTH => {
-                    Err(UsageError::new(format!("the pipe has more than {MAX_DEPTH} filters"), "shorten it"))
-                }
-                None => Filter::parse(&words),
-            };
-            filters.push(filter.map_err(|usage| self.report_error(line, usage)).ok()?);
-        }
-        Some((filters, text))
-    }
-
-    fn expand_pipe(&mut self, words: &[ShellWord], stages: &[Vec<ShellWord>], shell: &mut Shell) -> Option<()> {
-        let at = Location::of(words, shell)?;
-        let (fields, (filters, text)) =
-            (self.expand_words(words, shell)?, self.parse_filters(stages, shell, at.first_line)?);
-        let (first, errors) = (self.runbook.steps.len(), self.runbook.errors.len());
-        let (assignment, host) = (shell.next_assignment(), shell.host.clone());
-        self.run_fields(&fields, at, shell, false);
-        // The command runs in a subshell.
-        shell.doubt(assignment);
-        // Any other filter may close the pipe early, which would kill a command that changes the cluster.
-        let only_copies = filters.iter().all(Filter::is_tee);
-        let keeps_state = shell.ending.is_none() && host == shell.host;
-        let has_new_errors = self.runbook.errors.len() > errors;
-        match &mut self.steps_from(first).collect_vec()[..] {
-            [step] if keeps_state && step.filters.is_empty() && (only_copies || harmless::is_reader(&step.name)) => {
-                step.text += &text;
-                step.filters = filters;
-            }
-            _ if has_new_errors => {}
-            _ => {
-                let help = "pipe one command into `tee FILE.log`, or filter one that only reads, such as `kubectl get`";
-                self.report_error(at.first_line, UsageError::new("the output of this command cannot be piped", help));
-            }
-        }
-        Some(())
-    }
-
-    fn expand_simple(&mut self, words: &[ShellWord], shell: &mut Shell, may_fail: bool) {
-        let Some(at) = Location::of(words, shell) else { return };
-        if words.first().is_some_and(ShellWord::is_declaration) || words.iter().all(|it| it.assigned_name().is_some()) {
-            if let Err(usage) = self.declare(words, shell) {
-                self.report_error(at.first_line, usage);
-            }
-        } else if let Some(fields) = self.expand_words(words, shell) {
-            self.run_fields(&fields, at, shell, may_fail);
-        }
-    }
-
-    fn run_fields(&mut self, fields: &[String], at: Location, shell: &mut Shell, may_fail: bool) {
+    pub(super) fn run_fields(&mut self, fields: &[String], at: Location, shell: &mut Shell, may_fail: bool) {
         shell.step = self.runbook.steps.len();
         let command = strip_sudo_and_env(fields);
         let has_sudo = fields[..fields.len() - command.len()].iter().any(|word| word == "sudo");
@@ -395,11 +342,19 @@ impl Expander<'_> {
         may_fail: bool,
     ) -> Result<(), UsageError> {
         let Some((program, arguments)) = words.split_first() else { return Ok(()) };
-        let words = words.iter().map(|word| word.replace(LINE_CONTINUATION, "")).collect_vec();
-        let (name, action) = match program.as_str() {
+        let mut words = words.iter().map(|word| word.replace(LINE_CONTINUATION, "")).collect_vec();
+        if shell.is_watching && words.iter().any(|word| word == "get") {
+            words.push("-w".to_owned());
+        }
+        if program == "cd" && shell.host.is_none() {
+            shell.change_directory(arguments)?;
+        }
+        let (name, action) = match tools::program_name(program) {
             "set" => return shell.set_options(arguments),
             "shift" => return shell.shift(arguments),
             "ssh" => return self.expand_ssh(arguments, at, shell, may_fail),
+            "sh" | "bash" => return self.expand_sh(arguments, at, shell, may_fail),
+            "watch" => return self.expand_watch(arguments, at, shell),
             "exit" | "logout" if arguments.is_empty() && shell.root_shells > 0 => {
                 shell.root_shells -= 1;
                 return Ok(());
@@ -414,7 +369,7 @@ impl Expander<'_> {
             "if" | "then" | "elif" | "else" | "fi" | "case" | "esac" | "[" | "[[" | "test" | "break" | "continue" => {
                 let help = "keep only the commands that run in the case that you want to test";
                 return Err(UsageError::new(
-                    format!("`{program}` is not supported: a runbook has no conditions"),
+                    format!("`{program}` is not supported: there are no conditions, except in `until` and `while`"),
                     help,
                 ));
             }
@@ -425,11 +380,8 @@ impl Expander<'_> {
             }
             _ => tools::parse_command(&words, shell.host.is_some())?,
         };
-        let selector = action.node_selector().filter(|_| !harmless::is_reader(&name));
-        if let Some((selector, (spec, layout))) = selector.zip(self.cluster) {
-            let nodes = node_list::initial_nodes(spec, layout);
-            self.charge(nodes.len() * OVERHEAD_BYTES, at.first_line);
-            node_list::select(nodes, selector)?;
+        if !harmless::is_reader(&name) {
+            self.check_selector(&action, at)?;
         }
         if matches!(action, RunbookCommandKind::Wait) {
             self.check_job_control("`wait`", shell)?;
@@ -443,6 +395,20 @@ impl Expander<'_> {
         self.add_step(at, name, &words, host, action);
         if ends_session {
             (shell.host, shell.root_shells) = (None, 0);
+        }
+        Ok(())
+    }
+
+    fn check_selector(&mut self, action: &RunbookCommandKind, at: Location) -> Result<(), UsageError> {
+        if let Some((selector, (spec, layout))) = action.node_selector().zip(self.cluster) {
+            let nodes = node_list::initial_nodes(spec, layout);
+            self.charge(nodes.len() * OVERHEAD_BYTES, at.first_line);
+            if let Err(usage) = node_list::select(nodes, selector) {
+                // The nodes with a label that the runbook sets are known only when the command runs.
+                self.charge(self.runbook.steps.len(), at.first_line);
+                let mut edits = self.runbook.steps.iter().filter_map(|step| step.action.node_edit());
+                edits.find(|edit| selector.keys().any(|key| edit.labels.contains_key(key))).ok_or(usage)?;
+            }
         }
         Ok(())
     }
@@ -475,16 +441,74 @@ impl Expander<'_> {
             return Ok(());
         }
         // Like real ssh, join the arguments into one command line, which the node's shell parses again.
-        let command = command.join(" ");
-        let first_line = if command.contains('\n') { at.last_line } else { at.first_line };
-        let statements = parse_script(&command, first_line, &mut self.runbook.errors);
         let first = self.runbook.steps.len();
-        let mut remote = shell.remote(host, at.end_byte_offset);
-        self.expand_statements(&statements, &mut remote, may_fail);
+        let mut remote = shell.child(Some(host), at.end_byte_offset);
+        self.expand_script(&command.join(" "), at, &mut remote, may_fail)?;
         // `ssh NODE exit` tests the connection.
         if remote.ending.is_some() && self.runbook.steps.len() == first {
             self.add_step(at, "ssh".to_owned(), &["exit".to_owned()], remote.host, RunbookCommandKind::Nothing);
         }
+        Ok(())
+    }
+
+    fn expand_sh(
+        &mut self,
+        arguments: &[String],
+        at: Location,
+        shell: &Shell,
+        may_fail: bool,
+    ) -> Result<(), UsageError> {
+        let script = match arguments {
+            [flag, script] if ["-c", "-ec", "-lc"].contains(&flag.as_str()) => script,
+            _ => {
+                return Err(UsageError::new(
+                    "a shell is supported only as `sh -c 'COMMANDS'`",
+                    "write the commands themselves",
+                ));
+            }
+        };
+        // A further argument belongs before the closing quote.
+        let end = shell.outermost_ssh_end_offset.unwrap_or(at.end_byte_offset - 1);
+        self.expand_script(script, at, &mut shell.child(shell.host.clone(), end), may_fail)
+    }
+
+    fn expand_watch(&mut self, mut arguments: &[String], at: Location, shell: &Shell) -> Result<(), UsageError> {
+        loop {
+            arguments = match arguments {
+                [flag, _, rest @ ..] if flag == "-n" || flag == "--interval" => rest,
+                [flag, rest @ ..] if ["-n", "--interval=", "-d", "-t"].iter().any(|it| flag.starts_with(it)) => rest,
+                _ => break,
+            };
+        }
+        let first = self.runbook.steps.len();
+        let mut child = shell.child(shell.host.clone(), at.end_byte_offset);
+        child.is_watching = true;
+        self.expand_script(&arguments.join(" "), at, &mut child, false)?;
+        match &self.runbook.steps[first..] {
+            [step] if step.action.is_watch() => Ok(()),
+            _ => Err(UsageError::new(
+                "`watch` is supported only for one `kubectl get`",
+                "repeat the command after `sleep`",
+            )),
+        }
+    }
+
+    /// Expands the commands that a new shell is given.
+    fn expand_script(
+        &mut self,
+        script: &str,
+        at: Location,
+        child: &mut Shell,
+        may_fail: bool,
+    ) -> Result<(), UsageError> {
+        if child.ssh_depth > MAX_SSH_DEPTH {
+            let message = format!("shells are nested more than {MAX_SSH_DEPTH} deep");
+            return Err(UsageError::new(message, "write the commands themselves"));
+        }
+        let first_line = if script.contains('\n') { at.last_line } else { at.first_line };
+        let statements = parse_script(script, first_line, &mut self.runbook.errors);
+        let first = self.runbook.steps.len();
+        self.expand_statements(&statements, child, may_fail);
         self.close(Scope::Shell, first);
         Ok(())
     }
@@ -497,7 +521,7 @@ fn is_unhandled(step: &RunbookStep) -> bool {
 }
 
 /// Strips `sudo` and environment variables from the front of a command. Neither affects the simulation.
-fn strip_sudo_and_env(words: &[String]) -> &[String] {
+pub(super) fn strip_sudo_and_env(words: &[String]) -> &[String] {
     let mut is_after_sudo = false;
     let prefixes = words.iter().take_while(|word| {
         is_after_sudo |= *word == "sudo";

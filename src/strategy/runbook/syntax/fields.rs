@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::expand::{Expander, Location, OVERHEAD_BYTES};
 use super::lexer::{LINE_CONTINUATION, Token};
-use super::parser::{ShellCommand, Statement, parse_tokens};
+use super::parser::{Pipe, ShellCommand, Statement, parse_tokens};
 use super::shell::Shell;
 use super::word::{ARGUMENTS, Form, ShellWord, WordPart, is_variable_name};
 use crate::base::Collect;
@@ -18,7 +18,7 @@ const OPAQUE_VARIABLES: [(&str, &str); 5] =
 
 impl Expander<'_> {
     /// Reports `result`'s error, if it has one.
-    fn reported<T>(&mut self, line: usize, result: Result<T, UsageError>) -> Option<T> {
+    pub(super) fn reported<T>(&mut self, line: usize, result: Result<T, UsageError>) -> Option<T> {
         result.map_err(|usage| self.report_error(line, usage)).ok()
     }
 
@@ -148,12 +148,8 @@ impl Expander<'_> {
         Value::Text(text.map(|text| text[name.len() + 1..].to_owned()))
     }
 
-    /// The output of the command in `$(...)`.
-    fn substitute(&mut self, tokens: &[(Token, usize)], line: usize, shell: &Shell) -> Option<String> {
-        let unsupported = |what: &str| {
-            let help = "supported: `kubectl get nodes`, `date`, `echo` and `seq`, with filters such as `grep`";
-            UsageError::new(format!("command substitution {what} is not supported in a runbook"), help)
-        };
+    /// The command in `$(...)`.
+    pub(super) fn substituted(&mut self, tokens: &[(Token, usize)], line: usize, shell: &Shell) -> Option<Pipe> {
         self.charge(tokens.len() * OVERHEAD_BYTES, line)?;
         let statements = parse_tokens(tokens.to_vec(), line, &mut self.runbook.errors);
         let hides_output = tokens.iter().any(|(token, _)| matches!(token, Token::Redirection { is_stdout: true, .. }));
@@ -163,12 +159,19 @@ impl Expander<'_> {
             }
             _ => return self.reported(line, Err(unsupported("with `;`, `&`, `||` or `>`"))),
         };
-        let [ShellCommand::Simple { words, filters }] = commands else {
+        let [ShellCommand::Simple(pipe)] = commands else {
             return self.reported(line, Err(unsupported("of several commands")));
         };
         self.check_files(files, shell);
+        Some(pipe.clone())
+    }
+
+    /// The output of the command in `$(...)`.
+    fn substitute(&mut self, tokens: &[(Token, usize)], line: usize, shell: &Shell) -> Option<String> {
+        let Pipe { words, filters, .. } = &self.substituted(tokens, line, shell)?;
         let fields = self.expand_words(words, shell)?.iter().map(|it| it.replace(LINE_CONTINUATION, "")).collect_vec();
-        let (filters, filter_text) = self.parse_filters(filters, shell, line)?;
+        let stages = self.expand_stages(filters, shell)?;
+        let (filters, filter_text) = self.parse_filters(&stages, shell, line)?;
         let output = match fields.iter().map(String::as_str).collect_vec()[..] {
             [name, ..] if shell.functions.contains_key(name) => Err(unsupported("of a function")),
             [..] if shell.variables.contains_key("IFS") => Err(unsupported("after an assignment to IFS")),
@@ -216,6 +219,11 @@ impl Expander<'_> {
     }
 }
 
+fn unsupported(what: &str) -> UsageError {
+    let help = "supported: `kubectl get nodes`, `date`, `echo` and `seq`, with filters such as `grep`";
+    UsageError::new(format!("command substitution {what} is not supported"), help)
+}
+
 /// The right side of an assignment. `None` if it is unknown.
 enum Value {
     Text(Option<String>),
@@ -258,8 +266,9 @@ fn read_variable(name: &str, form: &Form, shell: &Shell) -> Result<Option<Vec<St
 fn not_set(name: &str, form: &Form, shell: &Shell) -> UsageError {
     let index = if let Form::Element(index, _) = form { *index } else { 0 };
     let help = match shell.outermost_ssh_end_offset {
+        Some(_) if shell.host.is_none() => "use double quotes around the command, so that your shell expands it",
         Some(_) => "the node does not know your variables; use double quotes around the command",
-        None if name != ARGUMENTS => "assign it on an earlier line; a runbook does not read the environment",
+        None if name != ARGUMENTS => "assign it on an earlier line; your environment is not read",
         None if shell.is_in_function() => "pass it in the call of the function",
         None => "a runbook gets no arguments; add `set -- VALUE...` at its top",
     };

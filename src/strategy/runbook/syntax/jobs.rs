@@ -15,6 +15,7 @@ impl Expander<'_> {
         let assignment = shell.next_assignment();
         let functions = shell.functions.clone();
         let ending = shell.ending;
+        let directory = shell.directory.clone();
         self.is_in_job = true;
         self.expand_statement(statement, shell, false, true);
         self.is_in_job = false;
@@ -23,6 +24,7 @@ impl Expander<'_> {
         shell.doubt(assignment);
         shell.functions = functions;
         shell.ending = ending;
+        shell.directory = directory;
         if shell.host.take().is_some() {
             let error =
                 UsageError::new("a background job leaves an `ssh` session open", "write `ssh NODE 'COMMANDS' &`");
@@ -36,10 +38,10 @@ impl Expander<'_> {
 
     /// Only the operator's own shell has jobs.
     pub(super) fn check_job_control(&self, feature: &str, shell: &Shell) -> Result<(), UsageError> {
-        if !self.is_in_job && shell.host.is_none() && !shell.is_handling {
+        if !self.is_in_job && shell.host.is_none() && shell.ssh_depth == 0 && !shell.is_handling {
             return Ok(());
         }
-        let message = format!("{feature} is not supported on a node, in another job or after `||`");
+        let message = format!("{feature} is not supported on a node, in another job, in `sh -c` or after `||`");
         Err(UsageError::new(message, "write `ssh NODE 'COMMANDS' &` for each node, and then `wait`"))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Libraries that split shell words drop the quoting, which variable expansion needs, and the line numbers.
 
-use super::word::{Form, ShellWord, WordPart, is_name_char};
+use super::word::{Document, Form, ShellWord, WordPart, is_name_char};
 use super::{MAX_DEPTH, SyntaxError};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +20,9 @@ pub(super) enum Token {
         target: ShellWord,
         is_file: bool,
         is_stdout: bool,
+        appends: bool,
     },
+    Document(Box<Document>),
     /// A newline or `;`.
     Separator,
 }
@@ -29,27 +31,21 @@ pub(super) enum Token {
 /// `ssh` command get the right line number.
 pub(super) const LINE_CONTINUATION: &str = "\\\n";
 
-const PLAIN_COMMANDS_HELP: &str = "a runbook is simulated, never executed; write plain commands with literal values";
+const PLAIN_COMMANDS_HELP: &str = "commands are simulated, never executed; write plain commands with literal values";
 
-/// Splits runbook `text` into shell tokens, each with its line number, counted from `first_line`.
-pub(super) fn tokenize(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<(Token, usize)> {
-    tokenize_from(text, 0, first_line, errors)
+/// Splits a script that is not a runbook into tokens, each with its line number. A here-document is an error.
+pub(super) fn tokenize_plain(text: &str, errors: &mut Vec<SyntaxError>) -> Vec<(Token, usize)> {
+    Lexer { text, byte_offset: 0, line: 1, depth: 0, has_documents: false, errors }.lex_all()
 }
 
-/// Like [`tokenize`], but starts at `byte_offset`, which is in line `line`.
+/// Splits a runbook into tokens, each with its line number. Starts at `byte_offset`, which is in line `line`.
 pub(super) fn tokenize_from(
     text: &str,
     byte_offset: usize,
     line: usize,
     errors: &mut Vec<SyntaxError>,
 ) -> Vec<(Token, usize)> {
-    let mut lexer = Lexer { text, byte_offset, line, depth: 0, errors };
-    let mut tokens = Vec::new();
-    while lexer.byte_offset < text.len() {
-        let line = lexer.line;
-        tokens.extend(lexer.lex_token().map(|token| (token, line)));
-    }
-    tokens
+    Lexer { text, byte_offset, line, depth: 0, has_documents: true, errors }.lex_all()
 }
 
 struct Lexer<'t> {
@@ -58,6 +54,7 @@ struct Lexer<'t> {
     line: usize,
     /// The number of open `$(` and `=(`.
     depth: usize,
+    has_documents: bool,
     errors: &'t mut Vec<SyntaxError>,
 }
 
@@ -94,6 +91,101 @@ impl<'t> Lexer<'t> {
         is_continued
     }
 
+    fn lex_all(mut self) -> Vec<(Token, usize)> {
+        let mut tokens = Vec::new();
+        let mut line_start = 0;
+        while !self.rest().is_empty() {
+            let line = self.line;
+            let ends_line = self.rest().starts_with('\n');
+            tokens.extend(self.lex_token().map(|token| (token, line)));
+            if ends_line || self.rest().is_empty() {
+                for (token, _) in &mut tokens[line_start..] {
+                    if let Token::Document(document) = token {
+                        self.lex_body(document);
+                    }
+                }
+                line_start = tokens.len();
+            }
+        }
+        tokens
+    }
+
+    fn is_at_document(&self) -> bool {
+        self.has_documents && self.depth == 0 && self.rest().starts_with("<<")
+    }
+
+    /// Consumes `<<EOF`. The body follows the end of the line.
+    fn lex_document(&mut self) -> Token {
+        let start = self.byte_offset;
+        let mut is_plain = self.take_while(|c| c == '<') == "<<";
+        let strips_tabs = self.eat("-");
+        self.take_while(|c| c == ' ' || c == '\t');
+        let mut word = self.lex_word();
+        word.byte_range.start = start;
+        let mut delimiter = String::new();
+        let mut is_quoted = false;
+        for part in std::mem::take(&mut word.parts) {
+            if let WordPart::Text { text, is_quoted: has_quotes } = part {
+                delimiter += &text;
+                is_quoted |= has_quotes;
+            } else {
+                is_plain = false;
+            }
+        }
+        if !is_plain || !word.is_valid || delimiter.is_empty() || delimiter.contains('\n') {
+            self.reject(&mut word, "this form of here-document", "write `<<EOF`, the text, and a line with `EOF`");
+            return Token::Word(word);
+        }
+        Token::Document(Box::new(Document { word, delimiter, lines: 0..0, is_quoted, strips_tabs }))
+    }
+
+    /// Consumes the lines of a here-document.
+    fn lex_body(&mut self, document: &mut Document) {
+        let first_line = self.line;
+        let mut body = String::new();
+        let mut is_continued = false;
+        document.lines.start = self.byte_offset;
+        loop {
+            if self.rest().is_empty() {
+                let message = format!("the here-document has no line with only `{}`", document.delimiter);
+                document.word.is_valid = false;
+                return self.errors.push(SyntaxError::unclosed(document.word.line, &message, &document.delimiter));
+            }
+            self.take_while(|c| c == '\t' && document.strips_tabs && !is_continued);
+            let line = self.take_while(|c| c != '\n').trim_end_matches('\r');
+            self.eat("\n");
+            if line == document.delimiter && !is_continued {
+                break;
+            }
+            let backslashes = line.len() - line.trim_end_matches('\\').len();
+            is_continued = !document.is_quoted && backslashes % 2 == 1;
+            body.extend([line, "\n"]);
+        }
+        document.lines.end = self.byte_offset;
+        if document.is_quoted {
+            return document.word.push_text(&body, true);
+        }
+        let errors = &mut Vec::new();
+        let mut lexer = Lexer { text: &body, byte_offset: 0, line: first_line, depth: 0, has_documents: false, errors };
+        lexer.lex_unquoted_body(&mut document.word);
+        let help = "write <<'EOF' to keep the text as it is";
+        self.errors.extend(errors.drain(..).map(|error| SyntaxError::new(error.line, error.message, help)));
+    }
+
+    fn lex_unquoted_body(&mut self, word: &mut ShellWord) {
+        while !self.rest().is_empty() {
+            word.push_text(self.take_while(|c| !matches!(c, '$' | '`' | '\\')), true);
+            let name = self.rest().strip_prefix('$').unwrap_or_default();
+            if self.rest().starts_with('`') || name.starts_with(|c| is_name_char(c) || "{([@*#?!$-".contains(c)) {
+                self.lex_expansion(word, true);
+            } else if !self.eat(LINE_CONTINUATION) {
+                let next = self.next_char();
+                let escapes = next == "\\" && self.rest().starts_with(['$', '`', '\\']);
+                word.push_text(if escapes { self.next_char() } else { next }, true);
+            }
+        }
+    }
+
     /// Consumes the next token, or some white space or a comment.
     fn lex_token(&mut self) -> Option<Token> {
         if self.eat(" ") || self.eat("\t") || self.eat("\r") || self.skip_line_continuation() {
@@ -113,6 +205,8 @@ impl<'t> Lexer<'t> {
             Some(Token::Pipe)
         } else if self.eat("()") {
             Some(Token::Parentheses)
+        } else if self.is_at_document() {
+            Some(self.lex_document())
         } else {
             self.lex_redirection().or_else(|| Some(Token::Word(self.lex_word())))
         }
@@ -138,7 +232,8 @@ impl<'t> Lexer<'t> {
         }
         target.byte_range.start = start;
         let is_file = operator != ">&" || !(target.is_keyword("1") || target.is_keyword("2"));
-        Some(Token::Redirection { target, is_file, is_stdout: descriptor != "2" && !reads_nothing })
+        let is_stdout = descriptor != "2" && !reads_nothing;
+        Some(Token::Redirection { target, is_file, is_stdout, appends: operator.ends_with(">>") })
     }
 
     fn lex_word(&mut self) -> ShellWord {
@@ -157,9 +252,10 @@ impl<'t> Lexer<'t> {
                     let help = "write `>FILE 2>&1`, because a POSIX shell would start a background job";
                     self.reject_operator(&mut word, "`&>` as a background job", help);
                 }
+                '<' if self.is_at_document() => break,
                 '<' => {
-                    let help = "write `ssh NODE 'COMMANDS'`, and replace a <placeholder> with its value";
-                    self.reject_operator(&mut word, "an input redirection or here-document", help);
+                    let help = "write `-f FILE` or `cat FILE | COMMAND`, and replace a <placeholder> with its value";
+                    self.reject_operator(&mut word, "this input redirection", help);
                 }
                 '(' | ')' => self.reject_operator(&mut word, "a subshell or arithmetic", PLAIN_COMMANDS_HELP),
                 '{' => self.lex_braces(&mut word),
@@ -186,7 +282,7 @@ impl<'t> Lexer<'t> {
     /// Reports an unsupported shell feature, unless the word already has an error.
     fn reject(&mut self, word: &mut ShellWord, feature: &str, help: &str) {
         if std::mem::take(&mut word.is_valid) {
-            self.errors.push(SyntaxError::new(self.line, format!("{feature} is not supported in a runbook"), help));
+            self.errors.push(SyntaxError::new(self.line, format!("{feature} is not supported"), help));
         }
     }
 
@@ -246,7 +342,7 @@ impl<'t> Lexer<'t> {
     fn expect_closing_quote(&mut self, word: &mut ShellWord, quote: &str, opening_line: usize) {
         if !self.eat(quote) {
             word.is_valid = false;
-            self.errors.push(SyntaxError::incomplete(opening_line, &format!("the quote {quote} is never closed")));
+            self.errors.push(SyntaxError::unclosed(opening_line, &format!("the quote {quote} is never closed"), quote));
         }
     }
 

@@ -6,24 +6,32 @@ mod fields;
 mod jobs;
 mod lexer;
 mod parser;
+mod pipes;
 pub(crate) mod plain;
 mod redact;
 mod shell;
+pub(crate) mod typed;
+mod waits;
 mod word;
 
-use std::ops::Range;
 use std::sync::Arc;
 
 pub(crate) use redact::without_unused_values;
+pub(crate) use typed::statement_ranges;
+pub(super) use waits::Repeat;
 
+use super::tools::files::FilePipe;
 use super::tools::filters::Filter;
 use super::tools::{RunbookCommandKind, harmless};
+#[cfg(feature = "cli")]
 use crate::base::Collect;
 use crate::world::spec::{ClusterLayout, Spec};
 
 pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
 /// The deepest nesting of loops and groups, of `$(...)`, and of function calls. It bounds all recursion.
 const MAX_DEPTH: usize = 8;
+/// Starts the delimiter of a here-document in which a session has recorded a file for the next statement.
+const COPY_DELIMITER: &str = "FILE_AS_READ";
 
 #[derive(Debug, Default)]
 pub(crate) struct Runbook {
@@ -52,7 +60,13 @@ pub(crate) struct RunbookStep {
     /// The node on which `ssh` runs the command.
     pub(crate) host: Option<String>,
     pub(crate) action: RunbookCommandKind,
-    /// The commands that the output is piped through.
+    /// The here-document.
+    pub(crate) stdin: Option<Arc<str>>,
+    /// The whole command line, if `action` is an edit or a file command.
+    pub(crate) pipe: Option<Box<FilePipe>>,
+    /// The loop whose condition this step is.
+    pub(crate) repeat: Option<Box<Repeat>>,
+    /// The commands that the simulated output is piped through.
     pub(super) filters: Vec<Filter>,
     /// The index of the step with which the runbook continues if this one fails. `None` stops the runbook.
     pub(crate) next_step_on_failure: Option<usize>,
@@ -65,12 +79,31 @@ pub(crate) struct RunbookStep {
 impl RunbookStep {
     /// Whether the command is known to leave the cluster as it is.
     pub(crate) fn only_reads(&self) -> bool {
-        self.action.only_prints() || harmless::is_reader(&self.name)
+        match &self.pipe {
+            Some(pipe) => !pipe.changes_cluster() && !self.writes_file(),
+            None => self.action.only_prints() || harmless::is_reader(&self.name),
+        }
+    }
+
+    pub(crate) fn writes_file(&self) -> bool {
+        self.pipe.as_ref().is_some_and(|pipe| pipe.written().next().is_some())
+    }
+
+    /// Whether this is a loop or a watch.
+    fn waits(&self) -> bool {
+        self.repeat.is_some() || self.action.is_watch()
+    }
+
+    /// Whether the command only looks, and its answer can change with time.
+    pub(crate) fn polls(&self) -> bool {
+        self.only_looks()
+            && self.pipe.is_none()
+            && (self.host.is_some() && self.name == "true" || !self.action.only_prints())
     }
 
     /// Whether the command neither changes the cluster nor waits for it.
     pub(crate) fn only_looks(&self) -> bool {
-        self.only_reads() || self.action.is_preview() || harmless::is_check(&self.name)
+        !self.waits() && (self.only_reads() || self.action.is_preview() || harmless::is_check(&self.name))
     }
 }
 
@@ -93,11 +126,17 @@ pub(crate) struct SyntaxError {
     pub(crate) help: String,
     /// Whether more text could correct the error, as with an open quote.
     is_incomplete: bool,
+    /// The quote or delimiter that is missing.
+    closing: Option<String>,
 }
 
 impl SyntaxError {
     fn new(line: usize, message: String, help: &str) -> SyntaxError {
-        SyntaxError { line, message, help: help.to_owned(), is_incomplete: false }
+        SyntaxError { line, message, help: help.to_owned(), is_incomplete: false, closing: None }
+    }
+
+    fn unclosed(line: usize, message: &str, closing: &str) -> SyntaxError {
+        SyntaxError { closing: Some(closing.to_owned()), ..SyntaxError::incomplete(line, message) }
     }
 
     fn incomplete(line: usize, message: &str) -> SyntaxError {
@@ -106,6 +145,11 @@ impl SyntaxError {
 }
 
 impl Runbook {
+    /// The variable that limits how long each later `until` or `while` loop runs.
+    pub(crate) const LOOP_TIMEOUT: &str = "LOOP_TIMEOUT";
+    /// The exit code of a loop that reaches that limit. Source: `timeout --help` of GNU coreutils.
+    pub(crate) const LOOP_TIMEOUT_EXIT_CODE: u8 = 124;
+
     /// Parses a runbook without a cluster. Commands that depend on a node list are left out, and the list itself fails
     /// if it is simulated.
     pub(crate) fn parse(text: &str) -> Runbook {
@@ -137,11 +181,15 @@ impl Runbook {
         expand::expand_runbook(start.unwrap_or(&Runbook::default()), text, cluster)
     }
 
-    /// The keys in the runbook's node selectors.
+    /// The keys of the node labels that the runbook selects by or shows.
     #[cfg(feature = "cli")]
     pub(crate) fn node_labels(&self) -> Vec<String> {
         let selectors = self.steps.iter().filter_map(|step| step.action.node_selector());
-        selectors.flat_map(|selector| selector.keys().map(str::to_owned)).collect_vec()
+        let mut keys = selectors.flat_map(|selector| selector.keys().map(str::to_owned)).collect_vec();
+        if self.steps.iter().any(|step| step.action.needs_all_labels()) {
+            keys.push(crate::config::selector::ALL_LABELS.to_owned());
+        }
+        keys
     }
 
     /// Whether a command sets or installs a Kubernetes version.
@@ -151,14 +199,6 @@ impl Runbook {
     }
 }
 
-/// The byte range of each top-level statement in `text`, without a trailing comment. `None` if the text ends inside a
-/// quote, a loop or a continued line.
-pub(crate) fn statement_ranges(text: &str) -> Option<Vec<Range<usize>>> {
-    let mut errors = Vec::new();
-    let ranges = parser::parse_script(text, 1, &mut errors).into_iter().map(|statement| statement.range);
-    errors.iter().all(|error| !error.is_incomplete).then(|| ranges.collect_vec())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -166,7 +206,8 @@ mod tests {
     #[test]
     fn a_runbook_that_is_parsed_line_by_line_equals_one_that_is_parsed_at_once() {
         let state = "N=a\nf() {\n  kubectl drain $1 || exit 1\n}\nf $N || true\nssh $N\nkubeadm version\nexit\n\
-                     fault node-power-off b\nsleep 1 &\nwait\nf \\\n  b\necho $M\n";
+                     fault node-power-off b\nsleep 1 &\nwait\nf \\\n  b\ncat <<E >f\n$N\nE\n\
+                     until ssh a true; do\nsleep 1\ndone\necho $M\n";
         for text in [state, include_str!("../../../../scenarios/runbooks/kubeadm.sh")] {
             let mut earlier = Runbook::default();
             for (end, _) in text.match_indices('\n') {

@@ -1,12 +1,12 @@
-//! Groups a runbook's tokens into statements: commands joined by `&&`, `for` loops and functions.
+//! Groups a runbook's tokens into statements: commands joined by `&&`, loops and functions.
 
 use std::iter::Peekable;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::lexer::{Token, tokenize};
-use super::word::{ShellWord, is_variable_name};
-use super::{MAX_DEPTH, SyntaxError};
+use super::lexer::{Token, tokenize_from};
+use super::word::{Document, ShellWord, is_variable_name};
+use super::{COPY_DELIMITER, MAX_DEPTH, SyntaxError};
 
 /// A shell statement of a runbook: commands joined by `&&`.
 #[derive(Clone, Debug)]
@@ -14,22 +14,51 @@ pub(super) struct Statement {
     pub(super) commands: Vec<ShellCommand>,
     /// The command after `||`.
     pub(super) handler: Option<ShellCommand>,
-    /// The files to which the commands redirect their output.
+    /// The files to which the commands redirect, other than a [`Pipe::output`].
     pub(super) files: Vec<ShellWord>,
     pub(super) range: Range<usize>,
     /// Whether the statement ends with `&`.
     pub(super) is_job: bool,
+    /// Where the command before the last `&&` ends.
+    pub(super) last_and: Option<usize>,
+}
+
+impl Statement {
+    /// The file's name and text, if the statement records what a session has read from disk for the next one.
+    pub(super) fn as_copy(&self) -> Option<(&ShellWord, &Document)> {
+        let [ShellCommand::Simple(pipe)] = &self.commands[..] else { return None };
+        let document = pipe.input.as_deref().filter(|it| it.delimiter.starts_with(COPY_DELIMITER))?;
+        let is_cat = pipe.filters.is_empty() && matches!(&pipe.words[..], [word] if word.is_keyword("cat"));
+        is_cat.then_some((pipe.output.as_ref()?, document))
+    }
+}
+
+/// A program and its arguments, and the commands that its output is piped through.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Pipe {
+    pub(super) words: Vec<ShellWord>,
+    pub(super) filters: Vec<Vec<ShellWord>>,
+    pub(super) input: Option<Box<Document>>,
+    /// The file that gets the output of the last command.
+    pub(super) output: Option<ShellWord>,
+    pub(super) appends: bool,
+}
+
+/// An `until` or `while` loop.
+#[derive(Clone, Debug)]
+pub(super) struct WaitLoop {
+    pub(super) line: usize,
+    pub(super) condition: Pipe,
+    pub(super) ends_on_success: bool,
+    pub(super) body: Vec<Statement>,
 }
 
 /// One command of a shell statement in a runbook.
 #[derive(Clone, Debug)]
 pub(super) enum ShellCommand {
-    /// A program and its arguments, which are never empty, and the commands that its output is piped through.
-    Simple {
-        words: Vec<ShellWord>,
-        filters: Vec<Vec<ShellWord>>,
-    },
+    Simple(Pipe),
     Loop(ForLoop),
+    Wait(WaitLoop),
     /// `{ ...; }`.
     Group {
         line: usize,
@@ -45,7 +74,8 @@ pub(super) enum ShellCommand {
 impl ShellCommand {
     pub(super) fn line(&self) -> usize {
         match self {
-            Self::Simple { words, .. } => words.first().map_or(1, |word| word.line),
+            Self::Simple(pipe) => pipe.words.first().map_or(1, |word| word.line),
+            Self::Wait(wait) => wait.line,
             Self::Loop(ForLoop { line, .. }) | Self::Group { line, .. } | Self::Function { line, .. } => *line,
         }
     }
@@ -62,7 +92,7 @@ pub(super) struct ForLoop {
 
 /// Parses runbook `text` into shell statements. Its first line has the number `first_line`.
 pub(super) fn parse_script(text: &str, first_line: usize, errors: &mut Vec<SyntaxError>) -> Vec<Statement> {
-    parse_tokens(tokenize(text, first_line, errors), first_line, errors)
+    parse_tokens(tokenize_from(text, 0, first_line, errors), first_line, errors)
 }
 
 pub(super) fn parse_tokens(tokens: Vec<(Token, usize)>, line: usize, errors: &mut Vec<SyntaxError>) -> Vec<Statement> {
@@ -88,6 +118,8 @@ impl Parser<'_> {
         self.line = line;
         if let Token::Word(word) | Token::Redirection { target: word, .. } = &token {
             self.end_offset = word.byte_range.end;
+        } else if let Token::Document(document) = &token {
+            self.end_offset = document.word.byte_range.end;
         } else if let Token::Background(end) = token {
             self.end_offset = end;
         }
@@ -99,7 +131,11 @@ impl Parser<'_> {
     }
 
     fn peek_word(&mut self) -> Option<&ShellWord> {
-        let (Token::Word(word) | Token::Redirection { target: word, .. }, _) = self.tokens.peek()? else { return None };
+        let (token, _) = self.tokens.peek()?;
+        if let Token::Document(document) = token {
+            return Some(&document.word);
+        }
+        let (Token::Word(word) | Token::Redirection { target: word, .. }) = token else { return None };
         Some(word)
     }
 
@@ -108,16 +144,26 @@ impl Parser<'_> {
     }
 
     /// Takes the words and redirections of one command.
-    fn take_words(&mut self) -> Vec<ShellWord> {
-        let (mut words, mut redirects_stdout) = (Vec::new(), false);
-        while let Some(token) = self.next_if(|next| matches!(next, Token::Word(_) | Token::Redirection { .. })) {
-            if let Token::Redirection { target, is_file, is_stdout } = token {
-                self.files.extend(is_file.then_some(target));
+    fn take_words(&mut self) -> Pipe {
+        let mut pipe = Pipe::default();
+        let mut redirects_stdout = false;
+        while let Some(token) =
+            self.next_if(|next| matches!(next, Token::Word(_) | Token::Redirection { .. } | Token::Document(_)))
+        {
+            if let Token::Redirection { target, is_file, is_stdout, appends } = token {
+                if is_file && is_stdout {
+                    self.files.extend(pipe.output.replace(target));
+                    pipe.appends = appends;
+                } else if is_file {
+                    self.files.push(target);
+                }
                 redirects_stdout |= is_stdout;
+            } else if let Token::Document(document) = token {
+                pipe.input = Some(document);
             } else if let Token::Word(word) = token {
                 // `function NAME {` ends at the brace.
-                let names_function = words.first().is_some_and(|first: &ShellWord| first.is_keyword("function"));
-                words.push(word);
+                let names_function = pipe.words.first().is_some_and(|first| first.is_keyword("function"));
+                pipe.words.push(word);
                 if names_function {
                     break;
                 }
@@ -126,7 +172,7 @@ impl Parser<'_> {
         if redirects_stdout && matches!(self.tokens.peek(), Some((Token::Pipe, _))) {
             self.report_error(self.line, "the output is both redirected and piped", "remove the redirection");
         }
-        words
+        pipe
     }
 
     /// Skips newlines and semicolons, and returns whether a token follows.
@@ -161,7 +207,9 @@ impl Parser<'_> {
         if !self.eat_keyword(closing) {
             self.errors.push(SyntaxError::incomplete(line, &format!("the {what} has no `{closing}`")));
         }
-        if !self.take_words().is_empty() || matches!(self.tokens.peek(), Some((Token::Pipe, _))) {
+        let rest = self.take_words();
+        self.files.extend(rest.output);
+        if !rest.words.is_empty() || rest.input.is_some() || matches!(self.tokens.peek(), Some((Token::Pipe, _))) {
             self.report_error(self.line, "expected the end of the command", "start the next command on a new line");
         }
         Some(body)
@@ -171,7 +219,9 @@ impl Parser<'_> {
         let start = self.peek_word().map(|word| word.byte_range.start).unwrap_or(self.end_offset);
         let outer_files = self.files.len();
         let mut commands = Vec::from_iter(self.parse_command());
+        let mut last_and = None;
         while self.eat(&Token::And) && self.expect_command_after("&&") {
+            last_and = Some(self.end_offset);
             commands.extend(self.parse_command());
         }
         let mut handler = None;
@@ -188,7 +238,8 @@ impl Parser<'_> {
             self.report_error(self.line, "expected the end of the command", "start the next command on a new line");
             while self.next_if(|next| *next != Token::Separator).is_some() {}
         }
-        Statement { commands, handler, files: self.files.split_off(outer_files), range: start..self.end_offset, is_job }
+        let files = self.files.split_off(outer_files);
+        Statement { commands, handler, files, range: start..self.end_offset, is_job, last_and }
     }
 
     /// Whether more text follows the shell operator that was just consumed. Reports an error if not.
@@ -206,24 +257,52 @@ impl Parser<'_> {
             let line = self.line;
             return Some(ShellCommand::Group { line, body: self.parse_body(line, "group", "}")? });
         }
-        let words = self.take_words();
-        let Some(first) = words.first() else {
+        let is_until = self.eat_keyword("until");
+        if is_until || self.eat_keyword("while") {
+            return self.parse_wait(is_until).map(ShellCommand::Wait);
+        }
+        let pipe = self.take_words();
+        let Some(first) = pipe.words.first() else {
             let line = self.tokens.peek().map_or(self.line, |(_, line)| *line);
             let help = "put the operator at the end of a command";
             self.report_error(line, "expected a command before the operator", help);
             return None;
         };
-        if ["for", "while", "until"].iter().any(|keyword| first.is_keyword(keyword)) {
-            return self.parse_loop(&words).map(ShellCommand::Loop);
+        if first.is_keyword("for") {
+            return self.parse_loop(&pipe.words).map(ShellCommand::Loop);
         }
         if self.eat(&Token::Parentheses) || first.is_keyword("function") {
-            return self.parse_function(&words);
+            return self.parse_function(&pipe.words);
         }
-        let mut filters = Vec::new();
+        Some(ShellCommand::Simple(self.parse_filters(pipe)))
+    }
+
+    /// Adds the commands after each `|` to `pipe`.
+    fn parse_filters(&mut self, mut pipe: Pipe) -> Pipe {
         while self.eat(&Token::Pipe) && self.expect_command_after("|") {
-            filters.push(self.take_words());
+            let next = self.take_words();
+            if next.input.is_some() {
+                self.report_error(self.line, "the command reads both a pipe and a here-document", "remove one of them");
+            }
+            pipe.filters.push(next.words);
+            pipe.output = next.output;
+            pipe.appends = next.appends;
         }
-        Some(ShellCommand::Simple { words, filters })
+        pipe
+    }
+
+    /// Parses what follows `until` or `while`.
+    fn parse_wait(&mut self, is_until: bool) -> Option<WaitLoop> {
+        const HELP: &str = "write `until COMMAND; do sleep 5; done`, with one loop for each condition";
+        let line = self.line;
+        let ends_on_success = is_until != self.eat_keyword("!");
+        let first = self.take_words();
+        let condition = self.parse_filters(first);
+        if condition.words.is_empty() || self.next_if(|next| *next != Token::Separator).is_some() {
+            self.report_error(line, "the loop's condition must be one command", HELP);
+            while self.next_if(|next| *next != Token::Separator).is_some() {}
+        }
+        Some(WaitLoop { line, condition, ends_on_success, body: self.parse_do(line, HELP)? })
     }
 
     /// Parses the body of the function that `header` names.
@@ -258,18 +337,22 @@ impl Parser<'_> {
             _ => None,
         };
         if items.is_none() {
-            let help = format!("{FOR_LOOP_USAGE_HELP}, and wait with `kubectl wait`");
-            self.report_error(line, "only `for` loops over a list are supported", &help);
+            self.report_error(line, "only `for` loops over a list are supported", FOR_LOOP_USAGE_HELP);
         }
+        let body = self.parse_do(line, FOR_LOOP_USAGE_HELP)?;
+        let variable = variable.unwrap_or_default().to_owned();
+        Some(ForLoop { line, variable, items: items.map(<[ShellWord]>::to_vec), body })
+    }
+
+    /// Parses `do ... done`.
+    fn parse_do(&mut self, line: usize, help: &str) -> Option<Vec<Statement>> {
         if !self.skip_separators() {
             self.errors.push(SyntaxError::incomplete(line, "the loop has no `do`"));
             return None;
         }
         if !self.eat_keyword("do") {
-            self.report_error(line, "the loop has no `do`", FOR_LOOP_USAGE_HELP);
+            self.report_error(line, "the loop has no `do`", help);
         }
-        let body = self.parse_body(line, "loop", "done")?;
-        let variable = variable.unwrap_or_default().to_owned();
-        Some(ForLoop { line, variable, items: items.map(<[ShellWord]>::to_vec), body })
+        self.parse_body(line, "loop", "done")
     }
 }

@@ -1,6 +1,6 @@
 //! Splits a shell script that is not a runbook, such as a preStop hook, into its commands without expanding them.
 
-use super::lexer::{Token, tokenize};
+use super::lexer::{Token, tokenize_plain};
 use super::word::{ShellWord, WordPart};
 
 /// Stands in a word for a part whose value only a shell could tell.
@@ -45,7 +45,7 @@ impl PlainScript {
         // Unlike a runbook, such a script does not end its lines with a carriage return.
         let text = text.replace('\r', "\u{fffd}") + "\n";
         let mut errors = Vec::new();
-        let tokens = tokenize(&text, 1, &mut errors);
+        let tokens = tokenize_plain(&text, &mut errors);
         let mut reader = Reader::default();
         for (index, (token, line)) in tokens.iter().enumerate() {
             let ends_line = tokens.get(index + 1).is_none_or(|(_, next)| next > line);
@@ -77,7 +77,7 @@ impl Reader {
     fn read(&mut self, token: &Token, ends_line: bool) {
         match token {
             Token::Word(word) => self.add_word(word),
-            Token::Redirection { .. } => self.has_begun = true,
+            Token::Redirection { .. } | Token::Document(_) => self.has_begun = true,
             Token::Parentheses => {
                 self.is_doubtful = true;
                 self.current.words.clear();

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::lexer::Token;
-use super::parser::{ShellCommand, Statement, parse_script};
+use super::parser::{Pipe, ShellCommand, Statement, parse_script};
 use super::word::{ShellWord, WordPart};
 use super::{MAX_RUNBOOK_BYTES, Runbook};
 use crate::base::{Collect, DynSort};
@@ -47,9 +47,10 @@ impl<'s> Variables<'s> {
             self.used_words.extend(&statement.files);
             for command in statement.commands.iter().chain(&statement.handler) {
                 match command {
-                    ShellCommand::Simple { words, filters } => {
-                        self.add_command(words);
-                        self.used_words.extend(filters.iter().flatten());
+                    ShellCommand::Simple(pipe) => self.add_pipe(pipe),
+                    ShellCommand::Wait(wait) => {
+                        self.add_pipe(&wait.condition);
+                        self.add(&wait.body);
                     }
                     ShellCommand::Loop(repeated) => {
                         self.used_words.extend(repeated.items.iter().flatten());
@@ -62,6 +63,12 @@ impl<'s> Variables<'s> {
         }
     }
 
+    fn add_pipe(&mut self, pipe: &'s Pipe) {
+        self.add_command(&pipe.words);
+        self.used_words.extend(pipe.filters.iter().flatten().chain(&pipe.output));
+        self.used_words.extend(pipe.input.as_ref().map(|document| &document.word));
+    }
+
     /// Only words before the program, or after a builtin such as `export`, are assignments.
     fn add_command(&mut self, words: &'s [ShellWord]) {
         let is_export = words.first().is_some_and(ShellWord::is_declaration);
@@ -70,7 +77,7 @@ impl<'s> Variables<'s> {
         let is_prefix = |word: &&ShellWord| is_export || is_sudo(word) || word.assigned_name().is_some();
         let (prefix, command) = words.split_at(words.iter().take_while(is_prefix).count());
         for (name, word) in prefix.iter().filter_map(|word| Some((word.assigned_name()?, word))) {
-            if runs_command(word) {
+            if runs_command(word) || name == Runbook::LOOP_TIMEOUT {
                 self.used_words.push(word);
             } else {
                 self.assignments.entry(name).or_default().push(word);

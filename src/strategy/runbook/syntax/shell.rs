@@ -1,13 +1,15 @@
 //! The state of a shell while a runbook is expanded, and the builtins that change it.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use super::Runbook;
 use super::parser::Statement;
 use super::word::ARGUMENTS;
-use crate::strategy::runbook::tools::UsageError;
+use crate::strategy::runbook::tools::{UsageError, files};
 
-/// The operator's shell, or one that `ssh` starts for a command.
+/// The operator's shell, or one that `ssh`, `sh -c` or `watch` starts for a command.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shell {
     pub(super) variables: BTreeMap<String, Variable>,
@@ -29,6 +31,13 @@ pub(super) struct Shell {
     pub(super) ssh_depth: usize,
     /// The number of root shells that `sudo -i` has opened on the node. Each needs its own `exit`.
     pub(super) root_shells: usize,
+    /// Where `cd` has led on the operator's machine, from the working directory.
+    pub(super) directory: PathBuf,
+    previous_directory: PathBuf,
+    /// The files that a session has recorded for the next statement.
+    pub(super) copies: Arc<files::Files>,
+    /// Whether `watch` has started this shell.
+    pub(super) is_watching: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -57,10 +66,33 @@ pub(super) struct Ending {
 }
 
 impl Shell {
-    /// The shell that an `ssh` command, which ends at `end_offset`, starts on `host`.
-    pub(super) fn remote(&self, host: String, end_offset: usize) -> Shell {
-        let (host, outermost_ssh_end_offset) = (Some(host), Some(end_offset));
-        Shell { host, outermost_ssh_end_offset, ssh_depth: self.ssh_depth + 1, ..Shell::default() }
+    /// The shell that a command, which ends at `end_offset`, starts on `host`.
+    pub(super) fn child(&self, host: Option<String>, end_offset: usize) -> Shell {
+        let mut child = Shell {
+            host,
+            outermost_ssh_end_offset: Some(end_offset),
+            ssh_depth: self.ssh_depth + 1,
+            directory: self.directory.clone(),
+            copies: Arc::clone(&self.copies),
+            ..Shell::default()
+        };
+        if let Some(timeout) = self.variables.get(Runbook::LOOP_TIMEOUT) {
+            child.variables.insert(Runbook::LOOP_TIMEOUT.to_owned(), timeout.clone());
+        }
+        child
+    }
+
+    /// `cd`. The working directory stands for the home directory.
+    pub(super) fn change_directory(&mut self, arguments: &[String]) -> Result<(), UsageError> {
+        let next = match arguments.last().map_or("~", String::as_str) {
+            "-" => self.previous_directory.clone(),
+            name => files::resolve(&self.directory, name),
+        };
+        if next.as_os_str().len() > files::MAX_PATH_BYTES {
+            return Err(UsageError::new("the directory's name is too long", "leave out the `cd`"));
+        }
+        self.previous_directory = std::mem::replace(&mut self.directory, next);
+        Ok(())
     }
 
     /// Records an assignment, and returns the variable.

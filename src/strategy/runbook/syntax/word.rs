@@ -36,6 +36,18 @@ pub(super) enum WordPart {
     Array(Vec<ShellWord>),
 }
 
+/// A here-document.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Document {
+    /// The parts are those of the body, and the position is that of `<<EOF`.
+    pub(super) word: ShellWord,
+    pub(super) delimiter: String,
+    /// The lines of the body and of the closing delimiter.
+    pub(super) lines: Range<usize>,
+    pub(super) is_quoted: bool,
+    pub(super) strips_tabs: bool,
+}
+
 /// The name of the array that holds `$1`, `$2` and so on.
 pub(super) const ARGUMENTS: &str = "@";
 

@@ -18,7 +18,7 @@ impl UsageError {
     /// Returns the error for a command, flag or value `argument` that is not in `supported_arguments`. The message
     /// quotes `command_text`, such as `kubectl drain --foo` for the word `--foo`.
     pub(super) fn unsupported_argument(command_text: &str, argument: &str, supported_arguments: &[&str]) -> UsageError {
-        let message = format!("`{command_text}` is not supported in a runbook");
+        let message = format!("`{command_text}` is not supported");
         if let Some(help) = super::unavailable::explain(command_text, supported_arguments) {
             return UsageError::new(message, help);
         }

@@ -1,6 +1,7 @@
 //! The commands that may follow a `|`, in the forms that are commonly applied to kubectl's output.
 
 use super::arguments::UsageError;
+use super::unavailable;
 use crate::base::Collect;
 
 /// The longest `grep` pattern, in bytes. It bounds the time that a search takes.
@@ -9,7 +10,7 @@ const MAX_PATTERN_BYTES: usize = 256;
 const REGEX_OPERATORS: &str = "\\*+?[](){}^$|\n";
 
 const USAGE: [(&str, &str); 10] = [
-    ("grep", "grep [-viwEF] PATTERN, with no operators but `.`, `^`, `$` and, with -E, `|`"),
+    ("grep", "grep [-cqviwEF] [-A N] [-B N] PATTERN, with no operators but `.`, `^`, `$` and, with -E, `|`"),
     ("awk", "awk '{print $N}' or awk 'NR>1 {print $N}'"),
     ("cut", "cut -d CHARACTER -f N"),
     ("sed", "sed 1d or sed 's/TEXT//'"),
@@ -42,6 +43,7 @@ pub(crate) enum Filter {
     CountLines,
     /// `xargs`.
     Join,
+    /// Also a pager.
     Tee,
 }
 
@@ -51,6 +53,11 @@ pub(crate) struct Grep {
     inverts: bool,
     ignores_case: bool,
     whole_words: bool,
+    is_quiet: bool,
+    counts: bool,
+    /// The lines of context.
+    before: usize,
+    after: usize,
 }
 
 /// ASCII text in which `None` matches any character.
@@ -67,22 +74,32 @@ pub(crate) struct Filtered {
     pub(crate) has_failed: bool,
 }
 
+pub(crate) fn is_log(path: &str) -> bool {
+    [".log", ".txt"].iter().any(|ending| path.ends_with(ending))
+        || ["/dev/null", "/dev/stdout", "/dev/stderr"].contains(&path)
+}
+
 /// Refuses a file whose content could matter, such as a kubeconfig or a static pod manifest.
 pub(crate) fn check_log_file(path: &str) -> Result<(), UsageError> {
-    let is_log = [".log", ".txt"].iter().any(|ending| path.ends_with(ending));
-    if is_log || ["/dev/null", "/dev/stdout", "/dev/stderr"].contains(&path) {
+    if is_log(path) {
         return Ok(());
     }
-    let help = "files are not simulated, and a program could read this one; remove the redirection, or write to \
-                /dev/null or to a name that ends in .log or .txt";
-    Err(UsageError::new(format!("writing to `{path}` is not supported in a runbook"), help))
+    let help = "only what `cat`, `echo` and `kubectl --dry-run` write to your own folder is kept, and a program could \
+                read this one; remove the redirection, or write to /dev/null or to a name that ends in .log or .txt";
+    let help = unavailable::explain_file(&[path.to_owned()]).unwrap_or(help);
+    Err(UsageError::new(format!("writing to `{path}` is not supported"), help))
+}
+
+pub(crate) fn not_pipeable() -> UsageError {
+    let help = "pipe one command into `tee FILE.log`, or filter one that only reads, such as `kubectl get`";
+    UsageError::new("the output of this command cannot be piped", help)
 }
 
 pub(crate) fn apply(filters: &[Filter], input: &str) -> Filtered {
     let mut filtered = Filtered { text: input.to_owned(), has_failed: false };
     for filter in filters {
+        filtered.has_failed |= filter.error_on(&filtered.text).is_some();
         filtered.text = filter.apply(&filtered.text);
-        filtered.has_failed |= matches!(filter, Filter::Grep(_)) && filtered.text.is_empty();
     }
     filtered
 }
@@ -106,6 +123,8 @@ pub(crate) fn may_match_unknown(filters: &[Filter], names: &[&str], words: &[Str
 }
 
 impl Filter {
+    pub(crate) const NO_MATCH: &str = "grep: no line matches";
+
     pub(crate) fn parse(words: &[String]) -> Result<Filter, UsageError> {
         let words = words.iter().map(String::as_str).collect_vec();
         let (program, arguments) = words.split_first().map_or(("", &[][..]), |(program, rest)| (*program, rest));
@@ -113,10 +132,9 @@ impl Filter {
             return check_log_file(file).map(|()| Filter::Tee);
         }
         Filter::parse_form(program, arguments).ok_or_else(|| match USAGE.iter().find(|(name, _)| *name == program) {
-            Some((_, usage)) => UsageError::new(
-                format!("this form of `{program}` is not supported in a runbook"),
-                format!("use {usage}"),
-            ),
+            Some((_, usage)) => {
+                UsageError::new(format!("this form of `{program}` is not supported"), format!("use {usage}"))
+            }
             None => UsageError::unsupported_argument(&format!("| {program}"), program, &USAGE.map(|(name, _)| name)),
         })
     }
@@ -126,7 +144,9 @@ impl Filter {
         let joined = arguments.concat();
         let lines = || joined.strip_prefix("-n").or(joined.strip_prefix('-').filter(|_| arguments.len() == 1));
         Some(match (program, arguments) {
-            ("grep", [flags @ .., pattern]) => Filter::Grep(Grep::parse(flags, pattern)?),
+            ("grep", _) => Filter::Grep(Grep::parse(arguments)?),
+            ("more" | "less" | "cat", []) | ("less", ["-S" | "-R"]) => Filter::Tee,
+            ("head" | "tail", []) => return Filter::parse_form(program, &["-10"]),
             ("awk", [script]) => {
                 let script = script.replace(' ', "");
                 let action = script.strip_prefix("NR>1").unwrap_or(&script);
@@ -168,14 +188,19 @@ impl Filter {
         matches!(self, Filter::Tee)
     }
 
-    fn apply(&self, input: &str) -> String {
+    /// The error of a `grep` that selects no line.
+    pub(crate) fn error_on(&self, input: &str) -> Option<&'static str> {
+        matches!(self, Filter::Grep(grep) if !input.lines().any(|line| grep.selects(line))).then_some(Filter::NO_MATCH)
+    }
+
+    pub(crate) fn apply(&self, input: &str) -> String {
         let lines = input.lines();
         let kept: Vec<String> = match self {
             Filter::Tee => return input.to_owned(),
             Filter::Translate(from, to) => return input.replace(*from, &to.to_string()),
             Filter::CountLines => vec![input.matches('\n').count().to_string()],
             Filter::Join => vec![input.split_whitespace().collect_vec().join(" ")],
-            Filter::Grep(grep) => lines.filter(|line| grep.selects(line)).map(str::to_owned).collect_vec(),
+            Filter::Grep(grep) => grep.output(&lines.collect_vec()),
             Filter::Field { number, skips_header } => {
                 let field = |line: &str| line.split_whitespace().nth(number - 1).unwrap_or_default().to_owned();
                 lines.skip(usize::from(*skips_header)).map(field).collect_vec()
@@ -196,16 +221,63 @@ impl Filter {
 }
 
 impl Grep {
-    fn parse(flags: &[&str], pattern: &str) -> Option<Grep> {
-        let letters = flags.iter().map(|flag| flag.strip_prefix('-').filter(|it| !it.is_empty()));
-        let letters = letters.collect::<Option<String>>()?;
+    fn parse(arguments: &[&str]) -> Option<Grep> {
+        let mut letters = String::new();
+        let mut operands = Vec::new();
+        let mut before = 0;
+        let mut after = 0;
+        let mut words = arguments.iter().copied();
+        while let Some(word) = words.next() {
+            let Some(flags) = word.strip_prefix('-').filter(|it| !it.is_empty()) else {
+                operands.push(word);
+                continue;
+            };
+            let (switches, context) = flags.split_at(flags.find(['A', 'B', 'C']).unwrap_or(flags.len()));
+            letters += switches;
+            if let Some((side, count)) = context.split_at_checked(1) {
+                let count = if count.is_empty() { words.next()? } else { count }.parse().ok()?;
+                before = if side == "A" { before } else { count };
+                after = if side == "B" { after } else { count };
+            }
+        }
+        let [pattern] = operands[..] else { return None };
         let has = |letter| letters.contains(letter);
-        let is_known = letters.chars().all(|letter| "viwEF".contains(letter)) && !(has('E') && has('F'));
+        let is_known = letters.chars().all(|letter| "cqviwEF".contains(letter)) && !(has('E') && has('F'));
         (is_known && !pattern.starts_with('-') && pattern.len() <= MAX_PATTERN_BYTES).then_some(())?;
         let pattern = if has('i') { pattern.to_ascii_lowercase() } else { pattern.to_owned() };
         let patterns = pattern.split(|c| c == '|' && has('E')).map(|text| Pattern::parse(text, has('F')));
         let patterns = patterns.collect::<Option<_>>()?;
-        Some(Grep { patterns, inverts: has('v'), ignores_case: has('i'), whole_words: has('w') })
+        Some(Grep {
+            patterns,
+            inverts: has('v'),
+            ignores_case: has('i'),
+            whole_words: has('w'),
+            is_quiet: has('q'),
+            counts: has('c'),
+            before,
+            after,
+        })
+    }
+
+    fn output(&self, lines: &[&str]) -> Vec<String> {
+        let selected = (0..lines.len()).filter(|index| self.selects(lines[*index]));
+        if self.is_quiet {
+            return Vec::new();
+        }
+        if self.counts {
+            return vec![selected.count().to_string()];
+        }
+        let mut output = Vec::new();
+        let mut end = 0;
+        for index in selected {
+            let start = index.saturating_sub(self.before).max(end);
+            if start > end && end > 0 && self.before.max(self.after) > 0 {
+                output.push("--".to_owned());
+            }
+            end = self.after.saturating_add(index + 1).min(lines.len());
+            output.extend(lines[start..end].iter().map(|line| (*line).to_owned()));
+        }
+        output
     }
 
     fn selects(&self, line: &str) -> bool {

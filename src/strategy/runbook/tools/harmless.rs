@@ -57,7 +57,7 @@ pub(super) fn parse(program: &str, arguments: &[String]) -> Result<Option<&'stat
         ["date", ref rest @ ..] if rest.iter().all(only_formats) => Ok(Some("date")),
         ["date", ..] => Err(UsageError::new("this form of `date` could set the clock", "use `date [-u] [+FORMAT]`")),
         ["printf", first, ..] if first.starts_with("-v") => {
-            Err(UsageError::new("`printf -v` is not supported in a runbook", "write NAME=VALUE"))
+            Err(UsageError::new("`printf -v` is not supported", "write NAME=VALUE"))
         }
         ["printf", ..] => Ok(Some("printf")),
         ["hostname"] => Ok(Some("hostname")),
@@ -71,4 +71,9 @@ pub(crate) fn is_reader(name: &str) -> bool {
 
 pub(crate) fn is_check(name: &str) -> bool {
     CHECKS.contains(&name)
+}
+
+/// Whether the real command can fail during an upgrade, although it always succeeds here.
+pub(crate) fn hides_failure(name: &str) -> bool {
+    ["systemctl status", "crictl ps", "kubectl cluster-info", "kubeadm upgrade diff"].contains(&name)
 }

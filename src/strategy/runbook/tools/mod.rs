@@ -2,25 +2,28 @@
 
 mod apt;
 mod arguments;
-mod etcdctl;
+pub(crate) mod edit;
+pub(super) mod etcdctl;
+pub(crate) mod files;
 pub(super) mod filters;
 pub(super) mod harmless;
 mod health_job;
 mod kops;
 mod kubeadm;
-mod kubectl;
+pub(super) mod kubectl;
 pub(super) mod node_list;
 pub(super) mod ssh;
 mod static_pods;
 mod systemd;
 mod unavailable;
 
-pub(super) use arguments::UsageError;
+pub(crate) use arguments::UsageError;
 pub(crate) use kubectl::PodOverrides;
 
 use super::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
+use super::objects::ObjectUse;
 use crate::base::{Span, Time};
 use crate::config::quantity;
 use crate::config::selector::Selector;
@@ -30,7 +33,7 @@ use RunbookCommandKind::*;
 use arguments::CommandArguments;
 
 /// The programs that a runbook can call. The error for an unknown command takes its suggestions from this list.
-const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 18] = [
+const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 21] = [
     "kubectl",
     "kops",
     "ssh",
@@ -48,6 +51,9 @@ const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 18] = [
     "wait",
     "fault",
     "echo",
+    "cat",
+    "ls",
+    "watch",
     "true",
 ];
 
@@ -60,6 +66,9 @@ pub(crate) enum RunbookCommandKind {
     Wait,
     Fault(FaultId),
     Kubectl(kubectl::KubectlCommand),
+    /// A kubectl command that is worked out before the run.
+    Edit(edit::Edit),
+    File(files::FileCommand),
     /// `$(kubectl get nodes ...)`.
     NodeList(node_list::NodeList),
     Kops(kops::KopsCommand),
@@ -68,6 +77,34 @@ pub(crate) enum RunbookCommandKind {
 }
 
 impl RunbookCommandKind {
+    pub(crate) fn edit(&self) -> Option<&edit::Edit> {
+        if let Edit(edit) = self { Some(edit) } else { None }
+    }
+
+    pub(crate) fn file_command(&self) -> Option<&files::FileCommand> {
+        if let File(command) = self { Some(command) } else { None }
+    }
+
+    /// What a simulated command, such as `kubectl scale`, does to the objects.
+    pub(crate) fn as_edit(&self) -> Option<edit::Edit> {
+        if let Kubectl(command) = self { command.as_edit() } else { None }
+    }
+
+    pub(crate) fn object_use(&self) -> ObjectUse {
+        if let Kubectl(command) = self { command.object_use() } else { ObjectUse::Nothing }
+    }
+
+    /// Whether the command can show or depend on any label of a node.
+    #[cfg(feature = "cli")]
+    pub(super) fn needs_all_labels(&self) -> bool {
+        let shows = matches!(self, Kubectl(command) if command.shows_node_labels());
+        shows || self.edit().is_some() || self.node_edit().is_some() || self.object_use() > ObjectUse::Nothing
+    }
+
+    pub(crate) fn is_watch(&self) -> bool {
+        matches!(self, Kubectl(command) if command.is_watch())
+    }
+
     /// Whether this is a `kubeadm upgrade` that installs kubeadm's version of etcd.
     pub(crate) const fn upgrades_etcd(&self) -> bool {
         matches!(self, Self::OnNode(NodeAction::Kubeadm(kubeadm::KubeadmCommand::Upgrade(it))) if it.upgrades_etcd)
@@ -95,7 +132,7 @@ pub(super) fn parse_command(words: &[String], has_host: bool) -> Result<(String,
     let action = match program {
         "true" | ":" => Nothing,
         "echo" => Echo(rest.join(" ")),
-        "sleep" => Sleep(parse_sleep_duration(&mut arguments)?),
+        "sleep" => Sleep(parse_duration(program, &arguments.take_operands(1..=1, "one duration")?.concat())?),
         "wait" => arguments.expect_end().map(|()| Wait)?,
         "kubectl" => Kubectl(kubectl::parse_kubectl(&mut arguments)?),
         "kops" => Kops(kops::parse_kops(&mut arguments)?),
@@ -128,17 +165,19 @@ pub(super) fn program_name(path: &str) -> &str {
     DIRECTORIES.iter().find_map(|directory| path.strip_prefix(directory)).unwrap_or(path)
 }
 
-fn parse_sleep_duration(arguments: &mut CommandArguments) -> Result<Span, UsageError> {
-    let text = arguments.take_operands(1..=1, "one duration")?.concat();
+/// Reads the duration that `name` is given. The default unit is seconds.
+pub(super) fn parse_duration(name: &str, text: &str) -> Result<Span, UsageError> {
     let unit = if text.ends_with(|c: char| c.is_ascii_digit()) { "s" } else { "" };
-    quantity::span(&(text + unit)).map_err(|why| UsageError::new("invalid duration for `sleep`", why))
+    quantity::span(&format!("{text}{unit}"))
+        .map_err(|why| UsageError::new(format!("invalid duration for `{name}`"), why))
 }
 
 impl RunbookCommandKind {
     /// Starts the command. `host` is the node that `ssh` has connected to.
     pub(super) fn start(&self, host: Option<NodeId>, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         match self {
-            Nothing => Ok(None),
+            Edit(edit) if edit.needs_api() => context.require_api_available().map(|()| None),
+            Nothing | Edit(_) | File(_) => Ok(None),
             Echo(text) => {
                 context.print(text);
                 Ok(None)
@@ -172,7 +211,8 @@ impl RunbookCommandKind {
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     pub(crate) fn is_disruptive(&self) -> bool {
         match self {
-            Nothing | Echo(_) | Sleep(_) | Wait | NodeList(_) | OnNode(NodeAction::Apt(_)) => false,
+            Nothing | Echo(_) | Sleep(_) | Wait | NodeList(_) | File(_) | OnNode(NodeAction::Apt(_)) => false,
+            Edit(edit) => !edit.only_prints(),
             Fault(_) | OnNode(NodeAction::StaticPod(_)) => true,
             Kubectl(command) => command.is_disruptive(),
             Kops(command) => command.replaces_nodes(),
@@ -204,9 +244,10 @@ impl RunbookCommandKind {
     /// `--drain-timeout` for kOps. `None` for other commands.
     pub(crate) fn timeout_flag(&self) -> Option<&'static str> {
         match self {
+            Kubectl(command) if command.is_watch() => Some("--request-timeout"),
             Kubectl(command) => command.has_timeout_flag().then_some("--timeout"),
             Kops(command) => matches!(command, kops::KopsCommand::RollingUpdate { .. }).then_some("--drain-timeout"),
-            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | NodeList(_) | OnNode(_) => None,
+            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | NodeList(_) | OnNode(_) | Edit(_) | File(_) => None,
         }
     }
 
@@ -224,7 +265,7 @@ impl RunbookCommandKind {
         match self {
             NodeList(list) => Some(&list.selector),
             Kubectl(command) => command.node_selector(),
-            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | Kops(_) | OnNode(_) => None,
+            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | Kops(_) | OnNode(_) | Edit(_) | File(_) => None,
         }
     }
 

@@ -3,10 +3,16 @@
 /// Commands, as a usage error quotes them, and the help for each group.
 const REASONS: &[(&[&str], &str)] = &[
     (
-        &["kubectl apply", "kubectl create", "kubectl replace", "kubectl edit", "kubectl patch", "kubectl set"],
-        "objects are read once, before the simulation starts; edit the manifests or the scenario and start again \
-         (in a lab's shell, type `reload`), or use `kubectl scale` or `kubectl rollout restart`",
+        &["kubectl edit"],
+        "use `kubectl patch` or `kubectl apply`; in `rollproof shell`, `kubectl edit KIND NAME` alone on a line opens \
+         the editor that KUBE_EDITOR named when the shell started",
     ),
+    (
+        &["| kubectl", "| k"],
+        "`kubectl apply -f -` reads only from `cat`, `echo` and `kubectl --dry-run`; change a live object with \
+         `kubectl patch`",
+    ),
+    (&["timeout"], "use the command's `--timeout`, or set LOOP_TIMEOUT=5m before a loop"),
     (
         &["kubectl logs", "kubectl exec", "kubectl attach", "kubectl debug", "kubectl port-forward", "kubectl cp"],
         "simulated containers run no programs; use `kubectl describe pod`, or `kubectl get events` to see them start, \
@@ -23,19 +29,6 @@ const REASONS: &[(&[&str], &str)] = &[
         "addresses are not simulated; `kubectl get pods -n kube-system` shows a self-hosted control plane",
     ),
     (
-        &["kubectl get -o yaml", "kubectl get -o json"],
-        "only a few fields of each object are simulated; `kubectl describe` shows them, and `etcdctl snapshot save` \
-         makes a backup",
-    ),
-    (
-        &["kubectl get -w", "kubectl get --watch", "watch"],
-        "a watch never returns; repeat the command after `sleep`, or use `kubectl wait` or `kubectl get events`",
-    ),
-    (
-        &["kubectl get rs", "kubectl get replicaset", "kubectl get replicasets"],
-        "simulated ReplicaSets have no names; `kubectl describe deployment` counts the updated pods",
-    ),
-    (
         &["kops get cluster", "kops get clusters"],
         "the cluster's name, cloud and zone names are not simulated; use `kops get ig` or `kops validate cluster`",
     ),
@@ -49,8 +42,9 @@ const REASONS: &[(&[&str], &str)] = &[
          finds it",
     ),
     (
-        &["ls", "cat", "less", "more", "pager", "vi", "vim", "nano", "cp"],
-        "no command can read or write your files; use another terminal, or `kubectl get all` to list the cluster",
+        &["pager", "vi", "vim", "nano", "cp", "sed", "touch"],
+        "no command changes your files, and nodes have none; use another terminal, `cat > FILE <<EOF` for a file in \
+         memory, or `kubectl patch`",
     ),
     (&["crictl", "crictl ps", "docker"], "a node's containers are not simulated; use `kubectl get pods -A -o wide`"),
     (&["kubelet", "kubelet --version"], "use `kubectl get nodes` for the version, and `systemctl restart kubelet`"),
@@ -60,7 +54,12 @@ const REASONS: &[(&[&str], &str)] = &[
         &["apt list", "apt-cache policy", "yum list", "dnf list"],
         "the repository offers every version; `apt-cache madison kubeadm` shows those of this upgrade",
     ),
-    (&["curl", "wget", "gpg", "| sudo", "| gpg"], NO_DOWNLOADS),
+    (
+        &["curl", "wget"],
+        "only the simulated clients send requests; `kubectl get endpoints` shows the pods that would answer, and \
+         `kubectl get events` the requests that failed",
+    ),
+    (&["gpg", "| sudo", "| gpg"], NO_DOWNLOADS),
     (
         &["kubeadm upgrade diff", "kubeadm upgrade apply --dry-run", "kubeadm upgrade node --dry-run"],
         "manifests are not simulated; `kubeadm upgrade plan` shows what would change",
@@ -72,14 +71,9 @@ const REASONS: &[(&[&str], &str)] = &[
         "use `systemctl restart kubelet`; to stop a static pod, `mv` its manifest out of /etc/kubernetes/manifests",
     ),
     (&["poweroff", "halt", "systemctl poweroff"], "use `reboot`, or `fault node-power-off NODE`"),
-    (&["chown", "rm"], "simulated nodes have no files; leave this step out"),
+    (&["chown", "rm"], "no command changes your files, and nodes have none; leave this step out"),
     (&["kubectl version --client", "kubectl version --short"], "only the server has a version; use `kubectl version`"),
-    (&["kubectl get ns", "kubectl get namespaces"], "`kubectl get pods -A` shows the namespaces that are in use"),
     (&["kubectl get cs", "kubectl get componentstatuses"], "use `kubectl get pods -n kube-system`"),
-    (
-        &["kubectl taint", "kubectl label", "kubectl annotate"],
-        "labels and taints are read once, from the input; use `kubectl cordon` to keep new pods off a node",
-    ),
     (
         &["kubectl delete node", "kubectl delete nodes", "kops delete"],
         "use `kubectl drain NODE`, or replace nodes with `kops rolling-update cluster --instance-group NAME --force`",
@@ -98,6 +92,9 @@ const REASONS: &[(&[&str], &str)] = &[
 const NO_DOWNLOADS: &str = "the tools are installed, and the package repository offers every version; leave this step \
                             out, and go on with `apt-get update`";
 
+/// Parts of the addresses from which walkthroughs install tools.
+const DOWNLOADS: [&str; 5] = ["pkgs.", "packages.", "dl.k8s.io", "release", "download"];
+
 /// Parts of the paths that walkthroughs edit, and what to do instead.
 const FILES: [(&str, &str); 4] = [
     ("/etc/apt/", NO_DOWNLOADS),
@@ -106,8 +103,11 @@ const FILES: [(&str, &str); 4] = [
     ("release", "the operating system is not simulated, so both `apt-get` and `yum` work"),
 ];
 
-/// The help for an unsupported program with these arguments, if one of them is a well-known file.
+/// The help for an unsupported program with these arguments, if one of them is a well-known file or a download.
 pub(super) fn explain_file(arguments: &[String]) -> Option<&'static str> {
+    if arguments.iter().any(|word| word.contains("://") && DOWNLOADS.iter().any(|part| word.contains(part))) {
+        return Some(NO_DOWNLOADS);
+    }
     let paths = || arguments.iter().filter(|word| word.starts_with("/etc/"));
     FILES.iter().find(|(part, _)| paths().any(|path| path.contains(part))).map(|(_, help)| *help)
 }
