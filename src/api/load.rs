@@ -1,10 +1,12 @@
 //! Reads a scenario from Kubernetes manifests or from a scenario file.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use crate::base::{Collect, debug_as_display};
 use crate::config::{Diagnostic, InputLocation};
+use crate::import::changes::Source;
 use crate::import::{self, Imported, Input, Message};
 use crate::scenario::Extensions;
 use crate::{ImportOptions, Scenario, ScenarioError, scenario};
@@ -45,8 +47,11 @@ impl Scenario {
             Input { paths: paths.iter().map(|path| path.as_ref().to_owned()).collect_vec(), ..Input::default() };
         let strategy = options.strategy.as_deref().map(|name| Extensions::new().resolve_strategy(name).to_owned());
         let options = &ImportOptions { strategy, ..options.clone() };
-        let imported = import::import(&input.read(&mut std::io::empty(), &AtomicBool::new(false))?, options)?;
+        let files = input.read(&mut std::io::empty(), &AtomicBool::new(false))?;
+        let imported = import::import(&files, options)?;
         let mut scenario = Scenario::from_import(&imported, &[], None)?;
+        scenario.manifests = Some(Arc::new(Source { files: Arc::new(files), options: options.clone() }));
+        scenario.folders = readable_folders(&input.paths);
         scenario.warnings.extend(imported.warnings().map(import_warning));
         Ok(super::idle_acceptances::revoke(scenario))
     }
@@ -70,8 +75,16 @@ impl Scenario {
     /// # Errors
     /// Returns every problem in the file, each with its location.
     pub fn from_file(path: impl AsRef<Path>) -> Result<Scenario, ScenarioError> {
-        scenario::load(path.as_ref(), &[], None)
+        scenario::load(path.as_ref(), &[], None)?.prepare()
     }
+}
+
+/// The working directory, and the directory that is or holds each input.
+pub(crate) fn readable_folders(inputs: &[PathBuf]) -> Vec<PathBuf> {
+    let files = inputs.iter().filter(|path| path.is_file());
+    let parents = files.filter_map(|file| file.parent()).filter(|parent| parent.is_dir());
+    let directories = inputs.iter().filter(|path| path.is_dir()).map(PathBuf::as_path);
+    std::iter::once(Path::new(".")).chain(directories).chain(parents).map(Path::to_owned).collect_vec()
 }
 
 fn import_warning(message: &Message) -> Diagnostic {

@@ -28,7 +28,7 @@ pub mod cases;
 #[cfg(feature = "proptest")]
 mod check;
 pub(crate) mod idle_acceptances;
-mod load;
+pub(crate) mod load;
 mod operations;
 mod options;
 mod parts;

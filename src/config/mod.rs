@@ -24,6 +24,7 @@ pub mod reader;
 pub mod records;
 pub mod render;
 pub mod resource;
+pub(crate) mod labels;
 pub(crate) mod selector;
 pub mod settings;
 pub mod source;

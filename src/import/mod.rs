@@ -23,8 +23,10 @@
 //! # Ok::<(), rollproof::import::UnusableInput>(())
 //! ```
 
+pub(crate) mod apiserver;
 mod apps;
 mod assumed;
+pub(crate) mod changes;
 mod checks;
 mod cluster;
 mod compose;
@@ -48,6 +50,7 @@ mod syntax;
 mod upgrade_plan;
 mod validation;
 mod workload;
+pub(crate) mod workspace;
 
 pub use facts::FACTS_FILE;
 pub use message::{Message, UnusableInput, code};
@@ -117,6 +120,8 @@ fn import_with(
     let unread_namespaces = files.unread_namespaces();
     request.unread_namespaces = &unread_namespaces;
     request.runbook_labels = &files.runbook_labels;
+    request.runbook_taints = &files.runbook_taints;
+    request.assigned_labels = &files.assigned_labels;
     request.task_apps = &files.task_apps;
     request.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
     let facts = files.facts.for_filter(&options.wanted);

@@ -25,6 +25,9 @@ pub(super) struct UpgradeRequest<'o> {
     pub(super) facts: Option<&'o FactsFile>,
     /// The node labels that a runbook selects by.
     pub(super) runbook_labels: &'o [String],
+    /// The taints and the label keys that a runbook has put on nodes.
+    pub(super) runbook_taints: &'o [crate::config::taint::Taint],
+    pub(super) assigned_labels: &'o [String],
     /// The namespaces to which unread releases deploy. `None` stands for any.
     pub(super) unread_namespaces: &'o [Option<String>],
     pub(super) task_apps: &'o [String],
@@ -67,6 +70,8 @@ pub(super) fn parse_upgrade_options<'o>(
         server_version: None,
         facts: None,
         runbook_labels: &[],
+        runbook_taints: &[],
+        assigned_labels: &[],
         task_apps: &[],
         unread_namespaces: &[],
     })

@@ -502,7 +502,7 @@ impl RunStatistics {
         let app = pod.app;
         // Skip the PDB check when an operator deletes one of its own pods. The operator decides itself whether that is
         // safe, and its PDB often forbids every eviction.
-        if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) {
+        if self.pod_removals.last_operator_deletion_event == Some(occurrence.event) || !store.exists(app) {
             return;
         }
         if self.pod_removals.is_caused_by_fault(pod, store, occurrence) {
@@ -538,6 +538,11 @@ impl RunStatistics {
                 }
             }
         }
+    }
+
+    /// Call this before passing other `demands` to [`RunStatistics::hear`].
+    pub(crate) fn forget_demands(&mut self) {
+        self.pdb_requirements_by_app = None;
     }
 
     /// Returns the number of pods created during the run, which is reported as pod moves.

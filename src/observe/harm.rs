@@ -295,7 +295,7 @@ impl WorkloadImpactTracker {
             let (app, ext) = (state.store.pods().app(pod), state.store.ext());
             let has_other_errors =
                 state.spec.apps[app].flaw.errors.ppm() > 0 || ext.operators.replicated_app_of(app).is_some();
-            ext.pod(state.spec, app).can_degrade() && !has_other_errors
+            ext.pod(state.spec, state.store.pods().template(pod)).can_degrade() && !has_other_errors
         };
         let symptom = match (loss, pod) {
             (LossCause::NoEndpoint, _) if is_cached => Symptom::StaleDnsCache,

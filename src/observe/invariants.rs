@@ -248,7 +248,7 @@ impl SelfChecks {
         self.check_not_deleted(pod, "ready")?;
         if ready {
             self.check_prerequisite(pod, PodLifecycleFlags::STARTED, "ready", "was started")?;
-            if self.has_readiness_probe.get(store.pods().app(pod).index()).copied().unwrap_or(false) {
+            if self.has_readiness_probe.get(store.pods().template(pod).index()).copied().unwrap_or(false) {
                 self.check_prerequisite(pod, PodLifecycleFlags::STARTED_LISTENING, "ready", "was listening")?;
             }
             self.pod_history_mut(pod).add(PodLifecycleFlags::READY);

@@ -39,16 +39,14 @@ impl Scenario {
         let mut table = self.table.clone();
         insert_or_replace_key(&mut table, "accept", accept);
         let mut changed = from_table(&self.name, table, &self.own)?;
-        let Scenario { mut warnings, manifest_locations, programs, input_title, .. } = self;
+        changed.copy_origin(&self);
+        let mut warnings = self.warnings;
         for problem in changed.warnings.problems.iter().filter(|problem| problem.code == code::UNKNOWN_CHOICE) {
             if warnings.messages().all(|known| known != problem.message) {
                 warnings.problems.push(Diagnostic { place: InputLocation::Nowhere, ..problem.clone() });
             }
         }
         changed.warnings = warnings;
-        changed.manifest_locations = manifest_locations;
-        changed.programs = programs;
-        changed.input_title = input_title;
         Ok(changed)
     }
 }

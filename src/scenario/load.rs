@@ -86,6 +86,11 @@ pub struct Scenario {
     pool_strategies: Option<PoolStrategies>,
     /// The runbook parsed from `strategy.commands`, if there is one.
     pub(super) runbook: Option<Arc<Runbook>>,
+    pub(crate) prepared: Arc<crate::strategy::runbook::Prepared>,
+    /// The input of the import, if a runbook may change its objects.
+    pub(crate) manifests: Option<Arc<dyn super::Manifests>>,
+    /// The directories in which a runbook may read files.
+    pub(crate) folders: Vec<std::path::PathBuf>,
     pub(super) control_plane_hosting: ControlPlaneHosting,
     /// The simulated controller that drains and terminates nodes when a node group rebalances itself across zones.
     pub(crate) rebalancing: ZoneRebalancer,
@@ -275,7 +280,7 @@ impl ScenarioError {
         ScenarioError::verbatim(sources, problems)
     }
 
-    fn verbatim(sources: Sources, problems: Diagnostics) -> ScenarioError {
+    pub(super) fn verbatim(sources: Sources, problems: Diagnostics) -> ScenarioError {
         ScenarioError {
             sources,
             problems: problems.into(),
@@ -540,6 +545,9 @@ fn build_scenario(
         strategy: parsed_parts.strategy,
         pool_strategies: parsed_parts.pool_strategies,
         runbook: parsed_parts.runbook,
+        prepared: Arc::new(parsed_parts.prepared),
+        manifests: None,
+        folders: Vec::new(),
         rollback: parsed_parts.rollback,
         rollouts: parsed_parts.rollouts,
         beside: parsed_parts.concurrent_actors,
@@ -573,6 +581,7 @@ fn build_scenario(
         Arc::make_mut(&mut scenario.ext).new_node_errors = rollback.error_rate;
     }
     Arc::make_mut(&mut scenario.ext).has_window = scenario.strategy.window().is_some();
+    scenario.link_revisions();
     scenario.add_derived_gaps();
     scenario.apply_stress();
     scenario

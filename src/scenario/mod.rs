@@ -24,8 +24,10 @@ mod inherit;
 pub(crate) mod inputs;
 mod invariants;
 mod load;
+mod manifests;
 mod platform;
 pub(crate) mod preflight;
+pub(crate) mod prepared;
 pub(crate) mod reach;
 mod read_tables;
 mod runbook;
@@ -56,6 +58,7 @@ pub use load::{
 };
 pub(crate) use load::{parse_imported, table_hash_hex};
 pub(crate) use runbook::RunbookFile;
+pub(crate) use manifests::{Manifests, NodeMarks};
 pub use scale_traffic::scaled_load_overrides;
 pub use schema::schema;
 pub use upgrade::actors::BackgroundActor;

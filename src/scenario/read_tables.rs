@@ -1,6 +1,6 @@
 //! Reads all tables of a scenario from parsed TOML, in one pass that reports every problem.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::accepted::{self, AcceptList, Severity};
@@ -14,6 +14,7 @@ use super::platform::layout::{self, ParsedSchedulingConfig};
 use super::platform::managed::ControlPlaneHosting;
 use super::platform::{cluster, etcd, pool};
 use super::preflight::{self, PreflightProblem};
+use super::prepared::{ParsedPrepared, read_prepared};
 use super::schema::{self as keys};
 use super::settings::resolved_toml::ResolvedTomlWriter;
 use super::stress::StatedStress;
@@ -37,7 +38,7 @@ use crate::strategy::delivery::Rollout;
 use crate::strategy::descriptor::Platform;
 use crate::strategy::hops::hop_targets;
 use crate::strategy::rebalancing::ZoneRebalancer;
-use crate::strategy::runbook::Runbook;
+use crate::strategy::runbook::{Prepared, Runbook};
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::{AppId, GroupId, PoolId};
 use crate::world::spec::{ClusterLayout, PlaneExtension, Spec, SpecExtension};
@@ -45,6 +46,8 @@ use crate::world::spec::{ClusterLayout, PlaneExtension, Spec, SpecExtension};
 /// The minor version from which kubeadm points a control-plane node's kubelet at the local API server. Source:
 /// kubeadm's feature gate ControlPlaneKubeletLocalMode.
 const LOCAL_KUBELET_MINOR: u16 = 33;
+/// The minor version from which the nodes of a kOps cluster are shown with the role `control-plane`. An estimate.
+const CONTROL_PLANE_ROLE_MINOR: u16 = 20;
 
 /// Everything that is read from a scenario's TOML to build a `Scenario`. Valid only if no error was reported.
 pub(super) struct ParsedScenarioTables {
@@ -60,6 +63,7 @@ pub(super) struct ParsedScenarioTables {
     pub(super) strategy: SelectedStrategy,
     /// The parsed runbook, if the scenario has one. Set by `runbook::load_runbook`.
     pub(super) runbook: Option<Arc<Runbook>>,
+    pub(super) prepared: Prepared,
     pub(super) pool_strategies: Option<PoolStrategies>,
     pub(super) control_plane_hosting: ControlPlaneHosting,
     pub(super) rebalancing: ZoneRebalancer,
@@ -292,12 +296,13 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let (hosting, plane) = ctx.resolve_plane(&mut cluster, &mut strategy, &mut pools);
     let plane = PlaneExtension { system_guards: webhooks.system_guards, ..plane };
     let mut spec = Spec { budgets, groups, webhooks: webhooks.specs, ..base_spec(&cluster, &pools, &apps, &limits) };
-    let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, &mut spec);
+    let ParsedPrepared { commands, revisions, owners } = read_prepared(&mut ctx, &reader.get(keys::PREPARED), &spec);
+    let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, owners, &mut spec);
     let network = network::build_network_spec(&apps, addressing, verdict_settings.assumed_rates(&spec), problems);
     let operators = operators::resolve_operators(&apps, webhooks.eviction_hooks, &mut spec, &layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
-    let mut ext = SpecExtension { layout, plane, operators, network, ..base_extension(&ctx, &cluster, &apps) };
+    let mut ext = SpecExtension { layout, plane, operators, network, revisions, ..base_extension(&ctx, &cluster, &apps) };
     services::resolve(&apps, &spec, &mut ext, problems);
     verdict_settings.unstate_guessed_sigterm(&spec, &mut ext);
     ext.plane.distant_zones = etcd::resolve_zones(&cluster.distant_zones, &spec, &ext.layout, problems);
@@ -331,6 +336,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
         roles: apps.iter().map(|app| app.role).collect(),
         strategy,
         runbook,
+        prepared: commands,
         rollback,
         rollouts,
         concurrent_actors,
@@ -369,6 +375,7 @@ impl<'a> ReadContext<'a> {
         cluster: &cluster::ParsedCluster,
         pools: &[pool::ParsedPool],
         apps: &[ParsedWorkload<'_>],
+        owners: BTreeMap<AppId, AppId>,
         spec: &mut Spec,
     ) -> ClusterLayout {
         let parsed = ParsedSchedulingConfig {
@@ -378,10 +385,12 @@ impl<'a> ReadContext<'a> {
             apps: apps.iter().map(|app| &app.pods).collect_vec(),
             quotas: layout::read_quotas(self, &reader.get(keys::RESOURCE_QUOTA), spec),
             allows_pending_pods: cluster.allows_pending_pods,
+            owners,
         };
         let mut layout = layout::compile_cluster_layout(parsed, spec, self.problems);
         layout.etcd_pool = cluster.etcd.external.map(|_| PoolId::from_index(pools.len() - 1));
         layout.paces = pools.iter().map(|pool| pool.pace).collect();
+        layout.has_old_roles = self.is_kops && !spec.control_plane.from.at_least(1, CONTROL_PLANE_ROLE_MINOR);
         layout.awaits_empty_nodes = pool::awaits_empty_nodes(self, pools);
         layout
     }

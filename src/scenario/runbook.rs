@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
+use super::prepared::PREPARED_KEY;
 use super::upgrade::fault::{self, Targets};
 use super::upgrade::strategy;
 use crate::base::Collect;
 use crate::config::{
-    Diagnostic, Diagnostics, InputLocation, Key, Override, Reader, SourceId, Sources, Table, TextSpan, Value,
+    Diagnostic, Diagnostics, InputLocation, Key, Override, Reader, SettingValues, SourceId, Sources, Table, TextSpan, Value,
     ValueKind, code,
 };
 use crate::fault::FaultSpec;
@@ -18,7 +19,7 @@ use crate::scenario::{Extensions, Scenario, ScenarioError};
 use crate::strategy::Actor;
 use crate::strategy::runbook::{
     FaultCommand, RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_FILE_SETTING_KEY, RUNBOOK_STRATEGY, Runbook, RunbookRun,
-    WorkloadName, without_unused_values,
+    UsageError, WorkloadName, without_unused_values,
 };
 
 #[derive(Clone, Debug)]
@@ -52,27 +53,7 @@ fn strategy_override((name, value): (&str, Value)) -> Override {
 }
 
 impl Scenario {
-    /// This scenario with a runbook as its upgrade strategy. `file` is the runbook's name in reports. The runbook is
-    /// only ever simulated: none of its commands is executed. The scenario omits the values of unused variables.
-    ///
-    /// ```
-    /// use rollproof::{App, Pool, Scenario};
-    ///
-    /// let cluster = Scenario::builder("drain").version("1.34.0", "1.34.0").pool(Pool::new("workers", 3));
-    /// let cluster = cluster.app(App::new("web").replicas(2)).strategy("none").build()?;
-    /// let outcome = cluster.with_runbook("drain.sh", "kubectl drain workers-1\n")?.run(1)?;
-    /// assert_eq!(outcome.upgrade.commands[0].exit_code, Some(0));
-    /// assert_eq!(outcome.findings[0].location.as_deref(), Some("drain.sh:1"), "the node stays cordoned");
-    /// # Ok::<(), Box<dyn std::error::Error>>(())
-    /// ```
-    ///
-    /// # Errors
-    /// Returns every line that cannot be simulated.
-    pub fn with_runbook(&self, file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        self.with_verbatim_runbook(file, &without_unused_values(text.trim_start_matches('\u{feff}')), None)
-    }
-
-    /// Like [`Scenario::with_runbook`], but the offsets of the steps are those in `text`. Do not store the result.
+    /// Like [`Scenario::with_runbook`], but unprepared, and with the offsets of `text`. Do not store the result.
     /// The lines that `text` shares with `earlier_runbook`, a runbook for this cluster, are not parsed again.
     pub(crate) fn with_verbatim_runbook(
         &self,
@@ -90,10 +71,54 @@ impl Scenario {
         strategy::replace_scenario_strategy(&mut root, RUNBOOK_STRATEGY.entry.name, &self.own, &mut sources, &problems);
         let origin = ScenarioSources { sources, file: SourceId(0), default_name: &self.name, earlier_runbook };
         let mut changed = build_validated(root, origin, problems, &self.own)?;
-        changed.input_title.clone_from(&self.input_title);
-        changed.programs.clone_from(&self.programs);
-        changed.manifest_locations.clone_from(&self.manifest_locations);
+        changed.copy_origin(self);
         Ok(changed)
+    }
+
+    /// This scenario with another table, which has the same runbook and nodes.
+    pub(crate) fn with_table(&self, root: Table) -> Result<Scenario, ScenarioError> {
+        let mut origin = ScenarioSources::new(self.warnings.sources.clone(), SourceId(0), &self.name);
+        origin.earlier_runbook = self.runbook.as_deref();
+        let mut changed = build_validated(root, origin, Diagnostics::new(), &self.own)?;
+        changed.copy_origin(self);
+        changed.warnings.clone_from(&self.warnings);
+        Ok(changed)
+    }
+
+    /// Takes over what `other` knows about its input, and its table does not say.
+    pub(super) fn copy_origin(&mut self, other: &Scenario) {
+        self.input_title.clone_from(&other.input_title);
+        self.programs.clone_from(&other.programs);
+        self.manifest_locations.clone_from(&other.manifest_locations);
+        self.manifests.clone_from(&other.manifests);
+        self.folders.clone_from(&other.folders);
+    }
+
+    /// The error for commands of the runbook that cannot be simulated, each with its line.
+    pub(crate) fn refuse_commands(&self, refusals: Vec<(usize, UsageError)>) -> ScenarioError {
+        let mut sources = Sources::new();
+        let problems = Diagnostics::new();
+        let errors = refusals.into_iter().map(|(line, usage)| (line, diagnostic(&usage.message, &usage.help)));
+        report(errors.collect_vec(), &self.strategy.values, Some(&mut sources), &problems);
+        ScenarioError::verbatim(sources, problems)
+    }
+
+    /// Tells the model about the runbook's node edits, and names each later pod template after its Deployment.
+    pub(super) fn link_revisions(&mut self) {
+        let steps = self.runbook.iter().flat_map(|runbook| &runbook.steps);
+        let mut edits = steps.filter_map(|step| step.action.node_edit()).cloned().collect_vec();
+        edits.dedup();
+        Arc::make_mut(&mut self.ext).revisions.node_edits = edits;
+        for (template, owner) in &self.ext.layout.owners {
+            self.object_names[*template] = self.object_names[*owner].clone();
+        }
+    }
+
+    /// A hash of all that the runbook has added to the scenario, apart from its faults.
+    pub(crate) fn changes_hash(&self) -> [u8; 16] {
+        let mut added = Table::of([("node_edits", format!("{:?}", self.ext.revisions.node_edits).into())]);
+        added.entries.extend(self.table.entry(PREPARED_KEY).cloned());
+        added.fingerprint()
     }
 
     /// The scenario's runbook, if that is its strategy.
@@ -105,7 +130,7 @@ impl Scenario {
         let runbook = Arc::clone(self.runbook()?);
         let names =
             self.object_names.iter().map(|it| WorkloadName { namespace: it.namespace.clone(), name: it.name.clone() });
-        Some(Box::new(RunbookRun::new(&self.strategy.values, runbook, names.collect_vec())))
+        Some(Box::new(RunbookRun::new(&self.strategy.values, runbook, names.collect_vec(), Arc::clone(&self.prepared))))
     }
 }
 
@@ -118,11 +143,7 @@ pub(in crate::scenario) fn load_runbook(
     problems: &Diagnostics,
 ) {
     let Some(runbook) = &parts.runbook else { return };
-    let file = parts.strategy.values.text(RUNBOOK_FILE_SETTING_KEY);
-    let text = parts.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY);
-    let syntax = runbook.errors.iter().map(|error| {
-        (error.line, Diagnostic::error(code::VALUE, &error.message, InputLocation::Nowhere).help(&error.help))
-    });
+    let syntax = runbook.errors.iter().map(|error| (error.line, diagnostic(&error.message, &error.help)));
     let mut errors = syntax.collect_vec();
     let mut faults = Vec::new();
     let cluster = Targets { spec: &parts.spec, layout: &parts.ext.layout };
@@ -131,6 +152,18 @@ pub(in crate::scenario) fn load_runbook(
         faults.extend(parse_fault_command(command, custom_catalog, cluster, &found));
         errors.extend(found.sorted().into_iter().map(|problem| (command.line, problem)));
     }
+    report(errors, &parts.strategy.values, sources, problems);
+    parts.faults.prepend(faults);
+}
+
+fn diagnostic(message: &str, help: &str) -> Diagnostic {
+    Diagnostic::error(code::VALUE, message, InputLocation::Nowhere).help(help)
+}
+
+/// Reports each error at its line of the runbook in `strategy`.
+fn report(errors: Vec<(usize, Diagnostic)>, strategy: &SettingValues, sources: Option<&mut Sources>, problems: &Diagnostics) {
+    let file = strategy.text(RUNBOOK_FILE_SETTING_KEY);
+    let text = strategy.text(RUNBOOK_COMMANDS_SETTING_KEY);
     let source = sources.filter(|_| !errors.is_empty()).map(|sources| sources.add(file, text));
     let lines = if source.is_some() { trimmed_line_ranges(text) } else { Vec::new() };
     for (line, problem) in errors {
@@ -139,7 +172,6 @@ pub(in crate::scenario) fn load_runbook(
             None => Diagnostic { message: format!("{file}:{line}: {}", problem.message), ..problem },
         });
     }
-    parts.faults.prepend(faults);
 }
 
 fn trimmed_line_ranges(text: &str) -> Vec<TextSpan> {

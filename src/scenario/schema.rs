@@ -45,6 +45,8 @@ keys! { pub(super) static ROOT_KEYS = [
     SUBNET = optional("subnet", Shape::Rows(SUBNET_KEYS))
         .about("IP address ranges of nodes and pods. A node cannot be launched if one of its subnets is full."),
     STRATEGY = required("strategy", Shape::Schema(strategy_schema)),
+    PREPARED = optional(super::prepared::PREPARED_KEY, Shape::Keys(super::prepared::PREPARED_KEYS))
+        .about("The results of a runbook's commands that read files or change objects. rollproof writes this table."),
     ROLLBACK = optional("rollback", Shape::Keys(ROLLBACK_KEYS))
         .about("The operator aborts the upgrade, and returns the workers to their old version."),
     ROLLOUT = optional("rollout", Shape::List(&Shape::Schema(rollout_schema))),

@@ -334,7 +334,7 @@ impl Scenario {
         if self.stress.slows_defaults() {
             unknown.extend(self.default_starters());
         }
-        for app in apps {
+        for app in apps.into_iter().flat_map(|app| self.ext.templates(app)) {
             let spec = &mut Arc::make_mut(&mut self.spec).apps[app];
             let usual = slowest(&spec.start_up);
             let least = if unknown.contains(&app) { SLOW_START_UP } else { Span::ZERO };
@@ -354,11 +354,12 @@ impl Scenario {
     /// Whether a workload from manifests delays its stop, but by so little that a busy kube-proxy matters. A change can
     /// wait for one sync and take another.
     pub(crate) fn stops_soon(&self, app: AppId) -> bool {
-        let pod = self.ext.pod(&self.spec, app);
-        let delay = pod.shutdown_delay();
-        !delay.is_zero()
-            && delay < BUSY_PROXY_SYNC * 2 + pod.app.slow_request()
-            && self.workload_object_name(app).namespace.is_some()
+        let is_short = |template| {
+            let pod = self.ext.pod(&self.spec, template);
+            let delay = pod.shutdown_delay();
+            !delay.is_zero() && delay < BUSY_PROXY_SYNC * 2 + pod.app.slow_request()
+        };
+        self.ext.templates(app).any(is_short) && self.workload_object_name(app).namespace.is_some()
     }
 
     /// The workloads that start slowly because of `cluster.slow_start`.
@@ -392,6 +393,7 @@ impl Scenario {
         }
         let is_exposed = |app: &AppId| {
             !spec.apps[*app].is_daemon()
+                && !self.ext.is_template(*app)
                 && !protected.contains(app)
                 && operators.pdb_policy_of(*app) == OperatorPdbPolicy::None
         };
@@ -404,6 +406,8 @@ impl Scenario {
         let (spec, watch) = (&self.spec, self.watch());
         let loose = spec.budgets.iter().filter(|budget| self.evictions_allowed(budget) > 1);
         let watched = loose.flat_map(|budget| budget.apps.iter().copied()).filter(|app| watch.contains(*app));
+        let revised = spec.budgets.iter().filter(|old| self.ext.revisions.budgets().any(|new| new.name == old.name));
+        let watched = watched.chain(revised.flat_map(|budget| budget.apps.iter().copied()));
         watched.chain(self.unprotected()).collect_set().into_iter().collect_vec()
     }
 

@@ -26,7 +26,9 @@ impl Simulation {
         let deadline = if is_harmed { Time::NEVER } else { Time::ZERO + scenario.spec.horizon };
         let repair = self.faults.last_repair(&self.world, |at| at + scenario.spec.tail <= deadline);
         let calm_from = upgrade_end.max(repair.unwrap_or(Time::ZERO));
-        let recovery = if self.has_open_end(scenario) {
+        let recovery = if let Some(deadline) = self.open_rollouts().max() {
+            calm_from.max(self.statistics.last_ready) + deadline + self.stall_timeout
+        } else if self.has_open_end(scenario) {
             // Pods that start one after another can take longer than any one timeout.
             calm_from.max(self.statistics.last_progress) + self.stall_timeout
         } else if !self.is_available() || self.is_scaling() {
@@ -117,6 +119,21 @@ impl Simulation {
             })
         };
         self.actors.runbook().is_some() && spec.apps.ids().any(is_unsettled)
+    }
+
+    /// The progress deadline of each Deployment whose pod template a runbook has changed, and that still has other
+    /// pods than it should.
+    fn open_rollouts(&self) -> impl Iterator<Item = Span> {
+        let store = self.world.store();
+        let changes = store.revision_log().iter().flat_map(|(index, _)| &store.ext().revisions.steps[*index].apps);
+        let is_open = move |app: &AppId| {
+            let deployment = store.deployments().now(*app);
+            let mut pods = store.pods_of(*app).iter().map(|pod| store.pods().now(*pod));
+            !deployment.stalls
+                && pods.any(|pod| !pod.is_healthy() || store.sets().now(pod.set).template != deployment.template)
+        };
+        let apps = changes.filter(|change| change.template.is_some()).map(|change| change.app);
+        apps.filter(is_open).map(|app| self.world.spec().apps[app].rollout.progress_deadline)
     }
 
     fn awaits_end(&self) -> bool {

@@ -299,7 +299,7 @@ fn violated_invariants(
         ending: (ending, run.statistics.last_progress),
         end: run.world.now(),
         etcd_visible: !scenario.spec.control_plane.managed,
-        spec: &scenario.spec,
+        spec: run.world.spec(),
     };
     let asked = laws::CATALOG.iter().filter(|law| scenario.objective.laws.contains(&law.name()));
     let judge = |law: &laws::BuiltinInvariant| match law.name() {
@@ -429,12 +429,12 @@ fn application_figures(run: &Simulation) -> BTreeMap<String, ApplicationFigures>
 }
 
 fn collect_pod_statistics(run: &Simulation) -> PodFigures {
-    let names = run.world.spec().apps.iter().map(|app| app.name.clone());
-    let ready = run.statistics.apps.iter().map(|app| u64::from(app.healthy_min));
+    let apps = run.statistics.apps.entries().filter(|(app, _)| !run.world.store().ext().is_template(*app));
+    let min_ready = apps.map(|(app, pods)| (run.world.spec().apps[app].name.clone(), u64::from(pods.healthy_min)));
     PodFigures {
         moves: run.statistics.moves(),
         max_moves_of_one: run.statistics.apps.iter().map(|app| app.moves_max).max().unwrap_or(0),
-        min_ready: if run.totals_only { BTreeMap::new() } else { names.zip(ready).collect_plain() },
+        min_ready: if run.totals_only { BTreeMap::new() } else { min_ready.collect_plain() },
     }
 }
 

@@ -67,6 +67,7 @@ pub(super) fn collect_workload_problems(
         evidence.pending_reason = pod_pending_reason(world, *app).filter(|_| !evidence.is_failed_job);
         evidence.is_over_quota = describe_exceeded_quota(world, *app).is_some();
         evidence.rejected_by = rejecting_backend(world, *app);
+        evidence.revised = super::revised::state_at_harm(run, *app, evidence);
     }
     all
 }

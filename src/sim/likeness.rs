@@ -34,6 +34,11 @@ pub(crate) fn workload_classes(spec: &Spec, ext: &SpecExtension) -> IdVec<AppId,
     for app in fronts.chain(webhooks).chain(members).chain(ext.network.dns_apps.iter().copied()) {
         uses[app].insert(format!("{app:?}"));
     }
+    let revised = ext.revisions.steps.iter().flat_map(|step| &step.apps).map(|change| change.app);
+    let budgets = spec.budgets.iter().filter(|old| ext.revisions.budgets().any(|new| new.name == old.name));
+    for app in revised.chain(budgets.chain(ext.revisions.budgets()).flat_map(|budget| budget.apps.clone())) {
+        uses[app].insert(format!("{app:?}"));
+    }
     for (&app, &controller) in &ext.network.balancer_controllers {
         uses[app].insert(format!("controlled by {controller:?}"));
         uses[controller].insert(format!("{controller:?}"));

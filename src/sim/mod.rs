@@ -30,6 +30,7 @@ mod preflight;
 mod progress;
 mod record;
 pub(crate) mod result;
+mod revised;
 mod rollback;
 mod rollback_log;
 pub mod runbook;

@@ -152,6 +152,8 @@ pub struct Simulation {
     pub(super) digest: Digest,
     pub(super) recorder: Option<TraceRecorder>,
     pdb_requirements: Arc<[PdbDemand]>,
+    /// The number of revisions that `pdb_requirements` reflects.
+    revisions_seen: usize,
     /// An upgrade that only waits for a cluster change counts as stalled after this long without progress.
     pub(super) stall_timeout: Span,
     /// Whether to compute only the totals that `rollproof prove` (a search over seeds and faults) aggregates.
@@ -228,6 +230,7 @@ impl Simulation {
         };
         let mut simulation = Simulation {
             pdb_requirements: pdb_demands(&spec, scenario.runbook().is_some()),
+            revisions_seen: 0,
             existing_problems: pre_upgrade_problems::describe_problems(&world).into(),
             stall_timeout: settles_within(&spec)
                 + scenario.ext.longest_task()
@@ -447,6 +450,11 @@ impl Simulation {
     fn dispatch_trace_events(&mut self, event: u64) -> Result<(), RunError> {
         let now = self.world.now();
         let mut facts = std::mem::take(&mut self.world.effects().facts);
+        let revisions = self.world.store().revision_log().len();
+        if std::mem::replace(&mut self.revisions_seen, revisions) != revisions {
+            self.pdb_requirements = pdb_demands(self.world.spec(), true);
+            self.statistics.forget_demands();
+        }
         let mut raft = false;
         let is_recorded = self.recorder.is_some() && !record::is_omitted_sync(&facts, &self.world);
         for (index, fact) in facts.iter().enumerate() {

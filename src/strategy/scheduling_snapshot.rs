@@ -5,7 +5,7 @@ use crate::base::Collect;
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::ReportedState;
 use crate::world::spec::{
-    ClusterView, NodeCapacity, NodeLocation, SchedulingRuleFilter, Spec, StateTaints, WorkloadPodsOnNode,
+    ClusterView, NodeCapacity, NodeLocation, SchedulingRuleFilter, StateTaints, WorkloadPodsOnNode,
 };
 use crate::world::store::{NodeReady, PodObject};
 
@@ -79,8 +79,9 @@ impl NodeFreeCapacity {
         self.pods_per_workload.iter().find(|(other, _)| *other == app).map_or(0, |(_, count)| *count)
     }
 
-    fn add_pod(&mut self, app: AppId, is_live: bool, spec: &Spec) {
-        let asked = &spec.apps[app];
+    fn add_pod(&mut self, template: AppId, is_live: bool, seen: &ReportedState<'_>) {
+        let asked = &seen.spec.apps[template];
+        let app = seen.store().layout().owner(template);
         self.free_millicores = self.free_millicores.saturating_sub(asked.cpu);
         self.free_memory_mib = self.free_memory_mib.saturating_sub(asked.memory);
         self.free_pod_slots = self.free_pod_slots.saturating_sub(1);
@@ -143,7 +144,7 @@ impl SchedulingSnapshot {
             let tainted = object.no_schedule || object.no_execute.is_some();
             room.schedulable = object.ready == NodeReady::True && !object.unschedulable && !tainted;
             for pod in cluster_view.pods_on(node).iter().filter_map(|pod| cluster_view.pod(*pod)) {
-                room.add_pod(pod.app, pod.is_live(), cluster_view.spec);
+                room.add_pod(cluster_view.store().pods().template_of_set(pod.set), pod.is_live(), cluster_view);
             }
             rooms.push(room);
         }
@@ -166,7 +167,7 @@ impl SchedulingSnapshot {
 
     /// Like [`Self::try_place_pod`], for an existing pod, whose volume may tie it to a zone or a node.
     pub(super) fn try_move_pod(&mut self, pod: PodId, cluster_view: &ReportedState<'_>) -> bool {
-        let app = cluster_view.store().pods().app(pod);
+        let app = cluster_view.store().pods().template(pod);
         self.try_place(app, &|room| room.reaches_volume(pod, cluster_view), cluster_view)
     }
 
@@ -174,7 +175,7 @@ impl SchedulingSnapshot {
     /// replacement for the node `leaving` would not satisfy it either.
     pub(super) fn try_move_preferring(&mut self, pod: PodId, leaving: NodeId, seen: &ReportedState<'_>) -> bool {
         let store = seen.store();
-        if store.layout().workload_layout(store.pods().app(pod)).preferences.is_empty() {
+        if store.layout().workload_layout(store.pods().template(pod)).preferences.is_empty() {
             return self.try_move_pod(pod, seen);
         }
         let old = seen.instance(leaving);
@@ -187,7 +188,7 @@ impl SchedulingSnapshot {
 
     fn try_place(&mut self, app: AppId, is_candidate: NodeFilter<'_>, cluster_view: &ReportedState<'_>) -> bool {
         let Some(at) = self.find_fitting_node(app, is_candidate, cluster_view) else { return false };
-        self.nodes[at].add_pod(app, true, cluster_view.spec);
+        self.nodes[at].add_pod(app, true, cluster_view);
         true
     }
 
@@ -202,7 +203,7 @@ impl SchedulingSnapshot {
         let mut tried = self.clone();
         tried.add_upcoming_node(pool, zone, cluster_view);
         let is_candidate = |room: &NodeFreeCapacity| room.node.is_none() && room.reaches_volume(pod, cluster_view);
-        tried.find_fitting_node(cluster_view.store().pods().app(pod), &is_candidate, cluster_view).is_some()
+        tried.find_fitting_node(cluster_view.store().pods().template(pod), &is_candidate, cluster_view).is_some()
     }
 
     /// Marks a node as unschedulable, and its pods as gone.
@@ -266,7 +267,7 @@ pub(super) fn pods_to_reschedule(node: NodeId, cluster_view: &ReportedState<'_>)
 
 /// Returns the workload of each of the [`pods_to_reschedule`].
 pub(super) fn apps_of_pods_to_reschedule(node: NodeId, cluster_view: &ReportedState<'_>) -> Vec<AppId> {
-    pods_to_reschedule(node, cluster_view).into_iter().map(|pod| cluster_view.store().pods().app(pod)).collect_vec()
+    pods_to_reschedule(node, cluster_view).into_iter().map(|pod| cluster_view.store().pods().template(pod)).collect_vec()
 }
 
 /// Returns the unscheduled pods that a new node could help. It cannot help a DaemonSet's pod or one with a local

@@ -3,9 +3,12 @@
 use std::fs::File;
 use std::io::Read;
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 
 use crate::api::idle_acceptances;
+use crate::api::load::readable_folders;
 use crate::base::{Collect, Version};
+use crate::import::changes::Source;
 use rollproof::import::{self, Imported, InputFiles, ObjectFilter, Options, import, is_manifests};
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
@@ -40,7 +43,7 @@ pub(crate) enum ScenarioSource {
 /// The input manifest files, the import options, and the scenario generated from them.
 #[derive(Debug)]
 pub(crate) struct ImportedManifests {
-    pub(crate) files: InputFiles,
+    pub(crate) files: Arc<InputFiles>,
     pub(crate) options: Options,
     pub(crate) imported: Imported,
 }
@@ -194,7 +197,7 @@ impl ScenarioSource {
             terminal.print_wrapped_note(&note);
             terminal.print_note(&command);
         }
-        Ok(ScenarioSource::Manifests(Box::new(ImportedManifests { files, options, imported })))
+        Ok(ScenarioSource::Manifests(Box::new(ImportedManifests { files: Arc::new(files), options, imported })))
     }
 
     /// Looks up a scenario by name. A local `scenarios/NAME.toml` takes precedence over the built-in scenario, so that
@@ -251,7 +254,8 @@ impl ScenarioSource {
                 Self::BuiltIn(one) => scenario::parse(&format!("{}.toml", one.name), one.text, overrides, strategy),
                 Self::Stdin(bytes) => scenario::parse_bytes("<stdin>", bytes, overrides, strategy),
             };
-            let accepting = read.and_then(|scenario| scenario.accepting(&scenario_args.accept));
+            let prepared = read.and_then(|scenario| self.prepare(scenario, scenario_args));
+            let accepting = prepared.and_then(|scenario| scenario.accepting(&scenario_args.accept));
             accepting.map(idle_acceptances::revoke).map_err(|refused| {
                 let text = format!("{refused:#}{}", self.missing_file_help());
                 Failure::InvalidScenario { text, problems: refused.records() }
@@ -267,6 +271,18 @@ impl ScenarioSource {
             Some(times) => read(&[overrides, scenario::scaled_load_overrides(&scenario, times)].concat()),
             None => Ok(scenario),
         }
+    }
+
+    /// Gives the scenario's runbook the objects and the files that it may use.
+    fn prepare(&self, mut scenario: Scenario, args: &ScenarioArgs) -> Result<Scenario, scenario::ScenarioError> {
+        if scenario.runbook().is_none() {
+            return Ok(scenario);
+        }
+        if let Some(ImportedManifests { files, options, .. }) = self.as_manifests() {
+            scenario.manifests = Some(Arc::new(Source { files: Arc::clone(files), options: options.clone() }));
+        }
+        scenario.folders = readable_folders(&input_paths(args).cloned().collect_vec());
+        scenario.prepare()
     }
 
     /// Whether the target version is only an assumption, which the scenario's runbook contradicts.

@@ -85,6 +85,12 @@ rules! {
         fix: "use the RollingUpdate strategy, if two versions can run at the same time",
         source: "kubernetes pkg/controller/deployment/recreate.go",
     }
+    Removed "removed" Outage {
+        explanation: "The runbook deletes the Deployment or its Service, or makes the Service select other pods, while \
+                      clients still use it.",
+        fix: "change the objects in place with `kubectl apply`, and keep the Service's selector matching the pods",
+        source: "kubernetes pkg/controller/endpointslice/endpointslice_controller.go",
+    }
     NotRecreated "not-recreated" Outage {
         explanation: "No controller recreates the pods after eviction.",
         fix: BARE_POD_FIX,

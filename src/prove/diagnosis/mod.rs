@@ -90,7 +90,8 @@ pub(super) fn add_findings(
     original_scenario: &Scenario,
     run_options: RunOptions<'_>,
 ) -> Result<Examination, RunError> {
-    let index = ScenarioIndex::new(simulated);
+    let harmed = simulated.as_harmed(&finished.outcome.problems);
+    let index = ScenarioIndex::new(&harmed);
     let mut report =
         FindingCollector { index: &index, original_scenario, findings: Vec::new(), reported: VecSet::new() };
     let mut problems = diagnose_problems(&index, &finished.outcome);
@@ -114,6 +115,7 @@ pub(super) fn add_findings(
             Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => break,
         };
         events += again.outcome.events;
+        let unblocked = unblocked.as_harmed(&again.outcome.problems);
         let unblocked = ScenarioIndex::new(&unblocked);
         problems = diagnose_problems(&unblocked, &again.outcome);
         // Harm to a workload that was unblocked by removing its PodDisruptionBudget says nothing about the real one.

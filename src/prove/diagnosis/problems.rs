@@ -389,6 +389,9 @@ fn traffic_problem(
             causes.push(cause);
         }
     }
+    if evidence.revised.as_ref().is_some_and(|state| state.is_deleted || state.is_unselected) {
+        causes = vec![RootCause::Removed];
+    }
     (counts || accepted).then(|| DiagnosedProblem {
         accepted,
         fault,

@@ -57,6 +57,7 @@ impl ResponsibleRunbookLine {
             _ => None,
         };
         let is_cause = problem.cluster_violation.is_some()
+            || cause == RootCause::Removed
             || fix.is_some()
             || matches!(cause, RootCause::PdbBypassed | RootCause::QueueForced);
         Some(ResponsibleRunbookLine { line, is_cause, fix })

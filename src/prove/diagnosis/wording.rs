@@ -78,7 +78,7 @@ fn build_finding(
         problem: headline(index, problem),
         cause: rule.id(),
         explanation: rule.explanation,
-        details: sentences([describe_fault(problem), details].into_iter().chain(guessed)),
+        details: sentences([describe_fault(problem), details, describe_old_pods(problem)].into_iter().chain(guessed)),
         fix: remedy.summary(),
         fix_status: FixStatus::Untested,
         fix_assumes: Vec::new(),
@@ -108,6 +108,11 @@ fn build_finding(
         guesses: guesses.iter().map(|(guess, _)| *guess).collect_vec(),
         can_scale: app.is_some_and(|app| !index.cannot_spare_a_pod(app)),
     }
+}
+
+fn describe_old_pods(problem: &DiagnosedProblem) -> Option<String> {
+    let is_outdated = is_of_requests(problem) && problem.evidence.revised.as_ref()?.is_outdated;
+    is_outdated.then(|| "These pods have a template that the runbook replaces, and keep its behavior.".to_owned())
 }
 
 fn id_of(problem: &DiagnosedProblem, object: &ObjectName) -> String {

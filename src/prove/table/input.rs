@@ -120,7 +120,7 @@ impl Input {
             neighbors.entry(apps[app].name.clone()).or_default().insert(apps[other].name.clone());
         }
         let mut namesakes: VecMap<String, Vec<String>> = VecMap::new();
-        for (app, spec) in apps.entries() {
+        for (app, spec) in apps.entries().filter(|(app, _)| !scenario.ext.is_template(*app)) {
             namesakes.entry(scenario.workload_object_name(app).name.clone()).or_default().push(spec.name.clone());
         }
         namesakes.retain(|_, workloads| workloads.len() > 1);

@@ -53,7 +53,7 @@ pub(in crate::scenario) fn directory(
     objects: &IdVec<AppId, ObjectName>,
 ) -> Directory {
     let mut directory = Directory::new(spec, &ext.layout);
-    for ((app, own), object) in spec.apps.entries().zip(objects.iter()) {
+    for ((app, own), object) in spec.apps.entries().zip(objects.iter()).filter(|((app, _), _)| !ext.is_template(*app)) {
         directory.add_workload(app, object.qualified(), [own.name.clone(), object.name.clone(), object.to_string()]);
         if let Some(group) = ext.counted.group_of(&own.name) {
             directory.add_counted(app, group);

@@ -391,7 +391,7 @@ fn daemon_set_node_count(spec: &AppSpec, pools: &[ParsedPool], control_plane: &C
 }
 
 /// Reads a workload's update strategy from `rollout`. Bare pods and Jobs cannot have one.
-fn read_rollout(
+pub(in crate::scenario) fn read_rollout(
     ctx: &mut ReadContext<'_>,
     header: &str,
     kind: WorkloadKind,

@@ -69,12 +69,19 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
     let mut budgets = own.collect_vec();
     let owners = apps.iter().filter(|app| app.pdb.is_some());
     ctx.pdb_names.extend(owners.filter_map(|app| Some((app.spec.name.clone(), app.pdb_name.clone()?))));
+    let names = apps.iter().map(|app| app.spec.name.as_str()).collect_vec();
+    read_budget_tables(ctx, item, &names, &mut budgets);
+    budgets
+}
+
+/// Appends `[[budget]]` tables to `budgets`. `apps` has the names of the workloads.
+pub(crate) fn read_budget_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[&str], budgets: &mut Vec<PdbSpec>) {
     for mut reader in item.tables() {
         let name_item = reader.get(NAME);
         let name = name_item.name().unwrap_or_default().to_owned();
         let object_name = reader.get(PDB_NAME);
         let selected = reader.get(APPS);
-        let known = apps.iter().map(|app| app.spec.name.as_str());
+        let known = apps.iter().copied();
         let items = selected.items();
         let find = |item, name| resolve_name(ctx.problems, item, name, "workload", known.clone());
         let named = items.iter().filter_map(|item| Some((item, item.string()?)));
@@ -101,5 +108,4 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
         let apps = chosen.iter().filter_map(|(_, index)| index.map(AppId::from_index)).collect_vec();
         budgets.push(PdbSpec { name, apps, rule: pdb.rule, unhealthy: pdb.unhealthy_eviction });
     }
-    budgets
 }

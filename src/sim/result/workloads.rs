@@ -56,6 +56,29 @@ pub(crate) struct ObservedWorkloadProblems {
     /// The workload's state, such as being held by a PDB, when an incomplete upgrade ended. All unset if it completed.
     pub(crate) at_stop: WorkloadStateAtRunEnd,
     pub(crate) delayed_queries: ConntrackDnsDelayDuration,
+    pub(crate) revised: Option<RevisedState>,
+}
+
+/// What a runbook had changed when a workload was harmed.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct RevisedState {
+    /// The indices of the revisions until then.
+    pub(crate) revisions: Vec<usize>,
+    pub(crate) replicas: u32,
+    /// The workload that has the settings of the failing pods.
+    pub(crate) template: AppId,
+    /// Whether the run ends with another template.
+    pub(crate) is_outdated: bool,
+    pub(crate) rolled_out_at: Option<Time>,
+    pub(crate) is_deleted: bool,
+    /// Whether its Service no longer selected its pods.
+    pub(crate) is_unselected: bool,
+}
+
+impl RevisedState {
+    pub(crate) const fn unchanged(app: AppId, replicas: u32) -> RevisedState {
+        RevisedState { revisions: Vec::new(), replicas, template: app, is_outdated: false, rolled_out_at: None, is_deleted: false, is_unselected: false }
+    }
 }
 
 /// How long stale conntrack entries delayed queries to a DNS server. DNS clients tolerate this delay.

@@ -54,7 +54,7 @@ impl DoNotDisruptAnnotationPolicy {
     /// Whether the tool never evicts `pod`, which then stops with its node.
     pub(crate) fn ignores(self, pod: PodId, cluster_view: &ReportedState<'_>) -> bool {
         let store = cluster_view.store();
-        self.is_karpenter() && store.layout().workload_layout(store.pods().app(pod)).tolerates_karpenter
+        self.is_karpenter() && store.layout().workload_layout(store.pods().template(pod)).tolerates_karpenter
     }
 
     /// Returns the annotation, if any, that keeps the tool from starting to replace `node` now.
@@ -121,7 +121,7 @@ fn node_protection(node: NodeId, cluster_view: &ReportedState<'_>) -> Option<Act
 
 fn pod_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
     let store = cluster_view.store();
-    let lasts = match store.layout().workload_layout(store.pods().app(pod)).do_not_disrupt? {
+    let lasts = match store.layout().workload_layout(store.pods().template(pod)).do_not_disrupt? {
         DoNotDisrupt::Always => None,
         DoNotDisrupt::For(span) => Some(span),
     };
@@ -131,7 +131,7 @@ fn pod_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<Active
 
 fn autopilot_protection(pod: PodId, cluster_view: &ReportedState<'_>) -> Option<ActiveDoNotDisruptAnnotation> {
     let store = cluster_view.store();
-    let is_annotated = store.layout().workload_layout(store.pods().app(pod)).safe_to_evict == Some(false);
+    let is_annotated = store.layout().workload_layout(store.pods().template(pod)).safe_to_evict == Some(false);
     if !is_annotated || cluster_view.is_of_daemon_set(pod) {
         return None;
     }

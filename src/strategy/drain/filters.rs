@@ -41,7 +41,7 @@ fn drain_filter_rejection(
         return (!settings.ignore_daemonsets).then_some(DrainError::DaemonSet(pod));
     }
     let object = cluster_view.store().pods().now(pod);
-    let asked = &cluster_view.spec.apps[object.app];
+    let asked = &cluster_view.spec.apps[cluster_view.store().pods().template_of_set(object.set)];
     if matches!(object.phase, Phase::Succeeded | Phase::Failed) {
         None
     } else if asked.local_data && !settings.delete_emptydir_data {

@@ -300,7 +300,7 @@ impl Drain {
     fn is_slow_to_stop(&self, pod: PodId, seen: &ReportedState<'_>) -> bool {
         let object = seen.store().pods().now(pod);
         let Some((since, timeout)) = object.deleting.zip(self.settings.timeout) else { return false };
-        let needed = seen.store().ext().pod(seen.spec, object.app).finish_time().min(object.grace);
+        let needed = seen.store().ext().pod(seen.spec, seen.store().pods().template_of_set(object.set)).finish_time().min(object.grace);
         seen.now.since(since).min(needed) > timeout / 2
     }
 
@@ -407,7 +407,7 @@ impl Drain {
         let deadline = self.settings.timeout.map_or(Time::NEVER, |timeout| now + timeout);
         let mut task = |pod: &PodId| {
             first += turn.command_time(self.settings.command_time);
-            let app = &turn.seen.spec.apps[turn.seen.store().pods().app(*pod)];
+            let app = &turn.seen.spec.apps[turn.seen.store().pods().template(*pod)];
             let bypass = match self.settings.bypass {
                 Some(PdbBypass::After(span)) => first + span,
                 Some(PdbBypass::GraceBeforeDeadline) if deadline < Time::NEVER => {

@@ -304,7 +304,7 @@ pub(super) fn evict_or_delete_pod(
     turn: &mut ActorTurn<'_, '_>,
 ) -> EvictionState {
     let forced = settings.forced_grace.filter(|_| bypass_pdbs);
-    let own = turn.seen.spec.apps[turn.seen.store().pods().app(pod)].grace;
+    let own = turn.seen.spec.apps[turn.seen.store().pods().template(pod)].grace;
     let shorter = settings.grace_max.filter(|most| own > *most);
     let grace = forced.or(settings.grace).or(shorter);
     let order = turn.give(if bypass_pdbs { Command::Delete { pod, grace } } else { Command::Evict { pod, grace } });

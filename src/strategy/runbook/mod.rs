@@ -5,6 +5,9 @@
 
 mod cluster;
 mod context;
+mod objects;
+mod prepared;
+pub(crate) mod print;
 mod run;
 mod side_effects;
 mod syntax;
@@ -14,10 +17,11 @@ use std::sync::Arc;
 
 pub(crate) use cluster::WorkloadName;
 pub use run::RunbookRun;
-#[cfg(feature = "cli")]
-pub(crate) use syntax::MAX_RUNBOOK_BYTES;
+pub(crate) use syntax::{MAX_RUNBOOK_BYTES, typed};
 pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, plain, statement_ranges, without_unused_values};
-pub(crate) use tools::PodOverrides;
+pub(crate) use objects::{ObjectKey, ObjectUse, Objects};
+pub(crate) use prepared::{Backup, Prepared, PreparedStep, Reply};
+pub(crate) use tools::{PodOverrides, UsageError, edit, files};
 
 use super::descriptor::{Descriptor, Role};
 use super::entry::{StrategyEntry, TargetVersionUse};
@@ -40,7 +44,7 @@ pub(crate) static RUNBOOK_STRATEGY: StrategyEntry = StrategyEntry {
     entry: &RUNBOOK_CATALOG_ENTRY,
     build: |values| {
         let runbook = Runbook::parse(values.text(RUNBOOK_COMMANDS_SETTING_KEY));
-        Box::new(RunbookRun::new(values, Arc::new(runbook), Vec::new()))
+        Box::new(RunbookRun::new(values, Arc::new(runbook), Vec::new(), Arc::default()))
     },
     target: TargetVersionUse::Welcome,
     hides_etcd: false,

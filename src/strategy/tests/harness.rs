@@ -350,6 +350,7 @@ impl StrategyHarness {
             Command::IncludeInBalancers(node) => Change::ExcludeFromBalancers { node, excluded: false },
             Command::DeregisterServer(master) => return self.load_balancer_target_mask &= !(1 << master.0),
             Command::DeregisterNode(_) | Command::Connect(_) | Command::InjectFault(_) => return,
+            Command::Revise(_) | Command::EditNode { .. } => return,
             Command::Snapshot | Command::Restore | Command::RestoreFrom(_) => {
                 self.schedule_action(self.now + API_LATENCY, move |harness| {
                     harness.command_results.push(CommandResponse { order: number, result: Ok(()) })
@@ -590,6 +591,7 @@ impl StrategyHarness {
             Command::SeparateGroup(_) => "separate the new nodes".to_owned(),
             Command::Connect(_) | Command::InstallKubelet { .. } | Command::InjectFault(_) => format!("{command:?}"),
             Command::MoveManifest { .. } | Command::StopMember(_) | Command::StartMember(_) => format!("{command:?}"),
+            Command::Revise(_) | Command::EditNode { .. } => format!("{command:?}"),
             Command::Snapshot => "take a snapshot".to_owned(),
             Command::Restore | Command::RestoreFrom(_) => "restore the snapshot".to_owned(),
             Command::RemoveMember(master) => format!("remove member {}", master.0 + 1),

@@ -170,6 +170,7 @@ impl World {
             control_plane_joins: Joins::default(),
             etcd_member_changes: PendingEtcdMemberChanges::default(),
             backups: EtcdBackups::default(),
+            awaited: Vec::new(),
             traffic,
             probes: Probes::default(),
             operators: None,

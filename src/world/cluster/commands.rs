@@ -169,6 +169,8 @@ impl World {
             Command::Connect(_) => return Finished(Ok(())),
             Command::InstallKubelet { node, version } => self.install_kubelet(node, version),
             Command::InjectFault(fault) => _ = self.effects.queue.push(self.now, Event::Fault(fault)),
+            Command::Revise(index) => self.revise(index as usize),
+            Command::EditNode { node, edit } => self.edit_node(node, edit as usize),
             Command::Snapshot => return Finished(self.take_etcd_snapshot()),
             Command::Restore | Command::RestoreFrom(_) => {
                 let since = if let Command::RestoreFrom(at) = command { Some(at) } else { None };

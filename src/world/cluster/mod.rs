@@ -15,6 +15,7 @@ mod operators;
 mod processes;
 mod proxies;
 mod restore;
+mod revisions;
 mod routing;
 mod synthetic_probes;
 mod targets;
@@ -94,6 +95,8 @@ pub struct World {
     control_plane_joins: Joins,
     etcd_member_changes: PendingEtcdMemberChanges,
     backups: EtcdBackups,
+    /// The workloads whose new clients wait until they are served.
+    awaited: Vec<crate::world::ids::AppId>,
     traffic: Traffic,
     probes: Probes,
     /// State of the in-cluster operators. `None` without a replicated application or a webhook that acts on evictions.
@@ -215,6 +218,9 @@ impl World {
         }
         if !self.effects.notices.is_empty() || !self.effects.requests.is_empty() {
             self.flush_effects();
+        }
+        if !self.awaited.is_empty() {
+            self.start_clients();
         }
         None
     }

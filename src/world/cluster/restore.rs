@@ -101,6 +101,7 @@ impl World {
     fn restore_store(&mut self, snapshot: &Store, at: Time) -> Vec<NodeId> {
         let writes = self.store.revision().0 - snapshot.revision().0;
         let vanished = self.restore_nodes(snapshot);
+        self.restore_node_edits(snapshot);
         let (mut gone, mut back) = (0, 0);
         let mut waits_for_removals = Vec::new();
         for pod in self.store.pods().ids().collect::<Vec<PodId>>() {

@@ -204,6 +204,15 @@ pub enum Command {
     StartMember(MasterId),
     /// Like [`Command::Restore`], but from the first snapshot that was taken at or after this time.
     RestoreFrom(crate::base::Time),
+    /// Makes the changes of the scenario's `[[prepared.step]]` with this index, at once.
+    Revise(u32),
+    /// Changes a node's labels or taints, at once.
+    EditNode {
+        /// The node to change.
+        node: NodeId,
+        /// The position of the change among the runbook's `kubectl label` and `kubectl taint` commands.
+        edit: u32,
+    },
 }
 
 /// The result of a command, delivered to the tool or controller that issued it.

@@ -270,6 +270,13 @@ impl<'a> ReportedState<'a> {
         let app = self.store.pods().app(pod);
         self.spec.apps[app].is_daemon() && !self.store.is_evictable_daemon_set(app)
     }
+    /// Fails if a webhook with `failurePolicy: Fail` matches the write, and has no Ready pod.
+    pub(crate) fn admission(&self, operation: &str, resource: &str) -> Result<(), ApiError> {
+        let is_served = |app| self.store.pods_behind(app).iter().any(|pod| self.store.pods().now(*pod).is_healthy());
+        let down = self.spec.webhooks.iter().filter(|webhook| webhook.fails && !is_served(webhook.app));
+        let mut rules = down.flat_map(|webhook| &webhook.rules);
+        if rules.any(|rule| rule.matches(operation, resource)) { Err(ApiError::Webhook) } else { Ok(()) }
+    }
     /// The desired number of pods of a workload.
     pub fn pods_wanted(&self, app: AppId) -> u32 {
         let workload = &self.spec.apps[app];

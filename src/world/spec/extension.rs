@@ -20,6 +20,7 @@ pub(crate) struct SpecExtension {
     pub(crate) counted: CountedWorkloads,
     pub(crate) operators: OperatorManagedAppsSpec,
     pub(crate) network: NetworkSpec,
+    pub(crate) revisions: super::Revisions,
     /// The share of requests that pods on nodes with the new image fail.
     pub(crate) new_node_errors: Ratio,
     /// Whether the upgrade tool works only at certain hours.

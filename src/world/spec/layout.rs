@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 use super::{AppSpec, MASTER_MAX_PODS, PodSchedulingRules, Spec, WorkloadKind};
 use crate::base::{Collect, Id, Span, Version};
+use crate::config::selector::Selector;
+use crate::config::taint::{Taint, Toleration};
 use crate::world::ids::{AppId, MasterId, NodeId, PoolId, ZoneId};
 
 /// The order in which node pools and workers are upgraded, where the tool does not fix it.
@@ -42,6 +44,29 @@ pub(crate) struct ClusterLayout {
     pub(crate) awaits_empty_nodes: bool,
     /// The hidden pool whose machines run the members of external etcd, one each. `None` if etcd is stacked.
     pub(crate) etcd_pool: Option<PoolId>,
+    /// For each workload that describes a later pod template, the Deployment whose template it is.
+    pub(crate) owners: BTreeMap<AppId, AppId>,
+    /// Indexed by [`WorkloadSchedulingProfile::eligibility_class`].
+    pub(crate) classes: Vec<NodeConstraints>,
+    /// The labels by which pods are spread or grouped, apart from the host name.
+    pub(crate) topology_keys: Vec<String>,
+    /// Whether the nodes have the role labels of kOps from before the `control-plane` role.
+    pub(crate) has_old_roles: bool,
+    /// The nodes whose labels or taints a command has changed.
+    pub(crate) edited: BTreeMap<NodeId, EditedNode>,
+}
+
+/// The node selector and tolerations that a class of workloads shares.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NodeConstraints {
+    pub(crate) selectors: Vec<Selector>,
+    pub(crate) tolerations: Vec<Toleration>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct EditedNode {
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) profile: NodeSchedulingProfile,
 }
 
 /// The nodes of one node pool, or of the control plane.
@@ -106,6 +131,7 @@ pub(crate) fn default_node_name(spec: &Spec, pool: Option<PoolId>, slot: u32) ->
 #[derive(Clone, Debug)]
 pub(crate) struct NodeSchedulingProfile {
     pub(crate) capacity: NodeCapacity,
+    pub(crate) taints: Vec<Taint>,
     /// The node's topology domain for each [`TopologyKey::Label`](super::TopologyKey::Label), if it has that label.
     pub(crate) topology_domains: Vec<Option<u32>>,
     /// Whether each class of workloads may run on the node, indexed by
@@ -237,6 +263,12 @@ static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingPro
 };
 
 impl ClusterLayout {
+    /// The workload to which the pods of a template belong.
+    #[inline]
+    pub(crate) fn owner(&self, template: AppId) -> AppId {
+        self.owners.get(&template).copied().unwrap_or(template)
+    }
+
     pub(crate) fn workload_layout(&self, app: AppId) -> &WorkloadSchedulingProfile {
         self.apps.get(app.index()).unwrap_or(&UNCONSTRAINED_WORKLOAD)
     }
@@ -333,6 +365,9 @@ impl ClusterLayout {
 
     #[inline]
     pub(super) fn scheduling_profile(&self, location: NodeLocation) -> Option<&NodeSchedulingProfile> {
+        if let Some(edited) = location.node.and_then(|node| self.edited.get(&node)) {
+            return Some(&edited.profile);
+        }
         let group = self.node_group(location.pool)?;
         let listed = location.node.and_then(|node| self.initial_node_by_id(location.pool, node));
         let launched = || {

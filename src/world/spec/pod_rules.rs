@@ -81,6 +81,7 @@ impl ClusterLayout {
     /// A workload's scheduling rules, including those implied by its `spread` and `host_port` settings.
     pub(crate) fn pod_rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodSchedulingRules> {
         let (workload, mut rules) = (&spec.apps[app], Cow::Borrowed(&self.workload_layout(app).rules));
+        let app = self.owner(app);
         let same_host = || AffinityTerm { apps: vec![app], key: TopologyKey::Host };
         let spread = |key, max_skew| SpreadConstraint {
             apps: vec![app],
@@ -109,7 +110,7 @@ impl ClusterLayout {
     pub(crate) fn preferred_rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodSchedulingRules> {
         let mut rules = self.pod_rules(spec, app);
         for &SpreadPreference { key, max_skew } in &self.workload_layout(app).preferences {
-            let apps = vec![app];
+            let apps = vec![self.owner(app)];
             match max_skew {
                 None => rules.to_mut().anti_affinity.push(AffinityTerm { apps, key }),
                 Some(max_skew) => rules.to_mut().spreads.push(SpreadConstraint {
@@ -215,7 +216,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
             let check = filter.exclusion_rule(conflict, &term.apps, term.key, |_| true);
             // If no matching pod exists yet, a pod that matches its own affinity term may be scheduled in any topology
             // domain.
-            let is_first = term.apps.contains(&app)
+            let is_first = term.apps.contains(&layout.owner(app))
                 && filter.cluster_view.hosts().all(|host| filter.matching_pods_on_node(&check, host) == 0);
             filter.checks.push(PodsPerTopologyDomainRule { allowed: u32::from(!is_first)..=u32::MAX, ..check });
         }
@@ -322,7 +323,8 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         } else {
             global_minimum(check.counts.iter().flatten().copied(), constraint.min_domains)
         };
-        let most = least.saturating_add(constraint.max_skew).saturating_sub(u32::from(constraint.apps.contains(&app)));
+        let counts_itself = constraint.apps.contains(&layout.owner(app));
+        let most = least.saturating_add(constraint.max_skew).saturating_sub(u32::from(counts_itself));
         PodsPerTopologyDomainRule { allowed: 0..=most, ..check }
     }
 }

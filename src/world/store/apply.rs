@@ -47,10 +47,10 @@ impl Store {
             Change::CreateSet { app, template } => self.create_replica_set(app, template),
             Change::ScaleSet { set, replicas } => self.scale_replica_set(set, replicas),
             Change::Scale { app, replicas } => self.update_deployment(app, |deployment| deployment.replicas = replicas),
-            Change::NewTemplate { app } => self.update_deployment(app, |deployment| {
-                deployment.template += 1;
-                deployment.stalls = false;
-            }),
+            Change::NewTemplate { app } => {
+                let number = self.copy_template(app);
+                self.update_deployment(app, |deployment| deployment.set_template(number))
+            }
             Change::Deliver { app, delivery } => self.apply_progressive_delivery(app, delivery),
             Change::Lease { component, holder, known } => self.set_lease_holder(component, holder, known),
             // A node Lease renewal changes no stored object, because renewal times are tracked separately.
@@ -286,6 +286,13 @@ impl Store {
         self.nodes.change(node, self.revision, change);
         self.record_change(ModifiedObject::Node(node));
         Ok(())
+    }
+}
+
+impl DeploymentObject {
+    pub(super) fn set_template(&mut self, number: u32) {
+        self.template = number;
+        self.stalls = false;
     }
 }
 

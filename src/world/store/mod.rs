@@ -13,6 +13,7 @@ mod log;
 mod objects;
 mod operators;
 mod pods;
+mod revisions;
 mod services;
 
 pub use change::{ApiError, Change, DeliveryChange};
@@ -93,6 +94,7 @@ pub struct Store {
     unhealthy_pods: Vec<health::UnhealthyPod>,
     /// What operators have published about each replicated application.
     applications: Vec<ReplicatedAppStatus>,
+    revised: revisions::Revised,
 }
 
 impl Store {
@@ -105,6 +107,7 @@ impl Store {
         let mut store = Store {
             applications: vec![ReplicatedAppStatus::default(); ext.operators.applications.len()],
             ext,
+            revised: revisions::Revised::default(),
             unhealthy_pods: Vec::new(),
             revision: Revision(1),
             log: ChangeLog::new(Revision(1)),
@@ -330,7 +333,7 @@ impl Store {
     }
 
     fn add_replica_set(&mut self, set: ReplicaSetObject) -> SetId {
-        self.pods.add_replica_set(set.app);
+        self.pods.add_replica_set(set.app, self.template(set.app, set.template));
         self.workload_revisions.create(set, self.revision)
     }
 

@@ -21,6 +21,7 @@ pub struct Pods {
     /// Number of entries dropped from the front of `undo_log`.
     dropped_undo_entries: u32,
     app_by_set: IdVec<SetId, AppId>,
+    template_by_set: IdVec<SetId, AppId>,
     apps: IdVec<AppId, PodTemplateDefaults>,
     /// Deletion requests, each kept until the storage for its pod's full state is freed.
     deletion_requests: SlotPool<DeletionRequest>,
@@ -118,7 +119,8 @@ impl Pods {
         self.apps.push(PodTemplateDefaults { name, grace_period: grace })
     }
 
-    pub(super) fn add_replica_set(&mut self, app: AppId) -> SetId {
+    pub(super) fn add_replica_set(&mut self, app: AppId, template: AppId) -> SetId {
+        self.template_by_set.push(template);
         self.app_by_set.push(app)
     }
 
@@ -271,6 +273,15 @@ impl Pods {
     pub fn app(&self, pod: PodId) -> AppId {
         self.app_by_set[self.identities[pod].set]
     }
+    /// The workload that has the pod's settings. It is the pod's own, unless a runbook has changed the template.
+    #[inline]
+    pub(crate) fn template(&self, pod: PodId) -> AppId {
+        self.template_of_set(self.identities[pod].set)
+    }
+    #[inline]
+    pub(crate) fn template_of_set(&self, set: SetId) -> AppId {
+        self.template_by_set[set]
+    }
     /// Returns the pod's name for seeding random samples, which is derived from its workload and sequence number.
     #[inline]
     pub fn name(&self, pod: PodId) -> Name {
@@ -319,6 +330,7 @@ impl Pods {
     fn build_pod_object(&self, pod: PodId, slot: &StoredPodState, deletion: Option<DeletionRequest>) -> PodObject {
         let kin = self.identities[pod];
         let app = self.app_by_set[kin.set];
+        let template = &self.apps[self.template_by_set[kin.set]];
         let node = deletion.map_or(slot.node_or_deletion_index, |deletion| deletion.node);
         PodObject {
             app,
@@ -330,7 +342,7 @@ impl Pods {
             ready_since: slot.ready_since,
             created: slot.created,
             deleting: deletion.map(|deletion| deletion.requested_at),
-            grace: deletion.map_or(self.apps[app].grace_period, |deletion| deletion.grace_period),
+            grace: deletion.map_or(template.grace_period, |deletion| deletion.grace_period),
             gone: slot.deletion_state.is_removed(),
         }
     }
@@ -363,7 +375,7 @@ mod tests {
     fn empty_pod_storage() -> Pods {
         let mut pods = Pods::default();
         let app = pods.add_workload(Name::new("web"), Span::secs(30));
-        pods.add_replica_set(app);
+        pods.add_replica_set(app, app);
         pods
     }
 

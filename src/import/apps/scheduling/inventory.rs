@@ -7,6 +7,7 @@ use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::import::apps::App;
 use crate::import::cluster::{Cluster, LabelChoices, LiveNode, NodePool};
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, toml_array, toml_table};
+use crate::import::upgrade_plan::UpgradeRequest;
 
 /// The most control-plane nodes that a scenario can have.
 const MAX_CONTROL_PLANE_NODES: usize = 9;
@@ -27,6 +28,8 @@ pub(crate) struct NodeInventory {
     pub(crate) taints: VecSet<Taint>,
     /// The label keys that a workload or a runbook refers to. Only these labels are written to the scenario.
     used_keys: VecSet<String>,
+    /// The label keys that a runbook has put on nodes.
+    assigned_keys: Vec<String>,
     pools: Vec<NodePoolLabelsAndTaints>,
     /// One for each Karpenter NodePool whose Nodes are not in the input.
     label_choices: Vec<LabelChoices>,
@@ -40,12 +43,11 @@ struct NodePoolLabelsAndTaints {
 }
 
 impl NodeInventory {
-    /// `kept_keys` are the label keys to keep even if no workload refers to them.
     pub(crate) fn from_cluster(
         cluster: &Cluster,
         apps: &[App<'_>],
         version: Version,
-        kept_keys: &[String],
+        request: &UpgradeRequest<'_>,
     ) -> NodeInventory {
         let control_plane = || cluster.control_plane_nodes.iter().take(MAX_CONTROL_PLANE_NODES);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
@@ -55,8 +57,9 @@ impl NodeInventory {
         if is_dedicated && cluster.control_plane_nodes.is_empty() {
             taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         }
+        taints.extend(request.runbook_taints.iter().cloned());
         taints.retain(Taint::blocks_scheduling);
-        let mut used_keys = kept_keys.iter().cloned().collect_set();
+        let mut used_keys = request.runbook_labels.iter().cloned().collect_set();
         for app in apps {
             used_keys.extend(node_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
             used_keys.extend(topology_keys(app.pod_spec).map(str::to_owned));
@@ -75,6 +78,7 @@ impl NodeInventory {
             names: nodes().map(|node| node.name.clone()).collect_set(),
             taints,
             used_keys,
+            assigned_keys: request.assigned_labels.to_vec(),
             pools: cluster.pools.iter().map(labels_and_taints).collect_vec(),
             label_choices: cluster.pools.iter().filter_map(|pool| pool.label_choices.clone()).collect_vec(),
             version,
@@ -83,7 +87,13 @@ impl NodeInventory {
 
     /// Whether the input shows which nodes have the label `key`.
     pub(crate) fn has_node_data_for_label(&self, key: &str) -> bool {
-        self.has_real_labels || self.pools.iter().any(|pool| pool.labels.iter().any(|(name, _)| name == key))
+        self.has_real_labels
+            || self.is_assigned(key)
+            || self.pools.iter().any(|pool| pool.labels.iter().any(|(name, _)| name == key))
+    }
+
+    fn is_assigned(&self, key: &str) -> bool {
+        self.assigned_keys.iter().any(|assigned| assigned == key)
     }
 
     /// Whether the facts file lists the pools, but not a label by which a selector could tell their nodes apart.
@@ -112,7 +122,8 @@ impl NodeInventory {
     pub(crate) fn any_pool_admits_pod(&self, node_selector_terms: &[Selector], tolerations: &[Toleration]) -> bool {
         let admits = |NodePoolLabelsAndTaints { labels, taints }: &NodePoolLabelsAndTaints| {
             let labels = labels.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect_vec();
-            (node_selector_terms.is_empty() || node_selector_terms.iter().any(|term| term.fits(&labels)))
+            let fits = |term: &Selector| term.fits(&labels) || term.keys().any(|key| self.is_assigned(key));
+            (node_selector_terms.is_empty() || node_selector_terms.iter().any(fits))
                 && taints.iter().all(|taint| taint.allows_scheduling(tolerations))
         };
         self.pools.is_empty() || self.pools.iter().any(admits)

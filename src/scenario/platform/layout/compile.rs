@@ -1,5 +1,7 @@
 //! Replaces the names, labels and selectors of nodes and workloads with numeric ids for the simulated scheduler.
 
+use std::collections::BTreeMap;
+
 use super::nodes::{Labels, ParsedNode, ParsedNodeGroup};
 use super::pods::{ParsedPodPlacement, ParsedTopologyTerm};
 use crate::base::{Collect, DynSort, Id, VecMap, VecSet};
@@ -9,7 +11,7 @@ use crate::config::{Diagnostic, Diagnostics, code};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::messages::ControlPlaneProcess;
 use crate::world::spec::{
-    AffinityTerm, ClusterLayout, InitialNode, InitialPod, NodeCapacity, NodeEligibility, NodeGroupLayout,
+    AffinityTerm, ClusterLayout, InitialNode, InitialPod, NodeCapacity, NodeConstraints, NodeEligibility, NodeGroupLayout,
     NodeSchedulingProfile, PodController, PodHealth, PodSchedulingRules, QuotaLimit, Spec, SpreadConstraint,
     TopologyKey, WorkloadSchedulingProfile,
 };
@@ -22,6 +24,8 @@ pub(in crate::scenario) struct ParsedSchedulingConfig<'k> {
     pub(in crate::scenario) apps: Vec<&'k ParsedPodPlacement>,
     pub(in crate::scenario) quotas: Vec<QuotaLimit>,
     pub(in crate::scenario) allows_pending_pods: bool,
+    /// See [`ClusterLayout::owners`].
+    pub(in crate::scenario) owners: BTreeMap<AppId, AppId>,
 }
 
 impl ParsedSchedulingConfig<'_> {
@@ -49,8 +53,13 @@ pub(in crate::scenario) fn compile_cluster_layout(
         layout.control_plane = groups.next().unwrap_or_default();
         layout.pools = groups.collect_vec();
         layout.zone_names = compiler.zones.iter().map(ToString::to_string).collect_vec();
-        layout.apps = compiler.compile_workload_layouts(&parsed_layout.apps);
+        layout.apps = compiler.compile_workload_layouts(&parsed_layout.apps, &parsed_layout.owners);
+        layout.topology_keys = compiler.topologies.iter().map(|(key, _)| (*key).to_owned()).collect_vec();
+        for (selectors, tolerations) in compiler.classes {
+            layout.classes.push(NodeConstraints { selectors: selectors.to_vec(), tolerations: tolerations.to_vec() });
+        }
     }
+    layout.owners = parsed_layout.owners;
     layout.control_plane.hidden_from_scheduler = parsed_layout.hides_control_plane;
     (layout.quotas, layout.allows_pending) = (parsed_layout.quotas, parsed_layout.allows_pending_pods);
     if is_given || parsed_layout.hides_control_plane {
@@ -216,10 +225,10 @@ impl<'k> LayoutCompiler<'k> {
         };
         let topology_domains = self.topologies.iter_mut().map(domain).collect_vec();
         let eligibility_by_class = self.classes.iter().map(access).collect_vec();
-        NodeSchedulingProfile { capacity, topology_domains, eligibility_by_class }
+        NodeSchedulingProfile { capacity, taints: taints.to_vec(), topology_domains, eligibility_by_class }
     }
 
-    fn compile_workload_layouts(&self, placements: &[&'k ParsedPodPlacement]) -> Vec<WorkloadSchedulingProfile> {
+    fn compile_workload_layouts(&self, placements: &[&'k ParsedPodPlacement], owners: &BTreeMap<AppId, AppId>) -> Vec<WorkloadSchedulingProfile> {
         let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
         let placements_by_id = || self.spec.apps.ids().zip(placements);
         let mut apps = placements_by_id().map(|(id, app)| self.compile_workload_layout(id, app, &names)).collect_vec();
@@ -232,7 +241,8 @@ impl<'k> LayoutCompiler<'k> {
             let users = placements[id.index()].host_ports.iter().flat_map(|port| &by_port[port.as_str()]);
             apps[id.index()].rules.port_conflicts = users.copied().collect_set().into_iter().collect_vec();
             for term in &rules.anti_affinity {
-                for other in term.apps.iter().filter(|other| **other != id) {
+                let later = owners.iter().filter(|(_, owner)| **owner != id && term.apps.contains(owner));
+                for other in term.apps.iter().chain(later.map(|(template, _)| template)).filter(|it| **it != id) {
                     apps[other.index()].rules.anti_affinity.push(AffinityTerm { apps: vec![id], key: term.key });
                 }
             }

@@ -3,16 +3,18 @@
 //! Loops are unrolled before the simulation starts, so a list is expanded from the initial nodes. When the command
 //! runs, it lists the nodes again, and stops the runbook if the result differs.
 
+use std::collections::BTreeMap;
+
 use super::arguments::{CommandArguments, UsageError};
 use super::filters::{self, Filter};
-use crate::base::{Collect, DynSort, VecMap, Version};
+use crate::base::{Collect, DynSort, Version};
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
 use crate::config::taint::CONTROL_PLANE_TAINT_KEY as CONTROL_PLANE_LABEL;
 use crate::strategy::runbook::cluster::{is_listed_group, kubectl_visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult, format_table};
 use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::ReportedState;
-use crate::world::spec::{ClusterLayout, InitialNode, NodeGroupLayout, Spec, default_node_name};
+use crate::world::spec::{ClusterLayout, InitialNode, NodeEdit, NodeGroupLayout, NodeLocation, Spec, default_node_name};
 use crate::world::store::NodeReady;
 
 /// What a real cluster may show as a control-plane node's roles, a worker's roles and a node's age. The model has none
@@ -29,6 +31,9 @@ pub(crate) struct ListedNode<'c> {
     group: Option<&'c NodeGroupLayout>,
     /// The node's own entry in the scenario.
     declared: Option<&'c InitialNode>,
+    /// The labels that the scenario states or a command has set.
+    stated: Option<&'c BTreeMap<String, String>>,
+    has_old_roles: bool,
     is_ready: bool,
     is_cordoned: bool,
     version: Version,
@@ -36,17 +41,30 @@ pub(crate) struct ListedNode<'c> {
 
 impl ListedNode<'_> {
     fn label(&self, key: &str) -> Option<&str> {
-        let labels = self.declared.map(|node| &node.labels).or(self.group.map(|group| &group.labels));
-        let role = (key == CONTROL_PLANE_LABEL && self.pool.is_none()).then_some("");
+        let role = self.roles().iter().find(|(name, _)| *name == key).map(|(_, value)| *value);
+        let role = role.or((key == CONTROL_PLANE_LABEL && self.pool.is_none()).then_some(""));
         // The import states the hostname only if it differs from the name.
         let hostname = (key == HOSTNAME_LABEL).then_some(self.name.as_str());
-        labels.and_then(|labels| labels.get(key)).map(String::as_str).or(role).or(hostname)
+        self.stated.and_then(|labels| labels.get(key)).map(String::as_str).or(role).or(hostname)
+    }
+
+    /// The role labels that kubectl shows. [`CONTROL_PLANE_LABEL`] selects the control plane of any version.
+    const fn roles(&self) -> &'static [(&'static str, &'static str)] {
+        match (self.has_old_roles, self.pool) {
+            (true, None) => &[("kubernetes.io/role", "master"), ("node-role.kubernetes.io/master", "")],
+            (true, Some(_)) => &[("kubernetes.io/role", "node"), ("node-role.kubernetes.io/node", "")],
+            (false, None) => &[(CONTROL_PLANE_LABEL, "")],
+            (false, Some(_)) => &[],
+        }
     }
 
     fn label_keys(&self) -> impl Iterator<Item = &str> {
-        let labels = self.declared.map(|node| &node.labels).or(self.group.map(|group| &group.labels));
-        let keys = labels.into_iter().flat_map(|labels| labels.keys().map(String::as_str));
-        keys.chain([HOSTNAME_LABEL, CONTROL_PLANE_LABEL])
+        let keys = self.stated.into_iter().flat_map(|labels| labels.keys().map(String::as_str));
+        keys.chain(self.roles().iter().map(|(key, _)| *key)).chain([HOSTNAME_LABEL])
+    }
+
+    pub(super) fn labels(&self) -> BTreeMap<String, String> {
+        self.label_keys().filter_map(|key| Some((key.to_owned(), self.label(key)?.to_owned()))).collect_plain()
     }
 
     /// Whether the real node may have a value for the label that the scenario does not give.
@@ -75,6 +93,8 @@ pub(crate) fn initial_nodes<'c>(spec: &Spec, layout: &'c ClusterLayout) -> Vec<L
                 pool,
                 group: layout.node_group(pool),
                 declared,
+                stated: declared.map(|node| &node.labels).or(layout.node_group(pool).map(|group| &group.labels)),
+                has_old_roles: layout.has_old_roles,
                 is_ready: true,
                 is_cordoned: declared.is_some_and(|node| node.cordoned),
                 version: declared.and_then(|node| node.version).unwrap_or(spec.control_plane.from),
@@ -84,21 +104,25 @@ pub(crate) fn initial_nodes<'c>(spec: &Spec, layout: &'c ClusterLayout) -> Vec<L
     nodes
 }
 
-fn current_nodes<'c>(seen: &'c ReportedState<'_>) -> Vec<ListedNode<'c>> {
+pub(super) fn current_node<'c>(node: NodeId, seen: &'c ReportedState<'_>) -> Option<ListedNode<'c>> {
     let layout = seen.store().layout();
-    let listed = |node: NodeId| {
-        let (pool, object) = (seen.instance(node).pool, seen.node(node)?);
-        Some(ListedNode {
-            name: seen.node_name(node).to_owned(),
-            pool,
-            group: layout.node_group(pool),
-            declared: layout.initial_node_by_id(pool, node),
-            is_ready: object.ready == NodeReady::True,
-            is_cordoned: object.unschedulable,
-            version: object.version,
-        })
-    };
-    kubectl_visible_nodes(seen).filter_map(listed).collect_vec()
+    let object = seen.node(node)?;
+    let pool = seen.instance(node).pool;
+    Some(ListedNode {
+        name: seen.node_name(node).to_owned(),
+        pool,
+        group: layout.node_group(pool),
+        declared: layout.initial_node_by_id(pool, node),
+        stated: layout.node_labels(NodeLocation { node: Some(node), pool, zone: seen.instance(node).zone }),
+        has_old_roles: layout.has_old_roles,
+        is_ready: object.ready == NodeReady::True,
+        is_cordoned: object.unschedulable,
+        version: object.version,
+    })
+}
+
+fn current_nodes<'c>(seen: &'c ReportedState<'_>) -> Vec<ListedNode<'c>> {
+    kubectl_visible_nodes(seen).filter_map(|node| current_node(node, seen)).collect_vec()
 }
 
 pub(super) fn take_selector(arguments: &mut CommandArguments) -> Result<Option<Selector>, UsageError> {
@@ -109,7 +133,7 @@ pub(super) fn take_selector(arguments: &mut CommandArguments) -> Result<Option<S
 /// The nodes that match `selector`, sorted by name as the API server lists them. Fails if there is none, or if the
 /// scenario does not say which nodes have a label.
 pub(crate) fn select<'c>(nodes: Vec<ListedNode<'c>>, selector: &Selector) -> Result<Vec<ListedNode<'c>>, UsageError> {
-    let nodes = filter(nodes, selector)?;
+    let nodes = filter(nodes, selector, &[])?;
     if nodes.is_empty() { Err(no_nodes()) } else { Ok(nodes) }
 }
 
@@ -118,13 +142,13 @@ fn is_known_label(key: &str, nodes: &[ListedNode<'_>]) -> bool {
     nodes.iter().any(|node| node.label(key).is_some()) && !nodes.iter().any(|node| node.may_differ(key))
 }
 
-/// Like [`select`], but may return no node.
-fn filter<'c>(mut nodes: Vec<ListedNode<'c>>, selector: &Selector) -> Result<Vec<ListedNode<'c>>, UsageError> {
+/// Like [`select`], but may return no node. A label that one of `edits` sets counts as known.
+fn filter<'c>(mut nodes: Vec<ListedNode<'c>>, selector: &Selector, edits: &[NodeEdit]) -> Result<Vec<ListedNode<'c>>, UsageError> {
     for LabelRequirement { key, operator } in &selector.requirements {
         // The value of the role label depends on the distribution.
         let is_known = match key.as_str() {
             CONTROL_PLANE_LABEL => matches!(operator, SelectorOperator::Exists | SelectorOperator::DoesNotExist),
-            _ => is_known_label(key, &nodes),
+            _ => is_known_label(key, &nodes) || edits.iter().any(|edit| edit.labels.contains_key(key)),
         };
         if !is_known {
             let help = format!(
@@ -154,19 +178,8 @@ pub(super) fn list_now(selector: &Selector, context: &CommandContext<'_, '_, '_>
             *operator = SelectorOperator::Exists;
         }
     }
-    names(filter(current_nodes(context.turn.seen), &selector))
-}
-
-/// For each node's name, the labels that a selector can use, as `KEY=VALUE,KEY=VALUE`.
-pub(super) fn known_labels(context: &CommandContext<'_, '_, '_>) -> VecMap<String, String> {
-    let nodes = current_nodes(context.turn.seen);
-    let mut keys = nodes.iter().flat_map(ListedNode::label_keys).collect_set();
-    keys.retain(|key| is_known_label(key, &nodes));
-    let describe = |node: &ListedNode<'_>| {
-        let labels = keys.iter().filter_map(|key| Some(format!("{key}={}", node.label(key)?)));
-        (node.name.clone(), labels.collect_vec().join(","))
-    };
-    nodes.iter().map(describe).collect_map()
+    let seen = context.turn.seen;
+    names(filter(current_nodes(seen), &selector, &seen.store().ext().revisions.node_edits))
 }
 
 fn names(nodes: Result<Vec<ListedNode<'_>>, UsageError>) -> Result<Vec<String>, CommandError> {

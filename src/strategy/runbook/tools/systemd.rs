@@ -57,7 +57,7 @@ fn parse_reboot(arguments: &mut CommandArguments) -> Result<SystemdCommand, Usag
     if reboots && !halts && is_now {
         return Ok(SystemdCommand::Reboot);
     }
-    let message = format!("this form of `{}` is not supported in a runbook", arguments.command_name);
+    let message = format!("this form of `{}` is not supported", arguments.command_name);
     Err(UsageError::new(message, "write `shutdown -r now`, or `fault node-power-off NODE` to stop a node"))
 }
 

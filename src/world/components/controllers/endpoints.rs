@@ -23,7 +23,8 @@ struct PendingSliceChanges {
 /// Returns the state that the pod should have in the EndpointSlice, which is absent if the Service does not select it.
 fn desired_endpoint(id: PodId, pod: &PodObject, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Endpoint {
     let selected = ctx.store.routes().at(pod.app, manager.watch_revision).and_then(|route| route.selected);
-    if selected.is_some_and(|set| set != pod.set) || !ctx.store.has_selected_role(pod.app, id) {
+    let is_left_out = selected.is_some_and(|set| set != pod.set) || ctx.store.is_selected(pod.app) == Some(false);
+    if is_left_out || !ctx.store.has_selected_role(pod.app, id) {
         Endpoint::Absent
     } else if ctx.store.ext().app(pod.app).publishes_unready {
         // Every pod with an address is a ready endpoint, even a terminating one. Source: kubernetes
@@ -60,7 +61,8 @@ impl EndpointSliceController {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) {
-        if ctx.spec.apps[app].delivered || ctx.store.service_selects_by_role(app) {
+        let is_revised = ctx.store.is_selected(app).is_some();
+        if is_revised || ctx.spec.apps[app].delivered || ctx.store.service_selects_by_role(app) {
             for pod in ctx.store.pods_of(app).to_vec() {
                 self.on_pod_changed(pod, queue, manager, ctx);
             }

@@ -226,7 +226,10 @@ impl Workqueue {
                 let set = ctx.store.sets().now(set);
                 self.workload_names[set.app].part(3).part(u64::from(set.template))
             }
-            ReconcileKey::Budget(budget) => self.pdb_names[budget],
+            ReconcileKey::Budget(budget) => match self.pdb_names.get(budget) {
+                Some(name) => *name,
+                None => Name::new("created-pdb").part(budget.0.into()),
+            },
             ReconcileKey::Taints(node) => manager.instances[node].name,
         }
     }

@@ -224,7 +224,7 @@ impl Kubelets {
             let mut worker = PodWorker::already_ready(node);
             (worker.last_sent_status, worker.never_ready) = ((object.phase, object.ready), !object.ready);
             self.workers.insert(*pod, worker);
-            self.workers.compact_if_idle(*pod, &ctx.spec.apps[object.app], ctx.now);
+            self.workers.compact_if_idle(*pod, ctx.settings(*pod), ctx.now);
         }
         ctx.notify(Notice::Kubelet(KubeletNotice::Pulse(node, true)));
     }

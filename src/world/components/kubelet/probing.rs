@@ -40,7 +40,7 @@ impl Kubelets {
     /// probe worker gets the container's state from the status manager (`pkg/kubelet/prober/worker.go` doProbe).
     pub(super) fn begin_probes(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
+        let app = ctx.settings(pod);
         worker.startup_passed = app.startup.is_none();
         worker.liveness = ProbeState::not_probing();
         worker.readiness = ProbeState::not_probing();
@@ -55,7 +55,7 @@ impl Kubelets {
     /// Starts the readiness and liveness probes once the startup probe has passed, or if there is no startup probe.
     fn on_startup_passed(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get_mut(pod) else { return };
-        let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
+        let app = ctx.settings(pod);
         let succeeds = ctx.serving.answers(pod);
         worker.startup_passed = true;
         worker.readiness = ProbeState::not_probing();
@@ -105,7 +105,7 @@ impl Kubelets {
         if worker.seen_by_pleg && self.nodes[worker.node].has_listed_pods() {
             self.count_probe_attempts(pod, ctx.now, ctx);
             let is_stopping = matches!(worker.stage, PodWorkerStage::PreStopHook | PodWorkerStage::Stopping);
-            let app = ctx.store.pods().app(pod);
+            let app = ctx.store.pods().template(pod);
             let fails_readiness = worker.startup_passed && ctx.serving.awaits_sync(pod)
                 || is_stopping && ctx.spec.apps[app].unready_at_stop
                 || worker.stage == PodWorkerStage::Stopping && ctx.store.ext().app(app).is_unready_in_lameduck();
@@ -120,7 +120,7 @@ impl Kubelets {
     /// Counts the results of the pod's probe attempts before `to`.
     fn count_probe_attempts(&mut self, pod: PodId, to: Time, ctx: &Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
-        let app = ctx.store.pods().app(pod);
+        let app = ctx.store.pods().template(pod);
         let readiness = self.probe_schedule(pod, &worker, worker.gating_probe(), app, ctx);
         let liveness = self.probe_schedule(pod, &worker, ContainerProbeKind::Liveness, app, ctx);
         if let Some(worker) = self.workers.get_mut(pod) {
@@ -140,7 +140,7 @@ impl Kubelets {
         worker.probe_generation = worker.probe_generation.wrapping_add(1);
         let generation = worker.probe_generation;
         let Some(worker) = self.workers.get(pod) else { return };
-        let app = ctx.store.pods().app(pod);
+        let app = ctx.store.pods().template(pod);
         let gate = worker.gating_probe();
         // The startup probe runs only for a running container whose pod is not being deleted.
         let probes_startup =

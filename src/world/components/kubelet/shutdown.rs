@@ -23,7 +23,7 @@ impl Kubelets {
             let is_live = || self.workers.get(pod).is_some_and(|worker| !worker.is_deleted());
             if self.pod_delays_node_shutdown(pod, ctx) && is_live() {
                 let limit = self.nodes[node].instance_spec(ctx).shutdown_grace;
-                let grace = ctx.spec.apps[ctx.store.pods().app(pod)].grace.min(limit);
+                let grace = ctx.settings(pod).grace.min(limit);
                 ctx.write(client, Change::DeletePod { pod, grace: Some(grace) }, ReplyPolicy::Never);
             }
         }
@@ -39,7 +39,7 @@ impl Kubelets {
     }
 
     fn pod_delays_node_shutdown(&self, pod: PodId, ctx: &Ctx<'_>) -> bool {
-        let is_critical = ctx.spec.apps[ctx.store.pods().app(pod)].critical;
+        let is_critical = ctx.settings(pod).critical;
         !is_critical && self.workers.get(pod).is_some_and(|worker| worker.process_running)
     }
 }

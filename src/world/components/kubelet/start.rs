@@ -41,7 +41,7 @@ impl Kubelets {
     /// NetworkNotReadyErrorMsg). Other pods are retried once it is ready.
     pub(super) fn create_sandbox(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
-        let app = &ctx.spec.apps[ctx.store.pods().app(pod)];
+        let app = ctx.settings(pod);
         if self.nodes[worker.node].shutting_down || ctx.store.pod_health(pod) == PodHealth::NotStarting {
             return;
         }
@@ -97,7 +97,7 @@ impl Kubelets {
         let duration = ctx.spec.timings.container_start;
         let Some(duration) = self.sample_duration(pod, duration, Purpose::ContainerStart, ctx) else { return };
         // The kubelet starts one container after another.
-        let containers = ctx.store.ext().app(ctx.store.pods().app(pod)).containers.len().max(1) as u64;
+        let containers = ctx.store.ext().app(ctx.store.pods().template(pod)).containers.len().max(1) as u64;
         let started = ctx.now + self.init_duration(pod, ctx) + duration * containers;
         self.enter_stage_until(pod, PodWorkerStage::Starting, started, ctx);
     }

@@ -72,7 +72,7 @@ impl Kubelets {
             && let Some(worker) = self.workers.get_mut(pod)
         {
             worker.status_confirmed = true;
-            self.workers.compact_if_idle(pod, &ctx.spec.apps[object.app], ctx.now);
+            self.workers.compact_if_idle(pod, ctx.settings(pod), ctx.now);
         }
     }
 
@@ -82,7 +82,7 @@ impl Kubelets {
         (worker.blocked_by_readiness_gate, worker.last_sent_status, worker.status_confirmed) =
             (false, (object.phase, object.ready), true);
         self.send_status_if_changed(pod, ctx);
-        self.workers.compact_if_idle(pod, &ctx.spec.apps[object.app], ctx.now);
+        self.workers.compact_if_idle(pod, ctx.settings(pod), ctx.now);
     }
 
     /// Schedules the status manager's next periodic sync, unless it is already scheduled or the kubelet cannot write to

@@ -71,7 +71,7 @@ impl Kubelets {
         if !keeps_grace {
             worker.set_grace_period(Span::ZERO);
         } else if !worker.deleting {
-            worker.set_grace_period(ctx.spec.apps[ctx.store.pods().app(pod)].grace.max(EFFECTIVE_GRACE_PERIOD_IF_ZERO));
+            worker.set_grace_period(ctx.settings(pod).grace.max(EFFECTIVE_GRACE_PERIOD_IF_ZERO));
         }
         match stage {
             PreStopHook | Stopping if keeps_grace => {}
@@ -130,13 +130,13 @@ impl Kubelets {
         worker.stage_timestamp = ctx.now;
         let grace = worker.grace_period();
         self.stop_other_containers(pod, ctx);
-        self.begin_task(pod, ctx.spec.apps[ctx.store.pods().app(pod)].pre_stop.min(grace), ctx);
+        self.begin_task(pod, ctx.settings(pod).pre_stop.min(grace), ctx);
         let hook = self.pre_stop_duration(pod, ctx);
         if hook.is_zero() || grace.is_zero() {
             return self.send_sigterm(pod, grace.max(MIN_SIGTERM_GRACE), ctx);
         }
         self.enter_stage_until(pod, PreStopHook, ctx.now + hook.min(grace), ctx);
-        if ctx.spec.apps[ctx.store.pods().app(pod)].unready_at_stop {
+        if ctx.settings(pod).unready_at_stop {
             self.serving_changed(pod, ctx);
         }
     }
@@ -144,7 +144,7 @@ impl Kubelets {
     /// Stops the container, with preStop hook and grace period, in order to restart it (for example after a failed
     /// probe).
     pub(super) fn stop_container_for_restart(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
-        let app = ctx.store.pods().app(pod);
+        let app = ctx.store.pods().template(pod);
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.set_grace_period(ctx.spec.apps[app].grace);
         }
@@ -167,14 +167,14 @@ impl Kubelets {
         let hook_time = ctx.now.since(worker.stage_timestamp);
         worker.stage_timestamp = ctx.now + remaining_grace;
         let node = worker.node;
-        if hook_time < ctx.pod_spec(ctx.store.pods().app(pod)).server().pre_stop && self.has_short_grace(pod, ctx) {
+        if hook_time < ctx.pod_spec(ctx.store.pods().template(pod)).server().pre_stop && self.has_short_grace(pod, ctx) {
             self.cut_shutdown(pod, KillCause::GraceShortened, ctx);
         }
         ctx.note(Fact::PodTerminating { pod });
         ctx.notify(Notice::Kubelet(KubeletNotice::Sigterm(pod)));
         self.mark_runtime_busy(node, ctx.now + CONTAINER_KILL_DURATION, ctx);
         self.enter_stage_until(pod, Stopping, ctx.now + remaining_grace, ctx);
-        if ctx.store.ext().app(ctx.store.pods().app(pod)).is_unready_in_lameduck() {
+        if ctx.store.ext().app(ctx.store.pods().template(pod)).is_unready_in_lameduck() {
             self.serving_changed(pod, ctx);
         }
     }
@@ -258,13 +258,13 @@ impl Kubelets {
         if let Some((gate, _)) = self.plan_stops(pod, ctx) {
             return gate.sigterm;
         }
-        let hook = ctx.spec.apps[ctx.store.pods().app(pod)].pre_stop;
+        let hook = ctx.settings(pod).pre_stop;
         if hook.is_zero() { hook } else { hook + self.hook_start_delay(pod, ctx) }
     }
 
     pub(super) fn hook_start_delay(&self, pod: PodId, ctx: &Ctx<'_>) -> Span {
         let ordinal = self.workers.get(pod).map_or(0, |worker| self.nodes[worker.node].delay_seed(&worker));
-        match ctx.spec.apps[ctx.store.pods().app(pod)].pre_stop_kind {
+        match ctx.settings(pod).pre_stop_kind {
             PreStopKind::Exec => {
                 PRE_STOP_HOOK_START_DELAY.sample(&mut ctx.draw(Purpose::PreStop, ctx.store.pods().name(pod), ordinal))
             }

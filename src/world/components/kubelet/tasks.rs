@@ -22,7 +22,7 @@ pub(super) struct Task {
 }
 
 fn spec_of<'a>(pod: PodId, ctx: &Ctx<'a>) -> PodSpec<'a> {
-    ctx.pod_spec(ctx.store.pods().app(pod))
+    ctx.pod_spec(ctx.store.pods().template(pod))
 }
 
 impl Kubelets {

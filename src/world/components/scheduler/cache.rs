@@ -83,6 +83,10 @@ impl SchedulerCache {
         }
     }
 
+    pub(super) fn invalidate_node(&mut self, node: NodeId) {
+        self.classes.invalidate_node(node);
+    }
+
     /// Updates the cache from a Node object. Returns whether anything relevant to scheduling changed.
     pub(super) fn update_node(&mut self, node: NodeId, object: &NodeObject, node_infos: &NodeInfos) -> bool {
         let cached_node = &mut self.nodes[node.index()];
@@ -113,7 +117,7 @@ impl SchedulerCache {
             return false;
         }
         let new = CachedPod { node, non_terminating: object.is_live(), assumed: false };
-        self.set_cached_pod(pod, object.app, new, ctx);
+        self.set_cached_pod(pod, ctx.store.pods().template(pod), new, ctx);
         let is_recounted = node.is_some() && (old.assumed || old != new);
         old.node.is_some() && node.is_none()
             || is_recounted && ctx.store.layout().workload_layout(object.app).may_unblock_pending_pods
@@ -168,21 +172,36 @@ impl SchedulerCache {
         if (old.node, old.non_terminating) == (new.node, new.non_terminating) {
             return;
         }
-        let (workload, counts) = (&ctx.spec.apps[app], &mut self.pod_counts[app]);
+        self.recount(app, old, new);
+        // Rules select a Deployment's pods whatever their template, but only a template's own pods repel others.
+        let owner = ctx.store.layout().owner(app);
+        if owner != app {
+            self.recount(owner, old, new);
+        }
+        if old.node == new.node {
+            return;
+        }
+        if let Some(node) = old.node {
+            self.nodes[node.index()].remove_pod(&ctx.spec.apps[app]);
+            self.classes.invalidate_node(node);
+        }
+        if let Some(node) = new.node {
+            self.nodes[node.index()].add_pod(&ctx.spec.apps[app]);
+            self.classes.invalidate_node(node);
+        }
+    }
+
+    #[inline]
+    fn recount(&mut self, app: AppId, old: CachedPod, new: CachedPod) {
+        let counts = &mut self.pod_counts[app];
         if let Some(node) = old.node.filter(|node| new.node == Some(*node)) {
             return counts.set_pod_non_terminating(node, self.nodes[node.index()].zone, new.non_terminating);
         }
         if let Some(node) = old.node {
-            let cached_node = &mut self.nodes[node.index()];
-            cached_node.remove_pod(workload);
-            counts.remove_pod(node, cached_node.zone, old.non_terminating);
-            self.classes.invalidate_node(node);
+            counts.remove_pod(node, self.nodes[node.index()].zone, old.non_terminating);
         }
         if let Some(node) = new.node {
-            let cached_node = &mut self.nodes[node.index()];
-            cached_node.add_pod(workload);
-            counts.add_pod(node, cached_node.zone, new.non_terminating);
-            self.classes.invalidate_node(node);
+            counts.add_pod(node, self.nodes[node.index()].zone, new.non_terminating);
         }
     }
 }

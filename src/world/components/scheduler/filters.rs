@@ -130,7 +130,7 @@ pub(super) fn feasible_when_empty(
 /// [`ClusterLayout::returns_to_drained_node`].
 pub(super) fn drained_node_for(pod: PodId, snapshot: CacheSnapshot<'_>, ctx: &Ctx<'_>) -> Option<NodeId> {
     let pods = ctx.store.pods();
-    let app = pods.app(pod);
+    let app = pods.template(pod);
     if !ctx.store.layout().returns_to_drained_node(app) || ctx.spec.apps[app].is_daemon() {
         return None;
     }
@@ -139,7 +139,7 @@ pub(super) fn drained_node_for(pod: PodId, snapshot: CacheSnapshot<'_>, ctx: &Ct
     let is_drained = |node: &NodeId| {
         snapshot.cache.nodes.get(node.index()).is_some_and(|it| it.exists && it.cordoned && !it.tainted)
     };
-    let own = pods.ids().rev().filter(|other| pods.app(*other) == app).map(|other| pods.now(other));
+    let own = pods.ids().rev().filter(|other| pods.app(*other) == pods.app(pod)).map(|other| pods.now(other));
     let left = own.filter(|other| !other.is_live()).filter_map(|other| other.node);
     left.filter(is_drained).find(|node| filters.rejecting_filter(*node).is_none())
 }

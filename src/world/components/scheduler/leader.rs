@@ -139,6 +139,14 @@ impl Scheduler {
         }
     }
 
+    /// Handles a change of a node's own labels or taints.
+    pub(super) fn on_node_edited(&mut self, node: NodeId, node_infos: &NodeInfos, ctx: &mut Ctx<'_>) {
+        self.cache.add_new_nodes(node_infos);
+        self.cache.invalidate_node(node);
+        self.retry_unschedulable(None, node_infos, ctx);
+        self.start_scheduling_cycle(ctx);
+    }
+
     /// Picks a node for a pod and assumes the pod on it.
     pub(super) fn place_pod(
         &mut self,
@@ -147,12 +155,11 @@ impl Scheduler {
         node_infos: &NodeInfos,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        let object = ctx.store.pods().now(pod);
         let reservations = self.reserve_for_nominated_pods(pod, ctx);
         let found = self.find_node(pod, attempt, node_infos, ctx);
         self.cache.release_capacity(&reservations);
         let node = found?;
-        self.cache.assume_pod(pod, object.app, node, ctx);
+        self.cache.assume_pod(pod, ctx.store.pods().template(pod), node, ctx);
         Ok(node)
     }
 
@@ -164,7 +171,7 @@ impl Scheduler {
         node_infos: &NodeInfos,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        let (app, snapshot) = (ctx.store.pods().app(pod), CacheSnapshot { cache: &self.cache, node_infos });
+        let (app, snapshot) = (ctx.store.pods().template(pod), CacheSnapshot { cache: &self.cache, node_infos });
         if let Some(node) = self.nominated_node(pod)
             && feasible_when_empty(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
             && insufficient_resource(&ctx.spec.apps[app], &self.cache.nodes[node.index()], &node_infos[node]).is_none()
@@ -187,7 +194,7 @@ impl Scheduler {
     /// Reserves capacity for other nominated pods of equal or higher priority, and returns the reservations. Source:
     /// `RunFilterPluginsWithNominatedPods` of `pkg/scheduler/framework/runtime/framework.go`.
     fn reserve_for_nominated_pods<'a>(&mut self, pod: PodId, ctx: &Ctx<'a>) -> Vec<(NodeId, &'a AppSpec)> {
-        let spec_of = |pod: PodId| &ctx.spec.apps[ctx.store.pods().app(pod)];
+        let spec_of = |pod: PodId| ctx.settings(pod);
         let others =
             self.nominated.iter().filter(|(other, _)| *other != pod).map(|(other, node)| (*node, spec_of(*other)));
         let reservations: Vec<_> = others.filter(|(_, app)| app.priority >= spec_of(pod).priority).collect();
@@ -224,7 +231,7 @@ impl Scheduler {
 
     /// Handles the API's response to a binding. On failure, releases the assumed placement and requeues the pod.
     pub(super) fn on_bind_response(&mut self, pod: PodId, result: ApiResult, ctx: &mut Ctx<'_>) {
-        let app = ctx.store.pods().app(pod);
+        let app = ctx.store.pods().template(pod);
         if result.is_err() && self.cache.forget_pod(pod, app, ctx) {
             self.requeue(pod, true, ctx);
         }
@@ -238,7 +245,7 @@ impl Scheduler {
 
     /// Preempts lower-priority pods if that lets `pod` fit, and nominates their node for it.
     fn preempt(&mut self, pod: PodId, attempt: u32, node_infos: &NodeInfos, ctx: &mut Ctx<'_>) {
-        let app = ctx.store.pods().app(pod);
+        let app = ctx.store.pods().template(pod);
         if ctx.store.layout().workload_layout(app).never_preempts
             || !preemption::may_preempt(pod, self.nominated_node(pod), self.watch_cursor, ctx)
         {
@@ -271,7 +278,7 @@ impl Scheduler {
                 self.nominated.retain(|(other, _)| *other != pod);
             }
         } else if enqueue_unbound && !self.queue.contains(pod) {
-            self.queue.add(pod, ctx.spec.apps[object.app].priority, ctx.now);
+            self.queue.add(pod, ctx.settings(pod).priority, ctx.now);
         }
     }
 
@@ -287,7 +294,7 @@ impl Scheduler {
         let (spec, store, cached_nodes) = (ctx.spec, ctx.store, &self.cache.nodes);
         let may_help = |pod: PodId| {
             let Some(updated_nodes) = updated_nodes else { return true };
-            let (app, layout) = (store.pods().app(pod), store.layout());
+            let (app, layout) = (store.pods().template(pod), store.layout());
             let admits = |node: &NodeId| {
                 failed_node_filter(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node]).is_none()
             };

@@ -97,6 +97,12 @@ impl Schedulers {
             .push(StaticNodeInfo { location, capacity: ctx.store.layout().node_capacity(ctx.spec, location) });
     }
 
+    pub(crate) fn on_node_edited(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
+        for leader in self.leaders.iter_mut().flatten() {
+            leader.on_node_edited(node, &self.node_infos, ctx);
+        }
+    }
+
     /// Whether a control-plane node's scheduler is running, as leader or standby.
     pub fn is_running(&self, master: MasterId) -> bool {
         self.election.is_running(master)

@@ -8,7 +8,7 @@
 use super::cache::SchedulerCache;
 use super::cached_node::{NodeInfos, StaticNodeInfo, insufficient_resource};
 use crate::base::{DynSort, Id, Time};
-use crate::world::ids::{BudgetId, NodeId, PodId};
+use crate::world::ids::{BudgetId, NodeId, PodId, SetId};
 use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
 use crate::world::spec::AppSpec;
@@ -63,7 +63,7 @@ pub(super) fn pick_preemption_target(
     let draw = ctx.draw(Purpose::Preemption, ctx.store.pods().name(pod), u64::from(attempt)).below(nodes.len() as u64);
     let enough = (nodes.len() * MIN_CANDIDATES_PERCENT / 100).max(MIN_PREEMPTION_CANDIDATES);
     nodes.rotate_left(draw as usize);
-    let preemptor = &ctx.spec.apps[object.app];
+    let preemptor = settings(object.set, ctx);
     let candidates =
         nodes.into_iter().filter_map(|node| select_victims(preemptor, node, cache, &node_infos[node], cursor, ctx));
     candidates.take(enough).min_by_key(|(cost, _)| *cost).map(|(_, found)| found)
@@ -82,13 +82,13 @@ fn select_victims(
     let mut cached_node = *cache.nodes.get(node.index())?;
     let known = |pod: &PodId| {
         let object = ctx.store.pods().at(*pod, cursor)?;
-        let is_lower = ctx.spec.apps[object.app].priority < preemptor.priority;
+        let is_lower = settings(object.set, ctx).priority < preemptor.priority;
         (is_lower && cache.node_of(*pod) == Some(node)).then_some((*pod, object))
     };
     let mut lower_priority: PodList = ctx.store.pods_on(node).iter().filter_map(known).collect();
     lower_priority
-        .dyn_sort_by_key(|(pod, object)| (std::cmp::Reverse(ctx.spec.apps[object.app].priority), object.created, *pod));
-    lower_priority.iter().for_each(|(_, object)| cached_node.remove_pod(&ctx.spec.apps[object.app]));
+        .dyn_sort_by_key(|(pod, object)| (std::cmp::Reverse(settings(object.set, ctx).priority), object.created, *pod));
+    lower_priority.iter().for_each(|(_, object)| cached_node.remove_pod(settings(object.set, ctx)));
     if lower_priority.is_empty() || insufficient_resource(preemptor, &cached_node, node_info).is_some() {
         return None;
     }
@@ -97,7 +97,7 @@ fn select_victims(
     let mut violations = 0;
     for (violates, pods) in [(true, violating), (false, others)] {
         for (pod, object) in pods {
-            let app = &ctx.spec.apps[object.app];
+            let app = settings(object.set, ctx);
             cached_node.add_pod(app);
             if insufficient_resource(preemptor, &cached_node, node_info).is_some() {
                 cached_node.remove_pod(app);
@@ -136,5 +136,9 @@ fn split_by_pdb_violation(pods: &[(PodId, PodObject)], cursor: Revision, ctx: &C
 }
 
 pub(super) fn pod_priority(pod: PodId, ctx: &Ctx<'_>) -> u32 {
-    ctx.spec.apps[ctx.store.pods().app(pod)].priority
+    ctx.settings(pod).priority
+}
+
+fn settings<'a>(set: SetId, ctx: &Ctx<'a>) -> &'a AppSpec {
+    &ctx.spec.apps[ctx.store.pods().template_of_set(set)]
 }

@@ -18,7 +18,7 @@ pub(crate) const TIMED_OUT: u32 = 1 << 17;
 /// Schedules the stop of a needed container of a deleted pod. If the container that holds the connections gets SIGTERM
 /// at the same time, that one reacts first.
 pub(crate) fn schedule_container_stop(pod: PodId, stop: &ContainerStop<'_>, ctx: &mut Ctx<'_>) {
-    let reaction = ctx.spec.apps[ctx.store.pods().app(pod)].reaction;
+    let reaction = ctx.settings(pod).reaction;
     let (reaction, process) = (slowest(&reaction) + Span::nanos(1), OTHER_CONTAINER);
     ctx.after(stop.closes + reaction, Event::Traffic(TrafficEvent::Reacts { pod, process }));
     if stop.is_abrupt {

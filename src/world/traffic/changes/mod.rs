@@ -7,3 +7,4 @@ pub(super) mod ingress;
 pub(super) mod load_balancers;
 pub(super) mod process;
 pub(super) mod replicated;
+mod services;

@@ -101,6 +101,8 @@ pub(crate) struct ClientGroup {
     dns_or_conntrack_timer: Timer,
     /// The other workloads whose pods the backend's Service selects.
     other_backends: Vec<AppId>,
+    /// Whether the group has no clients, because a runbook has not created its Service yet or has deleted it.
+    pub(crate) is_dormant: bool,
 }
 
 impl ClientGroup {
@@ -146,6 +148,7 @@ impl ClientGroup {
             addressing: addressing.map(|addressing| Box::new(ClientDnsState::new(*addressing))),
             dns_or_conntrack_timer: Timer::default(),
             other_backends: ctx.store.ext().app(spec.app).also_selects.clone(),
+            is_dormant: ctx.store.ext().revisions.unserved.contains(&spec.app),
         };
         if let Some(at) = spec.next_change(ctx.now) {
             ctx.at(at, Event::Traffic(TrafficEvent::RateTurns { group: id }));
@@ -333,6 +336,9 @@ impl ClientGroup {
         ctx: &mut Ctx<'_>,
     ) {
         let mut locations = self.client_locations(backends, routing, ctx);
+        if self.is_dormant {
+            locations.clear();
+        }
         locations.sort_unstable();
         let here = self.clients.iter().map(|client| client.location);
         if here.clone().eq(locations.iter().copied()) {
@@ -361,7 +367,7 @@ impl ClientGroup {
         // kube-proxy rules.
         let ClientPlacement::Pool(pool) = ctx.spec.groups[self.id].place else { return };
         let is_powered = backends.is_powered_in_pool(node, pool);
-        if is_powered && self.track_rules(node, routing, ctx) {
+        if is_powered && self.track_rules(node, routing, ctx) && !self.is_dormant {
             self.add_client(ClientLocation::Node(node), backends, ctx);
         } else {
             self.remove_client(ClientLocation::Node(node), backends, ledger, ctx);
@@ -413,6 +419,19 @@ impl ClientGroup {
             ClientPlacement::Outside => vec![ClientLocation::Outside],
         }
     }
+    /// Whether a new connection would succeed from wherever the group can have a client.
+    pub(crate) fn could_connect(&self, backends: &Backends, routing: &mut RoutingTables, ctx: &Ctx<'_>) -> bool {
+        let timeout = ctx.spec.groups[self.id].timeout;
+        self.client_locations(backends, routing, ctx).into_iter().all(|location| {
+            let mut outcomes = ConnectOutcomes::default();
+            match location.node() {
+                Some(node) => outcomes.recompute_on_node(node, self.app, routing, backends),
+                None => outcomes = ConnectOutcomes::for_external_clients(self.app, timeout, backends, ctx),
+            }
+            outcomes.failures.is_empty()
+        })
+    }
+
     /// Removes a client. Its in-flight requests are abandoned unless its pod is shutting down gracefully.
     fn remove_client(
         &mut self,

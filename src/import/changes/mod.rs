@@ -1,0 +1,157 @@
+//! Works out, before a run, what a runbook's commands do to files and objects.
+//!
+//! Each command goes to an API server in memory. The objects are then imported again, and the difference from the
+//! previous import is added to the scenario. So an override of a value that no command changes stays in force.
+
+mod deployments;
+mod draft;
+mod json;
+mod services;
+mod snapshot;
+mod source;
+mod state;
+
+use std::sync::Arc;
+
+pub(crate) use source::Source;
+
+use super::workspace::Workspace;
+use crate::base::Collect;
+use crate::scenario::prepared::PREPARED_KEY;
+use crate::scenario::{Scenario, ScenarioError};
+use crate::strategy::runbook::{ObjectUse, Objects, RunbookStep, UsageError, without_unused_values};
+use state::State;
+
+/// The most commands of a runbook that may change an object. Each costs an import.
+const MAX_CHANGES: usize = 2_000;
+
+/// Prepares the runbooks of one cluster, and reuses its work for their common start.
+#[derive(Clone, Debug)]
+pub(crate) struct Planner {
+    cluster: Arc<Scenario>,
+    workspace: Workspace,
+    start: Option<State>,
+    done: Vec<Arc<Done>>,
+}
+
+/// A prepared step of the last runbook, and the state after it.
+#[derive(Debug)]
+struct Done {
+    fingerprint: String,
+    line: usize,
+    is_skipped: bool,
+    state: State,
+}
+
+impl Scenario {
+    /// This scenario with a runbook as its upgrade strategy. `file` is the runbook's name in reports. The runbook is
+    /// only ever simulated: none of its commands is executed. The scenario omits the values of unused variables.
+    ///
+    /// ```
+    /// use rollproof::{App, Pool, Scenario};
+    ///
+    /// let cluster = Scenario::builder("drain").version("1.34.0", "1.34.0").pool(Pool::new("workers", 3));
+    /// let cluster = cluster.app(App::new("web").replicas(2)).strategy("none").build()?;
+    /// let outcome = cluster.with_runbook("drain.sh", "kubectl drain workers-1\n")?.run(1)?;
+    /// assert_eq!(outcome.upgrade.commands[0].exit_code, Some(0));
+    /// assert_eq!(outcome.findings[0].location.as_deref(), Some("drain.sh:1"), "the node stays cordoned");
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// # Errors
+    /// Returns every line that cannot be simulated.
+    pub fn with_runbook(&self, file: &str, text: &str) -> Result<Scenario, ScenarioError> {
+        let text = without_unused_values(text.trim_start_matches('\u{feff}'));
+        self.with_verbatim_runbook(file, &text, None)?.prepare()
+    }
+
+    /// Adds `[prepared]`, unless the runbook needs none or the scenario has the right one.
+    pub(crate) fn prepare(self) -> Result<Scenario, ScenarioError> {
+        let is_prepared = self.runbook().is_none_or(|runbook| match self.table.get(PREPARED_KEY) {
+            Some(_) => self.prepared.covers(runbook),
+            None => object_use(&runbook.steps) == ObjectUse::Nothing,
+        });
+        if is_prepared { Ok(self) } else { Planner::new(&self).prepare(self) }
+    }
+}
+
+fn changes_objects(step: &Arc<RunbookStep>) -> bool {
+    step.needs_preparing() || step.action.node_edit().is_some()
+}
+
+fn object_use(steps: &[Arc<RunbookStep>]) -> ObjectUse {
+    let least = if steps.iter().any(changes_objects) { ObjectUse::Outline } else { ObjectUse::Nothing };
+    steps.iter().map(|step| step.action.object_use()).fold(least, Ord::max)
+}
+
+impl Planner {
+    pub(crate) fn new(cluster: &Scenario) -> Planner {
+        let workspace = Workspace::new(cluster.folders.clone());
+        Planner { cluster: Arc::new(cluster.clone()), workspace, start: None, done: Vec::new() }
+    }
+
+    /// The objects after the last runbook.
+    pub(crate) fn objects(&mut self) -> &Objects {
+        self.state().server.objects()
+    }
+
+    /// The files after the last runbook.
+    pub(crate) fn workspace(&self) -> &Workspace {
+        self.done.last().map_or(&self.workspace, |done| &done.state.workspace)
+    }
+
+    fn state(&mut self) -> &State {
+        match self.done.last() {
+            Some(done) => &done.state,
+            None => self.start.get_or_insert_with(|| State::new(&self.cluster, self.workspace.clone())),
+        }
+    }
+
+    /// Returns `scenario`, which is the cluster with a runbook, with all that this runbook adds to it.
+    pub(crate) fn prepare(&mut self, scenario: Scenario) -> Result<Scenario, ScenarioError> {
+        let runbook = scenario.runbook().cloned().unwrap_or_default();
+        let steps = if runbook.steps.iter().any(changes_objects) { &runbook.steps[..] } else { &[] };
+        let refusals = self.run(steps);
+        if !refusals.is_empty() {
+            return Err(scenario.refuse_commands(refusals));
+        }
+        match object_use(&runbook.steps) {
+            ObjectUse::Nothing => Ok(scenario),
+            detail @ (ObjectUse::Outline | ObjectUse::Whole) => self.state().add_to(&scenario, detail),
+        }
+    }
+
+    /// Goes through the steps, and returns the line of each that is refused.
+    fn run(&mut self, steps: &[Arc<RunbookStep>]) -> Vec<(usize, UsageError)> {
+        let mut known = std::mem::take(&mut self.done);
+        // A session may have dropped these commands, and the files that they read may have changed since.
+        while known.pop_if(|done| !done.state.last_has_effect()).is_some() {}
+        let mut known = known.into_iter();
+        let mut refusals = Vec::new();
+        let mut next = 0;
+        let prepared = steps.iter().enumerate().filter(|(_, step)| step.is_prepared()).collect_vec();
+        if let Some((_, step)) = prepared.iter().filter(|(_, step)| step.needs_preparing()).nth(MAX_CHANGES) {
+            let message = format!("the runbook has more than {MAX_CHANGES} commands that change objects or read files");
+            return vec![(step.line, UsageError::new(message, "apply several objects in one command"))];
+        }
+        for (index, step) in prepared {
+            let fingerprint = step.fingerprint();
+            let is_skipped = index < next;
+            let is_same =
+                |it: &Arc<Done>| it.fingerprint == fingerprint && it.line == step.line && it.is_skipped == is_skipped;
+            if let Some(done) = known.next().filter(is_same) {
+                self.done.push(done);
+            } else {
+                known = Vec::new().into_iter();
+                match self.state().after(step, is_skipped) {
+                    Ok(state) => self.done.push(Arc::new(Done { fingerprint, line: step.line, is_skipped, state })),
+                    Err(refusal) => refusals.push((step.line, refusal)),
+                }
+            }
+            if self.state().last_has_failed() {
+                next = step.next_step_on_failure.unwrap_or(next);
+            }
+        }
+        refusals
+    }
+}

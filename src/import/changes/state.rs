@@ -1,0 +1,240 @@
+//! The objects, files and scenario after some commands of a runbook.
+
+use std::sync::Arc;
+
+use serde_json::Value as Json;
+
+use super::draft::{Delta, Draft, Effect};
+use super::json::{PDB, stored};
+use super::snapshot::{Snapshot, changed_keys};
+use super::source::Stubs;
+use crate::base::Collect;
+use crate::config::{Table, Value};
+use crate::import::apiserver::ApiServer;
+use crate::import::workspace::Workspace;
+use crate::scenario::prepared::{self as keys, PREPARED_KEY};
+use crate::scenario::{Manifests, NodeMarks, Scenario, ScenarioError};
+use crate::strategy::runbook::{
+    Backup, ObjectKey, ObjectUse, Objects, PreparedStep, RUNBOOK_FILE_SETTING_KEY, Reply, RunbookStep, UsageError,
+};
+
+/// The tables that list workloads, and that cannot change during a run.
+const FIXED_TABLES: [&str; 2] = ["resource_quota", "webhook"];
+
+#[derive(Clone, Debug)]
+pub(super) struct State {
+    manifests: Arc<dyn Manifests>,
+    initial: Arc<Objects>,
+    pub(super) server: ApiServer,
+    pub(super) workspace: Workspace,
+    /// The objects in each etcd snapshot, by its path.
+    backups: Vec<(String, ApiServer)>,
+    marks: NodeMarks,
+    /// The import of the current objects, once one was needed.
+    import: Option<Arc<Snapshot>>,
+    draft: Draft,
+    rows: Vec<Arc<Row>>,
+}
+
+/// The result of one command.
+#[derive(Debug)]
+struct Row {
+    line: usize,
+    step: PreparedStep,
+    /// The keys of `prepared.step` that change the model.
+    revision: Table,
+    /// New entries of `gap` and `preflight`.
+    problems: Vec<(&'static str, Table)>,
+    /// The workloads that the command adds.
+    created: Vec<String>,
+}
+
+impl State {
+    pub(super) fn new(cluster: &Arc<Scenario>, workspace: Workspace) -> State {
+        let manifests = cluster.manifests.clone().unwrap_or_else(|| Arc::new(Stubs::new(cluster)));
+        let server = ApiServer::new(manifests.objects(), cluster.spec.control_plane.from);
+        State {
+            manifests,
+            initial: Arc::new(server.objects().clone()),
+            server,
+            workspace,
+            backups: Vec::new(),
+            marks: NodeMarks::default(),
+            import: None,
+            draft: Draft::new(cluster),
+            rows: Vec::new(),
+        }
+    }
+
+    pub(super) fn last_has_effect(&self) -> bool {
+        self.rows.last().is_some_and(|row| row.step.has_effect)
+    }
+
+    pub(super) fn last_has_failed(&self) -> bool {
+        self.rows.last().is_some_and(|row| row.step.reply.error.is_some())
+    }
+
+    /// The state after `step`. It `is_skipped` if it follows a command that is known to fail.
+    pub(super) fn after(&self, step: &RunbookStep, is_skipped: bool) -> Result<State, UsageError> {
+        let mut next = self.clone();
+        let reply = if is_skipped { Reply::default() } else { next.execute(step)? };
+        let old = self.server.objects();
+        let new = next.server.objects();
+        let written = new.iter().filter(|(key, object)| old.get(key) != Some(object));
+        let written = written.map(|(_, object)| Arc::clone(object)).collect_vec();
+        let deleted = old.keys().filter(|key| !new.contains_key(key)).cloned().collect_vec();
+        let is_changed = !written.is_empty() || !deleted.is_empty();
+        let has_effect = is_changed || !is_skipped && step.writes_file();
+        let prepared = PreparedStep { command: step.fingerprint(), reply, written, deleted, has_effect };
+        let mut row =
+            Row { line: step.line, step: prepared, revision: Table::EMPTY, problems: Vec::new(), created: Vec::new() };
+        if is_changed || next.marks != self.marks {
+            next.revise(self, &mut row)?;
+        }
+        if step.action.as_edit().is_some() {
+            // The simulation makes this change itself.
+            row.revision = Table::EMPTY;
+            row.problems.clear();
+        }
+        for gap in row.problems.iter().filter(|(table, _)| *table == "gap").filter_map(|(_, gap)| gap.get("message")) {
+            row.step.reply.output += &format!("(gap: {})\n", gap.as_str().unwrap_or_default());
+        }
+        next.rows.push(Arc::new(row));
+        Ok(next)
+    }
+
+    fn execute(&mut self, step: &RunbookStep) -> Result<Reply, UsageError> {
+        if step.needs_preparing() {
+            return self.workspace.run(step, &mut self.server);
+        }
+        if let Some(edit) = step.action.as_edit() {
+            // The simulated command reports its own errors.
+            let _ = self.server.execute(&edit, &mut |_| Ok(Vec::new()));
+        }
+        if let Some(edit) = step.action.node_edit() {
+            let NodeMarks { labels, taints } = &mut self.marks;
+            *labels = labels.iter().chain(edit.labels.keys()).cloned().collect_set().into_iter().collect_vec();
+            *taints = taints.iter().chain(&edit.taints).cloned().collect_set().into_iter().collect_vec();
+        }
+        match step.action.backup() {
+            Some(Backup::Save(path)) => self.backups.push((path.to_owned(), self.server.clone())),
+            Some(Backup::Restore(path)) => {
+                if let Some((_, saved)) = self.backups.iter().rfind(|(known, _)| known == path) {
+                    self.server = saved.clone();
+                }
+            }
+            None => {}
+        }
+        Ok(Reply::default())
+    }
+
+    fn import(&mut self, objects: &Objects, marks: &NodeMarks) -> Result<Arc<Snapshot>, UsageError> {
+        let help = "correct the object, or put it in the input and run `rollproof import`";
+        let toml = self.manifests.import(objects, marks).map_err(|why| UsageError::new(why, help))?;
+        Ok(Arc::new(Snapshot::read(&toml, &mut |key| self.draft.name_of(key))))
+    }
+
+    /// Imports the objects, and records in `row` how they differ from those of `previous`.
+    fn revise(&mut self, previous: &State, row: &mut Row) -> Result<(), UsageError> {
+        let old = previous.server.objects();
+        let new = &self.server.objects().clone();
+        let before = previous.import.clone().map_or_else(|| self.import(old, &previous.marks), Ok)?;
+        let after = self.import(new, &self.marks.clone())?;
+        let delta = Delta { initial: &previous.initial, old, new, before: &before, after: &after };
+        let mut effect = Effect::default();
+        self.draft.revise_workloads(&delta, &mut effect);
+        self.draft.revise_services(&delta, &mut effect);
+        self.revise_budgets(&delta, &mut row.revision);
+        add_gaps(&delta, &row.step, &mut effect);
+        for app in effect.apps.into_values() {
+            row.revision.append(keys::APP.name, app);
+        }
+        row.created = self.draft.absent.difference(&previous.draft.absent).cloned().collect_vec();
+        row.problems.extend(effect.gaps.into_iter().map(|gap| ("gap", gap)));
+        // What a deletion leaves dangling is simulated, and is no missing input.
+        for table in ["gap", "preflight"].into_iter().filter(|_| !row.step.written.is_empty()) {
+            let known = before.root.tables_in_array(table).map(|it| it.get("id")).collect_vec();
+            let added = after.root.tables_in_array(table).filter(|it| !known.contains(&it.get("id")));
+            row.problems.extend(added.map(|problem| (table, problem.clone())));
+        }
+        self.import = Some(after);
+        Ok(())
+    }
+
+    fn revise_budgets(&mut self, delta: &Delta<'_>, revision: &mut Table) {
+        for (key, budget) in &delta.after.budgets {
+            if delta.before.budgets.get(key).is_none_or(|old| !changed_keys(old, budget).is_empty()) {
+                let mut budget = budget.clone();
+                budget.set("name", self.draft.name_of(key));
+                budget.set("pdb_name", &key.name);
+                revision.append(keys::BUDGET.name, budget);
+            }
+        }
+        let unused = delta.before.budgets.keys().filter(|key| !delta.after.budgets.contains_key(key));
+        let unused = unused.map(|key| self.draft.name_of(key)).collect_vec();
+        if !unused.is_empty() {
+            revision.set(keys::UNUSED_BUDGETS.name, Value::array(unused));
+        }
+    }
+
+    /// `scenario`, which is the cluster with the runbook, with the results of its commands.
+    pub(super) fn add_to(&self, scenario: &Scenario, detail: ObjectUse) -> Result<Scenario, ScenarioError> {
+        let file = scenario.strategy.values.text(RUNBOOK_FILE_SETTING_KEY);
+        let mut root = scenario.table.clone();
+        let mut prepared = self.draft.add_to(&mut root);
+        prepared.set(keys::OBJECTS.name, store(self.initial.values(), detail));
+        let mut locations = Vec::new();
+        for row in &self.rows {
+            let location = format!("{file}:{}", row.line);
+            prepared.append(keys::STEP.name, row.table(detail));
+            for (table, problem) in &row.problems {
+                let mut problem = problem.clone();
+                problem.set("location", &location);
+                root.append(table, problem);
+            }
+            locations.extend(row.created.iter().map(|name| (name.clone(), location.clone())));
+        }
+        root.set(PREPARED_KEY, prepared);
+        let mut scenario = scenario.with_table(root)?;
+        if let Some(known) = &mut scenario.manifest_locations {
+            Arc::make_mut(known).extend(locations);
+        }
+        Ok(scenario)
+    }
+}
+
+/// Adds the gaps for changes that reach beyond a workload, its Service and its PDBs.
+fn add_gaps(delta: &Delta<'_>, step: &PreparedStep, effect: &mut Effect) {
+    let keys = step.written.iter().map(|object| ObjectKey::of(object)).chain(step.deleted.clone()).collect_vec();
+    let changed = changed_keys(&delta.before.root, &delta.after.root);
+    if let Some((table, key)) = FIXED_TABLES.iter().find(|table| changed.contains(table)).zip(keys.first()) {
+        effect.gap(key, table, &format!("changes the scenario's `{table}`, which cannot change during a run"));
+    }
+    for key in keys.iter().filter(|key| key.kind == PDB) {
+        if delta.old.get(key).is_some_and(|pdb| pdb["metadata"]["ownerReferences"].is_array()) {
+            effect.gap(key, "spec", "belongs to an operator, whose reaction is not simulated");
+        }
+    }
+}
+
+fn store<'o>(objects: impl Iterator<Item = &'o Arc<Json>>, detail: ObjectUse) -> Value {
+    Value::array(objects.map(|object| stored(object, detail)))
+}
+
+impl Row {
+    fn table(&self, detail: ObjectUse) -> Table {
+        let step = &self.step;
+        let mut table = Table::of([
+            (keys::COMMAND.name, Value::from(&step.command)),
+            (keys::OUTPUT.name, Value::from(&step.reply.output)),
+            (keys::EFFECT.name, step.has_effect.into()),
+            (keys::WRITTEN.name, store(step.written.iter(), detail)),
+            (keys::DELETED.name, Value::array(step.deleted.iter().map(ToString::to_string))),
+        ]);
+        if let Some(error) = &step.reply.error {
+            table.set(keys::ERROR.name, error);
+        }
+        table.entries.extend_from_slice(&self.revision.entries);
+        table
+    }
+}

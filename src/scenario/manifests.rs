@@ -1,0 +1,24 @@
+//! The input of an imported scenario, which a runbook's changes are imported with.
+
+use std::fmt::Debug;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
+use serde_json::Value as Json;
+
+use crate::config::taint::Taint;
+use crate::strategy::runbook::Objects;
+
+/// The label keys and the taints that a runbook has put on nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct NodeMarks {
+    pub(crate) labels: Vec<String>,
+    pub(crate) taints: Vec<Taint>,
+}
+
+pub(crate) trait Manifests: Debug + Send + Sync + RefUnwindSafe + UnwindSafe {
+    /// The objects that kubectl can show or change.
+    fn objects(&self) -> Vec<Json>;
+
+    /// The TOML of the scenario with `objects` in place of those, or why they cannot be imported.
+    fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String>;
+}

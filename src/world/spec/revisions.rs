@@ -1,0 +1,84 @@
+//! What a runbook's commands change about Deployments, PodDisruptionBudgets and Services.
+//!
+//! Every workload and pod template is known before the run. A later template is a workload without replicas, whose
+//! settings the pods of its owner use: see [`ClusterLayout::owner`](super::ClusterLayout::owner).
+
+use super::{NodeEdit, PdbSpec, RolloutSpec, Spec, SpecExtension};
+use crate::base::{Id, VecSet};
+use crate::world::ids::{AppId, BudgetId};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Revisions {
+    /// The Deployments that do not exist at the start.
+    pub(crate) absent: VecSet<AppId>,
+    /// The workloads whose clients send nothing at the start.
+    pub(crate) unserved: VecSet<AppId>,
+    pub(crate) steps: Vec<SpecRevision>,
+    pub(crate) node_edits: Vec<NodeEdit>,
+}
+
+/// The effect of one command.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SpecRevision {
+    pub(crate) apps: Vec<AppRevision>,
+    /// Each replaces the PDB of its name. A deleted one selects no workload.
+    pub(crate) budgets: Vec<PdbSpec>,
+}
+
+/// A setting that is `None` stays as it is.
+#[derive(Clone, Debug)]
+pub(crate) struct AppRevision {
+    pub(crate) app: AppId,
+    pub(crate) exists: Option<bool>,
+    pub(crate) replicas: Option<u32>,
+    /// The number of the pod template, and the workload that has its settings. An earlier number rolls back.
+    pub(crate) template: Option<(u32, AppId)>,
+    pub(crate) rollout: Option<RolloutSpec>,
+    pub(crate) has_clients: Option<bool>,
+    /// Whether the Service that the clients use selects the pods.
+    pub(crate) is_selected: Option<bool>,
+}
+
+impl SpecRevision {
+    /// Writes the PDBs and rollout settings to `spec`, and returns the IDs of those PDBs.
+    pub(crate) fn apply_to(&self, spec: &mut Spec) -> Vec<BudgetId> {
+        for change in &self.apps {
+            if let Some(rollout) = change.rollout {
+                spec.apps[change.app].rollout = rollout;
+            }
+        }
+        let mut ids = Vec::new();
+        for budget in &self.budgets {
+            let known = spec.budgets.iter().position(|it| it.name == budget.name);
+            ids.push(BudgetId::from_index(known.unwrap_or(spec.budgets.len())));
+            match known {
+                Some(index) => spec.budgets[index] = budget.clone(),
+                None => spec.budgets.push(budget.clone()),
+            }
+        }
+        ids
+    }
+}
+
+impl Revisions {
+    pub(crate) fn of_app(&self, app: AppId) -> impl Iterator<Item = &AppRevision> {
+        self.steps.iter().flat_map(|step| &step.apps).filter(move |change| change.app == app)
+    }
+
+    pub(crate) fn budgets(&self) -> impl Iterator<Item = &PdbSpec> {
+        self.steps.iter().flat_map(|step| &step.budgets)
+    }
+}
+
+impl SpecExtension {
+    /// Whether the workload only describes a later pod template of another.
+    pub(crate) fn is_template(&self, app: AppId) -> bool {
+        self.layout.owner(app) != app
+    }
+
+    /// The workload, and those that describe its later pod templates.
+    pub(crate) fn templates(&self, app: AppId) -> impl Iterator<Item = AppId> {
+        let later = self.layout.owners.iter().filter(move |(_, owner)| **owner == app);
+        std::iter::once(app).chain(later.map(|(template, _)| *template))
+    }
+}
