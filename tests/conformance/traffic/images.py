@@ -14,6 +14,7 @@ ARCHIVE = "images.tar"
 
 PAUSE = "registry.test/pause:1"
 API = "registry.test/api:1"
+NEXT_API = "registry.test/api:2"
 MIGRATE = "registry.test/migrate:1"
 LOG_SHIPPER = "registry.test/fluent-bit:3"
 DATABASE_PROXIES = ("registry.test/cloud-sql-proxy:2", "registry.test/pgbouncer:1")
@@ -30,7 +31,7 @@ def build(tools: Path, folder: Path) -> None:
     go.build(tools, PROGRAMS, folder)
     nginx = {"Cmd": ["nginx", "-g", "daemon off;"]}
     images: dict[str, Json] = {NGINX: nginx | {"StopSignal": "SIGQUIT"}, NGINX_SIGTERM: nginx}
-    images |= {name: {"Cmd": ["/server"]} for name in (PAUSE, API, MIGRATE, LOG_SHIPPER, *DATABASE_PROXIES)}
+    images |= {name: {"Cmd": ["/server"]} for name in (PAUSE, API, NEXT_API, MIGRATE, LOG_SHIPPER, *DATABASE_PROXIES)}
     with oci.Archive.create(folder / ARCHIVE, go.architecture(tools)) as archive:
         layer = archive.add_layer(_layer(folder / "server"))
         for name, settings in images.items():

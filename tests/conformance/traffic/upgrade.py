@@ -20,7 +20,7 @@ from .endpoints import EndpointWatch
 from .workload import LABEL, SERVICE_PORT, TRACK, seconds
 
 #: How long the clients run before the first drain, and after the last pod serves.
-_REST = 5
+REST = 5
 #: The time between the drains of two workloads on one node. All nodes share this machine, and the pods of a whole
 #: node starting at once would starve them of CPU.
 _STAGGER = 0.9
@@ -50,21 +50,21 @@ def measure(tools: Path, built: Path, cases: list[Json]) -> list[Json]:
 
 
 def _upgrade(cluster: Cluster, load: Path, cases: list[Json]) -> list[Json]:
-    facts = {case["name"]: _service_facts(case) for case in cases}
+    facts = {case["name"]: service_facts(case) for case in cases}
     report(f"starting {len(cases)} workloads")
     cluster.create([obj for case in cases for obj in case["manifests"]])
-    cluster.wait(lambda: _is_serving(cluster, facts), "the workloads to start")
+    cluster.wait(lambda: is_serving(cluster, facts), "the workloads to start")
     pods = sorted(cluster.get("pods"), key=name_of)
 
     watch = EndpointWatch(cluster)
-    clients = _start_clients(cluster, load, facts)
-    time.sleep(_REST)
+    clients = start_clients(cluster, load, facts)
+    time.sleep(REST)
     start, ticks = time.time(), cpu_ticks()
     steps = [_upgrade_worker(cluster, worker, list(facts)) for worker in cluster.workers]
     idle, total = (after - before for before, after in zip(ticks, cpu_ticks(), strict=True))
     machine = {"cpus": os.cpu_count(), "load": round(os.getloadavg()[0], 1), "idle": round(idle / total, 2)}
-    cluster.wait(lambda: _is_serving(cluster, facts), "the workloads to recover")
-    time.sleep(_REST)
+    cluster.wait(lambda: is_serving(cluster, facts), "the workloads to recover")
+    time.sleep(REST)
     clients.terminate()
     output, _ = clients.communicate()
     if clients.returncode:
@@ -77,21 +77,21 @@ def _upgrade(cluster: Cluster, load: Path, cases: list[Json]) -> list[Json]:
         {
             "pace": _pace(name, steps, [pod for pod in pods if labels_of(pod)[LABEL] == name]),
             "fewest_ready": fewest_ready[name],
-            **_losses(results[name], start),
+            **losses(results[name], start),
             "machine": machine,
         }
         for name in facts
     ]
 
 
-def _service_facts(case: Json) -> Json:
+def service_facts(case: Json) -> Json:
     """Return the facts of the case's slowest workload, with the request rate of all."""
     workloads = tomllib.loads(case["facts"])["workload"].values()
     slowest = max(workloads, key=lambda workload: seconds(workload["start_up"]))
     return dict(slowest) | {"rps": sum(workload["rps"] for workload in workloads)}
 
 
-def _is_serving(cluster: Cluster, facts: dict[str, Json]) -> bool:
+def is_serving(cluster: Cluster, facts: dict[str, Json]) -> bool:
     """Whether all pods exist, are Ready and have had the time to listen, which Ready does not imply."""
     objects = cluster.get("deployments,statefulsets,pods")
     pods = [obj for obj in objects if obj["kind"] == "Pod"]
@@ -109,7 +109,7 @@ def _is_serving(cluster: Cluster, facts: dict[str, Json]) -> bool:
     return True
 
 
-def _start_clients(cluster: Cluster, load: Path, facts: dict[str, Json]) -> subprocess.Popen[str]:
+def start_clients(cluster: Cluster, load: Path, facts: dict[str, Json]) -> subprocess.Popen[str]:
     addresses = {name_of(service): service["spec"]["clusterIP"] for service in cluster.get("services")}
     targets = {
         name: {
@@ -167,7 +167,7 @@ def _pace(name: str, steps: list[_Step], pods: list[Json]) -> Json:
     }
 
 
-def _losses(result: Json, start: float) -> Json:
+def losses(result: Json, start: float) -> Json:
     kinds = Counter(loss["kind"] for loss in result["losses"] if loss["at"] >= start)
     return {
         "sent": result["sent"],
