@@ -63,6 +63,7 @@ mod released;
 mod reports;
 mod request_path;
 mod rollback;
+mod rollout_recording;
 mod rules;
 mod runbook_syntax;
 mod runbooks;

@@ -1,0 +1,1 @@
+"""Records rollouts of changed pod templates under load, with real kubelets and kube-proxy."""
