@@ -36,6 +36,8 @@ class ClusterError(Exception):
 class ControlPlane:
     """etcd, kube-apiserver, kube-controller-manager and kube-scheduler. Create it with `start`."""
 
+    controllers = CONTROLLERS
+
     def __init__(self, tools: Path, folder: Path, cleanup: ExitStack) -> None:
         self.tools = tools
         self.folder = folder
@@ -115,7 +117,7 @@ class ControlPlane:
     def _launch_controllers(self) -> None:
         self._spawn(
             "kube-controller-manager",
-            f"""--kubeconfig={ADMIN}.kubeconfig --leader-elect=false --secure-port=0 --controllers={CONTROLLERS}
+            f"""--kubeconfig={ADMIN}.kubeconfig --leader-elect=false --secure-port=0 --controllers={self.controllers}
             --kube-api-qps=500 --kube-api-burst=500 --resource-quota-sync-period=2s""",
         )
         # With synchronous preemption, the victims are already terminating when the scheduler takes the next pod.

@@ -1,0 +1,66 @@
+"""Records shell sessions with the real kubectl and control plane, and compares `rollproof shell` with them.
+
+Exits 0 if rollproof passes, 1 if it does not, and 2 if the suite could not run.
+"""
+
+import argparse
+import subprocess
+import sys
+from pathlib import Path
+
+from .. import sandbox
+from ..__main__ import build_binary, seed_list
+from ..control_plane import ClusterError
+from . import recording
+from .scoring import score
+
+RECORDED = Path(__file__).resolve().parents[1] / "recorded" / "sessions" / "sessions.jsonl.gz"
+DEVELOPMENT_SEEDS = "1-40"
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog=".ci/conformance --sessions", description=__doc__)
+    parser.add_argument("--tools", type=Path, required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--sessions", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--seeds", type=seed_list, help=f"the sessions, such as 7,20-29 (default: {DEVELOPMENT_SEEDS})")
+    parser.add_argument("--binary", type=Path, help="the rollproof binary (default: build it with cargo)")
+    parser.add_argument("--recording", type=Path, metavar="FILE", help="the file to replace, or to score")
+    parser.add_argument("--counts-only", action="store_true", help="print no commands, so that they stay held out")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--record-only", action="store_true", help="do not run rollproof")
+    mode.add_argument("--score-only", action="store_true", help="score a recording (default: all of the committed one)")
+    arguments = parser.parse_args()
+    if arguments.record_only and not arguments.recording:
+        parser.error("--record-only needs --recording FILE")
+    if arguments.binary and not arguments.binary.is_file():
+        parser.error(f"--binary: {arguments.binary} is not a file")
+    return arguments
+
+
+def run(arguments: argparse.Namespace) -> bool:
+    if arguments.score_only:
+        sessions = recording.read(arguments.recording or RECORDED)
+        if arguments.seeds:
+            sessions = [session for session in sessions if session["seed"] in arguments.seeds]
+    else:
+        sessions = recording.record(arguments.tools, arguments.seeds or seed_list(DEVELOPMENT_SEEDS))
+        if arguments.recording:
+            recording.write(arguments.recording, sessions)
+    if arguments.record_only:
+        return True
+    binary = arguments.binary or build_binary()
+    return score(binary.resolve(), sessions, details=not arguments.counts_only)
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    sandbox.exit_on_signals()
+    try:
+        return 0 if run(arguments) else 1
+    except (ClusterError, OSError, subprocess.SubprocessError) as error:
+        print(f"error: {error}", file=sys.stderr)
+        return 2
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,69 @@
+"""Records sessions, and stores them as JSON lines, compressed if the file's name ends in `.gz`."""
+
+import gzip
+import json
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+from queue import Queue
+
+from ..control_plane import ClusterError, Json
+from .student import Student
+from .terminal import Terminal
+
+#: Sessions mostly wait, so even two cores serve several control planes.
+_PLANES = 6
+
+
+def read(path: Path) -> list[Json]:
+    data = path.read_bytes()
+    if path.suffix == ".gz":
+        data = gzip.decompress(data)
+    return list(map(json.loads, data.splitlines()))
+
+
+def write(path: Path, sessions: list[Json]) -> None:
+    data = "".join(json.dumps(session, separators=(",", ":")) + "\n" for session in sessions).encode()
+    if path.suffix == ".gz":
+        data = gzip.compress(data, mtime=0)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_bytes(data)
+
+
+def record(tools: Path, seeds: list[int]) -> list[Json]:
+    idle: Queue[Terminal] = Queue()
+    # The control planes stop first, so that an error or a signal also ends the other sessions.
+    with ThreadPoolExecutor(_PLANES) as pool, ExitStack() as planes:
+        for _ in seeds[:_PLANES]:
+            idle.put(planes.enter_context(Terminal.start(tools)))
+        return list(pool.map(lambda seed: _record_on_idle(idle, seed), seeds))
+
+
+def _record_on_idle(idle: Queue[Terminal], seed: int) -> Json:
+    terminal = idle.get()
+    try:
+        return _record(terminal, seed)
+    except ClusterError as error:
+        raise ClusterError(f"seed {seed}: {error}") from error
+    finally:
+        idle.put(terminal)
+
+
+def _record(terminal: Terminal, seed: int) -> Json:
+    student = Student(seed)
+    terminal.reset()
+    terminal.write(student.files)
+    setup = terminal.run(f"kubectl apply -f {','.join(student.inputs)}")
+    if not setup["ok"]:
+        raise ClusterError(setup["stderr"])
+    student.observe(terminal.settle(), succeeded=True)
+    results = []
+    for _ in range(student.length):
+        command = student.next_command()
+        terminal.write(student.files)
+        result = terminal.run(command)
+        results.append(result)
+        if "jsonpath" not in command:
+            student.observe(terminal.settle(), result["ok"])
+    final = list(map(terminal.run, student.final_commands()))
+    return {"seed": seed, "files": student.files, "inputs": student.inputs, "commands": results, "final": final}
