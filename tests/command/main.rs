@@ -72,6 +72,7 @@ mod sarif;
 mod scope;
 mod screen;
 mod second_cluster;
+mod session_recording;
 mod shards;
 mod sigterm;
 mod standalone_pages;
