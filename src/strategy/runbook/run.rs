@@ -331,6 +331,10 @@ impl RunbookRun {
             let what = format!("moved the manifest of {}, and the runbook never moves it back", moved.process.name());
             return Some(stop(moved.command, what, "move it back into /etc/kubernetes/manifests".to_owned()));
         }
+        if let Some(command) = self.state.moved_etcd_data.values().next() {
+            let what = "moved etcd's data aside, and the runbook never restores it".to_owned();
+            return Some(stop(*command, what, "run `etcdutl snapshot restore` after it".to_owned()));
+        }
         let is_running = |node: NodeId| cluster_view.instance(node).running;
         let is_cordoned =
             |node: NodeId| is_running(node) && cluster_view.node(node).is_some_and(|node| node.unschedulable);
@@ -351,6 +355,11 @@ impl RunbookRun {
             return Some(stop(*command, what, format!("add `ssh {name} sudo systemctl restart kubelet` after it")));
         }
         let (name, component) = outdated_component(cluster_view)?;
+        let actions = self.log.iter().map(|entry| &self.runbook_step_for_log_entry(entry).action);
+        if let Some(step) = tools::missing_kops_step(actions, self.state.kops, cluster_view.spec.control_plane.to) {
+            let what = format!("{}, so {component} on node {name} has not been upgraded", step.problem);
+            return Some(stop(step.command, what, step.fix.to_owned()));
+        }
         let what = format!("is the last command, but {component} on node {name} has not been upgraded");
         let fix =
             format!("run `kubeadm upgrade` and then upgrade the kubelet on every control-plane node, including {name}");

@@ -25,6 +25,8 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) reboot_requested_at: BTreeMap<NodeId, Time>,
     pub(super) packages: BTreeMap<NodeId, NodePackages>,
     pub(super) moved_manifests: Vec<MovedManifest>,
+    /// The nodes whose etcd data was moved aside and not restored yet, each with the log index of the `mv`.
+    pub(super) moved_etcd_data: BTreeMap<NodeId, usize>,
     /// The number of background jobs that have not ended.
     pub(super) running_jobs: usize,
     pub(super) snapshots: Vec<SavedEtcdSnapshot>,

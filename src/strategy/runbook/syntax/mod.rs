@@ -145,7 +145,6 @@ impl Runbook {
     }
 
     /// Whether a command sets or installs a Kubernetes version.
-    #[cfg(feature = "cli")]
     pub(crate) fn upgrades(&self) -> bool {
         self.steps.iter().any(|step| step.action.upgrades())
     }

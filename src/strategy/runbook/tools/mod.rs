@@ -2,6 +2,7 @@
 
 mod apt;
 mod arguments;
+mod etcd_data;
 mod etcdctl;
 pub(super) mod filters;
 pub(super) mod harmless;
@@ -16,6 +17,7 @@ mod systemd;
 mod unavailable;
 
 pub(super) use arguments::UsageError;
+pub(super) use kops::missing_kops_step;
 pub(crate) use kubectl::PodOverrides;
 
 use super::context::{
@@ -181,7 +183,7 @@ impl RunbookCommandKind {
             }
             OnNode(NodeAction::Systemd(command)) => !matches!(command, systemd::SystemdCommand::Reload),
             OnNode(NodeAction::Etcdctl(command)) => {
-                matches!(command, etcdctl::EtcdctlCommand::Restore(_))
+                matches!(command, etcdctl::EtcdctlCommand::Restore { .. })
             }
         }
     }
@@ -192,6 +194,9 @@ impl RunbookCommandKind {
     }
 
     pub(crate) fn pod_overrides(&self) -> PodOverrides {
+        if let Kops(kops::KopsCommand::RollingUpdate { options, .. }) = self {
+            return PodOverrides { skips_drain: options.cloudonly, ..PodOverrides::default() };
+        }
         if let Kubectl(command) = self { command.pod_overrides() } else { PodOverrides::default() }
     }
 
@@ -228,7 +233,6 @@ impl RunbookCommandKind {
         }
     }
 
-    #[cfg(feature = "cli")]
     pub(super) fn upgrades(&self) -> bool {
         matches!(
             self,

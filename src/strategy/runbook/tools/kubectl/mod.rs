@@ -114,6 +114,8 @@ impl KubectlCommand {
 pub(crate) struct PodOverrides {
     /// The command is a drain with `--disable-eviction`.
     pub(crate) disables_eviction: bool,
+    /// The command is a kOps rolling update with `--cloudonly`.
+    pub(crate) skips_drain: bool,
     /// The command is `kubectl delete`.
     pub(crate) deletes: bool,
     /// The command is `kubectl scale --replicas=0`.
