@@ -95,6 +95,8 @@ pub(crate) struct WorkloadImpact {
     pub(crate) pdb_violation: Option<ObservedEvent>,
     /// Whether that pod had waited while the drains of other nodes used up the PodDisruptionBudget.
     pub(crate) was_queued: bool,
+    /// Whether the SIGKILL of a terminating pod has reset connections that carried requests.
+    pub(crate) is_cut_by_sigkill: bool,
     longest_unready: Option<UnreadyPeriod>,
     /// The ongoing period in which the workload has no Ready pod, with the start-up stages that its pods have
     /// completed.
@@ -150,6 +152,8 @@ pub(crate) struct WorkloadImpactTracker {
     blamed_in_turn: BTreeMap<(GroupId, LossCause), Vec<(AppId, f64)>>,
     /// Whether a pod's process is running but not listening yet.
     is_starting: IdVec<PodId, bool>,
+    /// The pods that got SIGKILL while they were terminating.
+    killed: BTreeSet<PodId>,
     pdb_violations: u64,
 }
 
@@ -208,6 +212,9 @@ impl WorkloadImpactTracker {
                 self.overtaken.remove(&pod);
             }
             Fact::PodReady { pod, ready: false } => self.record_disruption(pod, trace_event, state),
+            Fact::PodKilled { pod } if !state.store.pods().now(pod).is_live() => {
+                self.killed.insert(pod);
+            }
             Fact::PodExited { pod } => *self.is_starting.entry(pod, false) = false,
             fact => {
                 if let Some((pod, stage)) = completed_startup_stage(fact) {
@@ -239,12 +246,13 @@ impl WorkloadImpactTracker {
         let known = self.attributed_failures.get(&failure_path).copied();
         let (app, symptom) = known.unwrap_or_else(|| self.blame_workload_for_failure(failure_path, state));
         self.attributed_failures.insert(failure_path, (app, symptom));
-        let (group, _, loss) = failure_path;
+        let (group, pod, loss) = failure_path;
         if known.is_none() && MISSING_PODS.contains(&loss) {
             self.begin_turn(group, loss, app, state.traffic);
         }
         let harm = self.workloads.entry(app).or_default();
         harm.client_groups.insert(group);
+        harm.is_cut_by_sigkill |= loss == LossCause::Reset && pod.is_some_and(|pod| self.killed.contains(&pod));
         harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
             at_risk: IntervalUnion::default(),
             lost: 0,

@@ -44,7 +44,8 @@ fn summary(outcome: &Outcome) -> String {
     }
     parts.extend(missed_window(outcome));
     if let Some(etcd) = outcome.etcd.as_ref().filter(|etcd| etcd.quorum_breaks > 0) {
-        parts.push(format!("etcd lost quorum for {}", format_duration(etcd.quorum_lost_s)));
+        let allowed = if outcome.verdict == Verdict::Holds { ", which the objective allows" } else { "" };
+        parts.push(format!("etcd lost quorum for {}{allowed}", format_duration(etcd.quorum_lost_s)));
     }
     if parts.is_empty() && outcome.reasons.iter().any(|reason| reason.law == API_PATH) {
         parts.push(format!("the API was unavailable for {}", format_duration(outcome.api.longest_gap_s)));

@@ -108,7 +108,7 @@ fn what_cannot_be_modelled_exactly_is_refused_at_its_line() {
     assert_refused(&[
         ("{ kubectl drain web-1 & } &", "in another job"),
         ("ssh web-1 'reboot &'", "not supported on a node"),
-        ("ssh web-1 mv /var/lib/etcd /tmp/", "this form of `mv`"),
+        ("ssh web-1 mv /tmp/etcd /var/lib/etcd", "this form of `mv`"),
         ("ssh web-1 killall -9 etcd", "this form of `killall`"),
         ("#!/bin/sh\nkubectl drain web-1 &>/dev/null", "background job"),
         ("ssh web-1 'echo b > /proc/sysrq-trigger'", "a program could read this one"),

@@ -12,6 +12,7 @@ use super::trials::{
     last_change_per_setting, with_slow_pod_starts,
 };
 use crate::base::{Collect, Span, VecMap, VecSet};
+use crate::prove::catalog::RootCause;
 use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{Remedy, ScenarioIndex, SettingChange, change};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
@@ -70,6 +71,15 @@ pub(super) fn is_worse_problem(one: Option<&DiagnosedProblem>, other: Option<&Di
         one.severity == other.severity && one.evidence.time_at_risk > risk + risk / 2 + TIME_AT_RISK_NOISE_MARGIN
     };
     is_more_severe(one, other) || one.zip(other).is_some_and(lasts_longer)
+}
+
+fn remedy_to_try(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Remedy {
+    let mut remedy = index.remedy_for_causes(problem.subject.target(), &problem.causes);
+    // A PodDisruptionBudget limits only evictions. A later round adds it if another change brings those about.
+    if problem.causes.first() == Some(&RootCause::NotEvicted) {
+        remedy.best_practices.retain(|it| it.setting != change::PDB_SETTING);
+    }
+    remedy
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -281,7 +291,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let mut stuck = Vec::new();
         for (subject, problem) in &state.problems {
             self.original_problems.entry(subject.clone()).or_insert_with(|| problem.clone());
-            match self.next_untried_fix_step(subject, index.remedy_for_causes(subject.target(), &problem.causes)) {
+            match self.next_untried_fix_step(subject, remedy_to_try(&index, problem)) {
                 Some(step) => added.push(step),
                 None => stuck.push(problem),
             }

@@ -50,8 +50,12 @@ rules! {
         source: KILL,
         checks: &[("short-grace", Served(short_grace))],
         signal: Failure(|index, app, symptom| symptom == ConnectionsClosed && short_grace(index, app).is_some()),
-        remedy: KEEP_SERVING,
+        remedy: Fix::Workload(|index, app| match short_grace(index, app) {
+            Some(_) => index.early_exit_remedy(app),
+            None => index.cut_connections_remedy(app),
+        }),
         derives: change::SHUTDOWN_SETTINGS,
+        details: late_request_details,
     }
     UnreadyPublished "unready-published" Errors {
         explanation: "With publishNotReadyAddresses, the Service sends requests to pods that are starting or have \
@@ -198,6 +202,13 @@ fn short_grace(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     (is_cut && spec.on_sigterm != OnSigterm::Exit).then(|| {
         format!("requests to workload `{name}` can take longer than its termination grace period ({grace}) allows")
     })
+}
+
+/// Why a grace period that covers the preStop hook and one request is still too short.
+fn late_request_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let details = "Keep-alive connections still bring requests after SIGTERM, so the shutdown outlasts one request.";
+    let drains = index.app(app).on_sigterm == OnSigterm::Drain;
+    (drains && short_grace(index, app).is_none()).then(|| details.to_owned())
 }
 
 fn ignores_sigterm(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {

@@ -450,6 +450,7 @@ fn cause_of_symptom(
         ConnectionsClosed if spec.on_sigterm == OnSigterm::Ignore => RootCause::IgnoresSigterm,
         DeletedPodStopped | ConnectionsClosed if spec.pre_stop.is_zero() => RootCause::NoPreStop,
         DeletedPodStopped => RootCause::ShortPreStop,
+        ConnectionsClosed if evidence.is_cut_by_sigkill && index.request_secs(app) > 0 => RootCause::ShortGrace,
         ConnectionsClosed => RootCause::CutConnections,
         PodNotListening if spec.readiness.is_none() => RootCause::NoReadinessProbe,
         PodNotListening => RootCause::EarlyReadiness,

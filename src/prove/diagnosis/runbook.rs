@@ -47,6 +47,9 @@ impl ResponsibleRunbookLine {
             RootCause::UpgradeStopped | RootCause::EmptyDir => {
                 upgrade.runbook_stop.as_ref().and_then(|stop| stop.fix.clone())
             }
+            RootCause::NotEvicted if command.is_some_and(|command| command.overrides.skips_drain) => {
+                Some("remove --cloudonly, to make kOps drain each node before it stops".to_owned())
+            }
             RootCause::NotEvicted => {
                 Some("drain each node before it stops. Only client retries can hide a fault".to_owned())
             }

@@ -2,6 +2,7 @@
 
 use super::CommandAwaitingApiResponse;
 use super::arguments::{CommandArguments, UsageError};
+use super::etcd_data::{DATA_DIR, HOW_TO_RESTORE, check_data_dir};
 use crate::strategy::runbook::cluster::{etcd_hosts, etcd_member};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, still_running,
@@ -11,9 +12,8 @@ use crate::world::components::etcd::Etcd;
 use crate::world::ids::{MasterId, NodeId};
 use crate::world::messages::{Command, MemberList, Membership, ReportedState, StepPhase, UpgradeUnit};
 
-/// The flags that only tell etcdctl how to connect, where to write or how to format.
-const IGNORED_ETCDCTL_FLAGS: [&str; 7] =
-    ["--endpoints", "--cacert", "--cert", "--key", "--data-dir", "--write-out", "-w"];
+/// The flags that only tell etcdctl how to connect or how to format.
+const IGNORED_ETCDCTL_FLAGS: [&str; 6] = ["--endpoints", "--cacert", "--cert", "--key", "--write-out", "-w"];
 /// The flags that describe the restored member. The simulated restore forms the same cluster again.
 const RESTORE_FLAGS: [&str; 5] =
     ["--name", "--initial-cluster", "--initial-cluster-token", "--initial-advertise-peer-urls", "--bump-revision"];
@@ -25,7 +25,11 @@ pub(crate) enum EtcdctlCommand {
     Save(String),
     Status(String),
     /// `etcdctl snapshot restore`. Simulates the whole procedure: stop the API servers, restore each member, restart.
-    Restore(String),
+    Restore {
+        path: String,
+        /// Without `--data-dir`, the command also stands for moving the old data aside.
+        has_data_dir: bool,
+    },
     MemberList,
     Health {
         of_cluster: bool,
@@ -39,6 +43,7 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
     arguments.skip_flags_with_values(&IGNORED_ETCDCTL_FLAGS)?;
     arguments.skip_flags_with_values(&RESTORE_FLAGS)?;
     arguments.take_bool_flag(&["--mark-compacted", "--skip-hash-check"])?;
+    let data_dir = arguments.take_flag_value(&["--data-dir"])?;
     let is_offline = arguments.command_name == "etcdutl";
     let subjects: &[&str] = if is_offline { &["snapshot"] } else { &["snapshot", "member", "endpoint"] };
     let command = match arguments.take_subcommand(subjects)? {
@@ -58,7 +63,10 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
             match verb {
                 "save" => EtcdctlCommand::Save(path),
                 "status" => EtcdctlCommand::Status(path),
-                _ => EtcdctlCommand::Restore(path),
+                _ => {
+                    data_dir.as_deref().map_or(Ok(()), check_data_dir)?;
+                    EtcdctlCommand::Restore { path, has_data_dir: data_dir.is_some() }
+                }
             }
         }
     };
@@ -76,7 +84,20 @@ impl EtcdctlCommand {
         };
         let serves = |master: MasterId| etcd_member(master, seen).ready;
         match self {
-            EtcdctlCommand::Save(_) | EtcdctlCommand::MemberList if !serves(master) => {
+            EtcdctlCommand::Save(_) if !serves(master) => {
+                let fix = "save the snapshot earlier, while etcd is healthy";
+                let error = CommandError::new(ETCDCTL_TIMEOUT_MESSAGE).with_suggested_fix(fix);
+                let summary = format!("{ETCDCTL_TIMEOUT_MESSAGE}, because this etcd member was already unavailable");
+                return Err(CommandError { summary: Some(summary), ..error });
+            }
+            // A member that does not serve may have lost its data. Source: etcd's snapshot `Restore`, for the error.
+            EtcdctlCommand::Restore { has_data_dir: true, .. }
+                if serves(master) && !context.state.moved_etcd_data.contains_key(&node) =>
+            {
+                let message = format!("Error: data-dir \"{DATA_DIR}\" not empty or could not be read");
+                return Err(CommandError::new(message).with_suggested_fix(HOW_TO_RESTORE));
+            }
+            EtcdctlCommand::MemberList if !serves(master) => {
                 return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE));
             }
             EtcdctlCommand::Save(path) => {
@@ -93,7 +114,7 @@ impl EtcdctlCommand {
                 let revision = context.state.snapshots[find_snapshot(node, path, context)?].revision;
                 context.print(format!("REVISION\n{revision}"));
             }
-            EtcdctlCommand::Restore(path) => return start_snapshot_restore(node, path, context),
+            EtcdctlCommand::Restore { path, .. } => return start_snapshot_restore(node, path, context),
             EtcdctlCommand::MemberList => {
                 let members = hosts.into_iter().filter(|(_, master)| member_list(seen).standing(*master).is_some());
                 for (node, master) in members {
@@ -129,6 +150,7 @@ fn member_list(seen: &ReportedState<'_>) -> MemberList {
 
 fn start_snapshot_restore(node: NodeId, path: &str, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
     let taken_at = context.state.snapshots[find_snapshot(node, path, context)?].at;
+    context.state.moved_etcd_data.clear();
     context.enter_phase(UpgradeUnit::Masters, StepPhase::Transition);
     still_running(CommandAwaitingApiResponse {
         request_id: context.turn.give(Command::RestoreFrom(taken_at)),

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use super::RunbookCommandKind;
 use super::arguments::{CommandArguments, UsageError, parse_version};
 use crate::base::{Collect, Span, Time, Version};
 use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validation_failure};
@@ -208,6 +209,74 @@ impl KopsCommand {
         }
         Ok(None)
     }
+}
+
+/// Why a runbook's kOps commands have not upgraded the control plane.
+pub(crate) struct MissingStep {
+    /// The log index of the command to blame.
+    pub(crate) command: usize,
+    pub(crate) problem: &'static str,
+    pub(crate) fix: &'static str,
+}
+
+/// The steps of an upgrade, in the order in which they must be applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Spec,
+    Templates,
+    Nodes,
+}
+
+impl Stage {
+    fn includes(self, command: &KopsCommand) -> bool {
+        match command {
+            KopsCommand::SetVersion(_) | KopsCommand::Upgrade { .. } => self == Stage::Spec,
+            KopsCommand::Update { .. } => self == Stage::Templates,
+            KopsCommand::RollingUpdate { .. } => self == Stage::Nodes,
+            KopsCommand::Reconcile { .. } => self != Stage::Spec,
+            KopsCommand::GetInstanceGroups | KopsCommand::Validate { .. } => false,
+        }
+    }
+}
+
+/// Finds the first step towards `target` that `actions` have not applied. `None` if they do not upgrade with kOps.
+pub(in crate::strategy::runbook) fn missing_kops_step<'a>(
+    actions: impl Iterator<Item = &'a RunbookCommandKind>,
+    state: Option<KopsSpecAndTemplateVersions>,
+    target: Version,
+) -> Option<MissingStep> {
+    let stage = match state {
+        Some(state) if state.control_plane_template_version >= target => Stage::Nodes,
+        Some(state) if state.cluster_spec_version >= target => Stage::Templates,
+        Some(_) | None => Stage::Spec,
+    };
+    let mut last = None;
+    let mut preview = None;
+    for (index, action) in actions.enumerate() {
+        let RunbookCommandKind::Kops(command) = action else { continue };
+        if stage.includes(command) {
+            preview = command.is_preview().then_some(index);
+        }
+        if !matches!(command, KopsCommand::GetInstanceGroups | KopsCommand::Validate { .. }) {
+            last = Some(index);
+        }
+    }
+    let (problem, fix) = match stage {
+        _ if preview.is_some() => ("is only a preview without --yes", "add --yes to this command"),
+        Stage::Spec => (
+            "leaves the cluster spec below the target version",
+            "first run `kops edit cluster --set spec.kubernetesVersion=VERSION`",
+        ),
+        Stage::Templates => (
+            "is not enough: no `kops update cluster --yes` has applied the new version",
+            "run `kops update cluster --yes` after setting the version, and before the rolling update",
+        ),
+        Stage::Nodes => (
+            "is not followed by a rolling update of the remaining control-plane nodes",
+            "run `kops rolling-update cluster --yes` after it",
+        ),
+    };
+    Some(MissingStep { command: preview.or(last)?, problem, fix })
 }
 
 fn set_cluster_spec_version(

@@ -174,6 +174,18 @@ fn names(nodes: Result<Vec<ListedNode<'_>>, UsageError>) -> Result<Vec<String>, 
     Ok(nodes.into_iter().map(|node| node.name).collect_vec())
 }
 
+/// The longest text with which every worker's name begins.
+fn worker_prefix(nodes: &[ListedNode<'_>]) -> Option<String> {
+    let mut workers = nodes.iter().filter(|node| node.pool.is_some());
+    let mut prefix = workers.next()?.name.clone();
+    for worker in workers {
+        while !worker.name.starts_with(&prefix) {
+            prefix.pop();
+        }
+    }
+    Some(prefix)
+}
+
 fn no_nodes() -> UsageError {
     let help = "use the names and labels of the simulated nodes; `kubectl get nodes` in `rollproof shell` lists them";
     UsageError::new("the command selects none of the cluster's nodes", help)
@@ -271,7 +283,9 @@ impl NodeList {
         // A pattern such as `gpu` may match a role in the real table, even if it also matches names.
         let names = nodes.iter().map(|node| node.name.as_str()).collect_vec();
         let versions = nodes.iter().map(|node| format!("v{}", node.version));
-        let words = STANDARD_WORDS.map(str::to_owned).into_iter().chain(versions).collect_vec();
+        let mut words = STANDARD_WORDS.map(str::to_owned).into_iter().chain(versions).collect_vec();
+        // No role can add a worker to a pattern that already matches the names of all.
+        words.extend(worker_prefix(&nodes));
         let may_match_role =
             matches!(self.format, Format::Table { .. }) && filters::may_match_unknown(&self.filters, &names, &words);
         if may_match_role || others.iter().any(|other| *other != output) {

@@ -1,6 +1,7 @@
-//! `mv` of a static pod's manifest, and `killall` of the API server.
+//! `mv` of a static pod's manifest or of etcd's data, and `killall` of the API server.
 
 use super::arguments::{CommandArguments, UsageError};
+use super::etcd_data::{DATA_DIR, DataMove, HOW_TO_RESTORE};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::strategy::runbook::side_effects::MovedManifest;
 use crate::world::ids::{MasterId, NodeId};
@@ -15,6 +16,7 @@ pub(crate) enum StaticPodCommand {
     MoveOut(ControlPlaneProcess, String),
     /// Moves this file into the kubelet's directory.
     MoveBack(String),
+    MoveData(DataMove),
     StopApiServer,
 }
 
@@ -25,6 +27,9 @@ pub(super) fn parse_mv(arguments: &mut CommandArguments) -> Result<StaticPodComm
     let is_inside = |path: &str| path == MANIFESTS || path.starts_with(&format!("{MANIFESTS}/"));
     let command = match &paths[..] {
         _ if !paths.iter().all(is_plain) => None,
+        [from, to] if from.starts_with(DATA_DIR) && !is_inside(to) => {
+            DataMove::parse(from, to).map(StaticPodCommand::MoveData)
+        }
         [from, to] if !is_inside(to) => {
             let mut processes = ControlPlaneProcess::ALL.into_iter();
             let process = processes.find(|process| *from == format!("{MANIFESTS}/{}", file_name(*process)));
@@ -34,8 +39,8 @@ pub(super) fn parse_mv(arguments: &mut CommandArguments) -> Result<StaticPodComm
         _ => None,
     };
     command.ok_or_else(|| {
-        let help = match paths.iter().any(|path| path.starts_with("/var/lib/etcd")) {
-            true => "`etcdctl snapshot restore` replaces the data itself; leave this step out".to_owned(),
+        let help = match paths.iter().any(|path| path.starts_with(DATA_DIR)) {
+            true => HOW_TO_RESTORE.to_owned(),
             false => {
                 format!("move one control-plane manifest such as {MANIFESTS}/etcd.yaml to an absolute path, or back")
             }
@@ -67,14 +72,16 @@ fn no_such_file(path: &str) -> CommandError {
 
 impl StaticPodCommand {
     pub(super) fn run(&self, node: NodeId, context: &mut CommandContext<'_, '_, '_>) -> CommandExitResult {
-        let Some(master) = context.turn.seen.instance(node).master else {
+        let master = context.turn.seen.instance(node).master.ok_or_else(|| {
             let error = CommandError::new("this node runs no control plane");
-            return Err(error.with_suggested_fix("run the command on a control-plane node"));
-        };
+            error.with_suggested_fix("run the command on a control-plane node")
+        });
         match self {
-            StaticPodCommand::MoveOut(process, to) => move_out(node, master, *process, to, context),
-            StaticPodCommand::MoveBack(from) => move_back(node, master, from, context),
+            StaticPodCommand::MoveOut(process, to) => move_out(node, master?, *process, to, context),
+            StaticPodCommand::MoveBack(from) => move_back(node, master?, from, context),
+            StaticPodCommand::MoveData(data) => data.run(node, context),
             StaticPodCommand::StopApiServer => {
+                let master = master?;
                 let process = ControlPlaneProcess::ApiServer;
                 let pod = context.turn.seen.static_pod(master, process);
                 if !pod.runs {
