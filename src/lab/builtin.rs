@@ -2,7 +2,8 @@
 
 use std::sync::LazyLock;
 
-use super::definition::{FileSet, LabDefinition};
+use super::definition::{FileSet, LAB_ANSWERS_FILE, LabDefinition};
+use super::fields::parse_toml;
 use super::format::parse_lab_folder;
 use crate::base::Collect;
 
@@ -54,6 +55,31 @@ static EMBEDDED_BUILTIN_LAB_FOLDERS: &[EmbeddedFolder] = &[
     embed!("bad-image", ["plan.toml"], ["plan.toml"]),
 ];
 
+/// The starting scenarios of earlier releases whose locked values have changed since, by lab.
+static EARLIER_PLANS: &[(&str, &str)] = &[
+    ("skew", include_str!("earlier/skew/plan.toml")),
+    ("counterexample", include_str!("exercises/counterexample/start.toml")),
+    ("bad-image", include_str!("earlier/bad-image/plan.toml")),
+];
+
+/// The texts of the labs that asked other questions in earlier releases.
+static EARLIER_QUESTIONS: &[EmbeddedFolder] = &[
+    EmbeddedFolder {
+        name: "counterexample",
+        files: &[
+            ("lab.toml", include_str!("earlier/counterexample/lab.toml")),
+            ("task.md", include_str!("earlier/counterexample/task.md")),
+        ],
+    },
+    EmbeddedFolder {
+        name: "compare",
+        files: &[
+            ("lab.toml", include_str!("earlier/compare/lab.toml")),
+            ("task.md", include_str!("earlier/compare/task.md")),
+        ],
+    },
+];
+
 impl EmbeddedFolder {
     fn contents_by_path(&self) -> FileSet {
         self.files.iter().map(|(path, text)| ((*path).to_owned(), super::unix_newlines(text))).collect_map()
@@ -84,4 +110,24 @@ pub(crate) fn find_lab_by_name(name: &str) -> Option<&'static LabDefinition> {
 /// The files of a built-in lab's folder, by relative path.
 pub(crate) fn files_of_lab(name: &str) -> Option<FileSet> {
     EMBEDDED_BUILTIN_LAB_FOLDERS.iter().find(|folder| folder.name == name).map(EmbeddedFolder::contents_by_path)
+}
+
+pub(crate) fn earlier_plans(name: &str) -> impl Iterator<Item = &'static str> {
+    EARLIER_PLANS.iter().filter(move |(lab, _)| *lab == name).map(|(_, plan)| *plan)
+}
+
+/// The lab with the task, questions and hints of earlier releases. `None` if its questions have not changed.
+pub(super) fn with_earlier_questions(lab: &LabDefinition) -> Option<LabDefinition> {
+    let texts = EARLIER_QUESTIONS.iter().find(|folder| folder.name == lab.name)?;
+    let mut files = files_of_lab(&lab.name)?;
+    files.extend(texts.contents_by_path());
+    let earlier = parse_lab_folder(texts.name, &files).expect("a built-in lab is invalid");
+    Some(LabDefinition { number: lab.number, ..earlier })
+}
+
+/// The revision of a built-in lab whose questions a student's answers file has.
+pub(crate) fn revision_for(lab: &LabDefinition, answers: &str) -> LabDefinition {
+    let Ok(answers) = parse_toml(LAB_ANSWERS_FILE, answers) else { return lab.clone() };
+    let count = |lab: &LabDefinition| lab.questions.iter().filter(|it| answers.get(&it.key).is_some()).count();
+    with_earlier_questions(lab).filter(|earlier| count(earlier) > count(lab)).unwrap_or_else(|| lab.clone())
 }

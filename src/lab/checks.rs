@@ -5,9 +5,11 @@ use std::sync::atomic::AtomicBool;
 use super::answers::unquoted_toml_value;
 use super::definition::{LabCheckCondition, LabDefinition};
 use super::events::{self, Event};
+use super::programs;
 use super::submission::LabSubmission;
 use super::verdict::{self, LabGradingError};
 use crate::base::Collect;
+use crate::config::ValueKind;
 use crate::sim::FinishedRun;
 use crate::sim::outcome::Verdict;
 
@@ -16,6 +18,44 @@ use crate::sim::outcome::Verdict;
 pub(super) fn check_events(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
     let events = events::list(run);
     lab.checks.iter().find(|check| !occurs(&check.condition, &events)).map(|check| check.message.clone())
+}
+
+/// For a runbook that stopped early, the message of the first failed check, if no later command could have met it.
+pub(super) fn check_order(lab: &LabDefinition, run: &FinishedRun) -> Option<String> {
+    let events = events::list(run);
+    let check = lab.checks.iter().find(|check| !occurs(&check.condition, &events))?;
+    let LabCheckCondition::EventOccurs { event, min_count: 1, nodes, before_event: Some(deadline) } = &check.condition
+    else {
+        return None;
+    };
+    let is_decided = nodes.is_empty() && event != events::RESTORED_SNAPSHOT;
+    (is_decided && events.iter().any(|it| it.is_called(deadline))).then(|| check.message.clone())
+}
+
+/// Makes the checks of containers' commands. They precede the simulation, which assumes that each server starts.
+pub(super) fn check_containers(
+    lab: &LabDefinition,
+    submission: &LabSubmission,
+) -> Result<Option<String>, LabGradingError> {
+    for check in &lab.checks {
+        let LabCheckCondition::ContainerRuns { file, key, commands } = &check.condition else { continue };
+        let argv = container_argv(submission, file, key)?;
+        if let Some(problem) = programs::first_problem(&argv, commands) {
+            return Ok(Some(format!("{}\n{problem}.", check.message)));
+        }
+    }
+    Ok(None)
+}
+
+fn container_argv(submission: &LabSubmission, file: &str, key: &str) -> Result<Vec<String>, LabGradingError> {
+    let fields = submission.parse_file_fields(file).map_err(LabGradingError::Invalid)?;
+    let mut argv = Vec::new();
+    for field in [format!("{key}.command"), format!("{key}.args")] {
+        if let Some(ValueKind::Array(items)) = fields.values_at(&field).next().map(|value| &value.kind) {
+            argv.extend(items.iter().map(unquoted_toml_value));
+        }
+    }
+    Ok(argv)
 }
 
 /// Makes the checks that are not about events, and returns the message of the first that fails.
@@ -73,6 +113,10 @@ pub(super) fn is_met_by_files(
             let fields = submission.parse_file_fields(file).map_err(LabGradingError::Invalid)?;
             let values = fields.values_within(key).map(unquoted_toml_value).collect_vec();
             Ok(parts.iter().all(|part| values.iter().any(|value| value.contains(part))))
+        }
+        LabCheckCondition::ContainerRuns { file, key, commands } => {
+            let argv = container_argv(submission, file, key)?;
+            Ok(programs::first_problem(&argv, commands).is_none())
         }
         LabCheckCondition::Invariant { name, holds, overrides } => {
             let invalid = |errors| LabGradingError::Invalid(format!("a `set` in lab.toml does not apply:\n{errors}"));

@@ -137,6 +137,8 @@ pub(crate) enum LabCheckCondition {
     FieldHasValue { file: String, key: String, one_of: Vec<String>, is_optional: bool },
     /// The check passes if each of `parts` occurs in some value at or below `key`.
     FieldContains { file: String, key: String, parts: Vec<String> },
+    /// The check passes if the container at `key` runs these commands, one after another.
+    ContainerRuns { file: String, key: String, commands: Vec<String> },
     /// The check passes if the invariant holds, or else is violated, once `overrides` apply to the student's scenario.
     Invariant { name: String, holds: bool, overrides: Vec<String> },
 }
@@ -175,6 +177,13 @@ impl LabDefinition {
 
     pub(crate) fn has_runbook(&self) -> bool {
         self.starting_files.contains_key(RUNBOOK_FILE)
+    }
+
+    /// The runbook of the reference solution. `None` also in a copy of the lab that lacks its solution.
+    pub(super) fn reference_runbook(&self) -> Option<&str> {
+        let is_kept = !self.solution_files.is_empty() || !self.editable.contains_key(RUNBOOK_FILE);
+        let given = self.starting_files.get(RUNBOOK_FILE).filter(|_| is_kept);
+        self.solution_files.get(RUNBOOK_FILE).or(given).map(String::as_str)
     }
 
     /// Whether the whole task is to repair manifests, whose defect kubectl can show.

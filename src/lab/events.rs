@@ -19,7 +19,7 @@ const DRAIN: &str = "drain";
 /// A node has booted, and its kubelet runs.
 const BOOT: &str = "boot";
 /// The saving of a snapshot that is restored later.
-const RESTORED_SNAPSHOT: &str = "restored-snapshot";
+pub(super) const RESTORED_SNAPSHOT: &str = "restored-snapshot";
 
 /// The names that mean one effect.
 const SYNONYMS: &[&[&str]] = &[

@@ -3,6 +3,7 @@
 
 use super::definition::is_yaml_file_name;
 use crate::base::{Collect, DynSort, VecMap};
+use crate::config::printed::document;
 use crate::config::{Diagnostics, Sources, Table, Value, ValueKind, parse, render_wrapped};
 use crate::import::InputFiles;
 
@@ -110,6 +111,64 @@ impl FileValuesByKeyPath {
         });
         let changed = revalued.chain(reordered.map(|(path, _)| path)).filter(|path| is_locked(path));
         changed.map(|path| path.join(".")).collect_set().into_iter().collect_vec()
+    }
+}
+
+/// The TOML file `start`, with the `editable` keys as `own` has them. `None` for YAML, or after a syntax error.
+pub(super) fn apply_edits(name: &str, start: &str, own: &str, editable: &[String]) -> Option<String> {
+    if is_yaml_file_name(name) {
+        return None;
+    }
+    let mut merged = parse_toml(name, start).ok()?;
+    let own = parse_toml(name, own).ok()?;
+    copy_editable(&mut merged, &own, &[], editable);
+    Some(document(&merged))
+}
+
+fn is_editable(parent: &[String], name: &str, editable: &[String]) -> bool {
+    let path = child_path(parent, name);
+    let mut relations = editable.iter().map(|key| path_relation_to_key(&path, key));
+    relations.any(|relation| matches!(relation, KeyPathRelation::Same | KeyPathRelation::Descendant))
+}
+
+fn child_path(parent: &[String], name: &str) -> KeyPath {
+    [parent, &[name.to_owned()]].concat()
+}
+
+fn copy_editable(target: &mut Table, own: &Table, path: &[String], editable: &[String]) {
+    target.entries.retain(|(key, _)| own.get(&key.name).is_some() || !is_editable(path, &key.name, editable));
+    for (key, value) in &own.entries {
+        let is_open = is_editable(path, &key.name, editable);
+        let path = child_path(path, &key.name);
+        match target.entries.iter_mut().find(|(other, _)| other.name == key.name) {
+            Some((_, given)) if is_open => given.clone_from(value),
+            Some((_, given)) => copy_within(given, value, &path, editable),
+            None if is_open => target.entries.push((key.clone(), value.clone())),
+            None => {
+                let ValueKind::Table(inner) = &value.kind else { continue };
+                let mut added = Table::empty(inner.place);
+                copy_editable(&mut added, inner, &path, editable);
+                if !added.entries.is_empty() {
+                    target.entries.push((key.clone(), added.into()));
+                }
+            }
+        }
+    }
+}
+
+/// Copies the editable keys within a table, or within each element of a list of named tables.
+fn copy_within(target: &mut Value, own: &Value, path: &[String], editable: &[String]) {
+    if let (ValueKind::Table(target), ValueKind::Table(own)) = (&mut target.kind, &own.kind) {
+        return copy_editable(target, own, path, editable);
+    }
+    let (ValueKind::Array(items), ValueKind::Array(own_items)) = (&mut target.kind, &own.kind) else { return };
+    for own_item in own_items {
+        let Some((name, _)) = as_named_table(own_item) else { continue };
+        match items.iter_mut().find(|item| as_named_table(item).is_some_and(|(other, _)| other == name)) {
+            Some(item) => copy_within(item, own_item, &child_path(path, name), editable),
+            None if is_editable(path, name, editable) => items.push(own_item.clone()),
+            None => {}
+        }
     }
 }
 

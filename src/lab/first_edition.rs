@@ -52,6 +52,7 @@ impl Lab {
     /// copied from the current built-in lab with the same name.
     fn to_definition(&self) -> LabDefinition {
         let current = builtin::find_lab_by_name(self.slug).cloned().unwrap_or_default();
+        let current = builtin::with_earlier_questions(&current).unwrap_or(current);
         let scenario = |text: &str| FileSet::from([(LAB_SCENARIO_FILE_NAME.to_owned(), text.to_owned())]);
         let open = StudentEditableKeys::Keys(self.open.iter().map(|key| (*key).to_owned()).collect_vec());
         let editable = (!self.open.is_empty()).then(|| (LAB_SCENARIO_FILE_NAME.to_owned(), open));

@@ -206,6 +206,10 @@ fn read_check(mut table: Reader<'_>, text_key: &'static str, start: &FileSet) ->
 
 fn read_field_condition(table: &mut Reader<'_>, file: String) -> LabCheckCondition {
     let key = trimmed_string(&table.required("key"));
+    let runs = table.optional("runs");
+    if runs.value().is_some() {
+        return LabCheckCondition::ContainerRuns { file, key, commands: string_list(&runs) };
+    }
     let contains = table.optional("contains");
     if contains.value().is_some() {
         return LabCheckCondition::FieldContains { file, key, parts: string_list(&contains) };

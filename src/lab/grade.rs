@@ -15,8 +15,8 @@ use crate::import::Message;
 use crate::prove::SearchFailure;
 use crate::prove::batch::catch_run_failure;
 use crate::scenario::Scenario;
-use crate::sim::outcome::Verdict;
-use crate::sim::{self, RunOptions};
+use crate::sim::outcome::{UpgradeResult, Verdict};
+use crate::sim::{self, FinishedRun, RunOptions};
 
 #[derive(Clone, Debug)]
 pub(crate) enum LabGrade {
@@ -68,6 +68,17 @@ impl<'a> LabGrader<'a> {
         lab: &LabDefinition,
         submission: &LabSubmission,
     ) -> Result<LabGrade, LabGradingError> {
+        if let Some(file) = submission.outdated.iter().find(|file| !file.is_updated) {
+            return Ok(LabGrade::GoalMissed(file.describe().into()));
+        }
+        let mut grade = self.grade_files(lab, submission)?;
+        if let LabGrade::Passed(warnings) | LabGrade::GoalMissed(MissedLabGoal { warnings, .. }) = &mut grade {
+            warnings.extend(submission.outdated.iter().map(|file| format!("note: {}", file.describe())));
+        }
+        Ok(grade)
+    }
+
+    fn grade_files(&mut self, lab: &LabDefinition, submission: &LabSubmission) -> Result<LabGrade, LabGradingError> {
         let changed = submission.forbidden_changes(lab).map_err(LabGradingError::Invalid)?;
         if !changed.is_empty() {
             return Ok(LabGrade::LockedItemsChanged(changed));
@@ -84,6 +95,9 @@ impl<'a> LabGrader<'a> {
         let rejections = own_rejections(lab, rejections);
         if !rejections.is_empty() {
             return Ok(LabGrade::GoalMissed(verdict::rejected(&rejections)));
+        }
+        if let Some(problem) = checks::check_containers(lab, submission)? {
+            return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..problem.into() }));
         }
         let missed = match self.why_goal_is_missed(lab, &scenario).map_err(LabGradingError::Simulation)? {
             Some(missed) => Some(missed),
@@ -126,15 +140,22 @@ impl<'a> LabGrader<'a> {
         let outcome = verdict::judge(scenario, self.stop)?;
         if outcome.verdict != Verdict::Holds {
             let is_unchanged = start.is_some_and(|start| start.hash == scenario.hash);
-            return Ok(Some(verdict::explain(scenario, &outcome, is_unchanged)));
+            let mut missed = verdict::explain(lab, scenario, &outcome, is_unchanged);
+            let has_stopped = lab.has_runbook() && outcome.upgrade.result == UpgradeResult::Failed;
+            if has_stopped && let Some(message) = checks::check_order(lab, &self.traced_run(scenario)?) {
+                missed.reason = format!("{message}\n{}", missed.reason);
+            }
+            return Ok(Some(missed));
         }
-        let run_options = RunOptions { trace: true, progress: None, stop: Some(self.stop) };
-        let run = catch_run_failure(LAB_GRADING_RUN_SEED, Vec::new, || {
-            sim::run(scenario, LAB_GRADING_RUN_SEED, run_options)
-        })?;
+        let run = self.traced_run(scenario)?;
         let unmet = requirements::first_unmet_requirement(lab, start.as_ref().unwrap_or(scenario), scenario, &run)
             .or_else(|| checks::check_events(lab, &run));
         Ok(unmet.map(MissedLabGoal::from))
+    }
+
+    fn traced_run(&self, scenario: &Scenario) -> Result<FinishedRun, SearchFailure> {
+        let options = RunOptions { trace: true, progress: None, stop: Some(self.stop) };
+        catch_run_failure(LAB_GRADING_RUN_SEED, Vec::new, || sim::run(scenario, LAB_GRADING_RUN_SEED, options))
     }
 }
 

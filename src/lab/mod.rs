@@ -21,9 +21,12 @@ mod format;
 pub(crate) mod goals;
 mod grade;
 mod limits;
+mod placement;
+mod programs;
 mod progress;
 mod requirements;
 pub(crate) mod review;
+pub(crate) mod revision;
 mod submission;
 mod verdict;
 

@@ -10,6 +10,7 @@ use super::verdict::LabGradingError;
 use super::{Lab, limits};
 use crate::base::Collect;
 use crate::prove::SearchFailure;
+use crate::scenario::Scenario;
 
 #[derive(Clone, Debug)]
 pub(crate) struct LabWithDefects {
@@ -55,8 +56,11 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
     }
     let solved = LabSubmission::from_solution(lab);
     let failure = why_submission_fails(grade(&solved)?);
-    defects.extend(failure.map(|why| format!("the reference solution does not pass: {why}")));
     let solution = solved.load_scenario(lab);
+    if let Some(why) = failure {
+        defects.push(format!("the reference solution does not pass: {why}"));
+        defects.extend(solution.iter().filter_map(|loaded| unintended_upgrade(lab, &loaded.scenario)));
+    }
     for limit in solution.iter().flat_map(|loaded| limits::inapplicable_limits(&lab.limits, &loaded.scenario)) {
         defects.push(format!(
             "the limit on `{}` has no effect: `rollproof check --resolved` shows no such key with a value of this type",
@@ -77,6 +81,22 @@ pub(crate) fn find_lab_defects(lab: &LabDefinition, stop: &AtomicBool) -> Result
         });
     }
     Ok(defects)
+}
+
+/// Says how to keep the cluster's version, if the lab asks for an upgrade that its reference runbook does not attempt.
+fn unintended_upgrade(lab: &LabDefinition, solution: &Scenario) -> Option<String> {
+    let plane = &solution.spec.control_plane;
+    if plane.from == plane.to || solution.runbook()?.upgrades() {
+        return None;
+    }
+    let fix = match lab.starting_files.contains_key(super::LAB_SCENARIO_FILE_NAME) {
+        true => "give `cluster.version` the same `from` and `to`",
+        false => "give `to` in lab.toml and `[cluster] version` in the facts the same value, or state neither",
+    };
+    Some(format!(
+        "the lab upgrades from {} to {}, but its runbook does not; to keep the version, {fix}",
+        plane.from, plane.to
+    ))
 }
 
 /// A submission's grade, or the errors in its files.

@@ -8,6 +8,7 @@ use super::definition::{
     is_yaml_file_name, key_with_file_prefix,
 };
 use super::fields::{self, FileValuesByKeyPath};
+use super::revision::OutdatedFile;
 use crate::base::Collect;
 use crate::import::{self, FACTS_FILE, InputFiles, Message, Options};
 use crate::scenario::{self, Scenario};
@@ -17,6 +18,7 @@ pub(crate) struct LabSubmission {
     /// The path of the student's directory, as shown in messages.
     pub(crate) dir: PathBuf,
     pub(crate) files: FileSet,
+    pub(crate) outdated: Vec<OutdatedFile>,
 }
 
 pub(crate) struct LoadedSubmission {
@@ -29,7 +31,7 @@ pub(crate) struct LoadedSubmission {
 
 impl LabSubmission {
     pub(super) fn from_starting_files(lab: &LabDefinition) -> LabSubmission {
-        LabSubmission { dir: PathBuf::new(), files: lab.starting_files.clone() }
+        LabSubmission { files: lab.starting_files.clone(), ..LabSubmission::default() }
     }
 
     /// The reference solution, with the correct answers.
@@ -101,7 +103,7 @@ impl LabSubmission {
 
     /// Like [`LabSubmission::load_scenario`], with `overrides` as for `--set`.
     pub(super) fn load_changed(&self, lab: &LabDefinition, overrides: &[String]) -> Result<LoadedSubmission, String> {
-        let mut loaded = self.load_files(lab, overrides)?;
+        let mut loaded = self.load_files(lab, overrides, self.files.get(RUNBOOK_FILE).map(String::as_str))?;
         if lab.has_runbook() {
             // Name the runbook without its directory. The name is part of the scenario's hash, and students with
             // identical runbooks should share one cached grade.
@@ -113,12 +115,17 @@ impl LabSubmission {
 
     /// Like [`LabSubmission::load_scenario`], but leaves out the lab's runbook.
     pub(crate) fn load_cluster(&self, lab: &LabDefinition) -> Result<LoadedSubmission, String> {
-        self.load_files(lab, &[])
+        self.load_files(lab, &[], None)
     }
 
-    fn load_files(&self, lab: &LabDefinition, overrides: &[String]) -> Result<LoadedSubmission, String> {
+    fn load_files(
+        &self,
+        lab: &LabDefinition,
+        overrides: &[String],
+        runbook: Option<&str>,
+    ) -> Result<LoadedSubmission, String> {
         if !lab.starting_files.contains_key(LAB_SCENARIO_FILE_NAME) {
-            return self.scenario_from_manifests(lab, overrides);
+            return self.scenario_from_manifests(lab, overrides, runbook);
         }
         let (path, text) = (self.file_path(LAB_SCENARIO_FILE_NAME), self.file_text(LAB_SCENARIO_FILE_NAME));
         let scenario = scenario::parse(&path, text, overrides, None).map_err(|refused| format!("{refused:#}"))?;
@@ -128,7 +135,12 @@ impl LabSubmission {
         Ok(LoadedSubmission { scenario, warnings, rejections: Vec::new() })
     }
 
-    fn scenario_from_manifests(&self, lab: &LabDefinition, overrides: &[String]) -> Result<LoadedSubmission, String> {
+    fn scenario_from_manifests(
+        &self,
+        lab: &LabDefinition,
+        overrides: &[String],
+        runbook: Option<&str>,
+    ) -> Result<LoadedSubmission, String> {
         let manifests = lab.starting_files.keys().filter(|name| is_yaml_file_name(name));
         let imported = InputFiles::from_named_texts(manifests.map(|name| (self.file_path(name), self.file_text(name))))
             .and_then(|files| match lab.starting_files.contains_key(FACTS_FILE) {
@@ -137,8 +149,22 @@ impl LabSubmission {
             })
             .and_then(|files| import::import(&files, &Options { to: lab.target_version.clone(), ..Options::default() }))
             .map_err(|error| error.to_string())?;
-        let scenario = Scenario::from_import(&imported, overrides, None).map_err(|refused| format!("{refused:#}"))?;
+        let mut scenario =
+            Scenario::from_import(&imported, overrides, None).map_err(|refused| format!("{refused:#}"))?;
+        // The reference decides whether the lab is an upgrade, so that a student cannot pass by leaving that out.
+        let runbook = lab.reference_runbook().or(runbook);
+        if imported.assumes_versions() && runbook.is_some_and(|text| keeps_version(&scenario, text)) {
+            let mut kept = vec![format!("cluster.version.to=\"{}\"", scenario.spec.control_plane.from)];
+            kept.extend_from_slice(overrides);
+            scenario = Scenario::from_import(&imported, &kept, None).map_err(|refused| format!("{refused:#}"))?;
+        }
         let warnings = imported.warnings().map(ToString::to_string).collect_vec();
         Ok(LoadedSubmission { scenario, warnings, rejections: imported.rejections })
     }
+}
+
+/// Whether the runbook is valid, and neither sets nor installs a Kubernetes version.
+fn keeps_version(cluster: &Scenario, runbook: &str) -> bool {
+    let Ok(scenario) = cluster.with_runbook(RUNBOOK_FILE, runbook) else { return false };
+    scenario.runbook().is_some_and(|runbook| !runbook.upgrades())
 }

@@ -2,7 +2,8 @@
 
 use std::sync::atomic::AtomicBool;
 
-use super::definition::RUNBOOK_FILE;
+use super::definition::{LabDefinition, RUNBOOK_FILE};
+use super::placement;
 use crate::base::words::mentions;
 use crate::base::{Collect, VecSet};
 use crate::import::Message;
@@ -100,7 +101,7 @@ pub(super) fn rejected(rejections: &[Message]) -> MissedLabGoal {
 
 /// Explains an outcome that does not hold. `hides_cause` is for a defect that the student is to find, because its
 /// description gives the fix away.
-pub(super) fn explain(scenario: &Scenario, outcome: &Outcome, hides_cause: bool) -> MissedLabGoal {
+pub(super) fn explain(lab: &LabDefinition, scenario: &Scenario, outcome: &Outcome, hides_cause: bool) -> MissedLabGoal {
     let violated = violated(outcome);
     if scenario.runbook().is_some_and(|runbook| runbook.steps.is_empty()) {
         return MissedLabGoal { violated, ..format!("{RUNBOOK_FILE} has no commands yet").into() };
@@ -111,7 +112,7 @@ pub(super) fn explain(scenario: &Scenario, outcome: &Outcome, hides_cause: bool)
     let message = reason.map(|reason| reason.message.replace(SKIPPED_POOL_REMEDY, ""));
     // The error of a tool says all that its finding does.
     let described = finding.filter(|finding| finding.has_object() || outcome.upgrade.result != UpgradeResult::Failed);
-    let mut paragraphs = Vec::from_iter(described.map(|finding| describe(finding, hides_cause)));
+    let mut paragraphs = Vec::from_iter(described.map(|finding| describe(lab, scenario, finding, hides_cause)));
     paragraphs
         .extend(message.map(|message| if described.is_some() { format!("In one run: {message}") } else { message }));
     paragraphs.extend(finding.and_then(condition));
@@ -130,9 +131,13 @@ pub(super) fn explain(scenario: &Scenario, outcome: &Outcome, hides_cause: bool)
     }
 }
 
-fn describe(finding: &Finding, hides_cause: bool) -> String {
+fn describe(lab: &LabDefinition, scenario: &Scenario, finding: &Finding, hides_cause: bool) -> String {
     let title = finding.title();
-    if hides_cause { format!("{title}.") } else { format!("{title}. {}", finding.diagnosis()) }
+    if hides_cause {
+        return format!("{title}.");
+    }
+    let cause = placement::explain(lab, scenario, finding).unwrap_or_else(|| finding.diagnosis());
+    format!("{title}. {cause}")
 }
 
 /// In which runs a finding occurs. `None` if it does in all of them.
@@ -144,11 +149,13 @@ fn condition(finding: &Finding) -> Option<String> {
     })
 }
 
-/// Whether a command failed in a lab with a fault, and kept the runbook from running the later ones.
+/// Whether the lab's fault interrupted a command, whose failure kept the runbook from running the later ones.
 fn stopped_early(scenario: &Scenario, outcome: &Outcome) -> bool {
     let Some((runbook, last)) = scenario.runbook().zip(outcome.upgrade.commands.last()) else { return false };
     let has_failed = last.exit_code == Some(1) && !last.is_unsimulated;
-    has_failed && last.step + 1 < runbook.steps.len() && !scenario.faults.is_empty()
+    let running = last.start_s..=last.end_s.unwrap_or(f64::INFINITY);
+    let is_interrupted = outcome.faults_fired.iter().any(|fault| running.contains(&fault.at_s));
+    has_failed && is_interrupted && last.step + 1 < runbook.steps.len()
 }
 
 /// The chain of causes, without the steps that only repeat why the upgrade stopped.

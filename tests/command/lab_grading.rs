@@ -9,22 +9,22 @@ use crate::harness::run_in;
 use crate::labs::replace_in_file;
 
 /// A temporary directory in which a student works on one `rollproof lab` exercise, in `lab/`.
-struct StudentDir(TestDir);
+pub(crate) struct StudentDir(pub(crate) TestDir);
 
 impl StudentDir {
-    fn start_lab(number: &str) -> StudentDir {
+    pub(crate) fn start_lab(number: &str) -> StudentDir {
         let student = StudentDir(TestDir::new());
         student.0.run_args(&["lab", "start", number, "lab"]).assert_code(0);
         student
     }
 
-    fn copy_from_earlier_release(fixture: &str) -> StudentDir {
+    pub(crate) fn copy_from_earlier_release(fixture: &str) -> StudentDir {
         let student = StudentDir(TestDir::new());
         copy_files(&repository_root().join("tests/released").join(fixture), &student.file(""));
         student
     }
 
-    fn with_solution(number: &str, name: &str) -> StudentDir {
+    pub(crate) fn with_solution(number: &str, name: &str) -> StudentDir {
         let student = StudentDir::start_lab(number);
         copy_files(&repository_root().join("src/lab/builtin").join(name).join("solution"), &student.file(""));
         student
@@ -34,14 +34,14 @@ impl StudentDir {
         self.0.join("lab").join(name)
     }
 
-    fn with_text_replaced(self, file: &str, from: &str, to: &str) -> StudentDir {
+    pub(crate) fn with_text_replaced(self, file: &str, from: &str, to: &str) -> StudentDir {
         replace_in_file(&self.file(file), from, to);
         self
     }
 
     /// Checks the lab, and asserts the exit code and a part of the output, regardless of line breaks.
     #[track_caller]
-    fn assert_lab_check_result(&self, code: i32, message: &str) {
+    pub(crate) fn assert_lab_check_result(&self, code: i32, message: &str) {
         self.0.run("lab check lab").assert_code(code).assert_says(message);
     }
 }
@@ -101,7 +101,11 @@ fn an_etcd_snapshot_must_be_taken_before_the_upgrade_and_be_restored() {
         .with_text_replaced("runbook.sh", roll, &after_first)
         .assert_lab_check_result(1, late);
     solved()
-        .with_text_replaced("runbook.sh", "ssh master-3 sudo etcdctl snapshot restore backup.db\n", "")
+        .with_text_replaced(
+            "runbook.sh",
+            "ssh master-3 sudo etcdctl snapshot restore backup.db --data-dir /var/lib/etcd\n",
+            "",
+        )
         .assert_lab_check_result(1, "runbook.sh:");
     let gate = "\"etcd\"], every = \"10s\" },";
     StudentDir::copy_from_earlier_release("labs-0.1/lab-2")

@@ -39,6 +39,8 @@ mod invariants;
 mod kubectl;
 mod lab_authoring;
 mod lab_grading;
+mod lab_reasons;
+mod lab_revisions;
 mod lab_shell;
 mod lab_texts;
 mod labs;

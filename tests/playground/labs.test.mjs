@@ -75,10 +75,10 @@ test("labs 1 to 3 are solved by clicking and typing what their tasks say", async
   assert.match(await page.textContent("#log"), /\| [1-9][\d,]* requests lost/);
   await press(page, "Next step");
   await clickCommands(page);
-  assert.deepEqual(await ticks(page), [true, false, false, false]);
+  assert.deepEqual(await ticks(page), [false, true, false, false]);
   await shot(page, "lab-3");
   await press(page, "Next step");
-  await clickCommands(page, "workers-2");
+  await clickCommands(page, "workers-1");
   await clickCommands(page, "workers-3");
   await passAndContinue(page, 4);
 });

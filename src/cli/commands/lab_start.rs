@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use crate::base::Collect;
 use rollproof::lab::{
     FileSet, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SETTINGS_FILE, LabDefinition, README_FILE, blank_answers_file, builtin,
+    revision,
 };
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;
@@ -93,6 +94,9 @@ fn plan_student_dir_setup(dir: PathBuf, lab: &LabDefinition) -> Result<StudentDi
     if is_resumed || has_same_readme() {
         missing.retain(|name, _| !path_is_taken(&dir.join(name)));
     } else {
+        if lab.folder.is_some() {
+            missing.insert(revision::HANDOUT_FILE.to_owned(), revision::fingerprint(&lab) + "\n");
+        }
         ensure_files_do_not_exist(&dir, &missing)?;
     }
     Ok(StudentDirSetup { dir, lab, is_resumed, missing_files: missing })

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::base::Collect;
 use rollproof::lab::{
     self, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, LabSubmission, builtin,
-    is_yaml_file_name,
+    is_yaml_file_name, revision,
 };
 use rollproof::report::safe::escaped;
 use serde::{Deserialize, Serialize};
@@ -20,7 +20,7 @@ pub(crate) const HINTS_USED_COUNT_FILE_NAME: &str = ".hints";
 const MISSING_FILES_HELP: &str = "run `rollproof lab start N DIR` to create the lab's missing files";
 
 /// The lab exercise that a student's directory holds, according to the directory's own files.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LabIdInStudentDir {
     pub(crate) lab: String,
@@ -29,6 +29,9 @@ pub(crate) struct LabIdInStudentDir {
     /// True if the student's directory has no `lab.id` file, because rollproof 0.2 or earlier created it.
     #[serde(skip)]
     is_first_edition: bool,
+    /// The text of the answers file, whose keys tell which questions the student was asked.
+    #[serde(skip)]
+    answers: String,
 }
 
 impl LabIdInStudentDir {
@@ -36,11 +39,13 @@ impl LabIdInStudentDir {
     /// the scenario of a lab from release 0.2 or earlier.
     pub(crate) fn read(dir: &Path) -> Result<Option<LabIdInStudentDir>, Failure> {
         let path = dir.join(LAB_ID_FILE);
+        let answers = read_lab_exercise_file(&dir.join(LAB_ANSWERS_FILE), "").unwrap_or_default();
         if path.exists() {
             let help = format!("delete it, then {MISSING_FILES_HELP}");
             let invalid =
                 |error: toml::de::Error| path_error(&path, &format!("is invalid: {}", escaped(error.message())), &help);
-            return toml::from_str(&read_lab_exercise_file(&path, &help)?).map(Some).map_err(invalid);
+            let claim: Self = toml::from_str(&read_lab_exercise_file(&path, &help)?).map_err(invalid)?;
+            return Ok(Some(Self { answers, ..claim }));
         }
         let scenario =
             read_lab_exercise_file(&dir.join(LAB_SCENARIO_FILE_NAME), MISSING_FILES_HELP).unwrap_or_default();
@@ -48,13 +53,14 @@ impl LabIdInStudentDir {
             lab: lab.slug.to_owned(),
             folder: None,
             is_first_edition: true,
+            answers,
         }))
     }
 
     /// Returns the contents of the `lab.id` file, which records the lab exercise that a student's directory holds.
     pub(crate) fn id_file_contents_for_lab(lab: &LabDefinition) -> String {
         let folder = lab.folder.as_ref().map(|folder| folder.to_string_lossy().into_owned().into());
-        let claim = LabIdInStudentDir { lab: lab.name.clone(), folder, is_first_edition: false };
+        let claim = LabIdInStudentDir { lab: lab.name.clone(), folder, ..Self::default() };
         let keys = toml::to_string(&claim).expect("a lab's name and folder are strings");
         format!("# Tells `rollproof lab check` which lab this directory holds. Do not edit.\n{keys}")
     }
@@ -65,13 +71,13 @@ impl LabIdInStudentDir {
         let current = builtin::find_lab_by_name(&self.lab).filter(|_| self.folder.is_none())?;
         let number = current.number?;
         let current_start = current.starting_files.get(LAB_SCENARIO_FILE_NAME);
+        let mut known_plans = builtin::earlier_plans(&self.lab).collect_vec();
+        known_plans.extend(current_start.map(String::as_str));
         match lab::find(number).filter(|_| self.is_first_edition) {
             // The student started this lab with rollproof 0.2 or earlier, and its starting scenario has changed since.
             // Use the old definition, which matches the student's files.
-            Some(old_lab) if current_start.is_none_or(|start| start != old_lab.start) => {
-                Some(old_lab.to_numbered_definition(number))
-            }
-            Some(_) | None => Some(current.clone()),
+            Some(old_lab) if !known_plans.contains(&old_lab.start) => Some(old_lab.to_numbered_definition(number)),
+            Some(_) | None => Some(builtin::revision_for(current, &self.answers)),
         }
     }
 
@@ -129,13 +135,27 @@ pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
     }
 }
 
-/// Reads a student's files for a lab exercise from `dir`. A missing answers file counts as blank.
+/// Reads a student's files for a lab exercise from `dir`. A missing answers file counts as blank. If the lab
+/// has changed since the directory was started, the result has its current locked values.
 pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<LabSubmission, Failure> {
     let has_answers = !lab.questions.is_empty()
         && (dir.join(LAB_ANSWERS_FILE).exists() || find_misnamed_file(dir, LAB_ANSWERS_FILE).is_some());
     let names = lab.starting_files.keys().map(String::as_str).chain(has_answers.then_some(LAB_ANSWERS_FILE));
-    let files = all_or_errors(names.map(|name| Ok((name.to_owned(), read_student_file(dir, name)?))))?;
-    Ok(LabSubmission { dir: dir.to_owned(), files: files.into_iter().collect_map() })
+    let handout = read_lab_exercise_file(&dir.join(revision::HANDOUT_FILE), "").unwrap_or_default();
+    let is_revised = lab.folder.is_some() && handout.trim() != revision::fingerprint(lab);
+    let files = all_or_errors(names.map(|name| {
+        // The teacher may have added a locked file after the hand-out.
+        let is_added = is_revised && !lab.editable.contains_key(name) && !dir.join(name).exists();
+        let text = match lab.starting_files.get(name).filter(|_| is_added) {
+            Some(text) => text.clone(),
+            None => read_student_file(dir, name)?,
+        };
+        Ok((name.to_owned(), text))
+    }))?;
+    let files = files.into_iter().collect_map();
+    let mut submission = LabSubmission { dir: dir.to_owned(), files, outdated: Vec::new() };
+    revision::update(&mut submission, lab, is_revised);
+    Ok(submission)
 }
 
 fn read_student_file(dir: &Path, name: &str) -> Result<String, Failure> {
