@@ -3,6 +3,7 @@
 mod apt;
 mod arguments;
 pub(crate) mod edit;
+mod etcd_data;
 pub(super) mod etcdctl;
 pub(crate) mod files;
 pub(super) mod filters;
@@ -18,6 +19,7 @@ mod systemd;
 mod unavailable;
 
 pub(crate) use arguments::UsageError;
+pub(super) use kops::missing_kops_step;
 pub(crate) use kubectl::PodOverrides;
 
 use super::context::{
@@ -221,7 +223,7 @@ impl RunbookCommandKind {
             }
             OnNode(NodeAction::Systemd(command)) => !matches!(command, systemd::SystemdCommand::Reload),
             OnNode(NodeAction::Etcdctl(command)) => {
-                matches!(command, etcdctl::EtcdctlCommand::Restore(_))
+                matches!(command, etcdctl::EtcdctlCommand::Restore { .. })
             }
         }
     }
@@ -232,6 +234,9 @@ impl RunbookCommandKind {
     }
 
     pub(crate) fn pod_overrides(&self) -> PodOverrides {
+        if let Kops(kops::KopsCommand::RollingUpdate { options, .. }) = self {
+            return PodOverrides { skips_drain: options.cloudonly, ..PodOverrides::default() };
+        }
         if let Kubectl(command) = self { command.pod_overrides() } else { PodOverrides::default() }
     }
 
@@ -269,7 +274,6 @@ impl RunbookCommandKind {
         }
     }
 
-    #[cfg(feature = "cli")]
     pub(super) fn upgrades(&self) -> bool {
         matches!(
             self,
