@@ -8,11 +8,15 @@ use super::helm::RenderedChart;
 use super::kustomize::{Kustomization, KustomizeRole};
 use super::render::RENDERED_SUFFIX;
 use crate::base::{Collect, VecMap, VecSet, Version};
+use crate::config::taint::Taint;
 use crate::import::facts::FactsFile;
 use crate::import::message::Message;
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::file_names::FileNames;
 use crate::import::syntax::tree::{Document, Location, YamlRef};
+
+/// The most text that one kubectl command reads (estimate).
+pub(in crate::import) const MAX_TEXT_BYTES: usize = 4 << 20;
 
 /// The parsed input of an import.
 #[derive(Clone, Debug, Default)]
@@ -28,6 +32,10 @@ pub struct InputFiles {
     pub(in crate::import) start_version: Option<String>,
     /// The node labels that a runbook selects by. The scenario keeps them, like those that workloads refer to.
     pub(crate) runbook_labels: Vec<String>,
+    /// The taints that a runbook puts on nodes.
+    pub(crate) runbook_taints: Vec<Taint>,
+    /// The labels that a runbook puts on nodes.
+    pub(crate) assigned_labels: Vec<String>,
     /// The names, perhaps with a wildcard, of the workloads to which the command line gives a `task_time`.
     pub(crate) task_apps: Vec<String>,
     pub(in crate::import) profiles: ProductProfiles,
@@ -35,6 +43,10 @@ pub struct InputFiles {
     pub(super) nested_facts: Vec<PathBuf>,
     /// The namespace of the objects that have none, if the user gave it.
     pub(super) default_namespace: Option<String>,
+    /// The namespace that those objects were given, whether it was stated or inferred.
+    pub(in crate::import) assumed_namespace: Option<String>,
+    /// A hash of the text of each file that kubectl could apply, by file index.
+    pub(in crate::import) digests: VecMap<u32, blake3::Hash>,
     /// The charts that `--render` rendered.
     pub(in crate::import) charts: Vec<RenderedChart>,
     pub(super) gitops_resources: Vec<Resource>,

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use super::files::{BlockStyleYamlLastLine, InputFiles, MAX_BYTES, SkippedFile};
+use super::files::{BlockStyleYamlLastLine, InputFiles, MAX_BYTES, MAX_TEXT_BYTES, SkippedFile};
 use super::gitops::unread::content_hash;
 use super::kustomize::{self, Kustomization, KustomizeRole};
 use super::render::RENDERED_SUFFIX;
@@ -111,6 +111,7 @@ impl InputFiles {
         });
         if let Some(namespace) = namespace {
             namespaces::set_default(&mut self.documents, &namespace);
+            self.assumed_namespace = Some(namespace);
         }
     }
 
@@ -387,6 +388,9 @@ impl InputFiles {
         let has_objects = FlattenedObjects::from_documents(documents).has_object_or_list();
         if !has_objects && known_kustomizations == self.kustomizations.len() {
             return self.add_file_without_objects(name, text, first, named_by_user);
+        }
+        if text.len() <= MAX_TEXT_BYTES {
+            self.digests.insert(file, blake3::hash(text.as_bytes()));
         }
         self.file_names.read_origins(file, text);
         for (line, comment) in comments::on_counts(text) {

@@ -56,6 +56,15 @@ pub(crate) fn parse_manifest_file(file_name: &str, text: &str) -> Result<ParsedF
     Ok(parsed)
 }
 
+/// Parses YAML as kubectl does, which drops no value and skips no stray line. An error starts with its place.
+pub(crate) fn parse_exact(file_name: &str, text: &str) -> Result<Vec<YamlNode>, String> {
+    let parsed = yaml::parse_with(text, 1, &mut Vec::new(), true);
+    parsed.map_err(|error| match describe_parse_error(file_name, text, error.offset(), &error) {
+        FileParseFailure::UnrenderedTemplate { location } => format!("{location}: this is a template; render it first"),
+        FileParseFailure::Invalid(message) => format!("{}: {}", message.place, message.text),
+    })
+}
+
 pub(crate) fn too_many_documents_error(place: &str) -> Message {
     let text = format!("the input exceeds the import limit of {MAX_DOCUMENTS} YAML or JSON documents");
     Message::error(config_code::TOO_MUCH, place, text).with_help("export fewer namespaces or kinds, or omit this file")

@@ -39,9 +39,11 @@ const DROPPED_MANIFEST_KEYS: [&str; 6] =
 /// The longest value of a mapping key that is kept, in bytes. A longer one, such as an embedded dashboard, becomes an
 /// empty string. List items have no limit, because a container's or hook's `command` can hold a whole script.
 const MAX_SCALAR_BYTES: usize = 4096;
+/// The most that `kubectl apply` can record of a manifest. Source: the answers of kube-apiserver 1.34.
+const MAX_APPLIED_BYTES: usize = 256 << 10;
 /// The keys whose values are kept at any length. In a ConfigMap, they configure a service mesh or a release.
 const UNLIMITED_SCALAR_KEYS: [&str; 3] = ["mesh", "values", "values.yaml"];
-/// The annotation in which `kubectl apply` stores the manifest as JSON. A long one keeps its first entry.
+/// The annotation in which `kubectl apply` stores the manifest as JSON. One that is cut keeps its first entry.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Why a YAML or JSON document could not be parsed. `offset` is in bytes.
@@ -93,12 +95,23 @@ pub(crate) fn parse_documents(
     first_line: u32,
     duplicate_keys: &mut Vec<DuplicateKey>,
 ) -> Result<Vec<YamlNode>, YamlParseError> {
+    parse_with(text, first_line, duplicate_keys, false)
+}
+
+/// With `keeps_all`, no field or long value is dropped.
+pub(super) fn parse_with(
+    text: &str,
+    first_line: u32,
+    duplicate_keys: &mut Vec<DuplicateKey>,
+    keeps_all: bool,
+) -> Result<Vec<YamlNode>, YamlParseError> {
     let (mut text, known) = (Cow::Borrowed(text), duplicate_keys.len());
     let mut retries = MAX_REPARSED_BYTES / text.len().max(1);
     // Kubernetes accepts a comment directly after a quote or bracket, which YAML 1.2 forbids. Only the parser can tell
     // such a comment from a `#` inside a string, so blank out each one that it rejects and parse again.
     loop {
-        let error = match parse_yaml_single_attempt(&text, YamlTreeBuilder::new(first_line, duplicate_keys))? {
+        let builder = YamlTreeBuilder { keeps_all, ..YamlTreeBuilder::new(first_line, duplicate_keys) };
+        let error = match parse_yaml_single_attempt(&text, builder)? {
             Ok(documents) => return Ok(documents),
             Err(error) => error,
         };
@@ -280,8 +293,10 @@ impl<'t> YamlTreeBuilder<'t> {
             Some(MappingKeyState::ExpectingValue(key)) => UNLIMITED_SCALAR_KEYS.contains(&&**key),
             other => other.is_none(),
         };
-        let is_dropped =
-            text.len() > MAX_SCALAR_BYTES && !self.keeps_all && !self.open_collections.last().is_some_and(is_unlimited);
+        let is_dropped = text.len() > MAX_SCALAR_BYTES
+            && !self.keeps_all
+            && !self.open_collections.last().is_some_and(is_unlimited)
+            && !self.is_applied(text);
         let is_last_applied = |open: &OpenYamlCollection| match &open.key {
             Some(MappingKeyState::ExpectingValue(key)) => &**key == LAST_APPLIED,
             _ => false,
@@ -298,6 +313,26 @@ impl<'t> YamlTreeBuilder<'t> {
         self.store_anchor(anchor_id, &node, offset)?;
         self.append_value(node);
         Ok(())
+    }
+
+    /// Whether `kubectl apply` compares the next value: an annotation, or a variable in a pod template.
+    fn is_applied(&self, text: &str) -> bool {
+        let keys = self.open_collections.iter().filter_map(|open| match &open.key {
+            Some(MappingKeyState::ExpectingValue(key)) => Some(&**key),
+            Some(MappingKeyState::ExpectingKey) | None => None,
+        });
+        match keys.collect_vec()[..] {
+            _ if text.len() > MAX_APPLIED_BYTES => false,
+            [.., LAST_APPLIED] => {
+                let kind = text.split(',').nth(1).and_then(|entry| entry.strip_prefix("\"kind\":"));
+                matches!(
+                    kind.map(|kind| kind.trim_matches('"')),
+                    Some("Deployment" | "PodDisruptionBudget" | "Service")
+                )
+            }
+            [.., "metadata", "annotations", _] | [.., "template", "spec", _, "env", "value"] => true,
+            _ => false,
+        }
     }
 
     pub(crate) fn begin_collection(

@@ -1,26 +1,29 @@
 //! Finds what a Kubernetes API server would reject in a strict `kubectl apply`. The objects are still imported.
 //!
 //! A rejection is a warning, unless it leaves open what a simulated field will be once it is corrected. That is a gap.
-//! No message quotes a value, which may be a password.
+//! No message of the import quotes a value, which may be a password.
 
 mod relations;
-mod scalars;
+mod requests;
+pub(super) mod scalars;
 pub(super) mod schema;
 mod walk;
+
+use serde_json::Value as Json;
 
 use self::schema::SCHEMA;
 use self::walk::Walk;
 use super::checks::lints::{RemovedApiUse, removed_apis};
 use super::fields;
 use super::message::{Message, code};
-use super::objects::Object;
 use super::objects::kinds::Kind;
+use super::objects::{FlattenedObjects, Object};
 use super::output::gaps::UnsimulatedInput;
 use super::output::tables::ScenarioTable;
 use super::sources::files::InputFiles;
 use super::sources::kustomize::KustomizeRole;
 use super::syntax::file_names::FileNames;
-use super::syntax::tree::Location;
+use super::syntax::tree::{Document, Location, YamlNode};
 use crate::base::{Collect, Version};
 
 /// How much of the schema applies to an object.
@@ -33,6 +36,8 @@ enum Scope {
     /// The object has another API version than the schema, or a cluster has exported it.
     Whole,
     Current,
+    /// kubectl sends the object, decoded and with its defaults, to a cluster of this minor version.
+    Request(u16),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +62,10 @@ struct Rejection<'a> {
     /// Completes a sentence whose subject is the field.
     problem: String,
     help: String,
+    /// The path with list indexes, such as `spec.ports[0].name`.
+    indexed: String,
+    /// The API server's words, in which `{}` stands for the value.
+    answer: Option<String>,
 }
 
 /// Adds the gaps to `tables` and the warnings to `messages`. Returns all that a cluster of `version` would reject.
@@ -85,6 +94,14 @@ pub(super) fn report(
     rejected
 }
 
+/// The errors with which an API server answers a request. `node` and `json` are the same object.
+pub(super) fn field_errors(node: YamlNode, json: &Json, minor: u16) -> Vec<String> {
+    let documents = [Document { file_index: 0, node }];
+    let Some(object) = FlattenedObjects::from_documents(&documents).objects.pop() else { return Vec::new() };
+    let Some(kind) = SCHEMA.kinds.iter().find(|kind| kind.name == object.kind_name) else { return Vec::new() };
+    Walk::run(object, kind.type_name, Scope::Request(minor)).iter().map(|it| it.field_error(json)).collect_vec()
+}
+
 fn validate<'a>(object: Object<'a>, files: &InputFiles) -> Option<Vec<Rejection<'a>>> {
     if matches!(object.kind, Kind::Irrelevant | Kind::Other | Kind::KnownCustomResource | Kind::RoutingConfig) {
         return None;
@@ -111,6 +128,19 @@ fn validate<'a>(object: Object<'a>, files: &InputFiles) -> Option<Vec<Rejection<
 impl Rejection<'_> {
     fn field(&self) -> &str {
         self.path.last().copied().unwrap_or_default()
+    }
+
+    fn field_error(&self, object: &Json) -> String {
+        let path = self.indexed.trim_end_matches('.');
+        let pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
+        let value = object.pointer(&pointer).unwrap_or(&Json::Null);
+        // A container or a list of them may hold a password.
+        let is_shown = value.as_array().is_none_or(|items| items.iter().all(Json::is_string));
+        match &self.answer {
+            Some(words) => format!("{path}: {}", words.replacen("{}", &value.to_string(), 1)),
+            None if value.is_null() || !is_shown => format!("{path}: Invalid value: {}", self.problem),
+            None => format!("{path}: Invalid value: {value}: {}", self.problem),
+        }
     }
 
     fn warning(&self, names: &FileNames) -> Message {

@@ -22,12 +22,9 @@ const METRIC_SOURCES: [(&str, &str); 5] = [
     ("Resource", "resource"),
 ];
 
-/// A field, as a dotted path from the checked value, and how it conflicts with another.
-pub(super) type Conflict = (&'static str, &'static str);
-
-/// The conflicts in a value of the API type `type_name`.
-pub(super) fn conflicts(type_name: &str, yaml: YamlRef<'_>) -> Vec<Conflict> {
-    let rules = match type_name {
+/// The rules for a value of the API type `type_name`.
+pub(super) fn rules(type_name: &str, yaml: YamlRef<'_>) -> Vec<Rule> {
+    match type_name {
         "apps.DaemonSetSpec" => workload(yaml),
         "apps.DeploymentSpec" => [workload(yaml), deployment(yaml)].concat(),
         "apps.DeploymentStrategy" => strategy(yaml, "Recreate"),
@@ -58,26 +55,35 @@ pub(super) fn conflicts(type_name: &str, yaml: YamlRef<'_>) -> Vec<Conflict> {
         "core.Volume" => volume(yaml),
         "policy.PodDisruptionBudgetSpec" => budget(yaml),
         _ => Vec::new(),
-    };
-    rules.into_iter().filter(|rule| rule.is_broken).map(|rule| rule.conflict).collect_vec()
+    }
 }
 
 #[derive(Clone, Copy)]
-struct Rule {
-    is_broken: bool,
-    conflict: Conflict,
+pub(super) struct Rule {
+    pub(super) is_broken: bool,
+    /// A dotted path from the checked value.
+    pub(super) field: &'static str,
+    pub(super) problem: &'static str,
+    /// The field that the API server blames and its words, in which `{}` stands for the value.
+    pub(super) answer: Option<(&'static str, &'static str)>,
 }
 
-const fn rule(field: &'static str, problem: &'static str, is_broken: bool) -> Rule {
-    Rule { is_broken, conflict: (field, problem) }
+impl Rule {
+    pub(super) const fn answer(self, field: &'static str, words: &'static str) -> Rule {
+        Rule { answer: Some((field, words)), ..self }
+    }
 }
 
-fn has(yaml: YamlRef<'_>, path: &str) -> bool {
+pub(super) const fn rule(field: &'static str, problem: &'static str, is_broken: bool) -> Rule {
+    Rule { is_broken, field, problem, answer: None }
+}
+
+pub(super) fn has(yaml: YamlRef<'_>, path: &str) -> bool {
     yaml.get(path).is_some()
 }
 
 /// The string at `path`, or `default` if it is absent or empty.
-fn text_or<'a>(yaml: YamlRef<'a>, path: &str, default: &'a str) -> &'a str {
+pub(super) fn text_or<'a>(yaml: YamlRef<'a>, path: &str, default: &'a str) -> &'a str {
     yaml.text_at(path).filter(|text| !text.is_empty()).unwrap_or(default)
 }
 
@@ -93,8 +99,10 @@ fn workload(spec: YamlRef<'_>) -> Vec<Rule> {
     let deadline = "template.spec.activeDeadlineSeconds";
     vec![
         rule("selector", "is empty", selector.is_some_and(|it| it.is_empty())),
-        rule("selector", "does not match the template's labels", misses_template(spec)),
-        rule(restart, "is not Always", text_or(spec, restart, "Always") != "Always"),
+        rule("selector", "does not match the template's labels", misses_template(spec))
+            .answer("template.metadata.labels", "Invalid value: {}: `selector` does not match template `labels`"),
+        rule(restart, "is not Always", text_or(spec, restart, "Always") != "Always")
+            .answer(restart, "Unsupported value: {}: supported values: \"Always\""),
         rule(deadline, "is set for pods that a controller keeps running", has(spec, deadline)),
         mounts(spec),
     ]
@@ -131,14 +139,17 @@ fn deployment(spec: YamlRef<'_>) -> Vec<Rule> {
     let unavailable = "strategy.rollingUpdate.maxUnavailable";
     let is_stuck = [unavailable, "strategy.rollingUpdate.maxSurge"].iter().all(|it| is_zero(spec, it) == Some(true));
     vec![
-        rule("minReadySeconds", "is not below `progressDeadlineSeconds`", is_late),
-        rule(unavailable, "is 0, as is `maxSurge`", is_stuck),
+        rule("minReadySeconds", "is not below `progressDeadlineSeconds`", is_late)
+            .answer("progressDeadlineSeconds", "Invalid value: {}: must be greater than minReadySeconds"),
+        rule(unavailable, "is 0, as is `maxSurge`", is_stuck)
+            .answer(unavailable, "Invalid value: {}: may not be 0 when `maxSurge` is 0"),
     ]
 }
 
 fn strategy(strategy: YamlRef<'_>, not_rolling: &str) -> Vec<Rule> {
     let is_unused = strategy.text_at("type") == Some(not_rolling) && has(strategy, "rollingUpdate");
-    vec![rule("rollingUpdate", "is set although `type` is not RollingUpdate", is_unused)]
+    let unused = rule("rollingUpdate", "is set although `type` is not RollingUpdate", is_unused);
+    vec![unused.answer("rollingUpdate", "Forbidden: may not be specified when strategy `type` is 'Recreate'")]
 }
 
 fn daemon_set_update(update: YamlRef<'_>) -> Vec<Rule> {
@@ -221,7 +232,8 @@ fn job(spec: YamlRef<'_>) -> Vec<Rule> {
 
 fn budget(spec: YamlRef<'_>) -> Vec<Rule> {
     let has_both = has(spec, "minAvailable") && has(spec, "maxUnavailable");
-    vec![rule("maxUnavailable", "is set together with `minAvailable`", has_both)]
+    let both = rule("maxUnavailable", "is set together with `minAvailable`", has_both);
+    vec![both.answer("", "Invalid value: {}: minAvailable and maxUnavailable cannot be both set")]
 }
 
 fn pod(spec: YamlRef<'_>) -> Vec<Rule> {
@@ -265,7 +277,7 @@ fn container(container: YamlRef<'_>) -> Vec<Rule> {
 }
 
 /// A quantity in thousandths, which are exact for every resource.
-fn amount(value: YamlRef<'_>) -> Option<u64> {
+pub(super) fn amount(value: YamlRef<'_>) -> Option<u64> {
     Resource::Cpu.read(value.text()?)
 }
 
@@ -287,7 +299,7 @@ fn resources(resources: YamlRef<'_>) -> Vec<Rule> {
 }
 
 /// Whether a node cannot overcommit the resource.
-fn is_exclusive(name: &str) -> bool {
+pub(super) fn is_exclusive(name: &str) -> bool {
     name.starts_with("hugepages-") || name.contains('/') && !name.contains("kubernetes.io/")
 }
 

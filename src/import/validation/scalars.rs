@@ -4,16 +4,15 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::Deserialize;
 
+use crate::config::labels::{is_label_key, is_label_value, is_subdomain};
 use crate::config::quantity::is_label;
 use crate::import::syntax::tree::YamlRef;
 
-/// Lengths in bytes. Source: the messages of kube-apiserver 1.34.
-const MAX_SUBDOMAIN_LEN: usize = 253;
-const MAX_LABEL_LEN: usize = 63;
+/// In bytes. Source: the messages of kube-apiserver 1.34.
 const MAX_PORT_NAME_LEN: usize = 15;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Scalar<'a> {
+pub(in crate::import) enum Scalar<'a> {
     Bool,
     Int(i64),
     Float,
@@ -22,7 +21,7 @@ pub(super) enum Scalar<'a> {
 
 impl<'a> Scalar<'a> {
     /// `None` for a list, a mapping or null.
-    pub(super) fn of(yaml: YamlRef<'a>) -> Option<Scalar<'a>> {
+    pub(in crate::import) fn of(yaml: YamlRef<'a>) -> Option<Scalar<'a>> {
         let text = yaml.text()?;
         Some(if yaml.is_quoted() {
             Scalar::Text(text)
@@ -78,8 +77,8 @@ impl Format {
             Format::ClusterIp => text == "None" || text.parse::<IpAddr>().is_ok(),
             Format::DnsLabel => is_label(text),
             Format::LabelKey => is_label_key(text),
-            Format::LabelValue | Format::Labels => text.is_empty() || is_label_name(text),
-            Format::PathSegment => !text.contains(['/', '%']),
+            Format::LabelValue | Format::Labels => is_label_value(text),
+            Format::PathSegment => !text.contains(['/', '%']) && !matches!(text, "." | ".."),
             Format::Port | Format::TargetPort => is_port_name(text),
             Format::Share => percentage(text).is_some_and(|percent| percent <= 100),
             Format::Subdomain => is_subdomain(text),
@@ -88,18 +87,24 @@ impl Format {
     }
 
     /// Completes "it must be".
-    pub(super) const fn description(self) -> &'static str {
+    pub(super) fn description(self) -> &'static str {
+        self.requirement().trim_start_matches("must be ")
+    }
+
+    pub(super) const fn requirement(self) -> &'static str {
         match self {
-            Format::Cidr => "a range of addresses, such as 10.0.0.0/8",
-            Format::ClusterIp => "an IP address or None",
-            Format::DnsLabel => "up to 63 lower-case letters, digits and inner `-`",
-            Format::LabelKey => "a label key, such as example.com/role",
-            Format::LabelValue | Format::Labels => "up to 63 letters, digits and inner `-`, `_` or `.`",
-            Format::PathSegment => "a name without `/` or `%`",
-            Format::Port | Format::TargetPort => "a number from 1 to 65535 without quotes, or a short lower-case name",
-            Format::Share => "a count, or a percentage up to 100%",
-            Format::Subdomain => "lower-case letters, digits and inner `-` or `.`",
-            Format::Surge => "a count or a percentage",
+            Format::Cidr => "must be a range of addresses, such as 10.0.0.0/8",
+            Format::ClusterIp => "must be an IP address or None",
+            Format::DnsLabel => "must be up to 63 lower-case letters, digits and inner `-`",
+            Format::LabelKey => "must be a label key, such as example.com/role",
+            Format::LabelValue | Format::Labels => "must be up to 63 letters, digits and inner `-`, `_` or `.`",
+            Format::PathSegment => "must be a name without `/` or `%`",
+            Format::Port | Format::TargetPort => {
+                "must be a number from 1 to 65535 without quotes, or a short lower-case name"
+            }
+            Format::Share => "must be a count, or a percentage up to 100%",
+            Format::Subdomain => "must be lower-case letters, digits and inner `-` or `.`",
+            Format::Surge => "must be a count or a percentage",
         }
     }
 }
@@ -108,30 +113,11 @@ pub(super) fn percentage(text: &str) -> Option<u64> {
     text.strip_suffix('%').filter(|digits| !digits.starts_with('+'))?.parse().ok()
 }
 
-/// Whether `text` starts and ends with a letter or digit, and has only those and `inner` between.
-fn is_word(text: &str, inner: &str) -> bool {
-    let is_plain = |c: char| c.is_ascii_alphanumeric();
-    text.starts_with(is_plain) && text.ends_with(is_plain) && text.chars().all(|c| is_plain(c) || inner.contains(c))
-}
-
 fn is_cidr(text: &str) -> bool {
     let Some((address, length)) = text.split_once('/') else { return false };
     let Ok(address) = address.parse::<IpAddr>() else { return false };
     let bits = if address.is_ipv4() { Ipv4Addr::BITS } else { Ipv6Addr::BITS };
     length.parse::<u32>().is_ok_and(|length| length <= bits)
-}
-
-fn is_subdomain(text: &str) -> bool {
-    let is_lower_case = !text.contains(|c: char| c.is_ascii_uppercase());
-    text.len() <= MAX_SUBDOMAIN_LEN && is_lower_case && text.split('.').all(|part| is_word(part, "-"))
-}
-
-fn is_label_name(text: &str) -> bool {
-    text.len() <= MAX_LABEL_LEN && is_word(text, "-_.")
-}
-
-fn is_label_key(text: &str) -> bool {
-    text.split_once('/').map_or(is_label_name(text), |(prefix, name)| is_subdomain(prefix) && is_label_name(name))
 }
 
 fn is_port_name(text: &str) -> bool {

@@ -1,9 +1,8 @@
 //! Compares each value of an object with the schema and its rules.
 
-use super::relations::conflicts;
 use super::scalars::{Format, Scalar};
 use super::schema::{ApiType, Rules, SCHEMA, Shape};
-use super::{Flaw, Rejection, Scope};
+use super::{Flaw, Rejection, Scope, relations, requests};
 use crate::base::{Collect, VecSet};
 use crate::config::{Resource, nearest};
 use crate::import::objects::Object;
@@ -31,12 +30,14 @@ pub(super) struct Walk<'a> {
     object: Object<'a>,
     scope: Scope,
     path: Vec<&'a str>,
+    /// The index in each list on the way, with the length that `path` has at that list.
+    indexes: Vec<(usize, usize)>,
     found: Vec<Rejection<'a>>,
 }
 
 impl<'a> Walk<'a> {
     pub(super) fn run(object: Object<'a>, type_name: &'static str, scope: Scope) -> Vec<Rejection<'a>> {
-        let mut walk = Walk { object, scope, path: Vec::new(), found: Vec::new() };
+        let mut walk = Walk { object, scope, path: Vec::new(), indexes: Vec::new(), found: Vec::new() };
         walk.visit_struct(object.yaml, type_name);
         walk.check_name(type_name);
         walk.found
@@ -47,13 +48,46 @@ impl<'a> Walk<'a> {
             Flaw::Type => true,
             Flaw::Syntax | Flaw::Value => self.scope >= Scope::Fragment,
             Flaw::Conflict => self.scope >= Scope::Whole,
-            Flaw::Omission => self.scope == Scope::Current,
+            Flaw::Omission => self.scope >= Scope::Current,
         };
         if is_reported {
             let (problem, help) = (problem.into(), help.into());
             let path = self.path.clone();
-            self.found.push(Rejection { object: self.object, path, location: yaml.location(), flaw, problem, help });
+            self.found.push(Rejection {
+                object: self.object,
+                path,
+                location: yaml.location(),
+                flaw,
+                problem,
+                help,
+                indexed: self.indexed_path(),
+                answer: None,
+            });
         }
+    }
+
+    fn indexed_path(&self) -> String {
+        let mut keys = self.path.iter().map(|key| (*key).to_owned()).collect_vec();
+        for (depth, index) in &self.indexes {
+            keys[depth - 1] += &format!("[{index}]");
+        }
+        keys.join(".")
+    }
+
+    fn is_request(&self) -> bool {
+        matches!(self.scope, Scope::Request(_))
+    }
+
+    /// Gives the last rejection of a request the API server's words.
+    fn answer(&mut self, words: &str) {
+        if let (true, Some(last)) = (self.is_request(), self.found.last_mut()) {
+            last.answer = Some(words.to_owned());
+        }
+    }
+
+    /// Whether a tool has yet to substitute the text.
+    fn is_placeholder(&self, text: &str) -> bool {
+        !self.is_request() && (text.contains('$') || text.contains("{{"))
     }
 
     /// Like [`Walk::reject`], for the field at the dotted `path` below `parent`.
@@ -74,9 +108,11 @@ impl<'a> Walk<'a> {
         let is_numbered = type_name == "core.Service" && name.starts_with(|c: char| c.is_ascii_digit());
         if name.is_empty() && self.object.yaml.get("metadata.generateName").is_none() {
             self.reject_at(self.object.yaml, "metadata.name", Flaw::Omission, "is missing", "add it");
-        } else if !name.is_empty() && !is_placeholder(name) && (is_numbered || !format.accepts(Scalar::Text(name))) {
+        } else if !name.is_empty() && !self.is_placeholder(name) && (is_numbered || !format.accepts(Scalar::Text(name)))
+        {
             let help = format!("start it with a letter, and use {}", format.description());
             self.reject_at(self.object.yaml, "metadata.name", Flaw::Syntax, "is not a valid name", &help);
+            self.answer(&format!("Invalid value: {{}}: {help}"));
         }
     }
 
@@ -87,6 +123,7 @@ impl<'a> Walk<'a> {
             self.path.push(key);
             match api_type.fields.get(key) {
                 Some(shape) => self.visit(value, shape, Field::new(key, &api_type.rules)),
+                None if self.is_request() => {}
                 None => self.reject_unknown(key, value, api_type),
             }
             self.path.pop();
@@ -97,9 +134,18 @@ impl<'a> Walk<'a> {
             return;
         }
         self.check_presence(yaml, &api_type.rules);
-        for (path, problem) in conflicts(type_name, yaml) {
+        let mut rules = relations::rules(type_name, yaml);
+        if let Scope::Request(minor) = self.scope {
+            rules.extend(requests::rules(type_name, yaml, minor));
+        }
+        for rule in rules.iter().filter(|rule| rule.is_broken) {
+            let answer = rule.answer.filter(|_| self.is_request());
+            let path = answer.map_or(rule.field, |(field, _)| field);
             let flaw = if yaml.get(path).is_some() { Flaw::Conflict } else { Flaw::Omission };
-            self.reject_at(yaml, path, flaw, problem, "correct that before you apply the manifest");
+            self.reject_at(yaml, path, flaw, rule.problem, "correct that before you apply the manifest");
+            if let Some((_, words)) = answer {
+                self.answer(words);
+            }
         }
     }
 
@@ -119,6 +165,7 @@ impl<'a> Walk<'a> {
     fn check_presence(&mut self, yaml: YamlRef<'a>, rules: &'static Rules) {
         for key in rules.required.iter().filter(|key| yaml.field(key).is_none_or(is_empty)) {
             self.reject_at(yaml, key, Flaw::Omission, "is missing", "add it");
+            self.answer("Required value");
         }
         let count = rules.one_of.iter().filter(|key| yaml.field(key).is_some()).count();
         if !rules.one_of.is_empty() && count != 1 {
@@ -127,6 +174,10 @@ impl<'a> Walk<'a> {
                 0 => self.reject(yaml, Flaw::Omission, "has no action", help),
                 _ => self.reject(yaml, Flaw::Conflict, "has several actions", help),
             }
+            self.answer(match count {
+                0 => "Required value: must specify a handler type",
+                _ => "Forbidden: may not specify more than 1 handler type",
+            });
         }
         for (list, keys) in rules.unique.iter().filter(|(list, keys)| has_duplicate(yaml, list, keys)) {
             let problem = format!("has two items with the same `{}`", keys.join("` and `"));
@@ -135,12 +186,16 @@ impl<'a> Walk<'a> {
     }
 
     fn visit(&mut self, yaml: YamlRef<'a>, shape: &'static Shape, field: Field<'a>) {
-        if yaml.node.is_null() || yaml.text().is_some_and(is_placeholder) {
+        if yaml.node.is_null() || yaml.text().is_some_and(|text| self.is_placeholder(text)) {
             return;
         }
         match (shape, &yaml.node.value) {
             (Shape::List(item), YamlValue::List(_)) => {
-                yaml.list_items().for_each(|it| self.visit(it, item, Field { may_be_blank: false, ..field }));
+                for (index, value) in yaml.list_items().enumerate() {
+                    self.indexes.push((self.path.len(), index));
+                    self.visit(value, item, Field { may_be_blank: false, ..field });
+                    self.indexes.pop();
+                }
             }
             (Shape::Map(value), YamlValue::Map(_)) => self.visit_map(yaml, value, field),
             (Shape::Struct(name), YamlValue::Map(_)) => self.visit_struct(yaml, name),
@@ -156,7 +211,7 @@ impl<'a> Walk<'a> {
         let has_labels = field.rules.format.get(field.key) == Some(&Format::Labels);
         for (key, value) in yaml.map_entries() {
             self.path.push(key);
-            if has_labels && !is_placeholder(key) && !Format::LabelKey.accepts(Scalar::Text(key)) {
+            if has_labels && !self.is_placeholder(key) && !Format::LabelKey.accepts(Scalar::Text(key)) {
                 self.reject(value, Flaw::Syntax, "is not a label key", "write it like example.com/role");
             }
             self.visit(value, shape, field);
@@ -181,7 +236,9 @@ impl<'a> Walk<'a> {
     }
 
     fn check_scalar(&mut self, yaml: YamlRef<'a>, scalar: Scalar<'a>, shape: &Shape, field: Field<'a>) {
-        if field.may_be_blank && scalar == Scalar::Text("") && *shape != Shape::Quantity {
+        // A request has lost the blanks that stand for a default, but "" is itself the default `type` of a host path.
+        let may_be_blank = field.may_be_blank && (!self.is_request() || field.key == "type");
+        if may_be_blank && scalar == Scalar::Text("") && *shape != Shape::Quantity {
             return;
         }
         if let Some(format) = field.rules.format.get(field.key).filter(|format| !format.accepts(scalar)) {
@@ -189,7 +246,10 @@ impl<'a> Walk<'a> {
                 return self.reject_quoted(yaml);
             }
             let flaw = if matches!(format, Format::Share | Format::Surge) { Flaw::Value } else { Flaw::Syntax };
-            return self.reject(yaml, flaw, "has an invalid value", format!("it must be {}", format.description()));
+            self.reject(yaml, flaw, "has an invalid value", format!("it {}", format.requirement()));
+            let text = yaml.text().unwrap_or_default();
+            let value = if yaml.is_quoted() { format!("{text:?}") } else { text.to_owned() };
+            return self.answer(&format!("Invalid value: {value}: {}", format.requirement()));
         }
         if *shape == Shape::Quantity && yaml.text().is_some_and(|text| Resource::Memory.read(text).is_none()) {
             return self.reject(yaml, Flaw::Value, "is not a quantity", "write it like 500m or 256Mi");
@@ -204,9 +264,11 @@ impl<'a> Walk<'a> {
     fn check_range(&mut self, yaml: YamlRef<'a>, number: i64, Field { key, rules, .. }: Field<'a>) {
         if let Some(min) = rules.min.get(key).filter(|min| number < **min) {
             self.reject(yaml, Flaw::Value, format!("is below {min}"), "raise it");
+            self.answer(&format!("Invalid value: {number}: must be greater than or equal to {min}"));
         }
         if let Some(max) = rules.max.get(key).filter(|max| number > **max) {
             self.reject(yaml, Flaw::Value, format!("is above {max}"), "lower it");
+            self.answer(&format!("Invalid value: {number}: must be less than or equal to {max}"));
         }
     }
 
@@ -217,13 +279,9 @@ impl<'a> Walk<'a> {
         };
         if !choices.is_empty() && !choices.contains(&text) {
             self.reject(yaml, Flaw::Value, "has an unknown value", format!("use one of {}", choices.join(", ")));
+            self.answer(&format!("Unsupported value: {{}}: supported values: \"{}\"", choices.join("\", \"")));
         }
     }
-}
-
-/// Whether a tool has yet to substitute the text.
-fn is_placeholder(text: &str) -> bool {
-    text.contains('$') || text.contains("{{")
 }
 
 fn is_empty(yaml: YamlRef<'_>) -> bool {

@@ -21,7 +21,7 @@ const KUBECTL_NOW_GRACE_PERIOD: Span = Span::secs(1);
 
 #[derive(Debug)]
 pub(crate) struct DeleteCommand {
-    selection: ObjectSelection,
+    pub(super) selection: ObjectSelection,
     /// Overrides the pods' grace period. Zero removes a Pod object at once.
     pub(super) grace_period: Option<Span>,
     waits: bool,

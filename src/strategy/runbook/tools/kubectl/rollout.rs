@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 
+use super::scale::mirror;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
@@ -15,6 +16,7 @@ use crate::strategy::runbook::context::{
     still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::runbook::tools::edit::{Action, Edit};
 use crate::strategy::wait::WaitReason;
 use crate::world::ids::AppId;
 use crate::world::messages::Command;
@@ -22,7 +24,7 @@ use crate::world::spec::RolloutKind;
 
 #[derive(Debug)]
 pub(crate) struct RolloutCommand {
-    selection: ObjectSelection,
+    pub(super) selection: ObjectSelection,
     /// True for `kubectl rollout restart`, and false for `kubectl rollout status`.
     pub(super) is_restart: bool,
     timeout: Option<Span>,
@@ -31,12 +33,19 @@ pub(crate) struct RolloutCommand {
 pub(super) fn parse_rollout(arguments: &mut CommandArguments, namespace: String) -> Result<RolloutCommand, UsageError> {
     let is_restart = arguments.take_subcommand(&["restart", "status"])? == "restart";
     let timeout = if is_restart { None } else { arguments.take_duration_flag(&["--timeout"])? };
+    if !is_restart && arguments.take_optional_bool(&["--watch", "-w"])? == Some(false) {
+        return Err(UsageError::new("`--watch=false` is not supported", "use `kubectl get deployment`"));
+    }
     let timeout = timeout.filter(|timeout| !timeout.is_zero());
     let selection = ObjectSelection::parse(arguments, namespace, &ResourceKind::WORKLOADS)?;
     Ok(RolloutCommand { selection, is_restart, timeout })
 }
 
 impl RolloutCommand {
+    pub(super) fn as_edit(&self) -> Option<Edit> {
+        self.is_restart.then(|| mirror(Action::Restart, &self.selection))
+    }
+
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let (resource, apps) = (self.selection.resource, self.selection.workloads(context)?.into());
         if self.is_restart {

@@ -7,6 +7,7 @@ use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::runbook::tools::edit::{Action, Edit, Target};
 use crate::world::ids::AppId;
 use crate::world::messages::Command;
 use crate::world::spec::ClientPlacement;
@@ -16,7 +17,7 @@ const MAX_REPLICAS: u32 = 10_000;
 
 #[derive(Debug)]
 pub(crate) struct ScaleCommand {
-    selection: ObjectSelection,
+    pub(super) selection: ObjectSelection,
     pub(super) replicas: u32,
 }
 
@@ -30,7 +31,26 @@ pub(super) fn parse_scale(arguments: &mut CommandArguments, namespace: String) -
     Ok(ScaleCommand { selection, replicas: replicas.ok_or_else(missing)? })
 }
 
+/// The edit that records on the stored objects what a command does to the selected workloads.
+pub(super) fn mirror(action: Action, selection: &ObjectSelection) -> Edit {
+    let kind = selection.resource.kind();
+    let target = Target {
+        namespace: selection.namespace.clone(),
+        all_namespaces: selection.namespace.is_none(),
+        files: Vec::new(),
+        names: selection.names.iter().map(|name| (kind, name.clone())).collect(),
+        kinds: if selection.names.is_empty() { vec![kind] } else { Vec::new() },
+        selector: selection.label_selector().cloned(),
+        fallback: selection.workload.clone(),
+    };
+    Edit::new(action, target)
+}
+
 impl ScaleCommand {
+    pub(super) fn as_edit(&self) -> Option<Edit> {
+        Some(mirror(Action::Scale(self.replicas), &self.selection))
+    }
+
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         let apps = self.selection.workloads(context)?;
         if apps.is_empty() {

@@ -1,0 +1,201 @@
+//! Takes the objects from the import's input, and puts changed ones back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value as Json, json};
+
+use super::json::{annotate, annotation, at, entries, entry, fill, from_yaml, place, remove, set, text, to_yaml};
+use super::store::{adopt, namespace};
+use crate::base::{Collect, VecSet};
+use crate::import::Options;
+use crate::import::checks::{damaged_objects, duplicates};
+use crate::import::objects::kinds::Kind;
+use crate::import::objects::{Definition, FlattenedObjects, Object, ObjectFilter};
+use crate::import::sources::files::InputFiles;
+use crate::import::sources::read::filtered_sorted_objects;
+use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
+use crate::import::syntax::yaml::LAST_APPLIED;
+use crate::strategy::runbook::edit::ApiKind;
+use crate::strategy::runbook::{ObjectKey, Objects};
+
+/// The file name in the location of an object that a command has created.
+const CREATED_BY: &str = "<kubectl>";
+const BACKGROUND_KIND: &str = "<background>";
+
+/// What is known of the input beyond the stored objects. It is JSON, so that a scenario can pass it on with them.
+#[derive(Debug, Default)]
+pub(super) struct Background(Json);
+
+impl Background {
+    fn describe(files: &InputFiles, objects: &[Object<'_>]) -> Json {
+        let mut json = json!({"kind": BACKGROUND_KIND, "namespace": files.assumed_namespace});
+        let writable: BTreeSet<_> = objects.iter().filter(|it| is_writable(it)).map(key_of).collect_plain();
+        for object in objects.iter().filter(|object| !is_writable(object)) {
+            let is_owned = deployment_of(object).is_some_and(|owner| writable.contains(&owner));
+            let is_derived = matches!(object.kind_name, "Endpoints" | "EndpointSlice" | "Event");
+            if !is_owned && !is_derived && !matches!(object.kind, Kind::Irrelevant | Kind::ConfigMap) {
+                fill(&mut json["residents"], object.namespace, object.display_name().into());
+            }
+            if !object.is_exported_from_cluster() {
+                let file = files.digests.get(&object.yaml.file_index).map(ToString::to_string);
+                json["digests"][key_of(object).to_string()] = json!([file, digest(from_yaml(object.yaml))]);
+            }
+        }
+        json
+    }
+
+    /// Removes the last item that [`objects_of`] returns.
+    pub(super) fn take(objects: &mut Vec<Json>) -> Background {
+        let at = objects.iter().position(|object| object["kind"] == BACKGROUND_KIND);
+        Background(at.map(|at| objects.remove(at)).unwrap_or_default())
+    }
+
+    /// The namespace that the import gave to manifests without one.
+    pub(super) fn namespace(&self) -> Option<&str> {
+        self.0["namespace"].as_str()
+    }
+
+    /// An object of another kind in the namespace, whose deletion would affect the simulation.
+    pub(super) fn resident(&self, namespace: &str) -> Option<&str> {
+        self.0["residents"][namespace].as_str()
+    }
+
+    pub(super) fn has(&self, key: &ObjectKey) -> bool {
+        self.0["digests"][key.to_string()].is_array()
+    }
+
+    /// Whether the input has this manifest. If the import dropped a part of it, only the same file proves that.
+    pub(super) fn has_same(&self, manifest: &Json, file: blake3::Hash) -> bool {
+        let known = &self.0["digests"][ObjectKey::of(manifest).to_string()];
+        known[0] == file.to_string() || known[1] == digest(manifest.clone())
+    }
+}
+
+fn digest(mut manifest: Json) -> String {
+    remove(entry(&mut manifest, "metadata"), "namespace");
+    blake3::hash(manifest.to_string().as_bytes()).to_string()
+}
+
+/// `None` for a kind that is not stored. A custom resource may reuse the name of one, but its group has a dot.
+pub(super) fn stored_kind(api_version: &str, kind: &str) -> Option<&'static ApiKind> {
+    ApiKind::find(kind).filter(|_| !api_version.contains('.'))
+}
+
+fn is_writable(object: &Object<'_>) -> bool {
+    stored_kind(object.api_version, object.kind_name).is_some_and(|kind| kind.is_writable)
+}
+
+fn key_of(object: &Object<'_>) -> ObjectKey {
+    let namespace = if object.kind == Kind::Namespace { "" } else { object.namespace };
+    ObjectKey::new(object.kind_name, namespace, object.name)
+}
+
+/// The owner of a ReplicaSet or of its Pod. A ReplicaSet's name is its Deployment's plus a hash.
+fn deployment_of(object: &Object<'_>) -> Option<ObjectKey> {
+    let name = match (object.kind_name, object.owner_kind_and_name()?) {
+        ("ReplicaSet", ("Deployment", name)) => name,
+        ("Pod", ("ReplicaSet", name)) => name.rsplit_once('-')?.0,
+        _ => return None,
+    };
+    Some(ObjectKey::new("Deployment", object.namespace, name))
+}
+
+/// The definition of each object that the import uses.
+fn imported<'a>(files: &'a InputFiles, filter: &ObjectFilter) -> Vec<Object<'a>> {
+    let mut objects = filtered_sorted_objects(files, filter);
+    damaged_objects::remove_incomplete_objects(&mut objects, files);
+    duplicates::merge_duplicate_objects(&mut objects, files);
+    objects
+}
+
+/// Stores the manifest in its own annotation, as `kubectl apply` does.
+pub(super) fn save_config(manifest: &mut Json) {
+    let annotations = place(manifest, "metadata.annotations");
+    // This leaves an empty mapping, which kubectl also records.
+    entry(annotations, LAST_APPLIED);
+    remove(annotations, LAST_APPLIED);
+    let text = format!("{manifest}\n").replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026");
+    annotate(manifest, LAST_APPLIED, text);
+}
+
+fn to_json(object: &Object<'_>) -> Json {
+    let mut json = from_yaml(object.yaml);
+    fill(&mut json, "apiVersion", object.api_version.into());
+    fill(&mut json, "kind", object.kind_name.into());
+    let metadata = entry(&mut json, "metadata");
+    set(metadata, "name", object.name.into());
+    set(metadata, "namespace", (object.kind != Kind::Namespace).then_some(object.namespace).into());
+    if !object.is_exported_from_cluster() && annotation(&json, LAST_APPLIED).is_none() {
+        save_config(&mut json);
+    }
+    json
+}
+
+/// The input's workloads, PDBs and Services, and a Namespace for each one in use. A manifest counts as applied.
+/// The last item tells `ApiServer::new` about the other kinds.
+pub(crate) fn objects_of(files: &InputFiles, options: &Options) -> Vec<Json> {
+    let objects = imported(files, &options.wanted);
+    let stated = objects.iter().filter(|it| it.kind == Kind::Namespace).map(|it| it.name).collect_set();
+    let used = objects.iter().map(|it| it.namespace).filter(|name| !stated.contains(name)).collect_set();
+    let stored = objects.iter().filter(|it| stored_kind(it.api_version, it.kind_name).is_some());
+    stored
+        .map(to_json)
+        .chain(used.into_iter().map(namespace))
+        .chain([Background::describe(files, &objects)])
+        .collect_vec()
+}
+
+/// A copy of the input in which `objects` replace all Deployments, PDBs and Services. Other kinds are added if absent.
+pub(crate) fn with_objects(files: &InputFiles, objects: &Objects) -> InputFiles {
+    let mut copy = files.clone();
+    let given = FlattenedObjects::from_documents(&copy.documents).objects;
+    let mut sources = BTreeMap::new();
+    let mut kept = BTreeSet::new();
+    let mut dropped = Vec::new();
+    for object in given.iter().filter(|it| stored_kind(it.api_version, it.kind_name).is_some()) {
+        let key = key_of(object);
+        let is_fixed = !is_writable(object) || object.kind == Kind::Namespace;
+        if is_fixed || objects.get(&key).is_some_and(|new| is_same(object, new)) {
+            kept.insert(key);
+        } else {
+            dropped.push(object.definition());
+            sources.entry(key).or_insert(object.yaml);
+        }
+    }
+    let is_deleted = |owner: ObjectKey| sources.contains_key(&owner) && !objects.contains_key(&owner);
+    dropped.extend(given.iter().filter(|it| deployment_of(it).is_some_and(is_deleted)).map(Object::definition));
+    let created = copy.file_names.len() as u32;
+    let mut added = Vec::new();
+    for (key, object) in objects.iter().filter(|(key, object)| !kept.contains(*key) && !is_bare_namespace(object)) {
+        let source = sources.get(key);
+        let node = to_yaml(object, source.map(|it| it.node), added.len() as u32 + 1);
+        added.push(Document { file_index: source.map_or(created, |it| it.file_index), node });
+    }
+    erase(&mut copy.documents, &dropped.into_iter().collect_set());
+    if added.iter().any(|document| document.file_index == created) {
+        copy.file_names.push(CREATED_BY.to_owned());
+    }
+    copy.documents.extend(added);
+    copy
+}
+
+/// Both get the defaults of the newest version, which include those of any other.
+fn is_same(object: &Object<'_>, stored: &Json) -> bool {
+    adopt(to_json(object), u16::MAX) == adopt(stored.clone(), u16::MAX)
+}
+
+/// Such a Namespace may stand for one whose labels are unknown, so the import must not read it.
+fn is_bare_namespace(object: &Json) -> bool {
+    text(object, "kind") == "Namespace" && entries(at(object, "metadata.labels")).count() <= 1
+}
+
+/// Turns each of the objects into an empty list.
+fn erase(documents: &mut [Document], objects: &VecSet<Definition>) {
+    for document in documents {
+        document.node.edit_recursively(&|node: &mut YamlNode| {
+            if objects.contains(&Definition::of(node)) {
+                node.value = YamlValue::List(Vec::new());
+            }
+        });
+    }
+}

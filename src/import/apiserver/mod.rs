@@ -1,0 +1,86 @@
+//! An API server in memory, and the kubectl commands that write to it.
+//!
+//! It has no controllers and no clock, so an object has no status, and no uid, address or time unless the input has it.
+
+mod changes;
+mod command;
+mod decode;
+mod failure;
+mod input;
+mod json;
+mod merge;
+mod services;
+mod store;
+mod subjects;
+
+use std::sync::Arc;
+
+use serde_json::Value as Json;
+
+use self::command::Command;
+use self::input::Background;
+pub(crate) use self::input::{objects_of, with_objects};
+pub(crate) use self::json::parse_objects;
+pub(crate) use self::merge::merge_patch_between;
+use self::store::Store;
+use crate::base::Version;
+use crate::strategy::runbook::edit::{Action, Edit};
+use crate::strategy::runbook::{Objects, Reply, UsageError};
+
+const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
+const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
+
+/// Gives the name and text of each file that an argument of `-f` stands for.
+type Read<'a> = &'a mut dyn FnMut(&str) -> Result<Vec<(String, String)>, String>;
+
+#[derive(Clone, Debug)]
+pub(crate) struct ApiServer {
+    store: Store,
+    background: Arc<Background>,
+    restarts: u32,
+}
+
+impl ApiServer {
+    pub(crate) fn new(mut objects: Vec<Json>, version: Version) -> ApiServer {
+        let background = Arc::new(Background::take(&mut objects));
+        ApiServer { store: Store::new(objects, version), background, restarts: 0 }
+    }
+
+    pub(crate) fn objects(&self) -> &Objects {
+        &self.store.objects
+    }
+
+    /// Runs a command. Like kubectl, it goes on to the next object after an error.
+    ///
+    /// # Errors
+    /// If the command is not simulated. Nothing has changed then.
+    pub(crate) fn execute(&mut self, edit: &Edit, read: Read<'_>) -> Result<Reply, UsageError> {
+        if matches!(edit.action, Action::Scale(_) | Action::Restart) {
+            self.mirror(edit);
+            return Ok(Reply::default());
+        }
+        let mut store = self.store.clone();
+        let reply = Command::run(edit, &mut store, &self.background, read)?;
+        if !edit.only_prints() {
+            store.check_limits(&self.store)?;
+            self.store = store;
+        }
+        Ok(reply)
+    }
+
+    /// Records what the simulation does, which also prints the reply. It changes nothing if a name is unknown.
+    fn mirror(&mut self, edit: &Edit) {
+        let keys = subjects::keys(&edit.target, &self.store);
+        let objects: Result<Vec<_>, _> = keys.iter().map(|key| self.store.get(key)).collect();
+        for (key, mut object) in keys.iter().zip(objects.unwrap_or_default()) {
+            if let Action::Scale(replicas) = edit.action {
+                *json::place(&mut object, "spec.replicas") = replicas.into();
+            } else {
+                self.restarts += 1;
+                let time = format!("<time of restart {}>", self.restarts);
+                json::annotate(json::place(&mut object, "spec.template"), RESTARTED_AT, time);
+            }
+            self.store.put(key, object);
+        }
+    }
+}
