@@ -84,16 +84,17 @@ pub(crate) enum StudentEditableKeys {
     Keys(Vec<String>),
 }
 
-/// An upper limit on a scenario key, which rejects a solution that works but is too costly.
+/// A limit on a scenario key, which rejects a solution that works but is too costly.
 #[derive(Clone, Debug)]
 pub(crate) struct SettingLimit {
     /// The dotted path of the scenario setting that is limited. If the scenario omits the setting, its default is
     /// checked.
     pub(crate) key: String,
+    pub(crate) min: Option<CountOrDuration>,
     pub(crate) max: CountOrDuration,
     /// The name of the limited setting in messages to the student, such as `the preStop sleep`.
     pub(crate) label: String,
-    /// A sentence that tells the student why a value above `max` is too costly. May be empty.
+    /// A sentence that tells the student what is wrong with a value beyond the limit. May be empty.
     pub(crate) reason: String,
 }
 
@@ -189,6 +190,13 @@ impl LabDefinition {
     /// Whether the whole task is to repair manifests, whose defect kubectl can show.
     pub(crate) fn is_diagnosed_in_shell(&self) -> bool {
         !self.has_runbook() && self.questions.is_empty() && !self.starting_files.contains_key(LAB_SCENARIO_FILE_NAME)
+    }
+
+    /// Whether changes with kubectl count as edits of the manifests. In a lab with a runbook, they are part of that.
+    pub(crate) fn grades_applied(&self) -> bool {
+        !self.has_runbook()
+            && !self.starting_files.contains_key(LAB_SCENARIO_FILE_NAME)
+            && self.editable.keys().any(|name| is_yaml_file_name(name))
     }
 
     /// The arguments that make `rollproof run` select the lab's cluster, in a student's directory.

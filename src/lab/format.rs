@@ -165,14 +165,15 @@ fn read_editable_parts(table: &Item<'_>, start: &FileSet) -> VecMap<String, Stud
 fn read_setting_limit(mut table: Reader<'_>) -> SettingLimit {
     let key = trimmed_string(&table.required("key"));
     let max = table.required("max");
-    let max = match max.is_string() {
-        true => max.span().map(CountOrDuration::Duration),
-        false => max.u64(0..=u64::from(u32::MAX)).map(CountOrDuration::Count),
-    };
+    let is_duration = max.is_string();
+    let [min, max] = [table.optional("min"), max].map(|bound| match is_duration {
+        true => bound.span().map(CountOrDuration::Duration),
+        false => bound.u64(0..=u64::from(u32::MAX)).map(CountOrDuration::Count),
+    });
     let label = table.optional("label").string().map_or_else(|| format!("`{key}`"), str::to_owned);
     let reason = trimmed_string(&table.optional("reason"));
     table.finish();
-    SettingLimit { key, max: max.unwrap_or(CountOrDuration::Count(0)), label, reason }
+    SettingLimit { key, min, max: max.unwrap_or(CountOrDuration::Count(0)), label, reason }
 }
 
 /// Reads a `[[check]]` or a `[[goal]]`, whose text for the student is under `text_key`.

@@ -9,7 +9,7 @@ use super::definition::{LAB_ANSWERS_FILE, LabDefinition, LabQuestion};
 use super::fields::parse_toml;
 use super::submission::{LabSubmission, LoadedSubmission};
 use super::verdict::{self, LAB_GRADING_RUN_SEED, LabGradingError, MissedLabGoal};
-use super::{checks, limits, requirements};
+use super::{applied, checks, limits, requirements};
 use crate::base::{Collect, VecMap};
 use crate::import::Message;
 use crate::prove::SearchFailure;
@@ -95,6 +95,9 @@ impl<'a> LabGrader<'a> {
         let rejections = own_rejections(lab, rejections);
         if !rejections.is_empty() {
             return Ok(LabGrade::GoalMissed(verdict::rejected(&rejections)));
+        }
+        if let Some(problem) = applied::check_runbook(lab, submission, &scenario).map_err(LabGradingError::Invalid)? {
+            return Ok(LabGrade::GoalMissed(problem.into()));
         }
         if let Some(problem) = checks::check_containers(lab, submission)? {
             return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..problem.into() }));

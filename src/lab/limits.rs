@@ -15,8 +15,12 @@ pub(super) fn first_exceeded(limits: &[SettingLimit], scenario: &Scenario) -> Op
     let fields = resolved_settings(scenario);
     limits.iter().find_map(|limit| {
         let mut values = fields.values_at(&limit.key).filter_map(|value| parse_value_as_limit_type(limit.max, value));
-        let (actual, max) = (values.find(|value| *value > limit.max)?, limit.max);
-        let message = format!("{} is {actual}, but this lab allows at most {max}. {}", limit.label, limit.reason);
+        let actual = values.find(|value| *value > limit.max || Some(*value) < limit.min)?;
+        let bound = match limit.min {
+            Some(min) if actual < min => format!("needs at least {min}"),
+            Some(_) | None => format!("allows at most {}", limit.max),
+        };
+        let message = format!("{} is {actual}, but this lab {bound}. {}", limit.label, limit.reason);
         Some(message.trim_end().to_owned())
     })
 }

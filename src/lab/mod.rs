@@ -9,6 +9,7 @@
 #![cfg_attr(not(feature = "cli"), allow(dead_code, unused_imports, reason = "only the command loads lab folders"))]
 
 mod answers;
+pub(crate) mod applied;
 pub(crate) mod builtin;
 mod checks;
 mod definition;

@@ -1,6 +1,7 @@
 //! The files that a student submits for a lab: detects forbidden edits, and loads the scenario that they describe.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::answers::{blank_answers_file, reference_answers_file};
 use super::definition::{
@@ -8,8 +9,10 @@ use super::definition::{
     is_yaml_file_name, key_with_file_prefix,
 };
 use super::fields::{self, FileValuesByKeyPath};
+use super::format::{LAB_SOLUTION_FOLDER, LAB_STARTER_FILES_FOLDER};
 use super::revision::OutdatedFile;
 use crate::base::Collect;
+use crate::import::changes::Source;
 use crate::import::{self, FACTS_FILE, InputFiles, Message, Options};
 use crate::scenario::{self, Scenario};
 
@@ -19,6 +22,10 @@ pub(crate) struct LabSubmission {
     pub(crate) dir: PathBuf,
     pub(crate) files: FileSet,
     pub(crate) outdated: Vec<OutdatedFile>,
+    /// The files whose text includes changes with kubectl.
+    pub(crate) applied: Vec<String>,
+    /// The files that lack those changes, because the student edited them afterwards.
+    pub(crate) superseded: Vec<String>,
 }
 
 pub(crate) struct LoadedSubmission {
@@ -60,6 +67,10 @@ impl LabSubmission {
     }
 
     pub(super) fn file_path(&self, name: &str) -> String {
+        // The line numbers of a copy are not those of the student's file.
+        if self.applied.iter().any(|applied| applied == name) {
+            return format!("<applied>/{name}");
+        }
         if self.dir == Path::new(".") { name.to_owned() } else { self.dir.join(name).to_string_lossy().into_owned() }
     }
 
@@ -93,7 +104,7 @@ impl LabSubmission {
         if errors.is_empty() { Ok(changed) } else { Err(errors.join("\n")) }
     }
 
-    /// Builds the scenario from the files that the lab defines. Other files cannot affect it.
+    /// Builds the scenario from the files that the lab defines. Only its runbook can read others.
     ///
     /// # Errors
     /// Returns the formatted errors of the scenario, manifests or runbook.
@@ -105,6 +116,7 @@ impl LabSubmission {
     pub(super) fn load_changed(&self, lab: &LabDefinition, overrides: &[String]) -> Result<LoadedSubmission, String> {
         let mut loaded = self.load_files(lab, overrides, self.files.get(RUNBOOK_FILE).map(String::as_str))?;
         if lab.has_runbook() {
+            loaded.scenario.folders = self.folders(lab);
             // Name the runbook without its directory. The name is part of the scenario's hash, and students with
             // identical runbooks should share one cached grade.
             let with_runbook = loaded.scenario.with_runbook(RUNBOOK_FILE, self.file_text(RUNBOOK_FILE));
@@ -115,7 +127,20 @@ impl LabSubmission {
 
     /// Like [`LabSubmission::load_scenario`], but leaves out the lab's runbook.
     pub(crate) fn load_cluster(&self, lab: &LabDefinition) -> Result<LoadedSubmission, String> {
-        self.load_files(lab, &[], None)
+        let mut loaded = self.load_files(lab, &[], None)?;
+        loaded.scenario.folders = self.folders(lab);
+        Ok(loaded)
+    }
+
+    /// Where commands read files. What they do with them is part of the scenario's hash, and so of a cached grade's key.
+    fn folders(&self, lab: &LabDefinition) -> Vec<PathBuf> {
+        if !self.dir.as_os_str().is_empty() {
+            return vec![self.dir.clone()];
+        }
+        let Some(folder) = &lab.folder else { return Vec::new() };
+        let is_solved = lab.solution_files.iter().any(|(name, text)| self.file_text(name) == text);
+        let solution = is_solved.then(|| folder.join(LAB_SOLUTION_FOLDER));
+        solution.into_iter().chain([folder.join(LAB_STARTER_FILES_FOLDER)]).collect_vec()
     }
 
     fn load_files(
@@ -142,13 +167,14 @@ impl LabSubmission {
         runbook: Option<&str>,
     ) -> Result<LoadedSubmission, String> {
         let manifests = lab.starting_files.keys().filter(|name| is_yaml_file_name(name));
-        let imported = InputFiles::from_named_texts(manifests.map(|name| (self.file_path(name), self.file_text(name))))
+        let files = InputFiles::from_named_texts(manifests.map(|name| (self.file_path(name), self.file_text(name))))
             .and_then(|files| match lab.starting_files.contains_key(FACTS_FILE) {
                 true => files.with_facts(&self.file_path(FACTS_FILE), self.file_text(FACTS_FILE)),
                 false => Ok(files),
             })
-            .and_then(|files| import::import(&files, &Options { to: lab.target_version.clone(), ..Options::default() }))
             .map_err(|error| error.to_string())?;
+        let options = Options { to: lab.target_version.clone(), ..Options::default() };
+        let imported = import::import(&files, &options).map_err(|error| error.to_string())?;
         let mut scenario =
             Scenario::from_import(&imported, overrides, None).map_err(|refused| format!("{refused:#}"))?;
         // The reference decides whether the lab is an upgrade, so that a student cannot pass by leaving that out.
@@ -158,6 +184,7 @@ impl LabSubmission {
             kept.extend_from_slice(overrides);
             scenario = Scenario::from_import(&imported, &kept, None).map_err(|refused| format!("{refused:#}"))?;
         }
+        scenario.manifests = Some(Arc::new(Source { files: Arc::new(files), options }));
         let warnings = imported.warnings().map(ToString::to_string).collect_vec();
         Ok(LoadedSubmission { scenario, warnings, rejections: imported.rejections })
     }
@@ -165,6 +192,6 @@ impl LabSubmission {
 
 /// Whether the runbook is valid, and neither sets nor installs a Kubernetes version.
 fn keeps_version(cluster: &Scenario, runbook: &str) -> bool {
-    let Ok(scenario) = cluster.with_runbook(RUNBOOK_FILE, runbook) else { return false };
+    let Ok(scenario) = cluster.with_verbatim_runbook(RUNBOOK_FILE, runbook, None) else { return false };
     scenario.runbook().is_some_and(|runbook| !runbook.upgrades())
 }

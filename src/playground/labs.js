@@ -14,6 +14,8 @@ const TYPING_PAUSE = 700;
 /** The folder through which `shell --step` replies. */
 const STEP = "step";
 const SESSION = `${STEP}/commands.sh`;
+/** Where the shell records the objects that kubectl has changed. It lasts as long as the session. */
+const APPLIED = "lab.applied";
 
 const folderOf = (number) => `lab-${String(number).padStart(2, "0")}`;
 const isEditable = (name) => /^[^/]+\.(ya?ml|toml|sh)$/.test(name);
@@ -77,10 +79,14 @@ export class Labs {
       if (this.#catalog.length === 0) this.#catalog = await this.#runner.json(["lab"]);
       const next = this.#catalog.find(({ lab }) => !progress.load(lab)?.passed) ?? this.#catalog[0];
       const entry = this.#catalog.find(({ lab }) => lab === number) ?? next;
-      const started = await this.#runner.run(["lab", "start", String(entry.lab), "lab", "-o", "json"]);
+      const saved = reset ? undefined : progress.load(entry.lab);
+      // Work from an earlier release keeps the task that its questions belong to.
+      const start = ["lab", "start", String(entry.lab), "lab", "-o", "json"];
+      const started = await this.#runner.run(start, moveInto("lab", saved?.files ?? []));
+      const { exercise, file } = JSON.parse(started.stdout);
       const files = new Map([...below("lab", started.files)].map(([name, content]) => [name, text(content)]));
       this.#number = entry.lab;
-      this.#lab = (!reset && progress.load(entry.lab)) || { files, passed: false };
+      this.#lab = saved ?? { files, passed: false };
       this.#written = new Map();
       if (reset) this.#save();
       history.replaceState(null, "", `#labs/${entry.lab}`);
@@ -88,8 +94,8 @@ export class Labs {
       $("cluster").replaceChildren();
       this.#graded = undefined;
       this.#list();
-      this.#task.show(entry, this.#lab.step);
-      const first = JSON.parse(started.stdout).file.slice("lab/".length);
+      this.#task.show(exercise, this.#lab.step);
+      const first = file.slice("lab/".length);
       const shown = [...this.#lab.files].filter(([name]) => isEditable(name));
       this.#editor.open(new Map([[first, this.#lab.files.get(first)], ...shown]));
       this.#terminal.clear();
@@ -161,12 +167,21 @@ export class Labs {
     if (isEditable(name)) this.#lab.passed = false;
   }
 
+  #setApplied(content) {
+    if (content === this.#lab.files.get(APPLIED)) return;
+    if (content === undefined) this.#lab.files.delete(APPLIED);
+    else this.#lab.files.set(APPLIED, content);
+    this.#lab.passed = false;
+  }
+
   #edited(name) {
     this.#setFile(name, this.#editor.files.get(name));
     const restarts = this.#lab.session !== undefined && name !== "answers.toml";
     if (restarts) {
       this.#lab.session = undefined;
-      this.#terminal.print(`${name} changed, so the cluster starts again.`);
+      const loss = this.#lab.files.has(APPLIED) ? ", without your kubectl changes" : "";
+      this.#setApplied(undefined);
+      this.#terminal.print(`${name} changed, so the cluster starts again${loss}.`);
     }
     this.#save();
     clearTimeout(this.#timer);
@@ -183,6 +198,7 @@ export class Labs {
     result.isCurrent = [...before].every(([name, content]) => lab.files.get(name) === content);
     result.reports = [];
     for (const [name, bytes] of below(cwd, result.files)) {
+      if (name === APPLIED) continue;
       if (!before.has(name) && name !== ".hints") {
         if (name.endsWith(".html") && text(bytes) !== text(this.#written.get(name) ?? "")) result.reports.push(name);
         this.#written.set(name, bytes);
@@ -191,6 +207,8 @@ export class Labs {
         if (isEditable(name)) this.#editor.write(name, text(bytes));
       }
     }
+    const applied = result.files.get(`${cwd}/${APPLIED}`);
+    if (result.isCurrent) this.#setApplied(applied && text(applied));
     if (result.isCurrent && result.files.has(SESSION)) lab.session = text(result.files.get(SESSION));
     if (lab.session !== session || [...lab.files].some(([name, content]) => before.get(name) !== content)) this.#save();
     return result;
@@ -219,6 +237,8 @@ export class Labs {
   }
 
   async #reload() {
+    if (this.#lab.files.has(APPLIED) && !confirm("Discard your kubectl changes?")) return;
+    this.#setApplied(undefined);
     this.#lab.session = undefined;
     this.#save();
     this.#terminal.print("The cluster starts again from your files.");

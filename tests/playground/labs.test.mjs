@@ -239,3 +239,23 @@ test("a pasted here-document relaxes a budget, and the drain finishes", async (t
   await type(page, "undo");
   assert.match(await type(page, "kubectl get pdb"), /web +1 /);
 });
+
+test("what kubectl applied is graded and exported, until it is undone or discarded", async (t) => {
+  const page = await open(t, "#labs/13");
+  await idle(page);
+  const patch = "kubectl patch pdb web -p 'spec: {minAvailable: 1}'";
+  for (const back of ["undo", "reload"]) {
+    await type(page, patch);
+    await page.reload();
+    await idle(page);
+    assert.match(await press(page, "Check"), /✓ lab 13/);
+    await type(page, back);
+    assert.equal(await page.textContent("#passed"), "0 of 20 passed");
+    assert.match(await press(page, "Check"), /^✗/);
+  }
+  await type(page, patch);
+  const dir = tempDir(t);
+  await page.fill("#student", "ada");
+  await unzip(page, "Export progress", dir);
+  assert.match(native(["lab", "check", "ada/lab-13"], dir).stdout, /^✓/);
+});

@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::time::Duration;
 
-use rollproof::lab::{LabDefinition, LabGrade, LabGrader, LabWithDefects, builtin, goals, review};
+use rollproof::lab::{
+    LabDefinition, LabGrade, LabGrader, LabSubmission, LabWithDefects, builtin, goals, is_yaml_file_name, review,
+};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, lab_json, lab_text};
 
@@ -112,6 +114,7 @@ fn grade_student_dir(
         None => {
             print_grading_notes(dir, &lab, lab_argument.is_none(), terminal);
             let submission = student_dir::read_submission(dir, &lab)?;
+            print_applied_notes(&submission, terminal);
             let stop = terminal.ctrl_c_flag().flag();
             let grade = LabGrader::new(stop).grade(&lab, &submission)?;
             if format == OutputFormat::Json {
@@ -136,7 +139,8 @@ fn grade_student_dir(
 pub(super) fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_dir: bool, terminal: &Terminal) {
     for file in student_dir::ungraded_files(dir, lab) {
         let editable = lab.files_to_edit().join(" or ");
-        let note = format!("note: {file} is not graded; put your solution in {editable}");
+        let other_way = if lab.grades_applied() && is_yaml_file_name(&file) { ", or apply it" } else { "" };
+        let note = format!("note: {file} is not graded; put your solution in {editable}{other_way}");
         terminal.print_note(&escaped(&note));
     }
     if let Some(folder) = lab.folder.as_ref().filter(|_| is_lab_from_dir) {
@@ -147,6 +151,17 @@ pub(super) fn print_grading_notes(dir: &Path, lab: &LabDefinition, is_lab_from_d
     if is_lab_from_dir && number_in_dir_name.zip(lab.number).is_some_and(|(named, number)| named != number) {
         terminal
             .print_note(&format!("note: despite its name, this directory holds lab {}; grade it with --lab", lab.id()));
+    }
+}
+
+/// Says for each manifest that kubectl has changed whether those changes count.
+pub(super) fn print_applied_notes(submission: &LabSubmission, terminal: &Terminal) {
+    for file in &submission.applied {
+        let note = format!("note: using what you applied, not {file}; the shell's `reload` discards it");
+        terminal.print_note(&escaped(&note));
+    }
+    for file in &submission.superseded {
+        terminal.print_note(&escaped(&format!("note: using {file}, which you edited after your kubectl changes")));
     }
 }
 

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::base::Collect;
+use rollproof::lab::applied::{self, APPLIED_FILE};
 use rollproof::lab::{
     self, LAB_ANSWERS_FILE, LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, LabSubmission, builtin,
     is_yaml_file_name, revision,
@@ -135,9 +136,21 @@ pub(crate) fn unidentified_lab_failure(dir: &Path) -> Failure {
     }
 }
 
+/// Like [`read_files`], with the changes that the student made with kubectl.
+pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<LabSubmission, Failure> {
+    let mut submission = read_files(dir, lab)?;
+    let path = dir.join(APPLIED_FILE);
+    if lab.grades_applied() && path.exists() {
+        let help = "delete it, and repeat your kubectl changes";
+        let record = read_lab_exercise_file(&path, help)?;
+        applied::overlay(&mut submission, &record).map_err(|_| path_error(&path, "is damaged", help))?;
+    }
+    Ok(submission)
+}
+
 /// Reads a student's files for a lab exercise from `dir`. A missing answers file counts as blank. If the lab
 /// has changed since the directory was started, the result has its current locked values.
-pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<LabSubmission, Failure> {
+pub(crate) fn read_files(dir: &Path, lab: &LabDefinition) -> Result<LabSubmission, Failure> {
     let has_answers = !lab.questions.is_empty()
         && (dir.join(LAB_ANSWERS_FILE).exists() || find_misnamed_file(dir, LAB_ANSWERS_FILE).is_some());
     let names = lab.starting_files.keys().map(String::as_str).chain(has_answers.then_some(LAB_ANSWERS_FILE));
@@ -153,7 +166,7 @@ pub(crate) fn read_submission(dir: &Path, lab: &LabDefinition) -> Result<LabSubm
         Ok((name.to_owned(), text))
     }))?;
     let files = files.into_iter().collect_map();
-    let mut submission = LabSubmission { dir: dir.to_owned(), files, outdated: Vec::new() };
+    let mut submission = LabSubmission { dir: dir.to_owned(), files, ..LabSubmission::default() };
     revision::update(&mut submission, lab, is_revised);
     Ok(submission)
 }

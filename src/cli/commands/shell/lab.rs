@@ -2,18 +2,21 @@
 
 use std::path::{Path, PathBuf};
 
+use rollproof::lab::applied::{self, APPLIED_FILE};
 use rollproof::lab::{FileSet, LabDefinition, LabGrader, RUNBOOK_FILE};
 use rollproof::report::lab_text;
 use rollproof::scenario::Scenario;
+use rollproof::strategy::runbook::Objects;
 
 use super::{Shell, format_error};
 use crate::base::Collect;
 use crate::cli::args::{OutputFormat, ScenarioArgs};
-use crate::cli::commands::lab::{print_grading_notes, show_hint};
+use crate::cli::commands::lab::{print_applied_notes, print_grading_notes, show_hint};
 use crate::cli::exit::Failure;
 use crate::cli::input::source;
 use crate::cli::input::student_dir::{self, LabIdInStudentDir};
 use crate::cli::output::terminal::Terminal;
+use crate::cli::storage::files::OutputDir;
 
 /// The lab in the current directory.
 pub(super) struct OpenLab {
@@ -52,12 +55,20 @@ impl OpenLab {
         })
     }
 
-    /// Builds the cluster from the student's files, as grading does.
-    pub(super) fn load_cluster(&mut self, terminal: &Terminal) -> Result<Scenario, Failure> {
-        let submission = student_dir::read_submission(dir(), &self.definition)?;
-        let loaded = submission.load_cluster(&self.definition).map_err(Failure::Input)?;
+    /// Builds the cluster from the student's files, as grading does. If it `resumes`, earlier kubectl changes count.
+    pub(super) fn load_cluster(&mut self, resumes: bool, terminal: &Terminal) -> Result<Scenario, Failure> {
+        let own = student_dir::read_files(dir(), &self.definition)?;
+        let submission = if resumes { student_dir::read_submission(dir(), &self.definition)? } else { own.clone() };
+        let loaded = match submission.load_cluster(&self.definition) {
+            Err(errors) if !submission.applied.is_empty() => {
+                let help = format!("to start again from your files, delete {APPLIED_FILE}");
+                return Err(Failure::Input(format!("{}\n  help: {help}", errors.trim_end())));
+            }
+            loaded => loaded.map_err(Failure::Input)?,
+        };
+        print_applied_notes(&submission, terminal);
         loaded.warnings.iter().for_each(|warning| terminal.print_note(warning));
-        self.files = submission.files;
+        self.files = own.files;
         Ok(loaded.scenario)
     }
 
@@ -68,7 +79,7 @@ impl OpenLab {
     /// The files of the cluster and the runbook that changed since the last call, other than by saving `commands`.
     pub(super) fn take_changed_files(&mut self, commands: &str) -> Vec<String> {
         // `check` and `reload` report a file that cannot be read.
-        let Ok(now) = student_dir::read_submission(dir(), &self.definition) else { return Vec::new() };
+        let Ok(now) = student_dir::read_files(dir(), &self.definition) else { return Vec::new() };
         if now.files.get(RUNBOOK_FILE).is_some_and(|text| text == commands) {
             commands.clone_into(&mut self.saved_commands);
             self.files.insert(RUNBOOK_FILE.to_owned(), commands.to_owned());
@@ -79,17 +90,65 @@ impl OpenLab {
     }
 }
 
+fn discard_applied() -> Result<(), Failure> {
+    let path = Path::new(APPLIED_FILE);
+    if !path.exists() {
+        return Ok(());
+    }
+    std::fs::remove_file(path).map_err(|error| Failure::from_output_write_error(path, &error))
+}
+
 fn needs_lab(command: &str) -> Failure {
     let help = "run `rollproof shell` without arguments in a directory that `rollproof lab start` created";
     Failure::Input(format_error(&format!("`{command}` is available only in a lab"), Some(help)))
 }
 
 impl Shell<'_> {
+    pub(super) fn grades_applied(&self) -> bool {
+        self.lab.as_ref().is_some_and(|lab| lab.definition.grades_applied())
+    }
+
+    /// Runs `action`, and records the cluster's objects for grading if it changes them.
+    pub(super) fn recording(&mut self, action: &dyn Fn(&mut Self) -> Result<(), Failure>) -> Result<(), Failure> {
+        if !self.grades_applied() {
+            return action(self);
+        }
+        let before = self.live_objects()?;
+        let result = action(self);
+        let after = self.live_objects()?;
+        if after != before {
+            self.record(&after)?;
+        }
+        result
+    }
+
+    fn live_objects(&mut self) -> Result<Objects, Failure> {
+        let objects = self.session.objects().cloned();
+        objects.map_err(|error| self.session_error_to_failure(error))
+    }
+
+    fn record(&mut self, objects: &Objects) -> Result<(), Failure> {
+        let Some(lab) = &self.lab else { return Ok(()) };
+        let own = student_dir::read_files(dir(), &lab.definition)?;
+        let text = match applied::record(&lab.definition, &own, objects) {
+            Ok(Some(text)) => text,
+            Ok(None) => return discard_applied(),
+            Err(_) => return self.print("(this change is not graded, because your files are invalid; type `check`)"),
+        };
+        let is_first = !Path::new(APPLIED_FILE).exists();
+        OutputDir::from_path_unchecked(dir()).write(APPLIED_FILE, text.as_bytes())?;
+        if is_first {
+            self.print("(saved: `check` now grades the objects as they are in this cluster)")?;
+        }
+        Ok(())
+    }
+
     /// Grades the student's files. Commands that are not saved yet take the place of the lab's runbook.
     pub(super) fn check(&mut self) -> Result<(), Failure> {
         let lab = self.lab.as_mut().ok_or_else(|| needs_lab("check"))?;
         print_grading_notes(dir(), &lab.definition, true, self.terminal);
         let mut submission = student_dir::read_submission(dir(), &lab.definition)?;
+        print_applied_notes(&submission, self.terminal);
         let commands = self.session.runbook();
         let is_unsaved = lab.definition.has_runbook() && commands != lab.saved_commands;
         if is_unsaved {
@@ -114,7 +173,7 @@ impl Shell<'_> {
     }
 
     /// Starts again from the student's files. The session stays as it is if they are invalid, and at the first try if
-    /// that would discard commands of the solution.
+    /// that would discard a part of the solution.
     pub(super) fn reload(&mut self) -> Result<(), Failure> {
         let lab = self.lab.as_mut().ok_or_else(|| needs_lab("reload"))?;
         let commands = self.session.runbook();
@@ -122,7 +181,14 @@ impl Shell<'_> {
             lab.warned_commands = commands;
             return self.print("Your commands are not saved. Type `save` first, or `reload` again to discard them.");
         }
-        let cluster = lab.load_cluster(self.terminal)?;
+        let has_applied = student_dir::read_submission(dir(), &lab.definition).is_ok_and(|it| !it.applied.is_empty());
+        if has_applied && commands != lab.warned_commands {
+            lab.warned_commands = commands;
+            return self.print("Your files lack your kubectl changes. Type `reload` again to discard those.");
+        }
+        let cluster = lab.load_cluster(false, self.terminal)?;
+        lab.warned_commands.clear();
+        discard_applied()?;
         self.start(&cluster)
     }
 

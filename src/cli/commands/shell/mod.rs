@@ -80,7 +80,12 @@ pub(crate) fn run(args: &Args, flags: &args::ShellArgs, terminal: &mut Terminal)
     };
     if flags.input.scenario.is_none() && flags.input.sources.context.is_none() {
         let mut lab = OpenLab::find(&flags.input)?;
-        let cluster = lab.load_cluster(terminal)?;
+        // The playground replays its session, which already has the earlier changes.
+        #[cfg(feature = "playground")]
+        let resumes = flags.step.is_none();
+        #[cfg(not(feature = "playground"))]
+        let resumes = true;
+        let cluster = lab.load_cluster(resumes, terminal)?;
         let options = options_for(lab.runbook_path(), lab.definition.cluster_arguments());
         return run_interactive_shell(&cluster, Some(lab), &options, terminal);
     }
@@ -269,7 +274,10 @@ impl Shell<'_> {
             ("reload", "") => self.reload()?,
             ("help", _) => self.print(SHELL_HELP_TEXT)?,
             ("history", "") => self.print(self.session.runbook().trim_start_matches(SAVED_RUNBOOK_HEADER))?,
-            ("undo", "") => self.undo()?,
+            ("undo", "") => self.recording(&Self::undo)?,
+            ("save", "") if self.grades_applied() && self.file.is_none() => {
+                self.print("Your kubectl changes are already saved. `save FILE` writes the commands.")?;
+            }
             ("save", _) => self.save_runbook(rest)?,
             ("replay", _) => self.write_html_replay(rest)?,
             ("exit" | "quit", "") if name == "quit" || self.session.host().is_none() => {
@@ -283,15 +291,18 @@ impl Shell<'_> {
                     Some(lab) if rest.starts_with("apply ") => _ = lab.take_changed_files(&self.session.runbook()),
                     Some(_) | None => self.report_changed_files()?,
                 }
-                if let Some(request) = EditRequest::parse(command) {
-                    self.edit(&request)?;
-                } else {
-                    let reply = self.simulate_command(command)?;
-                    self.print_reply(&reply)?;
-                }
+                self.recording(&|shell| shell.enter(command))?;
             }
         }
         Ok(ControlFlow::Continue(()))
+    }
+
+    fn enter(&mut self, command: &str) -> Result<(), Failure> {
+        if let Some(request) = EditRequest::parse(command) {
+            return self.edit(&request);
+        }
+        let reply = self.simulate_command(command)?;
+        self.print_reply(&reply)
     }
 
     fn simulate_command(&mut self, command: &str) -> Result<SessionReply, Failure> {
