@@ -216,7 +216,7 @@ fn a_well_known_command_that_is_not_simulated_names_an_alternative() {
         ("k edit node workers-1", "`kubectl label`"),
         ("kubectl logs web-0", "`kubectl get events`"),
         ("kubectl top nodes", "`kubectl describe node`"),
-        ("kubectl drain --help", "--ignore-daemonsets"),
+        ("kubectl drain workers-1 --pod-selector=app=web", "--field-selector"),
         ("kops get cluster", "`kops get ig`"),
         ("kops version", "strategy.kops"),
         ("scp master-1:backup.db .", "`etcdctl snapshot status`"),

@@ -174,7 +174,7 @@ fn a_node_list_that_may_differ_from_the_real_one_is_refused() {
         ("echo $(kubectl get nodes | grep '<none>' | awk '{print $1}')", "roles or ages"),
         ("echo $(kubectl get nodes --no-headers | grep -v gpu | awk '{print $1}')", "roles or ages"),
         ("echo $(kubectl get nodes --no-headers | grep db | awk '{print $1}')", "roles or ages"),
-        ("echo $(kubectl get nodes -o name | sort)", "sort"),
+        ("echo $(kubectl get nodes -o name | shuf)", "shuf"),
         ("echo $(kubectl get nodes -o name >/dev/null)", "not supported"),
         ("IFS=,; echo $(kubectl get nodes -o name)", "IFS"),
     ]);

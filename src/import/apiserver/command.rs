@@ -8,9 +8,9 @@ use super::changes::{self, for_containers};
 use super::decode::{is_stub, type_of};
 use super::failure::{Failure, group};
 use super::input::{Background, save_config, stored_kind};
-use super::json::{annotate, annotation, at, check_size, entries, entry, parse, place, set, text};
+use super::json::{annotate, annotation, at, check_size, entries, entry, fill, items, parse, place, set, text};
 use super::merge::{Strategic, json_patch, merge_patch};
-use super::store::{Admitted, Store, revision, stub_refusal};
+use super::store::{Admitted, Store, revision, stub_refusal, version_mark};
 use super::subjects::{self, Subject};
 use super::{CHANGE_CAUSE, Read};
 use crate::base::Collect;
@@ -116,6 +116,10 @@ impl Command<'_> {
         let version = text(manifest, "apiVersion");
         if !stored_kind(version, &key.kind).is_some_and(|kind| kind.is_writable) {
             let is_same = digest.is_some_and(|digest| self.background.has_same(manifest, digest));
+            if key.kind == "Pod" && !is_same {
+                let help = "use `kubectl create deployment NAME --image=IMAGE`, or add the Pod to the input";
+                return Err(Failure::refused(&format!("changing Pod {:.253} in {file}", key.name), help));
+            }
             if self.edit.action != Action::Apply || !is_same || self.was_scaled(key, manifest) {
                 return Err(Failure::Refused(ApiKind::refusal(&format!(
                     "{:.63} {:.253} in {file}",
@@ -160,6 +164,8 @@ impl Command<'_> {
                 let service = changes::expose(&self.store.get(key)?, service.clone(), port)?;
                 self.generate(key, service, "exposed")
             }
+            Action::Export => self.export(key),
+            Action::SetSelector(pairs) => self.set_selector(key, pairs),
             Action::Patch(kind, _) => self.patch(key, *kind),
             Action::Delete { ignores_missing: true } if !self.store.objects.contains_key(key) => Ok(()),
             Action::Delete { .. } => self.delete(key).map_err(|it| it.in_file("deleting", &file)),
@@ -214,7 +220,8 @@ impl Command<'_> {
 
     fn print_results(&mut self) {
         let Some(format) = self.edit.output else { return };
-        if self.edit.action == Action::Apply && self.results.len() > 1 && format != Output::Name {
+        let exports_list = self.edit.action == Action::Export && self.edit.target.names.len() != 1;
+        if exports_list || self.edit.action == Action::Apply && self.results.len() > 1 && format != Output::Name {
             self.results = vec![json!({"apiVersion": "v1", "items": self.results, "kind": "List", "metadata": {}})];
         }
         for object in &self.results {
@@ -346,6 +353,26 @@ impl Command<'_> {
         Ok(())
     }
 
+    fn export(&mut self, key: &ObjectKey) -> Outcome {
+        let mut object = self.store.get(key)?;
+        if is_stub(&object) {
+            return Err(stub_refusal(key));
+        }
+        let mark = version_mark(&object);
+        fill(entry(&mut object, "metadata"), "resourceVersion", mark.into());
+        self.results.push(object);
+        Ok(())
+    }
+
+    fn set_selector(&mut self, key: &ObjectKey, pairs: &[Assignment]) -> Outcome {
+        let mut object = self.store.get(key)?;
+        if key.kind != "Service" {
+            return Err("setting a selector is only supported for Services".to_owned().into());
+        }
+        *place(&mut object, "spec.selector") = pairs.iter().cloned().collect();
+        self.update(key, object, ["selector updated"; 2])
+    }
+
     /// The object, if its pod template can be changed.
     fn deployment(&self, key: &ObjectKey) -> Result<Json, Failure> {
         let object = self.store.get(key)?;
@@ -426,7 +453,13 @@ impl Command<'_> {
     fn history(&mut self, key: &ObjectKey, number: u64) -> Outcome {
         let object = self.deployment(key)?;
         if number > 0 {
-            self.results.push(at(&*self.find_revision(key, number)?, "spec.template").clone());
+            let template = at(&*self.find_revision(key, number)?, "spec.template").clone();
+            self.note(&format!("{} with revision #{number}\nPod Template:\n  Containers:", qualified(&object)));
+            for container in items(at(&template, "spec.containers")) {
+                self.note(&format!("   {}:\n    Image:  {}", text(container, "name"), text(container, "image")));
+            }
+            self.note("(add -o yaml for the other fields)");
+            self.results.push(template);
             return Ok(());
         }
         let revisions = self.store.revisions(key);

@@ -318,6 +318,11 @@ fn admit_replicas(key: &ObjectKey, mut old: Json, object: Json) -> Result<Admitt
     Ok(Admitted { object, unknown: Vec::new() })
 }
 
+/// Stands for the resourceVersion in a saved copy of `object`, so that a stale copy conflicts as in a real cluster.
+pub(super) fn version_mark(object: &Json) -> String {
+    format!("simulated-{:.8}", blake3::hash(object.to_string().as_bytes()).to_hex())
+}
+
 /// Checks that `object` is the next version of `old`.
 fn check_identity(key: &ObjectKey, old: &Json, object: &Json) -> Result<(), Failure> {
     for path in ["metadata.name", "metadata.namespace", "kind"] {
@@ -329,7 +334,8 @@ fn check_identity(key: &ObjectKey, old: &Json, object: &Json) -> Result<(), Fail
         }
     }
     for path in ["metadata.uid", "metadata.resourceVersion"] {
-        if !text(object, path).is_empty() && at(object, path) != at(old, path) {
+        let given = text(object, path);
+        if !given.is_empty() && given != text(old, path) && given != version_mark(old) {
             let advice = "the object has been modified; please apply your changes to the latest version and try again";
             let message = format!("Operation cannot be fulfilled on {}: {advice}", resource(key));
             return Err(Failure::Status("Conflict", message));

@@ -26,7 +26,8 @@ impl Subject {
 }
 
 pub(super) fn key(target: &Target, kind: &str, name: &str) -> ObjectKey {
-    let namespace = if kind == "Namespace" { "" } else { target.namespace.as_deref().unwrap_or("default") };
+    let given = target.namespace.as_deref().or(target.context_namespace.as_deref());
+    let namespace = if kind == "Namespace" { "" } else { given.unwrap_or("default") };
     ObjectKey::new(kind, namespace, name)
 }
 
@@ -98,6 +99,7 @@ fn locate(manifest: &Json, target: &Target, store: &Store, background: &Backgrou
     match (text(manifest, "metadata.namespace"), &target.namespace) {
         _ if own.kind == "Namespace" => Ok(usual),
         ("", Some(_)) => Ok(usual),
+        ("", None) if target.context_namespace.is_some() => Ok(usual),
         ("", None) => {
             let assumed = background.namespace().map(|name| ObjectKey::new(&own.kind, name, &own.name));
             Ok(assumed.filter(|key| store.first.contains_key(key) || background.has(key)).unwrap_or(usual))

@@ -24,7 +24,7 @@ const PATCH_HELP: &str = "use `kubectl patch KIND NAME --type merge -p '{\"spec\
 /// The arguments of `kubectl edit`.
 pub(super) struct EditRequest<'c> {
     operands: Vec<&'c str>,
-    namespace: &'c str,
+    namespace: Option<&'c str>,
 }
 
 impl EditRequest<'_> {
@@ -33,20 +33,20 @@ impl EditRequest<'_> {
         let is_plain = command.trim().chars().all(|c| c.is_ascii_alphanumeric() || " -./=".contains(c));
         let mut words = command.trim().split([' ', '=', '/']).filter(|word| !word.is_empty());
         words.next().filter(|program| is_plain && ["kubectl", "k"].contains(program))?;
-        let mut request = EditRequest { operands: Vec::new(), namespace: "default" };
+        let mut request = EditRequest { operands: Vec::new(), namespace: None };
         while let Some(word) = words.next() {
             match word {
-                "-n" | "--namespace" => request.namespace = words.next()?,
+                "-n" | "--namespace" => request.namespace = Some(words.next()?),
                 _ => request.operands.push(word),
             }
         }
         (request.operands.first() == Some(&"edit")).then_some(request)
     }
 
-    fn key(&self) -> Option<ObjectKey> {
+    fn key(&self, namespace: &str) -> Option<ObjectKey> {
         let [_, kind, name] = self.operands[..] else { return None };
         let names = KINDS.iter().find(|names| names.iter().any(|known| known.eq_ignore_ascii_case(kind)))?;
-        Some(ObjectKey::new(names[0], self.namespace, name))
+        Some(ObjectKey::new(names[0], self.namespace.unwrap_or(namespace), name))
     }
 }
 
@@ -54,7 +54,8 @@ impl Shell<'_> {
     pub(super) fn edit(&mut self, request: &EditRequest<'_>) -> Result<(), Failure> {
         let usage = "type `kubectl edit deployment|pdb|service NAME [-n NAMESPACE]`; for a node, use `kubectl label` \
                      or `kubectl taint`";
-        let key = request.key().ok_or_else(|| refusal("this form of `kubectl edit` is not supported", usage))?;
+        let key = request.key(self.session.namespace());
+        let key = key.ok_or_else(|| refusal("this form of `kubectl edit` is not supported", usage))?;
         let editor = self.choose_editor()?;
         let target = format!("{} {} -n {}", key.kind.to_lowercase(), key.name, key.namespace);
         let found = self.session.clone().enter(&format!("kubectl get {target}"), self.terminal.ctrl_c_flag().flag());

@@ -78,7 +78,8 @@ impl Runbook {
 /// Expands the part of `text` that follows the text of `start`.
 pub(super) fn expand_runbook(start: &Runbook, text: &str, cluster: Option<(&Spec, &ClusterLayout)>) -> Runbook {
     let done = &start.progress;
-    let runbook = Runbook { steps: start.steps.clone(), faults: start.faults.clone(), ..Runbook::default() };
+    let mut runbook = Runbook { steps: start.steps.clone(), faults: start.faults.clone(), ..Runbook::default() };
+    runbook.namespaces.clone_from(&start.namespaces);
     let context = done.context.clone();
     let mut expander =
         Expander { runbook, cluster, expanded_bytes: done.expanded_bytes, context, ..Expander::default() };
@@ -378,7 +379,7 @@ impl Expander<'_> {
                 self.runbook.faults.push(FaultCommand { line: at.first_line, key_values });
                 (program.clone(), RunbookCommandKind::Fault(FaultId::from_index(self.runbook.faults.len() - 1)))
             }
-            _ => tools::parse_command(&words, shell.host.is_some())?,
+            _ => self.parse_in_context(&words, shell, may_fail)?,
         };
         if !harmless::is_reader(&name) {
             self.check_selector(&action, at)?;

@@ -4,6 +4,7 @@
 mod expand;
 mod fields;
 mod jobs;
+mod kubeconfig;
 mod lexer;
 mod parser;
 mod pipes;
@@ -14,6 +15,7 @@ pub(crate) mod typed;
 mod waits;
 mod word;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) use redact::without_unused_values;
@@ -43,6 +45,8 @@ pub(crate) struct Runbook {
     pub(crate) errors: Vec<SyntaxError>,
     /// The host of an interactive `ssh` session that the runbook opens and never closes with `exit`, if any.
     pub(crate) open_ssh_host: Option<String>,
+    /// The namespace of kubectl's context at the end, by the `ssh` host on which it was set.
+    pub(crate) namespaces: BTreeMap<Option<String>, String>,
     progress: expand::Progress,
 }
 
@@ -81,6 +85,7 @@ impl RunbookStep {
     pub(crate) fn only_reads(&self) -> bool {
         match &self.pipe {
             Some(pipe) => !pipe.changes_cluster() && !self.writes_file(),
+            None if self.name == harmless::SET_CONTEXT => false,
             None => self.action.only_prints() || harmless::is_reader(&self.name),
         }
     }

@@ -15,8 +15,8 @@ use crate::strategy::runbook::tools::files::{self, FilePipe};
 use crate::strategy::runbook::tools::filters::{self, Filter};
 use crate::strategy::runbook::tools::{RunbookCommandKind, UsageError, harmless, program_name};
 
-const UNSAVED_OBJECTS_HELP: &str = "live objects cannot be saved, so remove the redirection; `kubectl patch` changes \
-                                    one, and `etcdctl snapshot save` makes a backup";
+const UNSAVED_OBJECTS_HELP: &str = "only `kubectl get deploy|pdb|svc [NAME] -o yaml` can be saved, so remove the \
+                                    redirection; `etcdctl snapshot save` makes a backup";
 
 impl Expander<'_> {
     /// Returns `None` if a word is invalid or unknown.
@@ -130,6 +130,7 @@ impl Expander<'_> {
             None => None,
         };
         let mut parsed = FilePipe::new(shell.directory.clone(), Arc::clone(&shell.copies), shell.host.is_some());
+        parsed.namespace = self.runbook.namespaces.get(&shell.host).cloned();
         for words in commands {
             self.reported(at.first_line, parsed.push(words, stdin.is_some()))?;
         }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::lexer::{Token, tokenize_from};
 use super::parser::{ShellCommand, Statement, parse_tokens};
-use super::word::{Document, WordPart};
+use super::word::{Document, ShellWord, WordPart};
 use super::{COPY_DELIMITER, SyntaxError};
 use crate::base::Collect;
 use crate::config::escape::shell_quote;
@@ -107,6 +107,23 @@ impl Typed {
         self.head.clone() + &self.tail
     }
 
+    /// Where `head` has the command of a `$(kubectl ...)` that runs before anything else, inner ones first.
+    pub(crate) fn lookups(&self) -> Vec<Range<usize>> {
+        let text = self.text();
+        let statements = Script::parse(&text).map(|script| script.statements).unwrap_or_default();
+        let words = match statements.first().and_then(|statement| statement.commands.first()) {
+            Some(ShellCommand::Simple(pipe)) => &pipe.words[..],
+            Some(ShellCommand::Loop(repeated)) => repeated.items.as_deref().unwrap_or_default(),
+            Some(ShellCommand::Wait(_) | ShellCommand::Group { .. } | ShellCommand::Function { .. }) | None => &[],
+        };
+        // A second assignment may read the first.
+        let count = if words.first().is_some_and(|word| word.assigned_name().is_some()) { 1 } else { words.len() };
+        let mut found = Vec::new();
+        words[..count].iter().for_each(|word| find_lookups(word, &mut found));
+        found.retain(|range| self.head.get(range.clone()).is_some());
+        found
+    }
+
     /// The statement up to its last `&&`.
     pub(crate) fn shortened(&self) -> Option<Typed> {
         let text = self.text();
@@ -135,6 +152,30 @@ impl Typed {
     pub(crate) fn copy(name: &str, content: &str) -> String {
         let (operator, lines) = document(COPY_DELIMITER, content);
         format!("cat > {} {operator}\n{lines}", shell_quote(name))
+    }
+}
+
+fn find_lookups(word: &ShellWord, found: &mut Vec<Range<usize>>) {
+    for part in &word.parts {
+        if let WordPart::Array(elements) = part {
+            elements.iter().for_each(|element| find_lookups(element, found));
+        }
+        let WordPart::Substitution { tokens, .. } = part else { continue };
+        let mut words = Vec::new();
+        for (token, _) in tokens {
+            if let Token::Word(inner) | Token::Redirection { target: inner, is_stdout: false, .. } = token {
+                find_lookups(inner, found);
+                words.push(inner);
+            } else if *token != Token::Pipe {
+                return;
+            }
+        }
+        if let [first, .., last] = words[..]
+            && (first.is_keyword("kubectl") || first.is_keyword("k"))
+            && words.iter().any(|word| word.is_keyword("get"))
+        {
+            found.push(first.byte_range.start..last.byte_range.end);
+        }
     }
 }
 

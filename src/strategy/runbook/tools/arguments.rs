@@ -84,6 +84,11 @@ impl CommandArguments {
         Ok(self.take_flag_values(names)?.pop())
     }
 
+    /// Gives a value to a flag that is written without one, so that it does not take the next word.
+    pub(super) fn imply(&mut self, flag: &str, value: &str) {
+        self.words.iter_mut().filter(|word| *word == flag).for_each(|word| word.extend(["=", value]));
+    }
+
     /// Consumes and ignores `flags` and their values, which do not affect the simulation (such as certificate paths).
     pub(super) fn skip_flags_with_values(&mut self, flags: &[&'static str]) -> Result<(), UsageError> {
         flags.iter().try_for_each(|flag| self.take_flag_values(&[*flag]).map(drop))
@@ -106,8 +111,12 @@ impl CommandArguments {
         for word in std::mem::take(&mut self.words) {
             let (name, value) = word.split_once('=').unwrap_or((&word, "true"));
             if names.contains(&name) {
-                let invalid = |_| UsageError::new(format!("invalid value for `{name}`"), "use true or false");
-                found = Some(value.parse().map_err(invalid)?);
+                // Source: the spellings that kubectl 1.34 accepts.
+                found = Some(match value {
+                    "1" | "t" | "T" | "true" | "True" | "TRUE" => true,
+                    "0" | "f" | "F" | "false" | "False" | "FALSE" => false,
+                    _ => return Err(UsageError::new(format!("invalid value for `{name}`"), "use true or false")),
+                });
             } else {
                 self.words.push(word);
             }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::arguments::UsageError;
 use super::edit::{self, Edit};
 use super::filters::{self, Filter};
+use super::kubectl::help;
 use super::unavailable;
 use crate::base::Collect;
 
@@ -63,6 +64,8 @@ pub(crate) struct FilePipe {
     pub(crate) directory: PathBuf,
     /// The files as a session has read them. If there are any, they take the place of the disk.
     pub(crate) copies: Arc<Files>,
+    /// The namespace of kubectl's context.
+    pub(crate) namespace: Option<String>,
     is_on_node: bool,
 }
 
@@ -73,17 +76,19 @@ pub(crate) fn is_file_pipe(commands: &[Vec<String>], output: &[String]) -> bool 
         [program, .., name] => program == "kubectl" || program == "tee" && !filters::is_log(name),
         _ => false,
     };
+    let is_kept = commands[1..].iter().any(keeps_text) || !output.iter().all(|name| filters::is_log(name));
     match program.as_str() {
         "cat" | "less" | "more" | "ls" | "tee" => true,
-        "kubectl" => edit::parse(arguments).is_some(),
-        "echo" => commands.iter().any(keeps_text) || !output.iter().all(|name| filters::is_log(name)),
+        "kubectl" if help::text(arguments).is_some() => false,
+        "kubectl" => edit::parse(arguments).is_some() || is_kept && edit::parse_export(arguments).is_some(),
+        "echo" => is_kept,
         _ => false,
     }
 }
 
 impl FilePipe {
     pub(crate) fn new(directory: PathBuf, copies: Arc<Files>, is_on_node: bool) -> FilePipe {
-        FilePipe { stages: Vec::new(), directory, copies, is_on_node }
+        FilePipe { stages: Vec::new(), directory, copies, namespace: None, is_on_node }
     }
 
     /// Appends a command. `has_document` is whether the first one has a here-document.
@@ -125,9 +130,11 @@ impl FilePipe {
     fn parse(&self, words: &[String]) -> Result<Stage, UsageError> {
         let Some((program, arguments)) = words.split_first() else { return Filter::parse(words).map(Stage::Filter) };
         if program == "kubectl"
-            && let Some(parsed) = edit::parse(arguments)
+            && let Some(parsed) = edit::parse(arguments).or_else(|| edit::parse_export(arguments).map(Ok))
         {
-            return parsed.map(|(name, edit)| Stage::Edit(name, Box::new(edit)));
+            let (name, mut edit) = parsed?;
+            edit.target.context_namespace.clone_from(&self.namespace);
+            return Ok(Stage::Edit(name, Box::new(edit)));
         }
         let (flags, names): (Vec<String>, _) =
             arguments.iter().cloned().partition(|word| word.starts_with('-') && word != STDIN);

@@ -2,14 +2,14 @@
 
 use super::arguments::UsageError;
 use super::unavailable;
-use crate::base::Collect;
+use crate::base::{Collect, DynSort};
 
 /// The longest `grep` pattern, in bytes. It bounds the time that a search takes.
 const MAX_PATTERN_BYTES: usize = 256;
 /// The characters of a regular expression that have a meaning in some dialect, and are not simulated.
 const REGEX_OPERATORS: &str = "\\*+?[](){}^$|\n";
 
-const USAGE: [(&str, &str); 10] = [
+const USAGE: [(&str, &str); 12] = [
     ("grep", "grep [-cqviwEF] [-A N] [-B N] PATTERN, with no operators but `.`, `^`, `$` and, with -E, `|`"),
     ("awk", "awk '{print $N}' or awk 'NR>1 {print $N}'"),
     ("cut", "cut -d CHARACTER -f N"),
@@ -17,6 +17,8 @@ const USAGE: [(&str, &str); 10] = [
     ("head", "head -n N"),
     ("tail", "tail -n N or tail -n +N"),
     ("tr", "tr CHARACTER CHARACTER"),
+    ("sort", "sort [-nru]"),
+    ("uniq", "uniq [-c]"),
     ("wc", "wc -l"),
     ("xargs", "xargs without a command; run commands in `for node in $(kubectl get nodes -o name)`"),
     ("tee", "tee [-a] FILE.log"),
@@ -41,6 +43,11 @@ pub(crate) enum Filter {
     Skip(usize),
     Translate(char, char),
     CountLines,
+    /// With the letters of its flags.
+    Sort(String),
+    Unique {
+        counts: bool,
+    },
     /// `xargs`.
     Join,
     /// Also a pager.
@@ -178,6 +185,11 @@ impl Filter {
                 let [from, to] = [from, to].map(|text| text.replace("\\n", "\n").parse().ok());
                 Filter::Translate(from?, to?)
             }
+            ("sort", _) => {
+                let letters: String = arguments.iter().map(|word| word.strip_prefix('-')).collect::<Option<_>>()?;
+                letters.chars().all(|letter| "nru".contains(letter)).then_some(Filter::Sort(letters))?
+            }
+            ("uniq", [] | ["-c"]) => Filter::Unique { counts: !arguments.is_empty() },
             ("wc", ["-l"]) => Filter::CountLines,
             ("xargs", [] | ["echo"]) => Filter::Join,
             _ => return None,
@@ -200,6 +212,13 @@ impl Filter {
             Filter::Translate(from, to) => return input.replace(*from, &to.to_string()),
             Filter::CountLines => vec![input.matches('\n').count().to_string()],
             Filter::Join => vec![input.split_whitespace().collect_vec().join(" ")],
+            Filter::Sort(flags) => sorted(input, flags),
+            Filter::Unique { counts } => {
+                let lines = lines.collect_vec();
+                let runs = lines.chunk_by(|one, next| one == next);
+                runs.map(|run| if *counts { format!("{:7} {}", run.len(), run[0]) } else { run[0].to_owned() })
+                    .collect_vec()
+            }
             Filter::Grep(grep) => grep.output(&lines.collect_vec()),
             Filter::Field { number, skips_header } => {
                 let field = |line: &str| line.split_whitespace().nth(number - 1).unwrap_or_default().to_owned();
@@ -218,6 +237,39 @@ impl Filter {
         };
         kept.iter().flat_map(|line| [line, "\n"]).collect()
     }
+}
+
+/// `sort` in the C locale.
+fn sorted(input: &str, flags: &str) -> Vec<String> {
+    let mut lines = input.lines().map(str::to_owned).collect_vec();
+    let is_numeric = flags.contains('n');
+    let is_unique = flags.contains('u');
+    // `-nu` keeps the first line with each number.
+    if !(is_numeric && is_unique) {
+        lines.dyn_sort();
+    }
+    if is_numeric {
+        lines.dyn_sort_by(|one, other| compare_numbers(one, other));
+    }
+    if is_unique {
+        lines.dedup_by(|one, other| if is_numeric { compare_numbers(one, other).is_eq() } else { one == other });
+    }
+    if flags.contains('r') {
+        lines.reverse();
+    }
+    lines
+}
+
+/// Compares the numbers with which two lines start.
+fn compare_numbers(one: &str, other: &str) -> std::cmp::Ordering {
+    let [one, other] = [one, other].map(|line| {
+        let line = line.trim_start();
+        let point = line.find('.');
+        let end =
+            line.char_indices().find(|&(at, c)| !(c.is_ascii_digit() || Some(at) == point || (at, c) == (0, '-')));
+        line[..end.map_or(line.len(), |(at, _)| at)].parse::<f64>().unwrap_or_default()
+    });
+    one.total_cmp(&other)
 }
 
 impl Grep {

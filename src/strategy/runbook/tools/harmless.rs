@@ -4,6 +4,10 @@ use super::arguments::UsageError;
 use crate::base::Collect;
 
 pub(crate) const USE_CONTEXT: &str = "kubectl config use-context";
+pub(crate) const SET_CONTEXT: &str = "kubectl config set-context";
+pub(crate) const HELP: &str = "kubectl help";
+/// The name of a `drain`, `cordon` or `uncordon` that changes nothing.
+pub(super) const DRY_RUN: &str = "kubectl --dry-run";
 
 /// Commands that are harmless with any arguments.
 const COMMANDS: &[&str] = &[
@@ -34,7 +38,9 @@ const COMMANDS: &[&str] = &[
 ];
 
 /// The commands that only read, and whose output is simulated.
-const READERS: [&str; 8] = [
+const READERS: [&str; 10] = [
+    HELP,
+    DRY_RUN,
     "echo",
     "kubectl get",
     "kubectl describe",

@@ -14,7 +14,9 @@ use crate::strategy::runbook::cluster::{is_listed_group, kubectl_visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult, format_table};
 use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::ReportedState;
-use crate::world::spec::{ClusterLayout, InitialNode, NodeEdit, NodeGroupLayout, NodeLocation, Spec, default_node_name};
+use crate::world::spec::{
+    ClusterLayout, InitialNode, NodeEdit, NodeGroupLayout, NodeLocation, Spec, default_node_name,
+};
 use crate::world::store::NodeReady;
 
 /// What a real cluster may show as a control-plane node's roles, a worker's roles and a node's age. The model has none
@@ -143,7 +145,11 @@ fn is_known_label(key: &str, nodes: &[ListedNode<'_>]) -> bool {
 }
 
 /// Like [`select`], but may return no node. A label that one of `edits` sets counts as known.
-fn filter<'c>(mut nodes: Vec<ListedNode<'c>>, selector: &Selector, edits: &[NodeEdit]) -> Result<Vec<ListedNode<'c>>, UsageError> {
+fn filter<'c>(
+    mut nodes: Vec<ListedNode<'c>>,
+    selector: &Selector,
+    edits: &[NodeEdit],
+) -> Result<Vec<ListedNode<'c>>, UsageError> {
     for LabelRequirement { key, operator } in &selector.requirements {
         // The value of the role label depends on the distribution.
         let is_known = match key.as_str() {
@@ -277,8 +283,10 @@ impl NodeList {
             .and_then(|_| arguments.take_subcommand(&["nodes", "node", "no"]))
             .is_err()
         {
-            let message = "`kubectl get nodes` is the only kubectl command that can be substituted";
-            return Err(UsageError::new(message, "write the value itself; select pods with -l app=NAME"));
+            let message = "`kubectl get nodes` is the only kubectl command that can be substituted here";
+            let help = "write the value itself, or select pods with -l app=NAME; in `rollproof shell`, type \
+                        `NAME=$(kubectl get ...)` on a line of its own";
+            return Err(UsageError::new(message, help));
         }
         "kubectl get nodes".clone_into(&mut arguments.command_name);
         arguments.expect_end()?;

@@ -9,8 +9,21 @@ const REASONS: &[(&[&str], &str)] = &[
     ),
     (
         &["| kubectl", "| k"],
-        "`kubectl apply -f -` reads only from `cat`, `echo` and `kubectl --dry-run`; change a live object with \
-         `kubectl patch`",
+        "`kubectl apply -f -` reads only from `cat`, `echo`, `kubectl --dry-run` and `kubectl get deploy|pdb|svc \
+         -o yaml`; or use `kubectl patch`",
+    ),
+    (&["kubectl autoscale"], "use `kubectl scale deployment NAME --replicas=N`"),
+    (&["kubectl config"], "there is no kubeconfig; use `kubectl config set-context --current --namespace=NAME`"),
+    (&["kubectl get endpointslices", "kubectl get endpointslice"], "use `kubectl get endpoints`"),
+    (
+        &["kubectl drain --pod-selector"],
+        "drain the whole node; or cordon it and use `kubectl delete pod -l SELECTOR --field-selector \
+         spec.nodeName=NODE`, which ignores PDBs",
+    ),
+    (
+        &["vi", "vim", "nano"],
+        "type `cat > FILE <<'EOF'`, the text, and a line with `EOF`; or use `kubectl edit KIND NAME`, or edit a file \
+         on disk in another terminal",
     ),
     (&["timeout"], "use the command's `--timeout`, or set LOOP_TIMEOUT=5m before a loop"),
     (
@@ -42,7 +55,7 @@ const REASONS: &[(&[&str], &str)] = &[
          finds it",
     ),
     (
-        &["pager", "vi", "vim", "nano", "cp", "sed", "touch"],
+        &["pager", "cp", "sed", "touch"],
         "no command changes your files, and nodes have none; use another terminal, `cat > FILE <<EOF` for a file in \
          memory, or `kubectl patch`",
     ),

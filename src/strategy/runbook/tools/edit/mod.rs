@@ -8,7 +8,7 @@ mod verbs;
 use serde_json::Value as Json;
 
 pub(crate) use self::target::{ApiKind, Target};
-pub(crate) use self::verbs::parse;
+pub(crate) use self::verbs::{parse, parse_export};
 use super::arguments::UsageError;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -30,6 +30,8 @@ pub(crate) enum Action {
     Apply,
     Create,
     Replace,
+    /// A `kubectl get` whose output goes to a file or to another kubectl.
+    Export,
     /// Creates an object that kubectl builds from flags. `noun` names it in an error.
     Generate {
         object: Json,
@@ -46,6 +48,7 @@ pub(crate) enum Action {
     },
     /// Has container names and images.
     SetImage(Vec<Assignment>),
+    SetSelector(Vec<Assignment>),
     SetEnv {
         containers: String,
         changes: Vec<Assignment>,
@@ -137,7 +140,7 @@ impl Edit {
     }
 
     pub(crate) fn only_prints(&self) -> bool {
-        self.dry_run.is_some() || matches!(self.action, Action::History(_))
+        self.dry_run.is_some() || matches!(self.action, Action::History(_) | Action::Export)
     }
 
     pub(crate) fn needs_api(&self) -> bool {

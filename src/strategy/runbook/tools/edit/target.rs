@@ -50,6 +50,8 @@ impl ApiKind {
 pub(crate) struct Target {
     /// The value of `--namespace`.
     pub(crate) namespace: Option<String>,
+    /// Applies if neither the flag nor a manifest has a namespace.
+    pub(crate) context_namespace: Option<String>,
     pub(crate) all_namespaces: bool,
     pub(crate) files: Vec<String>,
     /// Kinds and names.

@@ -49,6 +49,22 @@ pub(crate) fn parse(words: &[String]) -> Option<Result<(String, Edit), UsageErro
     Some(Ok((parser.arguments.command_name, edit)))
 }
 
+/// Like [`parse`], for a `kubectl get` that prints the manifests of stored objects.
+pub(crate) fn parse_export(words: &[String]) -> Option<(String, Edit)> {
+    let edit = Edit::new(Action::Export, Target::default());
+    let mut parser = Parser { arguments: CommandArguments::new("kubectl", words), edit };
+    parser.common_flags(words).ok()?;
+    parser.selector().ok()?;
+    let Parser { mut arguments, mut edit } = parser;
+    arguments.take_subcommand(&["get"]).ok()?;
+    edit.target.all_namespaces = arguments.take_bool_flag(&["--all-namespaces", "-A"]).ok()?;
+    let operands = arguments.take_operands(1.., "objects").ok()?;
+    let has_all = edit.target.selector.is_none() && matches!(&operands[..], [kinds] if !kinds.contains('/'));
+    edit.target.add_operands(&operands, has_all).ok()?;
+    let is_plain = edit.dry_run.is_none() && edit.cause.is_none();
+    (is_plain && matches!(edit.output, Some(Output::Yaml | Output::Json))).then_some((arguments.command_name, edit))
+}
+
 fn is_in(list: &str, word: &str) -> bool {
     list.split(' ').any(|known| known == word)
 }
@@ -266,7 +282,15 @@ impl Parser {
     }
 
     fn set(&mut self) -> Result<Action, Stop> {
-        let what = self.arguments.take_subcommand(&["image", "env", "resources"])?;
+        let what = self.arguments.take_subcommand(&["image", "env", "resources", "selector"])?;
+        if what == "selector" {
+            let mut operands = self.arguments.take_operands(2.., "a Service and KEY=VALUE[,KEY=VALUE]")?;
+            let text = operands.pop().unwrap_or_default().replace("==", "=");
+            self.edit.target.add_operands(&operands, false)?;
+            let pairs = text.split(',').map(|pair| assignment(pair.trim()).filter(|(_, value)| value.is_some()));
+            let pairs: Option<_> = pairs.collect();
+            return Ok(Action::SetSelector(pairs.ok_or("a Service's selector has only KEY=VALUE terms")?));
+        }
         if what == "image" {
             let images = self.assignments()?;
             let missing = "at least one image update is required";
@@ -303,8 +327,8 @@ impl Parser {
         let operands = self.arguments.take_operands(0.., "objects")?;
         let is_kind = matches!(&operands[..], [word] if ApiKind::find(word).is_some());
         self.edit.target.add_operands(&operands, is_kind && self.edit.target.selector.is_none())?;
-        if !is_undo && (revision > 0) != matches!(self.edit.output, Some(Output::Yaml | Output::Json)) {
-            let help = "use both flags, as in `--revision=2 -o yaml`, or neither";
+        if !is_undo && self.edit.output.is_some_and(|output| (revision > 0) == (output == Output::Name)) {
+            let help = "write `--revision=2 -o yaml`, or remove -o";
             return Err(UsageError::new("this form of `kubectl rollout history` is not supported", help).into());
         }
         Ok(if is_undo { Action::Undo(revision) } else { Action::History(revision) })

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use super::drain::duration_from_seconds_flag;
+use super::fields::FieldSelector;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
 use crate::strategy::machinery::parts::WATCH_POLL;
@@ -24,6 +25,7 @@ pub(crate) struct DeleteCommand {
     pub(super) selection: ObjectSelection,
     /// Overrides the pods' grace period. Zero removes a Pod object at once.
     pub(super) grace_period: Option<Span>,
+    fields: FieldSelector,
     waits: bool,
     timeout: Option<Span>,
     ignores_missing: bool,
@@ -43,8 +45,14 @@ pub(super) fn parse_delete(arguments: &mut CommandArguments, namespace: String) 
     let timeout = arguments.take_duration_flag(&["--timeout"])?.filter(|timeout| !timeout.is_zero());
     let (ignores_missing, has_all) =
         (arguments.take_bool_flag(&["--ignore-not-found"])?, arguments.take_bool_flag(&["--all"])?);
-    let selection = ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod])?.require_target(has_all)?;
-    Ok(DeleteCommand { selection, grace_period: grace, waits, timeout, ignores_missing })
+    let fields = arguments.take_flag_value(&["--field-selector"])?.unwrap_or_default();
+    let fields = FieldSelector::parse(&fields, &[ResourceKind::Pod])?;
+    let selection = ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod])?;
+    if !fields.is_empty() && (has_all || !selection.names.is_empty()) {
+        return Err(UsageError::new("--field-selector cannot be combined with names or --all", "remove one of them"));
+    }
+    let selection = selection.require_target(has_all || !fields.is_empty())?;
+    Ok(DeleteCommand { selection, grace_period: grace, fields, waits, timeout, ignores_missing })
 }
 
 /// The length of the random suffix in a pod's name. Source: kubernetes apiserver pkg/storage/names, `randomLength`.
@@ -57,7 +65,10 @@ fn has_random_pod_name_suffix(pod_name: &str) -> bool {
 impl DeleteCommand {
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         self.selection.refuse_static_pods(context)?;
-        let pods = self.selection.existing_pods(context)?;
+        let pods = self.selection.existing_pods(&self.fields, context)?;
+        if pods.is_empty() && !self.fields.is_empty() {
+            context.print("No resources found");
+        }
         if self.selection.names.iter().any(|name| has_random_pod_name_suffix(name))
             && self.selection.pods(context).is_err()
         {

@@ -2,8 +2,10 @@
 //!
 //! Source: kubectl `pkg/cmd/drain/drain.go`. A failed cordon is printed but does not change the exit code.
 
-use super::selection::find_nodes;
-use crate::base::{Collect, Span};
+use serde_json::{Value as Json, json};
+
+use super::selection::{ObjectSelection, ResourceKind, find_nodes};
+use crate::base::{Collect, DynSort, Span};
 use crate::config::selector::Selector;
 use crate::strategy::drain::command::{DrainCommand, Progress, Verb, drain_continues};
 use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait};
@@ -11,11 +13,11 @@ use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
-use crate::strategy::runbook::tools::node_list;
+use crate::strategy::runbook::tools::{harmless, node_list};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::spec::{AppSpec, PodController};
-use crate::world::store::ApiError;
+use crate::world::store::{ApiError, Phase};
 
 /// The former name of `--delete-emptydir-data`.
 const LOCAL_DATA_FLAG: &str = "--delete-local-data";
@@ -38,6 +40,31 @@ pub(crate) struct CordonOrDrainCommand {
     pub(crate) selector: Option<Selector>,
     verb: Verb,
     has_local_data_flag: bool,
+    mode: Mode,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Mode {
+    Plain,
+    DryRun,
+    /// `kubectl patch node`.
+    Patch,
+}
+
+/// Parses a `kubectl patch node` that cordons or uncordons.
+pub(super) fn parse_patch(arguments: &mut CommandArguments) -> Result<CordonOrDrainCommand, UsageError> {
+    let text = arguments.take_flag_value(&["--patch", "-p"])?.unwrap_or_default();
+    let merges = matches!(arguments.take_flag_value(&["--type"])?.as_deref(), None | Some("merge" | "strategic"));
+    let patch: Json = serde_json::from_str(&text).unwrap_or_default();
+    let value = patch["spec"]["unschedulable"].as_bool();
+    let nodes = ObjectSelection::parse(arguments, String::new(), &[ResourceKind::Node])?.names;
+    if !merges || nodes.is_empty() || patch != json!({"spec": {"unschedulable": value}}) {
+        let help = "use `kubectl cordon`, `uncordon`, `label` or `taint`";
+        return Err(UsageError::new("this `kubectl patch` is not supported for nodes", help));
+    }
+    let (verb, name) = if value == Some(true) { (Verb::Cordon, "cordon") } else { (Verb::Uncordon, "uncordon") };
+    arguments.command_name = format!("kubectl {name}");
+    Ok(CordonOrDrainCommand { nodes, selector: None, verb, has_local_data_flag: false, mode: Mode::Patch })
 }
 
 pub(super) fn parse_drain(arguments: &mut CommandArguments, verb: &str) -> Result<CordonOrDrainCommand, UsageError> {
@@ -47,11 +74,23 @@ pub(super) fn parse_drain(arguments: &mut CommandArguments, verb: &str) -> Resul
         "uncordon" => Verb::Uncordon,
         _ => Verb::Cordon,
     };
+    arguments.imply("--dry-run", "client");
+    let mode = match arguments.take_flag_value(&["--dry-run"])?.as_deref() {
+        None | Some("none" | "false") => Mode::Plain,
+        Some("client" | "true") => Mode::DryRun,
+        Some(other) => {
+            let help = "use --dry-run=client, and `kubectl get pdb -A` for the allowed disruptions";
+            return Err(UsageError::new(format!("`--dry-run={other}` is not supported for nodes"), help));
+        }
+    };
     let selector = node_list::take_selector(arguments)?.filter(|selector| !selector.is_empty());
     let count = if selector.is_some() { 0..=0 } else { 1..=usize::MAX };
     let operands = arguments.take_operands(count, "either the names of nodes or a selector")?;
     let nodes = operands.iter().map(|name| name.strip_prefix("node/").unwrap_or(name).to_owned()).collect_vec();
-    Ok(CordonOrDrainCommand { nodes, selector, verb, has_local_data_flag: local_data.is_some() })
+    if mode == Mode::DryRun {
+        harmless::DRY_RUN.clone_into(&mut arguments.command_name);
+    }
+    Ok(CordonOrDrainCommand { nodes, selector, verb, has_local_data_flag: local_data.is_some(), mode })
 }
 
 /// Converts a kubectl flag's value in seconds to a duration. `None` if the flag is absent or negative.
@@ -75,13 +114,13 @@ fn parse_drain_flags(arguments: &mut CommandArguments, deletes_local_data: bool)
 }
 
 impl CordonOrDrainCommand {
-    /// The flags of a drain. `None` for `cordon` and `uncordon`.
+    /// The flags of a drain. `None` for `cordon`, `uncordon` and a dry run.
     pub(super) const fn settings(&self) -> Option<&DrainSettings> {
-        if let Verb::Drain(settings) = &self.verb { Some(settings) } else { None }
+        if let (Verb::Drain(settings), Mode::Plain) = (&self.verb, self.mode) { Some(settings) } else { None }
     }
 
     pub(super) fn drains(&self) -> bool {
-        matches!(self.verb, Verb::Drain(_))
+        self.settings().is_some()
     }
 
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
@@ -92,14 +131,47 @@ impl CordonOrDrainCommand {
             return Err(CommandError::new(format!("error: unknown flag: {LOCAL_DATA_FLAG}")).with_suggested_fix(fix));
         }
         let selected = self.selector.as_ref().map(|selector| node_list::select_now(selector, context)).transpose()?;
-        let command = DrainCommand::new(self.verb, find_nodes(selected.as_ref().unwrap_or(&self.nodes), context)?);
-        still_running(Running { verb: self.verb, command, output: None, failure: None })
+        let nodes = find_nodes(selected.as_ref().unwrap_or(&self.nodes), context)?;
+        if self.mode == Mode::DryRun {
+            return self.preview(&nodes, context).map(|()| None);
+        }
+        let command = DrainCommand::new(self.verb, nodes);
+        still_running(Running { verb: self.verb, mode: self.mode, command, output: None, failure: None })
+    }
+
+    /// `--dry-run=client`, which applies the drain filters and ignores PDBs.
+    fn preview(&self, nodes: &[NodeId], context: &mut CommandContext<'_, '_, '_>) -> CommandExitResult {
+        let seen = context.turn.seen;
+        let cordons = !matches!(self.verb, Verb::Uncordon);
+        let verb = if cordons { "cordoned" } else { "uncordoned" };
+        for &node in nodes {
+            let already = if seen.store().nodes().now(node).unschedulable == cordons { "already " } else { "" };
+            context.print(format!("node/{} {already}{verb} (dry run)", context.node_name(node)));
+        }
+        let Verb::Drain(settings) = self.verb else { return Ok(()) };
+        let mut result = Ok(());
+        for &node in nodes {
+            let output = DrainOutput { node, settings, pods: None, blocked: Vec::new() };
+            let mut errors = seen.pods_on(node).iter().filter_map(|pod| output.rejection(*pod, context)).collect_vec();
+            errors.dyn_sort_by_key(|error| error.rejected_pod().map(|(why, _)| why));
+            if !errors.is_empty() {
+                let failure = output.report_failure(&DrainResult { pods: 0, retries429: 0, errors }, context);
+                result = result.and(Err(failure));
+                continue;
+            }
+            for pod in output.list_pods(context) {
+                context.print(format!("evicting pod {} (dry run)", context.qualified_pod_name(pod)));
+            }
+            context.print(format!("node/{} drained (dry run)", context.node_name(node)));
+        }
+        result
     }
 }
 
 #[derive(Clone, Debug)]
 struct Running {
     verb: Verb,
+    mode: Mode,
     command: DrainCommand,
     output: Option<DrainOutput>,
     /// The error of the first node that could not be drained.
@@ -112,6 +184,13 @@ impl RunningCommand for Running {
         let verb = if cordons { "cordon" } else { "uncordon" };
         loop {
             match self.command.step(context.turn) {
+                Progress::Unchanged(node) if self.mode == Mode::Patch => {
+                    context.print(format!("node/{} patched (no change)", context.node_name(node)));
+                }
+                Progress::Patched(node, result) if self.mode == Mode::Patch => match result {
+                    Ok(()) => context.print(format!("node/{} patched", context.node_name(node))),
+                    Err(error) => self.failure = Some(CommandError::from_api_error(error)),
+                },
                 Progress::Unchanged(node) => {
                     context.print(format!("node/{} already {verb}ed", context.node_name(node)));
                 }
@@ -178,6 +257,15 @@ impl DrainOutput {
         if self.pods.is_some() {
             return;
         }
+        let pods = self.list_pods(context);
+        for pod in pods.iter().filter(|_| !self.settings.past_budgets) {
+            context.print(format!("evicting pod {}", context.qualified_pod_name(*pod)));
+        }
+        self.pods = Some(pods);
+    }
+
+    /// Prints the warnings, and returns the pods to evict.
+    fn list_pods(&self, context: &mut CommandContext<'_, '_, '_>) -> Vec<PodId> {
         let seen = context.turn.seen;
         let on_node = seen.pods_on(self.node).iter().copied();
         for (applies, warning) in KUBECTL_DRAIN_WARNINGS {
@@ -187,11 +275,22 @@ impl DrainOutput {
                 context.print(format!("Warning: {warning}: {}", names.join(", ")));
             }
         }
-        let pods = on_node.filter(|pod| !seen.is_of_daemon_set(*pod)).collect_vec();
-        for pod in pods.iter().filter(|_| !self.settings.past_budgets) {
-            context.print(format!("evicting pod {}", context.qualified_pod_name(*pod)));
+        on_node.filter(|pod| !seen.is_of_daemon_set(*pod)).collect_vec()
+    }
+
+    /// Why the drain's flags do not allow it to remove the pod.
+    fn rejection(&self, pod: PodId, context: &CommandContext<'_, '_, '_>) -> Option<DrainError> {
+        let seen = context.turn.seen;
+        let app = &seen.spec.apps[seen.store().pods().template(pod)];
+        if seen.is_of_daemon_set(pod) {
+            (!self.settings.ignore_daemonsets).then_some(DrainError::DaemonSet(pod))
+        } else if matches!(seen.store().pods().now(pod).phase, Phase::Succeeded | Phase::Failed) {
+            None
+        } else if app.local_data && !self.settings.delete_emptydir_data {
+            Some(DrainError::LocalData(pod))
+        } else {
+            (app.keeper == PodController::Nobody && !self.settings.force).then_some(DrainError::Unmanaged(pod))
         }
-        self.pods = Some(pods);
     }
 
     fn print_blocked(&mut self, drain: &Drain, context: &mut CommandContext<'_, '_, '_>) {

@@ -7,6 +7,7 @@ mod drain;
 mod events;
 mod fields;
 mod get;
+pub(crate) mod help;
 mod items;
 mod jsonpath;
 mod kinds;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 use super::arguments::{CommandArguments, UsageError};
 use super::edit::Edit;
 use crate::base::Collect;
+use crate::config::labels::is_label_value;
 use crate::config::selector::Selector;
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, oldest_api_server_version};
 use crate::strategy::runbook::context::{CommandContext, CommandStartResult};
@@ -57,12 +59,25 @@ pub(super) fn parse_kubectl(arguments: &mut CommandArguments) -> Result<KubectlC
         "delete" => KubectlCommand::Delete(delete::parse_delete(arguments, namespace)?),
         "rollout" => KubectlCommand::Rollout(rollout::parse_rollout(arguments, namespace)?),
         "wait" => KubectlCommand::Wait(wait::parse_wait(arguments, namespace)?),
-        verb @ ("label" | "taint" | "patch") => KubectlCommand::Nodes(nodes::parse(arguments, verb)?),
+        "patch" => KubectlCommand::CordonOrDrain(Box::new(drain::parse_patch(arguments)?)),
+        verb @ ("label" | "taint") => KubectlCommand::Nodes(nodes::parse(arguments, verb)?),
         verb @ ("cordon" | "uncordon" | "drain") => {
             KubectlCommand::CordonOrDrain(Box::new(drain::parse_drain(arguments, verb)?))
         }
         verb => return Err(UsageError::new(format!("`{verb}` must follow `kubectl`"), "put the flags after it")),
     })
+}
+
+/// The namespace in the arguments of `kubectl config set-context`.
+pub(crate) fn context_namespace(words: &[String]) -> Result<String, UsageError> {
+    let mut arguments = CommandArguments::new(super::harmless::SET_CONTEXT, words);
+    let namespace = arguments.take_flag_value(&["--namespace", "-n"])?;
+    let is_current = arguments.take_bool_flag(&["--current"])? && arguments.expect_end().is_ok();
+    let Some(namespace) = namespace.filter(|name| is_current && is_label_value(name)) else {
+        let help = "write `kubectl config set-context --current --namespace=NAME`";
+        return Err(UsageError::new("this form of `kubectl config set-context` is not supported", help));
+    };
+    Ok(if namespace.is_empty() { DEFAULT_NAMESPACE.to_owned() } else { namespace })
 }
 
 impl KubectlCommand {

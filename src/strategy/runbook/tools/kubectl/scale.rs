@@ -36,6 +36,7 @@ pub(super) fn mirror(action: Action, selection: &ObjectSelection) -> Edit {
     let kind = selection.resource.kind();
     let target = Target {
         namespace: selection.namespace.clone(),
+        context_namespace: None,
         all_namespaces: selection.namespace.is_none(),
         files: Vec::new(),
         names: selection.names.iter().map(|name| (kind, name.clone())).collect(),

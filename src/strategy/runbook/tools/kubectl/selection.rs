@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use super::fields::FieldSelector;
 use super::items::{self, Item, Source};
 pub(super) use super::kinds::ResourceKind;
 use super::partial::{GAP, knows, pairs};
@@ -288,8 +289,14 @@ impl ObjectSelection {
     }
 
     /// Like [`ObjectSelection::pods`], but skips the names that no pod has.
-    pub(super) fn existing_pods(&self, context: &CommandContext<'_, '_, '_>) -> Result<Vec<PodId>, CommandError> {
-        Ok(pod_ids(&self.targets(context)?.items))
+    pub(super) fn existing_pods(
+        &self,
+        fields: &FieldSelector,
+        context: &CommandContext<'_, '_, '_>,
+    ) -> Result<Vec<PodId>, CommandError> {
+        let mut items = self.targets(context)?.items;
+        items.retain(|item| fields.matches(|field| field.of_item(item, context)));
+        Ok(pod_ids(&items))
     }
 }
 
