@@ -3,6 +3,8 @@
 //! A session appends each command to a runbook, and simulates that with the same seed from a checkpoint within the
 //! previous command. So a saved session gives the same figures, and can be proved like any other runbook.
 
+mod lookup;
+
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -182,7 +184,7 @@ impl Session {
         }
         let statements = Typed::split(&input).ok_or(SessionError::Incomplete)?;
         // Parse all the statements first, so that none is simulated if any of them is invalid.
-        if statements.len() > 1 {
+        if statements.len() > 1 && statements.iter().all(|statement| statement.lookups().is_empty()) {
             self.extended(&input)?;
         }
         let mut reply = SessionReply {
@@ -226,6 +228,10 @@ impl Session {
         reply: &mut SessionReply,
         stop: &AtomicBool,
     ) -> Result<bool, SessionError> {
+        if let Some(failed) = self.look_up(&mut typed, stop)? {
+            reply.commands.push(failed);
+            return Ok(false);
+        }
         let (mut text, mut trial) = self.attempt(&typed, stop)?;
         let shown = trial.new_commands().cloned().collect_vec();
         let acted = trial.count_actions();
@@ -375,6 +381,12 @@ impl Session {
     #[cfg_attr(not(feature = "cli"), allow(dead_code))]
     pub(crate) fn objects(&mut self) -> Result<&Objects, SessionError> {
         self.status(&AtomicBool::new(false))?;
+        let steps = &self.kept.runbook.steps;
+        // The planner passes over `scale` and `rollout restart` unless another command needs the API server.
+        if steps.iter().any(|it| it.action.as_edit().is_some()) && !steps.iter().any(|it| it.needs_preparing()) {
+            let text = format!("kubectl create namespace unused --dry-run=client\n{}", self.runbook());
+            self.kept.planner.prepare(self.cluster.with_verbatim_runbook(RUNBOOK_NAME_IN_ERRORS, &text, None)?)?;
+        }
         Ok(self.kept.planner.objects())
     }
 

@@ -1,5 +1,7 @@
 //! The syntax of Kubernetes labels and DNS subdomains.
 
+pub(crate) const EXCLUSION_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
+
 /// Lengths in bytes. Source: the messages of kube-apiserver 1.34.
 const MAX_SUBDOMAIN_LEN: usize = 253;
 const MAX_LABEL_LEN: usize = 63;

@@ -54,6 +54,7 @@ pages! {
     invariants, "docs/" "invariants", "state your own limits, in TOML or in Rust";
     strategies, "docs/" "strategies", "upgrade tools and custom procedures";
     runbooks, "docs/" "runbooks", "simulate your own commands, from a file or a shell";
+    kubectl, "docs/" "kubectl", "read and change objects; a drain and PDB tutorial";
     #[cfg(any(not(doctest), feature = "proptest"))]
     library, "docs/" "library", "the Rust API and property tests";
     labs, "docs/" "labs", "exercises, a syllabus, and how to write a lab";

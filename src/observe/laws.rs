@@ -140,6 +140,7 @@ pub const COMPLETION: &str = "completion";
 pub(crate) const BUDGET: &str = "budget";
 /// Name of the invariant that no task is killed.
 pub(crate) const TASKS: &str = "task-completion";
+pub(crate) const ROLLOUT_PROGRESS: &str = "rollout-progress";
 
 /// The findings of the whole cluster that can be accepted, each with its invariant. Leaving out any other invariant
 /// would hide the findings of workloads, or the rest of the upgrade.
@@ -259,7 +260,7 @@ pub static CATALOG: &[BuiltinInvariant] = &[
     },
     BuiltinInvariant {
         entry: invariant_catalog_entry(
-            "rollout-progress",
+            ROLLOUT_PROGRESS,
             "No Deployment rollout exceeds its `progressDeadlineSeconds` without making progress.",
             "When a Deployment rollout exceeds its progress deadline, Kubernetes only reports it in the Deployment's \
              Progressing condition. It does not roll back, and the old pods keep serving.",

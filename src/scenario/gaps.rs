@@ -14,7 +14,7 @@ use crate::scenario::settings::key::{Shape, keys, optional, required};
 /// The key that lists the input which the import did not use.
 pub(super) const UNUSED_KEY: &str = "unused";
 /// The key that says what the verdict does not cover.
-pub(super) const LEFT_OUT_KEY: &str = "left_out";
+pub(crate) const LEFT_OUT_KEY: &str = "left_out";
 
 keys! { pub(super) static ACCEPTANCE_KEYS = [
     ACCEPT = optional("accept", Shape::List(&Shape::Text)).about(

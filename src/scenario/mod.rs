@@ -15,7 +15,7 @@ mod cloud;
 mod context;
 mod custom_definitions;
 mod cutover;
-mod gaps;
+pub(crate) mod gaps;
 pub mod grid;
 pub(crate) mod guesses;
 pub(crate) mod ids;
@@ -57,8 +57,8 @@ pub use load::{
     Scenario, ScenarioError, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved,
 };
 pub(crate) use load::{parse_imported, table_hash_hex};
-pub(crate) use runbook::RunbookFile;
 pub(crate) use manifests::{Manifests, NodeMarks};
+pub(crate) use runbook::RunbookFile;
 pub use scale_traffic::scaled_load_overrides;
 pub use schema::schema;
 pub use upgrade::actors::BackgroundActor;

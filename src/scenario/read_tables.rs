@@ -302,7 +302,8 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let operators = operators::resolve_operators(&apps, webhooks.eviction_hooks, &mut spec, &layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
-    let mut ext = SpecExtension { layout, plane, operators, network, revisions, ..base_extension(&ctx, &cluster, &apps) };
+    let mut ext =
+        SpecExtension { layout, plane, operators, network, revisions, ..base_extension(&ctx, &cluster, &apps) };
     services::resolve(&apps, &spec, &mut ext, problems);
     verdict_settings.unstate_guessed_sigterm(&spec, &mut ext);
     ext.plane.distant_zones = etcd::resolve_zones(&cluster.distant_zones, &spec, &ext.layout, problems);

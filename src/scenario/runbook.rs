@@ -8,8 +8,8 @@ use super::upgrade::fault::{self, Targets};
 use super::upgrade::strategy;
 use crate::base::Collect;
 use crate::config::{
-    Diagnostic, Diagnostics, InputLocation, Key, Override, Reader, SettingValues, SourceId, Sources, Table, TextSpan, Value,
-    ValueKind, code,
+    Diagnostic, Diagnostics, InputLocation, Key, Override, Reader, SettingValues, SourceId, Sources, Table, TextSpan,
+    Value, ValueKind, code,
 };
 use crate::fault::FaultSpec;
 use crate::scenario::context::ReadContext;
@@ -161,7 +161,12 @@ fn diagnostic(message: &str, help: &str) -> Diagnostic {
 }
 
 /// Reports each error at its line of the runbook in `strategy`.
-fn report(errors: Vec<(usize, Diagnostic)>, strategy: &SettingValues, sources: Option<&mut Sources>, problems: &Diagnostics) {
+fn report(
+    errors: Vec<(usize, Diagnostic)>,
+    strategy: &SettingValues,
+    sources: Option<&mut Sources>,
+    problems: &Diagnostics,
+) {
     let file = strategy.text(RUNBOOK_FILE_SETTING_KEY);
     let text = strategy.text(RUNBOOK_COMMANDS_SETTING_KEY);
     let source = sources.filter(|_| !errors.is_empty()).map(|sources| sources.add(file, text));

@@ -80,7 +80,7 @@ pub(super) fn append_root_causes(blocker_message: String, stop: &StopCauses, wor
 }
 
 /// Describes the first unschedulable pod of these workloads.
-fn describe_first_pending_pod(apps: impl Iterator<Item = AppId>, world: &World) -> Option<String> {
+pub(super) fn describe_first_pending_pod(apps: impl Iterator<Item = AppId>, world: &World) -> Option<String> {
     let mut pods = apps.flat_map(|app| world.store().pods_of(app).iter().copied());
     let (pod, why) = pods.find_map(|pod| Some((pod, world.why_pending(pod)?)))?;
     Some(format!("pod {} is Pending: {why}", world.store().pod_label(pod, world.spec())))

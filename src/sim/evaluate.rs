@@ -15,7 +15,7 @@ use super::result::workloads::ProblemsByWorkload;
 use super::result::worst::Worst;
 use super::simulation::{Simulation, SimulationLimitReached};
 use super::undecided::{cutover_question, endless_harm_reason, has_unfinished_harm, unfinished_reasons};
-use super::{deadlock, end_state, evidence, preflight, rollback};
+use super::{blocker, deadlock, end_state, evidence, preflight, rollback};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
@@ -307,6 +307,13 @@ fn violated_invariants(
             scenario.accept_list.covers(app, Severity::Outage)
         }),
         laws::TASKS => laws::check_tasks(&evidence, |app| scenario.accept_list.covers_tasks(app)),
+        laws::ROLLOUT_PROGRESS => {
+            let mut stall = (law.judge)(&evidence, objective)?;
+            let app = run.statistics.stalled.first().map(|(app, _)| *app);
+            let pending = blocker::describe_first_pending_pod(app.into_iter(), &run.world);
+            stall.message.extend(pending.map(|pending| format!(", because {pending}")));
+            Some(stall)
+        }
         _ => (law.judge)(&evidence, objective),
     };
     let mut reasons = asked

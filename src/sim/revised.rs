@@ -5,11 +5,14 @@ use std::sync::Arc;
 
 use super::result::workloads::{ObservedWorkloadProblems, ProblemsByWorkload, RevisedState};
 use super::simulation::Simulation;
-use crate::base::{Collect, Time};
+use crate::base::{Collect, Span, Time};
 use crate::scenario::Scenario;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::Fact;
 use crate::world::spec::{AppExtension, AppSpec, Spec, SpecExtension};
+
+/// Harm that begins this soon after an object is created again is still due to its deletion. An estimate.
+const REMOVAL_LAG: Span = Span::secs(2);
 
 /// `None` if no command had changed anything by then.
 pub(super) fn state_at_harm(run: &Simulation, app: AppId, evidence: &ObservedWorkloadProblems) -> Option<RevisedState> {
@@ -21,13 +24,14 @@ pub(super) fn state_at_harm(run: &Simulation, app: AppId, evidence: &ObservedWor
     let first = first.filter(|_| !lasts);
     let at = first.map_or(Time::NEVER, |event| event.at);
 
-    let mut state = RevisedState::unchanged(app, run.world.spec().apps[app].replicas);
+    let mut state = RevisedState::unchanged(app);
     for &(index, since) in store.revision_log().iter().filter(|(_, since)| *since <= at) {
         state.revisions.push(index);
         for change in store.ext().revisions.steps[index].apps.iter().filter(|change| change.app == app) {
-            state.replicas = change.replicas.unwrap_or(state.replicas);
-            state.is_deleted = change.exists.map_or(state.is_deleted, |exists| !exists);
-            state.is_unselected = change.is_selected.map_or(state.is_unselected, |is_selected| !is_selected);
+            state.replicas = change.replicas.or(state.replicas);
+            let counts = |is_back: &bool| !is_back || since + REMOVAL_LAG <= at;
+            state.is_deleted = change.exists.filter(counts).map_or(state.is_deleted, |exists| !exists);
+            state.is_unselected = change.is_selected.filter(counts).map_or(state.is_unselected, |it| !it);
             if let Some((_, template)) = change.template {
                 state.template = template;
                 state.rolled_out_at = Some(since);
@@ -35,7 +39,7 @@ pub(super) fn state_at_harm(run: &Simulation, app: AppId, evidence: &ObservedWor
         }
     }
     if let Some((replicas, _)) = run.statistics.apps[app].scaled.filter(|(_, scaled)| scaled.at <= at) {
-        state.replicas = replicas;
+        state.replicas = Some(replicas);
     }
     if let Some(pod) = first.and_then(|event| failing_pod(event.fact)).filter(|pod| store.pods().app(*pod) == app) {
         state.template = store.pods().template(pod);
@@ -78,7 +82,7 @@ impl Scenario {
 fn adopt_template(app: AppId, state: &RevisedState, spec: &mut Spec, ext: &mut SpecExtension) {
     let AppSpec { name, service, balancer, router, volume, hpa, rollout, restart_at, .. } = spec.apps[app].clone();
     let restart_at = state.rolled_out_at.map(|at| at.since(Time::ZERO)).or(restart_at);
-    let replicas = state.replicas;
+    let replicas = state.replicas.unwrap_or(spec.apps[app].replicas);
     let pods = spec.apps[state.template].clone();
     spec.apps[app] = AppSpec { name, replicas, service, balancer, router, volume, hpa, rollout, restart_at, ..pods };
     let AppExtension { lameduck, shutdown_timeout, containers, .. } = ext.app(state.template).clone();

@@ -267,7 +267,10 @@ pub(super) fn pods_to_reschedule(node: NodeId, cluster_view: &ReportedState<'_>)
 
 /// Returns the workload of each of the [`pods_to_reschedule`].
 pub(super) fn apps_of_pods_to_reschedule(node: NodeId, cluster_view: &ReportedState<'_>) -> Vec<AppId> {
-    pods_to_reschedule(node, cluster_view).into_iter().map(|pod| cluster_view.store().pods().template(pod)).collect_vec()
+    pods_to_reschedule(node, cluster_view)
+        .into_iter()
+        .map(|pod| cluster_view.store().pods().template(pod))
+        .collect_vec()
 }
 
 /// Returns the unscheduled pods that a new node could help. It cannot help a DaemonSet's pod or one with a local

@@ -65,6 +65,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("own-pods.json", 37, "no-pre-stop-repaired holds"),
         ("lasting-taint.json", 38, "no-pre-stop-repaired holds"),
         ("silent-kill.json", 39, "no-pre-stop-repaired holds"),
+        ("late-deadline.json", 40, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)

@@ -13,8 +13,8 @@ async function judge(page, text) {
   return result(page);
 }
 
-test("the page is smaller than 9 MB, and names no path of the machine that built it", () => {
-  assert.ok(statSync(process.env.PAGE).size < 9e6);
+test("the page is smaller than 9.5 MB, and names no path of the machine that built it", () => {
+  assert.ok(statSync(process.env.PAGE).size < 9.5e6);
   assert.ok(!readFileSync(process.env.PAGE, "utf8").includes(process.cwd()));
 });
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value as Json, json};
 
 use super::json::{annotate, annotation, at, entries, entry, fill, from_yaml, place, remove, set, text, to_yaml};
-use super::store::{adopt, namespace};
+use super::store::namespace;
 use crate::base::{Collect, VecSet};
 use crate::import::Options;
 use crate::import::checks::{damaged_objects, duplicates};
@@ -29,6 +29,7 @@ pub(super) struct Background(Json);
 impl Background {
     fn describe(files: &InputFiles, objects: &[Object<'_>]) -> Json {
         let mut json = json!({"kind": BACKGROUND_KIND, "namespace": files.assumed_namespace});
+        json["has_nodes"] = objects.iter().any(|object| object.kind == Kind::Node).into();
         let writable: BTreeSet<_> = objects.iter().filter(|it| is_writable(it)).map(key_of).collect_plain();
         for object in objects.iter().filter(|object| !is_writable(object)) {
             let is_owned = deployment_of(object).is_some_and(|owner| writable.contains(&owner));
@@ -39,6 +40,8 @@ impl Background {
             if !object.is_exported_from_cluster() {
                 let file = files.digests.get(&object.yaml.file_index).map(ToString::to_string);
                 json["digests"][key_of(object).to_string()] = json!([file, digest(from_yaml(object.yaml))]);
+            } else if !is_owned && !is_derived {
+                json["digests"][key_of(object).to_string()] = false.into();
             }
         }
         json
@@ -58,6 +61,15 @@ impl Background {
     /// An object of another kind in the namespace, whose deletion would affect the simulation.
     pub(super) fn resident(&self, namespace: &str) -> Option<&str> {
         self.0["residents"][namespace].as_str()
+    }
+
+    /// Whether the input has the object, as a manifest or as an export.
+    pub(super) fn knows(&self, key: &ObjectKey) -> bool {
+        !self.0["digests"][key.to_string()].is_null()
+    }
+
+    pub(super) fn has_nodes(&self) -> bool {
+        self.0["has_nodes"] == true
     }
 
     pub(super) fn has(&self, key: &ObjectKey) -> bool {
@@ -154,8 +166,8 @@ pub(crate) fn with_objects(files: &InputFiles, objects: &Objects) -> InputFiles 
     let mut dropped = Vec::new();
     for object in given.iter().filter(|it| stored_kind(it.api_version, it.kind_name).is_some()) {
         let key = key_of(object);
-        let is_fixed = !is_writable(object) || object.kind == Kind::Namespace;
-        if is_fixed || objects.get(&key).is_some_and(|new| is_same(object, new)) {
+        // An unchanged object is replaced too, or its defaults would count as a part of its first change.
+        if !is_writable(object) || object.kind == Kind::Namespace {
             kept.insert(key);
         } else {
             dropped.push(object.definition());
@@ -177,11 +189,6 @@ pub(crate) fn with_objects(files: &InputFiles, objects: &Objects) -> InputFiles 
     }
     copy.documents.extend(added);
     copy
-}
-
-/// Both get the defaults of the newest version, which include those of any other.
-fn is_same(object: &Object<'_>, stored: &Json) -> bool {
-    adopt(to_json(object), u16::MAX) == adopt(stored.clone(), u16::MAX)
 }
 
 /// Such a Namespace may stand for one whose labels are unknown, so the import must not read it.

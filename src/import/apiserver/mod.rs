@@ -25,7 +25,7 @@ pub(crate) use self::merge::merge_patch_between;
 use self::store::Store;
 use crate::base::Version;
 use crate::strategy::runbook::edit::{Action, Edit};
-use crate::strategy::runbook::{Objects, Reply, UsageError};
+use crate::strategy::runbook::{ObjectKey, Objects, Reply, UsageError};
 
 const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
@@ -48,6 +48,15 @@ impl ApiServer {
 
     pub(crate) fn objects(&self) -> &Objects {
         &self.store.objects
+    }
+
+    /// Whether the input has this object, whose kind kubectl cannot change.
+    pub(crate) fn has_input(&self, key: &ObjectKey) -> bool {
+        self.background.knows(key)
+    }
+
+    pub(crate) fn has_nodes(&self) -> bool {
+        self.background.has_nodes()
     }
 
     /// Runs a command. Like kubectl, it goes on to the next object after an error.

@@ -15,7 +15,47 @@ use crate::scenario::prepared::{EXISTS, REPLICAS, REVISION, ROLLOUT, TEMPLATE};
 use crate::strategy::runbook::ObjectKey;
 
 /// The keys of a workload that the model reads for each pod, so that they can differ between templates.
-const POD_KEYS: &[&str] = &["container", "cpu", "critical", "do_not_disrupt", "grace", "host_network", "host_port", "host_ports", "lameduck", "lameduck_fails_readiness", "liveness", "local_data", "max_skew", "memory", "node_selector", "node_taints_policy", "on_sigterm", "pod_affinity", "pod_anti_affinity", "pool", "pre_stop", "pre_stop_kind", "preempts", "preferred_spread", "priority", "probed", "reaction", "readiness", "safe_to_evict", "shutdown_timeout", "sidecar", "spread", "start_up", "startup", "task_time", "tolerations", "topology_spread", "unready_at_stop", "warm_up"];
+const POD_KEYS: &[&str] = &[
+    "container",
+    "cpu",
+    "critical",
+    "do_not_disrupt",
+    "grace",
+    "host_network",
+    "host_port",
+    "host_ports",
+    "lameduck",
+    "lameduck_fails_readiness",
+    "liveness",
+    "local_data",
+    "max_skew",
+    "memory",
+    "node_selector",
+    "node_taints_policy",
+    "on_sigterm",
+    "pod_affinity",
+    "pod_anti_affinity",
+    "pool",
+    "pre_stop",
+    "pre_stop_kind",
+    "preempts",
+    "preferred_spread",
+    "priority",
+    "probed",
+    "reaction",
+    "readiness",
+    "safe_to_evict",
+    "shutdown_timeout",
+    "sidecar",
+    "spread",
+    "start_up",
+    "startup",
+    "task_time",
+    "tolerations",
+    "topology_spread",
+    "unready_at_stop",
+    "warm_up",
+];
 /// The keys that are changed in another way, or that describe only the start.
 const SEPARATE_KEYS: &[&str] = &["pdb", "pdb_name", "pods", "replicas", "role", "rollout"];
 /// The keys of workloads whose number of pods the model cannot change by hand.

@@ -3,6 +3,7 @@
 use serde_json::Value as Json;
 
 use crate::base::Collect;
+use crate::config::taint::{Taint, Toleration};
 use crate::strategy::runbook::{ObjectKey, ObjectUse, Objects};
 
 pub(super) const DEPLOYMENT: &str = "Deployment";
@@ -11,7 +12,20 @@ pub(super) const SERVICE: &str = "Service";
 
 /// Whether a workload stands for one of a TOML scenario, whose pods have no manifest.
 pub(super) fn is_stub(workload: &Json) -> bool {
-    workload["spec"]["template"]["spec"].is_null()
+    pod_spec(workload).is_null()
+}
+
+pub(super) fn pod_spec(workload: &Json) -> &Json {
+    &workload["spec"]["template"]["spec"]
+}
+
+pub(super) fn containers(workload: &Json) -> impl Iterator<Item = &Json> {
+    items(&pod_spec(workload)["containers"])
+}
+
+/// Whether the Service's endpoints come from elsewhere than a selector.
+pub(super) fn is_external(service: &Json) -> bool {
+    service["spec"]["type"] == "ExternalName" || service["spec"]["selector"].is_null()
 }
 
 pub(super) fn pod_labels(workload: &Json) -> &Json {
@@ -20,7 +34,8 @@ pub(super) fn pod_labels(workload: &Json) -> &Json {
 
 pub(super) fn selects(service: &Json, workload: &Json) -> bool {
     let Some(selector) = service["spec"]["selector"].as_object().filter(|it| !it.is_empty()) else { return false };
-    service["metadata"]["namespace"] == workload["metadata"]["namespace"]
+    !is_external(service)
+        && service["metadata"]["namespace"] == workload["metadata"]["namespace"]
         && selector.iter().all(|(key, value)| pod_labels(workload)[key] == *value)
 }
 
@@ -31,7 +46,7 @@ pub(super) fn services_of<'o>(workload: &Json, objects: &'o Objects) -> Vec<&'o 
     services.filter(|(_, service)| selects(service, workload)).map(|(key, _)| key).collect_vec()
 }
 
-fn items(list: &Json) -> impl Iterator<Item = &Json> {
+pub(super) fn items(list: &Json) -> impl Iterator<Item = &Json> {
     list.as_array().into_iter().flatten()
 }
 
@@ -43,15 +58,23 @@ pub(super) fn drops_port(old: &Json, new: &Json) -> bool {
 
 fn ports(object: &Json) -> Vec<[&Json; 3]> {
     let served = items(&object["spec"]["ports"]).map(|port| ["port", "targetPort", "protocol"].map(|key| &port[key]));
-    let containers = items(&object["spec"]["template"]["spec"]["containers"]);
-    let declared = containers.flat_map(|container| items(&container["ports"]));
+    let declared = containers(object).flat_map(|container| items(&container["ports"]));
     served.chain(declared.map(|port| ["containerPort", "name", "protocol"].map(|key| &port[key]))).collect_vec()
+}
+
+/// Whether the workload's pods tolerate the taint for a limited time.
+pub(super) fn delays_eviction(workload: &Json, taint: &Taint) -> bool {
+    let text = |value: &Json| value.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
+    let timed = items(&pod_spec(workload)["tolerations"]).filter(|it| it["tolerationSeconds"].is_number());
+    let timed = timed.map(|it| Toleration { key: text(&it["key"]), value: text(&it["value"]), effect: None });
+    taint.effect == "NoExecute" && taint.allows_scheduling(&timed.collect_vec())
 }
 
 /// The object as a scenario stores it.
 pub(super) fn stored(object: &Json, detail: ObjectUse) -> String {
     let mut object = object.clone();
-    let private = [("/metadata", "annotations"), ("/spec/template/metadata", "annotations"), ("/spec/template", "spec")];
+    let private =
+        [("/metadata", "annotations"), ("/spec/template/metadata", "annotations"), ("/spec/template", "spec")];
     for (parent, key) in private.into_iter().filter(|_| detail < ObjectUse::Whole) {
         if let Some(Json::Object(fields)) = object.pointer_mut(parent) {
             fields.remove(key);

@@ -6,6 +6,7 @@
 mod deployments;
 mod draft;
 mod json;
+mod needs;
 mod services;
 mod snapshot;
 mod source;

@@ -6,7 +6,7 @@
 use serde_json::Value as Json;
 
 use super::draft::{Delta, Draft, Effect};
-use super::json::{drops_port, pod_labels, selects, services_of};
+use super::json::{drops_port, is_external, pod_labels, selects, services_of};
 use super::snapshot::{changed_keys, is_same, strings};
 use crate::base::Collect;
 use crate::config::Value;
@@ -15,7 +15,20 @@ use crate::scenario::prepared::{CLIENTS, SELECTED};
 use crate::strategy::runbook::ObjectKey;
 
 /// The keys of a workload that describe its Service and its clients.
-pub(super) const SERVICE_KEYS: &[&str] = &["also_selects", "balancer_controller", "cloud_balancer", "concurrency", "internal_traffic_policy", "l2_announcement", "l2_speaker", "latency", "load_balancer", "publish_not_ready", "service", "traffic"];
+pub(super) const SERVICE_KEYS: &[&str] = &[
+    "also_selects",
+    "balancer_controller",
+    "cloud_balancer",
+    "concurrency",
+    "internal_traffic_policy",
+    "l2_announcement",
+    "l2_speaker",
+    "latency",
+    "load_balancer",
+    "publish_not_ready",
+    "service",
+    "traffic",
+];
 
 fn is_service_guess(row: &Row) -> bool {
     matches!(row.subject, Subject::Clients | Subject::Nested(_)) || SERVICE_KEYS.contains(&row.keys[0])
@@ -62,7 +75,8 @@ impl Draft {
         // Deleting a Service that the runbook has created takes nothing from the clients of the input.
         let has_clients = |service: &ObjectKey| delta.initial.contains_key(service) || delta.new.contains_key(service);
         let lost = old.iter().copied().filter(|service| !new.contains(service) && has_clients(service)).collect_vec();
-        let selects_pods = |service: &Json| delta.new.values().any(|other| selects(service, other));
+        let selects_pods =
+            |service: &Json| is_external(service) || delta.new.values().any(|other| selects(service, other));
         let is_moved = lost.iter().filter_map(|service| delta.new.get(service)).any(|it| selects_pods(it));
         let is_wanted = !new.is_empty() || delta.after.apps.get(key).is_some_and(|it| it.get("traffic").is_some());
 
@@ -78,9 +92,13 @@ impl Draft {
             self.set_clients(&name, true, effect);
         }
 
-        let kept = old.iter().filter(|service| new.contains(service));
-        for service in kept.filter(|service| drops_port(&delta.old[service], &delta.new[service])) {
-            effect.gap(service, "ports", "loses or redirects a port, but ports are not simulated");
+        for service in &new {
+            let earlier = delta.old.get(service).or(delta.initial.get(service));
+            if earlier.is_some_and(|earlier| drops_port(earlier, &delta.new[service])) {
+                effect.gap(service, "ports", "loses or redirects a port, but ports are not simulated");
+            } else if earlier.is_none() && old.is_empty() && !is_added {
+                effect.gap(service, "name", &format!("is new to the clients of {name}, which may not find it"));
+            }
         }
         if drops_port(earlier, workload) {
             effect.gap(key, "ports", "loses a port, but ports are not simulated");
@@ -107,14 +125,16 @@ impl Draft {
         let Some(simulated) = self.app(&name).cloned() else { return };
         let mut keys = changed_keys(before, after);
         keys.retain(|key| SERVICE_KEYS.contains(key) && !is_same(simulated.get(key), after.get(key)));
-        let appeared = delta.new.keys().filter(|key| !delta.old.contains_key(key) && delta.after.apps.contains_key(key));
+        let appeared =
+            delta.new.keys().filter(|key| !delta.old.contains_key(key) && delta.after.apps.contains_key(key));
         let idle = appeared.chain(self.deleted.keys()).cloned().collect_vec();
         let idle = idle.iter().map(|key| self.name_of(key)).collect_vec();
         let [old, new] = [&simulated, after].map(|table| strings(table.get("also_selects")).collect_set());
         let all = old.iter().chain(&new).copied().collect_set();
         let is_harmless = |peer: &&str| old.contains(peer) == new.contains(peer) || idle.iter().any(|it| it == peer);
         if keys.contains(&"also_selects") && all.iter().all(is_harmless) {
-            keys.retain(|key| *key != "also_selects");
+            // The import divides a Service's requests among its workloads.
+            keys.retain(|key| !["also_selects", "traffic"].contains(key));
             let mut table = simulated.clone();
             table.set("also_selects", Value::array(all));
             self.set_app(&name, table);

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use super::draft::{Delta, Draft, Effect};
-use super::json::{PDB, stored};
+use super::json::{PDB, containers, delays_eviction, pod_spec, stored};
+use super::needs;
 use super::snapshot::{Snapshot, changed_keys};
 use super::source::Stubs;
 use crate::base::Collect;
 use crate::config::{Table, Value};
 use crate::import::apiserver::ApiServer;
 use crate::import::workspace::Workspace;
+use crate::scenario::gaps::LEFT_OUT_KEY;
 use crate::scenario::prepared::{self as keys, PREPARED_KEY};
 use crate::scenario::{Manifests, NodeMarks, Scenario, ScenarioError};
 use crate::strategy::runbook::{
@@ -20,6 +22,7 @@ use crate::strategy::runbook::{
 
 /// The tables that list workloads, and that cannot change during a run.
 const FIXED_TABLES: [&str; 2] = ["resource_quota", "webhook"];
+const TRUSTED: &str = "changed images, commands and probes are assumed to work";
 
 #[derive(Clone, Debug)]
 pub(super) struct State {
@@ -34,6 +37,8 @@ pub(super) struct State {
     import: Option<Arc<Snapshot>>,
     draft: Draft,
     rows: Vec<Arc<Row>>,
+    /// Whether a command has changed the pod spec of a Deployment.
+    has_new_pods: bool,
 }
 
 /// The result of one command.
@@ -63,6 +68,7 @@ impl State {
             import: None,
             draft: Draft::new(cluster),
             rows: Vec::new(),
+            has_new_pods: false,
         }
     }
 
@@ -112,6 +118,14 @@ impl State {
             let _ = self.server.execute(&edit, &mut |_| Ok(Vec::new()));
         }
         if let Some(edit) = step.action.node_edit() {
+            let delays = |workload: &Json| edit.taints.iter().any(|taint| delays_eviction(workload, taint));
+            if let Some((key, _)) = self.server.objects().iter().find(|(_, workload)| delays(workload)) {
+                let message = format!("{key} has tolerationSeconds for this taint, which is not simulated");
+                return Err(UsageError::new(
+                    message,
+                    "use the effect NoSchedule, then `sleep` and `kubectl delete pod`",
+                ));
+            }
             let NodeMarks { labels, taints } = &mut self.marks;
             *labels = labels.iter().chain(edit.labels.keys()).cloned().collect_set().into_iter().collect_vec();
             *taints = taints.iter().chain(&edit.taints).cloned().collect_set().into_iter().collect_vec();
@@ -119,7 +133,9 @@ impl State {
         match step.action.backup() {
             Some(Backup::Save(path)) => self.backups.push((path.to_owned(), self.server.clone())),
             Some(Backup::Restore(path)) => {
-                if let Some((_, saved)) = self.backups.iter().rfind(|(known, _)| known == path) {
+                // A snapshot in etcd's data directory moves with it.
+                let moved = self.backups.iter().rfind(|(known, _)| known.rsplit('/').next() == path.rsplit('/').next());
+                if let Some((_, saved)) = self.backups.iter().rfind(|(known, _)| known == path).or(moved) {
                     self.server = saved.clone();
                 }
             }
@@ -146,6 +162,10 @@ impl State {
         self.draft.revise_services(&delta, &mut effect);
         self.revise_budgets(&delta, &mut row.revision);
         add_gaps(&delta, &row.step, &mut effect);
+        for object in &row.step.written {
+            needs::check(object, &delta, &self.server, &mut effect);
+        }
+        self.note_new_pods(old, &mut row.step);
         for app in effect.apps.into_values() {
             row.revision.append(keys::APP.name, app);
         }
@@ -159,6 +179,16 @@ impl State {
         }
         self.import = Some(after);
         Ok(())
+    }
+
+    fn note_new_pods(&mut self, objects: &Objects, step: &mut PreparedStep) {
+        let images = |workload| containers(workload).map(|container| &container["image"]);
+        let pairs =
+            step.written.iter().filter_map(|new| Some((&**objects.get(&ObjectKey::of(new))?, &**new))).collect_vec();
+        self.has_new_pods |= pairs.iter().any(|(old, new)| pod_spec(old) != pod_spec(new));
+        if pairs.into_iter().any(|(old, new)| images(old).ne(images(new))) {
+            step.reply.output += "(rollproof assumes that the image exists and works)\n";
+        }
     }
 
     fn revise_budgets(&mut self, delta: &Delta<'_>, revision: &mut Table) {
@@ -195,6 +225,10 @@ impl State {
             locations.extend(row.created.iter().map(|name| (name.clone(), location.clone())));
         }
         root.set(PREPARED_KEY, prepared);
+        if self.has_new_pods {
+            let others = scenario.left_out.iter().map(String::as_str).filter(|remark| *remark != TRUSTED);
+            root.set(LEFT_OUT_KEY, Value::array([TRUSTED].into_iter().chain(others)));
+        }
         let mut scenario = scenario.with_table(root)?;
         if let Some(known) = &mut scenario.manifest_locations {
             Arc::make_mut(known).extend(locations);

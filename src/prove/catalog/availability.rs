@@ -85,6 +85,11 @@ rules! {
         fix: "use the RollingUpdate strategy, if two versions can run at the same time",
         source: "kubernetes pkg/controller/deployment/recreate.go",
     }
+    MaxUnavailable "rollout-stops-all" Outage {
+        explanation: "The rollout's maxUnavailable lets it stop all old pods before a new one is Ready.",
+        fix: "set maxUnavailable below the number of replicas, and allow a surge",
+        source: "kubernetes pkg/controller/deployment/rolling.go",
+    }
     Removed "removed" Outage {
         explanation: "The runbook deletes the Deployment or its Service, or makes the Service select other pods, while \
                       clients still use it.",

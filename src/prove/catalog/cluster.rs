@@ -102,6 +102,12 @@ rules! {
         source: "rollproof guide scenarios, \"Completion\"",
         signal: Violation(|_, reason| reason.law == DURATION),
     }
+    RolloutStalled "rollout-stalled" Violation {
+        explanation: "The new pods do not become Ready, so the rollout does not finish.",
+        fix: "correct the pod template or make room for its pods, or use `kubectl rollout undo`",
+        source: "kubernetes pkg/controller/deployment/progress.go",
+        signal: Violation(|_, reason| reason.law == laws::ROLLOUT_PROGRESS),
+    }
     OtherInvariant "invariant" Violation {
         explanation: "The scenario requires this invariant.",
         fix: "change the upgrade plan, or relax the invariant",

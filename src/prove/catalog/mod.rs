@@ -106,7 +106,10 @@ impl Rule {
         let (spec, operators) = (&index.scenario.spec, &index.scenario.ext.operators);
         let workload = |app, message: Option<String>| Some(Hit::workload(app, message?));
         let hits = match check {
-            Check::Workload(test) => spec.apps.ids().map(|app| workload(app, test(index, app))).collect_vec(),
+            Check::Workload(test) => {
+                let apps = spec.apps.ids().filter(|app| !index.scenario.ext.is_template(*app));
+                apps.map(|app| workload(app, test(index, app))).collect_vec()
+            }
             Check::Served(test) => {
                 let served = spec.apps.ids().filter(|app| index.has_clients(*app));
                 served.map(|app| workload(app, test(index, app))).collect_vec()
@@ -168,6 +171,10 @@ impl ScenarioIndex<'_> {
     pub(super) fn remedy_for_causes(&self, app: Option<AppId>, causes: &[RootCause]) -> Remedy {
         let mut remedies = causes.iter().map(|cause| cause.rule().remedy(self, app));
         let main = remedies.next().unwrap_or_default();
+        // A patch of the input would be undone by the runbook, or clash with it.
+        if app.is_some_and(|app| self.scenario.ext.revisions.overrides(app, &self.scenario.spec)) {
+            return Remedy::with_only_manual_steps(main.words);
+        }
         if app.zip(causes.first()).is_some_and(|(app, cause)| (cause.rule().inherent)(self, app)) {
             return main;
         }

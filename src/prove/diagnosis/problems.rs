@@ -1,5 +1,7 @@
 //! Works out, from the evidence of one run, which workloads have a problem and why.
 
+use std::borrow::Cow;
+
 use super::runbook::ResponsibleRunbookLine;
 use super::{operators, preflight, tasks};
 use crate::base::{Collect, DynSort, Span};
@@ -128,6 +130,13 @@ impl DiagnosedProblem {
 /// Finds a run's problems and their causes. A failing run has at least one. A passing run has only problems that the
 /// user accepted.
 pub(crate) fn diagnose_problems(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProblem> {
+    match index.scenario.as_harmed(&outcome.problems) {
+        Cow::Borrowed(_) => diagnose(index, outcome),
+        Cow::Owned(harmed) => diagnose(&ScenarioIndex::new(&harmed), outcome),
+    }
+}
+
+fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProblem> {
     let violates = |law: &str| outcome.reasons.iter().any(|reason| reason.law == law);
     let is_stopped = violates(laws::COMPLETION)
         || outcome.upgrade.result == UpgradeResult::Horizon && violates(LIMIT) && violates(laws::BUDGET);
@@ -480,13 +489,21 @@ fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Observed
     let spec = index.app(app);
     let was_deleted =
         evidence.unready.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));
+    let is_revised = evidence.revised.is_some();
+    let is_rollout =
+        is_revised && evidence.unready.as_ref().is_some_and(|it| follows_restart(index, app, &it.start_event));
+    let recreates = spec.rollout.kind == RolloutKind::Recreate;
     match () {
+        () if is_rollout && recreates => RootCause::Recreate,
+        () if is_rollout && spec.rollout.max_unavailable.of_rounding_down(spec.replicas) >= spec.replicas => {
+            RootCause::MaxUnavailable
+        }
         () if lost_only_its_kubelets(index, app, evidence) => RootCause::KubeletsOnFailedApiServer,
         () if spec.keeper == PodController::Nobody => RootCause::NotRecreated,
         () if index.service_replicas(app) <= 1 => RootCause::SingleReplica,
         () if evidence.rejected_by.is_some() => unavailability_cause(index, app, evidence),
         () if spec.is_daemon() => RootCause::DaemonSetPod,
-        () if spec.rollout.kind == RolloutKind::Recreate && spec.restart_at.is_some() => RootCause::Recreate,
+        () if recreates && spec.restart_at.is_some() && !is_revised => RootCause::Recreate,
         () if index.shares_volume(app) => RootCause::SharedVolume,
         () if evidence.pdb_violation.is_some() => RootCause::PdbBypassed,
         () if spec.spread == Spread::Together => RootCause::AllPodsOnOneNode,

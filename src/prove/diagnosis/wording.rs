@@ -111,8 +111,9 @@ fn build_finding(
 }
 
 fn describe_old_pods(problem: &DiagnosedProblem) -> Option<String> {
-    let is_outdated = is_of_requests(problem) && problem.evidence.revised.as_ref()?.is_outdated;
-    is_outdated.then(|| "These pods have a template that the runbook replaces, and keep its behavior.".to_owned())
+    let is_brief = is_of_requests(problem) && problem.evidence.unready.is_none();
+    let is_outdated = is_brief && problem.evidence.revised.as_ref()?.is_outdated;
+    is_outdated.then(|| "These are old pods, which the runbook's new template does not change.".to_owned())
 }
 
 fn id_of(problem: &DiagnosedProblem, object: &ObjectName) -> String {

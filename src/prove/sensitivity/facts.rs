@@ -55,8 +55,9 @@ fn caller_of(scenario: &Scenario, app: AppId, client_group_path: &str) -> Option
 fn workload_key_in_facts_file(scenario: &Scenario, app: AppId) -> Option<String> {
     let object = scenario.workload_object_name(app);
     object.namespace.as_ref()?;
-    let others =
-        scenario.spec.apps.ids().filter(|other| *other != app).map(|other| scenario.workload_object_name(other));
+    let layout = &scenario.ext.layout;
+    let others = scenario.spec.apps.ids().filter(|other| layout.owner(*other) != layout.owner(app));
+    let others = others.map(|other| scenario.workload_object_name(other));
     let is_ambiguous = others.filter(|other| other.name == object.name).any(|it| it.namespace == object.namespace);
     Some(printed_key(&if is_ambiguous { object.to_string() } else { object.qualified() }))
 }

@@ -226,7 +226,7 @@ impl AssumptionReview {
             assumptions,
             estimates: Vec::new(),
             coverage: Coverage {
-                workloads: scenario.spec.apps.iter().count(),
+                workloads: scenario.spec.apps.ids().filter(|app| !scenario.ext.is_template(*app)).count(),
                 with_clients: scenario.served_workloads().len(),
             },
             strict: Policy::of(scenario).counts_assumptions(),

@@ -75,7 +75,12 @@ pub(crate) fn read_all_pdbs(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[
 }
 
 /// Appends `[[budget]]` tables to `budgets`. `apps` has the names of the workloads.
-pub(crate) fn read_budget_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>, apps: &[&str], budgets: &mut Vec<PdbSpec>) {
+pub(crate) fn read_budget_tables(
+    ctx: &mut ReadContext<'_>,
+    item: &Item<'_>,
+    apps: &[&str],
+    budgets: &mut Vec<PdbSpec>,
+) {
     for mut reader in item.tables() {
         let name_item = reader.get(NAME);
         let name = name_item.name().unwrap_or_default().to_owned();

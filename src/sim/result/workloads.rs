@@ -66,7 +66,8 @@ pub(crate) struct ObservedWorkloadProblems {
 pub(crate) struct RevisedState {
     /// The indices of the revisions until then.
     pub(crate) revisions: Vec<usize>,
-    pub(crate) replicas: u32,
+    /// `None` if no command had set them.
+    pub(crate) replicas: Option<u32>,
     /// The workload that has the settings of the failing pods.
     pub(crate) template: AppId,
     /// Whether the run ends with another template.
@@ -78,8 +79,16 @@ pub(crate) struct RevisedState {
 }
 
 impl RevisedState {
-    pub(crate) const fn unchanged(app: AppId, replicas: u32) -> RevisedState {
-        RevisedState { revisions: Vec::new(), replicas, template: app, is_outdated: false, rolled_out_at: None, is_deleted: false, is_unselected: false }
+    pub(crate) const fn unchanged(app: AppId) -> RevisedState {
+        RevisedState {
+            revisions: Vec::new(),
+            replicas: None,
+            template: app,
+            is_outdated: false,
+            rolled_out_at: None,
+            is_deleted: false,
+            is_unselected: false,
+        }
     }
 }
 

@@ -300,7 +300,12 @@ impl Drain {
     fn is_slow_to_stop(&self, pod: PodId, seen: &ReportedState<'_>) -> bool {
         let object = seen.store().pods().now(pod);
         let Some((since, timeout)) = object.deleting.zip(self.settings.timeout) else { return false };
-        let needed = seen.store().ext().pod(seen.spec, seen.store().pods().template_of_set(object.set)).finish_time().min(object.grace);
+        let needed = seen
+            .store()
+            .ext()
+            .pod(seen.spec, seen.store().pods().template_of_set(object.set))
+            .finish_time()
+            .min(object.grace);
         seen.now.since(since).min(needed) > timeout / 2
     }
 

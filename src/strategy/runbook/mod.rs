@@ -16,11 +16,11 @@ mod tools;
 use std::sync::Arc;
 
 pub(crate) use cluster::WorkloadName;
-pub use run::RunbookRun;
-pub(crate) use syntax::{MAX_RUNBOOK_BYTES, typed};
-pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, plain, statement_ranges, without_unused_values};
 pub(crate) use objects::{ObjectKey, ObjectUse, Objects};
 pub(crate) use prepared::{Backup, Prepared, PreparedStep, Reply};
+pub use run::RunbookRun;
+pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, plain, statement_ranges, without_unused_values};
+pub(crate) use syntax::{MAX_RUNBOOK_BYTES, typed};
 pub(crate) use tools::{PodOverrides, UsageError, edit, files};
 
 use super::descriptor::{Descriptor, Role};

@@ -84,7 +84,7 @@ impl RunbookCommandKind {
         if let EtcdctlCommand::Save(path) = command {
             return Some(Backup::Save(path));
         }
-        if let EtcdctlCommand::Restore(path) = command { Some(Backup::Restore(path)) } else { None }
+        if let EtcdctlCommand::Restore { path, .. } = command { Some(Backup::Restore(path)) } else { None }
     }
 
     pub(crate) fn node_edit(&self) -> Option<&NodeEdit> {
@@ -96,7 +96,10 @@ impl RunbookStep {
     /// Whether the command reads a file, or changes an object in a way that later results depend on.
     pub(crate) fn is_prepared(&self) -> bool {
         let action = &self.action;
-        self.needs_preparing() || action.as_edit().is_some() || action.backup().is_some() || action.node_edit().is_some()
+        self.needs_preparing()
+            || action.as_edit().is_some()
+            || action.backup().is_some()
+            || action.node_edit().is_some()
     }
 
     /// Whether the simulation alone cannot run the command.

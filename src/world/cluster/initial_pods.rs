@@ -50,6 +50,10 @@ impl World {
             self.spec.apps.ids().partition(|app| self.spec.apps[*app].is_daemon());
         let mut pending = Vec::new();
         for app in daemons.into_iter().chain(others) {
+            // Random values depend on the number of writes, and a later command must not change the past.
+            if !self.store.exists(app) {
+                continue;
+            }
             let own = self.store.pods_of(app).to_vec();
             for pod in own.iter().filter(|pod| unbound.get(pod).is_some_and(|(_, initial)| !initial.is_pending)) {
                 pending.extend(self.schedule_pod(*pod, plan).err().map(|why| (*pod, why)));

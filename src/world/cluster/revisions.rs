@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use crate::base::Collect;
+use crate::config::labels::EXCLUSION_LABEL;
 use crate::world::cluster::{World, ctx};
 use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::Fact;
@@ -12,7 +13,6 @@ use crate::world::spec::{EditedNode, NodeEdit, NodeLocation, WorkloadKind};
 use crate::world::store::{Change, Store};
 use crate::world::tables::Serving;
 
-const EXCLUSION_LABEL: &str = "node.kubernetes.io/exclude-from-external-load-balancers";
 const OUT_OF_SERVICE_TAINT: &str = "node.kubernetes.io/out-of-service";
 
 impl World {

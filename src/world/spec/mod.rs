@@ -31,6 +31,7 @@ pub(crate) use counted::CountedWorkloads;
 pub(crate) use extension::*;
 pub(crate) use layout::*;
 pub(crate) use network::*;
+pub(crate) use node_edits::NodeEdit;
 pub(crate) use operator_keys::{
     EVICTION_WEBHOOK_SCHEMA, MAX_STORAGE_COUNT, OPERATOR_SETTINGS_SCHEMA, REPLICATION_SETTINGS_SCHEMA,
 };
@@ -39,7 +40,6 @@ pub(crate) use pace::*;
 pub(crate) use plane::*;
 pub(crate) use pod_rules::*;
 pub use probe::*;
-pub(crate) use node_edits::NodeEdit;
 pub(crate) use revisions::{AppRevision, Revisions, SpecRevision};
 pub(crate) use role::WorkloadRole;
 pub(crate) use subnet::Subnet;

@@ -46,6 +46,11 @@ impl SpecRevision {
             if let Some(rollout) = change.rollout {
                 spec.apps[change.app].rollout = rollout;
             }
+            // Whether the workload is missed then shows in the requests, so it may end without pods.
+            let is_served = spec.groups.iter().any(|group| group.app == change.app);
+            if change.has_clients == Some(false) || change.exists == Some(false) && is_served {
+                spec.apps[change.app].replicas = 0;
+            }
         }
         let mut ids = Vec::new();
         for budget in &self.budgets {
@@ -61,8 +66,13 @@ impl SpecRevision {
 }
 
 impl Revisions {
-    pub(crate) fn of_app(&self, app: AppId) -> impl Iterator<Item = &AppRevision> {
-        self.steps.iter().flat_map(|step| &step.apps).filter(move |change| change.app == app)
+    /// Whether a command sets the workload's replicas, rollout, pod settings or PDB, whatever the input says.
+    pub(crate) fn overrides(&self, app: AppId, spec: &Spec) -> bool {
+        let mut changes = self.steps.iter().flat_map(|step| &step.apps).filter(|change| change.app == app);
+        let has_template = |change: &AppRevision| change.template.is_some_and(|(_, template)| template != app);
+        let was_selected = |name: &str| spec.budgets.iter().any(|old| old.name == name && old.apps.contains(&app));
+        changes.any(|change| change.replicas.is_some() || change.rollout.is_some() || has_template(change))
+            || self.budgets().any(|budget| budget.apps.contains(&app) || was_selected(&budget.name))
     }
 
     pub(crate) fn budgets(&self) -> impl Iterator<Item = &PdbSpec> {

@@ -11,9 +11,9 @@ use crate::config::{Diagnostic, Diagnostics, code};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::messages::ControlPlaneProcess;
 use crate::world::spec::{
-    AffinityTerm, ClusterLayout, InitialNode, InitialPod, NodeCapacity, NodeConstraints, NodeEligibility, NodeGroupLayout,
-    NodeSchedulingProfile, PodController, PodHealth, PodSchedulingRules, QuotaLimit, Spec, SpreadConstraint,
-    TopologyKey, WorkloadSchedulingProfile,
+    AffinityTerm, ClusterLayout, InitialNode, InitialPod, NodeCapacity, NodeConstraints, NodeEligibility,
+    NodeGroupLayout, NodeSchedulingProfile, PodController, PodHealth, PodSchedulingRules, QuotaLimit, Spec,
+    SpreadConstraint, TopologyKey, WorkloadSchedulingProfile,
 };
 
 /// The parsed keys for node labels, taints, scheduling constraints and quotas, collected from the whole scenario.
@@ -228,7 +228,11 @@ impl<'k> LayoutCompiler<'k> {
         NodeSchedulingProfile { capacity, taints: taints.to_vec(), topology_domains, eligibility_by_class }
     }
 
-    fn compile_workload_layouts(&self, placements: &[&'k ParsedPodPlacement], owners: &BTreeMap<AppId, AppId>) -> Vec<WorkloadSchedulingProfile> {
+    fn compile_workload_layouts(
+        &self,
+        placements: &[&'k ParsedPodPlacement],
+        owners: &BTreeMap<AppId, AppId>,
+    ) -> Vec<WorkloadSchedulingProfile> {
         let names = self.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
         let placements_by_id = || self.spec.apps.ids().zip(placements);
         let mut apps = placements_by_id().map(|(id, app)| self.compile_workload_layout(id, app, &names)).collect_vec();

@@ -527,7 +527,7 @@ mod tests {
 
     #[test]
     fn the_order_of_instance_group_roles_does_not_matter() {
-        let unsupported = |role: &str| Err(format!("`role {role}` is not supported in a runbook"));
+        let unsupported = |role: &str| Err(format!("`role {role}` is not supported"));
         for (lists, expected) in [
             (["node,apiserver", "apiserver,node"], Ok(InstanceGroupRoles::Node)),
             (["Master,Bastion", "Bastion,Master"], Ok(InstanceGroupRoles::ControlPlane)),

@@ -45,7 +45,7 @@ pub(super) fn parse_mv(arguments: &mut CommandArguments) -> Result<StaticPodComm
                 format!("move one control-plane manifest such as {MANIFESTS}/etcd.yaml to an absolute path, or back")
             }
         };
-        UsageError::new("this form of `mv` is not supported in a runbook", help)
+        UsageError::new("this form of `mv` is not supported", help)
     })
 }
 
@@ -57,7 +57,7 @@ pub(super) fn parse_killall(arguments: &[String]) -> Result<StaticPodCommand, Us
         }
         Some(_) | None => {
             let help = "write `killall -s SIGTERM kube-apiserver`";
-            Err(UsageError::new("this form of `killall` is not supported in a runbook", help))
+            Err(UsageError::new("this form of `killall` is not supported", help))
         }
     }
 }

@@ -136,7 +136,8 @@ impl ControllerManager {
 
     fn requeue_all_objects(&mut self, instances: &Instances, ctx: &mut Ctx<'_>) {
         let manager = self.context(instances);
-        for app in ctx.spec.apps.ids() {
+        let store = ctx.store;
+        for app in ctx.spec.apps.ids().filter(|app| store.exists(*app)) {
             self.queue.add(ReconcileKey::Deployment(app), &manager, ctx);
         }
         for set in ctx.store.sets().ids() {

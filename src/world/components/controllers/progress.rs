@@ -60,10 +60,14 @@ impl RolloutProgressTracker {
         if tracked.is_none() && !start_tracking {
             return;
         }
-        let Some((template_revision, counts, _)) = observe_rollout(app, cache, manager, ctx) else {
+        let Some((template_revision, counts, complete)) = observe_rollout(app, cache, manager, ctx) else {
             return;
         };
         match tracked {
+            // A finished rollout has no deadline, even if its pods become unready later.
+            Some(index) if complete => {
+                self.rollouts.swap_remove(index);
+            }
             Some(index) => self.rollouts[index].observe(template_revision, counts, ctx.now),
             None => {
                 self.rollouts.push(TrackedRollout { app, template_revision, counts, last_progress_at: ctx.now });

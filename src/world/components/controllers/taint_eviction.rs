@@ -45,7 +45,9 @@ impl TaintEviction {
         }
         let out_of_service = manager.cached_node(node, ctx).is_some_and(|object| object.out_of_service);
         for (pod, object) in manager.cached_pods_on(node, ctx) {
-            if ctx.store.layout().workload_layout(ctx.store.pods().template(pod)).tolerates_unreachable && !out_of_service {
+            if ctx.store.layout().workload_layout(ctx.store.pods().template(pod)).tolerates_unreachable
+                && !out_of_service
+            {
                 continue;
             }
             // Do not evict DaemonSet pods, which tolerate the not-ready and unreachable taints indefinitely

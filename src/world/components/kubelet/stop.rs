@@ -167,7 +167,8 @@ impl Kubelets {
         let hook_time = ctx.now.since(worker.stage_timestamp);
         worker.stage_timestamp = ctx.now + remaining_grace;
         let node = worker.node;
-        if hook_time < ctx.pod_spec(ctx.store.pods().template(pod)).server().pre_stop && self.has_short_grace(pod, ctx) {
+        if hook_time < ctx.pod_spec(ctx.store.pods().template(pod)).server().pre_stop && self.has_short_grace(pod, ctx)
+        {
             self.cut_shutdown(pod, KillCause::GraceShortened, ctx);
         }
         ctx.note(Fact::PodTerminating { pod });

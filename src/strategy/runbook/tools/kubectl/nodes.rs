@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Collect;
-use crate::config::labels::{is_label_key, is_label_value};
+use crate::config::labels::{EXCLUSION_LABEL, is_label_key, is_label_value};
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
 use crate::config::taint::{Taint, Toleration};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandStartResult};
@@ -28,10 +28,6 @@ pub(crate) struct NodeCommand {
 }
 
 pub(super) fn parse(arguments: &mut CommandArguments, verb: &str) -> Result<NodeCommand, UsageError> {
-    if verb == "patch" {
-        let help = "use `kubectl cordon`, `uncordon`, `label` or `taint`";
-        return Err(UsageError::new("`kubectl patch` is not supported for nodes", help));
-    }
     let overwrites = arguments.take_bool_flag(&["--overwrite"])?;
     let has_all = arguments.take_bool_flag(&["--all"])?;
     let selector = arguments.take_flag_value(&["--selector", "-l"])?;
@@ -115,8 +111,11 @@ impl NodeCommand {
         let edit = self.position(seen)?;
         seen.admission("UPDATE", "nodes").map_err(CommandError::from_api_error)?;
         let mut errors = Vec::new();
-        for node in self.selection.nodes(context)? {
-            let result = if self.edit.labels.is_empty() { self.tainting(node, seen) } else { self.labeling(node, seen) };
+        let nodes = self.selection.nodes(context)?;
+        self.check_balancers(&nodes, seen)?;
+        for node in nodes {
+            let result =
+                if self.edit.labels.is_empty() { self.tainting(node, seen) } else { self.labeling(node, seen) };
             match result {
                 Ok(result) => {
                     context.turn.give(Command::EditNode { node, edit });
@@ -126,6 +125,21 @@ impl NodeCommand {
             }
         }
         if errors.is_empty() { Ok(None) } else { Err(fail(&errors.join("\n"))) }
+    }
+
+    /// A load balancer of unknown type is simulated as targeting pods, so it would not miss its last node.
+    fn check_balancers(&self, nodes: &[NodeId], seen: &ReportedState<'_>) -> Result<(), CommandError> {
+        let excludes = self.edit.labels.get(EXCLUSION_LABEL).is_some_and(Option::is_some);
+        let targets_pods = seen.spec.apps.iter().any(|app| app.balancer.as_ref().is_some_and(|it| it.to_pods));
+        let mut targets =
+            seen.instances().filter(|(_, it)| it.pool.is_some_and(|pool| seen.spec.pools[pool].in_load_balancer));
+        let stays =
+            |node: NodeId| !nodes.contains(&node) && seen.node(node).is_some_and(|it| !it.excluded_from_balancers);
+        if excludes && targets_pods && !targets.any(|(node, _)| stays(node)) {
+            let error = CommandError::not_simulated("this leaves no node for a load balancer that targets nodes");
+            return Err(error.with_suggested_fix("remove the label from each node when it is back"));
+        }
+        Ok(())
     }
 
     /// The edit's place among those that the model knows.

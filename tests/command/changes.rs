@@ -1,0 +1,193 @@
+//! Tests what the model does when a runbook changes objects, and what the report then says.
+
+use serde_json::{Value, json};
+
+use crate::common::{TestDir, assert_contains, repository_root};
+
+const WEB: &str = "\
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 2
+  selector: {matchLabels: {app: web, track: web}}
+  template:
+    metadata: {labels: {app: web, track: web}}
+    spec:
+      containers:
+      - name: main
+        image: nginx:1.27
+        ports: [{containerPort: 80}]
+        readinessProbe: {httpGet: {port: 80}, periodSeconds: 2}
+        lifecycle: {preStop: {sleep: {seconds: 10}}}
+";
+const SERVICE_AND_PDB: &str = "\
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web}, ports: [{port: 80}]}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: web}
+spec: {minAvailable: 1, selector: {matchLabels: {app: web}}}
+";
+const INPUT: &str = "web.yaml rest.yaml --from 1.34 --to 1.34";
+const ROLL: &str = "kubectl set image deploy/web main=nginx:1.28\nkubectl rollout status deploy/web\n";
+const DRAIN: &str = "for n in workers-{1..3}; do kubectl drain $n --timeout=5m; kubectl uncordon $n; done\n";
+
+fn cluster() -> TestDir {
+    let green = WEB.replace("name: web", "name: green").replace("track: web", "track: green");
+    TestDir::with_files(&[("web.yaml", WEB), ("rest.yaml", SERVICE_AND_PDB), ("green.yaml", &green)])
+}
+
+fn run_in(dir: &TestDir, runbook: &str, flags: &str) -> Value {
+    dir.write("change.sh", runbook);
+    dir.run(&format!("run {INPUT} --runbook change.sh --no-out -o json {flags}")).json()
+}
+
+fn run(runbook: &str) -> Value {
+    run_in(&cluster(), runbook, "--seeds 3")
+}
+
+fn patch(object: &str, spec: &Value) -> String {
+    format!("kubectl patch {object} -p '{}'\n", json!({ "spec": spec }))
+}
+
+fn patch_pod(pod: &Value) -> String {
+    patch("deploy/web", &json!({ "template": { "spec": pod } }))
+}
+
+fn patch_container(key: &str, value: &Value) -> String {
+    patch_pod(&json!({ "containers": [{ "name": "main", key: value }] }))
+}
+
+/// The count in the last status line.
+fn lost(transcript: &str) -> u64 {
+    let status = transcript.lines().rfind(|line| line.starts_with("[time")).expect("a status line");
+    status.split(' ').nth(3).and_then(|count| count.parse().ok()).expect("a count")
+}
+
+#[test]
+fn the_tutorial_runs_as_written() {
+    let page = std::fs::read_to_string(repository_root().join("docs/kubectl.md")).expect("the page");
+    let blocks = |language: &str| page.split("```").filter_map(|it| it.strip_prefix(language)).collect::<Vec<_>>();
+    let dir = TestDir::with_files(&[("cluster.toml", blocks("toml\n")[0])]);
+    let typed = blocks("shell-script\n").join("echo next\n");
+    for seed in 1..=5 {
+        let transcript = dir.run_with_stdin(&format!("shell cluster.toml --seed {seed}"), &typed).text();
+        let steps: Vec<_> = transcript.split("$ echo next").collect();
+        let [created, drained, blocked, relaxed, fixed, safe] = steps[..] else { panic!("{transcript}") };
+        assert_eq!(lost(created), 0, "{transcript}");
+        assert!(lost(drained) > 0, "{transcript}");
+        assert_contains(blocked, "global timeout reached");
+        assert_eq!(lost(blocked), lost(drained), "{transcript}");
+        assert_contains(relaxed, "node/node-2 drained");
+        assert!(lost(relaxed) > lost(blocked), "{transcript}");
+        assert_contains(safe, "node/node-2 drained");
+        assert_eq!(lost(safe), lost(fixed), "{transcript}");
+        assert_eq!(transcript.matches("(exit code").count(), 1, "{transcript}");
+    }
+}
+
+#[test]
+fn old_pods_keep_their_hook_and_new_pods_lack_it() {
+    let removal = patch_container("lifecycle", &Value::Null) + "kubectl rollout status deploy/web\n";
+    assert_eq!(run(&removal)["verdict"], "holds");
+    assert_eq!(run(&(removal.clone() + DRAIN))["findings"][0]["cause"], "no-pre-stop");
+    let undone = removal + "kubectl rollout undo deploy/web\n";
+    assert_contains(&run(&undone)["findings"][0]["details"].to_string(), "old pods");
+}
+
+#[test]
+fn a_later_command_does_not_change_the_past() {
+    let dir = cluster();
+    let later = format!("{DRAIN}kubectl apply -f green.yaml\n{}", patch_container("lifecycle", &Value::Null));
+    for seed in 1..=10 {
+        let flags = format!("--seed {seed}");
+        let [short, long] = [DRAIN, &later].map(|it| run_in(&dir, it, &flags)["upgrade"]["commands"].take());
+        let [short, long] = [&short, &long].map(|it| it.as_array().expect("commands"));
+        assert_eq!(short[..], long[..short.len()], "seed {seed}");
+    }
+}
+
+#[test]
+fn an_override_survives_a_change_of_another_field() {
+    let dir = cluster();
+    dir.write("change.sh", ROLL);
+    let resolved = dir.run(&format!("check {INPUT} --runbook change.sh --set app.web.grace=77s --resolved")).text();
+    assert_eq!(resolved.lines().filter(|line| line.starts_with("grace = ")).count(), 1, "{resolved}");
+}
+
+#[test]
+fn a_saved_scenario_repeats_the_run_without_its_files() {
+    let dir = cluster();
+    let runbook = format!("kubectl apply -f green.yaml\n{}{DRAIN}", patch_container("lifecycle", &Value::Null));
+    let original = run_in(&dir, &runbook, "--seed 4");
+    let resolved = dir.run(&format!("check {INPUT} --runbook change.sh --resolved"));
+    let elsewhere = TestDir::with_files(&[("saved.toml", &resolved.stdout)]);
+    assert!(original["digest"].is_string());
+    assert_eq!(elsewhere.run("run saved.toml --seed 4 --no-out -o json").json()["digest"], original["digest"]);
+}
+
+#[test]
+fn a_harmful_change_is_named_as_the_cause_and_gets_no_patch() {
+    let strategy = |strategy: Value| patch("deploy/web", &json!({ "strategy": strategy }));
+    let slow = patch_container("readinessProbe", &json!({ "initialDelaySeconds": 40 }));
+    for (runbook, cause) in [
+        (strategy(json!({ "type": "Recreate", "rollingUpdate": null })) + ROLL, "recreate"),
+        (strategy(json!({ "rollingUpdate": { "maxUnavailable": "100%" } })) + &slow, "rollout-stops-all"),
+        (patch("pdb/web", &json!({ "minAvailable": 2 })) + DRAIN, "pdb-allows-none"),
+        (patch("svc/web", &json!({ "selector": { "app": "typo" } })), "removed"),
+        ("kubectl delete deploy web".to_owned(), "removed"),
+        ("kubectl delete svc web\nsleep 1\nkubectl apply -f rest.yaml".to_owned(), "removed"),
+        ("kubectl set resources deploy web --requests=cpu=900".to_owned(), "rollout-stalled"),
+    ] {
+        let finding = &run(&runbook)["findings"][0];
+        assert_eq!(finding["cause"], cause, "{runbook}");
+        assert_eq!(finding["fix_status"], "untested", "{runbook}");
+    }
+}
+
+#[test]
+fn a_change_that_may_not_work_is_a_gap() {
+    for (runbook, field) in [
+        (patch_container("readinessProbe", &json!({ "httpGet": { "port": 8080 } })), "probe"),
+        (patch_container("envFrom", &json!([{ "configMapRef": { "name": "absent" } }])), "ConfigMap"),
+        (patch_container("resources", &json!({ "limits": { "memory": "512m" } })), "memory"),
+        (patch_pod(&json!({ "serviceAccountName": "absent" })), "ServiceAccount"),
+        (patch_pod(&json!({ "nodeSelector": { "disk": "ssd" } })), "nodeSelector"),
+        (patch("svc/web", &json!({ "type": "ExternalName", "externalName": "a.example" })), "selector"),
+        (patch("svc/web", &json!({ "ports": [{ "port": 80, "targetPort": 81 }] })), "ports"),
+    ] {
+        let report = run(&runbook);
+        assert_eq!(report["verdict"], "undecided", "{runbook}");
+        assert_contains(&report.to_string(), &format!("change:default/web:{field}"));
+    }
+}
+
+#[test]
+fn a_deployment_can_replace_another_behind_one_service() {
+    let report = run("kubectl apply -f green.yaml\nkubectl rollout status deploy/green\nkubectl delete deploy web");
+    assert_eq!(report["verdict"], "holds", "{report:#}");
+}
+
+#[test]
+fn a_finished_rollout_has_no_deadline() {
+    let pending = "kubectl cordon workers-{1..3}\nkubectl delete pod web-2\nsleep 15m\nkubectl uncordon workers-{1..3}";
+    let report = run(&format!("{ROLL}sleep 60\n{pending}"));
+    assert_eq!(report["verdict"], "holds", "{report:#}");
+}
+
+#[test]
+fn node_changes_that_the_model_cannot_follow_are_refused() {
+    let dir = cluster();
+    dir.write("rest.yaml", SERVICE_AND_PDB.replace("ports:", "type: LoadBalancer, ports:"));
+    let toleration = json!({ "key": "a", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300 });
+    let typed = patch_pod(&json!({ "tolerations": [toleration] }))
+        + "kubectl taint node workers-1 a=b:NoExecute\n\
+           kubectl label nodes --all node.kubernetes.io/exclude-from-external-load-balancers=true\n";
+    let transcript = dir.run_with_stdin(&format!("shell {INPUT}"), typed).text();
+    assert_contains(&transcript, "has tolerationSeconds");
+    assert_contains(&transcript, "leaves no node");
+}
