@@ -84,7 +84,7 @@ pub(super) fn build_scenario(
     cluster::apply_node_pool_settings(&mut cluster.pools, objects, node_sizing::total_requests(&apps));
     let strategy = upgrade_plan::build_strategy_table(&mut cluster, request, procedure.settings);
     let version = start_version(&cluster, request).value;
-    let inventory = NodeInventory::from_cluster(&cluster, &apps, version, request);
+    let inventory = NodeInventory::from_cluster(&cluster, &apps, version, request.runbook_labels, request.marks);
     let quotas = quotas::quota_tables_by_namespace(objects, &apps, &mut general.unsimulated_inputs);
     products.add_initial_leader_nodes(&mut apps, &inventory);
     affinity::import_pod_affinity_rules(&mut apps, objects, &inventory);

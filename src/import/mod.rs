@@ -120,8 +120,7 @@ fn import_with(
     let unread_namespaces = files.unread_namespaces();
     request.unread_namespaces = &unread_namespaces;
     request.runbook_labels = &files.runbook_labels;
-    request.runbook_taints = &files.runbook_taints;
-    request.assigned_labels = &files.assigned_labels;
+    request.marks = &files.marks;
     request.task_apps = &files.task_apps;
     request.server_version = files.live_cluster.as_ref().map(|live| live.server_version);
     let facts = files.facts.for_filter(&options.wanted);

@@ -9,6 +9,7 @@ use super::output::tables::{Header, Origin, ScenarioTable, TomlLine, ValueWithOr
 use super::sources::files::ServerVersion;
 use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_partial_version};
 use crate::base::Version;
+use crate::scenario::NodeMarks;
 use crate::strategy::catalog;
 
 /// The upgrade that the user asked for, and the other inputs that do not come from Kubernetes objects.
@@ -25,9 +26,7 @@ pub(super) struct UpgradeRequest<'o> {
     pub(super) facts: Option<&'o FactsFile>,
     /// The node labels that a runbook selects by.
     pub(super) runbook_labels: &'o [String],
-    /// The taints and the label keys that a runbook has put on nodes.
-    pub(super) runbook_taints: &'o [crate::config::taint::Taint],
-    pub(super) assigned_labels: &'o [String],
+    pub(super) marks: &'o NodeMarks,
     /// The namespaces to which unread releases deploy. `None` stands for any.
     pub(super) unread_namespaces: &'o [Option<String>],
     pub(super) task_apps: &'o [String],
@@ -70,8 +69,7 @@ pub(super) fn parse_upgrade_options<'o>(
         server_version: None,
         facts: None,
         runbook_labels: &[],
-        runbook_taints: &[],
-        assigned_labels: &[],
+        marks: NodeMarks::NONE,
         task_apps: &[],
         unread_namespaces: &[],
     })

@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::Path;
 
 use super::added_workloads::{self, WorkloadSource};
-use super::gaps::{LEFT_OUT_KEY, UNUSED_KEY};
+use super::hash::table_hash_hex;
 use super::platform::managed::ControlPlaneHosting;
 use super::read_tables::{self, ParsedScenarioTables};
 use super::settings::{key_hints, presets};
@@ -509,16 +509,6 @@ pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scena
         return Err(ScenarioError::verbatim(sources, problems));
     }
     Ok(build_scenario(parsed_parts, root, own, Warnings { sources, problems: problems.sorted() }))
-}
-
-/// Hashes a scenario without `unused` and `left_out`, so that a stray file does not invalidate a certificate.
-pub(crate) fn table_hash_hex(table: &Table) -> String {
-    let mut table = Cow::Borrowed(table);
-    let remarks = [UNUSED_KEY, LEFT_OUT_KEY];
-    if remarks.iter().any(|key| table.get(key).is_some()) {
-        table.to_mut().entries.retain(|(key, _)| !remarks.contains(&key.name.as_str()));
-    }
-    table.fingerprint().iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn build_scenario(

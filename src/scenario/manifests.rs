@@ -15,6 +15,10 @@ pub(crate) struct NodeMarks {
     pub(crate) taints: Vec<Taint>,
 }
 
+impl NodeMarks {
+    pub(crate) const NONE: &NodeMarks = &NodeMarks { labels: Vec::new(), taints: Vec::new() };
+}
+
 pub(crate) trait Manifests: Debug + Send + Sync + RefUnwindSafe + UnwindSafe {
     /// The objects that kubectl can show or change.
     fn objects(&self) -> Vec<Json>;

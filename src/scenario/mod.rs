@@ -18,6 +18,7 @@ mod cutover;
 pub(crate) mod gaps;
 pub mod grid;
 pub(crate) mod guesses;
+mod hash;
 pub(crate) mod ids;
 mod infrastructure;
 mod inherit;
@@ -53,10 +54,11 @@ pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
 pub use context::SCHEMA;
 pub use custom_definitions::Extensions;
 pub use gaps::Gap;
+pub(crate) use hash::table_hash_hex;
+pub(crate) use load::parse_imported;
 pub use load::{
     Scenario, ScenarioError, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved,
 };
-pub(crate) use load::{parse_imported, table_hash_hex};
 pub(crate) use manifests::{Manifests, NodeMarks};
 pub(crate) use runbook::RunbookFile;
 pub use scale_traffic::scaled_load_overrides;

@@ -247,19 +247,37 @@ fn base_extension(
     }
 }
 
+/// Adds what refers to the finished workloads and nodes.
+fn resolve_extension(
+    mut ext: SpecExtension,
+    spec: &Spec,
+    cluster: &cluster::ParsedCluster,
+    apps: &[ParsedWorkload<'_>],
+    caveats: &InputGapsAndAssumptions,
+    problems: &Diagnostics,
+) -> SpecExtension {
+    services::resolve(apps, spec, &mut ext, problems);
+    caveats.unstate_guessed_sigterm(spec, &mut ext);
+    ext.plane.distant_zones = etcd::resolve_zones(&cluster.distant_zones, spec, &ext.layout, problems);
+    ext
+}
+
 fn check_across_tables(
-    (spec, layout): (&Spec, &ClusterLayout),
+    (spec, ext): (&Spec, &SpecExtension),
     cluster: &cluster::ParsedCluster,
     pools: &[pool::ParsedPool],
     apps: &[ParsedWorkload<'_>],
     (strategy, control_plane_hosting): (&SelectedStrategy, ControlPlaneHosting),
     problems: &Diagnostics,
 ) {
+    let layout = &ext.layout;
+    let absent = ext.revisions.absent.iter().map(|app| spec.apps[*app].name.as_str()).collect_vec();
     if let Some(place) = cluster.etcd.external {
         checks::check_external_etcd(spec, layout, place, problems);
     }
     let cluster = &cluster.source_locations;
-    let input = checks::CrossTableCheckInput { spec, layout, cluster, pools, apps, strategy, control_plane_hosting };
+    let input =
+        checks::CrossTableCheckInput { spec, layout, absent, cluster, pools, apps, strategy, control_plane_hosting };
     checks::run_cross_table_checks(&input, problems);
 }
 
@@ -302,12 +320,9 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let operators = operators::resolve_operators(&apps, webhooks.eviction_hooks, &mut spec, &layout, problems);
     layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
     spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
-    let mut ext =
-        SpecExtension { layout, plane, operators, network, revisions, ..base_extension(&ctx, &cluster, &apps) };
-    services::resolve(&apps, &spec, &mut ext, problems);
-    verdict_settings.unstate_guessed_sigterm(&spec, &mut ext);
-    ext.plane.distant_zones = etcd::resolve_zones(&cluster.distant_zones, &spec, &ext.layout, problems);
-    check_across_tables((&spec, &ext.layout), &cluster, &pools, &apps, (&strategy, hosting), problems);
+    let ext = SpecExtension { layout, plane, operators, network, revisions, ..base_extension(&ctx, &cluster, &apps) };
+    let mut ext = resolve_extension(ext, &spec, &cluster, &apps, &verdict_settings, problems);
+    check_across_tables((&spec, &ext), &cluster, &pools, &apps, (&strategy, hosting), problems);
     let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
     verdict_settings.add_open_settings(&strategy, &concurrent_actors, &cluster, &pools, &spec, &ext);

@@ -191,3 +191,21 @@ fn node_changes_that_the_model_cannot_follow_are_refused() {
     assert_contains(&transcript, "has tolerationSeconds");
     assert_contains(&transcript, "leaves no node");
 }
+
+#[test]
+fn old_pods_are_scaled_before_a_new_template_rolls_out() {
+    let huge = json!({ "containers": [{ "name": "main", "resources": { "requests": { "cpu": "900" } } }] });
+    let change = patch("deploy/web", &json!({ "replicas": 3, "template": { "spec": huge } }));
+    let report = run(&(change + "sleep 60\nkubectl get deploy web"));
+    assert_contains(&report["upgrade"]["commands"][2]["output"].to_string(), "3/3");
+}
+
+#[test]
+fn facts_apply_to_a_deployment_that_the_runbook_creates() {
+    let dir = cluster();
+    dir.write("facts.toml", "[workload.\"default/green\"]\nstart_up = \"90s\"\n");
+    let runbook = "kubectl apply -f green.yaml\nsleep 60\nkubectl get deploy green";
+    let report = run_in(&dir, runbook, "--facts facts.toml --seed 1");
+    assert_contains(&report["upgrade"]["commands"][2]["output"].to_string(), "0/2");
+    assert_eq!(report["verdict"], "holds");
+}

@@ -21,6 +21,7 @@ use self::command::Command;
 use self::input::Background;
 pub(crate) use self::input::{objects_of, with_objects};
 pub(crate) use self::json::parse_objects;
+#[cfg(feature = "cli")]
 pub(crate) use self::merge::merge_patch_between;
 use self::store::Store;
 use crate::base::Version;

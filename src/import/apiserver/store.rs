@@ -236,7 +236,9 @@ impl Store {
                 errors.push(format!("spec.selector: Invalid value: {}: field is immutable", spec["selector"]));
             }
             "PodDisruptionBudget" if self.minor < MUTABLE_PDB_MINOR && *spec != old["spec"] => {
-                errors.push("spec: Forbidden: updates to poddisruptionbudget spec are forbidden.".to_owned());
+                let hint =
+                    format!("(rollproof: before Kubernetes 1.{MUTABLE_PDB_MINOR}, delete it and create it again)");
+                errors.push(format!("spec: Forbidden: updates to poddisruptionbudget spec are forbidden.\n{hint}"));
             }
             _ => {}
         }

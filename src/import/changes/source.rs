@@ -28,8 +28,7 @@ impl Manifests for Source {
 
     fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String> {
         let mut files = apiserver::with_objects(&self.files, objects);
-        files.assigned_labels.clone_from(&marks.labels);
-        files.runbook_taints.clone_from(&marks.taints);
+        files.marks.clone_from(marks);
         match import(&files, &self.options) {
             Ok(imported) => Ok(imported.scenario),
             Err(unusable) if unusable.messages.iter().any(|it| it.code == crate::import::code::NO_OBJECT) => {

@@ -39,6 +39,8 @@ pub(super) struct State {
     rows: Vec<Arc<Row>>,
     /// Whether a command has changed the pod spec of a Deployment.
     has_new_pods: bool,
+    /// The gaps for facts about a workload that a command has created since.
+    closed_gaps: Vec<String>,
 }
 
 /// The result of one command.
@@ -69,6 +71,7 @@ impl State {
             draft: Draft::new(cluster),
             rows: Vec::new(),
             has_new_pods: false,
+            closed_gaps: Vec::new(),
         }
     }
 
@@ -173,10 +176,13 @@ impl State {
         row.problems.extend(effect.gaps.into_iter().map(|gap| ("gap", gap)));
         // What a deletion leaves dangling is simulated, and is no missing input.
         for table in ["gap", "preflight"].into_iter().filter(|_| !row.step.written.is_empty()) {
-            let known = before.root.tables_in_array(table).map(|it| it.get("id")).collect_vec();
-            let added = after.root.tables_in_array(table).filter(|it| !known.contains(&it.get("id")));
+            let known = before.root.tables_in_array(table).map(id_of).collect_vec();
+            let added = after.root.tables_in_array(table).filter(|it| !known.contains(&id_of(it)));
             row.problems.extend(added.map(|problem| (table, problem.clone())));
         }
+        let open = after.root.tables_in_array("gap").map(id_of).collect_vec();
+        let earlier = before.root.tables_in_array("gap").map(id_of);
+        self.closed_gaps.extend(earlier.filter(|id| id.starts_with("facts:") && !open.contains(id)).map(str::to_owned));
         self.import = Some(after);
         Ok(())
     }
@@ -225,6 +231,9 @@ impl State {
             locations.extend(row.created.iter().map(|name| (name.clone(), location.clone())));
         }
         root.set(PREPARED_KEY, prepared);
+        if let Some(gaps) = root.get_mut("gap").and_then(Value::as_array_mut) {
+            gaps.retain(|gap| gap.as_table().is_none_or(|gap| self.closed_gaps.iter().all(|id| id != id_of(gap))));
+        }
         if self.has_new_pods {
             let others = scenario.left_out.iter().map(String::as_str).filter(|remark| *remark != TRUSTED);
             root.set(LEFT_OUT_KEY, Value::array([TRUSTED].into_iter().chain(others)));
@@ -249,6 +258,10 @@ fn add_gaps(delta: &Delta<'_>, step: &PreparedStep, effect: &mut Effect) {
             effect.gap(key, "spec", "belongs to an operator, whose reaction is not simulated");
         }
     }
+}
+
+fn id_of(problem: &Table) -> &str {
+    problem.get("id").and_then(Value::as_str).unwrap_or_default()
 }
 
 fn store<'o>(objects: impl Iterator<Item = &'o Arc<Json>>, detail: ObjectUse) -> Value {

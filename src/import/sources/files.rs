@@ -8,12 +8,12 @@ use super::helm::RenderedChart;
 use super::kustomize::{Kustomization, KustomizeRole};
 use super::render::RENDERED_SUFFIX;
 use crate::base::{Collect, VecMap, VecSet, Version};
-use crate::config::taint::Taint;
 use crate::import::facts::FactsFile;
 use crate::import::message::Message;
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::file_names::FileNames;
 use crate::import::syntax::tree::{Document, Location, YamlRef};
+use crate::scenario::NodeMarks;
 
 /// The most text that one kubectl command reads (estimate).
 pub(in crate::import) const MAX_TEXT_BYTES: usize = 4 << 20;
@@ -32,10 +32,7 @@ pub struct InputFiles {
     pub(in crate::import) start_version: Option<String>,
     /// The node labels that a runbook selects by. The scenario keeps them, like those that workloads refer to.
     pub(crate) runbook_labels: Vec<String>,
-    /// The taints that a runbook puts on nodes.
-    pub(crate) runbook_taints: Vec<Taint>,
-    /// The labels that a runbook puts on nodes.
-    pub(crate) assigned_labels: Vec<String>,
+    pub(crate) marks: NodeMarks,
     /// The names, perhaps with a wildcard, of the workloads to which the command line gives a `task_time`.
     pub(crate) task_apps: Vec<String>,
     pub(in crate::import) profiles: ProductProfiles,

@@ -27,6 +27,8 @@ pub const MAX_APPS: u64 = crate::world::spec::MAX_WORKLOADS_PER_SPEC as u64;
 pub(super) struct CrossTableCheckInput<'g, 'a> {
     pub(super) spec: &'g Spec,
     pub(super) layout: &'g ClusterLayout,
+    /// The names of the workloads that a runbook creates.
+    pub(super) absent: Vec<&'g str>,
     pub(super) cluster: &'g ClusterTomlKeyLocations,
     pub(super) pools: &'g [ParsedPool],
     pub(super) apps: &'g [ParsedWorkload<'a>],
@@ -285,7 +287,7 @@ fn check_kind_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
 /// targets: kOps and kubeadm label them `node.kubernetes.io/exclude-from-external-load-balancers`.
 fn check_reachable(input: &CrossTableCheckInput<'_, '_>, app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     let spec = &app.spec;
-    if spec.replicas == 0 && app.traffic.is_given() {
+    if spec.replicas == 0 && app.traffic.is_given() && !input.absent.contains(&spec.name.as_str()) {
         let message =
             format!("workload `{}` has 0 replicas: every request to it fails, even without an upgrade", spec.name);
         problems.report(Diagnostic::warning(code::VALUE, message, app.key_location(keys::REPLICAS.key)));

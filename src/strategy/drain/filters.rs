@@ -32,7 +32,7 @@ pub(super) fn pods_to_evict(
     }
 }
 
-fn drain_filter_rejection(
+pub(crate) fn drain_filter_rejection(
     pod: PodId,
     settings: &DrainSettings,
     cluster_view: &ReportedState<'_>,

@@ -19,6 +19,7 @@ mod task;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use filters::drain_filter_rejection;
 pub use settings::{DELETION_POLL, DrainAttempts, DrainSettings, EVICT_RETRY, PdbBypass, SkipWait};
 
 use super::checks::annotations::DoNotDisruptAnnotationPolicy;
@@ -300,12 +301,8 @@ impl Drain {
     fn is_slow_to_stop(&self, pod: PodId, seen: &ReportedState<'_>) -> bool {
         let object = seen.store().pods().now(pod);
         let Some((since, timeout)) = object.deleting.zip(self.settings.timeout) else { return false };
-        let needed = seen
-            .store()
-            .ext()
-            .pod(seen.spec, seen.store().pods().template_of_set(object.set))
-            .finish_time()
-            .min(object.grace);
+        let template = seen.store().pods().template(pod);
+        let needed = seen.store().ext().pod(seen.spec, template).finish_time().min(object.grace);
         seen.now.since(since).min(needed) > timeout / 2
     }
 

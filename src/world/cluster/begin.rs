@@ -129,9 +129,9 @@ impl World {
         let machines: Vec<NodeId> = (0..plane.replicas).map(NodeId).collect();
         let etcd = Etcd::new(&plane.etcd, store.layout().etcd_size(&spec), &mut ctx);
         let api = Api::new(&machines, plane.from, &ctx);
-        let balancers = Balancers::new(&ctx);
-        let traffic = Traffic::begin(&mut ctx);
         World {
+            balancers: Balancers::new(&ctx),
+            traffic: Traffic::begin(&mut ctx),
             now: Time::ZERO,
             cloud: Cloud::new(plane.from, spec.pools.len()).into(),
             static_pods: StaticPods::new(plane.replicas, plane.from).into(),
@@ -166,12 +166,10 @@ impl World {
             effects: out,
             etcd,
             api,
-            balancers,
             control_plane_joins: Joins::default(),
             etcd_member_changes: PendingEtcdMemberChanges::default(),
             backups: EtcdBackups::default(),
             awaited: Vec::new(),
-            traffic,
             probes: Probes::default(),
             operators: None,
         }

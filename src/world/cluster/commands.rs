@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use UpgradeCommandOutcome::{Finished, InProgress, Write};
 
-use crate::base::{Collect, Id, Version};
+use crate::base::{Collect, Id, Time, Version};
 use crate::world::cluster::etcd_members::EtcdMemberChangeRequester;
 use crate::world::cluster::{World, ctx};
 use crate::world::components::api::Route;
@@ -172,11 +172,8 @@ impl World {
             Command::Revise(index) => self.revise(index as usize),
             Command::EditNode { node, edit } => self.edit_node(node, edit as usize),
             Command::Snapshot => return Finished(self.take_etcd_snapshot()),
-            Command::Restore | Command::RestoreFrom(_) => {
-                let since = if let Command::RestoreFrom(at) = command { Some(at) } else { None };
-                let started = self.start_etcd_restore(since, Some(reply_to));
-                return started.map_or_else(|error| Finished(Err(error)), |()| InProgress);
-            }
+            Command::Restore => return self.request_restore(None, reply_to),
+            Command::RestoreFrom(at) => return self.request_restore(Some(at), reply_to),
             _ if self.has_external_etcd() && needs_stacked_etcd(command) => {}
             Command::RemoveMember(master) => {
                 self.api.hand_off_clients(master, &mut ctx!(self));
@@ -218,6 +215,11 @@ impl World {
         }
         self.changes.all();
         Finished(Ok(()))
+    }
+
+    fn request_restore(&mut self, since: Option<Time>, reply_to: ReplyTo) -> UpgradeCommandOutcome {
+        let started = self.start_etcd_restore(since, Some(reply_to));
+        started.map_or_else(|error| Finished(Err(error)), |()| InProgress)
     }
 
     fn install_kubelet(&mut self, node: NodeId, version: Version) {

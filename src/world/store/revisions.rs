@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{ModifiedObject, PdbObject, Store};
-use crate::base::{Id, Time};
+use crate::base::{Collect, Id, Time};
 use crate::world::ids::{AppId, BudgetId, NodeId};
 use crate::world::spec::{AppRevision, EditedNode, PdbSpec, Spec, SpecRevision};
 
@@ -90,6 +90,9 @@ impl Store {
         }
         if let Some(replicas) = change.replicas {
             self.deployments.change(app, self.revision, |deployment| deployment.replicas = replicas);
+            if change.template.is_some() {
+                self.scale_active_set(app, replicas);
+            }
         }
         if change.exists == Some(false) {
             for set in self.deployments.now(app).sets.clone() {
@@ -98,6 +101,16 @@ impl Store {
             }
         }
         self.record_change(ModifiedObject::Deployment(app));
+    }
+
+    /// If replicas and template change together, the controller scales the old ReplicaSet before it starts the rollout.
+    /// Source: the session with seed 1056 in the conformance recording.
+    fn scale_active_set(&mut self, app: AppId, replicas: u32) {
+        let sets = self.deployments.now(app).sets.iter().copied();
+        if let [set] = sets.filter(|set| self.sets().now(*set).replicas > 0).collect_vec()[..] {
+            self.workload_revisions.change(set, self.revision, |set| set.replicas = replicas);
+            self.record_change(ModifiedObject::Set(set));
+        }
     }
 
     /// Sets a node's labels and taints. `None` gives it those of the scenario.

@@ -7,7 +7,7 @@ use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
 use crate::import::apps::App;
 use crate::import::cluster::{Cluster, LabelChoices, LiveNode, NodePool};
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, toml_array, toml_table};
-use crate::import::upgrade_plan::UpgradeRequest;
+use crate::scenario::NodeMarks;
 
 /// The most control-plane nodes that a scenario can have.
 const MAX_CONTROL_PLANE_NODES: usize = 9;
@@ -43,11 +43,13 @@ struct NodePoolLabelsAndTaints {
 }
 
 impl NodeInventory {
+    /// `kept_keys` are the label keys to keep even if no workload refers to them.
     pub(crate) fn from_cluster(
         cluster: &Cluster,
         apps: &[App<'_>],
         version: Version,
-        request: &UpgradeRequest<'_>,
+        kept_keys: &[String],
+        marks: &NodeMarks,
     ) -> NodeInventory {
         let control_plane = || cluster.control_plane_nodes.iter().take(MAX_CONTROL_PLANE_NODES);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
@@ -57,9 +59,9 @@ impl NodeInventory {
         if is_dedicated && cluster.control_plane_nodes.is_empty() {
             taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         }
-        taints.extend(request.runbook_taints.iter().cloned());
+        taints.extend(marks.taints.iter().cloned());
         taints.retain(Taint::blocks_scheduling);
-        let mut used_keys = request.runbook_labels.iter().cloned().collect_set();
+        let mut used_keys = kept_keys.iter().cloned().collect_set();
         for app in apps {
             used_keys.extend(node_terms(app).iter().flat_map(Selector::keys).map(str::to_owned));
             used_keys.extend(topology_keys(app.pod_spec).map(str::to_owned));
@@ -78,7 +80,7 @@ impl NodeInventory {
             names: nodes().map(|node| node.name.clone()).collect_set(),
             taints,
             used_keys,
-            assigned_keys: request.assigned_labels.to_vec(),
+            assigned_keys: marks.labels.clone(),
             pools: cluster.pools.iter().map(labels_and_taints).collect_vec(),
             label_choices: cluster.pools.iter().filter_map(|pool| pool.label_choices.clone()).collect_vec(),
             version,

@@ -4,9 +4,9 @@
 
 use serde_json::Value as Json;
 
-use super::documents::{self, document, pdb_status, phase_name, truth};
+use super::documents::{self, document, pdb_status, truth};
 use super::events::{self, Event, Subject};
-use super::items::{Item, NONE, Source, format_age};
+use super::items::{Item, NONE, Source, format_age, phase_name};
 use super::jsonpath::plain;
 use super::partial::elements;
 use super::selection::{ObjectSelection, ResourceKind};

@@ -2,7 +2,7 @@
 
 use serde_json::{Value as Json, json};
 
-use super::items::{self, Item, Source, amount};
+use super::items::{self, Item, Source, amount, phase_name};
 use super::kinds::ResourceKind;
 use super::nodes;
 use super::partial::{GAP, elements, entry, mark};
@@ -268,13 +268,4 @@ fn service(spec: &mut Json) -> Json {
         }
     }
     if is_balanced { GAP.into() } else { json!({ "loadBalancer": {} }) }
-}
-
-pub(super) const fn phase_name(phase: Phase) -> &'static str {
-    match phase {
-        Phase::Pending => "Pending",
-        Phase::Running | Phase::Gated => "Running",
-        Phase::Succeeded => "Succeeded",
-        Phase::Failed => "Failed",
-    }
 }

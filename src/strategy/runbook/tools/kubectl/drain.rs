@@ -8,7 +8,7 @@ use super::selection::{ObjectSelection, ResourceKind, find_nodes};
 use crate::base::{Collect, DynSort, Span};
 use crate::config::selector::Selector;
 use crate::strategy::drain::command::{DrainCommand, Progress, Verb, drain_continues};
-use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait};
+use crate::strategy::drain::{Drain, DrainError, DrainResult, DrainSettings, SkipWait, drain_filter_rejection};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
@@ -17,7 +17,7 @@ use crate::strategy::runbook::tools::{harmless, node_list};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::spec::{AppSpec, PodController};
-use crate::world::store::{ApiError, Phase};
+use crate::world::store::ApiError;
 
 /// The former name of `--delete-emptydir-data`.
 const LOCAL_DATA_FLAG: &str = "--delete-local-data";
@@ -152,7 +152,11 @@ impl CordonOrDrainCommand {
         let mut result = Ok(());
         for &node in nodes {
             let output = DrainOutput { node, settings, pods: None, blocked: Vec::new() };
-            let mut errors = seen.pods_on(node).iter().filter_map(|pod| output.rejection(*pod, context)).collect_vec();
+            let mut errors = seen
+                .pods_on(node)
+                .iter()
+                .filter_map(|pod| drain_filter_rejection(*pod, &output.settings, seen))
+                .collect_vec();
             errors.dyn_sort_by_key(|error| error.rejected_pod().map(|(why, _)| why));
             if !errors.is_empty() {
                 let failure = output.report_failure(&DrainResult { pods: 0, retries429: 0, errors }, context);
@@ -276,21 +280,6 @@ impl DrainOutput {
             }
         }
         on_node.filter(|pod| !seen.is_of_daemon_set(*pod)).collect_vec()
-    }
-
-    /// Why the drain's flags do not allow it to remove the pod.
-    fn rejection(&self, pod: PodId, context: &CommandContext<'_, '_, '_>) -> Option<DrainError> {
-        let seen = context.turn.seen;
-        let app = &seen.spec.apps[seen.store().pods().template(pod)];
-        if seen.is_of_daemon_set(pod) {
-            (!self.settings.ignore_daemonsets).then_some(DrainError::DaemonSet(pod))
-        } else if matches!(seen.store().pods().now(pod).phase, Phase::Succeeded | Phase::Failed) {
-            None
-        } else if app.local_data && !self.settings.delete_emptydir_data {
-            Some(DrainError::LocalData(pod))
-        } else {
-            (app.keeper == PodController::Nobody && !self.settings.force).then_some(DrainError::Unmanaged(pod))
-        }
     }
 
     fn print_blocked(&mut self, drain: &Drain, context: &mut CommandContext<'_, '_, '_>) {

@@ -1,8 +1,7 @@
 //! The `--field-selector` flag of `kubectl get`.
 
-use super::documents::phase_name;
 use super::events::Event;
-use super::items::{Item, Source};
+use super::items::{Item, Source, phase_name};
 use super::kinds::ResourceKind;
 use crate::base::Collect;
 use crate::strategy::runbook::context::CommandContext;

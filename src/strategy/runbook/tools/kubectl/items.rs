@@ -13,7 +13,7 @@ use crate::strategy::runbook::context::CommandContext;
 use crate::strategy::runbook::objects::ObjectKey;
 use crate::world::ids::{AppId, BudgetId, NodeId, PodId, SetId};
 use crate::world::spec::{PdbRule, PdbSpec, ServiceKind, WorkloadKind};
-use crate::world::store::Endpoint;
+use crate::world::store::{Endpoint, Phase};
 
 pub(super) const NONE: &str = "<none>";
 /// Stands for a value that is not simulated.
@@ -312,5 +312,14 @@ pub(super) fn format_age(created: Time, context: &CommandContext<'_, '_, '_>) ->
         (minutes @ 2..10, rest @ 1..) => format!("{minutes}m{rest}s"),
         (minutes @ 2..180, _) => format!("{minutes}m"),
         (minutes, _) => format!("{}h", minutes / 60),
+    }
+}
+
+pub(super) const fn phase_name(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Pending => "Pending",
+        Phase::Running | Phase::Gated => "Running",
+        Phase::Succeeded => "Succeeded",
+        Phase::Failed => "Failed",
     }
 }
