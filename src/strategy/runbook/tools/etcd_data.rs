@@ -1,6 +1,5 @@
 //! etcd's data directory, which a restore needs to be empty.
 
-use super::arguments::UsageError;
 use crate::strategy::runbook::cluster::etcd_hosts;
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
 use crate::world::ids::NodeId;
@@ -10,11 +9,12 @@ pub(super) const DATA_DIR: &str = "/var/lib/etcd";
 pub(super) const HOW_TO_RESTORE: &str = "move the old data aside with `mv /var/lib/etcd /var/lib/etcd.old`, and then \
                                          restore with `--data-dir /var/lib/etcd`";
 
-pub(super) fn check_data_dir(path: &str) -> Result<(), UsageError> {
+pub(super) fn check_data_dir(path: &str) -> CommandExitResult {
     if path.trim_end_matches('/') == DATA_DIR {
         return Ok(());
     }
-    Err(UsageError::new(format!("etcd reads {DATA_DIR}, so it would not use a restore into `{path}`"), HOW_TO_RESTORE))
+    let message = format!("etcd reads {DATA_DIR}, so it would not use a restore into `{path}`");
+    Err(CommandError::not_simulated(&message).with_suggested_fix(HOW_TO_RESTORE))
 }
 
 /// An `mv` that takes a member's data out of [`DATA_DIR`].

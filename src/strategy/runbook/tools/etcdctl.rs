@@ -28,7 +28,7 @@ pub(crate) enum EtcdctlCommand {
     Restore {
         path: String,
         /// Without `--data-dir`, the command also stands for moving the old data aside.
-        has_data_dir: bool,
+        data_dir: Option<String>,
     },
     MemberList,
     Health {
@@ -63,10 +63,7 @@ pub(super) fn parse_etcdctl(arguments: &mut CommandArguments) -> Result<EtcdctlC
             match verb {
                 "save" => EtcdctlCommand::Save(path),
                 "status" => EtcdctlCommand::Status(path),
-                _ => {
-                    data_dir.as_deref().map_or(Ok(()), check_data_dir)?;
-                    EtcdctlCommand::Restore { path, has_data_dir: data_dir.is_some() }
-                }
+                _ => EtcdctlCommand::Restore { path, data_dir },
             }
         }
     };
@@ -82,6 +79,9 @@ impl EtcdctlCommand {
             let fix = format!("run etcdctl on {host}, where etcd runs");
             return Err(CommandError::new(ETCDCTL_TIMEOUT_MESSAGE).with_suggested_fix(fix));
         };
+        if let EtcdctlCommand::Restore { data_dir: Some(path), .. } = self {
+            check_data_dir(path)?;
+        }
         let serves = |master: MasterId| etcd_member(master, seen).ready;
         match self {
             EtcdctlCommand::Save(_) if !serves(master) => {
@@ -91,7 +91,7 @@ impl EtcdctlCommand {
                 return Err(CommandError { summary: Some(summary), ..error });
             }
             // A member that does not serve may have lost its data. Source: etcd's snapshot `Restore`, for the error.
-            EtcdctlCommand::Restore { has_data_dir: true, .. }
+            EtcdctlCommand::Restore { data_dir: Some(_), .. }
                 if serves(master) && !context.state.moved_etcd_data.contains_key(&node) =>
             {
                 let message = format!("Error: data-dir \"{DATA_DIR}\" not empty or could not be read");
