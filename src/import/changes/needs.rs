@@ -46,7 +46,8 @@ pub(super) fn check(object: &Json, delta: &Delta<'_>, server: &ApiServer, effect
     }
     check_references(old, object, delta, server, effect);
     check_containers(old, object, effect);
-    let is_simulated = delta.after.apps.get(&key).is_some_and(|app| app.get("node_selector").is_some());
+    let imported = delta.after.apps.get(&key).and_then(|app| app.get("node_selector"));
+    let is_simulated = imported.is_some_and(|terms| terms.as_array().is_none_or(|terms| !terms.is_empty()));
     let known = node_rules(old).collect_vec();
     if !is_simulated && !server.has_nodes() && node_rules(object).any(|rule| !known.contains(&rule)) {
         effect.gap(&key, "nodeSelector", "is simulated as fitting any node, because the input has no Nodes");

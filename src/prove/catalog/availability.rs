@@ -85,9 +85,10 @@ rules! {
         fix: "use the RollingUpdate strategy, if two versions can run at the same time",
         source: "kubernetes pkg/controller/deployment/recreate.go",
     }
-    MaxUnavailable "rollout-stops-all" Outage {
-        explanation: "The rollout's maxUnavailable lets it stop all old pods before a new one is Ready.",
-        fix: "set maxUnavailable below the number of replicas, and allow a surge",
+    MaxUnavailable "rollout-too-fast" Outage {
+        explanation: "The rollout's maxUnavailable lets it stop too many old pods before new ones are Ready. A \
+                      PodDisruptionBudget does not limit a rollout.",
+        fix: "lower the Deployment's maxUnavailable, and allow a surge",
         source: "kubernetes pkg/controller/deployment/rolling.go",
     }
     Removed "removed" Outage {

@@ -161,7 +161,7 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProble
             explained.extend([laws::NO_LOSS, laws::NO_EXPOSURE, laws::AVAILABILITY]);
             explained.extend(evidence.quorum_loss.map(|_| laws::APP_QUORUM));
         }
-        let is_covered = unaccepted.is_some_and(|problem| problem.causes.contains(&RootCause::PdbBypassed));
+        let is_covered = unaccepted.is_some_and(|problem| problem.causes.contains(&bypass_cause(index, app, evidence)));
         match blocker.or(overridden) {
             Some(cause) => problems.push(DiagnosedProblem::for_workload(app, Severity::Blocks, vec![cause], evidence)),
             None => {
@@ -224,9 +224,13 @@ fn merge_webhook_victims(problems: &mut Vec<DiagnosedProblem>) {
     }
 }
 
+fn bypass_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> RootCause {
+    rollout_cause(index, app, evidence, evidence.pdb_violation).unwrap_or(RootCause::PdbBypassed)
+}
+
 fn pdb_violation(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> DiagnosedProblem {
     let queued = evidence.was_queued.then_some(RootCause::QueueForced);
-    let causes = queued.into_iter().chain([RootCause::PdbBypassed]).collect_vec();
+    let causes = queued.into_iter().chain([bypass_cause(index, app, evidence)]).collect_vec();
     let problem = DiagnosedProblem::for_workload(app, Severity::Violation, causes, evidence);
     DiagnosedProblem { accepted: index.policy.exempts(app, Severity::Violation), ..problem }
 }
@@ -416,6 +420,21 @@ fn follows_restart(index: &ScenarioIndex<'_>, app: AppId, event: &ObservedEvent)
     (start..=end).contains(&event.at.secs_f64())
 }
 
+/// The setting that let a runbook's rollout stop pods, if `event` came as that rollout began.
+fn rollout_cause(
+    index: &ScenarioIndex<'_>,
+    app: AppId,
+    evidence: &ObservedWorkloadProblems,
+    event: Option<ObservedEvent>,
+) -> Option<RootCause> {
+    event.filter(|event| evidence.revised.is_some() && follows_restart(index, app, event))?;
+    let spec = index.app(app);
+    if spec.rollout.kind == RolloutKind::Recreate {
+        return Some(RootCause::Recreate);
+    }
+    (spec.rollout.max_unavailable.of_rounding_down(spec.replicas) > 0).then_some(RootCause::MaxUnavailable)
+}
+
 /// Why a workload is still unavailable after the upgrade.
 fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> RootCause {
     let spec = index.app(app);
@@ -489,21 +508,19 @@ fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Observed
     let spec = index.app(app);
     let was_deleted =
         evidence.unready.as_ref().is_some_and(|down| matches!(down.start_event.fact, Fact::PodDeleting { .. }));
-    let is_revised = evidence.revised.is_some();
-    let is_rollout =
-        is_revised && evidence.unready.as_ref().is_some_and(|it| follows_restart(index, app, &it.start_event));
+    let stops_all = spec.rollout.max_unavailable.of_rounding_down(spec.replicas) >= spec.replicas;
     let recreates = spec.rollout.kind == RolloutKind::Recreate;
+    let start = evidence.unready.as_ref().map(|down| down.start_event).filter(|_| recreates || stops_all);
+    if let Some(cause) = rollout_cause(index, app, evidence, start) {
+        return cause;
+    }
     match () {
-        () if is_rollout && recreates => RootCause::Recreate,
-        () if is_rollout && spec.rollout.max_unavailable.of_rounding_down(spec.replicas) >= spec.replicas => {
-            RootCause::MaxUnavailable
-        }
         () if lost_only_its_kubelets(index, app, evidence) => RootCause::KubeletsOnFailedApiServer,
         () if spec.keeper == PodController::Nobody => RootCause::NotRecreated,
         () if index.service_replicas(app) <= 1 => RootCause::SingleReplica,
         () if evidence.rejected_by.is_some() => unavailability_cause(index, app, evidence),
         () if spec.is_daemon() => RootCause::DaemonSetPod,
-        () if recreates && spec.restart_at.is_some() && !is_revised => RootCause::Recreate,
+        () if recreates && spec.restart_at.is_some() && evidence.revised.is_none() => RootCause::Recreate,
         () if index.shares_volume(app) => RootCause::SharedVolume,
         () if evidence.pdb_violation.is_some() => RootCause::PdbBypassed,
         () if spec.spread == Spread::Together => RootCause::AllPodsOnOneNode,
