@@ -68,6 +68,8 @@ test("labs 1 to 3 are solved by clicking and typing what their tasks say", async
     await press(page, "Next step");
   }
   await clickCommands(page, "master-3");
+  await press(page, "Next step");
+  await clickCommands(page, "master-3");
   await passAndContinue(page, 3);
 
   const [, node] = /web-0 .* (workers-\d)/.exec(await type(page, "kubectl get pods -o wide"));
