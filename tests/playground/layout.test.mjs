@@ -58,7 +58,9 @@ test("on a phone, nothing is cut off", async (t) => {
   await openLabs(page);
   for (const lab of LABS) {
     await chooseLab(page, lab);
-    await page.locator(".commands button").first().click();
+    const command = page.locator(".commands button").first();
+    if (await command.isHidden()) await page.getByRole("button", { name: "Next step" }).click();
+    await command.click();
     await idle(page);
     await frame(page, "cluster");
     if (PICTURED_LABS.includes(lab)) await longShot(page, `lab-${lab}-390`);
