@@ -15,7 +15,7 @@ use crate::sim::runbook::{Checkpoint, ClusterStatus, CommandResult, simulate_run
 use crate::sim::{RunError, RunOptions};
 use crate::strategy::runbook::typed::Typed;
 use crate::strategy::runbook::{
-    MAX_RUNBOOK_BYTES, Objects, Runbook, RunbookStep, statement_ranges, without_unused_values,
+    MAX_RUNBOOK_BYTES, ObjectUse, Objects, Runbook, RunbookStep, statement_ranges, without_unused_values,
 };
 
 /// The comment at the top of a script that is saved from an interactive `rollproof shell` session.
@@ -25,6 +25,7 @@ const RUNBOOK_NAME_IN_ERRORS: &str = "shell";
 /// in one shell statement, such as a loop, get that flag.
 const MAX_ADDED_TIMEOUTS: usize = 16;
 /// A statement above the first size must leave the second free in the runbook, so that the session can go on.
+/// Both are estimates.
 const LARGE_STATEMENT_BYTES: usize = 4 << 10;
 const RESERVED_BYTES: usize = 64 << 10;
 
@@ -384,8 +385,8 @@ impl Session {
         let steps = &self.kept.runbook.steps;
         // The planner passes over `scale` and `rollout restart` unless another command needs the API server.
         if steps.iter().any(|it| it.action.as_edit().is_some()) && !steps.iter().any(|it| it.needs_preparing()) {
-            let text = format!("kubectl create namespace unused --dry-run=client\n{}", self.runbook());
-            self.kept.planner.prepare(self.cluster.with_verbatim_runbook(RUNBOOK_NAME_IN_ERRORS, &text, None)?)?;
+            let scenario = self.extended("")?;
+            self.kept.planner.prepare_with(scenario, ObjectUse::Outline)?;
         }
         Ok(self.kept.planner.objects())
     }

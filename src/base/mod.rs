@@ -5,6 +5,7 @@ mod copy_on_write;
 mod error;
 pub mod id;
 pub(crate) mod id_set;
+pub(crate) mod json;
 pub mod name;
 mod ordering;
 pub mod pages;

@@ -17,7 +17,7 @@ use crate::strategy::runbook::{Reply, RunbookStep, UsageError};
 /// The most files in memory, and the most entries of a folder. Both are estimates of more than anyone needs.
 const MAX_WRITTEN_FILES: usize = 256;
 const MAX_ENTRIES: usize = 10_000;
-/// The most that all commands together print and write. The scenario stores what they print.
+/// The most that all commands together print and write (estimate). The scenario stores what they print.
 const MAX_TOTAL_BYTES: usize = 16 << 20;
 /// What `kubectl -f DIR` reads. Source: the error of kubectl 1.34 for a folder without such files.
 const MANIFEST_ENDINGS: [&str; 3] = [".json", ".yaml", ".yml"];
@@ -107,12 +107,12 @@ impl Workspace {
             match check_name(name).and_then(|()| self.manifests(&resolve(&pipe.directory, name), &pipe.copies)) {
                 Ok(Some(files)) if files.is_empty() => {
                     let endings = MANIFEST_ENDINGS.join(" ");
-                    Err(format!("error: error reading [{name}]: recognized file extensions are [{endings}]"))
+                    Err(format!("error reading [{name}]: recognized file extensions are [{endings}]"))
                 }
                 Ok(Some(files)) => {
                     Ok(files.iter().map(|(path, text)| (path.display().to_string(), text.to_string())).collect_vec())
                 }
-                Ok(None) => Err(format!("error: the path \"{name}\" does not exist")),
+                Ok(None) => Err(format!("the path \"{name}\" does not exist")),
                 Err(usage) => Err(refusal.insert(usage).message.clone()),
             }
         });

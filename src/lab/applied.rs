@@ -11,7 +11,7 @@ use crate::base::Collect;
 use crate::import::apiserver::parse_objects;
 use crate::import::changes::Planner;
 use crate::scenario::Scenario;
-use crate::strategy::runbook::{ObjectKey, Objects, print};
+use crate::strategy::runbook::{ObjectKey, ObjectUse, Objects, print};
 
 /// The file in a student's directory that holds the copies. No command takes a file of this name for a manifest.
 pub(crate) const APPLIED_FILE: &str = "lab.applied";
@@ -152,10 +152,11 @@ pub(super) fn check_runbook(
 
 /// What the runbook does at any time to the objects that it starts with, other than to scale or restart them.
 fn runbook_changes(lab: &LabDefinition, submission: &LabSubmission) -> Result<Vec<(&'static str, ObjectKey)>, String> {
-    // A scenario stores pod templates only if a command reads them.
-    let text = format!("kubectl get deployments -o yaml\n{}", submission.file_text(RUNBOOK_FILE));
     let cluster = submission.load_cluster(lab)?.scenario;
-    let scenario = cluster.with_runbook(RUNBOOK_FILE, &text).map_err(|refused| format!("{refused:#}"))?;
+    let text = submission.file_text(RUNBOOK_FILE).trim_start_matches('\u{feff}');
+    let scenario = cluster.with_verbatim_runbook(RUNBOOK_FILE, text, None);
+    let scenario = scenario.and_then(|it| Planner::new(&cluster).prepare_with(it, ObjectUse::Whole));
+    let scenario = scenario.map_err(|refused| format!("{refused:#}"))?;
     let given = scenario.prepared.objects.clone().unwrap_or_default();
     let mut changes = Vec::new();
     for step in &scenario.prepared.steps {

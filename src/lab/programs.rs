@@ -7,7 +7,7 @@ use crate::base::Collect;
 const SHELLS: [&str; 5] = ["sh", "bash", "ash", "dash", "zsh"];
 /// Programs that run their first operand.
 const WRAPPERS: [&str; 9] = ["env", "nohup", "time", "timeout", "tini", "dumb-init", "catatonit", "python", "python3"];
-/// The most shells within each other whose scripts are read.
+/// The most shells within each other whose scripts are read (estimate).
 const MAX_SHELLS: usize = 3;
 
 const NO_SHELL: &str = "Kubernetes starts the first item of `command` without a shell, and passes the others to it as \

@@ -1,12 +1,13 @@
 //! The input of an imported scenario, which a runbook's changes are imported with.
 
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use serde_json::Value as Json;
 
 use crate::config::taint::Taint;
-use crate::strategy::runbook::Objects;
+use crate::strategy::runbook::{ObjectKey, Objects};
 
 /// The label keys and the taints that a runbook has put on nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -19,9 +20,21 @@ impl NodeMarks {
     pub(crate) const NONE: &NodeMarks = &NodeMarks { labels: Vec::new(), taints: Vec::new() };
 }
 
+/// What is known of the input beyond the objects that kubectl can change.
+#[derive(Debug, Default)]
+pub(crate) struct Background {
+    /// The namespace that the import gave to manifests without one.
+    pub(crate) namespace: Option<String>,
+    pub(crate) has_nodes: bool,
+    /// By namespace, an object whose deletion would affect the simulation.
+    pub(crate) residents: BTreeMap<String, String>,
+    /// The hashes of each object's manifest and file. An export has none.
+    pub(crate) digests: BTreeMap<ObjectKey, Vec<blake3::Hash>>,
+}
+
 pub(crate) trait Manifests: Debug + Send + Sync + RefUnwindSafe + UnwindSafe {
     /// The objects that kubectl can show or change.
-    fn objects(&self) -> Vec<Json>;
+    fn objects(&self) -> (Vec<Json>, Background);
 
     /// The TOML of the scenario with `objects` in place of those, or why they cannot be imported.
     fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String>;

@@ -22,7 +22,7 @@ use crate::world::spec::{
 };
 
 pub(crate) const PREPARED_KEY: &str = "prepared";
-/// The most replicas that a command can give a Deployment. It keeps a typo from exhausting memory.
+/// The most replicas that a command can give a Deployment (estimate). It keeps a typo from exhausting memory.
 const MAX_REPLICAS: u32 = 100_000;
 const NAMES: Shape = Shape::List(&Shape::Text);
 

@@ -2,9 +2,9 @@
 
 use serde_json::{Value as Json, json};
 
-use super::json::{at, entries, entry, fill, items, items_mut, remove, set, text};
 use super::merge::merge_patch;
 use crate::base::Collect;
+use crate::base::json::{at, entries, entry, fill, items, items_mut, remove, set, text};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::strategy::runbook::edit::Assignment;
 

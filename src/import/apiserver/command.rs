@@ -7,14 +7,16 @@ use serde_json::{Value as Json, json};
 use super::changes::{self, for_containers};
 use super::decode::{is_stub, type_of};
 use super::failure::{Failure, group};
-use super::input::{Background, save_config, stored_kind};
-use super::json::{annotate, annotation, at, check_size, entries, entry, fill, items, parse, place, set, text};
+use super::input::{save_config, stored_kind};
+use super::json::{annotate, annotation, check_size, parse};
 use super::merge::{Strategic, json_patch, merge_patch};
 use super::store::{Admitted, Store, revision, stub_refusal, version_mark};
 use super::subjects::{self, Subject};
 use super::{CHANGE_CAUSE, Read};
 use crate::base::Collect;
+use crate::base::json::{at, entries, entry, fill, items, place, set, text};
 use crate::import::syntax::yaml::LAST_APPLIED;
+use crate::scenario::Background;
 use crate::strategy::runbook::edit::{Action, ApiKind, Assignment, DryRun, Edit, Output, PatchSource, PatchType};
 use crate::strategy::runbook::{ObjectKey, Reply, UsageError, print};
 
@@ -345,7 +347,7 @@ impl Command<'_> {
         let mut line = format!("{}{} {:?} deleted", key.kind.to_lowercase(), group(key), key.name);
         if key.kind != "Namespace" {
             line += &format!(" from {} namespace", key.namespace);
-        } else if let Some(resident) = self.background.resident(&key.name) {
+        } else if let Some(resident) = self.background.residents.get(&key.name) {
             let help = format!("use `kubectl delete deployment,pdb,service --all -n {}`", key.name);
             return Err(Failure::refused(&format!("deleting a namespace with {resident}"), &help));
         }

@@ -7,9 +7,9 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
-use super::json::{at, entries, entry, fill, place, remove, set, text};
 use super::merge::merge_patch;
 use crate::base::VecMap;
+use crate::base::json::{at, entries, entry, fill, place, remove, set, text};
 use crate::config::Resource;
 use crate::import::validation::schema::{SCHEMA, Shape};
 

@@ -18,7 +18,7 @@ pub(super) enum Failure {
 /// An error of kubectl itself.
 impl From<String> for Failure {
     fn from(problem: String) -> Failure {
-        Failure::Plain(format!("error: {}", problem.trim_start_matches("error: ")))
+        Failure::Plain(format!("error: {problem}"))
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value as Json, json};
+use serde_json::Value as Json;
 
-use super::json::{annotate, annotation, at, entries, entry, fill, from_yaml, place, remove, set, text, to_yaml};
+use super::json::{annotate, annotation, from_yaml, to_yaml};
 use super::store::namespace;
+use crate::base::json::{at, entries, entry, fill, place, remove, set, text};
 use crate::base::{Collect, VecSet};
 use crate::import::Options;
 use crate::import::checks::{damaged_objects, duplicates};
@@ -15,77 +16,50 @@ use crate::import::sources::files::InputFiles;
 use crate::import::sources::read::filtered_sorted_objects;
 use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 use crate::import::syntax::yaml::LAST_APPLIED;
+use crate::scenario::Background;
 use crate::strategy::runbook::edit::ApiKind;
-use crate::strategy::runbook::{ObjectKey, Objects};
+use crate::strategy::runbook::{ObjectKey, Objects, print};
 
 /// The file name in the location of an object that a command has created.
 const CREATED_BY: &str = "<kubectl>";
-const BACKGROUND_KIND: &str = "<background>";
-
-/// What is known of the input beyond the stored objects. It is JSON, so that a scenario can pass it on with them.
-#[derive(Debug, Default)]
-pub(super) struct Background(Json);
 
 impl Background {
-    fn describe(files: &InputFiles, objects: &[Object<'_>]) -> Json {
-        let mut json = json!({"kind": BACKGROUND_KIND, "namespace": files.assumed_namespace});
-        json["has_nodes"] = objects.iter().any(|object| object.kind == Kind::Node).into();
+    fn new(files: &InputFiles, objects: &[Object<'_>]) -> Background {
+        let mut residents = BTreeMap::new();
+        let mut digests = BTreeMap::new();
         let writable: BTreeSet<_> = objects.iter().filter(|it| is_writable(it)).map(key_of).collect_plain();
         for object in objects.iter().filter(|object| !is_writable(object)) {
             let is_owned = deployment_of(object).is_some_and(|owner| writable.contains(&owner));
-            let is_derived = matches!(object.kind_name, "Endpoints" | "EndpointSlice" | "Event");
-            if !is_owned && !is_derived && !matches!(object.kind, Kind::Irrelevant | Kind::ConfigMap) {
-                fill(&mut json["residents"], object.namespace, object.display_name().into());
+            let is_derived = is_owned || matches!(object.kind_name, "Endpoints" | "EndpointSlice" | "Event");
+            if !is_derived && !matches!(object.kind, Kind::Irrelevant | Kind::ConfigMap) {
+                residents.entry(object.namespace.to_owned()).or_insert_with(|| object.display_name());
             }
             if !object.is_exported_from_cluster() {
-                let file = files.digests.get(&object.yaml.file_index).map(ToString::to_string);
-                json["digests"][key_of(object).to_string()] = json!([file, digest(from_yaml(object.yaml))]);
-            } else if !is_owned && !is_derived {
-                json["digests"][key_of(object).to_string()] = false.into();
+                let mut hashes = vec![digest(from_yaml(object.yaml))];
+                hashes.extend(files.digests.get(&object.yaml.file_index));
+                digests.insert(key_of(object), hashes);
+            } else if !is_derived {
+                digests.insert(key_of(object), Vec::new());
             }
         }
-        json
+        let has_nodes = objects.iter().any(|object| object.kind == Kind::Node);
+        Background { namespace: files.assumed_namespace.clone(), has_nodes, residents, digests }
     }
 
-    /// Removes the last item that [`objects_of`] returns.
-    pub(super) fn take(objects: &mut Vec<Json>) -> Background {
-        let at = objects.iter().position(|object| object["kind"] == BACKGROUND_KIND);
-        Background(at.map(|at| objects.remove(at)).unwrap_or_default())
-    }
-
-    /// The namespace that the import gave to manifests without one.
-    pub(super) fn namespace(&self) -> Option<&str> {
-        self.0["namespace"].as_str()
-    }
-
-    /// An object of another kind in the namespace, whose deletion would affect the simulation.
-    pub(super) fn resident(&self, namespace: &str) -> Option<&str> {
-        self.0["residents"][namespace].as_str()
-    }
-
-    /// Whether the input has the object, as a manifest or as an export.
-    pub(super) fn knows(&self, key: &ObjectKey) -> bool {
-        !self.0["digests"][key.to_string()].is_null()
-    }
-
-    pub(super) fn has_nodes(&self) -> bool {
-        self.0["has_nodes"] == true
-    }
-
-    pub(super) fn has(&self, key: &ObjectKey) -> bool {
-        self.0["digests"][key.to_string()].is_array()
+    pub(super) fn has_manifest(&self, key: &ObjectKey) -> bool {
+        self.digests.get(key).is_some_and(|hashes| !hashes.is_empty())
     }
 
     /// Whether the input has this manifest. If the import dropped a part of it, only the same file proves that.
     pub(super) fn has_same(&self, manifest: &Json, file: blake3::Hash) -> bool {
-        let known = &self.0["digests"][ObjectKey::of(manifest).to_string()];
-        known[0] == file.to_string() || known[1] == digest(manifest.clone())
+        let Some(known) = self.digests.get(&ObjectKey::of(manifest)) else { return false };
+        known.contains(&file) || known.contains(&digest(manifest.clone()))
     }
 }
 
-fn digest(mut manifest: Json) -> String {
+fn digest(mut manifest: Json) -> blake3::Hash {
     remove(entry(&mut manifest, "metadata"), "namespace");
-    blake3::hash(manifest.to_string().as_bytes()).to_string()
+    blake3::hash(manifest.to_string().as_bytes())
 }
 
 /// `None` for a kind that is not stored. A custom resource may reuse the name of one, but its group has a dot.
@@ -126,7 +100,7 @@ pub(super) fn save_config(manifest: &mut Json) {
     // This leaves an empty mapping, which kubectl also records.
     entry(annotations, LAST_APPLIED);
     remove(annotations, LAST_APPLIED);
-    let text = format!("{manifest}\n").replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026");
+    let text = print::compact_json(manifest) + "\n";
     annotate(manifest, LAST_APPLIED, text);
 }
 
@@ -144,17 +118,13 @@ fn to_json(object: &Object<'_>) -> Json {
 }
 
 /// The input's workloads, PDBs and Services, and a Namespace for each one in use. A manifest counts as applied.
-/// The last item tells `ApiServer::new` about the other kinds.
-pub(crate) fn objects_of(files: &InputFiles, options: &Options) -> Vec<Json> {
+pub(crate) fn objects_of(files: &InputFiles, options: &Options) -> (Vec<Json>, Background) {
     let objects = imported(files, &options.wanted);
     let stated = objects.iter().filter(|it| it.kind == Kind::Namespace).map(|it| it.name).collect_set();
     let used = objects.iter().map(|it| it.namespace).filter(|name| !stated.contains(name)).collect_set();
     let stored = objects.iter().filter(|it| stored_kind(it.api_version, it.kind_name).is_some());
-    stored
-        .map(to_json)
-        .chain(used.into_iter().map(namespace))
-        .chain([Background::describe(files, &objects)])
-        .collect_vec()
+    let stored = stored.map(to_json).chain(used.into_iter().map(namespace));
+    (stored.collect_vec(), Background::new(files, &objects))
 }
 
 /// A copy of the input in which `objects` replace all Deployments, PDBs and Services. Other kinds are added if absent.

@@ -1,8 +1,9 @@
-//! Reads and edits JSON of any shape without a panic, and converts it from and to the import's trees.
+//! Parses objects within limits, and converts them from and to the import's trees.
 
-use serde_json::{Map, Value as Json};
+use serde_json::Value as Json;
 
 use crate::base::Collect;
+use crate::base::json::{at, entries, fill, items, place, set, text};
 use crate::import::sources::files::MAX_TEXT_BYTES;
 use crate::import::syntax::parse::parse_exact;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
@@ -12,61 +13,6 @@ use crate::import::validation::scalars::Scalar;
 const MAX_OBJECT_BYTES: usize = 1 << 20;
 const MAX_LEVELS: usize = 50;
 pub(super) const MAX_ITEMS: usize = 1_000;
-
-/// The value at a dotted path, or null.
-pub(super) fn at<'a>(json: &'a Json, path: &str) -> &'a Json {
-    path.split('.').fold(json, |json, key| &json[key])
-}
-
-pub(super) fn text<'a>(json: &'a Json, path: &str) -> &'a str {
-    at(json, path).as_str().unwrap_or_default()
-}
-
-pub(super) fn items(json: &Json) -> &[Json] {
-    json.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// The items of the list at a JSON pointer.
-pub(super) fn items_mut<'a>(json: &'a mut Json, pointer: &str) -> &'a mut [Json] {
-    json.pointer_mut(pointer).and_then(Json::as_array_mut).map_or(&mut [], Vec::as_mut_slice)
-}
-
-pub(super) fn entries(json: &Json) -> impl Iterator<Item = (&String, &Json)> {
-    json.as_object().into_iter().flatten()
-}
-
-/// The value of `key`, which is added as null if it is absent. Any other value than a mapping becomes one.
-pub(super) fn entry<'a>(json: &'a mut Json, key: &str) -> &'a mut Json {
-    if !json.is_object() {
-        *json = Map::new().into();
-    }
-    &mut json[key]
-}
-
-/// Like [`entry`], for a dotted path.
-pub(super) fn place<'a>(json: &'a mut Json, path: &str) -> &'a mut Json {
-    path.split('.').fold(json, entry)
-}
-
-/// Sets `key`, or removes it if the value is null.
-pub(super) fn set(json: &mut Json, key: &str, value: Json) {
-    if value.is_null() {
-        remove(json, key);
-    } else {
-        *entry(json, key) = value;
-    }
-}
-
-/// Sets `key` unless it has a value.
-pub(super) fn fill(json: &mut Json, key: &str, value: Json) {
-    if json[key].is_null() {
-        set(json, key, value);
-    }
-}
-
-pub(super) fn remove(json: &mut Json, key: &str) -> Json {
-    json.as_object_mut().and_then(|map| map.remove(key)).unwrap_or_default()
-}
 
 pub(super) fn annotation<'a>(object: &'a Json, key: &str) -> Option<&'a str> {
     at(object, "metadata.annotations")[key].as_str()

@@ -3,8 +3,9 @@
 use serde_json::{Map, Value as Json};
 
 use super::failure::Failure;
-use super::json::{check_size, entries, entry, items, remove, set, text};
+use super::json::check_size;
 use crate::base::Collect;
+use crate::base::json::{entries, entry, items, remove, set, text};
 
 /// Applies a JSON merge patch.
 pub(super) fn merge_patch(target: &mut Json, patch: &Json) {

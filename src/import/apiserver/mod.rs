@@ -18,15 +18,16 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use self::command::Command;
-use self::input::Background;
 pub(crate) use self::input::{objects_of, with_objects};
 pub(crate) use self::json::parse_objects;
 #[cfg(feature = "cli")]
 pub(crate) use self::merge::merge_patch_between;
 use self::store::Store;
 use crate::base::Version;
+use crate::base::json::place;
+use crate::scenario::Background;
 use crate::strategy::runbook::edit::{Action, Edit};
-use crate::strategy::runbook::{ObjectKey, Objects, Reply, UsageError};
+use crate::strategy::runbook::{Objects, Reply, UsageError};
 
 const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
@@ -42,8 +43,8 @@ pub(crate) struct ApiServer {
 }
 
 impl ApiServer {
-    pub(crate) fn new(mut objects: Vec<Json>, version: Version) -> ApiServer {
-        let background = Arc::new(Background::take(&mut objects));
+    pub(crate) fn new(objects: Vec<Json>, background: Background, version: Version) -> ApiServer {
+        let background = Arc::new(background);
         ApiServer { store: Store::new(objects, version), background, restarts: 0 }
     }
 
@@ -51,13 +52,8 @@ impl ApiServer {
         &self.store.objects
     }
 
-    /// Whether the input has this object, whose kind kubectl cannot change.
-    pub(crate) fn has_input(&self, key: &ObjectKey) -> bool {
-        self.background.knows(key)
-    }
-
-    pub(crate) fn has_nodes(&self) -> bool {
-        self.background.has_nodes()
+    pub(crate) fn background(&self) -> &Background {
+        &self.background
     }
 
     /// Runs a command. Like kubectl, it goes on to the next object after an error.
@@ -84,11 +80,11 @@ impl ApiServer {
         let objects: Result<Vec<_>, _> = keys.iter().map(|key| self.store.get(key)).collect();
         for (key, mut object) in keys.iter().zip(objects.unwrap_or_default()) {
             if let Action::Scale(replicas) = edit.action {
-                *json::place(&mut object, "spec.replicas") = replicas.into();
+                *place(&mut object, "spec.replicas") = replicas.into();
             } else {
                 self.restarts += 1;
                 let time = format!("<time of restart {}>", self.restarts);
-                json::annotate(json::place(&mut object, "spec.template"), RESTARTED_AT, time);
+                json::annotate(place(&mut object, "spec.template"), RESTARTED_AT, time);
             }
             self.store.put(key, object);
         }

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use serde_json::Value as Json;
 
 use super::failure::Failure;
-use super::json::{at, fill, items, items_mut, remove, text};
+use crate::base::json::{at, fill, items, items_mut, remove, text};
 use crate::strategy::runbook::{ObjectKey, Objects};
 
 /// The default of `--service-node-port-range`.

@@ -7,8 +7,9 @@ use serde_json::{Value as Json, json};
 
 use super::decode::{Decoder, Problem, is_stub};
 use super::failure::{Failure, resource};
-use super::json::{annotate, annotation, at, check_size, entry, fill, items, place, remove, set, text, to_yaml};
+use super::json::{annotate, annotation, check_size, to_yaml};
 use super::services;
+use crate::base::json::{at, entry, fill, items, place, remove, set, text};
 use crate::base::{Collect, Version};
 use crate::import::checks::lints::POLICY_V1_SINCE_K8S_MINOR;
 use crate::import::validation::field_errors;

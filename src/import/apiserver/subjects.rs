@@ -3,11 +3,12 @@
 use serde_json::Value as Json;
 
 use super::Read;
-use super::input::Background;
-use super::json::{MAX_ITEMS, at, entries, entry, parse_objects, set, text};
+use super::json::{MAX_ITEMS, parse_objects};
 use super::store::Store;
 use crate::base::Collect;
+use crate::base::json::{at, entries, entry, set, text};
 use crate::import::sources::files::MAX_TEXT_BYTES;
+use crate::scenario::Background;
 use crate::strategy::runbook::ObjectKey;
 use crate::strategy::runbook::edit::Target;
 
@@ -101,8 +102,8 @@ fn locate(manifest: &Json, target: &Target, store: &Store, background: &Backgrou
         ("", Some(_)) => Ok(usual),
         ("", None) if target.context_namespace.is_some() => Ok(usual),
         ("", None) => {
-            let assumed = background.namespace().map(|name| ObjectKey::new(&own.kind, name, &own.name));
-            Ok(assumed.filter(|key| store.first.contains_key(key) || background.has(key)).unwrap_or(usual))
+            let assumed = background.namespace.as_ref().map(|name| ObjectKey::new(&own.kind, name, &own.name));
+            Ok(assumed.filter(|key| store.first.contains_key(key) || background.has_manifest(key)).unwrap_or(usual))
         }
         (stated, Some(flag)) if stated != flag => Err(format!(
             "the namespace from the provided object {stated:?} does not match the namespace {flag:?}. You must pass \

@@ -3,6 +3,7 @@
 use serde_json::Value as Json;
 
 use crate::base::Collect;
+use crate::base::json::items;
 use crate::config::taint::{Taint, Toleration};
 use crate::strategy::runbook::{ObjectKey, ObjectUse, Objects};
 
@@ -20,7 +21,7 @@ pub(super) fn pod_spec(workload: &Json) -> &Json {
 }
 
 pub(super) fn containers(workload: &Json) -> impl Iterator<Item = &Json> {
-    items(&pod_spec(workload)["containers"])
+    items(&pod_spec(workload)["containers"]).iter()
 }
 
 /// Whether the Service's endpoints come from elsewhere than a selector.
@@ -46,10 +47,6 @@ pub(super) fn services_of<'o>(workload: &Json, objects: &'o Objects) -> Vec<&'o 
     services.filter(|(_, service)| selects(service, workload)).map(|(key, _)| key).collect_vec()
 }
 
-pub(super) fn items(list: &Json) -> impl Iterator<Item = &Json> {
-    list.as_array().into_iter().flatten()
-}
-
 /// Whether a Service or a Deployment has lost a port, or has given it another name or target.
 pub(super) fn drops_port(old: &Json, new: &Json) -> bool {
     let kept = ports(new);
@@ -57,7 +54,8 @@ pub(super) fn drops_port(old: &Json, new: &Json) -> bool {
 }
 
 fn ports(object: &Json) -> Vec<[&Json; 3]> {
-    let served = items(&object["spec"]["ports"]).map(|port| ["port", "targetPort", "protocol"].map(|key| &port[key]));
+    let served =
+        items(&object["spec"]["ports"]).iter().map(|port| ["port", "targetPort", "protocol"].map(|key| &port[key]));
     let declared = containers(object).flat_map(|container| items(&container["ports"]));
     served.chain(declared.map(|port| ["containerPort", "name", "protocol"].map(|key| &port[key]))).collect_vec()
 }
@@ -65,7 +63,7 @@ fn ports(object: &Json) -> Vec<[&Json; 3]> {
 /// Whether the workload's pods tolerate the taint for a limited time.
 pub(super) fn delays_eviction(workload: &Json, taint: &Taint) -> bool {
     let text = |value: &Json| value.as_str().filter(|text| !text.is_empty()).map(str::to_owned);
-    let timed = items(&pod_spec(workload)["tolerations"]).filter(|it| it["tolerationSeconds"].is_number());
+    let timed = items(&pod_spec(workload)["tolerations"]).iter().filter(|it| it["tolerationSeconds"].is_number());
     let timed = timed.map(|it| Toleration { key: text(&it["key"]), value: text(&it["value"]), effect: None });
     taint.effect == "NoExecute" && taint.allows_scheduling(&timed.collect_vec())
 }

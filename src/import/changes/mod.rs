@@ -23,7 +23,7 @@ use crate::scenario::{Scenario, ScenarioError};
 use crate::strategy::runbook::{ObjectUse, Objects, RunbookStep, UsageError, without_unused_values};
 use state::State;
 
-/// The most commands of a runbook that may change an object. Each costs an import.
+/// The most commands of a runbook that may change an object (estimate). Each costs an import.
 const MAX_CHANGES: usize = 2_000;
 
 /// Prepares the runbooks of one cluster, and reuses its work for their common start.
@@ -110,13 +110,19 @@ impl Planner {
 
     /// Returns `scenario`, which is the cluster with a runbook, with all that this runbook adds to it.
     pub(crate) fn prepare(&mut self, scenario: Scenario) -> Result<Scenario, ScenarioError> {
+        self.prepare_with(scenario, ObjectUse::Nothing)
+    }
+
+    /// Like [`Planner::prepare`], but stores at `least` this much of the objects.
+    pub(crate) fn prepare_with(&mut self, scenario: Scenario, least: ObjectUse) -> Result<Scenario, ScenarioError> {
         let runbook = scenario.runbook().cloned().unwrap_or_default();
-        let steps = if runbook.steps.iter().any(changes_objects) { &runbook.steps[..] } else { &[] };
+        let is_needed = least > ObjectUse::Nothing || runbook.steps.iter().any(changes_objects);
+        let steps = if is_needed { &runbook.steps[..] } else { &[] };
         let refusals = self.run(steps);
         if !refusals.is_empty() {
             return Err(scenario.refuse_commands(refusals));
         }
-        match object_use(&runbook.steps) {
+        match object_use(&runbook.steps).max(least) {
             ObjectUse::Nothing => Ok(scenario),
             detail @ (ObjectUse::Outline | ObjectUse::Whole) => self.state().add_to(&scenario, detail),
         }

@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use serde_json::Value as Json;
 
 use super::draft::{Delta, Effect};
-use super::json::{SERVICE, containers, items, pod_spec, selects};
+use super::json::{SERVICE, containers, pod_spec, selects};
 use crate::base::Collect;
-use crate::import::apiserver::ApiServer;
+use crate::base::json::items;
 use crate::import::syntax::quantity::parse_mebibytes;
+use crate::scenario::Background;
 use crate::strategy::runbook::ObjectKey;
 
 /// The fields that name an object without which a pod does not start: their parent, the field, and the object's kind.
@@ -35,7 +36,7 @@ const BUILT_IN: [(&str, &str); 4] = [
 const MIN_MEMORY_MIB: u32 = 6;
 
 /// Adds a gap for each such sign that a command has given to `object`.
-pub(super) fn check(object: &Json, delta: &Delta<'_>, server: &ApiServer, effect: &mut Effect) {
+pub(super) fn check(object: &Json, delta: &Delta<'_>, input: &Background, effect: &mut Effect) {
     let key = ObjectKey::of(object);
     let old = delta.old.get(&key).map_or(&Json::Null, |old| old);
     if key.kind == SERVICE && old.is_null() {
@@ -44,12 +45,12 @@ pub(super) fn check(object: &Json, delta: &Delta<'_>, server: &ApiServer, effect
     if pod_spec(old) == pod_spec(object) {
         return;
     }
-    check_references(old, object, delta, server, effect);
+    check_references(old, object, delta, input, effect);
     check_containers(old, object, effect);
     let imported = delta.after.apps.get(&key).and_then(|app| app.get("node_selector"));
     let is_simulated = imported.is_some_and(|terms| terms.as_array().is_none_or(|terms| !terms.is_empty()));
     let known = node_rules(old).collect_vec();
-    if !is_simulated && !server.has_nodes() && node_rules(object).any(|rule| !known.contains(&rule)) {
+    if !is_simulated && !input.has_nodes && node_rules(object).any(|rule| !known.contains(&rule)) {
         effect.gap(&key, "nodeSelector", "is simulated as fitting any node, because the input has no Nodes");
     }
 }
@@ -65,7 +66,7 @@ fn node_rules(workload: &Json) -> impl Iterator<Item = (&String, &Json)> {
 fn check_targets(service: &Json, delta: &Delta<'_>, effect: &mut Effect) {
     let selected = delta.new.values().filter(|workload| selects(service, workload));
     let declared = selected.flat_map(|workload| containers(workload)).flat_map(declared_ports).collect_vec();
-    let mut targets = items(&service["spec"]["ports"]).map(|port| &port["targetPort"]);
+    let mut targets = items(&service["spec"]["ports"]).iter().map(|port| &port["targetPort"]);
     if let Some(port) = targets.find(|port| !declared.is_empty() && !declared.contains(port)) {
         effect.gap(
             &ObjectKey::of(service),
@@ -75,14 +76,14 @@ fn check_targets(service: &Json, delta: &Delta<'_>, effect: &mut Effect) {
     }
 }
 
-fn check_references(old: &Json, workload: &Json, delta: &Delta<'_>, server: &ApiServer, effect: &mut Effect) {
+fn check_references(old: &Json, workload: &Json, delta: &Delta<'_>, input: &Background, effect: &mut Effect) {
     let key = ObjectKey::of(workload);
     let neighbors = delta.initial.iter().filter(|(other, _)| other.namespace == key.namespace);
     let used = neighbors.flat_map(|(_, other)| references(other)).chain(references(old)).chain(BUILT_IN).collect_set();
     for (kind, name) in references(workload).into_iter().filter(|it| !used.contains(it)) {
         let namespaces = if kind.ends_with("Class") { vec!["", "default"] } else { Vec::new() };
         let mut places = namespaces.into_iter().chain([key.namespace.as_str()]);
-        if !places.any(|namespace| server.has_input(&ObjectKey::new(kind, namespace, name))) {
+        if !places.any(|namespace| input.digests.contains_key(&ObjectKey::new(kind, namespace, name))) {
             effect.gap(&key, kind, &format!("needs {kind} {name}, which is not in the input"));
         }
     }
@@ -110,14 +111,14 @@ fn references(workload: &Json) -> BTreeSet<(&'static str, &str)> {
         for (_, field, kind) in REFERENCES.iter().filter(|(parent, ..)| *parent == key && value["optional"] != true) {
             found.extend(value[field].as_str().map(|name| (*kind, name)));
         }
-        open.extend(items(value).map(|item| (key, item)));
+        open.extend(items(value).iter().map(|item| (key, item)));
         open.extend(value.as_object().into_iter().flatten().map(|(key, value)| (key.as_str(), value)));
     }
     found
 }
 
 fn declared_ports(container: &Json) -> impl Iterator<Item = &Json> {
-    items(&container["ports"]).flat_map(|port| [&port["containerPort"], &port["name"]])
+    items(&container["ports"]).iter().flat_map(|port| [&port["containerPort"], &port["name"]])
 }
 
 fn probed_ports(container: &Json) -> impl Iterator<Item = &Json> {

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 
 use super::json::{DEPLOYMENT, PDB, SERVICE, is_stub};
-use crate::base::{Collect, IntOrPercent};
+use crate::base::Collect;
+use crate::base::json::amount;
 use crate::import::{InputFiles, Options, apiserver, import};
-use crate::scenario::{Manifests, NodeMarks, Scenario};
+use crate::scenario::{Background, Manifests, NodeMarks, Scenario};
 use crate::strategy::runbook::{ObjectKey, Objects};
 use crate::world::ids::AppId;
 use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
@@ -22,7 +23,7 @@ pub(crate) struct Source {
 }
 
 impl Manifests for Source {
-    fn objects(&self) -> Vec<Json> {
+    fn objects(&self) -> (Vec<Json>, Background) {
         apiserver::objects_of(&self.files, &self.options)
     }
 
@@ -122,10 +123,7 @@ fn budget_stub(scenario: &Scenario, budget: &PdbSpec) -> Option<Json> {
         PdbRule::MaxUnavailable(most) => ("maxUnavailable", most),
     };
     let mut spec = json!({ "selector": selector });
-    spec[field] = match bound {
-        IntOrPercent::Int(count) => count.into(),
-        IntOrPercent::Percent(_) => bound.to_string().into(),
-    };
+    spec[field] = amount(bound);
     if budget.unhealthy == UnhealthyEviction::AlwaysAllow {
         spec["unhealthyPodEvictionPolicy"] = "AlwaysAllow".into();
     }
@@ -133,8 +131,8 @@ fn budget_stub(scenario: &Scenario, budget: &PdbSpec) -> Option<Json> {
 }
 
 impl Manifests for Stubs {
-    fn objects(&self) -> Vec<Json> {
-        self.objects.clone()
+    fn objects(&self) -> (Vec<Json>, Background) {
+        (self.objects.clone(), Background::default())
     }
 
     fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String> {

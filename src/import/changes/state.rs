@@ -59,7 +59,8 @@ struct Row {
 impl State {
     pub(super) fn new(cluster: &Arc<Scenario>, workspace: Workspace) -> State {
         let manifests = cluster.manifests.clone().unwrap_or_else(|| Arc::new(Stubs::new(cluster)));
-        let server = ApiServer::new(manifests.objects(), cluster.spec.control_plane.from);
+        let (objects, background) = manifests.objects();
+        let server = ApiServer::new(objects, background, cluster.spec.control_plane.from);
         State {
             manifests,
             initial: Arc::new(server.objects().clone()),
@@ -166,7 +167,7 @@ impl State {
         self.revise_budgets(&delta, &mut row.revision);
         add_gaps(&delta, &row.step, &mut effect);
         for object in &row.step.written {
-            needs::check(object, &delta, &self.server, &mut effect);
+            needs::check(object, &delta, self.server.background(), &mut effect);
         }
         self.note_new_pods(old, &mut row.step);
         for app in effect.apps.into_values() {

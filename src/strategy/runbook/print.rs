@@ -16,7 +16,7 @@ pub(crate) fn json(value: &Json) -> String {
     text
 }
 
-pub(super) fn compact_json(value: &Json) -> String {
+pub(crate) fn compact_json(value: &Json) -> String {
     escape_html(&value.to_string())
 }
 

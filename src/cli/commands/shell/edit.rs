@@ -5,18 +5,13 @@ use std::io::{self, Read};
 use std::process::{Command, Stdio};
 
 use rollproof::import::apiserver::{merge_patch_between, parse_objects};
+use rollproof::strategy::runbook::edit::ApiKind;
 use rollproof::strategy::runbook::{ObjectKey, files, print};
 
 use super::{Shell, format_error};
 use crate::base::Collect;
 use crate::cli::exit::Failure;
 
-/// The names of each kind that can be edited, starting with the one in a manifest.
-const KINDS: [&[&str]; 3] = [
-    &["Deployment", "deployments", "deploy", "deployment.apps", "deployments.apps"],
-    &["PodDisruptionBudget", "poddisruptionbudgets", "pdb", "poddisruptionbudget.policy"],
-    &["Service", "services", "svc"],
-];
 const EDITOR_HELP: &str = "set KUBE_EDITOR or EDITOR before you start the shell, or use `kubectl patch`";
 const PATCH_HELP: &str = "use `kubectl patch KIND NAME --type merge -p '{\"spec\":{...}}'`, or `kubectl apply -f - \
                           <<EOF` with the whole manifest";
@@ -45,8 +40,8 @@ impl EditRequest<'_> {
 
     fn key(&self, namespace: &str) -> Option<ObjectKey> {
         let [_, kind, name] = self.operands[..] else { return None };
-        let names = KINDS.iter().find(|names| names.iter().any(|known| known.eq_ignore_ascii_case(kind)))?;
-        Some(ObjectKey::new(names[0], self.namespace.unwrap_or(namespace), name))
+        let kind = ApiKind::find(kind).filter(|kind| kind.is_writable && kind.name != "Namespace")?;
+        Some(ObjectKey::new(kind.name, self.namespace.unwrap_or(namespace), name))
     }
 }
 
@@ -71,7 +66,7 @@ impl Shell<'_> {
         files::check_size("the edited file", text.len()).map_err(|usage| refusal(&usage.message, &usage.help))?;
         let unchanged = "nothing was changed; edit the object again";
         let objects = parse_objects("the edited file", &text);
-        let patch = match &objects.map_err(|why| refusal(why.trim_start_matches("error: "), unchanged))?[..] {
+        let patch = match &objects.map_err(|why| refusal(&why, unchanged))?[..] {
             [] => return self.print("Edit cancelled, saved file was empty."),
             [new] if *new == *old => return self.print("Edit cancelled, no changes made."),
             [new] if ObjectKey::of(new) == key => merge_patch_between(&old, new).to_string(),

@@ -14,7 +14,7 @@ use crate::cli::input::stdin::stdin_read_failure;
 
 /// The longest line that is read from a pipe, in bytes. It is just over the size limit of a whole runbook.
 const MAX_PIPED_LINE_BYTES: u64 = rollproof::strategy::runbook::MAX_RUNBOOK_BYTES as u64 + 1;
-/// How much more of such a line is skipped. Beyond that, the input may never end.
+/// How much more of such a line is skipped (estimate). Beyond that, the input may never end.
 const MAX_SKIPPED_BYTES: u64 = 256 << 20;
 
 /// Tab completions: pairs of a word and the words that can follow it. The empty word stands for the start of a command.

@@ -16,7 +16,7 @@ use crate::world::messages::{StepPhase, UpgradeUnit};
 
 /// More than a loop with `sleep 1` needs to reach the default time limit of 24 h.
 const MAX_ROUNDS: u64 = 100_000;
-/// The output after which only the last round is printed: about a hundred lines.
+/// The output after which only the last round is printed: an estimate of a hundred lines.
 const MAX_OUTPUT_BYTES: usize = 8 << 10;
 
 #[derive(Clone, Debug, Default)]

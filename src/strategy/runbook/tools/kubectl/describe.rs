@@ -8,10 +8,10 @@ use super::documents::{self, document, pdb_status, truth};
 use super::events::{self, Event, Subject};
 use super::items::{Item, NONE, Source, format_age, phase_name};
 use super::jsonpath::plain;
-use super::partial::elements;
 use super::selection::{ObjectSelection, ResourceKind};
 use super::static_pods::MirrorPod;
 use super::table::{self, cell};
+use crate::base::json;
 use crate::base::{Collect, DynSort, Span};
 use crate::strategy::machinery::rollout::WorkloadRolloutPodCounts;
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult};
@@ -233,7 +233,7 @@ fn mirror_pod(pod: MirrorPod, context: &CommandContext<'_, '_, '_>) -> Vec<Strin
 /// The images, and then the requests and probes, which are simulated for the pod as a whole.
 fn containers(app: &AppSpec, pod_spec: &Json, indent: &str) -> Vec<String> {
     let mut lines = vec!["Containers:".to_owned()];
-    for container in elements(&pod_spec["containers"]) {
+    for container in json::items(&pod_spec["containers"]) {
         lines.push(format!("  {}:", cell(container, "name", NONE)));
         lines.push(format!("    Image:\t{}", cell(container, "image", NONE)));
     }
@@ -321,7 +321,7 @@ fn service(item: &Item, spec: &Json, context: &CommandContext<'_, '_, '_>) -> Ve
         format!("Type:\t{}", cell(spec, "type", NONE)),
         format!("IP:\t{}", cell(spec, "clusterIP", NONE)),
     ];
-    for port in elements(&spec["ports"]) {
+    for port in json::items(&spec["ports"]) {
         let protocol = cell(port, "protocol", "TCP");
         lines.push(format!("Port:\t{}  {}/{protocol}", cell(port, "name", "<unset>"), port["port"]));
         lines.push(format!("TargetPort:\t{}/{protocol}", cell(port, "targetPort", NONE)));

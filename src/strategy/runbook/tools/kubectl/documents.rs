@@ -2,11 +2,12 @@
 
 use serde_json::{Value as Json, json};
 
-use super::items::{self, Item, Source, amount, phase_name};
+use super::items::{self, Item, Source, phase_name};
 use super::kinds::ResourceKind;
 use super::nodes;
-use super::partial::{GAP, elements, entry, mark};
+use super::partial::{GAP, mark};
 use crate::base::Collect;
+use crate::base::json::{self, amount, place};
 use crate::config::selector::ZONE_LABEL;
 use crate::config::taint::Taint;
 use crate::strategy::machinery::rollout::{RolloutStatus, WorkloadRolloutPodCounts, rollout_status};
@@ -49,10 +50,10 @@ pub(super) fn document(item: &Item, context: &CommandContext<'_, '_, '_>) -> Jso
             with_status(item, context)
         }
     };
-    *entry(&mut object, "apiVersion") = item.kind.api_version().into();
-    *entry(&mut object, "kind") = item.kind.kind().into();
-    let metadata = entry(&mut object, "metadata");
-    *entry(metadata, "name") = item.name.as_str().into();
+    *place(&mut object, "apiVersion") = item.kind.api_version().into();
+    *place(&mut object, "kind") = item.kind.kind().into();
+    let metadata = place(&mut object, "metadata");
+    *place(metadata, "name") = item.name.as_str().into();
     metadata["namespace"] = item.kind.is_namespaced().then_some(item.namespace.as_str()).into();
     metadata["labels"] = labels(item, context);
     mark(metadata, &SERVER_METADATA);
@@ -62,7 +63,7 @@ pub(super) fn document(item: &Item, context: &CommandContext<'_, '_, '_>) -> Jso
 fn with_status(item: &Item, context: &CommandContext<'_, '_, '_>) -> Json {
     use ResourceKind::*;
     let mut object = Json::clone(&item.object(context));
-    let spec = entry(&mut object, "spec");
+    let spec = place(&mut object, "spec");
     let status = match item.kind {
         Deployment | StatefulSet | DaemonSet => workload(item, spec, context.turn.seen),
         Pdb => {
@@ -85,7 +86,7 @@ fn with_status(item: &Item, context: &CommandContext<'_, '_, '_>) -> Json {
     };
     object["status"] = status;
     if item.kind == Deployment {
-        mark(entry(&mut object, "metadata.annotations"), &["deployment.kubernetes.io/revision"]);
+        mark(place(&mut object, "metadata.annotations"), &["deployment.kubernetes.io/revision"]);
     }
     object
 }
@@ -152,14 +153,14 @@ fn pod(id: PodId, context: &CommandContext<'_, '_, '_>) -> Json {
     let template =
         owner.filter(|_| items::is_newest(pod.set, context)).and_then(|it| it.pointer("/spec/template/spec"));
     let mut spec = template.cloned().unwrap_or_default();
-    *entry(&mut spec, "nodeName") = pod.node.map(|node| context.node_name(node)).into();
+    *place(&mut spec, "nodeName") = pod.node.map(|node| context.node_name(node)).into();
     // Admission and the controllers add to these.
     for key in ["affinity", "tolerations", "volumes", GAP] {
         spec[key] = GAP.into();
     }
     for key in ["containers", "initContainers"] {
         for container in spec.get_mut(key).and_then(Json::as_array_mut).into_iter().flatten() {
-            *entry(container, "volumeMounts") = GAP.into();
+            *place(container, "volumeMounts") = GAP.into();
         }
     }
     let mut conditions = vec![condition("PodScheduled", pod.node.is_some())];
@@ -168,7 +169,7 @@ fn pod(id: PodId, context: &CommandContext<'_, '_, '_>) -> Json {
     if pod.node.is_some() {
         let runs = pod.ready || pod.phase == Phase::Gated;
         conditions.splice(..0, [GAP.into(), condition("Ready", pod.ready), condition("ContainersReady", runs)]);
-        containers = match elements(&spec["containers"]) {
+        containers = match json::items(&spec["containers"]) {
             [only] => json!([{ "name": only["name"], "ready": runs, GAP: GAP }]),
             _ => GAP.into(),
         };
@@ -193,7 +194,7 @@ pub(super) fn is_available(app: AppId, seen: &ReportedState<'_>) -> bool {
 fn workload(item: &Item, spec: &mut Json, seen: &ReportedState<'_>) -> Json {
     let is_stub = spec["template"]["spec"].is_null();
     if is_stub {
-        mark(entry(spec, "template"), &[GAP]);
+        mark(place(spec, "template"), &[GAP]);
         mark(spec, &[GAP]);
     }
     let Source::Workload(app) = item.source else {

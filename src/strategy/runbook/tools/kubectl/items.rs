@@ -7,7 +7,8 @@ use serde_json::{Value as Json, json};
 use super::kinds::ResourceKind;
 use super::partial::{GAP, knows, mark, pairs};
 use super::static_pods::{MirrorPod, SYSTEM_NAMESPACE};
-use crate::base::{Collect, Id, IntOrPercent, Time};
+use crate::base::json::amount;
+use crate::base::{Collect, Id, Time};
 use crate::strategy::runbook::cluster::{DEFAULT_NAMESPACE, is_listed_by_kubectl, kubectl_visible_nodes};
 use crate::strategy::runbook::context::CommandContext;
 use crate::strategy::runbook::objects::ObjectKey;
@@ -150,13 +151,6 @@ impl Item {
 
 fn has_all(labels: &Json, wanted: &[(&str, &str)]) -> bool {
     wanted.iter().all(|&(key, value)| labels[key] == value)
-}
-
-pub(super) fn amount(value: IntOrPercent) -> Json {
-    match value {
-        IntOrPercent::Int(count) => count.into(),
-        IntOrPercent::Percent(_) => value.to_string().into(),
-    }
 }
 
 /// Includes the workloads that do not exist now. `None` stands for all namespaces.

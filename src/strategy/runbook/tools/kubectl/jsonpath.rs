@@ -6,8 +6,9 @@ use std::cmp::Ordering;
 
 use serde_json::Value as Json;
 
-use super::partial::{children, elements, has_gap, is_gap, knows, prune};
+use super::partial::{children, has_gap, is_gap, knows, prune};
 use crate::base::Collect;
+use crate::base::json;
 use crate::strategy::runbook::context::CommandError;
 use crate::strategy::runbook::print;
 use crate::strategy::runbook::tools::arguments::UsageError;
@@ -317,7 +318,7 @@ impl Walker {
                 return Err(Failure::Invalid("the value is not array or slice".to_owned()));
             }
             Step::Slice { start, end, stride } => {
-                found.extend(slice(elements(value), *start, *end)?.iter().step_by(*stride))
+                found.extend(slice(json::items(value), *start, *end)?.iter().step_by(*stride))
             }
             Step::Union(choices) => {
                 for choice in choices {

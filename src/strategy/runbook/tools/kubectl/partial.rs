@@ -2,6 +2,8 @@
 
 use serde_json::Value as Json;
 
+use crate::base::json::{entries, items};
+
 /// Stands for what is not simulated: a value, a list's other items, or as a key, an object's other fields.
 pub(super) const GAP: &str = "\0";
 
@@ -20,28 +22,13 @@ pub(super) fn knows(object: &Json, key: &str) -> bool {
 
 pub(super) fn children(value: &Json) -> impl Iterator<Item = &Json> {
     let fields = value.as_object().into_iter().flat_map(|fields| fields.values());
-    fields.chain(elements(value)).filter(|child| !child.is_null())
-}
-
-pub(super) fn elements(list: &Json) -> &[Json] {
-    list.as_array().map_or(&[], Vec::as_slice)
+    fields.chain(items(value)).filter(|child| !child.is_null())
 }
 
 /// The known entries of a map of strings, such as labels.
 pub(super) fn pairs(map: &Json) -> Vec<(&str, &str)> {
-    let entries = map.as_object().into_iter().flatten().filter(|(_, value)| !is_gap(value));
-    entries.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?))).collect()
-}
-
-/// The field at a dotted path, which is created if necessary. Unlike indexing, it never panics.
-pub(super) fn entry<'j>(mut value: &'j mut Json, path: &str) -> &'j mut Json {
-    for key in path.split('.') {
-        if !value.is_object() {
-            *value = Json::Null;
-        }
-        value = &mut value[key];
-    }
-    value
+    let known = entries(map).filter(|(_, value)| !is_gap(value));
+    known.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?))).collect()
 }
 
 /// Marks those of `keys` that the object lacks as not simulated.

@@ -9,7 +9,8 @@ use super::items::{Item, NONE, Source, UNKNOWN, format_age};
 use super::jsonpath::plain;
 use super::kinds::ResourceKind::{self, *};
 use super::nodes;
-use super::partial::{elements, knows, pairs};
+use super::partial::{knows, pairs};
+use crate::base::json;
 use crate::base::{Collect, DynSort, Time};
 use crate::strategy::runbook::context::CommandContext;
 use crate::world::ids::NodeId;
@@ -100,7 +101,7 @@ fn object_cells(item: &Item, context: &CommandContext<'_, '_, '_>) -> Vec<String
         Node | Pod | ReplicaSet | Event => return Vec::new(),
     };
     for key in ["name", "image"] {
-        let containers = elements(&spec["template"]["spec"]["containers"]);
+        let containers = json::items(&spec["template"]["spec"]["containers"]);
         cells.push(join(containers.iter().map(|container| cell(container, key, NONE)).collect_vec(), UNKNOWN));
     }
     cells.push(selector(spec));
@@ -111,10 +112,10 @@ fn service_cells(spec: &Json) -> Vec<String> {
     let external = match spec["type"].as_str() {
         Some("LoadBalancer") => UNKNOWN.to_owned(),
         Some("ExternalName") => cell(spec, "externalName", NONE),
-        _ => join(elements(&spec["externalIPs"]).iter().map(plain).collect_vec(), NONE),
+        _ => join(json::items(&spec["externalIPs"]).iter().map(plain).collect_vec(), NONE),
     };
     let mut ports = Vec::new();
-    for port in elements(&spec["ports"]) {
+    for port in json::items(&spec["ports"]) {
         let numbers = format!("{}:{}", port["port"], cell(port, "nodePort", ""));
         ports.push(format!("{}/{}", numbers.trim_end_matches(':'), cell(port, "protocol", "TCP")));
     }
@@ -143,9 +144,9 @@ pub(super) fn assignments(labels: &Json) -> Vec<String> {
 pub(super) fn selector(spec: &Json) -> String {
     let selector = &spec["selector"];
     let mut terms = assignments(selector.get("matchLabels").unwrap_or(selector));
-    for term in elements(&selector["matchExpressions"]) {
+    for term in json::items(&selector["matchExpressions"]) {
         let key = plain(&term["key"]);
-        let values = elements(&term["values"]).iter().map(plain).collect_vec().join(",");
+        let values = json::items(&term["values"]).iter().map(plain).collect_vec().join(",");
         terms.push(match term["operator"].as_str().unwrap_or_default() {
             "Exists" => key,
             "DoesNotExist" => format!("!{key}"),
