@@ -276,8 +276,10 @@ fn a_pod_starts_where_its_load_balancer_reaches_it() {
         node_pool = [{ name = 'workers', count = 1 }]\n\
         [app.web]\nreplicas = 1\nservice = 'LoadBalancer'\nload_balancer = { preset = 'nlb-local', fail_open = false }\n\
         traffic.users = { from = 'outside', rps = 5 }\n";
-    let scenario = parse("idle.toml", text, &[]);
-    for seed in 1..=12 {
-        assert_eq!(run(&scenario, seed).requests.lost, 0, "seed {seed}");
+    for pods in ["replicas = 1", "replicas = 4\nspread = 'together'"] {
+        let scenario = parse("idle.toml", &text.replace("replicas = 1", pods), &[]);
+        for seed in 1..=12 {
+            assert_eq!(run(&scenario, seed).requests.lost, 0, "{pods}, seed {seed}");
+        }
     }
 }

@@ -158,7 +158,10 @@ impl World {
         let mut pods = self.bound_pods(app);
         let position = pods.len();
         pods.push((pod, node));
-        if pods.len() == self.spec.apps[app].replicas as usize {
+        // If the pods must stay together, the first decides where all of them run.
+        let rules = self.store.layout().pod_rules(&self.spec, app);
+        let attracts_itself = rules.affinity.iter().any(|term| term.apps.contains(&app));
+        if attracts_itself || pods.len() == self.spec.apps[app].replicas as usize {
             self.keep_reachable(app, &mut pods);
         }
         Ok(pods[position].1)
