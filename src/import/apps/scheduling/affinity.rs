@@ -22,6 +22,9 @@ const PREFERRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.preferredDu
 /// request 2122.
 const KARPENTER_IGNORES_PREFERENCES: (&str, &str) = ("PREFERENCE_POLICY", "Ignore");
 
+/// The endings of the labels that often have one value on all nodes.
+const UNIFORM_LABELS: [&str; 4] = ["/os", "/arch", "/region", "/instance-type"];
+
 /// The label that the API server puts on every Namespace.
 const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
 
@@ -33,6 +36,12 @@ struct PodAffinityOrSpreadTerm<'a> {
     /// The manifest's `topologyKey`, if `topology_key` is a substitute because the input does not show which nodes have
     /// the original label.
     replaced_topology_key: Option<&'a str>,
+}
+
+impl PodAffinityOrSpreadTerm<'_> {
+    fn may_have_one_domain(&self) -> bool {
+        self.replaced_topology_key.is_some_and(|key| UNIFORM_LABELS.iter().any(|ending| key.ends_with(ending)))
+    }
 }
 
 /// Resolves the label selectors of affinity terms and spread constraints to workloads.
@@ -95,6 +104,10 @@ impl<'a> AffinityResolver<'_, 'a> {
         let counts_domains = spreads.iter().filter(|term| term.yaml.u64_at("minDomains") > Some(1));
         let gap = anti.iter().chain(counts_domains).find_map(|term| self.unknown_domains_gap(app, term));
         table.unsimulated_inputs.extend(gap);
+        for term in spreads.extract_if(.., |term| term.may_have_one_domain()) {
+            let reason = "the input has no Nodes, so all nodes are assumed to have one value of its `topologyKey`";
+            table.add_unsupported_field("topologySpreadConstraints", reason, term.yaml.location());
+        }
         let is_own = |term: &PodAffinityOrSpreadTerm<'_>| {
             term.matched_workloads == [workload_index] && term.replaced_topology_key.is_none()
         };
