@@ -1,6 +1,6 @@
 //! The input of an imported scenario, which a runbook's changes are imported with.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 
@@ -30,6 +30,10 @@ pub(crate) struct Background {
     pub(crate) residents: BTreeMap<String, String>,
     /// The hashes of each object's manifest and file. An export has none.
     pub(crate) digests: BTreeMap<ObjectKey, Vec<blake3::Hash>>,
+    /// The keys in the `data` of each ConfigMap and Secret.
+    pub(crate) data_keys: BTreeSet<(ObjectKey, String)>,
+    /// Each network or mesh policy, with a pod label by which it selects.
+    pub(crate) policy_labels: BTreeSet<(ObjectKey, String)>,
 }
 
 pub(crate) trait Manifests: Debug + Send + Sync + RefUnwindSafe + UnwindSafe {

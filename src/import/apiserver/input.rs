@@ -22,17 +22,25 @@ use crate::strategy::runbook::{ObjectKey, Objects, print};
 
 /// The file name in the location of an object that a command has created.
 const CREATED_BY: &str = "<kubectl>";
+/// The endings of the kinds that allow or route requests by pod labels.
+const POLICY_KINDS: [&str; 3] = ["NetworkPolicy", "AuthorizationPolicy", "DestinationRule"];
 
 impl Background {
     fn new(files: &InputFiles, objects: &[Object<'_>]) -> Background {
         let mut residents = BTreeMap::new();
         let mut digests = BTreeMap::new();
+        let mut data_keys = BTreeSet::new();
+        let mut policy_labels = BTreeSet::new();
         let writable: BTreeSet<_> = objects.iter().filter(|it| is_writable(it)).map(key_of).collect_plain();
         for object in objects.iter().filter(|object| !is_writable(object)) {
             let is_owned = deployment_of(object).is_some_and(|owner| writable.contains(&owner));
             let is_derived = is_owned || matches!(object.kind_name, "Endpoints" | "EndpointSlice" | "Event");
             if !is_derived && !matches!(object.kind, Kind::Irrelevant | Kind::ConfigMap) {
                 residents.entry(object.namespace.to_owned()).or_insert_with(|| object.display_name());
+            }
+            data_keys.extend(object.yaml.entries_at("data").map(|(key, _)| (key_of(object), key.to_owned())));
+            if POLICY_KINDS.iter().any(|kind| object.kind_name.ends_with(kind)) {
+                policy_labels.extend(selected_labels(object).into_iter().map(|key| (key_of(object), key.to_owned())));
             }
             if !object.is_exported_from_cluster() {
                 let mut hashes = vec![digest(from_yaml(object.yaml))];
@@ -43,7 +51,14 @@ impl Background {
             }
         }
         let has_nodes = objects.iter().any(|object| object.kind == Kind::Node);
-        Background { namespace: files.assumed_namespace.clone(), has_nodes, residents, digests }
+        Background {
+            namespace: files.assumed_namespace.clone(),
+            has_nodes,
+            residents,
+            digests,
+            data_keys,
+            policy_labels,
+        }
     }
 
     pub(super) fn has_manifest(&self, key: &ObjectKey) -> bool {
@@ -55,6 +70,18 @@ impl Background {
         let Some(known) = self.digests.get(&ObjectKey::of(manifest)) else { return false };
         known.contains(&file) || known.contains(&digest(manifest.clone()))
     }
+}
+
+fn selected_labels<'a>(policy: &Object<'a>) -> Vec<&'a str> {
+    let mut keys = Vec::new();
+    let mut open = Vec::from_iter(policy.yaml.get("spec"));
+    while let Some(yaml) = open.pop() {
+        keys.extend(yaml.entries_at("matchLabels").chain(yaml.entries_at("labels")).map(|(key, _)| key));
+        keys.extend(yaml.items_at("matchExpressions").filter_map(|term| term.text_at("key")));
+        open.extend(yaml.map_entries().filter(|(key, _)| *key != "namespaceSelector").map(|(_, value)| value));
+        open.extend(yaml.list_items());
+    }
+    keys
 }
 
 fn digest(mut manifest: Json) -> blake3::Hash {

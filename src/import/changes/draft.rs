@@ -43,7 +43,7 @@ impl Effect {
         self.gaps.push(Table::of([
             ("id", format!("change:{}/{}:{field}", key.namespace, key.name).into()),
             ("message", format!("{key} {problem}").into()),
-            ("fix", "make this change in the input, and test the change itself on a real cluster".into()),
+            ("fix", "make this change in the input, or test it on a real cluster and accept the gap".into()),
         ]));
     }
 }

@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use crate::base::Collect;
-use crate::base::json::items;
+use crate::base::json::{entries, items};
 use crate::config::taint::{Taint, Toleration};
 use crate::strategy::runbook::{ObjectKey, ObjectUse, Objects};
 
@@ -47,17 +47,14 @@ pub(super) fn services_of<'o>(workload: &Json, objects: &'o Objects) -> Vec<&'o 
     services.filter(|(_, service)| selects(service, workload)).map(|(key, _)| key).collect_vec()
 }
 
-/// Whether a Service or a Deployment has lost a port, or has given it another name or target.
+/// Whether a Service or a Deployment has lost a port, or has changed one of its stated fields.
 pub(super) fn drops_port(old: &Json, new: &Json) -> bool {
-    let kept = ports(new);
-    ports(old).iter().any(|port| !kept.contains(port))
+    !ports(old).all(|old| ports(new).any(|new| entries(old).all(|(key, value)| new[key] == *value)))
 }
 
-fn ports(object: &Json) -> Vec<[&Json; 3]> {
-    let served =
-        items(&object["spec"]["ports"]).iter().map(|port| ["port", "targetPort", "protocol"].map(|key| &port[key]));
+fn ports(object: &Json) -> impl Iterator<Item = &Json> {
     let declared = containers(object).flat_map(|container| items(&container["ports"]));
-    served.chain(declared.map(|port| ["containerPort", "name", "protocol"].map(|key| &port[key]))).collect_vec()
+    items(&object["spec"]["ports"]).iter().chain(declared)
 }
 
 /// Whether the workload's pods tolerate the taint for a limited time.

@@ -5,6 +5,7 @@
 
 mod deployments;
 mod draft;
+mod images;
 mod json;
 mod needs;
 mod services;

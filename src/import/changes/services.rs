@@ -95,7 +95,7 @@ impl Draft {
         for service in &new {
             let earlier = delta.old.get(service).or(delta.initial.get(service));
             if earlier.is_some_and(|earlier| drops_port(earlier, &delta.new[service])) {
-                effect.gap(service, "ports", "loses or redirects a port, but ports are not simulated");
+                effect.gap(service, "ports", "loses or changes a port, but ports are not simulated");
             } else if earlier.is_none() && old.is_empty() && !is_added {
                 effect.gap(service, "name", &format!("is new to the clients of {name}, which may not find it"));
             }

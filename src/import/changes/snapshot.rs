@@ -73,6 +73,11 @@ fn shared_budget(table: &Table, namespaces: &BTreeMap<String, &str>) -> Option<(
     Some((ObjectKey::new(PDB, namespace, name), without(table, &["name", "pdb_name"])))
 }
 
+/// The id of a gap or a pre-flight problem.
+pub(super) fn id_of(problem: &Table) -> &str {
+    problem.get("id").and_then(Value::as_str).unwrap_or_default()
+}
+
 pub(super) fn strings(list: Option<&Value>) -> impl Iterator<Item = &str> {
     list.and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
 }

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::draft::{Delta, Draft, Effect};
 use super::json::{PDB, containers, delays_eviction, pod_spec, stored};
 use super::needs;
-use super::snapshot::{Snapshot, changed_keys};
+use super::snapshot::{Snapshot, changed_keys, id_of};
 use super::source::Stubs;
 use crate::base::Collect;
 use crate::config::{Table, Value};
@@ -166,6 +166,7 @@ impl State {
         self.draft.revise_services(&delta, &mut effect);
         self.revise_budgets(&delta, &mut row.revision);
         add_gaps(&delta, &row.step, &mut effect);
+        needs::check_warnings(&delta, &mut effect);
         for object in &row.step.written {
             needs::check(object, &delta, self.server.background(), &mut effect);
         }
@@ -254,15 +255,17 @@ fn add_gaps(delta: &Delta<'_>, step: &PreparedStep, effect: &mut Effect) {
     if let Some((table, key)) = FIXED_TABLES.iter().find(|table| changed.contains(table)).zip(keys.first()) {
         effect.gap(key, table, &format!("changes the scenario's `{table}`, which cannot change during a run"));
     }
+    for key in &keys {
+        let Some(headless) = delta.initial.get(key).filter(|it| it["spec"]["clusterIP"] == "None") else { continue };
+        if delta.new.get(key).is_none_or(|new| new["spec"]["selector"] != headless["spec"]["selector"]) {
+            effect.gap(key, "clusterIP", "is headless, and the loss of its DNS records is not simulated");
+        }
+    }
     for key in keys.iter().filter(|key| key.kind == PDB) {
         if delta.old.get(key).is_some_and(|pdb| pdb["metadata"]["ownerReferences"].is_array()) {
             effect.gap(key, "spec", "belongs to an operator, whose reaction is not simulated");
         }
     }
-}
-
-fn id_of(problem: &Table) -> &str {
-    problem.get("id").and_then(Value::as_str).unwrap_or_default()
 }
 
 fn store<'o>(objects: impl Iterator<Item = &'o Arc<Json>>, detail: ObjectUse) -> Value {

@@ -15,7 +15,7 @@ mod problem;
 mod proxies;
 mod revisions;
 mod routes;
-mod starts;
+pub(super) mod starts;
 mod tables;
 mod template;
 mod webhooks;

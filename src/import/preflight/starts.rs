@@ -12,7 +12,7 @@ use crate::world::behaviour::preflight::PreflightRule;
 /// The start of a readiness gate of the AWS Load Balancer Controller. A TargetGroupBinding's name follows it.
 const TARGET_HEALTH_GATE: &str = "target-health.elbv2.k8s.aws/";
 /// What pods can request of a node with a small root volume of 20 GiB. An estimate.
-const SMALL_DISK_MIB: u32 = 17 * 1024;
+pub(in crate::import) const SMALL_DISK_MIB: u32 = 17 * 1024;
 
 pub(super) fn check(template: &PodTemplate<'_, '_>, index: &ObjectIndex<'_>) -> Vec<Problem> {
     let name = |container: YamlRef<'_>| container.text_at("name").unwrap_or_default().to_owned();
