@@ -121,8 +121,8 @@ impl Simulation {
         self.actors.runbook().is_some() && spec.apps.ids().any(is_unsettled)
     }
 
-    /// The progress deadline of each Deployment whose pod template a runbook has changed, and that still has other
-    /// pods than it should.
+    /// The progress deadline of each Deployment whose pod template a runbook has changed or restarted, and that still has
+    /// other pods than it should.
     fn open_rollouts(&self) -> impl Iterator<Item = Span> {
         let store = self.world.store();
         let changes = store.revision_log().iter().flat_map(|(index, _)| &store.ext().revisions.steps[*index].apps);
@@ -133,6 +133,8 @@ impl Simulation {
                 && pods.any(|pod| !pod.is_healthy() || store.sets().now(pod.set).template != deployment.template)
         };
         let apps = changes.filter(|change| change.template.is_some()).map(|change| change.app);
+        let restarts = self.workload_commands().iter().filter(|command| self.restarts_deployment(command));
+        let apps = apps.chain(restarts.map(|command| command.app));
         apps.filter(is_open).map(|app| self.world.spec().apps[app].rollout.progress_deadline)
     }
 

@@ -7,17 +7,31 @@ use super::result::workloads::{ObservedWorkloadProblems, ProblemsByWorkload, Rev
 use super::simulation::Simulation;
 use crate::base::{Collect, Span, Time};
 use crate::scenario::Scenario;
+use crate::strategy::runbook::WorkloadCommand;
 use crate::world::ids::{AppId, PodId};
 use crate::world::messages::Fact;
-use crate::world::spec::{AppExtension, AppSpec, Spec, SpecExtension};
+use crate::world::spec::{AppExtension, AppSpec, Spec, SpecExtension, WorkloadKind};
 
 /// Harm that begins this soon after an object is created again is still due to its deletion. An estimate.
 const REMOVAL_LAG: Span = Span::secs(2);
 
+impl Simulation {
+    pub(super) fn workload_commands(&self) -> &[WorkloadCommand] {
+        self.actors.runbook().map_or(&[], |runbook| runbook.workload_commands())
+    }
+
+    pub(super) fn restarts_deployment(&self, command: &WorkloadCommand) -> bool {
+        command.replicas.is_none() && self.world.spec().apps[command.app].kind == WorkloadKind::Deployment
+    }
+}
+
 /// `None` if no command had changed anything by then.
 pub(super) fn state_at_harm(run: &Simulation, app: AppId, evidence: &ObservedWorkloadProblems) -> Option<RevisedState> {
     let store = run.world.store();
-    store.revision_log().first()?;
+    let commands = run.workload_commands().iter().filter(|command| command.app == app).collect_vec();
+    if store.revision_log().is_empty() && commands.is_empty() {
+        return None;
+    }
     let outage = evidence.unready.as_ref().map(|period| period.start_event);
     let first = outage.or(evidence.symptoms.first().map(|(_, first)| *first)).or(evidence.pdb_violation);
     let lasts = evidence.at_stop.is_held_by_pdb || evidence.ready_pods_if_unavailable.is_some();
@@ -28,7 +42,10 @@ pub(super) fn state_at_harm(run: &Simulation, app: AppId, evidence: &ObservedWor
     for &(index, since) in store.revision_log().iter().filter(|(_, since)| *since <= at) {
         state.revisions.push(index);
         for change in store.ext().revisions.steps[index].apps.iter().filter(|change| change.app == app) {
-            state.replicas = change.replicas.or(state.replicas);
+            if change.replicas.is_some() {
+                state.replicas = change.replicas;
+                state.scaled_at = Some(since);
+            }
             let counts = |is_back: &bool| !is_back || since + REMOVAL_LAG <= at;
             state.is_deleted = change.exists.filter(counts).map_or(state.is_deleted, |exists| !exists);
             state.is_unselected = change.is_selected.filter(counts).map_or(state.is_unselected, |it| !it);
@@ -38,9 +55,16 @@ pub(super) fn state_at_harm(run: &Simulation, app: AppId, evidence: &ObservedWor
             }
         }
     }
-    if let Some((replicas, _)) = run.statistics.apps[app].scaled.filter(|(_, scaled)| scaled.at <= at) {
-        state.replicas = Some(replicas);
+    for command in commands.iter().filter(|command| command.at <= at) {
+        if command.replicas.is_some() && Some(command.at) > state.scaled_at {
+            state.replicas = command.replicas;
+            state.scaled_at = Some(command.at);
+        } else if run.restarts_deployment(command) {
+            state.rolled_out_at = state.rolled_out_at.max(Some(command.at));
+        }
     }
+    state.is_scaled_down = state.replicas.is_some_and(|count| count < run.world.spec().apps[app].replicas);
+    state.stays_removed = !store.exists(app) || store.is_selected(app) == Some(false);
     if let Some(pod) = first.and_then(|event| failing_pod(event.fact)).filter(|pod| store.pods().app(*pod) == app) {
         state.template = store.pods().template(pod);
     }
@@ -82,7 +106,7 @@ impl Scenario {
 fn adopt_template(app: AppId, state: &RevisedState, spec: &mut Spec, ext: &mut SpecExtension) {
     let AppSpec { name, service, balancer, router, volume, hpa, rollout, restart_at, .. } = spec.apps[app].clone();
     let restart_at = state.rolled_out_at.map(|at| at.since(Time::ZERO)).or(restart_at);
-    let replicas = state.replicas.unwrap_or(spec.apps[app].replicas);
+    let replicas = state.replicas.filter(|count| *count > 0).unwrap_or(spec.apps[app].replicas);
     let pods = spec.apps[state.template].clone();
     spec.apps[app] = AppSpec { name, replicas, service, balancer, router, volume, hpa, rollout, restart_at, ..pods };
     let AppExtension { lameduck, shutdown_timeout, containers, .. } = ext.app(state.template).clone();

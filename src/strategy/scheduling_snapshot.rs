@@ -1,7 +1,7 @@
 //! Simulated scheduling for actors such as the autoscaler: runs the scheduler's filters on the reported cluster state.
 //! There is no scoring, so this tells whether a pod fits, not where the scheduler would place it.
 
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::ReportedState;
 use crate::world::spec::{
@@ -137,13 +137,18 @@ impl ClusterView for &SchedulingSnapshot {
 
 impl SchedulingSnapshot {
     pub(super) fn capture(cluster_view: &ReportedState<'_>) -> SchedulingSnapshot {
+        Self::without_pods(&VecSet::new(), cluster_view)
+    }
+
+    pub(super) fn without_pods(omitted: &VecSet<PodId>, cluster_view: &ReportedState<'_>) -> SchedulingSnapshot {
         let mut rooms = Vec::new();
         for (node, machine) in cluster_view.instances() {
             let Some(object) = cluster_view.node(node) else { continue };
             let mut room = NodeFreeCapacity::for_empty_node(Some(node), machine.pool, machine.zone, cluster_view);
             let tainted = object.no_schedule || object.no_execute.is_some();
             room.schedulable = object.ready == NodeReady::True && !object.unschedulable && !tainted;
-            for pod in cluster_view.pods_on(node).iter().filter_map(|pod| cluster_view.pod(*pod)) {
+            let pods = cluster_view.pods_on(node).iter().filter(|pod| !omitted.contains(*pod));
+            for pod in pods.filter_map(|pod| cluster_view.pod(*pod)) {
                 room.add_pod(cluster_view.store().pods().template_of_set(pod.set), pod.is_live(), cluster_view);
             }
             rooms.push(room);

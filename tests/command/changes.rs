@@ -142,6 +142,10 @@ fn a_harmful_change_is_named_as_the_cause_and_gets_no_patch() {
         ("kubectl delete deploy web".to_owned(), "removed"),
         ("kubectl delete svc web\nsleep 1\nkubectl apply -f rest.yaml".to_owned(), "removed"),
         ("kubectl set resources deploy web --requests=cpu=900".to_owned(), "rollout-stalled"),
+        (
+            "kubectl taint nodes --all a=b:NoExecute\nsleep 60\nkubectl taint nodes --all a-".to_owned(),
+            "no-execute-taint",
+        ),
     ] {
         let finding = &run(&runbook)["findings"][0];
         assert_eq!(finding["cause"], cause, "{runbook}");
@@ -159,6 +163,21 @@ fn a_change_that_may_not_work_is_a_gap() {
         (patch_pod(&json!({ "nodeSelector": { "disk": "ssd" } })), "nodeSelector"),
         (patch("svc/web", &json!({ "type": "ExternalName", "externalName": "a.example" })), "selector"),
         (patch("svc/web", &json!({ "ports": [{ "port": 80, "targetPort": 81 }] })), "ports"),
+        (ROLL.replace("1.28", "1.281"), "image"),
+        (patch_pod(&json!({ "containers": [{ "name": "typo", "image": "nginx:1.28" }] })), "containers"),
+        (patch_pod(&json!({ "imagePullSecrets": [{ "name": "absent" }] })), "Secret"),
+        (
+            patch_pod(&json!({ "imagePullSecrets": [{ "name": "a" }] }))
+                + ROLL
+                + &patch_pod(&json!({ "imagePullSecrets": null })),
+            "imagePullSecrets",
+        ),
+        (patch_container("readinessProbe", &json!({ "httpGet": { "scheme": "HTTPS" } })), "probe-target"),
+        (patch_container("readinessProbe", &json!({ "httpGet": { "path": "/typo" } })), "probe-target"),
+        (patch_container("command", &json!(["sh", "-c", "exit 1"])), "command"),
+        (patch_container("resources", &json!({ "requests": { "ephemeral-storage": "50Gi" } })), "ephemeral-storage"),
+        (patch_container("securityContext", &json!({ "runAsNonRoot": true })), "runAsNonRoot"),
+        (patch_container("securityContext", &json!({ "runAsNonRoot": true, "runAsUser": 0 })), "start"),
     ] {
         let report = run(&runbook);
         assert_eq!(report["verdict"], "undecided", "{runbook}");
@@ -208,4 +227,171 @@ fn facts_apply_to_a_deployment_that_the_runbook_creates() {
     let report = run_in(&dir, runbook, "--facts facts.toml --seed 1");
     assert_contains(&report["upgrade"]["commands"][2]["output"].to_string(), "0/2");
     assert_eq!(report["verdict"], "holds");
+}
+
+#[test]
+fn a_change_is_a_gap_only_if_the_rest_of_the_input_may_not_fit_it() {
+    let others = "---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: env}, data: {known: a}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: peers}, spec: {clusterIP: None, selector: {app: web}}}
+---
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny},
+ spec: {podSelector: {matchLabels: {tier: closed}}}}
+";
+    let dir = cluster();
+    let service = SERVICE_AND_PDB.replace("ports: [{", "type: NodePort, ports: [{name: a, nodePort: 30080, ");
+    dir.write("rest.yaml", service + others);
+    let label =
+        |key: &str| patch("deploy/web", &json!({ "template": { "metadata": { "labels": { key: "closed" } } } }));
+    let mount = |key| {
+        patch_pod(&json!({
+            "volumes": [{ "name": "a", "configMap": { "name": "env", "items": [{ "key": key, "path": "a" }] } }],
+            "containers": [{ "name": "main", "volumeMounts": [{ "name": "a", "mountPath": "/a" }] }],
+        }))
+    };
+    let variable = |key| {
+        patch_container(
+            "env",
+            &json!([{ "name": "A", "valueFrom": { "configMapKeyRef": { "name": "env", "key": key } } }]),
+        )
+    };
+    for (runbook, gap) in [
+        (ROLL.to_owned(), None),
+        (label("door"), None),
+        (label("tier"), Some("web:policy")),
+        (variable("known"), None),
+        (mount("known"), None),
+        (mount("known") + ROLL + &patch_container("volumeMounts", &Value::Null), Some("web:volumeMounts")),
+        (mount("other"), Some("web:key")),
+        (mount("known") + "kubectl rollout undo deploy/web", None),
+        (variable("other"), Some("web:key")),
+        (patch("svc/web", &json!({ "ports": [{ "port": 80, "appProtocol": "http" }] })), None),
+        (patch("svc/web", &json!({ "ports": [{ "port": 80, "name": "b" }] })), Some("web:ports")),
+        (patch("svc/web", &json!({ "ports": [{ "port": 80, "nodePort": 30081 }] })), Some("web:ports")),
+        ("kubectl delete svc peers".to_owned(), Some("peers:clusterIP")),
+    ] {
+        let gaps = run_in(&dir, &runbook, "--seed 1")["gaps"].to_string();
+        let id = format!("change:default/{}", gap.unwrap_or_default());
+        assert_eq!(gaps.contains(&id), gap.is_some(), "{runbook}: {gaps}");
+    }
+}
+
+#[test]
+fn a_taint_or_label_may_stay_only_if_each_pod_can_be_replaced() {
+    let all = "kubectl taint nodes --all a=b:NoSchedule\n";
+    let tolerate = patch_pod(&json!({ "tolerations": [{ "key": "a", "operator": "Exists" }] }));
+    let select = patch_pod(&json!({ "nodeSelector": { "a": "b" } })) + "kubectl rollout status deploy/web";
+    for (runbook, strands) in [
+        (all.to_owned(), true),
+        (format!("kubectl label nodes --all a=b\n{select}\nkubectl label nodes --all a-"), true),
+        (all.replace("--all", "workers-1 workers-2"), false),
+        (all.replace("NoSchedule", "PreferNoSchedule"), false),
+        (format!("{all}kubectl taint nodes --all a-"), false),
+        (format!("{tolerate}{all}"), false),
+        (format!("{all}{tolerate}"), false),
+    ] {
+        let report = run(&runbook);
+        assert_eq!(report["verdict"], if strands { "refuted" } else { "holds" }, "{runbook}");
+        assert_eq!(report.to_string().contains("could be replaced"), strands, "{runbook}");
+    }
+}
+
+#[test]
+fn a_lack_of_replicas_is_traced_to_the_scale_and_gets_no_patch() {
+    let unprotected = SERVICE_AND_PDB.replace("minAvailable: 1", "minAvailable: 0");
+    for (rest, count, cause) in [
+        (SERVICE_AND_PDB, 0, "scaled-to-zero"),
+        (&unprotected, 0, "scaled-to-zero"),
+        (SERVICE_AND_PDB, 1, "pdb-allows-none"),
+        (&unprotected, 1, "single-replica"),
+    ] {
+        let dir = cluster();
+        dir.write("rest.yaml", rest);
+        dir.write("web.yaml", WEB.replace("periodSeconds: 2", "initialDelaySeconds: 30"));
+        let runbook = format!("k scale deploy web --replicas={count}\n{DRAIN}k scale deploy web --replicas=2");
+        let finding = &run_in(&dir, &runbook, "--seeds 2")["findings"][0];
+        assert_eq!([&finding["cause"], &finding["location"]], [cause, "change.sh:1"]);
+        dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(1);
+        assert!(!dir.join("fixes").exists(), "{cause}");
+    }
+}
+
+#[test]
+fn a_restart_names_the_strategy_that_stops_all_pods() {
+    let dir = cluster();
+    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 2\n  strategy: {type: Recreate}"));
+    assert_eq!(run_in(&dir, "kubectl rollout restart deploy/web", "--seeds 2")["findings"][0]["cause"], "recreate");
+}
+
+#[test]
+fn downtime_has_no_length_if_the_service_never_returns() {
+    let dir = cluster();
+    for (rest, harm) in [("", "downtime that does not end"), ("sleep 30; k apply -f rest.yaml", "s of downtime")] {
+        dir.write("change.sh", format!("kubectl delete svc web\n{rest}"));
+        dir.run(&format!("run {INPUT} --runbook change.sh --seeds 2")).assert_says(harm);
+    }
+}
+
+#[test]
+fn a_spread_over_a_label_that_all_nodes_share_keeps_no_pods_apart() {
+    let dir = cluster();
+    for (key, spreads) in [("hostname", true), ("os", false)] {
+        let rule = json!([{ "topologyKey": format!("kubernetes.io/{key}"), "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": { "matchLabels": { "app": "web" } } }]);
+        dir.write("web.yaml", format!("{WEB}      topologySpreadConstraints: {rule}\n"));
+        let scenario = dir.run("import web.yaml").assert_code(0).text();
+        assert_eq!(
+            scenario.contains("spread = \"hosts\"") || scenario.contains("topology_spread"),
+            spreads,
+            "{scenario}"
+        );
+    }
+}
+
+#[test]
+fn pods_must_fit_together_after_a_taint_or_a_restart() {
+    let dir = cluster();
+    let exclusive = WEB.replace("containerPort: 80", "containerPort: 80, hostPort: 80");
+    dir.write("web.yaml", &exclusive);
+    let nodes = "--seeds 2 --set node_pool.workers.count=3";
+    for tainted in ["workers-1 workers-2", "workers-2 workers-3", "workers-1 workers-3"] {
+        let report = run_in(&dir, &format!("kubectl taint node {tainted} a=b:NoSchedule"), nodes);
+        assert_contains(&report.to_string(), "could be replaced");
+    }
+    dir.write("web.yaml", exclusive.replace("replicas: 2", "replicas: 3"));
+    assert_eq!(run_in(&dir, "kubectl rollout restart deploy/web", nodes)["findings"][0]["cause"], "rollout-stalled");
+}
+
+#[test]
+fn a_daemon_set_with_clients_must_keep_a_node() {
+    let dir = cluster();
+    dir.write("web.yaml", WEB.replace("Deployment", "DaemonSet").replace("  replicas: 2\n", ""));
+    for (nodes, verdict) in [("workers-1", "holds"), ("--all", "refuted")] {
+        assert_eq!(run_in(&dir, &format!("kubectl taint node {nodes} a=b:NoSchedule"), "--seed 1")["verdict"], verdict);
+    }
+}
+
+#[test]
+fn scaling_below_a_pdb_blocks_no_drain() {
+    let dir = cluster();
+    dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable: 1", "minAvailable: 2"));
+    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 3"));
+    let report = run_in(&dir, "kubectl scale deploy web --replicas=1", "--seed 1");
+    assert_eq!(report["findings"][0]["cause"], "pdb-bypassed");
+}
+
+#[test]
+fn no_budget_is_advised_against_a_taint() {
+    let dir = cluster();
+    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 1"));
+    dir.write("rest.yaml", SERVICE_AND_PDB.split("---").next().expect("the Service"));
+    dir.write("change.sh", "kubectl taint nodes --all a=b:NoExecute\nsleep 60\nkubectl taint nodes --all a-");
+    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_says("NoSchedule");
+    assert!(!dir.join("fixes").exists());
+}
+
+#[test]
+fn an_impatient_liveness_probe_is_named() {
+    let probe = json!({ "httpGet": { "port": 80 }, "periodSeconds": 1, "failureThreshold": 1 });
+    assert_eq!(run(&patch_container("livenessProbe", &probe))["findings"][0]["cause"], "probe-restarts");
 }

@@ -218,7 +218,11 @@ fn seed_independent_finding(
     original_scenario: &Scenario,
     problem: &DiagnosedProblem,
 ) -> Finding {
-    Finding { at_s: None, chain: Vec::new(), ..diagnosis::describe_problem(index, original_scenario, problem, None) }
+    let revised = problem.subject.target().filter(|_| problem.evidence.revised.is_some());
+    let harmed = revised.map(|app| index.scenario.as_harmed(&[(app, problem.evidence.clone())].into()));
+    let own_index = harmed.as_deref().map(ScenarioIndex::new);
+    let finding = diagnosis::describe_problem(own_index.as_ref().unwrap_or(index), original_scenario, problem, None);
+    Finding { at_s: None, chain: Vec::new(), ..finding }
 }
 
 impl FixSearch<'_, '_> {

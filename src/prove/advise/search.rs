@@ -74,6 +74,9 @@ pub(super) fn is_worse_problem(one: Option<&DiagnosedProblem>, other: Option<&Di
 }
 
 fn remedy_to_try(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Remedy {
+    if problem.harmful_scale_down().is_some() {
+        return Remedy::default();
+    }
     let mut remedy = index.remedy_for_causes(problem.subject.target(), &problem.causes);
     // A PodDisruptionBudget limits only evictions. A later round adds it if another change brings those about.
     if problem.causes.first() == Some(&RootCause::NotEvicted) {

@@ -97,6 +97,21 @@ rules! {
         fix: "change the objects in place with `kubectl apply`, and keep the Service's selector matching the pods",
         source: "kubernetes pkg/controller/endpointslice/endpointslice_controller.go",
     }
+    ScaledToZero "scaled-to-zero" Outage {
+        explanation: "The runbook sets the replicas to zero, which no PodDisruptionBudget prevents.",
+        fix: "do not scale the workload to zero, because no pod is left to serve",
+        source: "rollproof guide kubectl, \"Commands\"",
+    }
+    NoExecute "no-execute-taint" Outage {
+        explanation: "A NoExecute taint deletes the pods that do not tolerate it, which no PodDisruptionBudget prevents.",
+        fix: "use the effect NoSchedule and `kubectl drain`, one node at a time, or add a toleration first",
+        source: "rollproof guide kubectl, \"Commands\"",
+    }
+    ProbeRestarts "probe-restarts" Outage {
+        explanation: "The liveness probe fails, so the kubelet restarts the containers of the new pods.",
+        fix: "add a startup probe, or raise the liveness probe's initialDelaySeconds or failureThreshold",
+        source: "rollproof guide kubectl, \"What a change does\"",
+    }
     NotRecreated "not-recreated" Outage {
         explanation: "No controller recreates the pods after eviction.",
         fix: BARE_POD_FIX,

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use super::runbook::ResponsibleRunbookLine;
+use super::runbook::{self, ResponsibleRunbookLine};
 use super::{operators, preflight, tasks};
 use crate::base::{Collect, DynSort, Span};
 use crate::observe::harm::{RequestFailureSymptom, UnreadyPeriod};
@@ -153,7 +153,9 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProble
         let blocker = is_stopped.then(|| blocking_cause(index, outcome, app, pdbs_block)).flatten();
         let is_bypassed = evidence.pdb_violation.is_some() && (violates(laws::BUDGET) || is_pdb_violation_accepted);
         let is_exempt = || index.policy.exempt_blockers().any(|exempt| exempt == app);
-        let overridden = (is_bypassed && !is_exempt()).then(|| permanent_pdb_block_cause(index, app)).flatten();
+        let is_scaled_down = evidence.revised.as_ref().is_some_and(|state| state.is_scaled_down);
+        let overridden =
+            (is_bypassed && !is_scaled_down && !is_exempt()).then(|| permanent_pdb_block_cause(index, app)).flatten();
         explained.extend(blocker.map(|_| laws::COMPLETION).into_iter().chain(is_bypassed.then_some(laws::BUDGET)));
         let traffic = traffic_problem(index, outcome, app, evidence, &violates);
         let unaccepted = traffic.as_ref().filter(|problem| !problem.accepted);
@@ -188,6 +190,8 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProble
         problems.push(DiagnosedProblem { accepted: true, ..cluster_problem(index, outcome, reason) });
     }
     for problem in &mut problems {
+        runbook::blame_taint(problem, &outcome.upgrade);
+        runbook::blame_probe(index, problem, outcome);
         problem.runbook = ResponsibleRunbookLine::find(index, problem, &outcome.upgrade);
     }
     problems.extend(preflight::diagnose(index.scenario, outcome));
@@ -224,7 +228,14 @@ fn merge_webhook_victims(problems: &mut Vec<DiagnosedProblem>) {
     }
 }
 
+fn is_scaled_to_zero(evidence: &ObservedWorkloadProblems) -> bool {
+    evidence.revised.as_ref().is_some_and(|state| state.replicas == Some(0) && !state.is_deleted)
+}
+
 fn bypass_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> RootCause {
+    if is_scaled_to_zero(evidence) {
+        return RootCause::ScaledToZero;
+    }
     rollout_cause(index, app, evidence, evidence.pdb_violation).unwrap_or(RootCause::PdbBypassed)
 }
 
@@ -404,6 +415,8 @@ fn traffic_problem(
     }
     if evidence.revised.as_ref().is_some_and(|state| state.is_deleted || state.is_unselected) {
         causes = vec![RootCause::Removed];
+    } else if severity == Severity::Outage && is_scaled_to_zero(evidence) {
+        causes = vec![RootCause::ScaledToZero];
     }
     (counts || accepted).then(|| DiagnosedProblem {
         accepted,

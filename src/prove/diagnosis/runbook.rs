@@ -2,10 +2,12 @@
 
 use super::DiagnosedProblem;
 use super::wording::problem_start_event;
+use crate::base::Time;
+use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::catalog::RootCause;
 use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::Severity;
-use crate::sim::outcome::Upgrade;
+use crate::sim::outcome::{Outcome, Upgrade};
 use crate::sim::runbook::RunbookLine;
 use crate::strategy::runbook::PodOverrides;
 
@@ -27,6 +29,15 @@ impl ResponsibleRunbookLine {
         upgrade: &Upgrade,
     ) -> Option<ResponsibleRunbookLine> {
         let cause = *problem.causes.first()?;
+        if let Some(at) = problem.harmful_scale_down() {
+            let fix = match cause {
+                RootCause::PdbAllowsNoEviction => Some("scale down after the drains, or relax the PodDisruptionBudget"),
+                RootCause::SingleReplica => Some("keep at least two replicas while pods are disrupted"),
+                _ => None,
+            };
+            let line = upgrade.runbook_line_at(at.secs_f64())?;
+            return Some(ResponsibleRunbookLine { line, is_cause: true, fix: fix.map(str::to_owned) });
+        }
         let lacks_room = matches!(cause, RootCause::PdbAwaitsPending | RootCause::Unschedulable);
         if let Some((line, node)) = upgrade.drain_left_cordoned().filter(|_| lacks_room) {
             let fix = format!("run `kubectl uncordon {node}` before the next drain, or add a node");
@@ -60,10 +71,53 @@ impl ResponsibleRunbookLine {
             _ => None,
         };
         let is_cause = problem.cluster_violation.is_some()
-            || cause == RootCause::Removed
+            || matches!(cause, RootCause::Removed | RootCause::NoExecute)
             || fix.is_some()
             || matches!(cause, RootCause::PdbBypassed | RootCause::QueueForced);
         Some(ResponsibleRunbookLine { line, is_cause, fix })
+    }
+}
+
+impl DiagnosedProblem {
+    /// When the runbook took away the replicas whose lack is the main cause. No patch of the input brings them back.
+    pub(crate) fn harmful_scale_down(&self) -> Option<Time> {
+        const TOO_FEW: [RootCause; 3] =
+            [RootCause::ScaledToZero, RootCause::SingleReplica, RootCause::PdbAllowsNoEviction];
+        let state = self.evidence.revised.as_ref().filter(|state| state.is_scaled_down || state.replicas == Some(0))?;
+        state.scaled_at.filter(|_| self.causes.first().is_some_and(|cause| TOO_FEW.contains(cause)))
+    }
+}
+
+/// Replaces a cause that concerns drains, if the problem began as a command added a NoExecute taint.
+pub(super) fn blame_taint(problem: &mut DiagnosedProblem, upgrade: &Upgrade) {
+    const OF_DRAINS: [RootCause; 7] = [
+        RootCause::NeverReady,
+        RootCause::SingleReplica,
+        RootCause::NoPdb,
+        RootCause::NotEvicted,
+        RootCause::PdbBypassed,
+        RootCause::SharedNode,
+        RootCause::Unschedulable,
+    ];
+    let Some(start) = problem_start_event(problem) else { return };
+    let mut taints = upgrade.commands.iter().filter(|command| command.overrides.taints);
+    let is_tainted = taints.any(|command| command.end_s == Some(start.at.secs_f64()));
+    if is_tainted && problem.causes.first().is_some_and(|cause| OF_DRAINS.contains(cause)) {
+        problem.causes = vec![RootCause::NoExecute];
+    }
+}
+
+/// Replaces a cause that concerns nodes, if new pods have stopped although nothing could have stopped a node.
+pub(super) fn blame_probe(index: &ScenarioIndex<'_>, problem: &mut DiagnosedProblem, outcome: &Outcome) {
+    let Some((app, start)) = problem.subject.target().zip(problem_start_event(problem)) else { return };
+    let evidence = &problem.evidence;
+    let is_rolled_out = evidence.revised.as_ref().is_some_and(|state| state.rolled_out_at.is_some());
+    let has_failed = evidence.symptoms.iter().any(|(symptom, _)| *symptom == RequestFailureSymptom::PodFailed);
+    let mut earlier = outcome.upgrade.commands.iter().filter(|it| it.is_disruptive && it.start_s < start.at.secs_f64());
+    let keeps_nodes = outcome.faults_fired.is_empty() && earlier.all(|command| command.name.starts_with("kubectl"));
+    let blames_node = matches!(problem.causes[..], [RootCause::NotEvicted | RootCause::SharedNode, ..]);
+    if blames_node && is_rolled_out && has_failed && keeps_nodes && index.app(app).liveness.is_some() {
+        problem.causes = vec![RootCause::ProbeRestarts];
     }
 }
 
@@ -84,9 +138,6 @@ fn override_fix(
     let skips_pdb = problem.evidence.pdb_violation.is_some();
     let is_cut_short = problem.causes.iter().any(|cause| CUT_SHORT.contains(cause));
     match overrides {
-        PodOverrides { scales_to_zero: true, .. } if problem.evidence.scaled_to.is_some() => {
-            Some("do not scale the workload to zero, because no pod is left to serve")
-        }
         PodOverrides { disables_eviction: true, .. } if skips_pdb => {
             Some("remove --disable-eviction, so that the drain respects PodDisruptionBudgets")
         }

@@ -144,6 +144,9 @@ fn magnitude(scenario: &Scenario, problem: &DiagnosedProblem) -> Magnitude {
         usual_s: evidence.downtime.as_secs_f64(),
         unready_s: unserved_period(problem).map_or(0.0, |period| period.duration.as_secs_f64()),
         cuts_streams: evidence.has_streams_at_risk(&scenario.spec),
+        is_endless: problem.causes == [RootCause::Removed]
+            && problem.severity == Severity::Outage
+            && evidence.revised.as_ref().is_some_and(|state| state.stays_removed),
         excess: evidence.excess.clone(),
         other: None,
     }

@@ -98,6 +98,7 @@ fn loss_phrases(outcome: &Outcome, findings: Vec<&Finding>) -> (String, String) 
     let mut open = outcome.findings.iter().filter(|finding| !finding.accepted);
     let is_measured = is_sized && open.all(|finding| finding.workload.is_some() && finding.breach.is_none());
     let most = findings.iter().filter_map(|finding| finding.downtime_s).reduce(f64::max);
+    let most = most.filter(|_| findings.iter().all(|finding| !finding.magnitude.is_endless));
     match most.filter(|most| *most > 0.0 && (is_measured || *most > MINOR_DOWNTIME.as_secs_f64())) {
         _ if outcome.minor => ("drops a few requests".to_owned(), "drop a few requests".to_owned()),
         Some(most) => {

@@ -40,7 +40,7 @@ pub struct CommandResult {
     pub(crate) has_effect: bool,
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     #[serde(skip)]
-    pub(in crate::sim) is_disruptive: bool,
+    pub(crate) is_disruptive: bool,
     /// Whether it changes only its `nodes`.
     #[serde(skip)]
     pub(in crate::sim) is_local: bool,

@@ -153,6 +153,8 @@ pub(crate) struct Magnitude {
     /// The longest time in which the workload had no Ready pod, in seconds.
     pub(crate) unready_s: f64,
     pub(crate) cuts_streams: bool,
+    /// Whether the downtime stops growing only because the simulation ends.
+    pub(crate) is_endless: bool,
     /// The most by which a run exceeded a limit on requests.
     pub(crate) excess: Option<Excess>,
     /// The workload's other finding about requests: the number of runs that showed it, and its explanation.
@@ -162,6 +164,7 @@ pub(crate) struct Magnitude {
 impl Magnitude {
     /// Keeps the worse of each figure that a single run has.
     pub(crate) fn raise(&mut self, other: Magnitude) {
+        self.is_endless |= other.is_endless;
         self.unready_s = self.unready_s.max(other.unready_s);
         self.cuts_streams |= other.cuts_streams;
         self.excess = Excess::larger(self.excess.take(), other.excess);
@@ -226,6 +229,9 @@ impl Finding {
 
     /// The harm in all runs, and the limit that it exceeds. A problem that fails no requests is that of one run.
     pub(crate) fn harm(&self) -> String {
+        if self.magnitude.is_endless {
+            return "downtime that does not end".to_owned();
+        }
         let downtime = self.downtime_s.map(|worst| Downtime { usual: self.magnitude.usual_s, worst }.describe());
         let streams = self.magnitude.cuts_streams.then(|| "interrupts long-lived streams".to_owned());
         let excess = self.magnitude.excess.as_ref().filter(|_| !self.accepted);

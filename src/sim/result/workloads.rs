@@ -68,6 +68,9 @@ pub(crate) struct RevisedState {
     pub(crate) revisions: Vec<usize>,
     /// `None` if no command had set them.
     pub(crate) replicas: Option<u32>,
+    pub(crate) scaled_at: Option<Time>,
+    /// Whether it had fewer replicas than in the input.
+    pub(crate) is_scaled_down: bool,
     /// The workload that has the settings of the failing pods.
     pub(crate) template: AppId,
     /// Whether the run ends with another template.
@@ -76,6 +79,8 @@ pub(crate) struct RevisedState {
     pub(crate) is_deleted: bool,
     /// Whether its Service no longer selected its pods.
     pub(crate) is_unselected: bool,
+    /// Whether the run ends without the Deployment, or without a Service that selects it.
+    pub(crate) stays_removed: bool,
 }
 
 impl RevisedState {
@@ -83,11 +88,14 @@ impl RevisedState {
         RevisedState {
             revisions: Vec::new(),
             replicas: None,
+            scaled_at: None,
+            is_scaled_down: false,
             template: app,
             is_outdated: false,
             rolled_out_at: None,
             is_deleted: false,
             is_unselected: false,
+            stays_removed: false,
         }
     }
 }

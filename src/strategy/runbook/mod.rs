@@ -19,6 +19,7 @@ pub(crate) use cluster::WorkloadName;
 pub(crate) use objects::{ObjectKey, ObjectUse, Objects};
 pub(crate) use prepared::{Backup, Prepared, PreparedStep, Reply};
 pub use run::RunbookRun;
+pub(crate) use side_effects::WorkloadCommand;
 pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, plain, statement_ranges, without_unused_values};
 pub(crate) use syntax::{MAX_RUNBOOK_BYTES, typed};
 pub(crate) use tools::{PodOverrides, UsageError, edit, files};

@@ -1,28 +1,28 @@
 //! Executes a runbook in the simulation: one command at a time, and its background jobs beside them.
 
+mod leftovers;
 mod repeat;
 
 use std::sync::Arc;
 
-use super::cluster::control_plane_nodes;
 use super::context::{CommandContext, CommandError, CommandExitResult, RunbookConfig, RunningCommand};
 use super::prepared::{self, Prepared};
-use super::side_effects::RunbookCommandSideEffects;
+use super::side_effects::{RunbookCommandSideEffects, WorkloadCommand};
 use super::syntax::{Runbook, RunbookStep};
 use super::tools::RunbookCommandKind;
 use super::tools::filters::Filter;
 use super::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_FILE_SETTING_KEY, WorkloadName, tools};
-use crate::base::Time;
+use crate::base::{Span, Time};
 use crate::config::SettingValues;
 use crate::strategy::actor::{Actor, Orders, Wakeups};
-use crate::strategy::machinery::parts::{CLIENT_GO_RATE, NON_ETCD_STATIC_PODS};
+use crate::strategy::machinery::parts::CLIENT_GO_RATE;
 use crate::strategy::self_hosted::kops::KopsReleaseRange;
 use crate::strategy::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INSTALL_TIME_SETTING};
 use crate::strategy::shell::{COMMAND_TIME_SETTING, CommandStartupDelay};
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
 use crate::world::ids::NodeId;
-use crate::world::messages::{CommandResponse, ControlPlaneProcess, ReportedState, StepPhase, UpgradeUnit};
+use crate::world::messages::{CommandResponse, ReportedState, StepPhase, UpgradeUnit};
 
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
@@ -163,6 +163,10 @@ impl RunbookRun {
         self.main.step
     }
 
+    pub(crate) fn workload_commands(&self) -> &[WorkloadCommand] {
+        &self.state.workload_commands
+    }
+
     /// This run, continued with a runbook that has the same steps up to and including the present one.
     pub(crate) fn with_runbook(&self, runbook: Arc<Runbook>) -> RunbookRun {
         let config = RunbookConfig { slots: self.config.prepared.slots(&runbook), ..(*self.config).clone() };
@@ -215,6 +219,12 @@ impl RunbookRun {
             let summary = stop.failure.summary.as_ref().unwrap_or(&stop.failure.message);
             let what = format!("exited {}: {summary}", stop.failure.exit_code);
             return Some(Err(self.record_failure(stop, &what)));
+        }
+        // The cluster shows a new label, taint or toleration only in the next turn.
+        let mut exits = self.log.iter().filter_map(|entry| entry.exit_time_and_code);
+        if !self.state.restricted_nodes.is_empty() && exits.any(|(at, _)| at == turn.now()) {
+            turn.until(turn.now() + Span::nanos(1));
+            return None;
         }
         let unfinished = self.leftover_problem(turn.seen);
         Some(unfinished.map_or(Ok(()), |stop| Err(self.record_failure(stop.clone(), &stop.failure.message))))
@@ -327,6 +337,9 @@ impl RunbookRun {
         if let Err(failure) = &exit {
             context.print(&failure.message);
             failure.fix.iter().filter(|_| failure.is_unsimulated).for_each(|fix| context.print(format!("help: {fix}")));
+            if let Some(text) = step.failure_text.as_ref().filter(|_| !failure.is_unsimulated) {
+                context.print_raw(text);
+            }
         }
         let untested = exit.as_ref().err().filter(|failure| is_untested(step, failure));
         if let Some(failure) = untested {
@@ -335,64 +348,6 @@ impl RunbookRun {
         entry.is_unsimulated = untested.is_some() || exit.as_ref().is_err_and(|failure| failure.is_unsimulated);
         entry.exit_time_and_code = Some((turn.now(), exit.as_ref().map_or_else(|failure| failure.exit_code, |()| 0)));
         Some(exit)
-    }
-
-    /// Finds the first problem left when the runbook ends: a command for an unknown object, a minor kubelet upgrade
-    /// without a drain, a missing manifest, a node that is still cordoned, a kubelet that was installed but not
-    /// restarted, or an outdated control-plane component.
-    fn leftover_problem(&self, cluster_view: &ReportedState<'_>) -> Option<RunbookFailure> {
-        let stop = |command: usize, what: String, fix: String| RunbookFailure {
-            command_index: command,
-            failure: CommandError::new(what).with_suggested_fix(fix),
-        };
-        if let Some((command, error)) = &self.state.unknown_object {
-            let what = format!("was not tested, because the simulated cluster lacks what it names: {}", error.message);
-            return Some(stop(*command, what, error.fix.clone().unwrap_or_default()));
-        }
-        if let Some((command, node)) = self.state.undrained_kubelet_upgrade {
-            let name = cluster_view.node_name(node);
-            let what = format!(
-                "upgraded the kubelet by a minor version while node {name} had pods, which Kubernetes does not support"
-            );
-            return Some(stop(command, what, format!("run `kubectl drain {name} --ignore-daemonsets` before it")));
-        }
-        if let Some(moved) = self.state.moved_manifests.first() {
-            let what = format!("moved the manifest of {}, and the runbook never moves it back", moved.process.name());
-            return Some(stop(moved.command, what, "move it back into /etc/kubernetes/manifests".to_owned()));
-        }
-        if let Some(command) = self.state.moved_etcd_data.values().next() {
-            let what = "moved etcd's data aside, and the runbook never restores it".to_owned();
-            return Some(stop(*command, what, "run `etcdutl snapshot restore` after it".to_owned()));
-        }
-        let is_running = |node: NodeId| cluster_view.instance(node).running;
-        let is_cordoned =
-            |node: NodeId| is_running(node) && cluster_view.node(node).is_some_and(|node| node.unschedulable);
-        let cordoned = self.state.cordon_log_index_by_node.iter().filter(|(node, _)| is_cordoned(**node));
-        if let Some((node, command)) = cordoned.clone().min_by_key(|(_, command)| **command) {
-            let name = cluster_view.node_name(*node);
-            let others = match cordoned.count() - 1 {
-                0 => String::new(),
-                more => format!(" (nor {})", crate::base::words::counted(more as u64, "other node")),
-            };
-            let what = format!("cordoned node {name}, and the runbook never uncordons it{others}");
-            return Some(stop(*command, what, format!("add `kubectl uncordon {name}` after the work on that node")));
-        }
-        let installed = self.state.kubelets_awaiting_restart.iter().filter(|(node, _)| is_running(**node));
-        if let Some((node, command)) = installed.min_by_key(|(_, command)| **command) {
-            let name = cluster_view.node_name(*node);
-            let what = format!("installed a kubelet on node {name}, but the runbook never restarts it");
-            return Some(stop(*command, what, format!("add `ssh {name} sudo systemctl restart kubelet` after it")));
-        }
-        let (name, component) = outdated_component(cluster_view)?;
-        let actions = self.log.iter().map(|entry| &self.runbook_step_for_log_entry(entry).action);
-        if let Some(step) = tools::missing_kops_step(actions, self.state.kops, cluster_view.spec.control_plane.to) {
-            let what = format!("{}, so {component} on node {name} has not been upgraded", step.problem);
-            return Some(stop(step.command, what, step.fix.to_owned()));
-        }
-        let what = format!("is the last command, but {component} on node {name} has not been upgraded");
-        let fix =
-            format!("run `kubeadm upgrade` and then upgrade the kubelet on every control-plane node, including {name}");
-        Some(stop(self.log.len().checked_sub(1)?, what, fix))
     }
 }
 
@@ -434,18 +389,4 @@ impl RunbookStepState {
 /// Whether the command would have acted on an object that only the real cluster may have.
 fn is_untested(step: &RunbookStep, failure: &CommandError) -> bool {
     failure.names_unknown_object && step.name != "kubectl get"
-}
-
-/// Returns the node and component names of the first self-hosted control-plane component below the target version.
-fn outdated_component<'r>(cluster_view: &ReportedState<'r>) -> Option<(&'r str, &'static str)> {
-    let plane = &cluster_view.spec.control_plane;
-    let mut components = Vec::new();
-    for (node, master) in control_plane_nodes(cluster_view).filter(|_| !plane.managed) {
-        let component =
-            |process: ControlPlaneProcess| (node, process.name(), cluster_view.static_pod(master, process).version);
-        components.extend(NON_ETCD_STATIC_PODS.map(component));
-        components.push((node, "the kubelet", cluster_view.instance(node).version));
-    }
-    let outdated = components.into_iter().find(|(_, _, version)| *version < plane.to);
-    outdated.map(|(node, component, _)| (cluster_view.node_name(node), component))
 }

@@ -7,7 +7,7 @@ use super::cluster::NodeNameIndex;
 use super::context::CommandError;
 use super::objects::Objects;
 use crate::base::{Time, Version};
-use crate::world::ids::NodeId;
+use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::ControlPlaneProcess;
 
 /// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
@@ -17,6 +17,9 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) node_name_index: Arc<NodeNameIndex>,
     /// For each node that the runbook has cordoned, the log index of the last command that did so.
     pub(super) cordon_log_index_by_node: BTreeMap<NodeId, usize>,
+    /// For each labeled or tainted node, the log index of the command that most likely keeps pods away from it.
+    pub(super) restricted_nodes: BTreeMap<NodeId, usize>,
+    pub(super) workload_commands: Vec<WorkloadCommand>,
     /// Nodes with a newly installed kubelet that is not restarted yet, each with the install command's log index.
     pub(super) kubelets_awaiting_restart: BTreeMap<NodeId, usize>,
     /// The first command that changed a kubelet's minor version without draining the node, and that node.
@@ -36,6 +39,15 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) objects: Option<Arc<Objects>>,
     /// How many prepared steps have had their effect.
     pub(super) effects: usize,
+}
+
+/// A `kubectl scale` or `kubectl rollout restart` that has succeeded.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct WorkloadCommand {
+    pub(crate) app: AppId,
+    pub(crate) at: Time,
+    /// `None` for a restart.
+    pub(crate) replicas: Option<u32>,
 }
 
 /// A static pod's manifest that is outside the kubelet's directory.

@@ -126,6 +126,7 @@ impl Expander<'_> {
             stdin: None,
             pipe: None,
             repeat: None,
+            failure_text: None,
             filters: Vec::new(),
             next_step_on_failure: None,
             job_end: None,
@@ -155,14 +156,14 @@ impl Expander<'_> {
     }
 
     fn unhandled(&mut self, first: usize) -> impl Iterator<Item = &mut RunbookStep> {
-        self.steps_from(first).filter(|step| is_unhandled(step))
+        self.steps_from(first).filter(|step| step.is_unhandled())
     }
 
     /// Implements `|| true` for the steps from index `first` on: if one of them fails, the runbook skips the rest of
     /// them and continues.
     fn ignore_failures(&mut self, first: usize, shell: &mut Shell) {
         let next = self.runbook.steps.len();
-        if let Some(offset) = self.runbook.steps[first..].iter().position(|step| is_unhandled(step)) {
+        if let Some(offset) = self.runbook.steps[first..].iter().position(|step| step.is_unhandled()) {
             shell.doubt(shell.assignment_after(first + offset));
         }
         self.unhandled(first).for_each(|step| step.next_step_on_failure = Some(next));
@@ -208,7 +209,7 @@ impl Expander<'_> {
         if self.runbook.errors.len() == errors {
             self.runbook.errors.extend(file_errors);
         }
-        match statement.handler.as_ref().map(|handler| self.expand_handler(handler, shell)) {
+        match statement.handler.as_ref().map(|handler| self.expand_handler(handler, first, shell)) {
             Some(Some(scope)) => self.unhandled(first).for_each(|step| step.failure_ends = Some(scope)),
             None if !may_fail || is_last => {}
             Some(None) | None => self.ignore_failures(first, shell),
@@ -225,8 +226,8 @@ impl Expander<'_> {
     }
 
     /// Checks the command after `||`, and returns what it ends with a failure. It adds no steps: either it only prints,
-    /// or the runbook has failed by then.
-    fn expand_handler(&mut self, handler: &ShellCommand, shell: &mut Shell) -> Option<Scope> {
+    /// or the runbook has failed by then. It handles the steps from `first`.
+    fn expand_handler(&mut self, handler: &ShellCommand, first: usize, shell: &mut Shell) -> Option<Scope> {
         let (steps, faults, assignment) =
             (self.runbook.steps.len(), self.runbook.faults.len(), shell.next_assignment());
         let session = (shell.host.clone(), shell.root_shells);
@@ -241,7 +242,10 @@ impl Expander<'_> {
         let ends = ending.filter(|it| it.status.map_or(is_direct, |status| status != 0)).map(|it| it.scope);
         let stops_runbook = ends == Some(Scope::Shell) && shell.outermost_ssh_end_offset.is_none();
         let only_prints = self.runbook.steps[steps..].iter().all(|it| it.action.only_prints() && it.host == shell.host);
-        self.runbook.steps.truncate(steps);
+        let text = echoed(&self.runbook.steps.split_off(steps));
+        for step in self.unhandled(first) {
+            step.failure_text.clone_from(&text);
+        }
         self.runbook.faults.truncate(faults);
         let keeps_session = session == (shell.host.clone(), shell.root_shells);
         if !(keeps_session && ends.is_some() == ending.is_some() && (only_prints || stops_runbook)) {
@@ -515,10 +519,15 @@ impl Expander<'_> {
     }
 }
 
-/// Whether a `||` can still handle the step's failure. A node list that fails always stops the runbook.
-fn is_unhandled(step: &RunbookStep) -> bool {
-    let is_list = matches!(step.action, RunbookCommandKind::NodeList(_));
-    step.next_step_on_failure.is_none() && step.failure_ends.is_none() && !is_list
+/// What the `echo` commands among `steps` print.
+fn echoed(steps: &[Arc<RunbookStep>]) -> Option<Arc<str>> {
+    let mut printed = String::new();
+    for step in steps {
+        if let RunbookCommandKind::Echo(text) = &step.action {
+            printed += &filters::apply(&step.filters, &format!("{text}\n")).text;
+        }
+    }
+    (!printed.is_empty()).then(|| printed.into())
 }
 
 /// Strips `sudo` and environment variables from the front of a command. Neither affects the simulation.

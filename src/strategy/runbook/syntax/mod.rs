@@ -68,6 +68,8 @@ pub(crate) struct RunbookStep {
     pub(crate) stdin: Option<Arc<str>>,
     /// The whole command line, if `action` is an edit or a file command.
     pub(crate) pipe: Option<Box<FilePipe>>,
+    /// What the commands after `||` print if this one fails.
+    pub(super) failure_text: Option<Arc<str>>,
     /// The loop whose condition this step is.
     pub(crate) repeat: Option<Box<Repeat>>,
     /// The commands that the simulated output is piped through.
@@ -88,6 +90,12 @@ impl RunbookStep {
             None if self.name == harmless::SET_CONTEXT => false,
             None => self.action.only_prints() || harmless::is_reader(&self.name),
         }
+    }
+
+    /// Whether a `||` can still handle the step's failure. A node list that fails always stops the runbook.
+    pub(crate) fn is_unhandled(&self) -> bool {
+        let is_list = matches!(self.action, RunbookCommandKind::NodeList(_));
+        self.next_step_on_failure.is_none() && self.failure_ends.is_none() && !is_list
     }
 
     pub(crate) fn writes_file(&self) -> bool {

@@ -15,9 +15,9 @@ use crate::strategy::runbook::context::{
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::tools::{harmless, node_list};
 use crate::world::ids::{NodeId, PodId};
-use crate::world::messages::{StepPhase, UpgradeUnit};
+use crate::world::messages::{ReportedState, StepPhase, UpgradeUnit};
 use crate::world::spec::{AppSpec, PodController};
-use crate::world::store::ApiError;
+use crate::world::store::{ApiError, Phase};
 
 /// The former name of `--delete-emptydir-data`.
 const LOCAL_DATA_FLAG: &str = "--delete-local-data";
@@ -136,7 +136,14 @@ impl CordonOrDrainCommand {
             return self.preview(&nodes, context).map(|()| None);
         }
         let command = DrainCommand::new(self.verb, nodes);
-        still_running(Running { verb: self.verb, mode: self.mode, command, output: None, failure: None })
+        still_running(Running {
+            verb: self.verb,
+            mode: self.mode,
+            command,
+            output: None,
+            failure: None,
+            pending: Vec::new(),
+        })
     }
 
     /// `--dry-run=client`, which applies the drain filters and ignores PDBs.
@@ -149,7 +156,7 @@ impl CordonOrDrainCommand {
             context.print(format!("node/{} {already}{verb} (dry run)", context.node_name(node)));
         }
         let Verb::Drain(settings) = self.verb else { return Ok(()) };
-        let mut result = Ok(());
+        let mut pending = Vec::new();
         for &node in nodes {
             let output = DrainOutput { node, settings, pods: None, blocked: Vec::new() };
             let mut errors = seen
@@ -160,7 +167,7 @@ impl CordonOrDrainCommand {
             errors.dyn_sort_by_key(|error| error.rejected_pod().map(|(why, _)| why));
             if !errors.is_empty() {
                 let failure = output.report_failure(&DrainResult { pods: 0, retries429: 0, errors }, context);
-                result = result.and(Err(failure));
+                pending.push((node, failure));
                 continue;
             }
             for pod in output.list_pods(context) {
@@ -168,7 +175,7 @@ impl CordonOrDrainCommand {
             }
             context.print(format!("node/{} drained (dry run)", context.node_name(node)));
         }
-        result
+        summarize(&pending, context)
     }
 }
 
@@ -178,8 +185,10 @@ struct Running {
     mode: Mode,
     command: DrainCommand,
     output: Option<DrainOutput>,
-    /// The error of the first node that could not be drained.
+    /// The error of `kubectl patch`.
     failure: Option<CommandError>,
+    /// The nodes that could not be drained.
+    pending: Vec<(NodeId, CommandError)>,
 }
 
 impl RunningCommand for Running {
@@ -215,9 +224,9 @@ impl RunningCommand for Running {
                         self.output = Some(DrainOutput { node, settings, pods: None, blocked: Vec::new() });
                     }
                 }
-                Progress::Drained(_, drained) => {
+                Progress::Drained(node, drained) => {
                     let failure = self.output.take().and_then(|output| output.finish(&drained, context).err());
-                    self.failure = self.failure.take().or(failure);
+                    self.pending.extend(failure.map(|failure| (node, failure)));
                 }
                 Progress::Waiting => {
                     if let Some((output, drain)) = self.output.as_mut().zip(self.command.drain()) {
@@ -227,10 +236,27 @@ impl RunningCommand for Running {
                     }
                     return None;
                 }
-                Progress::Exited => return Some(self.failure.take().map_or(Ok(()), Err)),
+                Progress::Exited => {
+                    return Some(self.failure.take().map_or_else(|| summarize(&self.pending, context), Err));
+                }
             }
         }
     }
+}
+
+/// Fails with the errors of all `pending` nodes, and the fix for the first.
+fn summarize(pending: &[(NodeId, CommandError)], context: &CommandContext<'_, '_, '_>) -> CommandExitResult {
+    let Some((_, first)) = pending.first() else { return Ok(()) };
+    let mut lines = vec!["There are pending nodes to be drained:".to_owned()];
+    lines.extend(pending.iter().map(|(node, _)| format!(" {}", context.node_name(*node))));
+    lines.extend(pending.iter().map(|(_, error)| error.message.clone()));
+    Err(CommandError { message: lines.join("\n"), ..first.clone() })
+}
+
+/// Whether a PDB selects the pod, but cannot protect it yet.
+fn is_unprotected(pod: PodId, seen: &ReportedState<'_>) -> bool {
+    let pod = seen.store().pods().now(pod);
+    pod.phase == Phase::Pending && seen.spec.budgets.iter().any(|budget| budget.apps.contains(&pod.app))
 }
 
 /// What has been printed about the drain of one node.
@@ -265,6 +291,9 @@ impl DrainOutput {
         for pod in pods.iter().filter(|_| !self.settings.past_budgets) {
             context.print(format!("evicting pod {}", context.qualified_pod_name(*pod)));
         }
+        if !self.settings.past_budgets && pods.iter().any(|pod| is_unprotected(*pod, context.turn.seen)) {
+            context.print_stderr("(rollproof: a PDB does not protect a pod that has not started yet)");
+        }
         self.pods = Some(pods);
     }
 
@@ -273,7 +302,7 @@ impl DrainOutput {
         let seen = context.turn.seen;
         let on_node = seen.pods_on(self.node).iter().copied();
         for (applies, warning) in KUBECTL_DRAIN_WARNINGS {
-            let pods = on_node.clone().filter(|pod| applies(&seen.spec.apps[context.workload_of(*pod)]));
+            let pods = on_node.clone().filter(|pod| applies(&seen.spec.apps[seen.store().pods().template(*pod)]));
             let names = pods.map(|pod| context.qualified_pod_name(pod)).collect_vec();
             if !names.is_empty() {
                 context.print(format!("Warning: {warning}: {}", names.join(", ")));
@@ -315,7 +344,7 @@ impl DrainOutput {
             summary: Some(drained.error_message(context.turn.seen)),
             fix: drained.errors.first().and_then(suggested_fix).map(str::to_owned),
             drain: Some(Box::new(self.settings)),
-            ..CommandError::new(format!("There are pending nodes to be drained:\n {name}\n{}", errors.join("\n")))
+            ..CommandError::new(errors.join("\n"))
         }
     }
 

@@ -49,6 +49,6 @@ pub(crate) fn text(words: &[String]) -> Option<String> {
     };
     let mut forms = USAGE.split("kubectl ").skip(1).collect_vec();
     forms.retain(|form| verb.is_none() || form.split_whitespace().next() == verb);
-    let note = "(`rollproof guide runbooks` lists all simulated flags)";
+    let note = "(`rollproof guide kubectl` lists all simulated flags)";
     (!forms.is_empty()).then(|| format!("Usage:\nkubectl {}{note}", forms.join("kubectl ")))
 }

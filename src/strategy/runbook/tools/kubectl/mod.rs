@@ -164,8 +164,8 @@ impl KubectlCommand {
     pub(super) fn pod_overrides(&self) -> PodOverrides {
         match self {
             Self::Version | Self::Get(_) | Self::Wait(_) | Self::Rollout(_) => PodOverrides::default(),
-            Self::Describe(_) | Self::Nodes(_) => PodOverrides::default(),
-            Self::Scale(command) => PodOverrides { scales_to_zero: command.replicas == 0, ..PodOverrides::default() },
+            Self::Describe(_) | Self::Scale(_) => PodOverrides::default(),
+            Self::Nodes(command) => PodOverrides { taints: command.evicts(), ..PodOverrides::default() },
             Self::CordonOrDrain(command) => command.settings().map_or_else(PodOverrides::default, |drain| {
                 PodOverrides { disables_eviction: drain.past_budgets, grace: drain.grace, ..PodOverrides::default() }
             }),
@@ -196,8 +196,8 @@ pub(crate) struct PodOverrides {
     pub(crate) skips_drain: bool,
     /// The command is `kubectl delete`.
     pub(crate) deletes: bool,
-    /// The command is `kubectl scale --replicas=0`.
-    pub(crate) scales_to_zero: bool,
+    /// The command adds a NoExecute taint.
+    pub(crate) taints: bool,
     /// The grace period that replaces the pods' own.
     pub(crate) grace: Option<crate::base::Span>,
 }

@@ -99,7 +99,16 @@ fn check_pair(key: &str, value: &str) -> Result<(), &'static str> {
 impl NodeCommand {
     /// A NoExecute taint evicts pods, and a label can remove a DaemonSet's pod or a load balancer's target.
     pub(super) fn is_disruptive(&self) -> bool {
-        !self.edit.labels.is_empty() || self.edit.taints.iter().any(|taint| taint.effect == "NoExecute")
+        !self.edit.labels.is_empty() || self.evicts()
+    }
+
+    pub(super) fn evicts(&self) -> bool {
+        self.edit.taints.iter().any(|taint| taint.effect == "NoExecute")
+    }
+
+    /// Whether the command adds a taint, or changes or removes a label.
+    fn restricts(&self, node: NodeId, seen: &ReportedState<'_>) -> bool {
+        !self.edit.taints.is_empty() || labels(node, seen).keys().any(|key| self.edit.labels.contains_key(key))
     }
 
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
@@ -118,6 +127,9 @@ impl NodeCommand {
                 if self.edit.labels.is_empty() { self.tainting(node, seen) } else { self.labeling(node, seen) };
             match result {
                 Ok(result) => {
+                    if self.restricts(node, seen) || !context.state.restricted_nodes.contains_key(&node) {
+                        context.state.restricted_nodes.insert(node, context.log_index);
+                    }
                     context.turn.give(Command::EditNode { node, edit });
                     context.print(format!("node/{} {result}", seen.node_name(node)));
                 }

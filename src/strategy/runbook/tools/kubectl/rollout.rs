@@ -15,6 +15,7 @@ use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, PollScheduleWithDeadline, RunningCommand,
     still_running,
 };
+use crate::strategy::runbook::side_effects::WorkloadCommand;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::tools::edit::{Action, Edit};
 use crate::strategy::wait::WaitReason;
@@ -71,6 +72,7 @@ impl RunningCommand for RunningRolloutRestart {
             if let Err(error) = context.turn.answer(order)? {
                 return Some(Err(CommandError::from_api_error(error)));
             }
+            context.state.workload_commands.push(WorkloadCommand { app, at: context.turn.now(), replicas: None });
             context.print(format!("{} restarted", self.resource.qualified_name(&context.workload_name(app))));
             self.request_id = None;
             self.apps.pop_front();

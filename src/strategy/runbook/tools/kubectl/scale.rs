@@ -6,6 +6,7 @@ use super::selection::{ObjectSelection, ResourceKind};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
+use crate::strategy::runbook::side_effects::WorkloadCommand;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::strategy::runbook::tools::edit::{Action, Edit, Target};
 use crate::world::ids::AppId;
@@ -116,6 +117,11 @@ impl RunningCommand for RunningScale {
             if let Err(error) = context.turn.answer(order)? {
                 return Some(Err(CommandError::from_api_error(error)));
             }
+            context.state.workload_commands.push(WorkloadCommand {
+                app,
+                at: context.turn.now(),
+                replicas: Some(self.replicas),
+            });
             context.print(format!("{} scaled", self.resource.qualified_name(&context.workload_name(app))));
             self.request_id = None;
             self.apps.pop_front();
