@@ -53,6 +53,8 @@ pub struct Session {
     runbook_entries: Vec<String>,
     kept: Kept,
     checkpoint: Checkpoint,
+    /// The `sleep` that is appended to a lone command that creates a Deployment.
+    pub(crate) pause: Option<Span>,
 }
 
 /// What is known about the session's runbook, so that only new commands are parsed and planned.
@@ -78,6 +80,8 @@ pub struct SessionReply {
     pub(crate) is_repeat: bool,
     /// Whether some of `commands` were taken back, because a change in the same statement did not run.
     pub(crate) is_taken_back: bool,
+    /// The pause that followed the command.
+    pub(crate) pause: Option<Span>,
 }
 
 /// The reason that a simulated shell session rejected the entered commands. The session is left unchanged.
@@ -131,6 +135,7 @@ impl Session {
             runbook_header: SAVED_RUNBOOK_HEADER.to_owned(),
             runbook_entries: Vec::new(),
             checkpoint: Checkpoint::default(),
+            pause: None,
         }
     }
 
@@ -194,13 +199,15 @@ impl Session {
             status: self.status(stop)?,
             is_repeat: false,
             is_taken_back: false,
+            pause: None,
         };
         let before = (self.kept.clone(), self.checkpoint.clone());
         let entries = self.runbook_entries.len();
+        let pause = self.pause.filter(|_| statements.len() == 1);
         let mut goes_on = Ok(true);
         for statement in statements {
             if matches!(goes_on, Ok(true)) {
-                goes_on = self.enter_statement(statement, &mut reply, stop);
+                goes_on = self.enter_statement(statement, pause, &mut reply, stop);
             }
         }
         let entry = self.runbook_entries.split_off(entries).concat();
@@ -226,6 +233,7 @@ impl Session {
     fn enter_statement(
         &mut self,
         mut typed: Typed,
+        pause: Option<Span>,
         reply: &mut SessionReply,
         stop: &AtomicBool,
     ) -> Result<bool, SessionError> {
@@ -240,6 +248,11 @@ impl Session {
         reply.timed_out |= trial.timed_out;
         reply.is_repeat = trial.is_repeat();
         reply.commands.extend(shown);
+        if let Some(pause) = pause.filter(|_| text.is_some() && trial.only_creates()) {
+            typed.head += &format!(" && sleep {pause}");
+            (text, trial) = self.attempt(&typed, stop)?;
+            reply.pause = Some(pause);
+        }
         // In `drain && patch`, a drain that fails has still cordoned its node.
         while text.is_none()
             && goes_on
@@ -458,6 +471,14 @@ impl SimulatedRunbook {
     fn is_repeat(&self) -> bool {
         let latest = self.first.checked_sub(1).and_then(|previous| self.steps().get(previous..));
         matches!(latest, Some([previous, step]) if step.polls() && previous.text == step.text)
+    }
+
+    /// Whether the only new command, which has no `||`, has created a Deployment.
+    fn only_creates(&self) -> bool {
+        let [step] = &self.steps()[self.first..] else { return false };
+        let is_plain = step.needs_preparing() && step.is_unhandled();
+        let mut changes = self.scenario.ext.revisions.steps.last().into_iter().flat_map(|revision| &revision.apps);
+        is_plain && changes.any(|change| change.exists == Some(true))
     }
 
     /// Whether a change failed without an effect.

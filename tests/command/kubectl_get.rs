@@ -102,7 +102,10 @@ fn watches_and_waits_outlast_a_slow_start() {
         ("k scale deploy web --replicas=3\nk get po -w", "web-2 1/1"),
         ("k scale deploy web --replicas=3\nk get pdb -w", "guard 2 N/A 0 guard 2 N/A 1 (rollproof stopped the watch"),
         ("k scale deploy web --replicas=3\nk get po -w --request-timeout=9s", "pod web-2 is not Ready"),
-        ("k delete po web-0\nk wait deploy/web --for=jsonpath='{.status.readyReplicas}'=2 --timeout=5m", "met"),
+        (
+            "k delete po web-0\nk wait deploy/web --for=jsonpath='{.status.readyReplicas}'=2 --timeout=5m",
+            "condition met",
+        ),
         ("k cordon -l kubernetes.io/hostname\nk scale deploy web --replicas=3\nk get po -w", "nothing changed"),
         ("k wait deploy/web --for=delete", "timed out"),
     ] {

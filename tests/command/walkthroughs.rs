@@ -127,3 +127,28 @@ fn help_selectors_and_revisions_are_shown() {
         Image: nginx:1"#;
     check(script);
 }
+
+#[test]
+fn new_pods_start_before_the_next_line_but_not_before_the_next_command() {
+    let script = r#"
+        $ kubectl create deployment one --image=nginx
+        $ kubectl get deployment one
+        one 1/1
+        $ history
+        --image=nginx && sleep 20s
+        $ kubectl create pdb two --selector=app=two --min-available=3
+        $ kubectl create deployment two --image=nginx --replicas=3; sleep 0.3
+        $ kubectl drain workers-1 --delete-emptydir-data
+        a pod that has not started yet"#;
+    check(script);
+}
+
+#[test]
+fn a_drain_lists_each_node_that_failed_and_a_handler_prints() {
+    let script = r#"
+        $ kubectl scale deployment web --replicas=9; sleep 30
+        $ kubectl drain workers-1 workers-2 || echo "<stuck>"
+        to be drained: workers-1 workers-2 cannot delete
+        <stuck>"#;
+    check(script);
+}

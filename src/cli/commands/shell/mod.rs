@@ -28,6 +28,7 @@ use rollproof::sim::{FinishedRun, RunError, RunOptions};
 use rollproof::strategy::runbook::typed::Closing;
 use rollproof::strategy::runbook::{MAX_RUNBOOK_BYTES, RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 
+use crate::base::Span;
 use crate::cli::args::{self, Args, OutputFormat, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure, run_failure};
 use crate::cli::input::{runbook, source};
@@ -37,6 +38,9 @@ use edit::EditRequest;
 use input::{CommandReader, ReadLineOutcome};
 use lab::OpenLab;
 use saving::SessionFiles;
+
+/// Walkthroughs rely on new pods starting while the reader types the next command. An estimate of that time.
+const TYPING_TIME: Span = Span::secs(20);
 
 const SHELL_HELP_TEXT: &str = include_str!("help.txt");
 /// The HTML file that the shell's `replay` command writes by default.
@@ -108,7 +112,7 @@ fn run_interactive_shell(
     options: &InteractiveShellOptions,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
-    let session = Session::new(cluster.clone(), options.seed);
+    let session = new_session(cluster, options.seed);
     let input = CommandReader::open()?;
     let (file, runbooks, replays, last_saved_runbook) = Default::default();
     let mut shell = Shell { session, lab, options, file, runbooks, replays, last_saved_runbook, input, terminal };
@@ -169,7 +173,7 @@ impl Shell<'_> {
 
     /// Replaces the session with a new one on `cluster`.
     fn start(&mut self, cluster: &Scenario) -> Result<(), Failure> {
-        self.session = Session::new(cluster.clone(), self.options.seed);
+        self.session = new_session(cluster, self.options.seed);
         self.file.clone_from(&self.options.file);
         match self.load_runbook() {
             // A student needs the shell most when the lab's runbook fails.
@@ -352,6 +356,9 @@ impl Shell<'_> {
             self.print("(not all of this could run, so the shell took it back; see `history`, and type")?;
             self.print(" each change on a line of its own)")?;
         }
+        if let Some(pause) = reply.pause {
+            self.print(&format!("(the shell added `sleep {pause}`, so that the new pods can start)"))?;
+        }
         if reply.is_repeat {
             self.print("(time passes only while a command runs: try `sleep 30`, or `kubectl get ... -w`)")?;
         }
@@ -423,6 +430,12 @@ impl Shell<'_> {
         self.replays.write(&path, &page.ok_or_else(defect)?)?;
         self.print(&format!("Wrote {}. Open it in a browser.", path.display()))
     }
+}
+
+fn new_session(cluster: &Scenario, seed: u64) -> Session {
+    let mut session = Session::new(cluster.clone(), seed);
+    session.pause = Some(TYPING_TIME);
+    session
 }
 
 fn format_error(message: &str, help: Option<&str>) -> String {
