@@ -1,6 +1,6 @@
 //! The files that commands see: those that they wrote, which exist only in memory, over a few folders on disk.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -27,6 +27,8 @@ const MANIFEST_ENDINGS: [&str; 3] = [".json", ".yaml", ".yml"];
 pub(crate) struct Workspace {
     /// Canonical paths. The first is the working directory.
     roots: Arc<[PathBuf]>,
+    /// Texts that stand in for files on disk, by canonical path.
+    patched: Arc<Files>,
     written: Arc<Files>,
     total_bytes: usize,
 }
@@ -43,6 +45,12 @@ impl Workspace {
     pub(crate) fn new(roots: Vec<PathBuf>) -> Workspace {
         let roots = roots.into_iter().filter_map(|root| Path::new(".").join(root).canonicalize().ok());
         Workspace { roots: roots.collect_vec().into(), ..Workspace::default() }
+    }
+
+    /// Lets commands read these texts instead of the named files.
+    pub(crate) fn with_patched(self, texts: BTreeMap<String, String>) -> Workspace {
+        let found = texts.into_iter().filter_map(|(name, text)| Some((fs::canonicalize(name).ok()?, text.into())));
+        Workspace { patched: Arc::new(found.collect_plain()), ..self }
     }
 
     /// Runs the commands of a step up to the first that fails. A refusal changes nothing.
@@ -226,7 +234,7 @@ impl Workspace {
         }
         match if copies.is_empty() { self.locate(path) } else { Ok(None) } {
             Ok(Some(real)) if real.is_dir() => names.extend(read_folder(&real, path)?),
-            Ok(Some(real)) => return Ok(Entry::Disk(real)),
+            Ok(Some(real)) => return Ok(self.patched.get(&real).cloned().map_or(Entry::Disk(real), Entry::Memory)),
             absent if names.is_empty() => return absent.map(|_| Entry::Missing),
             Ok(None) | Err(_) => {}
         }

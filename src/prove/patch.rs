@@ -337,6 +337,11 @@ impl Patch {
         &self.draft.source_files
     }
 
+    #[cfg(feature = "cli")]
+    pub(crate) const fn patched_input(&self) -> &InputFiles {
+        &self.draft.patched_input
+    }
+
     /// Imports the manifests again, with the patch applied.
     ///
     /// # Errors

@@ -6,18 +6,19 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 
 use serde_json::Value as Json;
 
-use crate::config::taint::Taint;
 use crate::strategy::runbook::{ObjectKey, Objects};
 
-/// The label keys and the taints that a runbook has put on nodes.
+/// What a runbook does to nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct NodeMarks {
+    /// The label keys that it has set.
     pub(crate) labels: Vec<String>,
-    pub(crate) taints: Vec<Taint>,
+    /// Whether it may add any taint, so that every toleration matters.
+    pub(crate) may_taint: bool,
 }
 
 impl NodeMarks {
-    pub(crate) const NONE: &NodeMarks = &NodeMarks { labels: Vec::new(), taints: Vec::new() };
+    pub(crate) const NONE: &NodeMarks = &NodeMarks { labels: Vec::new(), may_taint: false };
 }
 
 /// What is known of the input beyond the objects that kubectl can change.
@@ -39,6 +40,11 @@ pub(crate) struct Background {
 pub(crate) trait Manifests: Debug + Send + Sync + RefUnwindSafe + UnwindSafe {
     /// The objects that kubectl can show or change.
     fn objects(&self) -> (Vec<Json>, Background);
+
+    /// What the input's files will contain once an advised patch is applied, by their names.
+    fn patched_files(&self) -> BTreeMap<String, String> {
+        BTreeMap::new()
+    }
 
     /// The TOML of the scenario with `objects` in place of those, or why they cannot be imported.
     fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String>;

@@ -334,7 +334,7 @@ impl Scenario {
         if self.stress.slows_defaults() {
             unknown.extend(self.default_starters());
         }
-        for app in apps.into_iter().flat_map(|app| self.ext.templates(app)) {
+        for app in apps.into_iter().flat_map(|app| self.ext.layout.templates(app)) {
             let spec = &mut Arc::make_mut(&mut self.spec).apps[app];
             let usual = slowest(&spec.start_up);
             let least = if unknown.contains(&app) { SLOW_START_UP } else { Span::ZERO };
@@ -359,7 +359,7 @@ impl Scenario {
             let delay = pod.shutdown_delay();
             !delay.is_zero() && delay < BUSY_PROXY_SYNC * 2 + pod.app.slow_request()
         };
-        self.ext.templates(app).any(is_short) && self.workload_object_name(app).namespace.is_some()
+        self.ext.layout.templates(app).any(is_short) && self.workload_object_name(app).namespace.is_some()
     }
 
     /// The workloads that start slowly because of `cluster.slow_start`.

@@ -88,6 +88,13 @@ impl NodeFreeCapacity {
         if !is_live {
             return;
         }
+        self.count_pod(app);
+        if template != app {
+            self.count_pod(template);
+        }
+    }
+
+    fn count_pod(&mut self, app: AppId) {
         match self.pods_per_workload.iter_mut().find(|(other, _)| *other == app) {
             Some((_, count)) => *count += 1,
             None => self.pods_per_workload.push((app, 1)),

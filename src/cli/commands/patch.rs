@@ -64,7 +64,8 @@ pub(crate) fn simulate_patched_manifests(
     scenario_args.overrides.retain(|assignment| !is_patched(assignment));
     // Loading would warn of the id of a gap that the patch has closed, so the ids are added afterwards.
     let accepted_ids = std::mem::take(&mut scenario_args.accept);
-    let reimported = ImportedManifests { imported, files: manifests.files.clone(), options: manifests.options.clone() };
+    let files = patch.patched_input().clone().into();
+    let reimported = ImportedManifests { imported, files, options: manifests.options.clone() };
     let source = ScenarioSource::Manifests(Box::new(reimported));
     let patched = source.scenario(&scenario_args).map_err(|it| import_failure(&it))?;
     let accepted_ids = patched.acceptable(&accepted_ids);

@@ -154,6 +154,19 @@ pub(crate) fn objects_of(files: &InputFiles, options: &Options) -> (Vec<Json>, B
     (stored.collect_vec(), Background::new(files, &objects))
 }
 
+/// For each file of a patched input, the manifests that kubectl can change.
+pub(crate) fn patched_files(files: &InputFiles) -> BTreeMap<String, String> {
+    let mut texts = BTreeMap::<_, String>::new();
+    if !files.is_patched {
+        return texts;
+    }
+    for object in FlattenedObjects::from_documents(&files.documents).objects.iter().filter(|it| is_writable(it)) {
+        let text = texts.entry(files.file_names[object.yaml.file_index as usize].to_owned()).or_default();
+        text.extend(["---\n", &print::compact_json(&from_yaml(object.yaml)), "\n"]);
+    }
+    texts
+}
+
 /// A copy of the input in which `objects` replace all Deployments, PDBs and Services. Other kinds are added if absent.
 pub(crate) fn with_objects(files: &InputFiles, objects: &Objects) -> InputFiles {
     let mut copy = files.clone();

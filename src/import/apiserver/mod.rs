@@ -18,7 +18,7 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use self::command::Command;
-pub(crate) use self::input::{objects_of, with_objects};
+pub(crate) use self::input::{objects_of, patched_files, with_objects};
 pub(crate) use self::json::parse_objects;
 #[cfg(feature = "cli")]
 pub(crate) use self::merge::merge_patch_between;

@@ -7,7 +7,7 @@ use serde_json::Value as Json;
 use super::draft::{Delta, Draft, Effect, with_keys};
 use super::json::{DEPLOYMENT, is_stub, pod_labels};
 use super::services::SERVICE_KEYS;
-use super::snapshot::{changed_keys, is_same, without};
+use super::snapshot::{Snapshot, changed_keys, is_same, without};
 use crate::base::Collect;
 use crate::config::Table;
 use crate::scenario::guesses::{Row, Subject};
@@ -44,6 +44,7 @@ const POD_KEYS: &[&str] = &[
     "probed",
     "reaction",
     "readiness",
+    "repels_revisions",
     "safe_to_evict",
     "shutdown_timeout",
     "sidecar",
@@ -66,6 +67,16 @@ fn is_pod_guess(row: &Row) -> bool {
 }
 
 impl Draft {
+    /// Adds the tolerations that the first import has left out, because no node had such a taint.
+    pub(super) fn add_tolerations(&mut self, import: &Snapshot) {
+        for (key, imported) in import.apps.iter().filter(|(_, app)| app.get("tolerations").is_some()) {
+            let name = self.name_of(key);
+            if self.app(&name).is_some_and(|app| app.get("tolerations").is_none()) {
+                self.copy_keys(&name, imported, &["tolerations"]);
+            }
+        }
+    }
+
     pub(super) fn revise_workloads(&mut self, delta: &Delta<'_>, effect: &mut Effect) {
         for (key, object) in delta.old.iter().filter(|(key, _)| key.kind == DEPLOYMENT) {
             if !delta.new.contains_key(key) {
@@ -177,7 +188,8 @@ impl Draft {
                 let table = self.app(other).map(|table| with_keys(&Table::EMPTY, table, POD_KEYS));
                 table.is_some_and(|table| table.fingerprint() == settings.fingerprint())
             };
-            let equal = history.iter().map(|(_, other)| other).find(is_equal).cloned();
+            let alike = history.iter().filter(|(known, _)| has_same_rules(known, wanted));
+            let equal = alike.map(|(_, other)| other).find(is_equal).cloned();
             let described_by = equal.unwrap_or_else(|| self.add_template(&name, number, settings));
             if !is_stub(&delta.new[key]) {
                 self.copy_guesses(delta.after, &name, &described_by, is_pod_guess);
@@ -198,8 +210,8 @@ impl Draft {
         name
     }
 
-    /// Adds what the import only now says about a workload's pods, because they have got a Service, a neighbor or a
-    /// taint to tolerate. Any other difference is a gap.
+    /// Adds what the import only now says about a workload's pods, because they have got a Service or a neighbor.
+    /// Any other difference is a gap.
     fn refine(&mut self, key: &ObjectKey, delta: &Delta<'_>, effect: &mut Effect) {
         let after = &delta.after.apps[key];
         let keys = changed_keys(&delta.before.apps[key], after);
@@ -225,6 +237,11 @@ impl Draft {
         self.copy_keys(&current, after, &added);
         self.copy_guesses(delta.after, &name, &current, is_pod_guess);
     }
+}
+
+/// The import leaves out a rule until it selects something, so equal settings do not show this.
+fn has_same_rules(one: &Json, other: &Json) -> bool {
+    ["affinity", "topologySpreadConstraints"].iter().all(|key| one["spec"][key] == other["spec"][key])
 }
 
 fn template(deployment: &Json) -> &Json {

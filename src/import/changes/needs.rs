@@ -11,6 +11,7 @@ use super::snapshot::id_of;
 use crate::base::Collect;
 use crate::base::json::{items, text};
 use crate::config::Value;
+use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
 use crate::import::preflight::starts::SMALL_DISK_MIB;
 use crate::import::products::repository;
 use crate::import::syntax::quantity::parse_mebibytes;
@@ -72,6 +73,17 @@ pub(super) fn check(object: &Json, delta: &Delta<'_>, input: &Background, effect
     if !is_simulated && !input.has_nodes && node_rules(object).any(|rule| !known.contains(&rule)) {
         effect.gap(&key, "nodeSelector", "is simulated as fitting any node, because the input has no Nodes");
     }
+    let is_new = |label: &&str| spread_labels(old).all(|known| known != *label);
+    if let Some(label) = spread_labels(object).find(is_new).filter(|_| !input.has_nodes) {
+        effect.gap(&key, "topologyKey", &format!("needs nodes with the label {label}, but the input has no Nodes"));
+    }
+}
+
+/// The node labels that a workload's pods must be spread by, other than those of an assumed node.
+fn spread_labels(workload: &Json) -> impl Iterator<Item = &str> {
+    let constraints = items(&pod_spec(workload)["topologySpreadConstraints"]).iter();
+    let required = constraints.filter(|it| it["whenUnsatisfiable"] != "ScheduleAnyway");
+    required.filter_map(|it| it["topologyKey"].as_str()).filter(|label| ![HOSTNAME_LABEL, ZONE_LABEL].contains(label))
 }
 
 /// The input's pods are known to run despite a warning that they may not start. Changed pods are not.

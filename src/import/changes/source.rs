@@ -1,5 +1,6 @@
 //! The objects of a scenario: those of its manifests, or stand-ins for the workloads of a TOML scenario.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
@@ -25,6 +26,10 @@ pub(crate) struct Source {
 impl Manifests for Source {
     fn objects(&self) -> (Vec<Json>, Background) {
         apiserver::objects_of(&self.files, &self.options)
+    }
+
+    fn patched_files(&self) -> BTreeMap<String, String> {
+        apiserver::patched_files(&self.files)
     }
 
     fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String> {

@@ -61,13 +61,14 @@ impl State {
         let manifests = cluster.manifests.clone().unwrap_or_else(|| Arc::new(Stubs::new(cluster)));
         let (objects, background) = manifests.objects();
         let server = ApiServer::new(objects, background, cluster.spec.control_plane.from);
+        let workspace = workspace.with_patched(manifests.patched_files());
         State {
             manifests,
             initial: Arc::new(server.objects().clone()),
             server,
             workspace,
             backups: Vec::new(),
-            marks: NodeMarks::default(),
+            marks: NodeMarks { labels: Vec::new(), may_taint: true },
             import: None,
             draft: Draft::new(cluster),
             rows: Vec::new(),
@@ -98,7 +99,8 @@ impl State {
         let prepared = PreparedStep { command: step.fingerprint(), reply, written, deleted, has_effect };
         let mut row =
             Row { line: step.line, step: prepared, revision: Table::EMPTY, problems: Vec::new(), created: Vec::new() };
-        if is_changed || next.marks != self.marks {
+        let lacks_tolerations = self.import.is_none() && step.action.node_edit().is_some();
+        if is_changed || lacks_tolerations || next.marks != self.marks {
             next.revise(self, &mut row)?;
         }
         if step.action.as_edit().is_some() {
@@ -130,9 +132,8 @@ impl State {
                     "use the effect NoSchedule, then `sleep` and `kubectl delete pod`",
                 ));
             }
-            let NodeMarks { labels, taints } = &mut self.marks;
+            let labels = &mut self.marks.labels;
             *labels = labels.iter().chain(edit.labels.keys()).cloned().collect_set().into_iter().collect_vec();
-            *taints = taints.iter().chain(&edit.taints).cloned().collect_set().into_iter().collect_vec();
         }
         match step.action.backup() {
             Some(Backup::Save(path)) => self.backups.push((path.to_owned(), self.server.clone())),
@@ -159,6 +160,9 @@ impl State {
         let old = previous.server.objects();
         let new = &self.server.objects().clone();
         let before = previous.import.clone().map_or_else(|| self.import(old, &previous.marks), Ok)?;
+        if previous.import.is_none() {
+            self.draft.add_tolerations(&before);
+        }
         let after = self.import(new, &self.marks.clone())?;
         let delta = Delta { initial: &previous.initial, old, new, before: &before, after: &after };
         let mut effect = Effect::default();

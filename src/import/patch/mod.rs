@@ -151,6 +151,7 @@ fn apply_patches_to_input(files: &InputFiles, planner: &PatchPlanner<'_, '_>) ->
         .filter_map(|copy| Some((std::ptr::from_ref(copy.yaml.node), nodes.get(&copy.identity())?)))
         .collect_map();
     let mut patched = files.clone();
+    patched.is_patched = true;
     for (original, copy) in files.documents.iter().zip(&mut patched.documents) {
         replace_yaml_objects(&original.node, &mut copy.node, &replacements);
     }

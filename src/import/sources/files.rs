@@ -33,6 +33,8 @@ pub struct InputFiles {
     /// The node labels that a runbook selects by. The scenario keeps them, like those that workloads refer to.
     pub(crate) runbook_labels: Vec<String>,
     pub(crate) marks: NodeMarks,
+    /// Whether the documents have advised changes that the files on disk lack.
+    pub(in crate::import) is_patched: bool,
     /// The names, perhaps with a wildcard, of the workloads to which the command line gives a `task_time`.
     pub(crate) task_apps: Vec<String>,
     pub(in crate::import) profiles: ProductProfiles,

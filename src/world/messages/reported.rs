@@ -255,6 +255,10 @@ impl<'a> ReportedState<'a> {
     pub(crate) fn shows_static_pods(&self, node: NodeId) -> bool {
         self.api.is_ok() && self.kubelets.is_none_or(|kubelets| kubelets.reports(node))
     }
+    /// How often the pod's container has restarted during the run, if that is known.
+    pub(crate) fn restarts(&self, pod: PodId) -> Option<u16> {
+        self.kubelets?.restarts(pod, &self.store.pods().now(pod))
+    }
     /// The instance's Node object, if it has one.
     pub fn node(&self, node: NodeId) -> Option<&'a NodeObject> {
         let object = self.store.nodes().now(node);

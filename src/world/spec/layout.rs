@@ -183,6 +183,8 @@ pub(crate) struct WorkloadSchedulingProfile {
     pub(crate) tolerates_karpenter: bool,
     /// `preemptionPolicy: Never`.
     pub(crate) never_preempts: bool,
+    /// Whether anti-affinity among its own pods also applies to those of other revisions.
+    pub(crate) repels_revisions: bool,
     pub(crate) do_not_disrupt: Option<DoNotDisrupt>,
     /// The annotation `cluster-autoscaler.kubernetes.io/safe-to-evict`.
     pub(crate) safe_to_evict: Option<bool>,
@@ -253,6 +255,7 @@ static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingPro
     tolerates_unreachable: false,
     tolerates_karpenter: false,
     never_preempts: false,
+    repels_revisions: true,
     do_not_disrupt: None,
     safe_to_evict: None,
     backoff_limit: None,
@@ -267,6 +270,12 @@ impl ClusterLayout {
     #[inline]
     pub(crate) fn owner(&self, template: AppId) -> AppId {
         self.owners.get(&template).copied().unwrap_or(template)
+    }
+
+    /// The workload, and those that describe its later pod templates.
+    pub(crate) fn templates(&self, app: AppId) -> impl Iterator<Item = AppId> {
+        let later = self.owners.iter().filter(move |(_, owner)| **owner == app);
+        std::iter::once(app).chain(later.map(|(template, _)| *template))
     }
 
     pub(crate) fn workload_layout(&self, app: AppId) -> &WorkloadSchedulingProfile {

@@ -27,6 +27,35 @@ pub(crate) enum TopologyKey {
 pub(crate) struct AffinityTerm {
     pub(crate) apps: Vec<AppId>,
     pub(crate) key: TopologyKey,
+    scope: Scope,
+}
+
+/// Which pods the `apps` of a rule stand for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// All pods of a workload, as a label selector finds them.
+    Workload,
+    /// The pods of one template, because only they have the rule or the host port.
+    Template,
+    /// The pods of the same revision as the one that is being placed.
+    Revision,
+}
+
+impl AffinityTerm {
+    pub(crate) const fn new(apps: Vec<AppId>, key: TopologyKey) -> AffinityTerm {
+        AffinityTerm { apps, key, scope: Scope::Workload }
+    }
+
+    /// A term of the pods of `template`, as it applies to the pods that it selects.
+    pub(crate) fn reverse(template: AppId, key: TopologyKey) -> AffinityTerm {
+        AffinityTerm { apps: vec![template], key, scope: Scope::Template }
+    }
+
+    /// The scope of an anti-affinity term when a pod of `template` is placed.
+    pub(crate) fn scope_for(&self, template: AppId, layout: &ClusterLayout) -> Scope {
+        let is_own = self.scope == Scope::Workload && self.apps == [layout.owner(template)];
+        if is_own && !layout.workload_layout(template).repels_revisions { Scope::Revision } else { self.scope }
+    }
 }
 
 /// A topology spread constraint with `whenUnsatisfiable: DoNotSchedule`.
@@ -55,7 +84,7 @@ pub(crate) struct SpreadPreference {
 /// One workload's host port, topology spread, affinity and anti-affinity rules.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PodSchedulingRules {
-    /// The workloads that use one of this workload's host ports.
+    /// The pod templates that use one of this workload's host ports.
     pub(crate) port_conflicts: Vec<AppId>,
     pub(crate) spreads: Vec<SpreadConstraint>,
     /// Required anti-affinity terms. Includes the reverse of other workloads' terms that select this workload, because
@@ -75,14 +104,22 @@ impl PodSchedulingRules {
         affinity: Vec::new(),
         attractions: Vec::new(),
     };
+
+    pub(crate) const fn repel_pods(&self) -> bool {
+        !self.port_conflicts.is_empty() || !self.anti_affinity.is_empty()
+    }
 }
 
 impl ClusterLayout {
     /// A workload's scheduling rules, including those implied by its `spread` and `host_port` settings.
     pub(crate) fn pod_rules(&self, spec: &Spec, app: AppId) -> Cow<'_, PodSchedulingRules> {
         let (workload, mut rules) = (&spec.apps[app], Cow::Borrowed(&self.workload_layout(app).rules));
+        let needs_own_host = |template: AppId| {
+            spec.apps[template].spread == Spread::OnePerHost && self.workload_layout(template).repels_revisions
+        };
+        let may_share_host = !needs_own_host(app);
         let app = self.owner(app);
-        let same_host = || AffinityTerm { apps: vec![app], key: TopologyKey::Host };
+        let same_host = || AffinityTerm::new(vec![app], TopologyKey::Host);
         let spread = |key, max_skew| SpreadConstraint {
             apps: vec![app],
             key,
@@ -98,8 +135,13 @@ impl ClusterLayout {
             Spread::OnePerHost => rules.to_mut().anti_affinity.push(same_host()),
             Spread::Together => rules.to_mut().affinity.push(same_host()),
         }
-        if workload.host_port && !rules.port_conflicts.contains(&app) {
-            rules.to_mut().port_conflicts.push(app);
+        for template in self.templates(app) {
+            if may_share_host && needs_own_host(template) {
+                rules.to_mut().anti_affinity.push(AffinityTerm::reverse(template, TopologyKey::Host));
+            }
+            if workload.host_port && spec.apps[template].host_port && !rules.port_conflicts.contains(&template) {
+                rules.to_mut().port_conflicts.push(template);
+            }
         }
         rules
     }
@@ -112,7 +154,7 @@ impl ClusterLayout {
         for &SpreadPreference { key, max_skew } in &self.workload_layout(app).preferences {
             let apps = vec![self.owner(app)];
             match max_skew {
-                None => rules.to_mut().anti_affinity.push(AffinityTerm { apps, key }),
+                None => rules.to_mut().anti_affinity.push(AffinityTerm::new(apps, key)),
                 Some(max_skew) => rules.to_mut().spreads.push(SpreadConstraint {
                     apps,
                     key,
@@ -160,7 +202,12 @@ pub(crate) trait ClusterView {
     fn hosts(&self) -> impl Iterator<Item = Self::Host>;
     fn node_location(&self, host: Self::Host) -> NodeLocation;
     fn state_taints(&self, host: Self::Host) -> StateTaints;
+    /// The count of a workload includes those of its later templates.
     fn pod_count(&self, app: AppId, host: Self::Host) -> WorkloadPodsOnNode;
+    /// How many pods belong to the workload of the pod that is being placed, and are known to be of another revision.
+    fn pods_of_other_revisions(&self, _: Self::Host) -> u32 {
+        0
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -175,6 +222,7 @@ pub(crate) enum SchedulingConflict {
 struct PodsPerTopologyDomainRule<'r> {
     conflict: SchedulingConflict,
     apps: &'r [AppId],
+    scope: Scope,
     key: TopologyKey,
     /// Matching pods by topology domain. `None` marks a domain without eligible nodes. Unused for
     /// [`TopologyKey::Host`].
@@ -201,7 +249,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         let mut filter = SchedulingRuleFilter { layout, cluster_view, checks: Vec::new() };
         if !rules.port_conflicts.is_empty() {
             let (conflict, apps) = (SchedulingConflict::HostPort, &rules.port_conflicts);
-            let check = filter.exclusion_rule(conflict, apps, TopologyKey::Host, |_| true);
+            let check = filter.exclusion_rule(conflict, apps, Scope::Template, TopologyKey::Host, |_| true);
             filter.checks.push(check);
         }
         for constraint in &rules.spreads {
@@ -209,11 +257,12 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         }
         for term in &rules.anti_affinity {
             let conflict = SchedulingConflict::AntiAffinity;
-            filter.checks.push(filter.exclusion_rule(conflict, &term.apps, term.key, |_| true));
+            let scope = term.scope_for(app, layout);
+            filter.checks.push(filter.exclusion_rule(conflict, &term.apps, scope, term.key, |_| true));
         }
         for term in &rules.affinity {
             let conflict = SchedulingConflict::Affinity;
-            let check = filter.exclusion_rule(conflict, &term.apps, term.key, |_| true);
+            let check = filter.exclusion_rule(conflict, &term.apps, term.scope, term.key, |_| true);
             // If no matching pod exists yet, a pod that matches its own affinity term may be scheduled in any topology
             // domain.
             let is_first = term.apps.contains(&layout.owner(app))
@@ -228,19 +277,45 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
     }
 
     pub(crate) fn first_violated_rule(&self, host: C::Host) -> Option<SchedulingConflict> {
-        let rejects = |check: &&PodsPerTopologyDomainRule<'_>| match self.matching_pods_in_domain(check, host) {
-            Some(count) => !check.allowed.contains(&count),
+        self.checks.iter().find(|check| self.rejects(check, host, 0)).map(|check| check.conflict)
+    }
+
+    /// Whether a pod of `template` is in the way, by a host port or by anti-affinity.
+    pub(crate) fn repels(&self, template: AppId) -> bool {
+        self.checks.iter().any(|check| self.excludes(check, template))
+    }
+
+    /// Whether the node would pass without those of its pods that are in the way and have these templates.
+    pub(crate) fn admits_without(&self, host: C::Host, templates: &[AppId]) -> bool {
+        self.checks.iter().all(|check| {
+            let removed = templates.iter().filter(|template| self.excludes(check, **template)).count();
+            !self.rejects(check, host, removed as u32)
+        })
+    }
+
+    fn rejects(&self, check: &PodsPerTopologyDomainRule<'_>, host: C::Host, removed: u32) -> bool {
+        match self.matching_pods_in_domain(check, host) {
+            Some(count) => !check.allowed.contains(&count.saturating_sub(removed)),
             // A node without the topology label satisfies anti-affinity, but neither affinity nor topology spread.
             None => check.conflict != SchedulingConflict::AntiAffinity,
+        }
+    }
+
+    /// `template` is not that of the pod that is being placed.
+    fn excludes(&self, check: &PodsPerTopologyDomainRule<'_>, template: AppId) -> bool {
+        let is_selected = match check.scope {
+            Scope::Workload => check.apps.contains(&self.layout.owner(template)),
+            Scope::Template => check.apps.contains(&template),
+            Scope::Revision => false,
         };
-        self.checks.iter().find(rejects).map(|check| check.conflict)
+        is_selected && matches!(check.conflict, SchedulingConflict::HostPort | SchedulingConflict::AntiAffinity)
     }
 
     /// For each of `hosts`, the number of pods in its topology domains that `terms` select.
     pub(crate) fn count_attracting_pods(&self, terms: &'r [AffinityTerm], hosts: &[C::Host]) -> Vec<u32> {
         let mut counts = vec![0; hosts.len()];
-        for AffinityTerm { apps, key } in terms {
-            let rule = self.exclusion_rule(SchedulingConflict::Affinity, apps, *key, |_| true);
+        for AffinityTerm { apps, key, scope } in terms {
+            let rule = self.exclusion_rule(SchedulingConflict::Affinity, apps, *scope, *key, |_| true);
             for (count, host) in counts.iter_mut().zip(hosts) {
                 *count += self.matching_pods_in_domain(&rule, *host).unwrap_or(0);
             }
@@ -267,7 +342,15 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         let counted = |pods: WorkloadPodsOnNode| {
             if check.conflict == SchedulingConflict::Spread { pods.non_terminating } else { pods.total }
         };
-        check.apps.iter().map(|app| counted(self.cluster_view.pod_count(*app, host))).sum()
+        let all = check.apps.iter().map(|app| counted(self.cluster_view.pod_count(*app, host))).sum();
+        match check.scope {
+            Scope::Revision if all > 0 => all - self.cluster_view.pods_of_other_revisions(host),
+            Scope::Workload | Scope::Revision => all,
+            Scope::Template => {
+                let later = check.apps.iter().flat_map(|app| self.layout.templates(*app).skip(1));
+                all - later.map(|template| counted(self.cluster_view.pod_count(template, host))).sum::<u32>()
+            }
+        }
     }
 
     /// Builds a scheduling rule that rejects a node if its topology domain has any pod of `apps`. Only pods on nodes
@@ -276,10 +359,11 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         &self,
         conflict: SchedulingConflict,
         apps: &'r [AppId],
+        scope: Scope,
         key: TopologyKey,
         is_eligible: impl Fn(C::Host) -> bool,
     ) -> PodsPerTopologyDomainRule<'r> {
-        let mut check = PodsPerTopologyDomainRule { conflict, apps, key, counts: Vec::new(), allowed: 0..=0 };
+        let mut check = PodsPerTopologyDomainRule { conflict, apps, scope, key, counts: Vec::new(), allowed: 0..=0 };
         if key == TopologyKey::Host {
             return check;
         }
@@ -316,7 +400,7 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
                 && all_constraints.iter().all(has_label)
         };
         let (apps, key) = (&constraint.apps, constraint.key);
-        let check = self.exclusion_rule(SchedulingConflict::Spread, apps, key, is_eligible);
+        let check = self.exclusion_rule(SchedulingConflict::Spread, apps, Scope::Workload, key, is_eligible);
         let least = if constraint.key == TopologyKey::Host {
             let hosts = self.cluster_view.hosts().filter(|host| is_eligible(*host));
             global_minimum(hosts.map(|host| self.matching_pods_on_node(&check, host)), constraint.min_domains)

@@ -85,10 +85,4 @@ impl SpecExtension {
     pub(crate) fn is_template(&self, app: AppId) -> bool {
         self.layout.owner(app) != app
     }
-
-    /// The workload, and those that describe its later pod templates.
-    pub(crate) fn templates(&self, app: AppId) -> impl Iterator<Item = AppId> {
-        let later = self.layout.owners.iter().filter(move |(_, owner)| **owner == app);
-        std::iter::once(app).chain(later.map(|(template, _)| *template))
-    }
 }

@@ -22,8 +22,8 @@ const PREFERRED_ANTI_AFFINITY_PATH: &str = "affinity.podAntiAffinity.preferredDu
 /// request 2122.
 const KARPENTER_IGNORES_PREFERENCES: (&str, &str) = ("PREFERENCE_POLICY", "Ignore");
 
-/// The endings of the labels that often have one value on all nodes.
-const UNIFORM_LABELS: [&str; 4] = ["/os", "/arch", "/region", "/instance-type"];
+/// The first minor version that enables `matchLabelKeys` in pod affinity terms by default. Source: KEP-3633.
+pub(crate) const AFFINITY_LABEL_KEYS_MINOR: u16 = 31;
 
 /// The label that the API server puts on every Namespace.
 const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
@@ -36,12 +36,6 @@ struct PodAffinityOrSpreadTerm<'a> {
     /// The manifest's `topologyKey`, if `topology_key` is a substitute because the input does not show which nodes have
     /// the original label.
     replaced_topology_key: Option<&'a str>,
-}
-
-impl PodAffinityOrSpreadTerm<'_> {
-    fn may_have_one_domain(&self) -> bool {
-        self.replaced_topology_key.is_some_and(|key| UNIFORM_LABELS.iter().any(|ending| key.ends_with(ending)))
-    }
 }
 
 /// Resolves the label selectors of affinity terms and spread constraints to workloads.
@@ -101,10 +95,11 @@ impl<'a> AffinityResolver<'_, 'a> {
             table.add_unsupported_field("podAntiAffinity", reason, term.yaml.location());
         }
         anti.retain(|term| !term.matched_workloads.is_empty());
+        self.add_revision_scope(&mut table, workload_index, &anti);
         let counts_domains = spreads.iter().filter(|term| term.yaml.u64_at("minDomains") > Some(1));
         let gap = anti.iter().chain(counts_domains).find_map(|term| self.unknown_domains_gap(app, term));
         table.unsimulated_inputs.extend(gap);
-        for term in spreads.extract_if(.., |term| term.may_have_one_domain()) {
+        for term in spreads.extract_if(.., |term| term.replaced_topology_key.is_some()) {
             let reason = "the input has no Nodes, so all nodes are assumed to have one value of its `topologyKey`";
             table.add_unsupported_field("topologySpreadConstraints", reason, term.yaml.location());
         }
@@ -129,6 +124,17 @@ impl<'a> AffinityResolver<'_, 'a> {
         self.add_affinity_terms(&mut table, "topology_spread", &spreads);
         self.add_preferences(&mut table, workload_index);
         table
+    }
+
+    /// Clears `repels_revisions` if each anti-affinity term for the Deployment's own pods is limited to one revision.
+    fn add_revision_scope(&self, table: &mut ScenarioTable, index: usize, terms: &[PodAffinityOrSpreadTerm<'_>]) {
+        let own = terms.iter().filter(|term| term.matched_workloads == [index]).collect_vec();
+        let Some(first) = own.first().filter(|_| self.apps[index].object.kind == Kind::Deployment) else { return };
+        let is_hash = |key: YamlRef<'_>| key.text() == Some("pod-template-hash");
+        let is_limited = own.iter().all(|term| term.yaml.items_at("matchLabelKeys").any(is_hash));
+        if is_limited && self.inventory.version.at_least(1, AFFINITY_LABEL_KEYS_MINOR) {
+            table.add_from_input("repels_revisions", false, first.yaml.location());
+        }
     }
 
     /// Sets `preferred_spread` to the preferred rules that keep the workload's own pods on different hosts or zones.

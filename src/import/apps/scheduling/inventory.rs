@@ -26,6 +26,8 @@ pub(crate) struct NodeInventory {
     pub(crate) names: VecSet<String>,
     /// Every taint that prevents pods from being scheduled on some node.
     pub(crate) taints: VecSet<Taint>,
+    /// Whether a runbook may add others.
+    pub(super) may_get_taints: bool,
     /// The label keys that a workload or a runbook refers to. Only these labels are written to the scenario.
     used_keys: VecSet<String>,
     /// The label keys that a runbook has put on nodes.
@@ -34,7 +36,7 @@ pub(crate) struct NodeInventory {
     /// One for each Karpenter NodePool whose Nodes are not in the input.
     label_choices: Vec<LabelChoices>,
     /// The control plane's version before the upgrade.
-    version: Version,
+    pub(super) version: Version,
 }
 
 struct NodePoolLabelsAndTaints {
@@ -59,7 +61,6 @@ impl NodeInventory {
         if is_dedicated && cluster.control_plane_nodes.is_empty() {
             taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
         }
-        taints.extend(marks.taints.iter().cloned());
         taints.retain(Taint::blocks_scheduling);
         let mut used_keys = kept_keys.iter().cloned().collect_set();
         for app in apps {
@@ -79,6 +80,7 @@ impl NodeInventory {
             all_have_zones: nodes().all(|node| node.zone.is_some()),
             names: nodes().map(|node| node.name.clone()).collect_set(),
             taints,
+            may_get_taints: marks.may_taint,
             used_keys,
             assigned_keys: marks.labels.clone(),
             pools: cluster.pools.iter().map(labels_and_taints).collect_vec(),

@@ -127,6 +127,9 @@ fn effective_tolerations(app: &App<'_>, is_pinned: bool) -> Vec<Toleration> {
 /// Whether the tolerations match a taint of some node, or one that a node gets when it is disrupted or fails. The
 /// latter are ignored for a DaemonSet.
 fn tolerates_any_taint(tolerations: &[Toleration], kind: WorkloadKind, inventory: &NodeInventory) -> bool {
+    if inventory.may_get_taints {
+        return !tolerations.is_empty();
+    }
     let conditions = [
         Taint::new("node.kubernetes.io/unschedulable", "NoSchedule"),
         Taint::new("node.kubernetes.io/not-ready", "NoSchedule"),

@@ -84,6 +84,12 @@ fn update_spec_from_layout(spec: &mut Spec, layout: &ClusterLayout) {
     spec.control_plane.zones = spec.control_plane.zones.max(zones);
 }
 
+/// The workloads that a term selects, and their later pod templates.
+fn selected_templates<'a>(term: &'a AffinityTerm, owners: &'a BTreeMap<AppId, AppId>) -> impl Iterator<Item = AppId> {
+    let later = owners.iter().filter(|(_, owner)| term.apps.contains(owner));
+    term.apps.iter().chain(later.map(|(template, _)| template)).copied()
+}
+
 /// A node selector and tolerations that one or more workloads share.
 type SelectorsAndTolerations<'k> = (&'k [Selector], &'k [Toleration]);
 
@@ -244,15 +250,16 @@ impl<'k> LayoutCompiler<'k> {
         for (id, rules) in self.spec.apps.ids().zip(declared) {
             let users = placements[id.index()].host_ports.iter().flat_map(|port| &by_port[port.as_str()]);
             apps[id.index()].rules.port_conflicts = users.copied().collect_set().into_iter().collect_vec();
-            for term in &rules.anti_affinity {
-                let later = owners.iter().filter(|(_, owner)| **owner != id && term.apps.contains(owner));
-                for other in term.apps.iter().chain(later.map(|(template, _)| template)).filter(|it| **it != id) {
-                    apps[other.index()].rules.anti_affinity.push(AffinityTerm { apps: vec![id], key: term.key });
+            let own = [owners.get(&id).copied().unwrap_or(id)];
+            let repels_revisions = placements[id.index()].repels_revisions;
+            for term in rules.anti_affinity.iter().filter(|term| repels_revisions || term.apps != own) {
+                for other in selected_templates(term, owners).filter(|other| *other != id) {
+                    apps[other.index()].rules.anti_affinity.push(AffinityTerm::reverse(id, term.key));
                 }
             }
             for term in &rules.affinity {
-                for other in &term.apps {
-                    apps[other.index()].rules.attractions.push(AffinityTerm { apps: vec![id], key: term.key });
+                for other in selected_templates(term, owners) {
+                    apps[other.index()].rules.attractions.push(AffinityTerm::reverse(id, term.key));
                 }
             }
             let counted = rules.affinity.iter().map(|term| &term.apps).chain(rules.spreads.iter().map(|it| &it.apps));
@@ -271,10 +278,10 @@ impl<'k> LayoutCompiler<'k> {
             let apps = term.apps.iter().filter_map(|app| app.resolve(app_ids_by_name, "workload", self.problems));
             let label = self.topologies.iter().position(|(key, _)| *key == term.topology);
             let apps = apps.collect_set().into_iter().collect_vec();
-            AffinityTerm { apps, key: label.map_or(TopologyKey::Host, TopologyKey::Label) }
+            AffinityTerm::new(apps, label.map_or(TopologyKey::Host, TopologyKey::Label))
         };
         let spreads = placement.spreads.iter().map(|spread| {
-            let AffinityTerm { apps, key } = term(&spread.term);
+            let AffinityTerm { apps, key, .. } = term(&spread.term);
             let (honors_taints, honors_affinity) = (spread.honors_taints, spread.honors_affinity);
             let (max_skew, min_domains) = (spread.max_skew, spread.min_domains);
             SpreadConstraint { apps, key, max_skew, min_domains, honors_taints, honors_affinity }
@@ -286,7 +293,7 @@ impl<'k> LayoutCompiler<'k> {
             port_conflicts: Vec::new(),
             spreads: spreads.collect_vec(),
             anti_affinity: placement.anti_affinity.iter().map(term).collect_vec(),
-            affinity: terms.iter().map(|term| AffinityTerm { apps: matching_all.clone(), key: term.key }).collect_vec(),
+            affinity: terms.iter().map(|term| AffinityTerm::new(matching_all.clone(), term.key)).collect_vec(),
             attractions: Vec::new(),
         };
         if let Some((_, place)) = placement.backoff_limit.filter(|_| self.spec.apps[id].keeper != PodController::Job) {
@@ -303,6 +310,7 @@ impl<'k> LayoutCompiler<'k> {
             tolerates_unreachable: tolerates("node.kubernetes.io/unreachable", "NoExecute"),
             tolerates_karpenter: tolerates(KARPENTER_TAINT_KEY, "NoSchedule"),
             never_preempts: !placement.preempts,
+            repels_revisions: placement.repels_revisions,
             do_not_disrupt: placement.do_not_disrupt,
             safe_to_evict: placement.safe_to_evict,
             backoff_limit: placement.backoff_limit.map(|(limit, _)| limit),

@@ -57,6 +57,10 @@ keys! { pub(in crate::scenario) static PLACEMENT_KEYS = [
         .about("Required pod affinity: the pod needs a domain that has a matching pod."),
     POD_ANTI_AFFINITY = optional("pod_anti_affinity", Shape::Rows(TERM_KEYS))
         .about("Required pod anti-affinity: matching pods cannot share the pod's domain."),
+    REPELS_REVISIONS: bool = flag("repels_revisions", true).about(
+        "Whether anti-affinity among the workload's own pods also applies between old and new pods of a rollout. False \
+         is matchLabelKeys with the revision's hash.",
+    ),
     TOPOLOGY_SPREAD = optional("topology_spread", Shape::List(&Shape::Schema(spread_schema)))
         .about("Topology spread constraints with DoNotSchedule."),
     PREFERRED_SPREAD = optional("preferred_spread", Shape::Rows(PREFERENCE_KEYS)).about(
@@ -122,6 +126,7 @@ pub(in crate::scenario) struct ParsedPodPlacement {
     pub(super) backoff_limit: Option<(u32, InputLocation)>,
     pub(super) affinity: Vec<ParsedTopologyTerm>,
     pub(super) anti_affinity: Vec<ParsedTopologyTerm>,
+    pub(super) repels_revisions: bool,
     pub(super) spreads: Vec<ParsedSpreadConstraint>,
     pub(super) preferences: Vec<SpreadPreference>,
     pub(super) pods: Vec<ParsedInitialPod>,
@@ -170,6 +175,7 @@ impl ParsedPodPlacement {
             backoff_limit: backoff_limit.u32(0..=u32::MAX).map(|limit| (limit, backoff_limit.place())),
             affinity: terms(keys.read_and_record(POD_AFFINITY)),
             anti_affinity: terms(keys.read_and_record(POD_ANTI_AFFINITY)),
+            repels_revisions: keys.read_and_record(REPELS_REVISIONS).bool().unwrap_or(REPELS_REVISIONS.of),
             spreads: spreads(keys.read_and_record(TOPOLOGY_SPREAD)),
             preferences: read_preferences(&keys.read_and_record(PREFERRED_SPREAD)),
             pods: pods.items().iter().filter_map(read_initial_pod).collect_vec(),

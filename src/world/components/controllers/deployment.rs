@@ -94,6 +94,14 @@ pub(super) fn is_rolling_out(app: AppId, manager: &ControllerContext<'_>, ctx: &
     !complete
 }
 
+/// Whether the new ReplicaSet is the only one with replicas. Scaling it starts no progress deadline. Source:
+/// `pkg/controller/deployment/progress.go`, `isCompleteDeployment`.
+pub(super) fn has_only_new_set(app: AppId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> bool {
+    let Some(deployment) = ctx.store.deployments().at(app, manager.watch_revision) else { return false };
+    let mut active = observed_replica_sets(deployment, manager, ctx).filter(|set| set.replicas > 0);
+    active.next().is_some_and(|set| set.is_new) && active.next().is_none()
+}
+
 impl DeploymentController {
     /// Runs one sync of a Deployment: creates the new ReplicaSet, or takes the next scaling or rollout step.
     pub(super) fn reconcile(

@@ -209,7 +209,8 @@ impl ControllerManager {
         match ctx.spec.apps[app].kind {
             WorkloadKind::Deployment => {
                 let rolling = deployment::is_rolling_out(app, manager, ctx);
-                self.progress.record_progress(app, rolling, &self.cache, manager, ctx);
+                let has_deadline = rolling && !deployment::has_only_new_set(app, manager, ctx);
+                self.progress.record_progress(app, has_deadline, &self.cache, manager, ctx);
                 if rolling {
                     self.queue.add(ReconcileKey::Deployment(app), manager, ctx);
                 }

@@ -59,6 +59,8 @@ pub(super) struct Kubelet {
     pub(super) version: Version,
     /// Incremented whenever the kubelet process starts or ends, so that events of an earlier process are ignored.
     pub(super) incarnation: u32,
+    /// `Time::ZERO` if the node has never been off.
+    pub(super) powered_off_at: Time,
     /// Incremented whenever Lease renewals start or stop, so that stale `Renews` events are ignored.
     pub(super) renewal_generation: u32,
     process: KubeletProcessState,
@@ -108,6 +110,7 @@ impl Kubelet {
             pool,
             version,
             incarnation: 0,
+            powered_off_at: Time::ZERO,
             renewal_generation: 0,
             process: KubeletProcessState::Down,
             active_since: None,
@@ -269,6 +272,7 @@ impl Kubelets {
     pub fn machine_off(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         self.end_kubelet_process(node, ctx);
         self.mark_runtime_idle(node, ctx);
+        self.nodes[node].powered_off_at = ctx.now;
         for pod in std::mem::take(&mut self.nodes[node].pods) {
             if let Some(worker) = self.workers.get(pod) {
                 if worker.process_running || self.last_exits.get(&pod).is_some_and(|at| *at > ctx.now) {

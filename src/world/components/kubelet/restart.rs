@@ -9,6 +9,7 @@ use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::{Ctx, Fact};
 use crate::world::purpose::Purpose;
+use crate::world::store::PodObject;
 
 /// Initial and maximum restart backoff, which doubles after each failure. Source: `pkg/kubelet/kubelet.go`
 /// backOffPeriod, MaxContainerBackOff. The first restart is immediate (`kuberuntime_manager.go` doBackOff).
@@ -89,6 +90,15 @@ impl Kubelets {
         (worker.seen_by_pleg, worker.ready) = (false, false);
         self.send_status_if_changed(pod, ctx);
         self.restart_container(pod, ctx);
+    }
+
+    /// The container's restart count. `None` if it was lost when the node was powered off.
+    pub(crate) fn restarts(&self, pod: PodId, object: &PodObject) -> Option<u16> {
+        if object.node.is_some_and(|node| self.nodes[node].powered_off_at > object.created) {
+            return None;
+        }
+        let Some(worker) = self.workers.get(pod) else { return Some(0) };
+        Some(worker.restarts.saturating_sub(u16::from(worker.stage == Backoff)))
     }
 
     /// Restarts the container: immediately after the first failure, and with exponential backoff after later ones.

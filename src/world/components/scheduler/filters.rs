@@ -13,11 +13,15 @@ use crate::world::spec::{
     ClusterLayout, ClusterView, NodeLocation, PodSchedulingRules, SchedulingConflict, SchedulingRuleFilter, Spec,
     StateTaints, WorkloadPodsOnNode,
 };
+use crate::world::store::Store;
 
 #[derive(Clone, Copy)]
 pub(super) struct CacheSnapshot<'a> {
     pub(super) cache: &'a SchedulerCache,
     pub(super) node_infos: &'a NodeInfos,
+    pub(super) store: &'a Store,
+    /// The pod that is being placed.
+    pub(super) pod: PodId,
 }
 
 impl ClusterView for CacheSnapshot<'_> {
@@ -37,6 +41,12 @@ impl ClusterView for CacheSnapshot<'_> {
     fn pod_count(&self, app: AppId, node: NodeId) -> WorkloadPodsOnNode {
         let (all, live) = self.cache.pod_counts(app).counts_on(node);
         WorkloadPodsOnNode { total: all, non_terminating: live }
+    }
+    fn pods_of_other_revisions(&self, node: NodeId) -> u32 {
+        let pods = self.store.pods();
+        let own = pods.now(self.pod);
+        let peers = self.store.pods_on(node).iter().copied().filter(|pod| pods.app(*pod) == own.app);
+        peers.filter(|pod| pods.now(*pod).set != own.set && self.cache.node_of(*pod) == Some(node)).count() as u32
     }
 }
 
@@ -79,6 +89,12 @@ impl<'a> PodSchedulingFilters<'a> {
         self.rejecting_filter_for(node, &self.snapshot.cache.nodes[node.index()])
     }
 
+    /// The filter that would reject the node even if all its capacity were free.
+    pub(super) fn rejecting_filter_with_room(&self, node: NodeId) -> Option<Filter> {
+        let cached = self.snapshot.cache.nodes[node.index()];
+        self.rejecting_filter_for(node, &CachedNode { requested_cpu: 0, requested_memory: 0, pod_count: 0, ..cached })
+    }
+
     fn rejecting_filter_for(&self, node: NodeId, cached_node: &CachedNode) -> Option<Filter> {
         let node_info = &self.snapshot.node_infos[node];
         let by_other_pods = || {
@@ -109,21 +125,12 @@ impl<'a> PodSchedulingFilters<'a> {
     }
 }
 
-/// The nodes, in search order, that would take a pod of this workload if they had enough free capacity.
-pub(super) fn feasible_when_empty(
-    app: AppId,
-    volume_affinity: VolumeAffinity,
-    snapshot: CacheSnapshot<'_>,
-    ctx: &Ctx<'_>,
-) -> Vec<NodeId> {
+/// Whether the node passes every filter for the pod that is being placed.
+pub(super) fn fits_node(node: NodeId, snapshot: CacheSnapshot<'_>, ctx: &Ctx<'_>) -> bool {
+    let app = ctx.store.pods().template(snapshot.pod);
     let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-    let filters = PodSchedulingFilters::new(app, volume_affinity, &rules, snapshot, ctx);
-    let passes_if_empty = |node: &NodeId| {
-        let empty =
-            CachedNode { requested_cpu: 0, requested_memory: 0, pod_count: 0, ..snapshot.cache.nodes[node.index()] };
-        filters.rejecting_filter_for(*node, &empty).is_none()
-    };
-    snapshot.hosts().filter(passes_if_empty).collect()
+    let filters = PodSchedulingFilters::new(app, VolumeAffinity::for_pod(snapshot.pod, ctx), &rules, snapshot, ctx);
+    snapshot.cache.nodes[node.index()].exists && filters.rejecting_filter(node).is_none()
 }
 
 /// A cordoned node that one of the workload's pods has left, and that takes `pod`. See

@@ -3,20 +3,18 @@
 use std::collections::BTreeMap;
 
 use super::cache::SchedulerCache;
-use super::cached_node::{NodeInfos, failed_node_filter, insufficient_resource};
-use super::filters::{CacheSnapshot, check_daemon_pod_fits, drained_node_for, feasible_when_empty};
+use super::cached_node::{NodeInfos, failed_node_filter};
+use super::filters::{CacheSnapshot, check_daemon_pod_fits, drained_node_for, fits_node};
 use super::node_picker::NodePicker;
 use super::queue::SchedulingQueue;
 use super::unschedulable::Unschedulable;
-use super::volume_affinity::VolumeAffinity;
-use super::{SchedulerEvent, preemption};
-use crate::base::{Id, Time};
+use super::{SchedulerEvent, hints, preemption};
+use crate::base::{Collect, Id, Time};
 use crate::world::behaviour::Behaviour;
 use crate::world::ids::{NodeId, PodId};
 use crate::world::lease::LeaderElectionParticipant;
 use crate::world::messages::{ApiResult, Ctx, Event, ReplyPolicy};
 use crate::world::purpose::Purpose;
-use crate::world::spec::AppSpec;
 use crate::world::store::{Change, ModifiedObject, PodObject, Revision};
 
 /// Tags a scheduler's API request as a pod binding, so that the scheduler can recognize the response.
@@ -24,6 +22,16 @@ const POD_BINDING_REQUEST_TAG: u32 = 1;
 /// The first Kubernetes minor version in which a Node update retries only the unschedulable pods that may fit that
 /// node. Source: `pkg/scheduler/eventhandlers.go`, `preCheckForNode`; queueing hints replace it from 1.32.
 const FIRST_PRECHECK_MINOR: u16 = 22;
+
+type Nominations = Vec<(PodId, NodeId)>;
+
+/// The changes that may let an unschedulable pod fit.
+#[derive(Default)]
+struct Changes {
+    may_help_any_pod: bool,
+    nodes: Vec<NodeId>,
+    pods: Vec<PodId>,
+}
 
 /// The working state of one kube-scheduler. It exists only for the leader, and for placing the cluster's pods before
 /// the simulation starts.
@@ -38,7 +46,7 @@ pub(super) struct Scheduler {
     node_picker: NodePicker,
     queue: SchedulingQueue,
     /// Pods that preempted lower-priority pods, each with its nominated node.
-    nominated: Vec<(PodId, NodeId)>,
+    nominated: Nominations,
     unschedulable_reasons: BTreeMap<PodId, Unschedulable>,
     /// The current scheduling cycle: its pod, attempt number and end time.
     current_cycle: Option<(PodId, u32, Time)>,
@@ -107,20 +115,22 @@ impl Scheduler {
         };
         self.watch_cursor = to;
         self.cache.add_new_nodes(node_infos);
-        let (mut may_help_any_pod, mut updated) = (false, Vec::new());
+        let mut changes = Changes::default();
         for touched in touched {
             match touched {
                 ModifiedObject::Pod(pod) => {
                     let Some(object) = store.pods().at(pod, to) else { continue };
-                    may_help_any_pod |= self.cache.update_pod(pod, &object, ctx);
+                    if self.cache.update_pod(pod, &object, ctx) && !self.unschedulable_reasons.is_empty() {
+                        changes.pods.push(pod);
+                    }
                     self.update_pod_in_queue(pod, &object, enqueue_unbound, ctx);
                 }
                 ModifiedObject::Node(node) => {
                     let Some(object) = store.nodes().at(node, to) else { continue };
                     if self.cache.update_node(node, object, node_infos) {
                         // Deleting a Node can remove a topology spread domain, which may let any unschedulable pod fit.
-                        may_help_any_pod |= !self.filters_node_events || !object.exists;
-                        updated.push(node);
+                        changes.may_help_any_pod |= !self.filters_node_events || !object.exists;
+                        changes.nodes.push(node);
                     }
                 }
                 ModifiedObject::Endpoint(_)
@@ -131,8 +141,8 @@ impl Scheduler {
                 | ModifiedObject::Volume(_) => {}
             }
         }
-        if enqueue_unbound && (may_help_any_pod || !updated.is_empty()) {
-            self.retry_unschedulable((!may_help_any_pod).then_some(&updated), node_infos, ctx);
+        if enqueue_unbound && !(changes.nodes.is_empty() && changes.pods.is_empty()) {
+            self.retry_unschedulable((!changes.may_help_any_pod).then_some(&changes), node_infos, ctx);
         }
         if enqueue_unbound {
             self.start_scheduling_cycle(ctx);
@@ -155,8 +165,16 @@ impl Scheduler {
         node_infos: &NodeInfos,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        let reservations = self.reserve_for_nominated_pods(pod, ctx);
+        let (repelling, others) = self.nominated_ahead_of(pod, ctx);
+        let reservations = others.iter().map(|(other, node)| (*node, ctx.settings(*other))).collect_vec();
+        self.cache.reserve_capacity(&reservations);
+        for &(other, node) in &repelling {
+            self.cache.assume_pod(other, ctx.store.pods().template(other), node, ctx);
+        }
         let found = self.find_node(pod, attempt, node_infos, ctx);
+        for (other, _) in repelling {
+            self.cache.forget_pod(other, ctx.store.pods().template(other), ctx);
+        }
         self.cache.release_capacity(&reservations);
         let node = found?;
         self.cache.assume_pod(pod, ctx.store.pods().template(pod), node, ctx);
@@ -171,10 +189,10 @@ impl Scheduler {
         node_infos: &NodeInfos,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        let (app, snapshot) = (ctx.store.pods().template(pod), CacheSnapshot { cache: &self.cache, node_infos });
+        let app = ctx.store.pods().template(pod);
+        let snapshot = CacheSnapshot { cache: &self.cache, node_infos, store: ctx.store, pod };
         if let Some(node) = self.nominated_node(pod)
-            && feasible_when_empty(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx).contains(&node)
-            && insufficient_resource(&ctx.spec.apps[app], &self.cache.nodes[node.index()], &node_infos[node]).is_none()
+            && fits_node(node, snapshot, ctx)
         {
             return Ok(node);
         }
@@ -191,15 +209,14 @@ impl Scheduler {
         self.nominated.iter().find(|(other, _)| *other == pod).map(|(_, node)| *node)
     }
 
-    /// Reserves capacity for other nominated pods of equal or higher priority, and returns the reservations. Source:
-    /// `RunFilterPluginsWithNominatedPods` of `pkg/scheduler/framework/runtime/framework.go`.
-    fn reserve_for_nominated_pods<'a>(&mut self, pod: PodId, ctx: &Ctx<'a>) -> Vec<(NodeId, &'a AppSpec)> {
-        let spec_of = |pod: PodId| ctx.settings(pod);
-        let others =
-            self.nominated.iter().filter(|(other, _)| *other != pod).map(|(other, node)| (*node, spec_of(*other)));
-        let reservations: Vec<_> = others.filter(|(_, app)| app.priority >= spec_of(pod).priority).collect();
-        self.cache.reserve_capacity(&reservations);
-        reservations
+    /// The other nominated pods of equal or higher priority: those that will keep pods off their node, and those that
+    /// need only capacity. Source: `RunFilterPluginsWithNominatedPods` in `pkg/scheduler/framework/runtime`.
+    fn nominated_ahead_of(&self, pod: PodId, ctx: &Ctx<'_>) -> (Nominations, Nominations) {
+        let is_ahead = |other: PodId| other != pod && ctx.settings(other).priority >= ctx.settings(pod).priority;
+        self.nominated.iter().filter(|(other, _)| is_ahead(*other)).partition(|(other, _)| {
+            let rules = ctx.store.layout().pod_rules(ctx.spec, ctx.store.pods().template(*other));
+            rules.repel_pods() && self.cache.node_of(*other).is_none()
+        })
     }
 
     pub(super) fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
@@ -251,13 +268,8 @@ impl Scheduler {
         {
             return;
         }
-        let snapshot = CacheSnapshot { cache: &self.cache, node_infos };
-        let nodes = match ctx.store.daemon_node(pod, ctx.spec) {
-            Some(node) => vec![node],
-            None => feasible_when_empty(app, VolumeAffinity::for_pod(pod, ctx), snapshot, ctx),
-        };
-        let target =
-            preemption::pick_preemption_target(pod, attempt, nodes, &self.cache, node_infos, self.watch_cursor, ctx);
+        let snapshot = CacheSnapshot { cache: &self.cache, node_infos, store: ctx.store, pod };
+        let target = preemption::pick_preemption_target(attempt, snapshot, self.watch_cursor, ctx);
         let Some(found) = target else { return };
         let priority = |pod: PodId| preemption::pod_priority(pod, ctx);
         self.nominated
@@ -288,12 +300,18 @@ impl Scheduler {
         }
     }
 
-    /// Retries the unschedulable pods that may now fit on one of `updated_nodes`. With `None`, retries all
-    /// unschedulable pods.
-    fn retry_unschedulable(&mut self, updated_nodes: Option<&[NodeId]>, node_infos: &NodeInfos, ctx: &mut Ctx<'_>) {
+    /// Retries the unschedulable pods that may fit after `changes`. With `None`, retries all.
+    fn retry_unschedulable(&mut self, changes: Option<&Changes>, node_infos: &NodeInfos, ctx: &mut Ctx<'_>) {
         let (spec, store, cached_nodes) = (ctx.spec, ctx.store, &self.cache.nodes);
         let may_help = |pod: PodId| {
-            let Some(updated_nodes) = updated_nodes else { return true };
+            let Some(Changes { nodes: updated_nodes, pods, .. }) = changes else { return true };
+            let is_missed = |reasons| hints::miss(pod, reasons, pods, self.process.version, ctx);
+            if !pods.is_empty() && !self.unschedulable_reasons.get(&pod).is_some_and(is_missed) {
+                return true;
+            }
+            if updated_nodes.is_empty() {
+                return false;
+            }
             let (app, layout) = (store.pods().template(pod), store.layout());
             let admits = |node: &NodeId| {
                 failed_node_filter(spec, layout, app, &cached_nodes[node.index()], &node_infos[*node]).is_none()

@@ -6,6 +6,7 @@ mod cache;
 mod cached_node;
 mod classes;
 mod filters;
+mod hints;
 mod leader;
 mod node_picker;
 mod packing;

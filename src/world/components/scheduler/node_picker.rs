@@ -99,7 +99,8 @@ impl NodePicker {
         let (volume, name) = (VolumeAffinity::for_pod(pod, ctx), ctx.store.pods().name(pod));
         cache.refresh_scores(app, node_infos, ctx);
         let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-        let filters = PodSchedulingFilters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
+        let snapshot = CacheSnapshot { cache, node_infos, store: ctx.store, pod };
+        let filters = PodSchedulingFilters::new(app, volume, &rules, snapshot, ctx);
         let (class, pod_counts) = (cache.node_scores_for_workload(app), cache.pod_counts(app));
         let (start, cache_suffices) =
             (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node_state());

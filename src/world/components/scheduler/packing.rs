@@ -54,7 +54,8 @@ pub(super) fn relocate(
     let rules = ctx.store.layout().pod_rules(ctx.spec, app);
     cache.remove_pod(*pod, app, ctx);
     let volume = VolumeAffinity::for_pod(*pod, ctx);
-    let filters = PodSchedulingFilters::new(app, volume, &rules, CacheSnapshot { cache, node_infos }, ctx);
+    let snapshot = CacheSnapshot { cache, node_infos, store: ctx.store, pod: *pod };
+    let filters = PodSchedulingFilters::new(app, volume, &rules, snapshot, ctx);
     let mut better = targets.iter().take_while(|node| *node != home);
     *home = *better.find(|node| filters.rejecting_filter(**node).is_none()).unwrap_or(home);
     cache.assume_pod(*pod, app, *home, ctx);

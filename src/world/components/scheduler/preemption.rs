@@ -1,17 +1,19 @@
 //! Preemption: chooses a node, and the lower-priority pods to delete from it, so that a Pending pod fits.
 //!
 //! Source: `pkg/scheduler/framework/preemption/preemption.go`, `plugins/defaultpreemption/default_preemption.go`. On
-//! each node that only lacks capacity, all lower-priority pods are hypothetically removed. As many as possible are then
-//! added back in priority order, starting with those whose PodDisruptionBudget would be violated. PodDisruptionBudgets
-//! are best effort here, and are violated if there is no alternative. Victims are deleted gracefully, not evicted.
+//! each node that lacks capacity or has a pod in the way, all lower-priority pods are hypothetically removed. As many
+//! as possible are then added back in priority order, starting with those whose PodDisruptionBudget would be violated.
+//! Those budgets are violated if there is no alternative. Victims are deleted gracefully, not evicted.
 
-use super::cache::SchedulerCache;
-use super::cached_node::{NodeInfos, StaticNodeInfo, insufficient_resource};
-use crate::base::{DynSort, Id, Time};
+use super::cached_node::insufficient_resource;
+use super::filters::{CacheSnapshot, PodSchedulingFilters};
+use super::unschedulable::Filter;
+use super::volume_affinity::VolumeAffinity;
+use crate::base::{Collect, DynSort, Id, Time};
 use crate::world::ids::{BudgetId, NodeId, PodId, SetId};
 use crate::world::messages::Ctx;
 use crate::world::purpose::Purpose;
-use crate::world::spec::AppSpec;
+use crate::world::spec::{AppSpec, ClusterView};
 use crate::world::store::{PodObject, Revision};
 
 /// The preemption search stops once it has found candidates on 10% of the nodes, and at least 100. Source:
@@ -46,46 +48,72 @@ pub(super) fn may_preempt(pod: PodId, nominated: Option<NodeId>, cursor: Revisio
     ctx.spec.apps.iter().any(|app| app.priority < priority) && !nominated.is_some_and(waits)
 }
 
-/// Picks the cheapest preemption among `nodes`, which must pass every filter except capacity.
+/// Picks the cheapest preemption for the pod that is being placed.
 pub(super) fn pick_preemption_target(
-    pod: PodId,
     attempt: u32,
-    mut nodes: Vec<NodeId>,
-    cache: &SchedulerCache,
-    node_infos: &NodeInfos,
+    snapshot: CacheSnapshot<'_>,
     cursor: Revision,
     ctx: &Ctx<'_>,
 ) -> Option<PreemptionCandidate> {
+    let pod = snapshot.pod;
+    let app = ctx.store.pods().template(pod);
+    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
+    let filters = PodSchedulingFilters::new(app, VolumeAffinity::for_pod(pod, ctx), &rules, snapshot, ctx);
+    let mut nodes = match ctx.store.daemon_node(pod, ctx.spec) {
+        Some(node) => vec![node],
+        None => snapshot.hosts().filter(|node| is_candidate(*node, &filters, snapshot, cursor, ctx)).collect_vec(),
+    };
     if nodes.is_empty() {
         return None;
     }
-    let object = ctx.store.pods().now(pod);
     let draw = ctx.draw(Purpose::Preemption, ctx.store.pods().name(pod), u64::from(attempt)).below(nodes.len() as u64);
     let enough = (nodes.len() * MIN_CANDIDATES_PERCENT / 100).max(MIN_PREEMPTION_CANDIDATES);
     nodes.rotate_left(draw as usize);
-    let preemptor = settings(object.set, ctx);
-    let candidates =
-        nodes.into_iter().filter_map(|node| select_victims(preemptor, node, cache, &node_infos[node], cursor, ctx));
+    let candidates = nodes.into_iter().filter_map(|node| select_victims(node, &filters, snapshot, cursor, ctx));
     candidates.take(enough).min_by_key(|(cost, _)| *cost).map(|(_, found)| found)
+}
+
+/// Whether the node would pass every filter but capacity without its pods of lower priority.
+fn is_candidate(
+    node: NodeId,
+    filters: &PodSchedulingFilters<'_>,
+    snapshot: CacheSnapshot<'_>,
+    cursor: Revision,
+    ctx: &Ctx<'_>,
+) -> bool {
+    let Some(filter) = filters.rejecting_filter_with_room(node) else { return true };
+    if !matches!(filter, Filter::Ports | Filter::AntiAffinity) {
+        return false;
+    }
+    let pods = lower_priority_pods(node, snapshot, cursor, ctx);
+    let templates = pods.iter().map(|(pod, _)| ctx.store.pods().template(*pod)).collect_vec();
+    filters.pod_filter.admits_without(node, &templates)
+}
+
+fn lower_priority_pods(node: NodeId, snapshot: CacheSnapshot<'_>, cursor: Revision, ctx: &Ctx<'_>) -> PodList {
+    let priority = pod_priority(snapshot.pod, ctx);
+    let known = |pod: &PodId| {
+        let object = ctx.store.pods().at(*pod, cursor)?;
+        let is_lower = settings(object.set, ctx).priority < priority;
+        (is_lower && snapshot.cache.node_of(*pod) == Some(node)).then_some((*pod, object))
+    };
+    ctx.store.pods_on(node).iter().filter_map(known).collect()
 }
 
 /// Selects the pods to preempt on a node. Returns `None` if preemption would not make the pod fit, or if it already
 /// fits.
 fn select_victims(
-    preemptor: &AppSpec,
     node: NodeId,
-    cache: &SchedulerCache,
-    node_info: &StaticNodeInfo,
+    filters: &PodSchedulingFilters<'_>,
+    snapshot: CacheSnapshot<'_>,
     cursor: Revision,
     ctx: &Ctx<'_>,
 ) -> Option<(PreemptionCost, PreemptionCandidate)> {
-    let mut cached_node = *cache.nodes.get(node.index())?;
-    let known = |pod: &PodId| {
-        let object = ctx.store.pods().at(*pod, cursor)?;
-        let is_lower = settings(object.set, ctx).priority < preemptor.priority;
-        (is_lower && cache.node_of(*pod) == Some(node)).then_some((*pod, object))
-    };
-    let mut lower_priority: PodList = ctx.store.pods_on(node).iter().filter_map(known).collect();
+    let preemptor = ctx.settings(snapshot.pod);
+    let mut cached_node = *snapshot.cache.nodes.get(node.index())?;
+    let node_info = &snapshot.node_infos[node];
+    let has_conflict = filters.pod_filter.first_violated_rule(node).is_some();
+    let mut lower_priority = lower_priority_pods(node, snapshot, cursor, ctx);
     lower_priority
         .dyn_sort_by_key(|(pod, object)| (std::cmp::Reverse(settings(object.set, ctx).priority), object.created, *pod));
     lower_priority.iter().for_each(|(_, object)| cached_node.remove_pod(settings(object.set, ctx)));
@@ -99,7 +127,8 @@ fn select_victims(
         for (pod, object) in pods {
             let app = settings(object.set, ctx);
             cached_node.add_pod(app);
-            if insufficient_resource(preemptor, &cached_node, node_info).is_some() {
+            let is_in_the_way = has_conflict && filters.pod_filter.repels(ctx.store.pods().template(pod));
+            if is_in_the_way || insufficient_resource(preemptor, &cached_node, node_info).is_some() {
                 cached_node.remove_pod(app);
                 found.victims.push(pod);
                 violations += usize::from(violates);
