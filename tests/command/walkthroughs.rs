@@ -152,3 +152,16 @@ fn a_drain_lists_each_node_that_failed_and_a_handler_prints() {
         <stuck>"#;
     check(script);
 }
+
+#[test]
+fn pods_have_their_columns_where_kubectl_has_them() {
+    let script = "
+        $ NODE=$(kubectl get pod web-0 -o wide --no-headers | awk '{print $7}')
+        $ kubectl get pod web-0
+        RESTARTS AGE web-0 1/1 Running 0
+        $ ssh $NODE reboot
+        $ sleep 4m
+        $ kubectl get pod web-0 | awk '{print $4}'
+        RESTARTS <unknown>";
+    check(script);
+}

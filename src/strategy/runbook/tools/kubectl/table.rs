@@ -26,7 +26,7 @@ pub(super) fn headings(kind: ResourceKind, is_wide: bool) -> Vec<&'static str> {
     const TEMPLATE: &[&str] = &["CONTAINERS", "IMAGES", "SELECTOR"];
     let (usual, wide): (&[&str], &[&str]) = match kind {
         Node => (&["STATUS", "ROLES", "AGE", "VERSION"], &[]),
-        Pod => (&["READY", "STATUS", "AGE"], &["NODE"]),
+        Pod => (&["READY", "STATUS", "RESTARTS", "AGE"], &["IP", "NODE"]),
         Deployment => (&["READY", "UP-TO-DATE", "AVAILABLE"], TEMPLATE),
         StatefulSet => (&["READY"], &TEMPLATE[..2]),
         DaemonSet => (&["DESIRED", "READY", "UP-TO-DATE", "AVAILABLE"], TEMPLATE),
@@ -76,8 +76,11 @@ pub(super) fn cells(item: &Item, context: &CommandContext<'_, '_, '_>) -> Vec<St
             return object_cells(item, context);
         }
     };
+    let restarts = if let Source::Pod(id) = item.source { seen.restarts(id) } else { None };
+    let restarts = restarts.map_or_else(|| UNKNOWN.to_owned(), |count| count.to_string());
+    let address = if node.is_some() { UNKNOWN } else { NONE };
     let node = node.map_or(NONE, |node| context.node_name(node));
-    vec![format!("{}/1", u8::from(is_ready)), status.to_owned(), age, node.to_owned()]
+    vec![format!("{}/1", u8::from(is_ready)), status.to_owned(), restarts, age, address.to_owned(), node.to_owned()]
 }
 
 fn object_cells(item: &Item, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
