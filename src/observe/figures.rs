@@ -509,6 +509,9 @@ impl RunStatistics {
             self.killed_tasks.faulted.insert(id);
             return self.pod_removals.record_pod_failure(app, occurrence.at);
         }
+        if self.apps[app].scaled.is_some_and(|(_, scale)| self.pod_removals.races_with(occurrence, scale)) {
+            return;
+        }
         let healthy = |apps: &[AppId]| {
             apps.iter().map(|app| self.apps[*app].healthy).sum::<u32>()
                 + self.pod_removals.failures_just_before(apps, occurrence)

@@ -7,8 +7,8 @@ use crate::base::{Span, Time};
 use crate::world::ids::{AppId, FaultId, PodId};
 use crate::world::store::{PodObject, Store};
 
-/// How long a PodDisruptionBudget's status may lag behind a pod failure. The Eviction API checks only that status, so
-/// no upgrade procedure can avoid an eviction within this time. An estimate: one watch event and one write.
+/// How long a PodDisruptionBudget's status may lag behind a change. The Eviction API checks only that status, so no
+/// upgrade procedure can avoid an eviction within this time. An estimate: one watch event and one write.
 const MAX_PDB_STATUS_UPDATE_DELAY: Span = Span::secs(1);
 
 /// Tracks injected faults and recent pod failures, to tell whether a fault or the upgrade caused a pod's removal.
@@ -31,6 +31,11 @@ pub(crate) struct FaultInducedPodRemovals {
 impl FaultInducedPodRemovals {
     pub(super) fn record_eviction(&mut self, occurrence: Occurrence) {
         self.last_eviction_event = Some(occurrence.event);
+    }
+
+    /// Whether `removal` is an eviction that was admitted before the PDB's status could show `change`.
+    pub(super) fn races_with(&self, removal: Occurrence, change: Occurrence) -> bool {
+        self.last_eviction_event == Some(removal.event) && removal.at.since(change.at) <= MAX_PDB_STATUS_UPDATE_DELAY
     }
 
     /// Records that a healthy pod of `app` failed, as opposed to being removed by the upgrade.

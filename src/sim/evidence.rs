@@ -65,6 +65,9 @@ pub(super) fn collect_workload_problems(
         evidence.leaderless = failover_behind(run, *app, evidence);
         evidence.is_failed_job = is_failed_job(world, *app, run.statistics.apps[*app].completed);
         evidence.pending_reason = pod_pending_reason(world, *app).filter(|_| !evidence.is_failed_job);
+        let store = world.store();
+        evidence.has_no_nodes =
+            spec.apps[*app].is_daemon() && store.pods_of(*app).is_empty() && !store.layout().edited.is_empty();
         evidence.is_over_quota = describe_exceeded_quota(world, *app).is_some();
         evidence.rejected_by = rejecting_backend(world, *app);
         evidence.revised = super::revised::state_at_harm(run, *app, evidence);

@@ -336,7 +336,7 @@ fn downtime_has_no_length_if_the_service_never_returns() {
 #[test]
 fn a_spread_over_a_label_that_all_nodes_share_keeps_no_pods_apart() {
     let dir = cluster();
-    for (key, spreads) in [("hostname", true), ("os", false)] {
+    for (key, spreads) in [("hostname", true), ("os", false), ("pool", false)] {
         let rule = json!([{ "topologyKey": format!("kubernetes.io/{key}"), "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": { "matchLabels": { "app": "web" } } }]);
         dir.write("web.yaml", format!("{WEB}      topologySpreadConstraints: {rule}\n"));
         let scenario = dir.run("import web.yaml").assert_code(0).text();
@@ -378,6 +378,7 @@ fn scaling_below_a_pdb_blocks_no_drain() {
     dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 3"));
     let report = run_in(&dir, "kubectl scale deploy web --replicas=1", "--seed 1");
     assert_eq!(report["findings"][0]["cause"], "pdb-bypassed");
+    assert_contains(&report["findings"][0]["fix"].to_string(), "keep the replicas");
 }
 
 #[test]
@@ -394,4 +395,186 @@ fn no_budget_is_advised_against_a_taint() {
 fn an_impatient_liveness_probe_is_named() {
     let probe = json!({ "httpGet": { "port": 80 }, "periodSeconds": 1, "failureThreshold": 1 });
     assert_eq!(run(&patch_container("livenessProbe", &probe))["findings"][0]["cause"], "probe-restarts");
+}
+
+/// `WEB` with a pod for each of three nodes, and a rule for where they run.
+fn web_with_rule(rule: &str) -> String {
+    let web = WEB.replace("replicas: 2", "replicas: 3");
+    let key = match rule {
+        "none" => return web,
+        "port" => return web.replace("containerPort: 80", "containerPort: 80, hostPort: 80"),
+        "host" | "host/revision" => "kubernetes.io/hostname",
+        _ => "topology.kubernetes.io/zone",
+    };
+    let mut term = json!({ "topologyKey": key, "labelSelector": { "matchLabels": { "app": "web" } } });
+    if rule.ends_with("/revision") {
+        term["matchLabelKeys"] = json!(["pod-template-hash"]);
+    }
+    let affinity = json!({ "podAntiAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": [term] } });
+    format!("{web}      affinity: {affinity}\n")
+}
+
+const THREE_NODES: &str = "--seed 1 --set node_pool.workers.count=3";
+
+/// Each result is that of a real 1.34 control plane.
+#[test]
+fn old_pods_keep_their_scheduling_rules() {
+    let dir = cluster();
+    for (old, new, is_stuck) in [
+        ("host", "none", true),
+        ("zone", "none", true),
+        ("none", "host", true),
+        ("host", "host/revision", true),
+        ("port", "port", true),
+        ("none", "port", false),
+        ("none", "host/revision", false),
+        ("host/revision", "none", false),
+        ("zone/revision", "zone/revision", false),
+    ] {
+        dir.write("web.yaml", web_with_rule(old));
+        dir.write("new.yaml", web_with_rule(new).replace("1.27", "1.28"));
+        let report = run_in(&dir, "kubectl replace -f new.yaml", THREE_NODES);
+        assert_eq!(report["verdict"], if is_stuck { "refuted" } else { "holds" }, "{old} to {new}");
+    }
+}
+
+#[test]
+fn a_rule_for_each_revision_admits_a_restart_but_no_fourth_pod() {
+    let dir = cluster();
+    dir.write("web.yaml", web_with_rule("host/revision"));
+    for (change, verdict) in [("rollout restart", "holds"), ("scale --replicas=4", "refuted")] {
+        let runbook = format!("kubectl {change} deploy/web\nkubectl rollout status deploy/web --timeout=5m");
+        assert_eq!(run_in(&dir, &runbook, THREE_NODES)["verdict"], verdict, "{change}");
+    }
+}
+
+#[test]
+fn old_pods_keep_their_tolerations() {
+    let dir = cluster();
+    let tolerations = json!([{ "key": "a", "operator": "Exists" }]);
+    let taint = "kubectl taint nodes --all a=b:NoExecute\nkubectl taint nodes --all a-";
+    let added = run_in(&dir, &(patch_pod(&json!({ "tolerations": tolerations })) + taint), "--seed 1");
+    assert_eq!(added["findings"][0]["cause"], "no-execute-taint");
+    dir.write("web.yaml", format!("{WEB}      tolerations: {tolerations}\n"));
+    for change in [String::new(), patch_pod(&json!({ "tolerations": null }))] {
+        assert_eq!(run_in(&dir, &(change + taint), "--seed 1")["verdict"], "holds");
+    }
+}
+
+#[test]
+fn scaling_starts_no_progress_deadline() {
+    let dir = cluster();
+    dir.write("web.yaml", web_with_rule("host"));
+    let runbook = "k scale deploy web --replicas=4\nsleep 15m\nk scale deploy web --replicas=3";
+    assert_eq!(run_in(&dir, runbook, THREE_NODES)["verdict"], "holds");
+}
+
+#[test]
+fn an_eviction_right_after_a_scale_violates_no_pdb() {
+    let dir = cluster();
+    dir.write("web.yaml", web_with_rule("none"));
+    dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable", "maxUnavailable"));
+    let runbook = format!("k scale deploy web --replicas=4\n{DRAIN}");
+    assert_eq!(run_in(&dir, &runbook, "--seeds 20")["verdict"], "holds");
+}
+
+#[test]
+fn the_next_command_sees_the_first_new_pod() {
+    let dir = cluster();
+    let runbook = "k set image deploy/web main=nginx:1.28\nk get pod web-2";
+    for seed in 1..=10 {
+        assert_eq!(run_in(&dir, runbook, &format!("--seed {seed}"))["verdict"], "holds", "{seed}");
+    }
+}
+
+#[test]
+fn a_patch_is_tested_with_the_files_that_the_runbook_applies() {
+    let dir = cluster();
+    let hookless = WEB.replace("{preStop: {sleep: {seconds: 10}}}", "{}");
+    dir.write("web.yaml", &hookless);
+    dir.write("release.yaml", hookless.replace("1.27", "1.28"));
+    for (file, code) in [("web.yaml", 0), ("release.yaml", 1)] {
+        dir.write("change.sh", format!("k apply -f {file}\nk rollout status deploy/web\n{DRAIN}"));
+        dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2")).assert_code(code);
+    }
+}
+
+#[test]
+fn replicas_that_the_runbook_sets_are_not_advised() {
+    let dir = cluster();
+    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 1"));
+    dir.write("rest.yaml", SERVICE_AND_PDB.split("---").next().expect("the Service"));
+    dir.write("change.sh", format!("k scale deploy web --replicas=2\nsleep 2m\n{DRAIN}"));
+    let advice = dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 3 -o json")).json();
+    assert_eq!(advice["fixes"][0]["paths"], json!(["app.web.pdb"]));
+}
+
+#[test]
+fn a_fix_names_the_setting_that_defeats_the_usual_one() {
+    let reboot = "for n in workers-{1..3}; do k drain $n; sleep 60; ssh $n reboot; sleep 5m; k uncordon $n; done";
+    let hook = json!({ "preStop": { "sleep": null, "exec": { "command": ["sleep", "10"] } } });
+    let containers = json!([{ "name": "main", "lifecycle": hook }]);
+    for (pod, work, words) in [
+        (json!({ "terminationGracePeriodSeconds": 0, "containers": containers }), DRAIN, "0 skips any hook"),
+        (json!({ "tolerations": [{ "operator": "Exists" }] }), reboot, "remove the toleration"),
+    ] {
+        let report = run(&format!("{}k rollout status deploy/web\n{work}", patch_pod(&pod)));
+        assert_contains(&report["findings"][0]["fix"].to_string(), words);
+    }
+}
+
+#[test]
+fn a_daemon_set_without_nodes_is_traced_to_the_taint() {
+    let dir = cluster();
+    dir.write("web.yaml", WEB.replace("Deployment", "DaemonSet").replace("  replicas: 2\n", ""));
+    dir.write("rest.yaml", SERVICE_AND_PDB.split("---").next().expect("the Service"));
+    let finding = &run_in(&dir, "kubectl taint node --all a=b:NoExecute\nsleep 60", "--seed 1")["findings"][0];
+    assert_eq!([&finding["cause"], &finding["location"]], ["no-eligible-node", "change.sh:1"]);
+}
+
+#[test]
+fn a_new_spread_over_an_unknown_label_is_a_gap() {
+    let rule = json!({ "topologyKey": "rack", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule" });
+    let report = run(&patch_pod(&json!({ "topologySpreadConstraints": [rule] })));
+    assert_eq!(report["gaps"][0]["id"], "change:default/web:topologyKey");
+}
+
+/// A Deployment `db` with one pod, which has a rule of `web_with_rule`.
+fn db_with_rule(rule: &str) -> String {
+    web_with_rule(rule).replace(": web", ": db").replace("replicas: 3", "replicas: 1")
+}
+
+#[test]
+fn a_pod_preempts_one_that_is_in_its_way() {
+    let dir = cluster();
+    dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable: 1", "minAvailable: 3"));
+    for rule in ["port", "host"] {
+        dir.write("web.yaml", web_with_rule(rule));
+        dir.write("db.yaml", db_with_rule(rule) + "      priorityClassName: system-cluster-critical\n");
+        let report = run_in(&dir, "k apply -f db.yaml\nk rollout status deploy/db\nk delete deploy db", THREE_NODES);
+        assert_eq!(report["upgrade"]["commands"][1]["exit_code"], 0, "{rule}");
+        assert_eq!(report["findings"][0]["workload"], "web", "{rule}");
+    }
+}
+
+#[test]
+fn a_repelled_pod_waits_for_the_flush_in_some_versions() {
+    let dir = cluster();
+    dir.write("web.yaml", web_with_rule("host").replace("replicas: 3", "replicas: 2"));
+    dir.write("new.yaml", web_with_rule("host/revision").replace("replicas: 3", "replicas: 2"));
+    dir.write("change.sh", "k replace -f new.yaml\nk rollout status deploy/web --timeout=3m");
+    for (version, code) in [("1.31", 0), ("1.34", 1), ("1.36", 0)] {
+        let input = INPUT.replace("1.34", version);
+        dir.run(&format!("run {input} --runbook change.sh {THREE_NODES}")).assert_code(code);
+    }
+}
+
+#[test]
+fn an_affinity_to_a_later_deployment_does_not_bind_old_pods() {
+    let dir = cluster();
+    dir.write("db.yaml", db_with_rule("none"));
+    let term = json!({ "topologyKey": "kubernetes.io/hostname", "labelSelector": { "matchLabels": { "app": "db" } } });
+    let affinity = json!({ "podAffinity": { "requiredDuringSchedulingIgnoredDuringExecution": [term] } });
+    let runbook = patch_pod(&json!({ "affinity": affinity })) + "sleep 60\nk apply -f db.yaml";
+    assert_eq!(run_in(&dir, &runbook, "--seed 1")["requests"]["lost"], 0);
 }

@@ -82,6 +82,12 @@ fn remedy_to_try(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Remed
     if problem.causes.first() == Some(&RootCause::NotEvicted) {
         remedy.best_practices.retain(|it| it.setting != change::PDB_SETTING);
     }
+    // The runbook has set the replicas by then, whatever the input says.
+    if problem.evidence.revised.as_ref().is_some_and(|state| state.replicas.is_some()) {
+        let is_scale = |it: &SettingChange| it.setting == change::REPLICAS_SETTING;
+        remedy.best_practices.retain(|it| !is_scale(it));
+        remedy.alternatives.retain(|changes| !changes.iter().any(is_scale));
+    }
     remedy
 }
 

@@ -104,7 +104,12 @@ rules! {
     }
     NoExecute "no-execute-taint" Outage {
         explanation: "A NoExecute taint deletes the pods that do not tolerate it, which no PodDisruptionBudget prevents.",
-        fix: "use the effect NoSchedule and `kubectl drain`, one node at a time, or add a toleration first",
+        fix: "use the effect NoSchedule and `kubectl drain`, one node at a time, or first roll out a toleration",
+        source: "rollproof guide kubectl, \"Commands\"",
+    }
+    NoEligibleNode "no-eligible-node" Outage {
+        explanation: "The runbook's labels or taints leave the DaemonSet no node to run on.",
+        fix: "take the change back, or first adapt the DaemonSet's node selector and tolerations",
         source: "rollproof guide kubectl, \"Commands\"",
     }
     ProbeRestarts "probe-restarts" Outage {

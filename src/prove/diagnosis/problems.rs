@@ -459,6 +459,7 @@ fn unavailability_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Observ
         Some(_) if spec.volume.is_some_and(|volume| volume.on_node) => RootCause::LocalVolume,
         Some(_) if evidence.is_over_quota => RootCause::OverQuota,
         Some(_) => RootCause::Unschedulable,
+        None if evidence.has_no_nodes => RootCause::NoEligibleNode,
         None => RootCause::NeverReady,
     }
 }

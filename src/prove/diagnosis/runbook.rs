@@ -2,7 +2,7 @@
 
 use super::DiagnosedProblem;
 use super::wording::problem_start_event;
-use crate::base::Time;
+use crate::base::{Span, Time};
 use crate::observe::harm::RequestFailureSymptom;
 use crate::prove::catalog::RootCause;
 use crate::prove::remedies::ScenarioIndex;
@@ -10,6 +10,9 @@ use crate::scenario::Severity;
 use crate::sim::outcome::{Outcome, Upgrade};
 use crate::sim::runbook::RunbookLine;
 use crate::strategy::runbook::PodOverrides;
+
+/// The controllers delete the surplus pods within this time after a scale-down. An estimate.
+const SCALE_LAG: Span = Span::secs(1);
 
 /// The runbook command that led to a problem.
 #[derive(Clone, Debug)]
@@ -33,6 +36,7 @@ impl ResponsibleRunbookLine {
             let fix = match cause {
                 RootCause::PdbAllowsNoEviction => Some("scale down after the drains, or relax the PodDisruptionBudget"),
                 RootCause::SingleReplica => Some("keep at least two replicas while pods are disrupted"),
+                RootCause::PdbBypassed => Some("keep the replicas that the PodDisruptionBudget requires, or relax it"),
                 _ => None,
             };
             let line = upgrade.runbook_line_at(at.secs_f64())?;
@@ -61,6 +65,10 @@ impl ResponsibleRunbookLine {
             RootCause::NotEvicted if command.is_some_and(|command| command.overrides.skips_drain) => {
                 Some("remove --cloudonly, to make kOps drain each node before it stops".to_owned())
             }
+            RootCause::NotEvicted if ignores_cordons(index, problem) => Some(
+                "drain each node before it stops, and remove the toleration or nodeName that lets pods return to it"
+                    .to_owned(),
+            ),
             RootCause::NotEvicted => {
                 Some("drain each node before it stops. Only client retries can hide a fault".to_owned())
             }
@@ -71,7 +79,7 @@ impl ResponsibleRunbookLine {
             _ => None,
         };
         let is_cause = problem.cluster_violation.is_some()
-            || matches!(cause, RootCause::Removed | RootCause::NoExecute)
+            || matches!(cause, RootCause::Removed | RootCause::NoExecute | RootCause::NoEligibleNode)
             || fix.is_some()
             || matches!(cause, RootCause::PdbBypassed | RootCause::QueueForced);
         Some(ResponsibleRunbookLine { line, is_cause, fix })
@@ -84,8 +92,17 @@ impl DiagnosedProblem {
         const TOO_FEW: [RootCause; 3] =
             [RootCause::ScaledToZero, RootCause::SingleReplica, RootCause::PdbAllowsNoEviction];
         let state = self.evidence.revised.as_ref().filter(|state| state.is_scaled_down || state.replicas == Some(0))?;
-        state.scaled_at.filter(|_| self.causes.first().is_some_and(|cause| TOO_FEW.contains(cause)))
+        let at = state.scaled_at?;
+        let cause = self.causes.first()?;
+        let breaks_pdb = self.evidence.pdb_violation.is_some_and(|event| (at..=at + SCALE_LAG).contains(&event.at));
+        (TOO_FEW.contains(cause) || *cause == RootCause::PdbBypassed && breaks_pdb).then_some(at)
     }
+}
+
+fn ignores_cordons(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> bool {
+    let Some(app) = problem.subject.target().filter(|app| !index.app(*app).is_daemon()) else { return false };
+    let template = problem.evidence.revised.as_ref().map_or(app, |state| state.template);
+    index.scenario.ext.layout.workload_layout(template).tolerates_cordon
 }
 
 /// Replaces a cause that concerns drains, if the problem began as a command added a NoExecute taint.

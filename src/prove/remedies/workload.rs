@@ -368,7 +368,9 @@ impl ScenarioIndex<'_> {
     pub(crate) fn early_exit_remedy(&self, app: AppId) -> Remedy {
         let safeguards = self.missing_best_practices(app);
         let needs_redundancy = !safeguards.is_empty() && !self.has_protected_peers(app);
+        let needs_grace = "use a preStop sleep, and raise terminationGracePeriodSeconds, because 0 skips any hook";
         Remedy::or_else("keep terminating pods serving until kube-proxy and load balancers stop routing to them")
+            .in_words(if self.app(app).grace.is_zero() { needs_grace } else { "" })
             .with_best_practice_changes(self.redundancy_changes(app).into_iter().filter(|_| needs_redundancy))
             .with_best_practice_changes(self.keep_serving_changes(app))
             .with_best_practice_changes(safeguards)

@@ -357,6 +357,10 @@ impl RunbookStepState {
         loop {
             let started = match self {
                 RunbookStepState::NotStarted => return None,
+                RunbookStepState::Starting(_) if context.turn.now() < context.state.busy_until => {
+                    context.turn.pause_until(context.state.busy_until);
+                    return None;
+                }
                 RunbookStepState::Starting(startup) => {
                     if !startup.has_elapsed(context.config.command_startup_delay, context.turn) {
                         startup.register_wakeup(context.turn);

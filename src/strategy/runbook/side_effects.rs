@@ -39,6 +39,8 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) objects: Option<Arc<Objects>>,
     /// How many prepared steps have had their effect.
     pub(super) effects: usize,
+    /// No command starts before this time, because kubectl is still finishing a change.
+    pub(super) busy_until: Time,
 }
 
 /// A `kubectl scale` or `kubectl rollout restart` that has succeeded.
