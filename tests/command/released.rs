@@ -67,6 +67,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("silent-kill.json", 39, "no-pre-stop-repaired holds"),
         ("late-deadline.json", 40, "no-pre-stop-repaired holds"),
         ("stranded-pods.json", 41, "no-pre-stop-repaired holds"),
+        ("old-pod-rules.json", 42, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)
