@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::common::{TestDir, assert_contains, repository_root};
 
-const WEB: &str = "\
+pub(super) const WEB: &str = "\
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web}
@@ -21,7 +21,7 @@ spec:
         readinessProbe: {httpGet: {port: 80}, periodSeconds: 2}
         lifecycle: {preStop: {sleep: {seconds: 10}}}
 ";
-const SERVICE_AND_PDB: &str = "\
+pub(super) const SERVICE_AND_PDB: &str = "\
 apiVersion: v1
 kind: Service
 metadata: {name: web}
@@ -32,11 +32,11 @@ kind: PodDisruptionBudget
 metadata: {name: web}
 spec: {minAvailable: 1, selector: {matchLabels: {app: web}}}
 ";
-const INPUT: &str = "web.yaml rest.yaml --from 1.34 --to 1.34";
+pub(super) const INPUT: &str = "web.yaml rest.yaml --from 1.34 --to 1.34";
 const ROLL: &str = "kubectl set image deploy/web main=nginx:1.28\nkubectl rollout status deploy/web\n";
-const DRAIN: &str = "for n in workers-{1..3}; do kubectl drain $n --timeout=5m; kubectl uncordon $n; done\n";
+pub(super) const DRAIN: &str = "for n in workers-{1..3}; do kubectl drain $n --timeout=5m; kubectl uncordon $n; done\n";
 
-fn cluster() -> TestDir {
+pub(super) fn cluster() -> TestDir {
     let green = WEB.replace("name: web", "name: green").replace("track: web", "track: green");
     TestDir::with_files(&[("web.yaml", WEB), ("rest.yaml", SERVICE_AND_PDB), ("green.yaml", &green)])
 }
@@ -50,7 +50,7 @@ fn run(runbook: &str) -> Value {
     run_in(&cluster(), runbook, "--seeds 3")
 }
 
-fn patch(object: &str, spec: &Value) -> String {
+pub(super) fn patch(object: &str, spec: &Value) -> String {
     format!("kubectl patch {object} -p '{}'\n", json!({ "spec": spec }))
 }
 
@@ -488,25 +488,12 @@ fn the_next_command_sees_the_first_new_pod() {
 }
 
 #[test]
-fn a_patch_is_tested_with_the_files_that_the_runbook_applies() {
+fn the_command_after_a_scale_or_a_restart_sees_the_new_pods() {
     let dir = cluster();
-    let hookless = WEB.replace("{preStop: {sleep: {seconds: 10}}}", "{}");
-    dir.write("web.yaml", &hookless);
-    dir.write("release.yaml", hookless.replace("1.27", "1.28"));
-    for (file, code) in [("web.yaml", 0), ("release.yaml", 1)] {
-        dir.write("change.sh", format!("k apply -f {file}\nk rollout status deploy/web\n{DRAIN}"));
-        dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2")).assert_code(code);
+    for (change, pods) in [("scale deploy/web --replicas=5", 5), ("rollout restart deploy/web", 3)] {
+        let runbook = format!("k {change}\nk wait --for=condition=Ready pod/web-{} --timeout=2m", pods - 1);
+        assert_eq!(run_in(&dir, &runbook, "--seeds 10")["verdict"], "holds", "{change}");
     }
-}
-
-#[test]
-fn replicas_that_the_runbook_sets_are_not_advised() {
-    let dir = cluster();
-    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 1"));
-    dir.write("rest.yaml", SERVICE_AND_PDB.split("---").next().expect("the Service"));
-    dir.write("change.sh", format!("k scale deploy web --replicas=2\nsleep 2m\n{DRAIN}"));
-    let advice = dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 3 -o json")).json();
-    assert_eq!(advice["fixes"][0]["paths"], json!(["app.web.pdb"]));
 }
 
 #[test]

@@ -11,13 +11,8 @@ use super::syntax::{Runbook, RunbookStep};
 use super::tools::etcdctl::EtcdctlCommand;
 use super::tools::kubectl::KubectlCommand;
 use super::tools::{NodeAction, RunbookCommandKind};
-use crate::base::Span;
 use crate::world::messages::Command;
 use crate::world::spec::NodeEdit;
-
-/// How long kubectl takes to get the answer to a change and exit. An estimate, chosen so that the next command sees the
-/// first new pod, as it does on a real control plane.
-const EXIT_TIME: Span = Span::millis(200);
 
 /// What a command prints.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -135,7 +130,7 @@ pub(super) fn commit(step: &RunbookStep, at: usize, context: &mut CommandContext
     if step.needs_preparing() {
         admit(prepared, context)?;
         if !prepared.written.is_empty() {
-            context.state.busy_until = context.turn.now() + EXIT_TIME;
+            context.state.finish_change(context.turn.now());
         }
     }
     if prepared.has_effect {

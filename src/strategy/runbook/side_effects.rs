@@ -6,9 +6,13 @@ use std::sync::Arc;
 use super::cluster::NodeNameIndex;
 use super::context::CommandError;
 use super::objects::Objects;
-use crate::base::{Time, Version};
+use crate::base::{Span, Time, Version};
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::ControlPlaneProcess;
+
+/// How long kubectl takes to get the answer to a change and exit. An estimate, chosen so that the next command sees the
+/// new pods, as it does on a real control plane.
+const EXIT_TIME: Span = Span::millis(200);
 
 /// State outside the simulated cluster that earlier runbook commands have changed, such as installed packages and saved
 /// snapshots. Commands are identified by their index in the runbook's log.
@@ -41,6 +45,18 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) effects: usize,
     /// No command starts before this time, because kubectl is still finishing a change.
     pub(super) busy_until: Time,
+}
+
+impl RunbookCommandSideEffects {
+    /// Delays the next command until kubectl has exited.
+    pub(super) fn finish_change(&mut self, now: Time) {
+        self.busy_until = now + EXIT_TIME;
+    }
+
+    pub(super) fn record(&mut self, command: WorkloadCommand) {
+        self.workload_commands.push(command);
+        self.finish_change(command.at);
+    }
 }
 
 /// A `kubectl scale` or `kubectl rollout restart` that has succeeded.

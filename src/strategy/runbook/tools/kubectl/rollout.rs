@@ -72,7 +72,7 @@ impl RunningCommand for RunningRolloutRestart {
             if let Err(error) = context.turn.answer(order)? {
                 return Some(Err(CommandError::from_api_error(error)));
             }
-            context.state.workload_commands.push(WorkloadCommand { app, at: context.turn.now(), replicas: None });
+            context.state.record(WorkloadCommand { app, at: context.turn.now(), replicas: None });
             context.print(format!("{} restarted", self.resource.qualified_name(&context.workload_name(app))));
             self.request_id = None;
             self.apps.pop_front();

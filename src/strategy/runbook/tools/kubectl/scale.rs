@@ -117,11 +117,7 @@ impl RunningCommand for RunningScale {
             if let Err(error) = context.turn.answer(order)? {
                 return Some(Err(CommandError::from_api_error(error)));
             }
-            context.state.workload_commands.push(WorkloadCommand {
-                app,
-                at: context.turn.now(),
-                replicas: Some(self.replicas),
-            });
+            context.state.record(WorkloadCommand { app, at: context.turn.now(), replicas: Some(self.replicas) });
             context.print(format!("{} scaled", self.resource.qualified_name(&context.workload_name(app))));
             self.request_id = None;
             self.apps.pop_front();
