@@ -2,6 +2,8 @@
 //!
 //! Source: plugins under `pkg/scheduler/framework/plugins`.
 
+use std::borrow::Cow;
+
 use super::cache::SchedulerCache;
 use super::cached_node::{CachedNode, NodeInfos, failed_node_filter, insufficient_resource};
 use super::unschedulable::{Filter, Unschedulable};
@@ -22,6 +24,12 @@ pub(super) struct CacheSnapshot<'a> {
     pub(super) store: &'a Store,
     /// The pod that is being placed.
     pub(super) pod: PodId,
+}
+
+impl<'a> CacheSnapshot<'a> {
+    pub(super) fn pod_rules(self, spec: &Spec) -> Cow<'a, PodSchedulingRules> {
+        self.store.layout().pod_rules(spec, self.store.pods().template(self.pod))
+    }
 }
 
 impl ClusterView for CacheSnapshot<'_> {
@@ -61,13 +69,10 @@ pub(super) struct PodSchedulingFilters<'a> {
 }
 
 impl<'a> PodSchedulingFilters<'a> {
-    pub(super) fn new(
-        app: AppId,
-        volume: VolumeAffinity,
-        rules: &'a PodSchedulingRules,
-        snapshot: CacheSnapshot<'a>,
-        ctx: &Ctx<'a>,
-    ) -> Self {
+    /// `rules` are those of [`CacheSnapshot::pod_rules`].
+    pub(super) fn new(rules: &'a PodSchedulingRules, snapshot: CacheSnapshot<'a>, ctx: &Ctx<'a>) -> Self {
+        let app = ctx.store.pods().template(snapshot.pod);
+        let volume = VolumeAffinity::for_pod(snapshot.pod, ctx);
         let (spec, layout) = (ctx.spec, ctx.store.layout());
         let pod_filter = SchedulingRuleFilter::new(spec, layout, app, rules, snapshot);
         PodSchedulingFilters { app, spec, layout, snapshot, pod_filter, volume }
@@ -127,9 +132,8 @@ impl<'a> PodSchedulingFilters<'a> {
 
 /// Whether the node passes every filter for the pod that is being placed.
 pub(super) fn fits_node(node: NodeId, snapshot: CacheSnapshot<'_>, ctx: &Ctx<'_>) -> bool {
-    let app = ctx.store.pods().template(snapshot.pod);
-    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-    let filters = PodSchedulingFilters::new(app, VolumeAffinity::for_pod(snapshot.pod, ctx), &rules, snapshot, ctx);
+    let rules = snapshot.pod_rules(ctx.spec);
+    let filters = PodSchedulingFilters::new(&rules, snapshot, ctx);
     snapshot.cache.nodes[node.index()].exists && filters.rejecting_filter(node).is_none()
 }
 
@@ -141,8 +145,8 @@ pub(super) fn drained_node_for(pod: PodId, snapshot: CacheSnapshot<'_>, ctx: &Ct
     if !ctx.store.layout().returns_to_drained_node(app) || ctx.spec.apps[app].is_daemon() {
         return None;
     }
-    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-    let filters = PodSchedulingFilters::new(app, VolumeAffinity::for_pod(pod, ctx), &rules, snapshot, ctx);
+    let rules = snapshot.pod_rules(ctx.spec);
+    let filters = PodSchedulingFilters::new(&rules, snapshot, ctx);
     let is_drained = |node: &NodeId| {
         snapshot.cache.nodes.get(node.index()).is_some_and(|it| it.exists && it.cordoned && !it.tainted)
     };

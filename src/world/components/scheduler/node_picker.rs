@@ -11,7 +11,6 @@ use super::filters::{CacheSnapshot, PodSchedulingFilters};
 use super::pod_counts::WorkloadPodCounts;
 use super::search_order::{NodeBitmask, NodeSearchOrder};
 use super::unschedulable::Unschedulable;
-use super::volume_affinity::VolumeAffinity;
 use crate::base::Id;
 use crate::base::id_set::bit_position;
 use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
@@ -96,11 +95,11 @@ impl NodePicker {
         node_infos: &NodeInfos,
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
-        let (volume, name) = (VolumeAffinity::for_pod(pod, ctx), ctx.store.pods().name(pod));
+        let name = ctx.store.pods().name(pod);
         cache.refresh_scores(app, node_infos, ctx);
-        let rules = ctx.store.layout().pod_rules(ctx.spec, app);
         let snapshot = CacheSnapshot { cache, node_infos, store: ctx.store, pod };
-        let filters = PodSchedulingFilters::new(app, volume, &rules, snapshot, ctx);
+        let rules = snapshot.pod_rules(ctx.spec);
+        let filters = PodSchedulingFilters::new(&rules, snapshot, ctx);
         let (class, pod_counts) = (cache.node_scores_for_workload(app), cache.pod_counts(app));
         let (start, cache_suffices) =
             (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node_state());

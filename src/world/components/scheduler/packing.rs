@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use super::cache::SchedulerCache;
 use super::cached_node::NodeInfos;
 use super::filters::{CacheSnapshot, PodSchedulingFilters};
-use super::volume_affinity::VolumeAffinity;
 use crate::base::{Collect, DynSort};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::Ctx;
@@ -51,11 +50,10 @@ pub(super) fn relocate(
     ctx: &Ctx<'_>,
 ) {
     let app = ctx.store.pods().app(*pod);
-    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
     cache.remove_pod(*pod, app, ctx);
-    let volume = VolumeAffinity::for_pod(*pod, ctx);
     let snapshot = CacheSnapshot { cache, node_infos, store: ctx.store, pod: *pod };
-    let filters = PodSchedulingFilters::new(app, volume, &rules, snapshot, ctx);
+    let rules = snapshot.pod_rules(ctx.spec);
+    let filters = PodSchedulingFilters::new(&rules, snapshot, ctx);
     let mut better = targets.iter().take_while(|node| *node != home);
     *home = *better.find(|node| filters.rejecting_filter(**node).is_none()).unwrap_or(home);
     cache.assume_pod(*pod, app, *home, ctx);

@@ -8,7 +8,6 @@
 use super::cached_node::insufficient_resource;
 use super::filters::{CacheSnapshot, PodSchedulingFilters};
 use super::unschedulable::Filter;
-use super::volume_affinity::VolumeAffinity;
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::world::ids::{BudgetId, NodeId, PodId, SetId};
 use crate::world::messages::Ctx;
@@ -56,9 +55,8 @@ pub(super) fn pick_preemption_target(
     ctx: &Ctx<'_>,
 ) -> Option<PreemptionCandidate> {
     let pod = snapshot.pod;
-    let app = ctx.store.pods().template(pod);
-    let rules = ctx.store.layout().pod_rules(ctx.spec, app);
-    let filters = PodSchedulingFilters::new(app, VolumeAffinity::for_pod(pod, ctx), &rules, snapshot, ctx);
+    let rules = snapshot.pod_rules(ctx.spec);
+    let filters = PodSchedulingFilters::new(&rules, snapshot, ctx);
     let mut nodes = match ctx.store.daemon_node(pod, ctx.spec) {
         Some(node) => vec![node],
         None => snapshot.hosts().filter(|node| is_candidate(*node, &filters, snapshot, cursor, ctx)).collect_vec(),
