@@ -21,6 +21,8 @@ pub(crate) mod blockers;
 pub(crate) mod catalog;
 pub mod certificate;
 pub mod checks;
+#[cfg(feature = "cli")]
+pub(crate) mod clash;
 mod comparison;
 pub(crate) mod decision;
 mod diagnosis;

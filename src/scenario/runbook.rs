@@ -126,6 +126,12 @@ impl Scenario {
         self.runbook.as_ref().filter(|_| self.strategy.is_runbook_strategy())
     }
 
+    /// The name of the runbook in messages.
+    #[cfg(feature = "cli")]
+    pub(crate) fn runbook_file(&self) -> Option<&str> {
+        self.runbook().map(|_| self.strategy.values.text(RUNBOOK_FILE_SETTING_KEY))
+    }
+
     pub(in crate::scenario) fn build_runbook_executor(&self) -> Option<Box<dyn Actor>> {
         let runbook = Arc::clone(self.runbook()?);
         let names =

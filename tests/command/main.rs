@@ -11,6 +11,7 @@ mod bad_inputs;
 mod baseline;
 mod blockers;
 mod changes;
+mod clashes;
 mod cli;
 mod cluster_facts;
 mod compare;

@@ -10,6 +10,7 @@ use rollproof::prove::{ExecOptions, NoJournal};
 use rollproof::report::look::Detail;
 use rollproof::report::patch_text::{self, WrittenPatch};
 use rollproof::report::{advise_text, fixed_scenario};
+use rollproof::sim::Evidence;
 use serde::Serialize;
 
 use super::init;
@@ -61,21 +62,27 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     }
     let adviser = Adviser { scenario: &scenario, manifests, writes_patch: options.patch.is_some() };
     let Proposal { advice, patch } = adviser.best_proposal(advise_options, &mut exec_options)?;
-    let to_verify = manifests.filter(|it| options.patch.is_some() || it.imported.apps <= AUTO_TEST_WORKLOAD_LIMIT);
+    // Only the patched manifests show whether a runbook undoes the changes.
+    let must_verify = options.patch.is_some() || scenario.runbook().is_some();
+    let to_verify = manifests.filter(|it| must_verify || it.imported.apps <= AUTO_TEST_WORKLOAD_LIMIT);
+    let seeds = advice.after.seeds;
     let verify = |(patch, manifests)| {
-        patch::simulate_patched_manifests(patch, manifests, &options.input, advice.after.seeds, &mut exec_options)
+        patch::simulate_patched_manifests(patch, &scenario, manifests, &options.input, seeds, &mut exec_options)
     };
-    let mut verified = patch.as_ref().zip(to_verify).map(verify).transpose()?;
-    if let Some((verified, patch)) = verified.as_mut().zip(patch.as_ref()).filter(|_| options.faults > 0) {
+    let mut test = patch.as_ref().zip(to_verify).map(verify).transpose()?.unwrap_or_default();
+    if let Some((verified, patch)) = test.verdicts.as_mut().zip(patch.as_ref()).filter(|_| options.faults > 0) {
         verified.require_fault_tolerance(patch, &advice);
     }
     drop(progress);
     #[cfg(feature = "playground")]
-    if let Some((file, diff)) = options.edits.as_ref().zip(patch.as_ref().and_then(|patch| patch.diff())) {
+    if let Some((file, diff)) = options.edits.as_ref().zip(patch.as_ref().and_then(|patch| patch.diff()))
+        && test.clash.is_none()
+    {
         let edits = serde_json::json!({ "files": diff.files, "texts": diff.edited, "complete": diff.complete });
         init::create_file(file, &rollproof::report::json::render(&edits))?;
     }
-    let delivery = patch.as_ref().map(|patch| WrittenPatch::new(patch, verified.as_ref()));
+    let delivery =
+        patch.as_ref().map(|patch| WrittenPatch::new(patch, test.verdicts.as_ref()).with_clash(test.clash.as_ref()));
     report_advice(args, options, &source, advice, delivery, terminal)
 }
 
@@ -164,6 +171,9 @@ fn report_advice(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let scenario_text = options.apply.as_ref().map(|file| (file, fixed_toml(source, &advice)));
+    if let Some(WrittenPatch { clash: Some(_), verified: None, .. }) = &delivery {
+        advice.verdict = Evidence { violated: false, incomplete: true }.and(advice.verdict).simulated();
+    }
     let mut result = advice.clone();
     if let Some(WrittenPatch { patch, verified: Some(PatchVerdicts { patch_only, with_manual, .. }), .. }) = &delivery {
         let complete = with_manual.as_ref().or(patch.manual.is_empty().then_some(patch_only));
@@ -171,7 +181,7 @@ fn report_advice(
         let delivered = if options.patch.is_some() { Some(patch_only) } else { complete };
         delivered.into_iter().for_each(|trial| trial.correct(&mut result));
     }
-    let folder = options.patch.as_deref().zip(delivery.as_mut());
+    let folder = options.patch.as_deref().zip(delivery.as_mut().filter(|it| it.clash.is_none()));
     let written = folder.map_or(Ok(()), |(folder, it)| write_patch(folder, it, &advice, &options.input, terminal));
     // The scenario comes second, because it may be inside the patch folder.
     let written = written.and_then(|()| {

@@ -9,9 +9,11 @@ use rollproof::import::patch::Remarks;
 use rollproof::import::rendered_label;
 use rollproof::prove::ExecOptions;
 use rollproof::prove::advise::Advice;
+use rollproof::prove::clash::Clash;
 use rollproof::prove::patch::{Patch, PatchVerdicts};
 use rollproof::report::patch_text::PatchProcedure;
 use rollproof::scenario::Scenario;
+use rollproof::sim::outcome::Verdict;
 
 use crate::cli::args::ScenarioArgs;
 use crate::cli::exit::{Failure, search_error_to_failure};
@@ -47,13 +49,22 @@ pub(crate) fn patch_from_advice(
     Ok(patch)
 }
 
+#[derive(Default)]
+pub(crate) struct PatchTest {
+    /// `None` if the patched manifests were not simulated.
+    pub(crate) verdicts: Option<PatchVerdicts>,
+    /// Why the patch must not be written.
+    pub(crate) clash: Option<Clash>,
+}
+
 pub(crate) fn simulate_patched_manifests(
     patch: &Patch,
+    original: &Scenario,
     manifests: &ImportedManifests,
     scenario_args: &ScenarioArgs,
     seeds: u64,
     work: &mut ExecOptions<'_>,
-) -> Result<PatchVerdicts, Failure> {
+) -> Result<PatchTest, Failure> {
     let imported = patch.import(&manifests.options).map_err(|it| import_failure(&it))?;
     let mut scenario_args = scenario_args.clone();
     // Drop the `--set` overrides of keys that the manifest patch changes, because they would override the patched
@@ -67,10 +78,19 @@ pub(crate) fn simulate_patched_manifests(
     let files = patch.patched_input().clone().into();
     let reimported = ImportedManifests { imported, files, options: manifests.options.clone() };
     let source = ScenarioSource::Manifests(Box::new(reimported));
-    let patched = source.scenario(&scenario_args).map_err(|it| import_failure(&it))?;
+    let loaded = source.scenario(&scenario_args);
+    if let Err(Failure::InvalidScenario { problems, .. }) = &loaded
+        && let Some(clash) = Clash::of_refusal(original, problems)
+    {
+        return Ok(PatchTest { verdicts: None, clash: Some(clash) });
+    }
+    let patched = loaded.map_err(|it| import_failure(&it))?;
     let accepted_ids = patched.acceptable(&accepted_ids);
     let patched = patched.accepting(&accepted_ids).map_err(|it| import_failure(&it))?;
-    patch.verify(&patched, seeds, work).map_err(search_error_to_failure)
+    let verdicts = patch.verify(&patched, seeds, work).map_err(search_error_to_failure)?;
+    // A runbook may undo a change once it is no longer needed.
+    let clash = Clash::find(original, &patched).filter(|_| verdicts.patch_only.verdict != Verdict::Holds);
+    Ok(PatchTest { verdicts: Some(verdicts), clash })
 }
 
 /// Creates `folder` with all the files, or creates nothing if a write fails.

@@ -55,6 +55,9 @@ pub(crate) fn screen(
 
 /// What to do if no patch was written.
 fn next_step(advice: &Advice, patch: Option<&WrittenPatch<'_>>, applied: Option<&str>) -> String {
+    if let Some(clash) = patch.and_then(|patch| patch.clash) {
+        return format!("Make the changes by hand, both in the manifests and in what {} sets.", clash.location);
+    }
     let undecided = caveats::undecided_advice(&advice.caveats);
     let step = match (advice.verdict, patch, applied) {
         (Verdict::Undecided, ..) => undecided.unwrap_or("Resolve the problem named above, and run the command again."),

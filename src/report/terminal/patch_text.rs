@@ -11,6 +11,7 @@ use crate::base::words::abbreviated_list;
 use crate::config::escape::shell_quote;
 use crate::import::patch::diff::SourceDiff;
 use crate::import::patch::helm::HelmPatch;
+use crate::prove::clash::Clash;
 use crate::prove::patch::{Patch, PatchTrial, PatchVerdicts};
 use crate::report::figures::counted;
 use crate::report::layout::look::TerminalStyle;
@@ -46,6 +47,9 @@ pub struct WrittenPatch<'p> {
     helm: Option<&'p HelmPatch>,
     #[serde(skip_serializing_if = "Option::is_none")]
     diff: Option<&'p SourceDiff>,
+    /// The runbook command because of which the patch is withheld.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) clash: Option<&'p Clash>,
     /// Whether a folder was asked for, but there is no patch to write.
     #[serde(skip)]
     pub(crate) is_empty: bool,
@@ -78,8 +82,13 @@ impl<'p> WrittenPatch<'p> {
             apply: Vec::new(),
             helm: patch.helm(),
             diff: patch.diff(),
+            clash: None,
             is_empty: false,
         }
+    }
+
+    pub(crate) fn with_clash(self, clash: Option<&'p Clash>) -> WrittenPatch<'p> {
+        WrittenPatch { clash, ..self }
     }
 
     /// The diff and the command that applies it, if it was written. A Helm release takes precedence.
@@ -120,6 +129,9 @@ pub fn render(written_patch: &WrittenPatch<'_>, style: TerminalStyle) -> String 
 }
 
 pub(super) fn print_section(page: &mut Page, written: &WrittenPatch<'_>) {
+    if let Some(clash) = written.clash {
+        return page.heading("PATCH", &format!("none, because {clash}"));
+    }
     print_result(page, written);
     if page.is_full() {
         return print_details(page, written);

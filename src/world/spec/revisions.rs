@@ -63,16 +63,20 @@ impl SpecRevision {
         }
         ids
     }
-}
 
-impl Revisions {
-    /// Whether a command sets the workload's replicas, rollout, pod settings or PDB, whatever the input says.
+    /// Whether the command sets the workload's replicas, rollout, pod settings or PDB, whatever the input says.
     pub(crate) fn overrides(&self, app: AppId, spec: &Spec) -> bool {
-        let mut changes = self.steps.iter().flat_map(|step| &step.apps).filter(|change| change.app == app);
+        let mut changes = self.apps.iter().filter(|change| change.app == app);
         let has_template = |change: &AppRevision| change.template.is_some_and(|(_, template)| template != app);
         let was_selected = |name: &str| spec.budgets.iter().any(|old| old.name == name && old.apps.contains(&app));
         changes.any(|change| change.replicas.is_some() || change.rollout.is_some() || has_template(change))
-            || self.budgets().any(|budget| budget.apps.contains(&app) || was_selected(&budget.name))
+            || self.budgets.iter().any(|budget| budget.apps.contains(&app) || was_selected(&budget.name))
+    }
+}
+
+impl Revisions {
+    pub(crate) fn overrides(&self, app: AppId, spec: &Spec) -> bool {
+        self.steps.iter().any(|step| step.overrides(app, spec))
     }
 
     pub(crate) fn budgets(&self) -> impl Iterator<Item = &PdbSpec> {
