@@ -95,6 +95,8 @@ pub(crate) struct WorkloadImpact {
     pub(crate) pdb_violation: Option<ObservedEvent>,
     /// Whether that pod had waited while the drains of other nodes used up the PodDisruptionBudget.
     pub(crate) was_queued: bool,
+    /// Whether every violation of a PodDisruptionBudget was a preemption, and there was one.
+    pub(crate) was_preempted: bool,
     /// Whether the SIGKILL of a terminating pod has reset connections that carried requests.
     pub(crate) is_cut_by_sigkill: bool,
     longest_unready: Option<UnreadyPeriod>,
@@ -154,6 +156,7 @@ pub(crate) struct WorkloadImpactTracker {
     is_starting: IdVec<PodId, bool>,
     /// The pods that got SIGKILL while they were terminating.
     killed: BTreeSet<PodId>,
+    last_preempted: Option<PodId>,
     pdb_violations: u64,
 }
 
@@ -205,6 +208,7 @@ impl WorkloadImpactTracker {
             Fact::EvictionRefused { pod, .. } => {
                 self.refused_evictions.entry(pod).or_insert(*trace_event);
             }
+            Fact::PodPreempted { pod, .. } => self.last_preempted = Some(pod),
             Fact::Evicted { pod } => self.record_eviction(pod, trace_event.at, state.store),
             Fact::PodDeleting { pod } | Fact::PodGone { pod } => {
                 self.refused_evictions.remove(&pod);
@@ -342,6 +346,8 @@ impl WorkloadImpactTracker {
         if figures.budget.0 > self.pdb_violations {
             self.pdb_violations = figures.budget.0;
             let harm = self.workloads.entry(app).or_default();
+            let has_other_cause = harm.pdb_violation.is_some() && !harm.was_preempted;
+            harm.was_preempted = self.last_preempted == Some(pod) && !has_other_cause;
             if harm.pdb_violation.is_none() {
                 harm.pdb_violation = Some(*trace_event);
                 harm.was_queued = self.overtaken.get(&pod).is_some_and(|progress| progress.is_on_other_node);

@@ -110,6 +110,7 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
         unready: harm.longest_unready(now),
         pdb_violation: harm.pdb_violation,
         was_queued: harm.was_queued,
+        was_preempted: harm.was_preempted,
         is_cut_by_sigkill: harm.is_cut_by_sigkill,
         ..ObservedWorkloadProblems::default()
     }

@@ -540,7 +540,8 @@ fn a_pod_preempts_one_that_is_in_its_way() {
         dir.write("db.yaml", db_with_rule(rule) + "      priorityClassName: system-cluster-critical\n");
         let report = run_in(&dir, "k apply -f db.yaml\nk rollout status deploy/db\nk delete deploy db", THREE_NODES);
         assert_eq!(report["upgrade"]["commands"][1]["exit_code"], 0, "{rule}");
-        assert_eq!(report["findings"][0]["workload"], "web", "{rule}");
+        let finding = &report["findings"][0];
+        assert_eq!([&finding["workload"], &finding["cause"]], ["web", "preempted"], "{rule}");
     }
 }
 

@@ -38,6 +38,13 @@ rules! {
         source: "rollproof guide scenarios, \"Invariants\"",
         remedy: Fix::Workload(|index, app| index.bypassed_pdb_remedy(app)),
     }
+    Preempted "preempted" Violation {
+        explanation: "A pod of higher priority fits nowhere, so the scheduler deletes pods despite their \
+                      PodDisruptionBudget.",
+        fix: "add a node for that pod, or raise the priority of this workload",
+        source: "kubernetes pkg/scheduler/framework/preemption/preemption.go",
+        remedy: Fix::Workload(|index, app| index.preemption_remedy(app)),
+    }
     QueueForced "drain-queue-forced" Violation {
         explanation: "Parallel drains queue for one PodDisruptionBudget, and one deletes a pod before its turn.",
         fix: "upgrade fewer nodes at a time in the workload's node pool",

@@ -32,6 +32,7 @@ const CHAINS: [&[RootCause]; 5] = [
         RootCause::Recreate,
         RootCause::SharedVolume,
         RootCause::PdbBypassed,
+        RootCause::Preempted,
         RootCause::AllPodsOnOneNode,
         RootCause::NoPdb,
         RootCause::QuorumUnprotected,

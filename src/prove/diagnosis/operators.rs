@@ -58,6 +58,7 @@ pub(super) fn quorum_loss_cause(
     Some(match quorum_risk(index, application) {
         _ if has_one_copy => RootCause::QuorumTooSmall,
         Some(cause @ (RootCause::QuorumTooSmall | RootCause::QuorumUnprotected)) => cause,
+        Some(_) | None if evidence.was_preempted => RootCause::Preempted,
         Some(_) | None if evidence.pdb_violation.is_some() => RootCause::PdbBypassed,
         Some(_) | None if state.members_lagging > 0 && application.pdb != OperatorPdbPolicy::UntilInSync => {
             RootCause::ReadyBeforeInSync

@@ -154,8 +154,8 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProble
         let is_bypassed = evidence.pdb_violation.is_some() && (violates(laws::BUDGET) || is_pdb_violation_accepted);
         let is_exempt = || index.policy.exempt_blockers().any(|exempt| exempt == app);
         let is_scaled_down = evidence.revised.as_ref().is_some_and(|state| state.is_scaled_down);
-        let overridden =
-            (is_bypassed && !is_scaled_down && !is_exempt()).then(|| permanent_pdb_block_cause(index, app)).flatten();
+        let is_forced = is_bypassed && !is_scaled_down && !evidence.was_preempted;
+        let overridden = (is_forced && !is_exempt()).then(|| permanent_pdb_block_cause(index, app)).flatten();
         explained.extend(blocker.map(|_| laws::COMPLETION).into_iter().chain(is_bypassed.then_some(laws::BUDGET)));
         let traffic = traffic_problem(index, outcome, app, evidence, &violates);
         let unaccepted = traffic.as_ref().filter(|problem| !problem.accepted);
@@ -235,6 +235,9 @@ fn is_scaled_to_zero(evidence: &ObservedWorkloadProblems) -> bool {
 fn bypass_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> RootCause {
     if is_scaled_to_zero(evidence) {
         return RootCause::ScaledToZero;
+    }
+    if evidence.was_preempted {
+        return RootCause::Preempted;
     }
     rollout_cause(index, app, evidence, evidence.pdb_violation).unwrap_or(RootCause::PdbBypassed)
 }
@@ -536,6 +539,7 @@ fn no_endpoints_cause(index: &ScenarioIndex<'_>, app: AppId, evidence: &Observed
         () if spec.is_daemon() => RootCause::DaemonSetPod,
         () if recreates && spec.restart_at.is_some() && evidence.revised.is_none() => RootCause::Recreate,
         () if index.shares_volume(app) => RootCause::SharedVolume,
+        () if evidence.was_preempted => RootCause::Preempted,
         () if evidence.pdb_violation.is_some() => RootCause::PdbBypassed,
         () if spec.spread == Spread::Together => RootCause::AllPodsOnOneNode,
         () if !index.pdb_protects_a_pod(app) && was_deleted => RootCause::NoPdb,

@@ -105,7 +105,7 @@ fn problem_explaining_flaw(
         HarmMetric::Invariant if example.invariant == laws::APP_QUORUM => Some(RootCause::NoSpareAppMember),
         HarmMetric::Invariant => None,
         _ if kubelets_lost_api => Some(RootCause::KubeletsOnFailedApiServer),
-        _ if has(&[RootCause::SingleReplica, RootCause::PdbBypassed]) => None,
+        _ if has(&[RootCause::SingleReplica, RootCause::PdbBypassed, RootCause::Preempted]) => None,
         _ if flaw.control_plane && has(&[RootCause::NoPreStop, RootCause::ShortPreStop, RootCause::ShortLameduck]) => {
             Some(RootCause::SlowEndpointUpdate)
         }

@@ -214,6 +214,13 @@ impl ScenarioIndex<'_> {
             .with_alternative(self.grow_node_pool_change(Some(app)))
     }
 
+    pub(super) fn preemption_remedy(&self, app: AppId) -> Remedy {
+        Remedy::default()
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::Surge))
+            .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::OneWorkerAtATime))
+            .with_alternative(self.grow_node_pool_change(Some(app)))
+    }
+
     pub(super) fn undrained_node_remedy(&self) -> Remedy {
         if let Some(fix) = self.fix_for_skipped_pods() {
             return Remedy::with_only_manual_steps(fix);

@@ -35,6 +35,8 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) pdb_violation: Option<ObservedEvent>,
     /// Whether that pod had waited while the drains of other nodes used up the PodDisruptionBudget.
     pub(crate) was_queued: bool,
+    /// Whether every violation of a PodDisruptionBudget was a preemption, and there was one.
+    pub(crate) was_preempted: bool,
     /// Whether the SIGKILL of a terminating pod has reset connections that carried requests.
     pub(crate) is_cut_by_sigkill: bool,
     pub(crate) kills: Option<Kills>,
