@@ -11,6 +11,7 @@ use crate::base::Collect;
 use crate::config::DiagnosticRecord;
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
+use crate::world::spec::WorkloadPart;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Clash {
@@ -31,11 +32,11 @@ impl Clash {
     /// The first command that fails or overrides a workload only with the patch.
     pub(crate) fn find(original: &Scenario, patched: &Scenario) -> Option<Clash> {
         let steps = patched.runbook()?.steps.iter().filter(|step| step.is_prepared());
-        let apps = left_alone(original, patched);
+        let parts = [WorkloadPart::Pods, WorkloadPart::Pdb].map(|part| left_alone(original, patched, part)).concat();
         for (index, (step, revision)) in steps.zip(&patched.ext.revisions.steps).enumerate() {
             let kind = if fails(patched, index) && !fails(original, index) {
                 Kind::Fails
-            } else if apps.iter().any(|app| revision.overrides(*app, &patched.spec)) {
+            } else if parts.iter().any(|&(app, part)| revision.overrides(app, part, &patched.spec)) {
                 Kind::Undoes
             } else {
                 continue;
@@ -72,10 +73,9 @@ fn fails(scenario: &Scenario, step: usize) -> bool {
     scenario.prepared.steps.get(step).is_some_and(|step| step.reply.error.is_some())
 }
 
-/// The workloads of `patched` that the runbook does not override in `original`.
-fn left_alone(original: &Scenario, patched: &Scenario) -> Vec<AppId> {
-    let untouched =
-        original.spec.apps.entries().filter(|(id, _)| !original.ext.revisions.overrides(*id, &original.spec));
-    let names = untouched.map(|(_, app)| &app.name).collect_set();
-    patched.spec.apps.entries().filter(|(_, app)| names.contains(&&app.name)).map(|(id, _)| id).collect_vec()
+/// The workloads of `patched` whose `part` the runbook does not override in `original`.
+fn left_alone(original: &Scenario, patched: &Scenario, part: WorkloadPart) -> Vec<(AppId, WorkloadPart)> {
+    let is_set = |app| original.ext.revisions.overrides(app, part, &original.spec);
+    let names = original.spec.apps.entries().filter(|(id, _)| !is_set(*id)).map(|(_, app)| &app.name).collect_set();
+    patched.spec.apps.entries().filter(|(_, app)| names.contains(&&app.name)).map(|(id, _)| (id, part)).collect_vec()
 }

@@ -69,3 +69,15 @@ fn replicas_that_the_runbook_sets_are_not_advised() {
     let advice = dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 3 -o json")).json();
     assert_eq!(advice["fixes"][0]["paths"], json!(["app.web.pdb"]));
 }
+
+#[test]
+fn a_hook_is_patched_although_the_runbook_relaxes_the_pdb() {
+    let dir = cluster();
+    dir.write("web.yaml", hookless());
+    dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable: 1", "minAvailable: 2"));
+    let [relax, restore] = [1, 2].map(|count| patch("pdb/web", &json!({ "minAvailable": count })));
+    dir.write("change.sh", format!("{relax}{DRAIN}{restore}"));
+    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(0);
+    let diff = dir.read("fixes/fixes.diff");
+    assert!(diff.contains("preStop") && !diff.contains("rest.yaml"), "{diff}");
+}

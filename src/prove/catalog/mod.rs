@@ -28,6 +28,7 @@ use crate::sim::outcome::{Reason, StopCauses};
 use crate::world::behaviour::preflight::{PreflightRule, Trigger};
 use crate::world::ids::AppId;
 use crate::world::spec::ReplicatedApp;
+use crate::world::spec::WorkloadPart;
 pub(super) use limits::cause_of_breach;
 use rule::{Fix, Help, Hit, Signal};
 
@@ -169,10 +170,15 @@ impl Rule {
 impl ScenarioIndex<'_> {
     /// The remedy for all causes of one problem, given with the main cause first. `app` is `None` for the cluster.
     pub(super) fn remedy_for_causes(&self, app: Option<AppId>, causes: &[RootCause]) -> Remedy {
-        let mut remedies = causes.iter().map(|cause| cause.rule().remedy(self, app));
+        // A patch of what the runbook sets would be undone by it, or clash with it.
+        let is_set =
+            |part| app.is_some_and(|app| self.scenario.ext.revisions.overrides(app, part, &self.scenario.spec));
+        let sets_pdb = is_set(WorkloadPart::Pdb);
+        let remedies = causes.iter().map(|cause| cause.rule().remedy(self, app));
+        let mut remedies = remedies.map(|remedy| if sets_pdb { remedy.without_pdb() } else { remedy });
         let main = remedies.next().unwrap_or_default();
-        // A patch of the input would be undone by the runbook, or clash with it.
-        if app.is_some_and(|app| self.scenario.ext.revisions.overrides(app, &self.scenario.spec)) {
+        let may_need_pdb = causes.first().is_some_and(|cause| cause.rule().severity != Some(Severity::Errors));
+        if is_set(WorkloadPart::Pods) || sets_pdb && may_need_pdb {
             return Remedy::with_only_manual_steps(main.words);
         }
         if app.zip(causes.first()).is_some_and(|(app, cause)| (cause.rule().inherent)(self, app)) {

@@ -26,6 +26,10 @@ pub(crate) struct SettingChange {
 }
 
 impl SettingChange {
+    pub(super) fn is_of_pdb(&self) -> bool {
+        [PDB_SETTING, STANDALONE_PDB_SETTING, JOB_PDB_SETTING].contains(&self.setting)
+    }
+
     /// The key, if it is a setting of the upgrade tool in `[strategy]` or in a node pool.
     pub(crate) fn tool_key(&self) -> Option<&'static str> {
         let is_pools = self.table.starts_with("node_pool.") && self.table.ends_with(".strategy");

@@ -93,6 +93,15 @@ impl Remedy {
         Remedy { words: words.into(), ..self }
     }
 
+    pub(super) fn without_pdb(mut self) -> Remedy {
+        self.best_practices.retain(|change| !change.is_of_pdb());
+        self.alternatives.retain(|changes| !changes.iter().any(SettingChange::is_of_pdb));
+        if self.derived.iter().any(SettingChange::is_of_pdb) {
+            self.derived.clear();
+        }
+        self
+    }
+
     /// Adds the remedy for another cause of the same problem.
     pub(super) fn merge(mut self, more: Remedy) -> Remedy {
         if self.derived.is_empty() || more.derived.is_empty() {

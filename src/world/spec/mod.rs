@@ -40,7 +40,7 @@ pub(crate) use pace::*;
 pub(crate) use plane::*;
 pub(crate) use pod_rules::*;
 pub use probe::*;
-pub(crate) use revisions::{AppRevision, Revisions, SpecRevision};
+pub(crate) use revisions::{AppRevision, Revisions, SpecRevision, WorkloadPart};
 pub(crate) use role::WorkloadRole;
 pub(crate) use subnet::Subnet;
 pub use traffic::*;

@@ -39,6 +39,13 @@ pub(crate) struct AppRevision {
     pub(crate) is_selected: Option<bool>,
 }
 
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum WorkloadPart {
+    /// The replicas, the rollout and the pod settings.
+    Pods,
+    Pdb,
+}
+
 impl SpecRevision {
     /// Writes the PDBs and rollout settings to `spec`, and returns the IDs of those PDBs.
     pub(crate) fn apply_to(&self, spec: &mut Spec) -> Vec<BudgetId> {
@@ -64,19 +71,29 @@ impl SpecRevision {
         ids
     }
 
-    /// Whether the command sets the workload's replicas, rollout, pod settings or PDB, whatever the input says.
-    pub(crate) fn overrides(&self, app: AppId, spec: &Spec) -> bool {
-        let mut changes = self.apps.iter().filter(|change| change.app == app);
-        let has_template = |change: &AppRevision| change.template.is_some_and(|(_, template)| template != app);
-        let was_selected = |name: &str| spec.budgets.iter().any(|old| old.name == name && old.apps.contains(&app));
-        changes.any(|change| change.replicas.is_some() || change.rollout.is_some() || has_template(change))
-            || self.budgets.iter().any(|budget| budget.apps.contains(&app) || was_selected(&budget.name))
+    /// Whether the command sets this part of the workload, whatever the input says.
+    pub(crate) fn overrides(&self, app: AppId, part: WorkloadPart, spec: &Spec) -> bool {
+        match part {
+            WorkloadPart::Pods => self.apps.iter().any(|change| change.app == app && change.sets_pods()),
+            WorkloadPart::Pdb => {
+                let was_selected =
+                    |name: &str| spec.budgets.iter().any(|old| old.name == name && old.apps.contains(&app));
+                self.budgets.iter().any(|budget| budget.apps.contains(&app) || was_selected(&budget.name))
+            }
+        }
+    }
+}
+
+impl AppRevision {
+    fn sets_pods(&self) -> bool {
+        let has_template = self.template.is_some_and(|(_, template)| template != self.app);
+        self.replicas.is_some() || self.rollout.is_some() || has_template
     }
 }
 
 impl Revisions {
-    pub(crate) fn overrides(&self, app: AppId, spec: &Spec) -> bool {
-        self.steps.iter().any(|step| step.overrides(app, spec))
+    pub(crate) fn overrides(&self, app: AppId, part: WorkloadPart, spec: &Spec) -> bool {
+        self.steps.iter().any(|step| step.overrides(app, part, spec))
     }
 
     pub(crate) fn budgets(&self) -> impl Iterator<Item = &PdbSpec> {
