@@ -17,10 +17,12 @@ use crate::scenario::load::{ScenarioSources, build_validated};
 use crate::scenario::read_tables::ParsedScenarioTables;
 use crate::scenario::{Extensions, Scenario, ScenarioError};
 use crate::strategy::Actor;
+use crate::strategy::runbook::edit::{Action, Target};
 use crate::strategy::runbook::{
     FaultCommand, RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_FILE_SETTING_KEY, RUNBOOK_STRATEGY, Runbook, RunbookRun,
     UsageError, WorkloadName, without_unused_values,
 };
+use crate::world::ids::AppId;
 
 #[derive(Clone, Debug)]
 pub(crate) struct RunbookFile {
@@ -124,6 +126,25 @@ impl Scenario {
     /// The scenario's runbook, if that is its strategy.
     pub(crate) fn runbook(&self) -> Option<&Arc<Runbook>> {
         self.runbook.as_ref().filter(|_| self.strategy.is_runbook_strategy())
+    }
+
+    /// The `scale` and `rollout restart` commands that may select the workload.
+    pub(crate) fn actions_on(&self, app: AppId) -> impl Iterator<Item = Action> {
+        let name = &self.workload_object_name(app).name;
+        let may_select =
+            move |target: &Target| target.names.is_empty() || target.names.iter().any(|(_, it)| it == name);
+        let steps = self.runbook().into_iter().flat_map(|runbook| &runbook.steps);
+        let edits = steps.filter_map(|step| step.action.as_edit());
+        edits.filter(move |edit| may_select(&edit.target)).map(|edit| edit.action)
+    }
+
+    /// A lower bound for the replica counts that the workload has during the runbook.
+    pub(super) fn fewest_replicas(&self, app: AppId) -> u32 {
+        let scaled =
+            self.actions_on(app).filter_map(|it| if let Action::Scale(count) = it { Some(count) } else { None });
+        let changes = self.ext.revisions.steps.iter().flat_map(|step| &step.apps).filter(|change| change.app == app);
+        let revised = changes.filter_map(|change| if change.exists == Some(false) { Some(0) } else { change.replicas });
+        scaled.chain(revised).fold(self.spec.apps[app].replicas, u32::min)
     }
 
     /// The name of the runbook in messages.

@@ -16,7 +16,7 @@ use crate::engine::Dist;
 use crate::observe::own::Invariant;
 use crate::scenario::settings::key::{Shape, keys, names, optional};
 use crate::world::ids::AppId;
-use crate::world::spec::{NodeOrder, OperatorPdbPolicy, SLOW_START_UP, slowest};
+use crate::world::spec::{NodeOrder, OperatorPdbPolicy, PdbRule, PdbSpec, SLOW_START_UP, slowest};
 
 pub(crate) const SLOW_START_KEY: &str = SLOW_START.name;
 /// The value of `cluster.slow_start` for [`SlowStart::Search`].
@@ -405,10 +405,18 @@ impl Scenario {
     fn start_sensitive(&self) -> Vec<AppId> {
         let (spec, watch) = (&self.spec, self.watch());
         let loose = spec.budgets.iter().filter(|budget| self.evictions_allowed(budget) > 1);
+        let scaled = loose.clone().filter(|budget| self.allows_all_once_scaled(budget));
         let watched = loose.flat_map(|budget| budget.apps.iter().copied()).filter(|app| watch.contains(*app));
         let revised = spec.budgets.iter().filter(|old| self.ext.revisions.budgets().any(|new| new.name == old.name));
-        let watched = watched.chain(revised.flat_map(|budget| budget.apps.iter().copied()));
+        let watched = watched.chain(revised.chain(scaled).flat_map(|budget| budget.apps.iter().copied()));
         watched.chain(self.unprotected()).collect_set().into_iter().collect_vec()
+    }
+
+    /// Whether the runbook leaves no more pods than the PDB lets drains evict.
+    fn allows_all_once_scaled(&self, budget: &PdbSpec) -> bool {
+        let PdbRule::MaxUnavailable(most) = budget.rule else { return false };
+        let fewest = budget.apps.iter().map(|app| self.fewest_replicas(*app)).sum();
+        self.runbook().is_some() && most.of_rounding_up(fewest) >= fewest
     }
 
     fn assumed_start_ups(&self) -> VecSet<AppId> {

@@ -566,3 +566,18 @@ fn an_affinity_to_a_later_deployment_does_not_bind_old_pods() {
     let runbook = patch_pod(&json!({ "affinity": affinity })) + "sleep 60\nk apply -f db.yaml";
     assert_eq!(run_in(&dir, &runbook, "--seed 1")["requests"]["lost"], 0);
 }
+
+#[test]
+fn pods_may_start_slowly_once_their_pdb_allows_all_that_are_left() {
+    let dir = cluster();
+    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 3"));
+    dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable: 1", "maxUnavailable: 2"));
+    let drain = DRAIN.replace("done", "sleep 10; done");
+    for (count, verdict) in [(2, "refuted"), (3, "holds")] {
+        let scale = format!("k scale deploy/web --replicas={count}\n");
+        for change in [scale, patch("deploy/web", &json!({ "replicas": count }))] {
+            let report = run_in(&dir, &format!("{change}sleep 30\n{drain}"), "--seeds 20");
+            assert_eq!(report["verdict"], verdict, "{change}");
+        }
+    }
+}

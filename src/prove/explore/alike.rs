@@ -271,7 +271,7 @@ impl FaultInjectionDeduplicator {
 }
 
 /// Numbers the workloads so that one can stand for all with its number: they react alike to a fault, and the same harm
-/// to them counts.
+/// to them counts. One that a runbook scales or restarts stands only for itself.
 pub(in crate::prove) fn classes(scenario: &Scenario) -> IdVec<AppId, u32> {
     let policy = Policy::of(scenario);
     let by_settings = workload_classes(&scenario.spec, &scenario.ext);
@@ -279,7 +279,8 @@ pub(in crate::prove) fn classes(scenario: &Scenario) -> IdVec<AppId, u32> {
     let mut known = BTreeMap::new();
     let class = |(app, settings): (AppId, &u32)| {
         let exempt = [Severity::Outage, Severity::Errors, Severity::Violation].map(|it| policy.exempts(app, it));
-        intern(&mut known, (*settings, exempt, scenario.time_at_risk_limits().get(&app), allowances.get(&app)))
+        let own = scenario.actions_on(app).next().map(|_| app);
+        intern(&mut known, (*settings, exempt, own, scenario.time_at_risk_limits().get(&app), allowances.get(&app)))
     };
     by_settings.entries().map(class).collect()
 }
@@ -348,3 +349,21 @@ fn intern<T: Ord>(known: &mut BTreeMap<T, u32>, item: T) -> u32 {
 
 // Names from earlier releases.
 pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Part};
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_workload_that_a_runbook_scales_or_restarts_has_its_own_class() {
+        for command in ["scale deploy/b --replicas=2", "rollout restart deploy/b"] {
+            let text = format!(
+                "schema = 1\napp = {{ a.replicas = 4, b.replicas = 4, c.replicas = 4 }}\n\
+                 [strategy]\nname = 'runbook'\ncommands = 'kubectl {command}'\n\
+                 [cluster]\nversion = {{ from = '1.34.2', to = '1.34.2' }}\n[[node_pool]]\nname = 'workers'\ncount = 4\n"
+            );
+            let scenario = Scenario::from_toml(&text).unwrap_or_else(|refused| panic!("{refused}"));
+            assert_eq!(classes(&scenario).iter().copied().collect_vec(), [0, 1, 0], "{command}");
+        }
+    }
+}
