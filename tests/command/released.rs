@@ -68,6 +68,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("late-deadline.json", 40, "no-pre-stop-repaired holds"),
         ("stranded-pods.json", 41, "no-pre-stop-repaired holds"),
         ("old-pod-rules.json", 42, "no-pre-stop-repaired holds"),
+        ("unseen-pods.json", 43, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)
