@@ -79,8 +79,8 @@ fn pod_crashes() -> ProveOptions {
 
 #[test]
 fn an_accepted_workload_does_not_stand_in_for_one_that_is_not() {
-    let yaml = equal_pairs(scaled(20, 40));
-    let proof = scenario(&yaml, "eks-managed", &[], &["outage:dev/*"]).prove(&pod_crashes()).expect("a proof");
+    let proof =
+        scenario(&equal_pairs(40), "eks-managed", &[], &["outage:dev/*"]).prove(&pod_crashes()).expect("a proof");
     assert_eq!(proof.workload("shop/pay").expect("a workload").findings, ["total-outage/pay"]);
 }
 
