@@ -33,9 +33,9 @@ fn a_patch_that_a_release_undoes_is_not_written() {
         [("Deployment", "undoes", "refuted"), ("StatefulSet", "not-simulated", "undecided")]
     {
         let dir = cluster();
-        for file in ["web.yaml", "release.yaml"] {
-            dir.write(file, hookless().replace("Deployment", workload));
-        }
+        let manifest = hookless().replace("Deployment", workload);
+        dir.write("web.yaml", &manifest);
+        dir.write("release.yaml", format!("{manifest}# The next release.\n"));
         assert_withheld(&dir, "k apply -f release.yaml", kind, verdict);
     }
 }
