@@ -27,8 +27,7 @@ use crate::scenario::Severity;
 use crate::sim::outcome::{Reason, StopCauses};
 use crate::world::behaviour::preflight::{PreflightRule, Trigger};
 use crate::world::ids::AppId;
-use crate::world::spec::ReplicatedApp;
-use crate::world::spec::WorkloadPart;
+use crate::world::spec::{ReplicatedApp, WorkloadPart};
 pub(super) use limits::cause_of_breach;
 use rule::{Fix, Help, Hit, Signal};
 

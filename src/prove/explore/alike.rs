@@ -354,16 +354,27 @@ pub use self::{InjectionCoverage as Reach, SearchOptions as Manner, Shard as Par
 mod tests {
     use super::*;
 
+    /// The classes of the equal workloads `a`, `b` and `c`.
+    fn classes_with(command: &str, accepted: &[String]) -> Vec<u32> {
+        let text = format!(
+            "schema = 1\napp = {{ a.replicas = 4, b.replicas = 4, c.replicas = 4 }}\n\
+             [strategy]\nname = 'runbook'\ncommands = 'kubectl {command}'\n\
+             [cluster]\nversion = {{ from = '1.34.2', to = '1.34.2' }}\n[[node_pool]]\nname = 'workers'\ncount = 4\n"
+        );
+        let scenario = Scenario::from_toml(&text).unwrap().accepting(accepted).unwrap();
+        classes(&scenario).iter().copied().collect_vec()
+    }
+
     #[test]
     fn a_workload_that_a_runbook_scales_or_restarts_has_its_own_class() {
         for command in ["scale deploy/b --replicas=2", "rollout restart deploy/b"] {
-            let text = format!(
-                "schema = 1\napp = {{ a.replicas = 4, b.replicas = 4, c.replicas = 4 }}\n\
-                 [strategy]\nname = 'runbook'\ncommands = 'kubectl {command}'\n\
-                 [cluster]\nversion = {{ from = '1.34.2', to = '1.34.2' }}\n[[node_pool]]\nname = 'workers'\ncount = 4\n"
-            );
-            let scenario = Scenario::from_toml(&text).unwrap_or_else(|refused| panic!("{refused}"));
-            assert_eq!(classes(&scenario).iter().copied().collect_vec(), [0, 1, 0], "{command}");
+            assert_eq!(classes_with(command, &[]), [0, 1, 0], "{command}");
         }
+    }
+
+    #[test]
+    fn an_accepted_workload_has_its_own_class() {
+        assert_eq!(classes_with("get nodes", &[]), [0, 0, 0]);
+        assert_eq!(classes_with("get nodes", &["outage:b".to_owned()]), [0, 1, 0]);
     }
 }
