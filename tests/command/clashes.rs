@@ -33,9 +33,9 @@ fn a_patch_that_a_release_undoes_is_not_written() {
         [("Deployment", "undoes", "refuted"), ("StatefulSet", "not-simulated", "undecided")]
     {
         let dir = cluster();
-        let manifest = hookless().replace("Deployment", workload);
-        dir.write("web.yaml", &manifest);
-        dir.write("release.yaml", format!("{manifest}# The next release.\n"));
+        for file in ["web.yaml", "release.yaml"] {
+            dir.write(file, hookless().replace("Deployment", workload));
+        }
         assert_withheld(&dir, "k apply -f release.yaml", kind, verdict);
     }
 }
@@ -80,4 +80,13 @@ fn a_hook_is_patched_although_the_runbook_relaxes_the_pdb() {
     dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(0);
     let diff = dir.read("fixes/fixes.diff");
     assert!(diff.contains("preStop") && !diff.contains("rest.yaml"), "{diff}");
+}
+
+#[test]
+fn a_runbook_may_apply_the_patched_file_of_a_stateful_set() {
+    let dir = cluster();
+    dir.write("web.yaml", hookless().replace("Deployment", "StatefulSet"));
+    dir.write("change.sh", format!("k apply -f web.yaml\n{DRAIN}"));
+    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(0);
+    assert!(dir.read("fixes/fixes.diff").contains("preStop"));
 }

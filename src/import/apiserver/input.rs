@@ -44,7 +44,9 @@ impl Background {
             }
             if !object.is_exported_from_cluster() {
                 let mut hashes = vec![digest(from_yaml(object.yaml))];
-                hashes.extend(files.digests.get(&object.yaml.file_index));
+                if !files.edited.contains(&key_of(object)) {
+                    hashes.extend(files.digests.get(&object.yaml.file_index));
+                }
                 digests.insert(key_of(object), hashes);
             } else if !is_derived {
                 digests.insert(key_of(object), Vec::new());
@@ -98,7 +100,7 @@ fn is_writable(object: &Object<'_>) -> bool {
     stored_kind(object.api_version, object.kind_name).is_some_and(|kind| kind.is_writable)
 }
 
-fn key_of(object: &Object<'_>) -> ObjectKey {
+pub(in crate::import) fn key_of(object: &Object<'_>) -> ObjectKey {
     let namespace = if object.kind == Kind::Namespace { "" } else { object.namespace };
     ObjectKey::new(object.kind_name, namespace, object.name)
 }
@@ -154,13 +156,14 @@ pub(crate) fn objects_of(files: &InputFiles, options: &Options) -> (Vec<Json>, B
     (stored.collect_vec(), Background::new(files, &objects))
 }
 
-/// For each file of a patched input, the manifests that kubectl can change.
+/// For each file of a patched input, the manifests that the patch has changed or that kubectl can change.
 pub(crate) fn patched_files(files: &InputFiles) -> BTreeMap<String, String> {
     let mut texts = BTreeMap::<_, String>::new();
-    if !files.is_patched {
+    if files.edited.is_empty() {
         return texts;
     }
-    for object in FlattenedObjects::from_documents(&files.documents).objects.iter().filter(|it| is_writable(it)) {
+    let objects = FlattenedObjects::from_documents(&files.documents).objects;
+    for object in objects.iter().filter(|it| is_writable(it) || files.edited.contains(&key_of(it))) {
         let text = texts.entry(files.file_names[object.yaml.file_index as usize].to_owned()).or_default();
         text.extend(["---\n", &print::compact_json(&from_yaml(object.yaml)), "\n"]);
     }

@@ -27,6 +27,7 @@ use super::sources::files::InputFiles;
 use super::syntax::tree::{Document, YamlNode, YamlValue};
 use super::{Options, import_with};
 use crate::base::{Collect, VecMap, Version};
+use crate::import::apiserver::key_of;
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
 pub(crate) use folder::{APPLY_SCRIPT_FILE_NAME, PatchFile, patch_folder_files};
@@ -145,13 +146,14 @@ pub(crate) fn plan_patches(
 /// A copy of `files` with the edited and the new objects.
 fn apply_patches_to_input(files: &InputFiles, planner: &PatchPlanner<'_, '_>) -> InputFiles {
     // The input may define an object several times, so patch every copy to keep them identical.
-    let copies = FlattenedObjects::from_documents(&files.documents).objects.into_iter();
+    let copies = FlattenedObjects::from_documents(&files.documents).objects;
     let nodes = planner.edited_objects.iter().map(|(identity, it)| (*identity, object_after_rollout(it))).collect_map();
     let replacements = copies
+        .iter()
         .filter_map(|copy| Some((std::ptr::from_ref(copy.yaml.node), nodes.get(&copy.identity())?)))
         .collect_map();
     let mut patched = files.clone();
-    patched.is_patched = true;
+    patched.edited = copies.iter().filter(|copy| nodes.contains_key(&copy.identity())).map(key_of).collect_set();
     for (original, copy) in files.documents.iter().zip(&mut patched.documents) {
         replace_yaml_objects(&original.node, &mut copy.node, &replacements);
     }

@@ -14,6 +14,7 @@ use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::file_names::FileNames;
 use crate::import::syntax::tree::{Document, Location, YamlRef};
 use crate::scenario::NodeMarks;
+use crate::strategy::runbook::ObjectKey;
 
 /// The most text that one kubectl command reads (estimate).
 pub(in crate::import) const MAX_TEXT_BYTES: usize = 4 << 20;
@@ -33,8 +34,8 @@ pub struct InputFiles {
     /// The node labels that a runbook selects by. The scenario keeps them, like those that workloads refer to.
     pub(crate) runbook_labels: Vec<String>,
     pub(crate) marks: NodeMarks,
-    /// Whether the documents have advised changes that the files on disk lack.
-    pub(in crate::import) is_patched: bool,
+    /// The objects with advised changes that the files on disk lack.
+    pub(in crate::import) edited: VecSet<ObjectKey>,
     /// The names, perhaps with a wildcard, of the workloads to which the command line gives a `task_time`.
     pub(crate) task_apps: Vec<String>,
     pub(in crate::import) profiles: ProductProfiles,
