@@ -30,8 +30,10 @@ pub(super) struct ReplicationStream {
     pub(super) opened_at: Time,
     /// When the follower accepted the leader. Only heartbeats sent after this time count.
     pub(super) accepted_at: Time,
-    /// When the leader last received a response from the follower. Heartbeats do not update this: it holds the time of
-    /// the first response until the replication stream closes.
+    /// When the follower's response to the leader's first message arrives.
+    pub(super) first_response_at: Time,
+    /// When the follower's last response arrives, which may be after its death. Heartbeats do not update this: it holds
+    /// the time of the first response until the replication stream closes.
     pub(super) last_response_at: Time,
     /// The highest log index that the follower had acknowledged when old entries were last removed from `acks`.
     pub(super) match_index: LogIndex,
@@ -51,6 +53,7 @@ impl ReplicationStream {
             state: ReplicationStreamState::Disconnected,
             opened_at: Time::ZERO,
             accepted_at: Time::ZERO,
+            first_response_at: Time::ZERO,
             last_response_at: Time::ZERO,
             match_index: 0,
             acks: Vec::new(),

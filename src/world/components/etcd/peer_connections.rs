@@ -385,7 +385,8 @@ impl Etcd {
         let since = ctx.now - round;
         let config = self.membership_known_to(leader);
         let active = |(member, stream): &(usize, &super::leader_state::ReplicationStream)| {
-            let answered = stream.last_response_at <= ctx.now;
+            // While the last response is on its way, the heartbeat responses before it still count.
+            let answered = stream.first_response_at <= ctx.now;
             let lately =
                 stream.last_response_at > since || (!self.simulates_every_tick && stream.delivers_heartbeats());
             config.is_voter(*member) && answered && lately

@@ -43,6 +43,7 @@ impl Etcd {
         if let Some(leading) = &mut self.members[from].leader_state {
             leading.streams[to].state = ReplicationStreamState::CatchingUp;
             leading.streams[to].accepted_at = ctx.now;
+            leading.streams[to].first_response_at = ctx.now + answer;
             leading.streams[to].last_response_at = ctx.now + answer;
         }
         self.reschedule_election_timer(to, ctx);

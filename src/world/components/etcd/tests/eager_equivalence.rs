@@ -100,6 +100,21 @@ fn both_modes_deliver_the_last_answer_of_a_follower_whose_link_then_fails() -> R
 }
 
 #[test]
+fn both_modes_pass_a_quorum_check_before_the_last_answer_of_a_dead_follower() -> Result<(), TestCaseError> {
+    let zone_delay = Some(Dist::Fixed(Span::millis(45)));
+    let setup = HarnessConfig { zone_delay, ..HarnessConfig::new(2, ETCD_WITH_PRE_VOTE) };
+    for (writer, victim) in [(0, 1), (1, 0)] {
+        // The pauses cover one election timeout, and so one quorum check.
+        for pause in (1..1_000).step_by(10).map(Span::millis) {
+            let write = (pause.as_nanos(), writer, MemberAction::Write);
+            let kill = (Span::millis(60).as_nanos(), victim, MemberAction::Kill);
+            assert_fast_and_full_simulation_match(setup, 1, &vec![write, kill])?;
+        }
+    }
+    Ok(())
+}
+
+#[test]
 fn both_modes_agree_on_a_member_that_is_isolated_when_it_fast_forwards() -> Result<(), TestCaseError> {
     const SEED: u64 = 8_300_115_745_184_881_805;
     let script = vec![
