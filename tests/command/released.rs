@@ -69,6 +69,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("stranded-pods.json", 41, "no-pre-stop-repaired holds"),
         ("old-pod-rules.json", 42, "no-pre-stop-repaired holds"),
         ("unseen-pods.json", 43, "no-pre-stop-repaired holds"),
+        ("early-step-down.json", 44, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)
