@@ -52,15 +52,16 @@ fn without_inline_test_module(text: &str) -> &str {
     text.match_indices(TEST_MODULE_PREFIX).map(|(at, _)| at).find(is_inline).map_or(text, |end| &text[..end])
 }
 
-/// Whether the file is, or is inside, a module that its parent declares only for tests.
+/// Whether the file is, or is inside, a module that its parent declares only for tests. `all` is sorted by path.
 fn is_test_file(path: &Path, all: &[(PathBuf, String)]) -> bool {
     let module = if path.ends_with("mod.rs") { path.with_file_name("") } else { path.with_extension("") };
     module.ancestors().any(|module| {
         let (Some(parent), Some(name)) = (module.parent(), module.file_name()) else { return false };
-        let is_parent = |file: &Path| file == parent.join("mod.rs") || file == parent.with_extension("rs");
         let declaration = format!("mod {};", name.to_string_lossy());
         let declares = |item: &str| item.lines().next().is_some_and(|line| line.ends_with(&declaration));
-        all.iter().any(|(file, text)| is_parent(file) && text.split("#[cfg(test)]\n").skip(1).any(declares))
+        let parents = [parent.join("mod.rs"), parent.with_extension("rs")];
+        let mut found = parents.iter().filter_map(|file| all.binary_search_by_key(&file, |(path, _)| path).ok());
+        found.any(|index| all[index].1.split("#[cfg(test)]\n").skip(1).any(declares))
     })
 }
 
