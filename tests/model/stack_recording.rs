@@ -10,14 +10,10 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use crate::common::{repository_root, run};
+use crate::common::{repository_root, scaled};
 
-/// The predicted loss is the median of these runs, because the real upgrade is one sample too.
-const SEEDS: std::ops::RangeInclusive<u64> = 1..=5;
 /// The runs of each search. The command makes more, so it finds at least as much.
 const SEARCH_RUNS: u64 = 20;
-/// Smaller losses are mostly chance, so their size is not compared.
-const LARGE_LOSS: u64 = 20;
 /// The smallest held-out sample, without repeats.
 const MIN_ROWS: usize = 60;
 const MIN_ROWS_WITH_LOSSES: usize = 20;
@@ -121,16 +117,6 @@ impl Row {
     fn real_downtime_s(&self) -> f64 {
         self.lost as f64 / self.rps
     }
-
-    fn is_predicted_within_a_factor_of_two(&self, scenario: &Scenario) -> bool {
-        let mut losses = Vec::new();
-        for seed in SEEDS {
-            losses.push(run(scenario, seed).requests.by_app[&self.workload].expected_lost);
-        }
-        losses.sort_by(f64::total_cmp);
-        let lost = self.lost as f64;
-        (lost / 2.0..=lost * 2.0).contains(&losses[losses.len() / 2])
-    }
 }
 
 fn recorded<T: DeserializeOwned>(file: &str) -> Vec<T> {
@@ -150,37 +136,22 @@ fn rows(held_out: bool) -> Vec<Row> {
     rows
 }
 
-/// The rows that lost requests and hold. Also prints the false alarms and the accuracy of large losses.
+/// The rows that lost requests and hold.
 fn missed_with_true_facts(rows: &[Row]) -> Vec<String> {
     let manifests = manifests();
     let mut missed = Vec::new();
-    let mut false_alarms = 0;
-    let mut close = 0;
-    for row in rows {
-        let scenario = row.scenario(&row.informed, &manifests);
-        let verdict = row.verdict(&row.search(&scenario));
-        if row.lost > 0 && verdict == Verdict::Holds {
+    for row in rows.iter().filter(|row| row.lost > 0) {
+        let outcome = row.search(&row.scenario(&row.informed, &manifests));
+        if row.verdict(&outcome) == Verdict::Holds {
             missed.push(row.label());
         }
-        if row.lost == 0 && verdict == Verdict::Refuted {
-            false_alarms += 1;
-        }
-        if row.lost > LARGE_LOSS && row.is_predicted_within_a_factor_of_two(&scenario) {
-            close += 1;
-        }
     }
-    let clean = rows.iter().filter(|row| row.lost == 0).count();
-    let large = rows.iter().filter(|row| row.lost > LARGE_LOSS).count();
-    eprintln!("{false_alarms} of {clean} rows without losses are refuted");
-    eprintln!("{close} of {large} losses above {LARGE_LOSS} are predicted within a factor of two");
     missed
 }
 
 #[test]
 fn no_loss_that_the_model_was_fitted_to_holds_with_true_facts() {
-    let mut fitted = rows(false);
-    fitted.retain(|row| row.lost > 0);
-    assert_eq!(missed_with_true_facts(&fitted), Vec::<String>::new());
+    assert_eq!(missed_with_true_facts(&rows(false)), Vec::<String>::new());
 }
 
 #[test]
@@ -221,6 +192,9 @@ fn score_downtime(input: fn(&Row) -> &Input) -> f64 {
     let mut rows = rows(true);
     rows.retain(|row| row.model_version >= FIRST_DOWNTIME_MODEL);
     assert!(rows.len() >= MIN_DOWNTIME_ROWS, "only {} rows", rows.len());
+    // The rows in between decide nothing, and only add to the last figure that is printed.
+    let keeps_all = scaled(false, true);
+    rows.retain(|row| keeps_all || row.lost == 0 || row.real_downtime_s() > SERIOUS_DOWNTIME_S);
     let mut passing = Vec::new();
     let mut alarms = 0;
     let mut bounded = 0;

@@ -1,7 +1,7 @@
 //! Compares verdicts and predicted losses with upgrades of real kubelets, which `.ci/conformance --traffic` recorded.
 
 use rollproof::import::InputFiles;
-use rollproof::{Scenario, Verdict};
+use rollproof::{Outcome, Scenario, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -63,11 +63,20 @@ fn recorded(file: &str) -> Vec<Workload> {
         .collect()
 }
 
+/// Skips the search if its first run already refutes, because a search that refutes is slow.
+fn search(scenario: &Scenario, runs: u64) -> Outcome {
+    let first = scenario.run(1).expect("the run ends");
+    if first.verdict == Verdict::Refuted {
+        return first;
+    }
+    scenario.search_runs(runs).expect("the search runs")
+}
+
 fn assert_losses_are_predicted(workloads: &[Workload]) {
     let (mut wrong, mut far) = (Vec::new(), Vec::new());
     for workload @ Workload { name, lost, .. } in workloads {
         let scenario = workload.scenario(true);
-        let verdict = scenario.search_runs(SEARCH_RUNS).expect("the search runs").verdict;
+        let verdict = search(&scenario, SEARCH_RUNS).verdict;
         assert!(*lost == 0 || verdict != Verdict::Holds, "{name} holds, but really lost {lost} requests");
         wrong.extend((verdict != if *lost > 0 { Verdict::Refuted } else { Verdict::Holds }).then_some(name));
         if *lost > LARGE_LOSS {
@@ -119,7 +128,7 @@ fn patched_workloads_hold_and_really_lose_nothing() {
 #[test]
 fn manifests_alone_warn_of_every_real_loss() {
     for workload in recorded("workloads.jsonl").iter().filter(|workload| workload.lost > 0) {
-        let outcome = workload.scenario(false).search_runs(8).unwrap();
+        let outcome = search(&workload.scenario(false), 8);
         let mut decisive = outcome.caveats.assumptions.iter().filter(|it| it.flips_verdict == Some(true));
         let is_named = decisive.any(|assumption| assumption.affected.contains(&workload.name));
         assert!(outcome.verdict != Verdict::Holds || is_named, "{} lost {}", workload.name, workload.lost);
