@@ -261,6 +261,15 @@ fn settings_are_read_through_their_handles() {
     }
 }
 
+/// `.ci/test` skips these modules, and `.ci/test --slow` builds no unit test.
+#[test]
+fn no_unit_test_is_marked_as_slow() {
+    for (path, text) in read_source_files() {
+        let mut modules = text.lines().filter_map(|line| line.split_once("mod ")?.1.split([' ', ';']).next());
+        assert!(!modules.any(|name| name.ends_with("slow")), "{}: use an integration test", path.display());
+    }
+}
+
 #[test]
 fn functions_stay_within_the_line_limit() {
     let mut wrong = Vec::new();

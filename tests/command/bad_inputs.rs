@@ -143,92 +143,6 @@ fn binary_and_invalid_utf8_files_are_rejected() {
     }
 }
 
-/// `>` in Windows PowerShell writes UTF-16, and some editors start UTF-8 with a byte order mark.
-#[test]
-fn utf8_and_utf16_scenarios_give_the_same_result() {
-    let dir = ScenarioDir::new();
-    let scenario = minimal_scenario("# Größe\r\n");
-    let units: Vec<u16> = format!("\u{feff}{scenario}").encode_utf16().collect();
-    let saved = [
-        scenario.clone().into_bytes(),
-        format!("\u{feff}{scenario}").into_bytes(),
-        units.iter().flat_map(|unit| unit.to_le_bytes()).collect(),
-        units.iter().flat_map(|unit| unit.to_be_bytes()).collect(),
-    ];
-    let results = saved.map(|bytes| dir.run(&dir.write_scenario(bytes), &["--output", "json"]).assert_code(0).stdout);
-    assert!(results.iter().all(|result| *result == results[0]), "{results:?}");
-}
-
-#[test]
-fn oversized_and_deeply_nested_scenarios_are_rejected() {
-    let dir = ScenarioDir::new();
-    let said = dir.expect_rejected(&dir.write_scenario(vec![b'#'; (64 << 20) + 1]), &[]);
-    assert!(said.contains("MiB") || said.contains("bytes"), "{said}");
-    for deep in ["[".repeat(100_000), "{a=".repeat(100_000)] {
-        let said = dir.expect_rejected(&dir.write_scenario(format!("a = {deep}")), &[]);
-        assert!(collapse_whitespace(&said).contains("nested deeper"), "{said}");
-    }
-    let many =
-        (0..=rollproof::scenario::MAX_APPS).map(|index| format!("[app.a{index}]\nreplicas = 0\n")).collect::<String>();
-    let said = dir.expect_rejected(&dir.write_scenario(minimal_scenario(&many)), &[]);
-    assert!(said.contains("MAX_APPS"), "{said}");
-}
-
-#[test]
-fn each_invalid_scenario_value_gives_exactly_one_error() {
-    let dir = ScenarioDir::new();
-    for (lines, said) in [
-        ("cpu = nan", "finite"),
-        ("traffic.all = { from = \"pool:workers\", rps = inf }", "finite"),
-        ("traffic.all = { from = \"outside\" }", "LoadBalancer"),
-        ("grace = \"-1s\"", "negative"),
-        ("grace = \"99999999999999999999s\"", "too large"),
-        ("grace = \"200y\"", "200y"),
-        ("grace = 30", "write \"30s\""),
-        ("gracee = \"1s\"", "did you mean `grace`?"),
-        ("cpu = 1\ncpu = 2", "duplicate key `cpu`"),
-        ("cpu = \"much\"", "whole number"),
-        ("cpu = 1000000", "the largest eligible node has"),
-        ("pdb = { min_available = 1, max_unavailable = 1 }", "are mutually exclusive"),
-        ("pdb = {}", "min_available"),
-        ("pool = \"worker\"", "did you mean `workers`?"),
-        ("[objective]\nlaws = [\"no-expsure\"]", "did you mean `no-exposure`?"),
-        ("[[fault]]\nkind = \"pod-crsh\"\ntarget = \"web-0\"\nat = \"1m\"", "did you mean `pod-crash`?"),
-        ("[[node_pool]]\nname = \"workers\"", "duplicate node pool name `workers`"),
-        ("[limits]\nhorizon = \"0s\"", "at least 1ms"),
-    ] {
-        let found = dir.expect_rejected(&dir.write_scenario(minimal_scenario(lines)), &[]);
-        assert!(collapse_whitespace(&found).contains(said), "{lines}: {said} in:\n{found}");
-        assert_eq!(found.matches(": error[E").count(), 1, "{lines}:\n{found}");
-    }
-}
-
-#[test]
-fn errors_in_set_overrides_point_at_the_argument() {
-    let dir = ScenarioDir::new();
-    for (argument, said) in [
-        ("cluster.control_plane.replicas=0", "from 1 to 9"),
-        ("node_pool.workers.count=1000000", "MAX_NODES"),
-        ("app.web.replicas=4000000", "MAX_PODS"),
-        ("app.web", "expected `=` and a value"),
-        ("a..b=1", "expected a key name"),
-        ("=1", "expected a key name"),
-        ("app.wep.replicas=1.5", "replicas"),
-        ("app.web.replicas=many", "found the string \"many\""),
-        ("node_pool.wokers.count=3", "did you mean `workers`?"),
-        ("strategy.name=\"kobs\"", "did you mean `kops`?"),
-        ("cluster.version.to=\"1.14.9\"", "cannot downgrade"),
-        ("cluster.version.to=\"2.0.0\"", "major version"),
-    ] {
-        let found = dir.expect_rejected(&common::path("book-ch18"), &["--set", argument]);
-        assert!(
-            found.contains("--set #1:1:") && collapse_whitespace(&found).contains(said),
-            "{argument}: {said} in:\n{found}"
-        );
-        assert!(found.contains('^'), "{found}");
-    }
-}
-
 #[test]
 fn skipping_a_minor_version_is_rejected_citing_the_skew_policy() {
     let dir = ScenarioDir::new();
@@ -262,81 +176,174 @@ fn pipes_and_devices_are_refused_without_being_read() {
     }
 }
 
-#[test]
-fn run_exit_code_reflects_the_verdict_or_write_error() {
-    for (scenario, more, code) in [
-        ("book-ch18", &[][..], 0),
-        ("no-prestop", &[][..], 1),
-        ("book-ch18", &["--set", "limits.horizon=\"5m\""][..], 3),
-        ("book-ch18", &["--set", "limits.events=100"][..], 3),
-    ] {
+mod slow {
+    use super::*;
+
+    /// `>` in Windows PowerShell writes UTF-16, and some editors start UTF-8 with a byte order mark.
+    #[test]
+    fn utf8_and_utf16_scenarios_give_the_same_result() {
         let dir = ScenarioDir::new();
-        let ended = dir.run(&common::path(scenario), more);
-        assert_eq!(ended.code, Some(code), "{scenario} {more:?}: {}", ended.stderr);
-        assert!(!ended.stdout.is_empty() && dir.path("out").exists(), "{scenario} {more:?}");
+        let scenario = minimal_scenario("# Größe\r\n");
+        let units: Vec<u16> = format!("\u{feff}{scenario}").encode_utf16().collect();
+        let saved = [
+            scenario.clone().into_bytes(),
+            format!("\u{feff}{scenario}").into_bytes(),
+            units.iter().flat_map(|unit| unit.to_le_bytes()).collect(),
+            units.iter().flat_map(|unit| unit.to_be_bytes()).collect(),
+        ];
+        let results =
+            saved.map(|bytes| dir.run(&dir.write_scenario(bytes), &["--output", "json"]).assert_code(0).stdout);
+        assert!(results.iter().all(|result| *result == results[0]), "{results:?}");
     }
-    let dir = ScenarioDir::new();
-    dir.0.write("out", "");
-    dir.run(&common::path("book-ch18"), &[]).assert_code(5);
-}
 
-#[test]
-#[cfg(unix)]
-fn run_exits_quietly_on_a_broken_pipe() {
-    let dir = ScenarioDir::new();
-    let line = "\"$0\" run scenarios/book-ch18.toml --quiet --out \"$1\" -o json | head -1";
-    let mut command = Command::new("sh");
-    command.current_dir(repository_root()).args(["-c", line, env!("CARGO_BIN_EXE_rollproof")]);
-    let ended = output_of(command.arg(dir.path("out")));
-    assert_eq!((ended.stdout.as_str(), ended.stderr.as_str()), ("{\n", ""));
-}
-
-#[test]
-fn control_characters_and_markup_in_names_are_escaped_in_all_output() {
-    const INJECTION_STRINGS: [&str; 4] = ["<script>", "\u{1b}[31m", "\u{202e}", "\u{2066}"];
-    let dir = ScenarioDir::new();
-    let about = minimal_scenario("[app.\"<script>\\u001b[31m\\u202e\"]\nreplicas = 1\n");
-    let said = dir.expect_rejected(&dir.write_scenario(about), &[]);
-    assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !said.contains(hostile)), "{said:?}");
-    let name = format!("x{}.toml", INJECTION_STRINGS.concat());
-    let path = dir.0.write(name, minimal_scenario("traffic.all = { from = \"pool:workers\" }\n"));
-    let ended = dir.run(&path, &["-o", "json"]);
-    assert!(matches!(ended.code, Some(0 | 1)), "{}", ended.stderr);
-    for written in [ended.stdout, ended.stderr] {
-        assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !written.contains(hostile)), "{written:?}");
+    #[test]
+    fn oversized_and_deeply_nested_scenarios_are_rejected() {
+        let dir = ScenarioDir::new();
+        let said = dir.expect_rejected(&dir.write_scenario(vec![b'#'; (64 << 20) + 1]), &[]);
+        assert!(said.contains("MiB") || said.contains("bytes"), "{said}");
+        for deep in ["[".repeat(100_000), "{a=".repeat(100_000)] {
+            let said = dir.expect_rejected(&dir.write_scenario(format!("a = {deep}")), &[]);
+            assert!(collapse_whitespace(&said).contains("nested deeper"), "{said}");
+        }
+        let many = (0..=rollproof::scenario::MAX_APPS)
+            .map(|index| format!("[app.a{index}]\nreplicas = 0\n"))
+            .collect::<String>();
+        let said = dir.expect_rejected(&dir.write_scenario(minimal_scenario(&many)), &[]);
+        assert!(said.contains("MAX_APPS"), "{said}");
     }
-    let mut found = 0;
-    for file in files_under(&dir.path("out")) {
-        let Ok(page) = std::fs::read_to_string(&file) else { continue };
-        assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !page.contains(hostile)), "{file:?}");
-        let markup = file.extension().is_some_and(|end| end == "svg");
-        assert!(!markup || !page.contains("<script>"), "{file:?}");
-        found += 1;
-    }
-    assert!(found >= 3, "{found} files");
-}
 
-#[test]
-fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
-    let folder = repository_root().join("scenarios");
-    let all: Vec<PathBuf> =
-        files_under(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "toml")).collect();
-    assert!(all.len() >= 9);
-    for path in all {
-        let check =
-            |more: &[&str]| output_of(rollproof(&["check"]).arg(&path).args(more).current_dir(repository_root()));
-        let [plain, printed] = [check(&[]), check(&["--resolved"])];
-        assert_eq!([plain.code, printed.code], [Some(0); 2], "{path:?}: {}{}", plain.stderr, printed.stderr);
-        if path.parent() != Some(&folder) {
-            // Do not run the scenarios in subdirectories, which include large benchmarks. It is enough that they load.
-            continue;
+    #[test]
+    fn each_invalid_scenario_value_gives_exactly_one_error() {
+        let dir = ScenarioDir::new();
+        for (lines, said) in [
+            ("cpu = nan", "finite"),
+            ("traffic.all = { from = \"pool:workers\", rps = inf }", "finite"),
+            ("traffic.all = { from = \"outside\" }", "LoadBalancer"),
+            ("grace = \"-1s\"", "negative"),
+            ("grace = \"99999999999999999999s\"", "too large"),
+            ("grace = \"200y\"", "200y"),
+            ("grace = 30", "write \"30s\""),
+            ("gracee = \"1s\"", "did you mean `grace`?"),
+            ("cpu = 1\ncpu = 2", "duplicate key `cpu`"),
+            ("cpu = \"much\"", "whole number"),
+            ("cpu = 1000000", "the largest eligible node has"),
+            ("pdb = { min_available = 1, max_unavailable = 1 }", "are mutually exclusive"),
+            ("pdb = {}", "min_available"),
+            ("pool = \"worker\"", "did you mean `workers`?"),
+            ("[objective]\nlaws = [\"no-expsure\"]", "did you mean `no-exposure`?"),
+            ("[[fault]]\nkind = \"pod-crsh\"\ntarget = \"web-0\"\nat = \"1m\"", "did you mean `pod-crash`?"),
+            ("[[node_pool]]\nname = \"workers\"", "duplicate node pool name `workers`"),
+            ("[limits]\nhorizon = \"0s\"", "at least 1ms"),
+        ] {
+            let found = dir.expect_rejected(&dir.write_scenario(minimal_scenario(lines)), &[]);
+            assert!(collapse_whitespace(&found).contains(said), "{lines}: {said} in:\n{found}");
+            assert_eq!(found.matches(": error[E").count(), 1, "{lines}:\n{found}");
+        }
+    }
+
+    #[test]
+    fn errors_in_set_overrides_point_at_the_argument() {
+        let dir = ScenarioDir::new();
+        for (argument, said) in [
+            ("cluster.control_plane.replicas=0", "from 1 to 9"),
+            ("node_pool.workers.count=1000000", "MAX_NODES"),
+            ("app.web.replicas=4000000", "MAX_PODS"),
+            ("app.web", "expected `=` and a value"),
+            ("a..b=1", "expected a key name"),
+            ("=1", "expected a key name"),
+            ("app.wep.replicas=1.5", "replicas"),
+            ("app.web.replicas=many", "found the string \"many\""),
+            ("node_pool.wokers.count=3", "did you mean `workers`?"),
+            ("strategy.name=\"kobs\"", "did you mean `kops`?"),
+            ("cluster.version.to=\"1.14.9\"", "cannot downgrade"),
+            ("cluster.version.to=\"2.0.0\"", "major version"),
+        ] {
+            let found = dir.expect_rejected(&common::path("book-ch18"), &["--set", argument]);
+            assert!(
+                found.contains("--set #1:1:") && collapse_whitespace(&found).contains(said),
+                "{argument}: {said} in:\n{found}"
+            );
+            assert!(found.contains('^'), "{found}");
+        }
+    }
+
+    #[test]
+    fn run_exit_code_reflects_the_verdict_or_write_error() {
+        for (scenario, more, code) in [
+            ("book-ch18", &[][..], 0),
+            ("no-prestop", &[][..], 1),
+            ("book-ch18", &["--set", "limits.horizon=\"5m\""][..], 3),
+            ("book-ch18", &["--set", "limits.events=100"][..], 3),
+        ] {
+            let dir = ScenarioDir::new();
+            let ended = dir.run(&common::path(scenario), more);
+            assert_eq!(ended.code, Some(code), "{scenario} {more:?}: {}", ended.stderr);
+            assert!(!ended.stdout.is_empty() && dir.path("out").exists(), "{scenario} {more:?}");
         }
         let dir = ScenarioDir::new();
-        let digest = |path: &Path| {
-            let mut command = rollproof(&["run", "--no-out", "-o", "json", scaled("--seed=1", "--seeds=3")]);
-            command.arg(path).current_dir(repository_root());
-            output_of(&mut command).json()["digest"].as_str().expect("the result has a digest").to_owned()
-        };
-        assert_eq!(digest(&path), digest(&dir.write_scenario(&printed.stdout)), "{path:?}");
+        dir.0.write("out", "");
+        dir.run(&common::path("book-ch18"), &[]).assert_code(5);
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn run_exits_quietly_on_a_broken_pipe() {
+        let dir = ScenarioDir::new();
+        let line = "\"$0\" run scenarios/book-ch18.toml --quiet --out \"$1\" -o json | head -1";
+        let mut command = Command::new("sh");
+        command.current_dir(repository_root()).args(["-c", line, env!("CARGO_BIN_EXE_rollproof")]);
+        let ended = output_of(command.arg(dir.path("out")));
+        assert_eq!((ended.stdout.as_str(), ended.stderr.as_str()), ("{\n", ""));
+    }
+
+    #[test]
+    fn control_characters_and_markup_in_names_are_escaped_in_all_output() {
+        const INJECTION_STRINGS: [&str; 4] = ["<script>", "\u{1b}[31m", "\u{202e}", "\u{2066}"];
+        let dir = ScenarioDir::new();
+        let about = minimal_scenario("[app.\"<script>\\u001b[31m\\u202e\"]\nreplicas = 1\n");
+        let said = dir.expect_rejected(&dir.write_scenario(about), &[]);
+        assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !said.contains(hostile)), "{said:?}");
+        let name = format!("x{}.toml", INJECTION_STRINGS.concat());
+        let path = dir.0.write(name, minimal_scenario("traffic.all = { from = \"pool:workers\" }\n"));
+        let ended = dir.run(&path, &["-o", "json"]);
+        assert!(matches!(ended.code, Some(0 | 1)), "{}", ended.stderr);
+        for written in [ended.stdout, ended.stderr] {
+            assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !written.contains(hostile)), "{written:?}");
+        }
+        let mut found = 0;
+        for file in files_under(&dir.path("out")) {
+            let Ok(page) = std::fs::read_to_string(&file) else { continue };
+            assert!(INJECTION_STRINGS[1..].iter().all(|hostile| !page.contains(hostile)), "{file:?}");
+            let markup = file.extension().is_some_and(|end| end == "svg");
+            assert!(!markup || !page.contains("<script>"), "{file:?}");
+            found += 1;
+        }
+        assert!(found >= 3, "{found} files");
+    }
+
+    #[test]
+    fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
+        let folder = repository_root().join("scenarios");
+        let all: Vec<PathBuf> =
+            files_under(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "toml")).collect();
+        assert!(all.len() >= 9);
+        for path in all {
+            let check =
+                |more: &[&str]| output_of(rollproof(&["check"]).arg(&path).args(more).current_dir(repository_root()));
+            let [plain, printed] = [check(&[]), check(&["--resolved"])];
+            assert_eq!([plain.code, printed.code], [Some(0); 2], "{path:?}: {}{}", plain.stderr, printed.stderr);
+            if path.parent() != Some(&folder) {
+                // Do not run the scenarios in subdirectories, which include large benchmarks. It is enough that they
+                // load.
+                continue;
+            }
+            let dir = ScenarioDir::new();
+            let digest = |path: &Path| {
+                let mut command = rollproof(&["run", "--no-out", "-o", "json", scaled("--seed=1", "--seeds=3")]);
+                command.arg(path).current_dir(repository_root());
+                output_of(&mut command).json()["digest"].as_str().expect("the result has a digest").to_owned()
+            };
+            assert_eq!(digest(&path), digest(&dir.write_scenario(&printed.stdout)), "{path:?}");
+        }
     }
 }

@@ -69,46 +69,12 @@ fn lost(transcript: &str) -> u64 {
 }
 
 #[test]
-fn the_tutorial_runs_as_written() {
-    let page = std::fs::read_to_string(repository_root().join("docs/kubectl.md")).expect("the page");
-    let blocks = |language: &str| page.split("```").filter_map(|it| it.strip_prefix(language)).collect::<Vec<_>>();
-    let dir = TestDir::with_files(&[("cluster.toml", blocks("toml\n")[0])]);
-    let typed = blocks("shell-script\n").join("echo next\n");
-    for seed in 1..=5 {
-        let transcript = dir.run_with_stdin(&format!("shell cluster.toml --seed {seed}"), &typed).text();
-        let steps: Vec<_> = transcript.split("$ echo next").collect();
-        let [created, drained, blocked, relaxed, fixed, safe] = steps[..] else { panic!("{transcript}") };
-        assert_eq!(lost(created), 0, "{transcript}");
-        assert!(lost(drained) > 0, "{transcript}");
-        assert_contains(blocked, "global timeout reached");
-        assert_eq!(lost(blocked), lost(drained), "{transcript}");
-        assert_contains(relaxed, "node/node-2 drained");
-        assert!(lost(relaxed) > lost(blocked), "{transcript}");
-        assert_contains(safe, "node/node-2 drained");
-        assert_eq!(lost(safe), lost(fixed), "{transcript}");
-        assert_eq!(transcript.matches("(exit code").count(), 1, "{transcript}");
-    }
-}
-
-#[test]
 fn old_pods_keep_their_hook_and_new_pods_lack_it() {
     let removal = patch_container("lifecycle", &Value::Null) + "kubectl rollout status deploy/web\n";
     assert_eq!(run(&removal)["verdict"], "holds");
     assert_eq!(run(&(removal.clone() + DRAIN))["findings"][0]["cause"], "no-pre-stop");
     let undone = removal + "kubectl rollout undo deploy/web\n";
     assert_contains(&run(&undone)["findings"][0]["details"].to_string(), "old pods");
-}
-
-#[test]
-fn a_later_command_does_not_change_the_past() {
-    let dir = cluster();
-    let later = format!("{DRAIN}kubectl apply -f green.yaml\n{}", patch_container("lifecycle", &Value::Null));
-    for seed in 1..=10 {
-        let flags = format!("--seed {seed}");
-        let [short, long] = [DRAIN, &later].map(|it| run_in(&dir, it, &flags)["upgrade"]["commands"].take());
-        let [short, long] = [&short, &long].map(|it| it.as_array().expect("commands"));
-        assert_eq!(short[..], long[..short.len()], "seed {seed}");
-    }
 }
 
 #[test]
@@ -128,61 +94,6 @@ fn a_saved_scenario_repeats_the_run_without_its_files() {
     let elsewhere = TestDir::with_files(&[("saved.toml", &resolved.stdout)]);
     assert!(original["digest"].is_string());
     assert_eq!(elsewhere.run("run saved.toml --seed 4 --no-out -o json").json()["digest"], original["digest"]);
-}
-
-#[test]
-fn a_harmful_change_is_named_as_the_cause_and_gets_no_patch() {
-    let strategy = |strategy: Value| patch("deploy/web", &json!({ "strategy": strategy }));
-    let slow = patch_container("readinessProbe", &json!({ "initialDelaySeconds": 40 }));
-    for (runbook, cause) in [
-        (strategy(json!({ "type": "Recreate", "rollingUpdate": null })) + ROLL, "recreate"),
-        (strategy(json!({ "rollingUpdate": { "maxUnavailable": "100%" } })) + &slow, "rollout-too-fast"),
-        (patch("pdb/web", &json!({ "minAvailable": 2 })) + DRAIN, "pdb-allows-none"),
-        (patch("svc/web", &json!({ "selector": { "app": "typo" } })), "removed"),
-        ("kubectl delete deploy web".to_owned(), "removed"),
-        ("kubectl delete svc web\nsleep 1\nkubectl apply -f rest.yaml".to_owned(), "removed"),
-        ("kubectl set resources deploy web --requests=cpu=900".to_owned(), "rollout-stalled"),
-        (
-            "kubectl taint nodes --all a=b:NoExecute\nsleep 60\nkubectl taint nodes --all a-".to_owned(),
-            "no-execute-taint",
-        ),
-    ] {
-        let finding = &run(&runbook)["findings"][0];
-        assert_eq!(finding["cause"], cause, "{runbook}");
-        assert_eq!(finding["fix_status"], "untested", "{runbook}");
-    }
-}
-
-#[test]
-fn a_change_that_may_not_work_is_a_gap() {
-    for (runbook, field) in [
-        (patch_container("readinessProbe", &json!({ "httpGet": { "port": 8080 } })), "probe"),
-        (patch_container("envFrom", &json!([{ "configMapRef": { "name": "absent" } }])), "ConfigMap"),
-        (patch_container("resources", &json!({ "limits": { "memory": "512m" } })), "memory"),
-        (patch_pod(&json!({ "serviceAccountName": "absent" })), "ServiceAccount"),
-        (patch_pod(&json!({ "nodeSelector": { "disk": "ssd" } })), "nodeSelector"),
-        (patch("svc/web", &json!({ "type": "ExternalName", "externalName": "a.example" })), "selector"),
-        (patch("svc/web", &json!({ "ports": [{ "port": 80, "targetPort": 81 }] })), "ports"),
-        (ROLL.replace("1.28", "1.281"), "image"),
-        (patch_pod(&json!({ "containers": [{ "name": "typo", "image": "nginx:1.28" }] })), "containers"),
-        (patch_pod(&json!({ "imagePullSecrets": [{ "name": "absent" }] })), "Secret"),
-        (
-            patch_pod(&json!({ "imagePullSecrets": [{ "name": "a" }] }))
-                + ROLL
-                + &patch_pod(&json!({ "imagePullSecrets": null })),
-            "imagePullSecrets",
-        ),
-        (patch_container("readinessProbe", &json!({ "httpGet": { "scheme": "HTTPS" } })), "probe-target"),
-        (patch_container("readinessProbe", &json!({ "httpGet": { "path": "/typo" } })), "probe-target"),
-        (patch_container("command", &json!(["sh", "-c", "exit 1"])), "command"),
-        (patch_container("resources", &json!({ "requests": { "ephemeral-storage": "50Gi" } })), "ephemeral-storage"),
-        (patch_container("securityContext", &json!({ "runAsNonRoot": true })), "runAsNonRoot"),
-        (patch_container("securityContext", &json!({ "runAsNonRoot": true, "runAsUser": 0 })), "start"),
-    ] {
-        let report = run(&runbook);
-        assert_eq!(report["verdict"], "undecided", "{runbook}");
-        assert_contains(&report.to_string(), &format!("change:default/web:{field}"));
-    }
 }
 
 #[test]
@@ -227,101 +138,6 @@ fn facts_apply_to_a_deployment_that_the_runbook_creates() {
     let report = run_in(&dir, runbook, "--facts facts.toml --seed 1");
     assert_contains(&report["upgrade"]["commands"][2]["output"].to_string(), "0/2");
     assert_eq!(report["verdict"], "holds");
-}
-
-#[test]
-fn a_change_is_a_gap_only_if_the_rest_of_the_input_may_not_fit_it() {
-    let others = "---
-{apiVersion: v1, kind: ConfigMap, metadata: {name: env}, data: {known: a}}
----
-{apiVersion: v1, kind: Service, metadata: {name: peers}, spec: {clusterIP: None, selector: {app: web}}}
----
-{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny},
- spec: {podSelector: {matchLabels: {tier: closed}}}}
-";
-    let dir = cluster();
-    let service = SERVICE_AND_PDB.replace("ports: [{", "type: NodePort, ports: [{name: a, nodePort: 30080, ");
-    dir.write("rest.yaml", service + others);
-    let label =
-        |key: &str| patch("deploy/web", &json!({ "template": { "metadata": { "labels": { key: "closed" } } } }));
-    let mount = |key| {
-        patch_pod(&json!({
-            "volumes": [{ "name": "a", "configMap": { "name": "env", "items": [{ "key": key, "path": "a" }] } }],
-            "containers": [{ "name": "main", "volumeMounts": [{ "name": "a", "mountPath": "/a" }] }],
-        }))
-    };
-    let variable = |key| {
-        patch_container(
-            "env",
-            &json!([{ "name": "A", "valueFrom": { "configMapKeyRef": { "name": "env", "key": key } } }]),
-        )
-    };
-    for (runbook, gap) in [
-        (ROLL.to_owned(), None),
-        (label("door"), None),
-        (label("tier"), Some("web:policy")),
-        (variable("known"), None),
-        (mount("known"), None),
-        (mount("known") + ROLL + &patch_container("volumeMounts", &Value::Null), Some("web:volumeMounts")),
-        (mount("other"), Some("web:key")),
-        (mount("known") + "kubectl rollout undo deploy/web", None),
-        (variable("other"), Some("web:key")),
-        (patch("svc/web", &json!({ "ports": [{ "port": 80, "appProtocol": "http" }] })), None),
-        (patch("svc/web", &json!({ "ports": [{ "port": 80, "name": "b" }] })), Some("web:ports")),
-        (patch("svc/web", &json!({ "ports": [{ "port": 80, "nodePort": 30081 }] })), Some("web:ports")),
-        ("kubectl delete svc peers".to_owned(), Some("peers:clusterIP")),
-    ] {
-        let gaps = run_in(&dir, &runbook, "--seed 1")["gaps"].to_string();
-        let id = format!("change:default/{}", gap.unwrap_or_default());
-        assert_eq!(gaps.contains(&id), gap.is_some(), "{runbook}: {gaps}");
-    }
-}
-
-#[test]
-fn a_taint_or_label_may_stay_only_if_each_pod_can_be_replaced() {
-    let all = "kubectl taint nodes --all a=b:NoSchedule\n";
-    let tolerate = patch_pod(&json!({ "tolerations": [{ "key": "a", "operator": "Exists" }] }));
-    let select = patch_pod(&json!({ "nodeSelector": { "a": "b" } })) + "kubectl rollout status deploy/web";
-    for (runbook, strands) in [
-        (all.to_owned(), true),
-        (format!("kubectl label nodes --all a=b\n{select}\nkubectl label nodes --all a-"), true),
-        (all.replace("--all", "workers-1 workers-2"), false),
-        (all.replace("NoSchedule", "PreferNoSchedule"), false),
-        (format!("{all}kubectl taint nodes --all a-"), false),
-        (format!("{tolerate}{all}"), false),
-        (format!("{all}{tolerate}"), false),
-    ] {
-        let report = run(&runbook);
-        assert_eq!(report["verdict"], if strands { "refuted" } else { "holds" }, "{runbook}");
-        assert_eq!(report.to_string().contains("could be replaced"), strands, "{runbook}");
-    }
-}
-
-#[test]
-fn a_lack_of_replicas_is_traced_to_the_scale_and_gets_no_patch() {
-    let unprotected = SERVICE_AND_PDB.replace("minAvailable: 1", "minAvailable: 0");
-    for (rest, count, cause) in [
-        (SERVICE_AND_PDB, 0, "scaled-to-zero"),
-        (&unprotected, 0, "scaled-to-zero"),
-        (SERVICE_AND_PDB, 1, "pdb-allows-none"),
-        (&unprotected, 1, "single-replica"),
-    ] {
-        let dir = cluster();
-        dir.write("rest.yaml", rest);
-        dir.write("web.yaml", WEB.replace("periodSeconds: 2", "initialDelaySeconds: 30"));
-        let runbook = format!("k scale deploy web --replicas={count}\n{DRAIN}k scale deploy web --replicas=2");
-        let finding = &run_in(&dir, &runbook, "--seeds 2")["findings"][0];
-        assert_eq!([&finding["cause"], &finding["location"]], [cause, "change.sh:1"]);
-        dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(1);
-        assert!(!dir.join("fixes").exists(), "{cause}");
-    }
-}
-
-#[test]
-fn a_restart_names_the_strategy_that_stops_all_pods() {
-    let dir = cluster();
-    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 2\n  strategy: {type: Recreate}"));
-    assert_eq!(run_in(&dir, "kubectl rollout restart deploy/web", "--seeds 2")["findings"][0]["cause"], "recreate");
 }
 
 #[test]
@@ -382,16 +198,6 @@ fn scaling_below_a_pdb_blocks_no_drain() {
 }
 
 #[test]
-fn no_budget_is_advised_against_a_taint() {
-    let dir = cluster();
-    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 1"));
-    dir.write("rest.yaml", SERVICE_AND_PDB.split("---").next().expect("the Service"));
-    dir.write("change.sh", "kubectl taint nodes --all a=b:NoExecute\nsleep 60\nkubectl taint nodes --all a-");
-    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_says("NoSchedule");
-    assert!(!dir.join("fixes").exists());
-}
-
-#[test]
 fn an_impatient_liveness_probe_is_named() {
     let probe = json!({ "httpGet": { "port": 80 }, "periodSeconds": 1, "failureThreshold": 1 });
     assert_eq!(run(&patch_container("livenessProbe", &probe))["findings"][0]["cause"], "probe-restarts");
@@ -415,28 +221,6 @@ fn web_with_rule(rule: &str) -> String {
 }
 
 const THREE_NODES: &str = "--seed 1 --set node_pool.workers.count=3";
-
-/// Each result is that of a real 1.34 control plane.
-#[test]
-fn old_pods_keep_their_scheduling_rules() {
-    let dir = cluster();
-    for (old, new, is_stuck) in [
-        ("host", "none", true),
-        ("zone", "none", true),
-        ("none", "host", true),
-        ("host", "host/revision", true),
-        ("port", "port", true),
-        ("none", "port", false),
-        ("none", "host/revision", false),
-        ("host/revision", "none", false),
-        ("zone/revision", "zone/revision", false),
-    ] {
-        dir.write("web.yaml", web_with_rule(old));
-        dir.write("new.yaml", web_with_rule(new).replace("1.27", "1.28"));
-        let report = run_in(&dir, "kubectl replace -f new.yaml", THREE_NODES);
-        assert_eq!(report["verdict"], if is_stuck { "refuted" } else { "holds" }, "{old} to {new}");
-    }
-}
 
 #[test]
 fn a_rule_for_each_revision_admits_a_restart_but_no_fourth_pod() {
@@ -476,15 +260,6 @@ fn an_eviction_right_after_a_scale_violates_no_pdb() {
     dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable", "maxUnavailable"));
     let runbook = format!("k scale deploy web --replicas=4\n{DRAIN}");
     assert_eq!(run_in(&dir, &runbook, "--seeds 20")["verdict"], "holds");
-}
-
-#[test]
-fn the_next_command_sees_the_first_new_pod() {
-    let dir = cluster();
-    let runbook = "k set image deploy/web main=nginx:1.28\nk get pod web-2";
-    for seed in 1..=10 {
-        assert_eq!(run_in(&dir, runbook, &format!("--seed {seed}"))["verdict"], "holds", "{seed}");
-    }
 }
 
 #[test]
@@ -546,18 +321,6 @@ fn a_pod_preempts_one_that_is_in_its_way() {
 }
 
 #[test]
-fn a_repelled_pod_waits_for_the_flush_in_some_versions() {
-    let dir = cluster();
-    dir.write("web.yaml", web_with_rule("host").replace("replicas: 3", "replicas: 2"));
-    dir.write("new.yaml", web_with_rule("host/revision").replace("replicas: 3", "replicas: 2"));
-    dir.write("change.sh", "k replace -f new.yaml\nk rollout status deploy/web --timeout=3m");
-    for (version, code) in [("1.31", 0), ("1.34", 1), ("1.36", 0)] {
-        let input = INPUT.replace("1.34", version);
-        dir.run(&format!("run {input} --runbook change.sh {THREE_NODES}")).assert_code(code);
-    }
-}
-
-#[test]
 fn an_affinity_to_a_later_deployment_does_not_bind_old_pods() {
     let dir = cluster();
     dir.write("db.yaml", db_with_rule("none"));
@@ -567,17 +330,261 @@ fn an_affinity_to_a_later_deployment_does_not_bind_old_pods() {
     assert_eq!(run_in(&dir, &runbook, "--seed 1")["requests"]["lost"], 0);
 }
 
-#[test]
-fn pods_may_start_slowly_once_their_pdb_allows_all_that_are_left() {
-    let dir = cluster();
-    dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 3"));
-    dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable: 1", "maxUnavailable: 2"));
-    let drain = DRAIN.replace("done", "sleep 10; done");
-    for (count, verdict) in [(2, "refuted"), (3, "holds")] {
-        let scale = format!("k scale deploy/web --replicas={count}\n");
-        for change in [scale, patch("deploy/web", &json!({ "replicas": count }))] {
-            let report = run_in(&dir, &format!("{change}sleep 30\n{drain}"), "--seeds 20");
-            assert_eq!(report["verdict"], verdict, "{change}");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn the_tutorial_runs_as_written() {
+        let page = std::fs::read_to_string(repository_root().join("docs/kubectl.md")).expect("the page");
+        let blocks = |language: &str| page.split("```").filter_map(|it| it.strip_prefix(language)).collect::<Vec<_>>();
+        let dir = TestDir::with_files(&[("cluster.toml", blocks("toml\n")[0])]);
+        let typed = blocks("shell-script\n").join("echo next\n");
+        for seed in 1..=5 {
+            let transcript = dir.run_with_stdin(&format!("shell cluster.toml --seed {seed}"), &typed).text();
+            let steps: Vec<_> = transcript.split("$ echo next").collect();
+            let [created, drained, blocked, relaxed, fixed, safe] = steps[..] else { panic!("{transcript}") };
+            assert_eq!(lost(created), 0, "{transcript}");
+            assert!(lost(drained) > 0, "{transcript}");
+            assert_contains(blocked, "global timeout reached");
+            assert_eq!(lost(blocked), lost(drained), "{transcript}");
+            assert_contains(relaxed, "node/node-2 drained");
+            assert!(lost(relaxed) > lost(blocked), "{transcript}");
+            assert_contains(safe, "node/node-2 drained");
+            assert_eq!(lost(safe), lost(fixed), "{transcript}");
+            assert_eq!(transcript.matches("(exit code").count(), 1, "{transcript}");
+        }
+    }
+
+    #[test]
+    fn a_later_command_does_not_change_the_past() {
+        let dir = cluster();
+        let later = format!("{DRAIN}kubectl apply -f green.yaml\n{}", patch_container("lifecycle", &Value::Null));
+        for seed in 1..=10 {
+            let flags = format!("--seed {seed}");
+            let [short, long] = [DRAIN, &later].map(|it| run_in(&dir, it, &flags)["upgrade"]["commands"].take());
+            let [short, long] = [&short, &long].map(|it| it.as_array().expect("commands"));
+            assert_eq!(short[..], long[..short.len()], "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn a_harmful_change_is_named_as_the_cause_and_gets_no_patch() {
+        let strategy = |strategy: Value| patch("deploy/web", &json!({ "strategy": strategy }));
+        let slow = patch_container("readinessProbe", &json!({ "initialDelaySeconds": 40 }));
+        for (runbook, cause) in [
+            (strategy(json!({ "type": "Recreate", "rollingUpdate": null })) + ROLL, "recreate"),
+            (strategy(json!({ "rollingUpdate": { "maxUnavailable": "100%" } })) + &slow, "rollout-too-fast"),
+            (patch("pdb/web", &json!({ "minAvailable": 2 })) + DRAIN, "pdb-allows-none"),
+            (patch("svc/web", &json!({ "selector": { "app": "typo" } })), "removed"),
+            ("kubectl delete deploy web".to_owned(), "removed"),
+            ("kubectl delete svc web\nsleep 1\nkubectl apply -f rest.yaml".to_owned(), "removed"),
+            ("kubectl set resources deploy web --requests=cpu=900".to_owned(), "rollout-stalled"),
+            (
+                "kubectl taint nodes --all a=b:NoExecute\nsleep 60\nkubectl taint nodes --all a-".to_owned(),
+                "no-execute-taint",
+            ),
+        ] {
+            let finding = &run(&runbook)["findings"][0];
+            assert_eq!(finding["cause"], cause, "{runbook}");
+            assert_eq!(finding["fix_status"], "untested", "{runbook}");
+        }
+    }
+
+    #[test]
+    fn a_change_that_may_not_work_is_a_gap() {
+        for (runbook, field) in [
+            (patch_container("readinessProbe", &json!({ "httpGet": { "port": 8080 } })), "probe"),
+            (patch_container("envFrom", &json!([{ "configMapRef": { "name": "absent" } }])), "ConfigMap"),
+            (patch_container("resources", &json!({ "limits": { "memory": "512m" } })), "memory"),
+            (patch_pod(&json!({ "serviceAccountName": "absent" })), "ServiceAccount"),
+            (patch_pod(&json!({ "nodeSelector": { "disk": "ssd" } })), "nodeSelector"),
+            (patch("svc/web", &json!({ "type": "ExternalName", "externalName": "a.example" })), "selector"),
+            (patch("svc/web", &json!({ "ports": [{ "port": 80, "targetPort": 81 }] })), "ports"),
+            (ROLL.replace("1.28", "1.281"), "image"),
+            (patch_pod(&json!({ "containers": [{ "name": "typo", "image": "nginx:1.28" }] })), "containers"),
+            (patch_pod(&json!({ "imagePullSecrets": [{ "name": "absent" }] })), "Secret"),
+            (
+                patch_pod(&json!({ "imagePullSecrets": [{ "name": "a" }] }))
+                    + ROLL
+                    + &patch_pod(&json!({ "imagePullSecrets": null })),
+                "imagePullSecrets",
+            ),
+            (patch_container("readinessProbe", &json!({ "httpGet": { "scheme": "HTTPS" } })), "probe-target"),
+            (patch_container("readinessProbe", &json!({ "httpGet": { "path": "/typo" } })), "probe-target"),
+            (patch_container("command", &json!(["sh", "-c", "exit 1"])), "command"),
+            (
+                patch_container("resources", &json!({ "requests": { "ephemeral-storage": "50Gi" } })),
+                "ephemeral-storage",
+            ),
+            (patch_container("securityContext", &json!({ "runAsNonRoot": true })), "runAsNonRoot"),
+            (patch_container("securityContext", &json!({ "runAsNonRoot": true, "runAsUser": 0 })), "start"),
+        ] {
+            let report = run(&runbook);
+            assert_eq!(report["verdict"], "undecided", "{runbook}");
+            assert_contains(&report.to_string(), &format!("change:default/web:{field}"));
+        }
+    }
+
+    #[test]
+    fn a_change_is_a_gap_only_if_the_rest_of_the_input_may_not_fit_it() {
+        let others = "---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: env}, data: {known: a}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: peers}, spec: {clusterIP: None, selector: {app: web}}}
+---
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny},
+ spec: {podSelector: {matchLabels: {tier: closed}}}}
+";
+        let dir = cluster();
+        let service = SERVICE_AND_PDB.replace("ports: [{", "type: NodePort, ports: [{name: a, nodePort: 30080, ");
+        dir.write("rest.yaml", service + others);
+        let label =
+            |key: &str| patch("deploy/web", &json!({ "template": { "metadata": { "labels": { key: "closed" } } } }));
+        let mount = |key| {
+            patch_pod(&json!({
+                "volumes": [{ "name": "a", "configMap": { "name": "env", "items": [{ "key": key, "path": "a" }] } }],
+                "containers": [{ "name": "main", "volumeMounts": [{ "name": "a", "mountPath": "/a" }] }],
+            }))
+        };
+        let variable = |key| {
+            patch_container(
+                "env",
+                &json!([{ "name": "A", "valueFrom": { "configMapKeyRef": { "name": "env", "key": key } } }]),
+            )
+        };
+        for (runbook, gap) in [
+            (ROLL.to_owned(), None),
+            (label("door"), None),
+            (label("tier"), Some("web:policy")),
+            (variable("known"), None),
+            (mount("known"), None),
+            (mount("known") + ROLL + &patch_container("volumeMounts", &Value::Null), Some("web:volumeMounts")),
+            (mount("other"), Some("web:key")),
+            (mount("known") + "kubectl rollout undo deploy/web", None),
+            (variable("other"), Some("web:key")),
+            (patch("svc/web", &json!({ "ports": [{ "port": 80, "appProtocol": "http" }] })), None),
+            (patch("svc/web", &json!({ "ports": [{ "port": 80, "name": "b" }] })), Some("web:ports")),
+            (patch("svc/web", &json!({ "ports": [{ "port": 80, "nodePort": 30081 }] })), Some("web:ports")),
+            ("kubectl delete svc peers".to_owned(), Some("peers:clusterIP")),
+        ] {
+            let gaps = run_in(&dir, &runbook, "--seed 1")["gaps"].to_string();
+            let id = format!("change:default/{}", gap.unwrap_or_default());
+            assert_eq!(gaps.contains(&id), gap.is_some(), "{runbook}: {gaps}");
+        }
+    }
+
+    #[test]
+    fn a_taint_or_label_may_stay_only_if_each_pod_can_be_replaced() {
+        let all = "kubectl taint nodes --all a=b:NoSchedule\n";
+        let tolerate = patch_pod(&json!({ "tolerations": [{ "key": "a", "operator": "Exists" }] }));
+        let select = patch_pod(&json!({ "nodeSelector": { "a": "b" } })) + "kubectl rollout status deploy/web";
+        for (runbook, strands) in [
+            (all.to_owned(), true),
+            (format!("kubectl label nodes --all a=b\n{select}\nkubectl label nodes --all a-"), true),
+            (all.replace("--all", "workers-1 workers-2"), false),
+            (all.replace("NoSchedule", "PreferNoSchedule"), false),
+            (format!("{all}kubectl taint nodes --all a-"), false),
+            (format!("{tolerate}{all}"), false),
+            (format!("{all}{tolerate}"), false),
+        ] {
+            let report = run(&runbook);
+            assert_eq!(report["verdict"], if strands { "refuted" } else { "holds" }, "{runbook}");
+            assert_eq!(report.to_string().contains("could be replaced"), strands, "{runbook}");
+        }
+    }
+
+    #[test]
+    fn a_lack_of_replicas_is_traced_to_the_scale_and_gets_no_patch() {
+        let unprotected = SERVICE_AND_PDB.replace("minAvailable: 1", "minAvailable: 0");
+        for (rest, count, cause) in [
+            (SERVICE_AND_PDB, 0, "scaled-to-zero"),
+            (&unprotected, 0, "scaled-to-zero"),
+            (SERVICE_AND_PDB, 1, "pdb-allows-none"),
+            (&unprotected, 1, "single-replica"),
+        ] {
+            let dir = cluster();
+            dir.write("rest.yaml", rest);
+            dir.write("web.yaml", WEB.replace("periodSeconds: 2", "initialDelaySeconds: 30"));
+            let runbook = format!("k scale deploy web --replicas={count}\n{DRAIN}k scale deploy web --replicas=2");
+            let finding = &run_in(&dir, &runbook, "--seeds 2")["findings"][0];
+            assert_eq!([&finding["cause"], &finding["location"]], [cause, "change.sh:1"]);
+            dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(1);
+            assert!(!dir.join("fixes").exists(), "{cause}");
+        }
+    }
+
+    #[test]
+    fn a_restart_names_the_strategy_that_stops_all_pods() {
+        let dir = cluster();
+        dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 2\n  strategy: {type: Recreate}"));
+        assert_eq!(run_in(&dir, "kubectl rollout restart deploy/web", "--seeds 2")["findings"][0]["cause"], "recreate");
+    }
+
+    #[test]
+    fn no_budget_is_advised_against_a_taint() {
+        let dir = cluster();
+        dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 1"));
+        dir.write("rest.yaml", SERVICE_AND_PDB.split("---").next().expect("the Service"));
+        dir.write("change.sh", "kubectl taint nodes --all a=b:NoExecute\nsleep 60\nkubectl taint nodes --all a-");
+        dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_says("NoSchedule");
+        assert!(!dir.join("fixes").exists());
+    }
+
+    /// Each result is that of a real 1.34 control plane.
+    #[test]
+    fn old_pods_keep_their_scheduling_rules() {
+        let dir = cluster();
+        for (old, new, is_stuck) in [
+            ("host", "none", true),
+            ("zone", "none", true),
+            ("none", "host", true),
+            ("host", "host/revision", true),
+            ("port", "port", true),
+            ("none", "port", false),
+            ("none", "host/revision", false),
+            ("host/revision", "none", false),
+            ("zone/revision", "zone/revision", false),
+        ] {
+            dir.write("web.yaml", web_with_rule(old));
+            dir.write("new.yaml", web_with_rule(new).replace("1.27", "1.28"));
+            let report = run_in(&dir, "kubectl replace -f new.yaml", THREE_NODES);
+            assert_eq!(report["verdict"], if is_stuck { "refuted" } else { "holds" }, "{old} to {new}");
+        }
+    }
+
+    #[test]
+    fn the_next_command_sees_the_first_new_pod() {
+        let dir = cluster();
+        let runbook = "k set image deploy/web main=nginx:1.28\nk get pod web-2";
+        for seed in 1..=10 {
+            assert_eq!(run_in(&dir, runbook, &format!("--seed {seed}"))["verdict"], "holds", "{seed}");
+        }
+    }
+
+    #[test]
+    fn a_repelled_pod_waits_for_the_flush_in_some_versions() {
+        let dir = cluster();
+        dir.write("web.yaml", web_with_rule("host").replace("replicas: 3", "replicas: 2"));
+        dir.write("new.yaml", web_with_rule("host/revision").replace("replicas: 3", "replicas: 2"));
+        dir.write("change.sh", "k replace -f new.yaml\nk rollout status deploy/web --timeout=3m");
+        for (version, code) in [("1.31", 0), ("1.34", 1), ("1.36", 0)] {
+            let input = INPUT.replace("1.34", version);
+            dir.run(&format!("run {input} --runbook change.sh {THREE_NODES}")).assert_code(code);
+        }
+    }
+
+    #[test]
+    fn pods_may_start_slowly_once_their_pdb_allows_all_that_are_left() {
+        let dir = cluster();
+        dir.write("web.yaml", WEB.replace("replicas: 2", "replicas: 3"));
+        dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable: 1", "maxUnavailable: 2"));
+        let drain = DRAIN.replace("done", "sleep 10; done");
+        for (count, verdict) in [(2, "refuted"), (3, "holds")] {
+            let scale = format!("k scale deploy/web --replicas={count}\n");
+            for change in [scale, patch("deploy/web", &json!({ "replicas": count }))] {
+                let report = run_in(&dir, &format!("{change}sleep 30\n{drain}"), "--seeds 20");
+                assert_eq!(report["verdict"], verdict, "{change}");
+            }
         }
     }
 }

@@ -64,16 +64,6 @@ fn missing_scenario_exits_2_and_names_the_file() {
 }
 
 #[test]
-fn shipped_scenario_is_found_by_name_from_any_directory() {
-    let folder = TestDir::new();
-    for name in ["flaws/no-pre-stop", "no-pre-stop", "scenarios/flaws/no-pre-stop.toml"] {
-        let said = folder.run_args(&["run", name, "--set", "app.web.replicas=2", "--full"]).assert_code(1).stdout;
-        assert_eq!(reproduce_arguments(&said), format!("run {name} --set app.web.replicas=2"));
-    }
-    folder.run("check no-prestp").assert_error(2, "did you mean `no-prestop`?");
-}
-
-#[test]
 fn local_file_takes_precedence_over_a_shipped_scenario() {
     let folder = TestDir::new();
     let name_of = |argument: &str| folder.run_args(&["check", argument, "-q"]).stdout;
@@ -89,69 +79,6 @@ fn local_file_takes_precedence_over_a_shipped_scenario() {
 }
 
 #[test]
-fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
-    let folder = TestDir::new();
-    folder
-        .run("list scenarios")
-        .assert_stdout_has("  book-ch18 ")
-        .assert_stdout_has("`rollproof show flaws/` lists them");
-    assert!(folder.run("show flaws/").stdout.contains("  no-pre-stop "));
-    for name in ["hops", "flaws/no-pre-stop", "kops-best"] {
-        let shown = folder.run_args(&["show", name]).assert_code(0).assert_stdout_has("Question: ").stdout;
-        let (_, full) = shown.trim_end().split_once("rollproof init --from ").expect("the output has an init command");
-        let text = folder.run_args(&["init", "--from", full, "-"]).assert_code(0).stdout;
-        assert!(text.contains("# Question: ") && full.ends_with(name), "{text}");
-    }
-    // Files in a local `scenarios` directory are listed together with the built-in scenarios, each name once.
-    for file in ["hops", "team", "ours/one"] {
-        let text = format!("about = \"Ours?\"{MINIMAL_SCENARIO}");
-        folder.write(format!("scenarios/{file}.toml"), text);
-    }
-    let listed = folder.run("list scenarios").stdout;
-    assert_eq!((listed.matches("  hops ").count(), listed.matches(" Ours?").count()), (1, 2), "{listed}");
-    assert!(listed.contains("  ours/ "), "{listed}");
-    assert_eq!(folder.run("show team").stdout, "scenarios/team.toml\n\nOurs?\n");
-    folder.run("check ours/one").assert_code(0);
-}
-
-#[test]
-fn scenario_from_stdin_is_saved_for_the_reproduce_command() {
-    let folder = TestDir::new();
-    let page = folder.run_with_stdin("run - --set app.web.replicas=2 --full", MINIMAL_SCENARIO).assert_code(0).stdout;
-    let again = reproduce_arguments(&page);
-    let words: Vec<&str> = again.split_whitespace().collect();
-    assert!(words[1].ends_with("scenario.toml"), "{again}");
-    let second = folder.run_args(&words).assert_code(0).assert_stdout_has("stdin: strategy kops-1.15").stdout;
-    assert_eq!(page.lines().next(), second.lines().next());
-    for arguments in [
-        "check -",
-        "compare - --vary app.web.replicas=1,2 --seeds 20",
-        "prove - --faults 0 --write junit --seeds 20 --bound 0.2",
-    ] {
-        let CommandOutput { code, stdout: page, stderr: said } = folder.run_with_stdin(arguments, MINIMAL_SCENARIO);
-        assert!(matches!(code, Some(0 | 1 | 3)) && !page.is_empty(), "{arguments:?}: {said}");
-    }
-    folder.run_with_stdin("rare -", MINIMAL_SCENARIO).assert_error(2, "no fault in this scenario sets `every`");
-}
-
-#[test]
-fn errors_in_stdin_are_reported_like_errors_in_a_file() {
-    let folder = TestDir::new();
-    let large = vec![b'#'; (64 << 20) + 1];
-    for (input, place, why) in [
-        (&b"schema = 1\n[clutser]\n"[..], "<stdin>:2:", "did you mean `cluster`?"),
-        (b"", "<stdin>:", "`schema`"),
-        (b"schema = '\xff'", "<stdin>:1:11: ", "not valid UTF-8"),
-        (&large, "<stdin>: ", "larger than 64 MiB"),
-    ] {
-        let CommandOutput { stdout: page, stderr: said, .. } = folder.run_with_stdin("run -", input).assert_code(2);
-        assert!(page.is_empty(), "{said}");
-        assert!(said.contains(place) && said.contains(why), "{place} {why}: {said}");
-    }
-    assert!(!folder.join("output").exists());
-}
-
-#[test]
 #[cfg(unix)]
 fn an_interrupt_ends_the_wait_for_standard_input() {
     let mut child =
@@ -164,27 +91,6 @@ fn an_interrupt_ends_the_wait_for_standard_input() {
     let ended = CommandOutput::from(child.wait_with_output().expect("the command exits"));
     drop(input);
     assert!(signal.success() && ended.code == Some(130), "{ended:?}");
-}
-
-#[test]
-fn init_scenario_passes_and_its_suggested_edits_work() {
-    let folder = TestDir::new();
-    let CommandOutput { stdout: page, stderr: said, .. } = folder.run("init").assert_code(0);
-    assert!(page.is_empty() && said.contains("rollproof run upgrade.toml"), "{said}");
-    let first = folder.read("upgrade.toml");
-    assert!(first.lines().all(|line| line.len() <= 80) && first.contains("try \"0s\""), "{first}");
-    assert_eq!(folder.run("init -").stdout, first);
-    let CommandOutput { stdout: page, stderr: said, .. } = folder.run("run upgrade.toml").assert_code(0);
-    assert!(!said.contains("warning"), "{page}{said}");
-    let without = first.replace("pre_stop = \"10s\"", "pre_stop = \"0s\"");
-    folder.run_with_stdin("run -", without).assert_code(1);
-    for (other, instead) in
-        [("\"drain\"", "\"exit\""), ("\"new\"", "\"kept-alive\""), ("{ max_unavailable = 1 }", "\"none\"")]
-    {
-        assert!(first.contains(other));
-        let said = folder.run_with_stdin("check -", first.replace(other, instead)).assert_code(0).stderr;
-        assert!(!said.contains("warning"), "{instead}: {said}");
-    }
 }
 
 #[test]
@@ -217,56 +123,10 @@ fn unknown_strategy_exits_2_with_a_suggestion() {
 }
 
 #[test]
-fn every_listed_strategy_can_be_shown() {
-    let listed = run_rollproof(&["list", "strategies", "-o", "json"]).json();
-    let strategies = listed["strategies"].as_array().expect("a list").clone();
-    assert!(!strategies.is_empty());
-    for strategy in strategies {
-        let name = strategy["name"].as_str().expect("a name");
-        let shown = run_rollproof(&["show", name]).assert_code(0);
-        assert!(shown.stdout.starts_with(name), "{name}");
-    }
-}
-
-#[test]
-fn check_show_list_and_schema_support_json_output() {
-    let (_folder, plan) = temp_scenario();
-    for (arguments, key) in
-        [(&["check", &plan][..], "scenario"), (&["show", "kops"], "manual"), (&["list"], "laws"), (&["schema"], "type")]
-    {
-        let said = output_of(rollproof(arguments).args(["-o", "json"])).json();
-        assert!(said.get(key).is_some(), "{arguments:?}: {said}");
-    }
-}
-
-#[test]
 fn scenario_description_fits_80_columns() {
     let said = run_in(repository_root(), &["show", "book-ch18"]).stdout;
     assert!(said.contains("Question: ") && said.contains("\n- Machines: "), "{said}");
     assert!(said.lines().all(|line| line.chars().count() <= 80), "{said}");
-}
-
-#[test]
-fn unwritable_output_folder_exits_5_and_is_named() {
-    let (folder, plan) = temp_scenario();
-    let file = folder.write("taken", "");
-    run_rollproof(&["run", &plan, "--out", &file.to_string_lossy()]).assert_error(5, "taken");
-}
-
-#[test]
-#[cfg(unix)]
-fn broken_pipe_exits_quietly() {
-    for arguments in [&["list"][..], &["show", "kops"], &["--help"]] {
-        let mut child =
-            rollproof(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
-        // Close the pipe before or while the command writes to it.
-        drop(child.stdout.take());
-        let ended = CommandOutput::from(child.wait_with_output().expect("the command exits"));
-        assert_eq!((ended.code, ended.stderr), (Some(0), String::new()), "{arguments:?}");
-    }
-    let line = format!("{} list | head -1", env!("CARGO_BIN_EXE_rollproof"));
-    let ended = output_of(Command::new("sh").args(["-c", &line]));
-    assert_eq!((ended.stdout.as_str(), ended.stderr.as_str()), ("STRATEGIES\n", ""));
 }
 
 #[test]
@@ -310,50 +170,6 @@ fn assert_interrupted(options: &[&str], message: &str) {
     assert!(ended.stdout.is_empty() && !out.exists());
 }
 
-fn write_measurements(folder: &TestDir, name: &str, seconds: &[f64], params: &str) -> String {
-    let line = |(rep, secs): (usize, &f64)| {
-        format!(
-            "{{\"experiment\":\"leasekill\",\"params\":{params},\"rep\":{rep},\"result\":{{\"failover_secs\":{secs}}}}}\n"
-        )
-    };
-    folder.write(name, seconds.iter().enumerate().map(line).collect::<String>()).to_string_lossy().into_owned()
-}
-
-#[test]
-fn fidelity_exit_code_says_whether_user_measurements_fit() {
-    let folder = TestDir::new();
-    let out = folder.join("out").to_string_lossy().into_owned();
-    let compare = |file: &str, more: &[&str]| {
-        run_rollproof(&[&["fidelity", "--measured", file, "--seeds", "100", "--out", &out], more].concat())
-    };
-    let seconds = [15.4, 17.4, 15.5, 14.5];
-    compare(&write_measurements(&folder, "own.jsonl", &seconds, "{\"what\":\"scheduler\"}"), &[]).assert_code(0);
-    let tripled = seconds.map(|secs| secs * 3.0);
-    let late = compare(&write_measurements(&folder, "late.jsonl", &tripled, "{}"), &["--quiet"]);
-    late.assert_code(1).assert_stdout_has("DOES NOT FIT");
-    let bad = compare(&write_measurements(&folder, "bad.jsonl", &seconds, "{\"wat\":1}"), &[]);
-    let told = bad.stderr;
-    assert!(bad.code == Some(2) && bad.stdout.is_empty(), "{told}");
-    assert!(told.contains("bad.jsonl:4") && told.contains("did you mean `what`?"), "{told}");
-    compare("nowhere.jsonl", &[]).assert_code(2);
-}
-
-#[test]
-fn fidelity_output_is_identical_across_runs_and_thread_counts() {
-    let folder = TestDir::new();
-    let run = |name: &str, jobs: &str| {
-        let out = folder.join(name).to_string_lossy().into_owned();
-        let ended = run_rollproof(&[
-            "fidelity", "--only", "rollout", "--seeds", "30", "--jobs", jobs, "-o", "json", "--out", &out,
-        ]);
-        (ended.stdout, read_tree(&folder.join(name).join("fidelity")))
-    };
-    let one = run("a", "1");
-    assert!(one.1.len() == 4 && one.0.starts_with('{'), "{:?}", one.1.keys());
-    assert_eq!(one, run("b", "1"));
-    assert_eq!(one, run("c", "3"));
-}
-
 #[test]
 fn version_flag_prints_the_release_and_the_simulation_model_version() {
     let output = run_rollproof(&["--version"]);
@@ -368,4 +184,198 @@ fn as_a_kubectl_plugin_the_usage_says_kubectl_rollproof() {
     let plugin = folder.join("kubectl-rollproof");
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_rollproof"), &plugin).expect("a symbolic link");
     output_of(Command::new(plugin).args(["run", "--help"])).assert_stdout_has("Usage: kubectl rollproof run ");
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn shipped_scenario_is_found_by_name_from_any_directory() {
+        let folder = TestDir::new();
+        for name in ["flaws/no-pre-stop", "no-pre-stop", "scenarios/flaws/no-pre-stop.toml"] {
+            let said = folder.run_args(&["run", name, "--set", "app.web.replicas=2", "--full"]).assert_code(1).stdout;
+            assert_eq!(reproduce_arguments(&said), format!("run {name} --set app.web.replicas=2"));
+        }
+        folder.run("check no-prestp").assert_error(2, "did you mean `no-prestop`?");
+    }
+
+    #[test]
+    fn every_scenario_that_is_listed_can_be_shown_and_says_how_to_get_its_file() {
+        let folder = TestDir::new();
+        folder
+            .run("list scenarios")
+            .assert_stdout_has("  book-ch18 ")
+            .assert_stdout_has("`rollproof show flaws/` lists them");
+        assert!(folder.run("show flaws/").stdout.contains("  no-pre-stop "));
+        for name in ["hops", "flaws/no-pre-stop", "kops-best"] {
+            let shown = folder.run_args(&["show", name]).assert_code(0).assert_stdout_has("Question: ").stdout;
+            let (_, full) =
+                shown.trim_end().split_once("rollproof init --from ").expect("the output has an init command");
+            let text = folder.run_args(&["init", "--from", full, "-"]).assert_code(0).stdout;
+            assert!(text.contains("# Question: ") && full.ends_with(name), "{text}");
+        }
+        // Files in a local `scenarios` directory are listed together with the built-in scenarios, each name once.
+        for file in ["hops", "team", "ours/one"] {
+            let text = format!("about = \"Ours?\"{MINIMAL_SCENARIO}");
+            folder.write(format!("scenarios/{file}.toml"), text);
+        }
+        let listed = folder.run("list scenarios").stdout;
+        assert_eq!((listed.matches("  hops ").count(), listed.matches(" Ours?").count()), (1, 2), "{listed}");
+        assert!(listed.contains("  ours/ "), "{listed}");
+        assert_eq!(folder.run("show team").stdout, "scenarios/team.toml\n\nOurs?\n");
+        folder.run("check ours/one").assert_code(0);
+    }
+
+    #[test]
+    fn scenario_from_stdin_is_saved_for_the_reproduce_command() {
+        let folder = TestDir::new();
+        let page =
+            folder.run_with_stdin("run - --set app.web.replicas=2 --full", MINIMAL_SCENARIO).assert_code(0).stdout;
+        let again = reproduce_arguments(&page);
+        let words: Vec<&str> = again.split_whitespace().collect();
+        assert!(words[1].ends_with("scenario.toml"), "{again}");
+        let second = folder.run_args(&words).assert_code(0).assert_stdout_has("stdin: strategy kops-1.15").stdout;
+        assert_eq!(page.lines().next(), second.lines().next());
+        for arguments in [
+            "check -",
+            "compare - --vary app.web.replicas=1,2 --seeds 20",
+            "prove - --faults 0 --write junit --seeds 20 --bound 0.2",
+        ] {
+            let CommandOutput { code, stdout: page, stderr: said } = folder.run_with_stdin(arguments, MINIMAL_SCENARIO);
+            assert!(matches!(code, Some(0 | 1 | 3)) && !page.is_empty(), "{arguments:?}: {said}");
+        }
+        folder.run_with_stdin("rare -", MINIMAL_SCENARIO).assert_error(2, "no fault in this scenario sets `every`");
+    }
+
+    #[test]
+    fn errors_in_stdin_are_reported_like_errors_in_a_file() {
+        let folder = TestDir::new();
+        let large = vec![b'#'; (64 << 20) + 1];
+        for (input, place, why) in [
+            (&b"schema = 1\n[clutser]\n"[..], "<stdin>:2:", "did you mean `cluster`?"),
+            (b"", "<stdin>:", "`schema`"),
+            (b"schema = '\xff'", "<stdin>:1:11: ", "not valid UTF-8"),
+            (&large, "<stdin>: ", "larger than 64 MiB"),
+        ] {
+            let CommandOutput { stdout: page, stderr: said, .. } = folder.run_with_stdin("run -", input).assert_code(2);
+            assert!(page.is_empty(), "{said}");
+            assert!(said.contains(place) && said.contains(why), "{place} {why}: {said}");
+        }
+        assert!(!folder.join("output").exists());
+    }
+
+    #[test]
+    fn init_scenario_passes_and_its_suggested_edits_work() {
+        let folder = TestDir::new();
+        let CommandOutput { stdout: page, stderr: said, .. } = folder.run("init").assert_code(0);
+        assert!(page.is_empty() && said.contains("rollproof run upgrade.toml"), "{said}");
+        let first = folder.read("upgrade.toml");
+        assert!(first.lines().all(|line| line.len() <= 80) && first.contains("try \"0s\""), "{first}");
+        assert_eq!(folder.run("init -").stdout, first);
+        let CommandOutput { stdout: page, stderr: said, .. } = folder.run("run upgrade.toml").assert_code(0);
+        assert!(!said.contains("warning"), "{page}{said}");
+        let without = first.replace("pre_stop = \"10s\"", "pre_stop = \"0s\"");
+        folder.run_with_stdin("run -", without).assert_code(1);
+        for (other, instead) in
+            [("\"drain\"", "\"exit\""), ("\"new\"", "\"kept-alive\""), ("{ max_unavailable = 1 }", "\"none\"")]
+        {
+            assert!(first.contains(other));
+            let said = folder.run_with_stdin("check -", first.replace(other, instead)).assert_code(0).stderr;
+            assert!(!said.contains("warning"), "{instead}: {said}");
+        }
+    }
+
+    #[test]
+    fn every_listed_strategy_can_be_shown() {
+        let listed = run_rollproof(&["list", "strategies", "-o", "json"]).json();
+        let strategies = listed["strategies"].as_array().expect("a list").clone();
+        assert!(!strategies.is_empty());
+        for strategy in strategies {
+            let name = strategy["name"].as_str().expect("a name");
+            let shown = run_rollproof(&["show", name]).assert_code(0);
+            assert!(shown.stdout.starts_with(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn check_show_list_and_schema_support_json_output() {
+        let (_folder, plan) = temp_scenario();
+        for (arguments, key) in [
+            (&["check", &plan][..], "scenario"),
+            (&["show", "kops"], "manual"),
+            (&["list"], "laws"),
+            (&["schema"], "type"),
+        ] {
+            let said = output_of(rollproof(arguments).args(["-o", "json"])).json();
+            assert!(said.get(key).is_some(), "{arguments:?}: {said}");
+        }
+    }
+
+    #[test]
+    fn unwritable_output_folder_exits_5_and_is_named() {
+        let (folder, plan) = temp_scenario();
+        let file = folder.write("taken", "");
+        run_rollproof(&["run", &plan, "--out", &file.to_string_lossy()]).assert_error(5, "taken");
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn broken_pipe_exits_quietly() {
+        for arguments in [&["list"][..], &["show", "kops"], &["--help"]] {
+            let mut child =
+                rollproof(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
+            // Close the pipe before or while the command writes to it.
+            drop(child.stdout.take());
+            let ended = CommandOutput::from(child.wait_with_output().expect("the command exits"));
+            assert_eq!((ended.code, ended.stderr), (Some(0), String::new()), "{arguments:?}");
+        }
+        let line = format!("{} list | head -1", env!("CARGO_BIN_EXE_rollproof"));
+        let ended = output_of(Command::new("sh").args(["-c", &line]));
+        assert_eq!((ended.stdout.as_str(), ended.stderr.as_str()), ("STRATEGIES\n", ""));
+    }
+
+    fn write_measurements(folder: &TestDir, name: &str, seconds: &[f64], params: &str) -> String {
+        let line = |(rep, secs): (usize, &f64)| {
+            format!(
+                "{{\"experiment\":\"leasekill\",\"params\":{params},\"rep\":{rep},\
+                 \"result\":{{\"failover_secs\":{secs}}}}}\n"
+            )
+        };
+        folder.write(name, seconds.iter().enumerate().map(line).collect::<String>()).to_string_lossy().into_owned()
+    }
+
+    #[test]
+    fn fidelity_exit_code_says_whether_user_measurements_fit() {
+        let folder = TestDir::new();
+        let out = folder.join("out").to_string_lossy().into_owned();
+        let compare = |file: &str, more: &[&str]| {
+            run_rollproof(&[&["fidelity", "--measured", file, "--seeds", "100", "--out", &out], more].concat())
+        };
+        let seconds = [15.4, 17.4, 15.5, 14.5];
+        compare(&write_measurements(&folder, "own.jsonl", &seconds, "{\"what\":\"scheduler\"}"), &[]).assert_code(0);
+        let tripled = seconds.map(|secs| secs * 3.0);
+        let late = compare(&write_measurements(&folder, "late.jsonl", &tripled, "{}"), &["--quiet"]);
+        late.assert_code(1).assert_stdout_has("DOES NOT FIT");
+        let bad = compare(&write_measurements(&folder, "bad.jsonl", &seconds, "{\"wat\":1}"), &[]);
+        let told = bad.stderr;
+        assert!(bad.code == Some(2) && bad.stdout.is_empty(), "{told}");
+        assert!(told.contains("bad.jsonl:4") && told.contains("did you mean `what`?"), "{told}");
+        compare("nowhere.jsonl", &[]).assert_code(2);
+    }
+
+    #[test]
+    fn fidelity_output_is_identical_across_runs_and_thread_counts() {
+        let folder = TestDir::new();
+        let run = |name: &str, jobs: &str| {
+            let out = folder.join(name).to_string_lossy().into_owned();
+            let ended = run_rollproof(&[
+                "fidelity", "--only", "rollout", "--seeds", "30", "--jobs", jobs, "-o", "json", "--out", &out,
+            ]);
+            (ended.stdout, read_tree(&folder.join(name).join("fidelity")))
+        };
+        let one = run("a", "1");
+        assert!(one.1.len() == 4 && one.0.starts_with('{'), "{:?}", one.1.keys());
+        assert_eq!(one, run("b", "1"));
+        assert_eq!(one, run("c", "3"));
+    }
 }

@@ -67,15 +67,6 @@ fn an_invariant_of_the_group_applies_to_each_workload() {
 }
 
 #[test]
-fn advice_changes_the_group_once() {
-    let dir = counted();
-    let advice = dir.run("advise plan.toml --seeds 2 --keep strategy --apply fixed.toml -o json").assert_code(0).json();
-    assert_eq!(advice["changes"].as_array().map(Vec::len), Some(1));
-    assert_eq!(advice["changes"][0]["path"], "app.svc.pre_stop");
-    assert!(!dir.read("fixed.toml").contains("svc-1"));
-}
-
-#[test]
 fn an_impossible_count_is_refused_with_a_remedy() {
     let dir = counted();
     for count in ["0", "-1", "25001", "9999999999999", "'many'", "1.5"] {
@@ -88,25 +79,40 @@ fn an_impossible_count_is_refused_with_a_remedy() {
     assert_eq!(mistake.stderr.matches("error[").count(), 1, "{}", mistake.stderr);
 }
 
-#[test]
-fn the_shipped_cluster_takes_40_lines_and_as_long_as_its_long_form() {
-    let short = std::fs::read_to_string(path("three-pools")).unwrap();
-    assert!(short.lines().count() <= 40);
-    let (rest, service) = short.split_once("[app.svc]\n").unwrap();
-    let (_, service) = service.split_once('\n').unwrap();
-    // Other names give other random values.
-    let tables = (1..=80).map(|number| format!("[app.svc{number}]\n{service}")).collect::<Vec<_>>().concat();
-    let long = rest.replace("svc-1", "svc1") + &tables;
-    let dir = TestDir::with_files(&[("short.toml", &short), ("long.toml", &long)]);
-    let median = |file: &str| {
-        let mut seconds = Vec::new();
-        for seed in 1..=scaled(1, 20) {
-            let run = dir.run(&format!("run {file} --seed {seed} --set objective.max_duration=8h --no-out -o json"));
-            seconds.push(run.assert_code(0).json()["upgrade"]["seconds"].as_f64().unwrap());
-        }
-        seconds.sort_by(f64::total_cmp);
-        seconds[seconds.len() / 2]
-    };
-    let ratio = median("short.toml") / median("long.toml");
-    assert!((ratio - 1.0).abs() <= scaled(0.15, 0.05), "{ratio}");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn advice_changes_the_group_once() {
+        let dir = counted();
+        let advice =
+            dir.run("advise plan.toml --seeds 2 --keep strategy --apply fixed.toml -o json").assert_code(0).json();
+        assert_eq!(advice["changes"].as_array().map(Vec::len), Some(1));
+        assert_eq!(advice["changes"][0]["path"], "app.svc.pre_stop");
+        assert!(!dir.read("fixed.toml").contains("svc-1"));
+    }
+
+    #[test]
+    fn the_shipped_cluster_takes_40_lines_and_as_long_as_its_long_form() {
+        let short = std::fs::read_to_string(path("three-pools")).unwrap();
+        assert!(short.lines().count() <= 40);
+        let (rest, service) = short.split_once("[app.svc]\n").unwrap();
+        let (_, service) = service.split_once('\n').unwrap();
+        // Other names give other random values.
+        let tables = (1..=80).map(|number| format!("[app.svc{number}]\n{service}")).collect::<Vec<_>>().concat();
+        let long = rest.replace("svc-1", "svc1") + &tables;
+        let dir = TestDir::with_files(&[("short.toml", &short), ("long.toml", &long)]);
+        let median = |file: &str| {
+            let mut seconds = Vec::new();
+            for seed in 1..=scaled(1, 20) {
+                let run =
+                    dir.run(&format!("run {file} --seed {seed} --set objective.max_duration=8h --no-out -o json"));
+                seconds.push(run.assert_code(0).json()["upgrade"]["seconds"].as_f64().unwrap());
+            }
+            seconds.sort_by(f64::total_cmp);
+            seconds[seconds.len() / 2]
+        };
+        let ratio = median("short.toml") / median("long.toml");
+        assert!((ratio - 1.0).abs() <= scaled(0.15, 0.05), "{ratio}");
+    }
 }

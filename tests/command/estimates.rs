@@ -63,20 +63,6 @@ fn only_an_unmeasured_strategys_duration_is_called_an_estimate() {
 }
 
 #[test]
-fn a_window_names_the_pace_only_if_another_pace_decides_it_otherwise() {
-    let usual = minutes(CLUSTER, "");
-    let key = ["node_pool.workers.node_time"];
-    assert_eq!(decisive(CLUSTER, &window(usual * 1.2), 0), key);
-    assert_eq!(decisive(CLUSTER, &window(usual * 0.9), 1), key);
-    assert!(decisive(CLUSTER, &window(usual * 3.0), 0).is_empty());
-    assert!(decisive(CLUSTER, &window(usual * 0.3), 1).is_empty());
-    let met = format!("--seed 1 {}", window(usual * 1.2));
-    run(CLUSTER, &met).assert_says("no requests were sent; max_duration is met by an estimate, and missed if");
-    let stated = format!("{} --set node_pool.workers.node_time=3m", window(usual * 1.2));
-    assert!(decisive(CLUSTER, &stated, 0).is_empty());
-}
-
-#[test]
 fn each_minute_of_node_time_adds_a_minute_for_each_node() {
     for strategy in ["gke-surge", "eks-managed-minimal", "kubeadm"] {
         let at = |time| minutes(CLUSTER, &format!("--strategy {strategy} --set node_pool.workers.node_time={time}"));
@@ -84,16 +70,6 @@ fn each_minute_of_node_time_adds_a_minute_for_each_node() {
         assert!((28.0..37.0).contains(&added), "{strategy}: {added}");
     }
     assert!(minutes(CLUSTER, "--set node_pool.workers.node_time=1m") < minutes(CLUSTER, "") - 10.0);
-}
-
-#[test]
-fn a_window_that_forced_detaches_miss_names_the_stop_delay() {
-    let scenario = format!("{CLUSTER}{BROKERS}");
-    let options = "--set strategy.max_surge=2 --set node_pool.workers.zones=1 --set node_pool.workers.node_time=1m";
-    let delayed = format!("{options} --set node_pool.workers.stop_delay=30s");
-    let limit = window(minutes(&scenario, &delayed) + 4.0);
-    assert_eq!(decisive(&scenario, &format!("{options} {limit}"), 1), ["node_pool.workers.stop_delay"]);
-    assert!(decisive(&scenario, &format!("{delayed} {limit}"), 0).is_empty());
 }
 
 #[test]
@@ -136,5 +112,33 @@ fn a_facts_file_states_the_pace_and_impossible_values_are_refused() {
     for (key, value, remedy) in [("node_time", "0s", "from 10s to 12h"), ("stop_delay", "1h", "from 0s to 10m")] {
         import(&format!("{key} = '{value}'")).assert_error(2, remedy);
         run(CLUSTER, &format!("--set node_pool.workers.{key}={value}")).assert_error(2, remedy);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_window_names_the_pace_only_if_another_pace_decides_it_otherwise() {
+        let usual = minutes(CLUSTER, "");
+        let key = ["node_pool.workers.node_time"];
+        assert_eq!(decisive(CLUSTER, &window(usual * 1.2), 0), key);
+        assert_eq!(decisive(CLUSTER, &window(usual * 0.9), 1), key);
+        assert!(decisive(CLUSTER, &window(usual * 3.0), 0).is_empty());
+        assert!(decisive(CLUSTER, &window(usual * 0.3), 1).is_empty());
+        let met = format!("--seed 1 {}", window(usual * 1.2));
+        run(CLUSTER, &met).assert_says("no requests were sent; max_duration is met by an estimate, and missed if");
+        let stated = format!("{} --set node_pool.workers.node_time=3m", window(usual * 1.2));
+        assert!(decisive(CLUSTER, &stated, 0).is_empty());
+    }
+
+    #[test]
+    fn a_window_that_forced_detaches_miss_names_the_stop_delay() {
+        let scenario = format!("{CLUSTER}{BROKERS}");
+        let options = "--set strategy.max_surge=2 --set node_pool.workers.zones=1 --set node_pool.workers.node_time=1m";
+        let delayed = format!("{options} --set node_pool.workers.stop_delay=30s");
+        let limit = window(minutes(&scenario, &delayed) + 4.0);
+        assert_eq!(decisive(&scenario, &format!("{options} {limit}"), 1), ["node_pool.workers.stop_delay"]);
+        assert!(decisive(&scenario, &format!("{delayed} {limit}"), 0).is_empty());
     }
 }

@@ -207,81 +207,6 @@ fn the_reason_for_accepting_unsimulated_input_is_kept_as_a_comment() {
     assert!(import_warnings_text(&shop_manifests(), facts).contains("accepts nothing"), "unused acceptances warn");
 }
 
-#[test]
-fn default_facts_file_is_found_and_the_facts_option_replaces_it() {
-    let project = manifest_dir(&shop_manifests(), "workload.\"shop/web\".rps = 111");
-    project.write("other.toml", "workload.\"shop/web\".rps = 222");
-    for (command, rate) in [
-        ("import k8s", "rps = 111"),
-        ("import k8s/rollproof-facts.toml k8s/shop.yaml", "rps = 111"),
-        ("import k8s/shop.yaml", "rps = 10 }"),
-        ("import k8s --facts other.toml", "rps = 222"),
-        ("check k8s --resolved --set app.web.traffic.users.rps=333", "rps = 333"),
-    ] {
-        project.run(command).assert_code(0).assert_stdout_has(rate);
-    }
-    project.write("rollproof-facts.toml", "");
-    for (command, part) in [
-        ("check k8s rollproof-facts.toml", "a second facts file"),
-        ("check k8s --facts missing.toml", "missing.toml: error"),
-        ("check book-ch18 --facts other.toml", "--facts applies to Kubernetes manifests"),
-    ] {
-        project.run(command).assert_error(2, part);
-    }
-}
-
-#[test]
-fn a_certificate_verifies_without_the_facts_file() {
-    let project = manifest_dir(&workload_manifests("Deployment", "web", ""), "");
-    project.write("facts.toml", "workload.\"shop/web\".start_up = \"7s\"");
-    project
-        .run("prove k8s --facts facts.toml --faults 0 --bound 0.5 --confidence 0.6")
-        .assert_code(0)
-        .assert_stderr_has("facts from facts.toml");
-    fs::remove_file(project.join("facts.toml")).unwrap();
-    let results = project.join("output/imported").read_dir().unwrap().flatten();
-    let certificate = results.map(|it| it.path().join("certificate.json")).find(|path| path.exists()).unwrap();
-    assert!(fs::read_to_string(&certificate).unwrap().contains("7s"));
-    fs::rename(certificate, project.join("certificate.json")).unwrap();
-    project.run("verify certificate.json").assert_code(0);
-}
-
-#[test]
-fn the_keep_alive_assumption_names_the_servers_that_do_not_drain() {
-    let servers = ["exit", "close-idle", "drain", "ignore"];
-    let manifests = servers.map(|name| workload_manifests("Deployment", name, "")).concat();
-    let facts = servers.map(|name| format!("workload.\"shop/{name}\".on_sigterm = \"{name}\"\n")).concat();
-    let result = manifest_dir(&manifests, &facts).run("run k8s --no-out -o json").assert_code(0).json();
-    let find = |id: &str| result["assumptions"].as_array().unwrap().iter().find(|assumption| assumption["id"] == id);
-    assert_eq!(find("keep-alive").unwrap()["affected"], json!(["close-idle", "exit", "ignore"]));
-    assert_eq!(find("sigterm"), None);
-}
-
-#[test]
-fn adding_the_suggested_facts_file_entry_removes_the_assumption() {
-    let project = manifest_dir(&shop_manifests(), "workload.\"shop/web\".rps = 0");
-    let result = project.run("run k8s --no-out -o json").json();
-    let mut facts = Vec::new();
-    for assumption in result["assumptions"].as_array().unwrap() {
-        let Some(fact) = assumption["fact"].as_str() else { continue };
-        let left =
-            objects_with_assumed_value(&imported_scenario(&shop_manifests(), fact), assumption["id"].as_str().unwrap());
-        assert!(left.iter().all(|name| name.starts_with("web")), "{fact}: {left:?}");
-        facts.push(fact);
-    }
-    assert_eq!(facts.len(), 8, "{facts:?}");
-    assert!(facts[7].starts_with("[workload.\"shop/cart\".callers.\"shop/web\"]\nrps = 10"), "{facts:?}");
-}
-
-#[test]
-fn an_accepted_finding_does_not_fail_the_upgrade() {
-    let manifests = workload_manifests("Deployment", "web", "").replace("replicas: 2", "replicas: 1");
-    let slow = "workload.\"shop/web\".start_up = \"40s\"\n";
-    manifest_dir(&manifests, slow).run("run k8s --no-out").assert_code(1);
-    let accepted = manifest_dir(&manifests, &format!("{slow}accept.\"outage:shop/web\" = \"internal tool\""));
-    accepted.run("run k8s --no-out").assert_code(0);
-}
-
 const SERVER_WITHOUT_SERVICE: &str = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: hello, namespace: shop},
   spec: {selector: {matchLabels: {app: hello}}, template: {metadata: {labels: {app: hello}},
     spec: {containers: [{name: hello, image: shop/hello, ports: [{containerPort: 8080}]}]}}}}
@@ -301,12 +226,97 @@ fn a_finding_names_the_assumed_port_until_the_facts_state_the_clients() {
     assert!(!stated.text().contains("No Service"), "{}", stated.text());
 }
 
-#[test]
-fn the_patch_for_a_server_without_a_service_probes_its_port_and_adds_no_service() {
-    let dir = TestDir::with_files(&[("hello.yaml", SERVER_WITHOUT_SERVICE)]);
-    dir.run("advise hello.yaml --seeds 3 --patch fixes");
-    let files = crate::harness::read_tree(&dir.join("fixes"));
-    let text: String = files.values().map(|bytes| String::from_utf8_lossy(bytes)).collect();
-    assert!(text.contains("replicas: 2") && text.contains("readinessProbe") && text.contains("port: 8080"), "{text}");
-    assert!(!text.contains("kind: Service"), "{text}");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn default_facts_file_is_found_and_the_facts_option_replaces_it() {
+        let project = manifest_dir(&shop_manifests(), "workload.\"shop/web\".rps = 111");
+        project.write("other.toml", "workload.\"shop/web\".rps = 222");
+        for (command, rate) in [
+            ("import k8s", "rps = 111"),
+            ("import k8s/rollproof-facts.toml k8s/shop.yaml", "rps = 111"),
+            ("import k8s/shop.yaml", "rps = 10 }"),
+            ("import k8s --facts other.toml", "rps = 222"),
+            ("check k8s --resolved --set app.web.traffic.users.rps=333", "rps = 333"),
+        ] {
+            project.run(command).assert_code(0).assert_stdout_has(rate);
+        }
+        project.write("rollproof-facts.toml", "");
+        for (command, part) in [
+            ("check k8s rollproof-facts.toml", "a second facts file"),
+            ("check k8s --facts missing.toml", "missing.toml: error"),
+            ("check book-ch18 --facts other.toml", "--facts applies to Kubernetes manifests"),
+        ] {
+            project.run(command).assert_error(2, part);
+        }
+    }
+
+    #[test]
+    fn a_certificate_verifies_without_the_facts_file() {
+        let project = manifest_dir(&workload_manifests("Deployment", "web", ""), "");
+        project.write("facts.toml", "workload.\"shop/web\".start_up = \"7s\"");
+        project
+            .run("prove k8s --facts facts.toml --faults 0 --bound 0.5 --confidence 0.6")
+            .assert_code(0)
+            .assert_stderr_has("facts from facts.toml");
+        fs::remove_file(project.join("facts.toml")).unwrap();
+        let results = project.join("output/imported").read_dir().unwrap().flatten();
+        let certificate = results.map(|it| it.path().join("certificate.json")).find(|path| path.exists()).unwrap();
+        assert!(fs::read_to_string(&certificate).unwrap().contains("7s"));
+        fs::rename(certificate, project.join("certificate.json")).unwrap();
+        project.run("verify certificate.json").assert_code(0);
+    }
+
+    #[test]
+    fn the_keep_alive_assumption_names_the_servers_that_do_not_drain() {
+        let servers = ["exit", "close-idle", "drain", "ignore"];
+        let manifests = servers.map(|name| workload_manifests("Deployment", name, "")).concat();
+        let facts = servers.map(|name| format!("workload.\"shop/{name}\".on_sigterm = \"{name}\"\n")).concat();
+        let result = manifest_dir(&manifests, &facts).run("run k8s --no-out -o json").assert_code(0).json();
+        let find =
+            |id: &str| result["assumptions"].as_array().unwrap().iter().find(|assumption| assumption["id"] == id);
+        assert_eq!(find("keep-alive").unwrap()["affected"], json!(["close-idle", "exit", "ignore"]));
+        assert_eq!(find("sigterm"), None);
+    }
+
+    #[test]
+    fn adding_the_suggested_facts_file_entry_removes_the_assumption() {
+        let project = manifest_dir(&shop_manifests(), "workload.\"shop/web\".rps = 0");
+        let result = project.run("run k8s --no-out -o json").json();
+        let mut facts = Vec::new();
+        for assumption in result["assumptions"].as_array().unwrap() {
+            let Some(fact) = assumption["fact"].as_str() else { continue };
+            let left = objects_with_assumed_value(
+                &imported_scenario(&shop_manifests(), fact),
+                assumption["id"].as_str().unwrap(),
+            );
+            assert!(left.iter().all(|name| name.starts_with("web")), "{fact}: {left:?}");
+            facts.push(fact);
+        }
+        assert_eq!(facts.len(), 8, "{facts:?}");
+        assert!(facts[7].starts_with("[workload.\"shop/cart\".callers.\"shop/web\"]\nrps = 10"), "{facts:?}");
+    }
+
+    #[test]
+    fn an_accepted_finding_does_not_fail_the_upgrade() {
+        let manifests = workload_manifests("Deployment", "web", "").replace("replicas: 2", "replicas: 1");
+        let slow = "workload.\"shop/web\".start_up = \"40s\"\n";
+        manifest_dir(&manifests, slow).run("run k8s --no-out").assert_code(1);
+        let accepted = manifest_dir(&manifests, &format!("{slow}accept.\"outage:shop/web\" = \"internal tool\""));
+        accepted.run("run k8s --no-out").assert_code(0);
+    }
+
+    #[test]
+    fn the_patch_for_a_server_without_a_service_probes_its_port_and_adds_no_service() {
+        let dir = TestDir::with_files(&[("hello.yaml", SERVER_WITHOUT_SERVICE)]);
+        dir.run("advise hello.yaml --seeds 3 --patch fixes");
+        let files = crate::harness::read_tree(&dir.join("fixes"));
+        let text: String = files.values().map(|bytes| String::from_utf8_lossy(bytes)).collect();
+        assert!(
+            text.contains("replicas: 2") && text.contains("readinessProbe") && text.contains("port: 8080"),
+            "{text}"
+        );
+        assert!(!text.contains("kind: Service"), "{text}");
+    }
 }

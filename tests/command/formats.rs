@@ -164,39 +164,47 @@ fn all_strings_in(value: &serde_json::Value) -> Vec<&str> {
     }
 }
 
-#[test]
-fn write_flag_creates_the_files_and_rejects_unsupported_formats() {
-    let out = TestDir::new();
-    let run = |arguments: &[&str]| {
-        output_of(rollproof(arguments).arg("--out").arg(out.path()).current_dir(repository_root()))
-    };
-    let names: Vec<&str> = formats::CATALOG.iter().map(|format| format.name).collect();
-    run(&["run", "scenarios/book-ch18.toml", "--write", &names.join(",")]).assert_code(0);
-    let folder = first_subdirectory(&out.join("book-ch18"));
-    assert!(formats::CATALOG.iter().all(|format| folder.join(format.file).is_file()));
-    let refused = run(&["prove", "scenarios/book-ch18.toml", "--write", "trace"]);
-    refused.assert_error(2, "valid formats for this command: html, markdown, junit, sarif");
-    let proved = ["prove", "scenarios/book-ch18.toml", "--faults", "0", "--seeds", "20", "--bound", "0.3"];
-    run(&[&proved[..], &["--write", "markdown,junit,sarif"]].concat()).assert_code(0);
-}
+mod slow {
+    use super::*;
 
-#[test]
-fn sarif_results_of_a_proof_point_at_the_affected_workload() {
-    let cases = [
-        ("no-prestop", "--faults 0", "errors:web"),
-        ("fault-tolerant", "--kinds pod-crash --set app.web.replicas=2 --set app.web.pre_stop=5s", "total-outage/web"),
-    ];
-    for (name, options, id) in cases {
-        let (out, file) = (TestDir::new(), format!("scenarios/{name}.toml"));
-        let mut command = rollproof(&["prove", &file, "--bound", "0.3", "--write", "sarif"]);
-        command.args(options.split(' ')).arg("--out").arg(out.path()).current_dir(repository_root());
-        output_of(&mut command).assert_code(1);
-        let sarif = out.read(first_subdirectory(&out.join(name)).join("result.sarif"));
-        let result = &serde_json::from_str::<serde_json::Value>(&sarif).unwrap()["runs"][0]["results"][0];
-        assert_eq!(result["partialFingerprints"]["rollproofFinding/v1"], id);
-        let text = rollproof::scenario::shipped::find(name).unwrap().text;
-        let place = &result["locations"][0]["physicalLocation"];
-        assert_eq!(place["artifactLocation"]["uri"], file);
-        assert_eq!(place["region"]["startLine"], text.lines().position(|line| line == "[app.web]").unwrap() + 1);
+    #[test]
+    fn write_flag_creates_the_files_and_rejects_unsupported_formats() {
+        let out = TestDir::new();
+        let run = |arguments: &[&str]| {
+            output_of(rollproof(arguments).arg("--out").arg(out.path()).current_dir(repository_root()))
+        };
+        let names: Vec<&str> = formats::CATALOG.iter().map(|format| format.name).collect();
+        run(&["run", "scenarios/book-ch18.toml", "--write", &names.join(",")]).assert_code(0);
+        let folder = first_subdirectory(&out.join("book-ch18"));
+        assert!(formats::CATALOG.iter().all(|format| folder.join(format.file).is_file()));
+        let refused = run(&["prove", "scenarios/book-ch18.toml", "--write", "trace"]);
+        refused.assert_error(2, "valid formats for this command: html, markdown, junit, sarif");
+        let proved = ["prove", "scenarios/book-ch18.toml", "--faults", "0", "--seeds", "20", "--bound", "0.3"];
+        run(&[&proved[..], &["--write", "markdown,junit,sarif"]].concat()).assert_code(0);
+    }
+
+    #[test]
+    fn sarif_results_of_a_proof_point_at_the_affected_workload() {
+        let cases = [
+            ("no-prestop", "--faults 0", "errors:web"),
+            (
+                "fault-tolerant",
+                "--kinds pod-crash --set app.web.replicas=2 --set app.web.pre_stop=5s",
+                "total-outage/web",
+            ),
+        ];
+        for (name, options, id) in cases {
+            let (out, file) = (TestDir::new(), format!("scenarios/{name}.toml"));
+            let mut command = rollproof(&["prove", &file, "--bound", "0.3", "--write", "sarif"]);
+            command.args(options.split(' ')).arg("--out").arg(out.path()).current_dir(repository_root());
+            output_of(&mut command).assert_code(1);
+            let sarif = out.read(first_subdirectory(&out.join(name)).join("result.sarif"));
+            let result = &serde_json::from_str::<serde_json::Value>(&sarif).unwrap()["runs"][0]["results"][0];
+            assert_eq!(result["partialFingerprints"]["rollproofFinding/v1"], id);
+            let text = rollproof::scenario::shipped::find(name).unwrap().text;
+            let place = &result["locations"][0]["physicalLocation"];
+            assert_eq!(place["artifactLocation"]["uri"], file);
+            assert_eq!(place["region"]["startLine"], text.lines().position(|line| line == "[app.web]").unwrap() + 1);
+        }
     }
 }

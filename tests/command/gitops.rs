@@ -99,22 +99,6 @@ fn import(dir: &TestDir, arguments: &str) -> (Vec<String>, String) {
 }
 
 #[test]
-fn app_of_apps_is_followed_once_from_its_folder_or_from_the_root() {
-    let dir = checkout();
-    dir.write("apps/root.yaml", application("root", "path: apps"));
-    let sources = [("a", "path: plain"), ("b", "path: chart"), ("c", "path: overlay"), ("d", "path: plain")];
-    dir.write("apps/all.yaml", sources.map(|(name, source)| application(name, source)).concat());
-    for arguments in ["apps/root.yaml", "apps", ".", "chart apps overlay"] {
-        dir.write("calls", "");
-        let (names, gaps) = import(&dir, &format!("{arguments} --render"));
-        assert_eq!(names, ["a/web", "b/cart", "c/eu-stock", "d/web"], "{arguments}");
-        assert_eq!((&*gaps, dir.read("calls").lines().count()), ("", 2), "{arguments}");
-    }
-    assert!(dir.read("calls").contains("--skip-tests b ./chart --namespace=b"));
-    run(&dir, "run apps --no-out").assert_error(2, "pass --render");
-}
-
-#[test]
 fn helm_settings_reach_helm() {
     let dir = checkout();
     let helm = "releaseName: eu, valueFiles: [prod.yaml, /chart/prod.yaml, gone.yaml], ignoreMissingValueFiles: true, \
@@ -162,53 +146,6 @@ fn flux_renames_a_namespace_with_its_objects() {
     dir.run("import apps.yaml --render").assert_stdout_has("native = false");
 }
 
-#[test]
-fn what_is_remote_or_not_applied_stays_a_gap_that_names_the_cause() {
-    let (dir, outside) = (checkout(), TestDir::with_files(&[("api.yaml", &workload("api"))]));
-    symlink(outside.path(), dir.join("link")).unwrap();
-    dir.write("program/main.jsonnet", "{}");
-    dir.write("updated/.argocd-source-x.yaml", "kustomize: {}\n");
-    dir.write("broken/kustomization.yaml", "resources: []\n");
-    dir.write("remote/kustomization.yaml", "resources: [example.com/shop/base]\n");
-    dir.write("first.yaml", application("a", "path: plain") + "---\n" + GIT_REPOSITORY);
-    let (argo, flux) = (|source| application("x", source), |fields| kustomization("x", fields));
-    let climbing = format!("path: ../{}", outside.path().file_name().unwrap().display());
-    for (object, cause) in [
-        (argo("path: chart").replace("shop/deploy", "shop/other"), "not a remote of this checkout"),
-        (argo("chart: redis"), "chart is in a remote"),
-        (argo("path: chart, targetRevision: v1.2"), "`targetRevision`"),
-        (argo("path: link"), "not in this repository"),
-        (argo(&climbing), "not in this repository"),
-        (argo("path: chart, helm: {valueFiles: [../link/api.yaml]}"), "not in this repository"),
-        (argo("path: chart, helm: {fileParameters: [{name: a}]}"), "`helm.fileParameters`"),
-        (argo("path: overlay, kustomize: {images: [a=b]}"), "`kustomize.images`"),
-        (argo("path: plain, plugin: {}"), "`plugin`"),
-        (argo("path: plain, directory: {exclude: pdb.yaml}"), "`directory.exclude`"),
-        (argo("path: program"), "Jsonnet"),
-        (argo("path: updated"), ".argocd-source-x.yaml"),
-        (argo("path: remote"), "`remote` needs files"),
-        (argo("path: broken"), "kustomize build broken"),
-        (argo("path: chart").replace("in-cluster", "staging"), "another cluster"),
-        (argo("path: chart").replace("Application", "ApplicationSet"), "ApplicationSet"),
-        (flux("path: overlay, images: [{name: a}]"), "`spec.images`"),
-        (flux("path: overlay, patches: [{}], postBuild: {substitute: {}}"), "`spec.patches`, `spec.postBuild`"),
-        (flux("path: overlay").replace("name: own", "name: other"), "`other` is not in the input"),
-    ] {
-        dir.write("second.yaml", &object);
-        let (names, gaps) = import(&dir, "first.yaml second.yaml --render");
-        assert!(names == ["a/web"] && gaps.contains(cause), "{object}{names:?} {gaps}");
-    }
-}
-
-#[test]
-fn advice_for_a_followed_chart_points_to_git_and_not_to_helm() {
-    let dir = checkout();
-    dir.write("app.yaml", application("shop", "path: chart"));
-    let output =
-        run(&dir, "advise app.yaml --render --patch fixes --seeds 1 --full").assert_says("Make the changes in Git");
-    assert!(!output.text().contains("helm upgrade") && !output.text().contains("no effect"), "{}", output.text());
-}
-
 fn application_set(settings: &str, name: &str, path: &str) -> String {
     format!(
         "apiVersion: argoproj.io/v1alpha1
@@ -253,30 +190,6 @@ fn application_sets_are_followed_with_list_directory_and_file_generators() {
 }
 
 #[test]
-fn application_set_that_is_not_understood_is_a_gap_and_the_rest_is_judged() {
-    let dir = checkout();
-    dir.write("first.yaml", application("a", "path: plain"));
-    dir.write("remote/kustomization.yaml", "resources: [example.com/shop/base]\n");
-    let list = "generators: [{list: {elements: [{name: b}]}}]";
-    for (settings, name, cause) in [
-        ("generators: [{clusters: {}}]".to_owned(), "b", "not `clusters`"),
-        (list.replace("]}}]", "]}, selector: {}}]"), "b", "not `selector`"),
-        (format!("{list}\n  templatePatch: 'spec: {{}}'"), "b", "`spec.templatePatch`"),
-        (format!("{list}\n  goTemplate: true"), "{{ .name | lower }}", "uses a function"),
-        (git_generator("directories: [{path: 'gone/*'}]"), "b", "matches nothing"),
-        (git_generator("directories: [{path: '../*'}]"), "b", "only plain paths"),
-        (git_generator("directories: [{path: '*'}]").replace("deploy", "other"), "b", "not a remote"),
-        (list.to_owned(), "b", r#""unrendered:default/b:Application""#),
-    ] {
-        dir.write("set.yaml", application_set(&settings, name, "remote"));
-        let (names, gaps) = import(&dir, "first.yaml set.yaml --render");
-        assert!(names == ["a/web"] && gaps.contains(cause), "{settings} {names:?} {gaps}");
-    }
-    let accepting = "run first.yaml set.yaml --render --seed 1 --no-out -o json --accept unrendered:remote";
-    assert_eq!(run(&dir, accepting).json()["gaps"][0]["accepted"], true);
-}
-
-#[test]
 fn last_source_wins_and_an_object_with_the_hook_skip_is_not_applied() {
     let dir = checkout();
     dir.write("later/web.yaml", workload("web").replace("replicas: 1", "replicas: 7"));
@@ -287,26 +200,6 @@ fn last_source_wins_and_an_object_with_the_hook_skip_is_not_applied() {
     dir.write("app.yaml", format!("{}{sources}\n", single.split_once("source:").unwrap().0));
     assert_eq!(import(&dir, "app.yaml --render").0, ["a/web"]);
     run(&dir, "import app.yaml --render").assert_has("replicas = 7").assert_says("it has the hook `Skip`");
-}
-
-#[test]
-fn load_restrictions_are_lifted_only_for_files_within_the_repository() {
-    let (dir, outside) = (checkout(), TestDir::with_files(&[("key", "secret")]));
-    let key = outside.join("key").display().to_string();
-    dir.write("overlay/plugin.yaml", format!("kind: ConfigMapGenerator\nfiles: ['a={key}']\n"));
-    for (more, is_lifted) in [
-        (String::new(), true),
-        (format!("configMapGenerator: [{{name: a, Env: '{key}'}}]"), false),
-        (format!("openapi: {{path: '{key}'}}"), false),
-        ("generators: [plugin.yaml]".to_owned(), false),
-        ("generators: [../base]".to_owned(), false),
-        ("components: [example.com/shop/base]".to_owned(), false),
-    ] {
-        dir.write("calls", "");
-        dir.write("overlay/kustomization.yaml", format!("resources: [../plain/web.yaml]\n{more}\n"));
-        import(&dir, "overlay --render");
-        assert_eq!(dir.read("calls").contains("LoadRestrictionsNone"), is_lifted, "{more}");
-    }
 }
 
 #[test]
@@ -329,41 +222,6 @@ fn plugin_that_only_decrypts_secrets_is_left_out_of_the_build() {
     assert_eq!(import(&dir, "plain --render").0, ["/web"]);
     dir.write("plain/hidden.yaml", "kind: PodDisruptionBudget\n");
     run(&dir, "import plain --render").assert_error(2, "`kustomize build plain` failed");
-}
-
-#[test]
-fn encrypted_or_templated_file_in_a_directory_is_a_gap_unless_its_kind_is_irrelevant() {
-    let dir = checkout();
-    let sops =
-        |kind| format!("apiVersion: v1\nkind: {kind}\ndata: {{a: 'ENC[AES256_GCM,data:x]'}}\nsops: {{mac: x}}\n");
-    let template = |kind| format!("apiVersion: v1\nkind: {kind}\nmetadata:\n  name: {{{{ name }}}}-x\n");
-    for (text, reason) in [
-        ("\0GITCRYPT\0\u{1}".to_owned(), "encrypted with git-crypt"),
-        ("$ANSIBLE_VAULT;1.1;AES256\n6638\n".to_owned(), "encrypted with Ansible Vault"),
-        (sops("'ENC[AES256_GCM,data:y]'"), "encrypted with SOPS"),
-        (sops("ConfigMap"), "encrypted with SOPS"),
-        (sops("Secret"), ""),
-        (template("Service"), "unrendered template"),
-        (template("Secret"), ""),
-        (template("Secret") + "{{ include \"more\" . }}\n", "unrendered template"),
-        (format!("<% if on %>\n{}<% end %>\n", workload("api")), "unrendered template"),
-    ] {
-        dir.write("plain/hidden.yaml", &text);
-        let (names, gaps) = import(&dir, "plain");
-        assert!(names == ["/web"] && gaps.contains(reason) && gaps.is_empty() == reason.is_empty(), "{text}{gaps}");
-        if reason.starts_with("encrypted") {
-            run(&dir, "import plain/web.yaml plain/hidden.yaml").assert_error(2, reason);
-        }
-    }
-}
-
-#[test]
-fn exclude_leaves_out_a_damaged_file_and_is_repeated_in_printed_commands() {
-    let dir = checkout();
-    dir.write("plain/old/api.yaml", "apiVersion: v1\nkind: [\n");
-    run(&dir, "run ./plain --seeds 1 --no-out").assert_error(2, "invalid YAML");
-    let output = run(&dir, "run ./plain --seeds 1 --no-out --exclude plain/old/*").assert_code(1);
-    output.assert_has("advise ./plain --exclude 'plain/old/*'");
 }
 
 #[test]
@@ -409,14 +267,6 @@ fn input_with_nothing_rendered_gets_a_few_warnings_and_a_command() {
 }
 
 #[test]
-fn overlays_of_one_base_are_named_as_environments() {
-    let dir = checkout();
-    dir.write("prod/kustomization.yaml", "resources: [../base]\n");
-    let output = run(&dir, "run base overlay prod --seeds 1 --no-out").assert_says("environments (overlay, prod)");
-    output.assert_has("  rollproof run prod --render\n");
-}
-
-#[test]
 fn chart_that_asks_for_a_custom_api_names_it() {
     let dir = checkout();
     dir.write("chart/templates/more.yaml", "{{ if .Capabilities.APIVersions.Has \"example.com/v1\" }}{{ end }}");
@@ -438,18 +288,6 @@ fn removed_api_that_only_helm_serves_is_replaced_by_its_successor_or_is_a_gap() 
     dir.write("chart/templates/pdb.yaml", format!("{question}{{{{ else }}}}policy/v1{{{{ end }}}}"));
     assert!(!run(&dir, "import chart --render").assert_code(0).text().contains("v1beta1"));
     run(&dir, "import chart --render --to 1.25").assert_has("uses policy/v1beta1");
-}
-
-#[test]
-fn question_in_a_helper_or_a_packed_chart_is_a_gap_if_it_hides_a_workload() {
-    let helper = "{{ if include \"common.capabilities.apiVersions.has\" (dict \"version\" \"keda.sh/v1alpha1\") }}";
-    for (file, text) in [("chart/templates/more.yaml", helper), ("chart/charts/a-1.0.0.tgz", "")] {
-        let dir = checkout();
-        dir.write(file, text);
-        assert_eq!(import(&dir, "chart --render").1, "");
-        dir.write("render.sh", "cat chart.txt\ncase $* in *keda.sh/v1alpha1*) cat plain/web.yaml ;; esac\n");
-        assert!(import(&dir, "chart --render").1.contains("other objects if the cluster serves"), "{file}");
-    }
 }
 
 #[test]
@@ -691,71 +529,6 @@ fn the_missing_file_of_a_secret_generator_is_read_as_empty() {
     assert!(!dir.join("plain/.env").exists());
 }
 
-/// Makes the chart render `manifests`, unless the shell commands in `script` answer first.
-fn render_as(dir: &TestDir, manifests: &str, script: &str) {
-    dir.write("chart.txt", format!("---\n{manifests}").replace("---\n", "---\n# Source: chart/templates/all.yaml\n"));
-    dir.write("render.sh", format!("{script}\ncat chart.txt\n"));
-}
-
-/// The diff with which `input` holds.
-fn advised_diff(dir: &TestDir, input: &str) -> String {
-    run(dir, &format!("advise {input} --render --to 1.36 --seeds 1 --patch fixes")).assert_code(0);
-    dir.read("fixes/fixes.diff")
-}
-
-#[test]
-fn a_release_without_a_diff_names_the_fields_that_its_values_cannot_set() {
-    let dir = checkout_with_release();
-    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
-    render_as(&dir, &Server { sleep: 0, ..Server::sound("cart") }.yaml(), "");
-    run(&dir, "advise apps --render --charts charts --to 1.36 --seeds 1 --patch fixes")
-        .assert_says("No diff for Deployment shop/cart. No edit of its release's values sets lifecycle.preStop")
-        .assert_says("Make the changes in Git by hand.");
-}
-
-#[test]
-fn new_values_go_into_the_overlays_patch_of_a_release() {
-    let dir = checkout_with_release();
-    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
-    dir.write("apps/kustomization.yaml", "resources: [all.yaml]\n");
-    dir.write("prod/kustomization.yaml", "resources: [../apps]\npatches: [{path: cart.yaml}]\n");
-    dir.write("prod/cart.yaml", helm_release("cart", "{replicas: 1}"));
-    let script = r#"[ "$1" = build ] && exec cat "$2/cart.yaml"
-has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
-    render_as(&dir, &Server { replicas: 1, ..Server::sound("cart") }.yaml(), script);
-    let diff = advised_diff(&dir, "prod --charts charts");
-    assert!(diff.contains("+++ b/prod/cart.yaml") && diff.contains("+  values: {replicas: 2}"), "{diff}");
-    assert!(!diff.contains("apps/all.yaml"), "{diff}");
-
-    dir.write("prod-eu/kustomization.yaml", "resources: [../prod]\n");
-    run(&dir, "advise prod --charts charts --render --to 1.36 --seeds 1 --patch again")
-        .assert_says("No diff for HelmRelease shop/cart");
-}
-
-#[test]
-fn a_parameter_is_edited_and_a_startup_probe_without_a_value_becomes_a_note() {
-    let dir = checkout();
-    dir.write("chart/values.yaml", "replicas: 3\n");
-    dir.write("app.yaml", application("shop", "path: chart, helm: {parameters: [{name: replicas, value: '1'}]}"));
-    let server = Server { replicas: 1, ..Server::sound("cart") }.yaml();
-    let server = server.replace("readinessProbe", "livenessProbe: {httpGet: {port: 8080}}, readinessProbe");
-    render_as(&dir, &server, "case $* in *--set=replicas=2*) exec sed 's/replicas: 1/replicas: 2/' chart.txt ;; esac");
-    let diff = advised_diff(&dir, "app.yaml");
-    assert!(diff.contains(r#"helm: {parameters: [{name: replicas, value: "2"}]}"#), "{diff}");
-    assert!(diff.replace("\n#", "").contains("the chart has no value for a startup probe"), "{diff}");
-}
-
-#[test]
-fn a_value_that_excludes_the_fix_is_removed_from_the_release() {
-    let dir = checkout_with_release();
-    dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
-    dir.write("apps/all.yaml", helm_release("cart", "{pdb: {minAvailable: 3}}"));
-    let script = r#"has '"pdb":{"maxUnavailable":1}' && exec sed 's/minAvailable: 3/maxUnavailable: 1/' chart.txt"#;
-    render_as(&dir, &Server { pdb: Some("minAvailable: 3"), ..Server::sound("cart") }.yaml(), script);
-    let diff = advised_diff(&dir, "apps --charts charts");
-    assert!(diff.contains("+  values: {pdb: {maxUnavailable: 1}}"), "{diff}");
-}
-
 #[test]
 fn the_values_file_of_a_release_is_not_reported_as_unused() {
     let dir = checkout();
@@ -775,32 +548,270 @@ fn a_manifest_that_is_also_a_values_file_keeps_its_objects() {
     run(&dir, "run apps --render --seed 1 --no-out --full").assert_says("Deployment default/web");
 }
 
-#[test]
-fn a_count_with_a_comment_in_the_text_of_an_applications_values_is_not_raised() {
-    let dir = checkout();
-    dir.write("app.yaml", application("shop", r#"path: chart, helm: {values: "replicas: 1 # must stay 1"}"#));
-    let script = r#"has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
-    render_as(&dir, &Server { replicas: 1, ..Server::sound("cart") }.yaml(), script);
-    let result = run(&dir, "advise app.yaml --render --to 1.36 --seeds 1 --patch fixes -o json").json();
-    assert_eq!(result["patch"]["included"], serde_json::json!([]));
-    assert!(result["patch"]["manual"].to_string().contains("must stay 1"));
-}
+mod slow {
+    use super::*;
 
-#[test]
-fn a_count_with_a_comment_in_an_overlay_is_not_raised() {
-    let merge = r"kind: Deployment\nmetadata: {name: cart}\nspec:\n  replicas: 1 # must stay 1";
-    let operation = r"- op: replace\n  path: /spec/replicas\n  value: 1 # must stay 1";
-    for setting in [
-        "replicas:\n- name: cart\n  count: 1 # must stay 1".to_owned(),
-        format!("patches:\n- patch: \"{merge}\""),
-        format!("patches:\n- target: {{name: cart}}\n  patch: \"{operation}\""),
-    ] {
+    #[test]
+    fn app_of_apps_is_followed_once_from_its_folder_or_from_the_root() {
         let dir = checkout();
-        dir.write("prod/cart.yaml", Server { replicas: 1, ..Server::sound("cart") }.yaml());
-        dir.write("prod/kustomization.yaml", format!("resources: [cart.yaml]\n{setting}\n"));
-        dir.write("render.sh", r#"cat "$2/cart.yaml""#);
-        let result = run(&dir, "advise prod --render --to 1.36 --seeds 1 --patch fixes -o json").json();
-        assert_eq!(result["patch"]["included"], serde_json::json!([]), "{setting}");
-        assert!(result["patch"]["manual"].to_string().contains("must stay 1"), "{setting}");
+        dir.write("apps/root.yaml", application("root", "path: apps"));
+        let sources = [("a", "path: plain"), ("b", "path: chart"), ("c", "path: overlay"), ("d", "path: plain")];
+        dir.write("apps/all.yaml", sources.map(|(name, source)| application(name, source)).concat());
+        for arguments in ["apps/root.yaml", "apps", ".", "chart apps overlay"] {
+            dir.write("calls", "");
+            let (names, gaps) = import(&dir, &format!("{arguments} --render"));
+            assert_eq!(names, ["a/web", "b/cart", "c/eu-stock", "d/web"], "{arguments}");
+            assert_eq!((&*gaps, dir.read("calls").lines().count()), ("", 2), "{arguments}");
+        }
+        assert!(dir.read("calls").contains("--skip-tests b ./chart --namespace=b"));
+        run(&dir, "run apps --no-out").assert_error(2, "pass --render");
+    }
+
+    #[test]
+    fn what_is_remote_or_not_applied_stays_a_gap_that_names_the_cause() {
+        let (dir, outside) = (checkout(), TestDir::with_files(&[("api.yaml", &workload("api"))]));
+        symlink(outside.path(), dir.join("link")).unwrap();
+        dir.write("program/main.jsonnet", "{}");
+        dir.write("updated/.argocd-source-x.yaml", "kustomize: {}\n");
+        dir.write("broken/kustomization.yaml", "resources: []\n");
+        dir.write("remote/kustomization.yaml", "resources: [example.com/shop/base]\n");
+        dir.write("first.yaml", application("a", "path: plain") + "---\n" + GIT_REPOSITORY);
+        let (argo, flux) = (|source| application("x", source), |fields| kustomization("x", fields));
+        let climbing = format!("path: ../{}", outside.path().file_name().unwrap().display());
+        for (object, cause) in [
+            (argo("path: chart").replace("shop/deploy", "shop/other"), "not a remote of this checkout"),
+            (argo("chart: redis"), "chart is in a remote"),
+            (argo("path: chart, targetRevision: v1.2"), "`targetRevision`"),
+            (argo("path: link"), "not in this repository"),
+            (argo(&climbing), "not in this repository"),
+            (argo("path: chart, helm: {valueFiles: [../link/api.yaml]}"), "not in this repository"),
+            (argo("path: chart, helm: {fileParameters: [{name: a}]}"), "`helm.fileParameters`"),
+            (argo("path: overlay, kustomize: {images: [a=b]}"), "`kustomize.images`"),
+            (argo("path: plain, plugin: {}"), "`plugin`"),
+            (argo("path: plain, directory: {exclude: pdb.yaml}"), "`directory.exclude`"),
+            (argo("path: program"), "Jsonnet"),
+            (argo("path: updated"), ".argocd-source-x.yaml"),
+            (argo("path: remote"), "`remote` needs files"),
+            (argo("path: broken"), "kustomize build broken"),
+            (argo("path: chart").replace("in-cluster", "staging"), "another cluster"),
+            (argo("path: chart").replace("Application", "ApplicationSet"), "ApplicationSet"),
+            (flux("path: overlay, images: [{name: a}]"), "`spec.images`"),
+            (flux("path: overlay, patches: [{}], postBuild: {substitute: {}}"), "`spec.patches`, `spec.postBuild`"),
+            (flux("path: overlay").replace("name: own", "name: other"), "`other` is not in the input"),
+        ] {
+            dir.write("second.yaml", &object);
+            let (names, gaps) = import(&dir, "first.yaml second.yaml --render");
+            assert!(names == ["a/web"] && gaps.contains(cause), "{object}{names:?} {gaps}");
+        }
+    }
+
+    #[test]
+    fn advice_for_a_followed_chart_points_to_git_and_not_to_helm() {
+        let dir = checkout();
+        dir.write("app.yaml", application("shop", "path: chart"));
+        let output =
+            run(&dir, "advise app.yaml --render --patch fixes --seeds 1 --full").assert_says("Make the changes in Git");
+        assert!(!output.text().contains("helm upgrade") && !output.text().contains("no effect"), "{}", output.text());
+    }
+
+    #[test]
+    fn application_set_that_is_not_understood_is_a_gap_and_the_rest_is_judged() {
+        let dir = checkout();
+        dir.write("first.yaml", application("a", "path: plain"));
+        dir.write("remote/kustomization.yaml", "resources: [example.com/shop/base]\n");
+        let list = "generators: [{list: {elements: [{name: b}]}}]";
+        for (settings, name, cause) in [
+            ("generators: [{clusters: {}}]".to_owned(), "b", "not `clusters`"),
+            (list.replace("]}}]", "]}, selector: {}}]"), "b", "not `selector`"),
+            (format!("{list}\n  templatePatch: 'spec: {{}}'"), "b", "`spec.templatePatch`"),
+            (format!("{list}\n  goTemplate: true"), "{{ .name | lower }}", "uses a function"),
+            (git_generator("directories: [{path: 'gone/*'}]"), "b", "matches nothing"),
+            (git_generator("directories: [{path: '../*'}]"), "b", "only plain paths"),
+            (git_generator("directories: [{path: '*'}]").replace("deploy", "other"), "b", "not a remote"),
+            (list.to_owned(), "b", r#""unrendered:default/b:Application""#),
+        ] {
+            dir.write("set.yaml", application_set(&settings, name, "remote"));
+            let (names, gaps) = import(&dir, "first.yaml set.yaml --render");
+            assert!(names == ["a/web"] && gaps.contains(cause), "{settings} {names:?} {gaps}");
+        }
+        let accepting = "run first.yaml set.yaml --render --seed 1 --no-out -o json --accept unrendered:remote";
+        assert_eq!(run(&dir, accepting).json()["gaps"][0]["accepted"], true);
+    }
+
+    #[test]
+    fn load_restrictions_are_lifted_only_for_files_within_the_repository() {
+        let (dir, outside) = (checkout(), TestDir::with_files(&[("key", "secret")]));
+        let key = outside.join("key").display().to_string();
+        dir.write("overlay/plugin.yaml", format!("kind: ConfigMapGenerator\nfiles: ['a={key}']\n"));
+        for (more, is_lifted) in [
+            (String::new(), true),
+            (format!("configMapGenerator: [{{name: a, Env: '{key}'}}]"), false),
+            (format!("openapi: {{path: '{key}'}}"), false),
+            ("generators: [plugin.yaml]".to_owned(), false),
+            ("generators: [../base]".to_owned(), false),
+            ("components: [example.com/shop/base]".to_owned(), false),
+        ] {
+            dir.write("calls", "");
+            dir.write("overlay/kustomization.yaml", format!("resources: [../plain/web.yaml]\n{more}\n"));
+            import(&dir, "overlay --render");
+            assert_eq!(dir.read("calls").contains("LoadRestrictionsNone"), is_lifted, "{more}");
+        }
+    }
+
+    #[test]
+    fn encrypted_or_templated_file_in_a_directory_is_a_gap_unless_its_kind_is_irrelevant() {
+        let dir = checkout();
+        let sops =
+            |kind| format!("apiVersion: v1\nkind: {kind}\ndata: {{a: 'ENC[AES256_GCM,data:x]'}}\nsops: {{mac: x}}\n");
+        let template = |kind| format!("apiVersion: v1\nkind: {kind}\nmetadata:\n  name: {{{{ name }}}}-x\n");
+        for (text, reason) in [
+            ("\0GITCRYPT\0\u{1}".to_owned(), "encrypted with git-crypt"),
+            ("$ANSIBLE_VAULT;1.1;AES256\n6638\n".to_owned(), "encrypted with Ansible Vault"),
+            (sops("'ENC[AES256_GCM,data:y]'"), "encrypted with SOPS"),
+            (sops("ConfigMap"), "encrypted with SOPS"),
+            (sops("Secret"), ""),
+            (template("Service"), "unrendered template"),
+            (template("Secret"), ""),
+            (template("Secret") + "{{ include \"more\" . }}\n", "unrendered template"),
+            (format!("<% if on %>\n{}<% end %>\n", workload("api")), "unrendered template"),
+        ] {
+            dir.write("plain/hidden.yaml", &text);
+            let (names, gaps) = import(&dir, "plain");
+            assert!(names == ["/web"] && gaps.contains(reason) && gaps.is_empty() == reason.is_empty(), "{text}{gaps}");
+            if reason.starts_with("encrypted") {
+                run(&dir, "import plain/web.yaml plain/hidden.yaml").assert_error(2, reason);
+            }
+        }
+    }
+
+    #[test]
+    fn exclude_leaves_out_a_damaged_file_and_is_repeated_in_printed_commands() {
+        let dir = checkout();
+        dir.write("plain/old/api.yaml", "apiVersion: v1\nkind: [\n");
+        run(&dir, "run ./plain --seeds 1 --no-out").assert_error(2, "invalid YAML");
+        let output = run(&dir, "run ./plain --seeds 1 --no-out --exclude plain/old/*").assert_code(1);
+        output.assert_has("advise ./plain --exclude 'plain/old/*'");
+    }
+
+    #[test]
+    fn overlays_of_one_base_are_named_as_environments() {
+        let dir = checkout();
+        dir.write("prod/kustomization.yaml", "resources: [../base]\n");
+        let output = run(&dir, "run base overlay prod --seeds 1 --no-out").assert_says("environments (overlay, prod)");
+        output.assert_has("  rollproof run prod --render\n");
+    }
+
+    #[test]
+    fn question_in_a_helper_or_a_packed_chart_is_a_gap_if_it_hides_a_workload() {
+        let helper = "{{ if include \"common.capabilities.apiVersions.has\" (dict \"version\" \"keda.sh/v1alpha1\") }}";
+        for (file, text) in [("chart/templates/more.yaml", helper), ("chart/charts/a-1.0.0.tgz", "")] {
+            let dir = checkout();
+            dir.write(file, text);
+            assert_eq!(import(&dir, "chart --render").1, "");
+            dir.write("render.sh", "cat chart.txt\ncase $* in *keda.sh/v1alpha1*) cat plain/web.yaml ;; esac\n");
+            assert!(import(&dir, "chart --render").1.contains("other objects if the cluster serves"), "{file}");
+        }
+    }
+
+    /// Makes the chart render `manifests`, unless the shell commands in `script` answer first.
+    fn render_as(dir: &TestDir, manifests: &str, script: &str) {
+        dir.write(
+            "chart.txt",
+            format!("---\n{manifests}").replace("---\n", "---\n# Source: chart/templates/all.yaml\n"),
+        );
+        dir.write("render.sh", format!("{script}\ncat chart.txt\n"));
+    }
+
+    /// The diff with which `input` holds.
+    fn advised_diff(dir: &TestDir, input: &str) -> String {
+        run(dir, &format!("advise {input} --render --to 1.36 --seeds 1 --patch fixes")).assert_code(0);
+        dir.read("fixes/fixes.diff")
+    }
+
+    #[test]
+    fn a_release_without_a_diff_names_the_fields_that_its_values_cannot_set() {
+        let dir = checkout_with_release();
+        dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+        render_as(&dir, &Server { sleep: 0, ..Server::sound("cart") }.yaml(), "");
+        run(&dir, "advise apps --render --charts charts --to 1.36 --seeds 1 --patch fixes")
+            .assert_says("No diff for Deployment shop/cart. No edit of its release's values sets lifecycle.preStop")
+            .assert_says("Make the changes in Git by hand.");
+    }
+
+    #[test]
+    fn new_values_go_into_the_overlays_patch_of_a_release() {
+        let dir = checkout_with_release();
+        dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+        dir.write("apps/kustomization.yaml", "resources: [all.yaml]\n");
+        dir.write("prod/kustomization.yaml", "resources: [../apps]\npatches: [{path: cart.yaml}]\n");
+        dir.write("prod/cart.yaml", helm_release("cart", "{replicas: 1}"));
+        let script = r#"[ "$1" = build ] && exec cat "$2/cart.yaml"
+has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
+        render_as(&dir, &Server { replicas: 1, ..Server::sound("cart") }.yaml(), script);
+        let diff = advised_diff(&dir, "prod --charts charts");
+        assert!(diff.contains("+++ b/prod/cart.yaml") && diff.contains("+  values: {replicas: 2}"), "{diff}");
+        assert!(!diff.contains("apps/all.yaml"), "{diff}");
+
+        dir.write("prod-eu/kustomization.yaml", "resources: [../prod]\n");
+        run(&dir, "advise prod --charts charts --render --to 1.36 --seeds 1 --patch again")
+            .assert_says("No diff for HelmRelease shop/cart");
+    }
+
+    #[test]
+    fn a_parameter_is_edited_and_a_startup_probe_without_a_value_becomes_a_note() {
+        let dir = checkout();
+        dir.write("chart/values.yaml", "replicas: 3\n");
+        dir.write("app.yaml", application("shop", "path: chart, helm: {parameters: [{name: replicas, value: '1'}]}"));
+        let server = Server { replicas: 1, ..Server::sound("cart") }.yaml();
+        let server = server.replace("readinessProbe", "livenessProbe: {httpGet: {port: 8080}}, readinessProbe");
+        render_as(
+            &dir,
+            &server,
+            "case $* in *--set=replicas=2*) exec sed 's/replicas: 1/replicas: 2/' chart.txt ;; esac",
+        );
+        let diff = advised_diff(&dir, "app.yaml");
+        assert!(diff.contains(r#"helm: {parameters: [{name: replicas, value: "2"}]}"#), "{diff}");
+        assert!(diff.replace("\n#", "").contains("the chart has no value for a startup probe"), "{diff}");
+    }
+
+    #[test]
+    fn a_value_that_excludes_the_fix_is_removed_from_the_release() {
+        let dir = checkout_with_release();
+        dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
+        dir.write("apps/all.yaml", helm_release("cart", "{pdb: {minAvailable: 3}}"));
+        let script = r#"has '"pdb":{"maxUnavailable":1}' && exec sed 's/minAvailable: 3/maxUnavailable: 1/' chart.txt"#;
+        render_as(&dir, &Server { pdb: Some("minAvailable: 3"), ..Server::sound("cart") }.yaml(), script);
+        let diff = advised_diff(&dir, "apps --charts charts");
+        assert!(diff.contains("+  values: {pdb: {maxUnavailable: 1}}"), "{diff}");
+    }
+
+    #[test]
+    fn a_count_with_a_comment_in_the_text_of_an_applications_values_is_not_raised() {
+        let dir = checkout();
+        dir.write("app.yaml", application("shop", r#"path: chart, helm: {values: "replicas: 1 # must stay 1"}"#));
+        let script = r#"has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
+        render_as(&dir, &Server { replicas: 1, ..Server::sound("cart") }.yaml(), script);
+        let result = run(&dir, "advise app.yaml --render --to 1.36 --seeds 1 --patch fixes -o json").json();
+        assert_eq!(result["patch"]["included"], serde_json::json!([]));
+        assert!(result["patch"]["manual"].to_string().contains("must stay 1"));
+    }
+
+    #[test]
+    fn a_count_with_a_comment_in_an_overlay_is_not_raised() {
+        let merge = r"kind: Deployment\nmetadata: {name: cart}\nspec:\n  replicas: 1 # must stay 1";
+        let operation = r"- op: replace\n  path: /spec/replicas\n  value: 1 # must stay 1";
+        for setting in [
+            "replicas:\n- name: cart\n  count: 1 # must stay 1".to_owned(),
+            format!("patches:\n- patch: \"{merge}\""),
+            format!("patches:\n- target: {{name: cart}}\n  patch: \"{operation}\""),
+        ] {
+            let dir = checkout();
+            dir.write("prod/cart.yaml", Server { replicas: 1, ..Server::sound("cart") }.yaml());
+            dir.write("prod/kustomization.yaml", format!("resources: [cart.yaml]\n{setting}\n"));
+            dir.write("render.sh", r#"cat "$2/cart.yaml""#);
+            let result = run(&dir, "advise prod --render --to 1.36 --seeds 1 --patch fixes -o json").json();
+            assert_eq!(result["patch"]["included"], serde_json::json!([]), "{setting}");
+            assert!(result["patch"]["manual"].to_string().contains("must stay 1"), "{setting}");
+        }
     }
 }

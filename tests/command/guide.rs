@@ -181,29 +181,6 @@ fn assert_no_failures(failures: &[String]) {
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
-/// `BLESS=1` rewrites the quoted output instead of comparing it. `PAGE=NAME` selects the pages whose path has NAME.
-#[test]
-fn examples_exit_and_print_as_documented() {
-    let selected = std::env::var("PAGE").unwrap_or_default();
-    let mut pages = readme_and_manual_pages();
-    pages.retain(|(path, _)| path.contains(&selected));
-    assert!(!pages.is_empty(), "PAGE={selected} selects no page");
-    let check = |path: &str, text: &str| {
-        let real = run_examples(text)?;
-        match text.lines().zip(real.lines()).enumerate().find(|(_, (quoted, real))| quoted != real) {
-            None => Ok(()),
-            Some(_) if std::env::var_os("BLESS").is_some() => {
-                fs::write(repository_root().join(path), &real).map_err(|error| error.to_string())
-            }
-            Some((index, (quoted, real))) => {
-                Err(format!("line {} is out of date; run this test with BLESS=1\n-{quoted}\n+{real}", index + 1))
-            }
-        }
-    };
-    let failure = |(path, text): &(String, String)| check(path, text).err().map(|why| format!("{path}: {why}"));
-    assert_no_failures(&pages.par_iter().filter_map(failure).collect::<Vec<_>>());
-}
-
 #[test]
 fn quoted_output_is_replaced_by_the_whole_real_output() {
     let page = |output: &str| format!("```sh\necho a \\\n  b\necho c\n```\n\n```text\n{output}```\n\nProse.\n");
@@ -225,24 +202,6 @@ fn a_wrong_example_in_the_manual_is_reported() {
     ] {
         assert!(run_examples(text).is_err_and(|why| why.contains(error)), "{text}");
     }
-}
-
-/// The manual's prose quotes commands without arguments, so most are only checked for syntax, with `--help`.
-#[test]
-fn commands_quoted_in_the_manuals_prose_are_valid() {
-    let workspace = ExampleDir::new();
-    let mut failures = Vec::new();
-    for (name, text) in readme_and_manual_pages() {
-        let prose = split_markdown(&text).1.join(" ");
-        for code in prose.split('`').skip(1).step_by(2) {
-            let Some(arguments) = code.strip_prefix("rollproof ") else { continue };
-            let is_lookup = matches!(arguments.split(' ').next(), Some("list" | "show" | "guide" | "schema" | "help"));
-            let example = code.replace(" COMMAND", " run").replace(" NAME", " kops").replace(" PAGE", " ci");
-            let command = if is_lookup { example } else { format!("{code} --help") };
-            failures.extend(workspace.run(&command, 0).err().map(|why| format!("{name}: {why}")));
-        }
-    }
-    assert_no_failures(&failures);
 }
 
 fn docs_markdown_files() -> Vec<PathBuf> {
@@ -345,4 +304,50 @@ fn written_pages_fit_80_columns() {
         failures.extend(wide.map(|line| format!("{path}: {line}")));
     }
     assert_no_failures(&failures);
+}
+
+mod slow {
+    use super::*;
+
+    /// `BLESS=1` rewrites the quoted output instead of comparing it. `PAGE=NAME` selects the pages whose path has NAME.
+    #[test]
+    fn examples_exit_and_print_as_documented() {
+        let selected = std::env::var("PAGE").unwrap_or_default();
+        let mut pages = readme_and_manual_pages();
+        pages.retain(|(path, _)| path.contains(&selected));
+        assert!(!pages.is_empty(), "PAGE={selected} selects no page");
+        let check = |path: &str, text: &str| {
+            let real = run_examples(text)?;
+            match text.lines().zip(real.lines()).enumerate().find(|(_, (quoted, real))| quoted != real) {
+                None => Ok(()),
+                Some(_) if std::env::var_os("BLESS").is_some() => {
+                    fs::write(repository_root().join(path), &real).map_err(|error| error.to_string())
+                }
+                Some((index, (quoted, real))) => {
+                    Err(format!("line {} is out of date; run this test with BLESS=1\n-{quoted}\n+{real}", index + 1))
+                }
+            }
+        };
+        let failure = |(path, text): &(String, String)| check(path, text).err().map(|why| format!("{path}: {why}"));
+        assert_no_failures(&pages.par_iter().filter_map(failure).collect::<Vec<_>>());
+    }
+
+    /// The manual's prose quotes commands without arguments, so most are only checked for syntax, with `--help`.
+    #[test]
+    fn commands_quoted_in_the_manuals_prose_are_valid() {
+        let workspace = ExampleDir::new();
+        let mut failures = Vec::new();
+        for (name, text) in readme_and_manual_pages() {
+            let prose = split_markdown(&text).1.join(" ");
+            for code in prose.split('`').skip(1).step_by(2) {
+                let Some(arguments) = code.strip_prefix("rollproof ") else { continue };
+                let is_lookup =
+                    matches!(arguments.split(' ').next(), Some("list" | "show" | "guide" | "schema" | "help"));
+                let example = code.replace(" COMMAND", " run").replace(" NAME", " kops").replace(" PAGE", " ci");
+                let command = if is_lookup { example } else { format!("{code} --help") };
+                failures.extend(workspace.run(&command, 0).err().map(|why| format!("{name}: {why}")));
+            }
+        }
+        assert_no_failures(&failures);
+    }
 }

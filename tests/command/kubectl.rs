@@ -108,19 +108,6 @@ fn reading_the_cluster_changes_nothing() {
 }
 
 #[test]
-fn scaling_changes_the_pods_the_endpoints_and_the_pdb() {
-    for (replicas, endpoints) in [(2, " <unknown>"), (6, "+ 3 more...")] {
-        let after = |command| last_output(&format!("k scale deploy web --replicas={replicas}\nsleep 2m\n{command}"));
-        assert_eq!(after("k get pods -l app=web -o name").matches("pod/").count(), replicas);
-        assert_contains(&after("k get ep"), endpoints);
-        let status = format!("Allowed disruptions: 1 Current: {replicas} Desired: {} Total: {replicas}", replicas - 1);
-        assert_contains(&after("k describe pdb web"), &status);
-    }
-    let stateful = "k scale sts/db --replicas=4\nk rollout status sts/db\nk scale sts/db --replicas=3\nsleep 2m";
-    assert_eq!(last_output(&format!("{stateful}\nk get po -l app=db -o name")), "pod/db-0 pod/db-1 pod/db-2");
-}
-
-#[test]
 fn a_drain_is_judged_by_the_replica_count_of_the_moment() {
     let drain = "sleep 1m\nkubectl drain workers-1\nkubectl uncordon workers-1\n";
     for replicas in [2, 6] {
@@ -211,42 +198,6 @@ fn kops_lists_instance_groups_and_etcdctl_shows_the_leader() {
 }
 
 #[test]
-fn a_well_known_command_that_is_not_simulated_names_an_alternative() {
-    for (command, alternative) in [
-        ("k edit node workers-1", "`kubectl label`"),
-        ("kubectl logs web-0", "`kubectl get events`"),
-        ("kubectl top nodes", "`kubectl describe node`"),
-        ("kubectl drain workers-1 --pod-selector=app=web", "--field-selector"),
-        ("kops get cluster", "`kops get ig`"),
-        ("kops version", "strategy.kops"),
-        ("scp master-1:backup.db .", "`etcdctl snapshot status`"),
-    ] {
-        shell(command).assert_code(2).assert_says(alternative);
-    }
-    // These are harmless, so they succeed.
-    shell("kubectl cluster-info").assert_code(0).assert_says("kube-system");
-    shell("ssh master-1 systemctl status kubelet").assert_code(0).assert_says("not simulated");
-}
-
-#[test]
-fn every_listed_object_is_found_by_its_name_and_by_its_labels() {
-    for kind in ["nodes", "pods", "deployments", "statefulsets", "pdb", "services", "endpoints"] {
-        let listing = shell(&format!("kubectl get {kind} -A --show-labels --no-headers")).stdout;
-        let rows = listing.lines().skip_while(|line| !line.starts_with("$ ")).skip(1).filter(|it| !it.starts_with('['));
-        let mut lookups = Vec::new();
-        for row in rows.map(|row| row.split_whitespace().collect::<Vec<_>>()) {
-            let (namespace, name) = if kind == "nodes" { ("default", row[0]) } else { (row[0], row[1]) };
-            let labels = row.last().expect("a column of labels");
-            lookups.push(format!("kubectl -n {namespace} get {kind} {name} | grep {name}"));
-            lookups.push(format!("kubectl -n {namespace} describe {kind} {name} | grep {name}"));
-            lookups.push(format!("kubectl -n {namespace} get {kind} -l {labels} | grep {name}"));
-        }
-        let output = shell(&lookups.join("\n")).assert_code(0).stdout;
-        assert!(!lookups.is_empty() && !output.contains("exit code"), "{output}");
-    }
-}
-
-#[test]
 fn a_selector_leaves_out_the_other_nodes_and_static_pods() {
     assert_eq!(last_output("kubectl get nodes -o name -l kubernetes.io/hostname=workers-2"), "node/workers-2");
     assert_eq!(last_output("kubectl get nodes -l kubernetes.io/hostname=absent"), "No resources found");
@@ -311,4 +262,60 @@ fn the_labels_of_nodes_in_the_input_select_them_in_the_shell_and_in_a_runbook() 
     }
     let result = home.run("run nodes.yaml --runbook get.sh --seed 1 --no-out -o json").json();
     assert_eq!(result["upgrade"]["commands"][0]["exit_code"], 0, "{}", result["upgrade"]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn scaling_changes_the_pods_the_endpoints_and_the_pdb() {
+        for (replicas, endpoints) in [(2, " <unknown>"), (6, "+ 3 more...")] {
+            let after =
+                |command| last_output(&format!("k scale deploy web --replicas={replicas}\nsleep 2m\n{command}"));
+            assert_eq!(after("k get pods -l app=web -o name").matches("pod/").count(), replicas);
+            assert_contains(&after("k get ep"), endpoints);
+            let status =
+                format!("Allowed disruptions: 1 Current: {replicas} Desired: {} Total: {replicas}", replicas - 1);
+            assert_contains(&after("k describe pdb web"), &status);
+        }
+        let stateful = "k scale sts/db --replicas=4\nk rollout status sts/db\nk scale sts/db --replicas=3\nsleep 2m";
+        assert_eq!(last_output(&format!("{stateful}\nk get po -l app=db -o name")), "pod/db-0 pod/db-1 pod/db-2");
+    }
+
+    #[test]
+    fn a_well_known_command_that_is_not_simulated_names_an_alternative() {
+        for (command, alternative) in [
+            ("k edit node workers-1", "`kubectl label`"),
+            ("kubectl logs web-0", "`kubectl get events`"),
+            ("kubectl top nodes", "`kubectl describe node`"),
+            ("kubectl drain workers-1 --pod-selector=app=web", "--field-selector"),
+            ("kops get cluster", "`kops get ig`"),
+            ("kops version", "strategy.kops"),
+            ("scp master-1:backup.db .", "`etcdctl snapshot status`"),
+        ] {
+            shell(command).assert_code(2).assert_says(alternative);
+        }
+        // These are harmless, so they succeed.
+        shell("kubectl cluster-info").assert_code(0).assert_says("kube-system");
+        shell("ssh master-1 systemctl status kubelet").assert_code(0).assert_says("not simulated");
+    }
+
+    #[test]
+    fn every_listed_object_is_found_by_its_name_and_by_its_labels() {
+        for kind in ["nodes", "pods", "deployments", "statefulsets", "pdb", "services", "endpoints"] {
+            let listing = shell(&format!("kubectl get {kind} -A --show-labels --no-headers")).stdout;
+            let rows =
+                listing.lines().skip_while(|line| !line.starts_with("$ ")).skip(1).filter(|it| !it.starts_with('['));
+            let mut lookups = Vec::new();
+            for row in rows.map(|row| row.split_whitespace().collect::<Vec<_>>()) {
+                let (namespace, name) = if kind == "nodes" { ("default", row[0]) } else { (row[0], row[1]) };
+                let labels = row.last().expect("a column of labels");
+                lookups.push(format!("kubectl -n {namespace} get {kind} {name} | grep {name}"));
+                lookups.push(format!("kubectl -n {namespace} describe {kind} {name} | grep {name}"));
+                lookups.push(format!("kubectl -n {namespace} get {kind} -l {labels} | grep {name}"));
+            }
+            let output = shell(&lookups.join("\n")).assert_code(0).stdout;
+            assert!(!lookups.is_empty() && !output.contains("exit code"), "{output}");
+        }
+    }
 }

@@ -18,175 +18,6 @@ fn check_lab(lab: &Lab, text: &str, answers: &str) -> LabCheck {
 }
 
 #[test]
-fn every_labs_starting_scenario_fails_for_the_intended_reason() {
-    for (place, lab) in lab::CATALOG.iter().enumerate() {
-        let scenario = parse_scenario(lab.start);
-        assert_eq!(lab::of_plan(&scenario.name).map(|(number, _)| number), Some(place + 1), "{}", lab.slug);
-        match (check_lab(lab, lab.start, &lab.answers().unwrap_or_default()), lab.law) {
-            (LabCheck::Fails(why, Some(found)), Some(law)) => {
-                assert_eq!(found.law, law, "{}: {why}", lab.slug);
-                assert!(!found.chain.is_empty() || law == "completion", "{}: {why}", lab.slug);
-            }
-            (LabCheck::Unanswered(asked), None) => assert_eq!(asked.len(), lab.questions.len(), "{}", lab.slug),
-            (other, _) => panic!("{}: {other:?}", lab.slug),
-        }
-    }
-}
-
-#[test]
-fn every_solution_passes_and_changes_only_what_may_be_changed() {
-    for lab in lab::CATALOG {
-        assert!(matches!(check_lab(lab, lab.solution, &lab.answered()), LabCheck::Passed), "{}", lab.slug);
-    }
-}
-
-/// A student's edit of a scenario: the text to find and its replacement.
-type TextReplacement = (&'static str, &'static str);
-
-fn apply_edit(lab: &Lab, from: &str, to: &str) -> String {
-    assert!(lab.start.contains(from), "{}: {from}", lab.slug);
-    lab.start.replacen(from, to, 1)
-}
-
-const UPGRADE_STAGE_TOML_HEADER: &str = "[[strategy.stage]]";
-
-#[test]
-fn correct_lab_answers_that_differ_from_the_reference_solution_pass() {
-    use lab::exercises as of;
-    let right: &[(&Lab, &[TextReplacement])] = &[
-        (&of::why_ha::LAB, &[("replicas = 1", "replicas = 3")]),
-        (&of::drain::LAB, &[("in-place-no-drain", "kubeadm"), ("in-place-no-drain", "gke-surge")]),
-        (&of::one_by_one::LAB, &[("masters-parallel", "kops"), ("masters-parallel", "cluster-api")]),
-        (&of::workers::LAB, &[("\"100%\"", "0")]),
-        (&of::two_nodes::LAB, &[("together", "zones")]),
-        (&of::pre_stop::LAB, &[("grace = ", "pre_stop = \"5s\"\ngrace = ")]),
-        (&of::grace::LAB, &[("pre_stop = \"20s\"", "pre_stop = \"5s\"")]),
-        (&of::probes::LAB, &[("spread = ", "readiness = {}\nspread = ")]),
-        (&of::budget::LAB, &[("min_available = 2", "min_available = 1"), ("replicas = 2", "replicas = 3")]),
-        (&of::capacity::LAB, &[("count = 2", "count = 4")]),
-        (&of::second_fault::LAB, &[("replicas = 3", "replicas = 7")]),
-    ];
-    for (lab, edits) in right {
-        for edit in *edits {
-            let found = check_lab(lab, &apply_edit(lab, edit.0, edit.1), "");
-            assert!(matches!(found, LabCheck::Passed), "{}, {}: {found:?}", lab.slug, edit.1);
-        }
-    }
-}
-
-/// Tries the easiest wrong answers to each lab, using only the keys that the lab allows a student to change.
-#[test]
-fn obvious_wrong_answers_do_not_pass_a_lab() {
-    use lab::exercises as of;
-    let wrong: &[(&Lab, &[TextReplacement])] = &[
-        (&of::why_ha::LAB, &[("replicas = 1", "replicas = 2")]),
-        (&of::drain::LAB, &[("in-place-no-drain", "none"), ("in-place-no-drain", "kubectl-drain")]),
-        (&of::drain::LAB, &[("in-place-no-drain", "talos-k8s"), ("in-place-no-drain", "delete-drain")]),
-        (&of::one_by_one::LAB, &[("masters-parallel", "none"), ("masters-parallel", "gke-surge")]),
-        (&of::workers::LAB, &[("\"100%\"", "2")]),
-        (&of::activity::LAB, &[("replicas = 1", "replicas = 0")]),
-        (&of::two_nodes::LAB, &[("together", "none")]),
-        (&of::termination::LAB, &[("ignore", "exit")]),
-        (
-            &of::pre_stop::LAB,
-            &[("grace = ", "pre_stop = \"1ms\"\ngrace = "), ("grace = ", "pre_stop = \"1h\"\ngrace = ")],
-        ),
-        (&of::grace::LAB, &[("pre_stop = \"20s\"", "pre_stop = \"100ms\""), ("grace = \"20s\"", "grace = \"21s\"")]),
-        (
-            &of::probes::LAB,
-            &[
-                ("spread = ", "readiness = \"none\"\nspread = "),
-                ("spread = ", "readiness = { initial_delay = \"1h\" }\nspread = "),
-            ],
-        ),
-        (&of::budget::LAB, &[("pdb = { min_available = 2 }", ""), ("{ min_available = 2 }", "\"none\"")]),
-        (
-            &of::budget::LAB,
-            &[("min_available = 2", "min_available = 0"), ("min_available = 2", "max_unavailable = \"100%\"")],
-        ),
-        (&of::capacity::LAB, &[("count = 2", "count = 2 # three")]),
-        (&of::second_fault::LAB, &[("replicas = 3", "replicas = 4")]),
-    ];
-    for (lab, edits) in wrong {
-        for edit in *edits {
-            let found = check_lab(lab, &apply_edit(lab, edit.0, edit.1), "");
-            assert!(matches!(found, LabCheck::Fails(..)), "{}, {}: {found:?}", lab.slug, edit.1);
-        }
-    }
-    let one = |groups: &str, steps: &str| {
-        format!("{UPGRADE_STAGE_TOML_HEADER}\nname = \"a\"\ngroups = \"{groups}\"\nsteps = [{steps}]\n")
-    };
-    let replaced = "\"cordon\", { drain = {} }, \"terminate\", { gate = [\"node-ready\"], every = \"10s\" }";
-    for lab in [&of::etcd_backup::LAB, &of::skew::LAB] {
-        let (before, stages) = lab.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("the lab's plan has stages");
-        let after = stages.find("# A script").map_or("", |place| &stages[place..]);
-        for stages in [
-            one("masters", "\"cordon\", \"uncordon\""),
-            one("masters", "\"etcd-snapshot\""),
-            one("workers", replaced),
-            one("all", "\"kubelet\""),
-        ] {
-            let found = check_lab(lab, &format!("{before}{stages}{after}"), "");
-            assert!(matches!(found, LabCheck::Fails(..)), "{}, {stages}: {found:?}", lab.slug);
-        }
-    }
-    // This exercise destroys etcd's data while a control-plane node boots. An in-place upgrade boots no node and merely
-    // avoids the fault, so it must not pass.
-    let in_place_steps =
-        "{ swap = [\"etcd\", \"kube-apiserver\", \"kube-controller-manager\", \"kube-scheduler\"] }, \"kubelet\"";
-    let steps = "\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\", times = 2, again = \"10s\" }";
-    let workers = one("workers", steps).replace("\"a\"", "\"b\"");
-    let (before, _) =
-        of::etcd_backup::LAB.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("the lab's plan has stages");
-    let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("the lab's plan has a fault");
-    let around = format!("{before}{}{workers}# {after}", one("masters", in_place_steps));
-    let found = check_lab(&of::etcd_backup::LAB, &around, "");
-    assert!(
-        matches!(&found, LabCheck::Fails(why, _) if why.contains("never reaches the injection point")),
-        "{found:?}"
-    );
-}
-
-/// Starts from each lab's solution and applies one forbidden change that would make any lab easy, so that this change
-/// is the only reason to fail.
-#[test]
-fn weakening_traffic_or_objectives_does_not_pass_a_lab() {
-    let set = |plan: &mut toml::Table, path: &str, value: &str| {
-        let value: toml::Table = toml::from_str(&format!("it = {value}")).expect("the text is TOML");
-        let mut keys = path.split('.').peekable();
-        let mut table = plan;
-        while let Some(key) = keys.next() {
-            if keys.peek().is_none() {
-                table.insert(key.to_owned(), value["it"].clone());
-                break;
-            }
-            let inner = table.entry(key).or_insert_with(|| toml::Table::new().into());
-            table = inner.as_table_mut().expect("a table");
-        }
-    };
-    for lab in lab::CATALOG {
-        for (path, value) in [
-            ("app.web.traffic", "{}"),
-            ("app.web.traffic.new.rps", "0.01"),
-            ("app.web.latency", "'1ms'"),
-            (
-                "objective",
-                "{ max_lost = 1000000, max_exposed = '24h', quorum_breaks = 9, completion = 'may-stop-safely' }",
-            ),
-            ("objective.laws", "['completion']"),
-            ("limits.horizon", "'2m'"),
-            ("cluster.version.to", "'1.15.8'"),
-            ("strategy.start", "'5h'"),
-        ] {
-            let mut plan: toml::Table = toml::from_str(lab.solution).expect("the text is TOML");
-            set(&mut plan, path, value);
-            let found = check_lab(lab, &plan.to_string(), &lab.answered());
-            assert!(matches!(&found, LabCheck::Changed(paths) if !paths.is_empty()), "{}, {path}: {found:?}", lab.slug);
-        }
-    }
-}
-
-#[test]
 fn lab_commands_for_a_real_cluster_use_the_scenarios_node_and_pod_names() {
     for lab in lab::CATALOG {
         assert!(lab.real.starts_with("$ ") && lab.real.ends_with('\n'), "{}", lab.slug);
@@ -225,67 +56,10 @@ fn texts_fit_a_terminal_and_every_lab_has_a_goal_and_hints() {
     }
 }
 
-#[test]
-fn expected_lab_answers_match_the_program_output() {
-    let run = |words: &[&str]| TestDir::new().run_args(&[words, &["--full"]].concat()).stdout;
-    let home = TestDir::new();
-    let file = |lab: &Lab| home.write(format!("{}.toml", lab.slug), lab.start).to_string_lossy().into_owned();
-    let flow = run(&["run", &file(&lab::exercises::version_flow::LAB)]);
-    assert!(flow.contains("minimum members up: 2"), "{flow}");
-    let units: Vec<&str> = flow.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
-    let place = |unit: &str| units.iter().position(|one| *one == unit).expect("a row");
-    assert!(place("master-1") < place("master-2") && place("master-3") < place("workers-1"), "{flow}");
-    let found = run(&["prove", &file(&lab::exercises::counterexample::LAB), "--faults", "0"]);
-    assert_contains(&found, "no-exposure");
-    assert_contains(&found, "refused");
-    assert_contains(&found, "drain of workers-");
-    let strategies = "kops,gke-surge,in-place-no-drain";
-    let plan = file(&lab::exercises::compare::LAB);
-    let compared = run(&["compare", &plan, "--strategies", strategies, "--seeds", "20"]);
-    let refuted = |name: &str| compared.lines().any(|line| line.contains(name) && line.matches("20/20").count() == 2);
-    assert!(refuted("in-place-no-drain") && !refuted("kops"), "{compared}");
-    let (_, why) = compared.split_once("  gke-surge\n").expect("the output has a gke-surge section");
-    assert!(why.starts_with("    longest upgrade phases: surge-wait "), "{compared}");
-}
-
 pub(crate) fn replace_in_file(path: &Path, from: &str, to: &str) {
     let text = std::fs::read_to_string(path).expect("the file is readable");
     assert!(text.contains(from), "{}: {from}", path.display());
     std::fs::write(path, text.replacen(from, to, 1)).expect("the file is writable");
-}
-
-#[test]
-fn a_lab_session_from_start_to_pass_matches_its_snapshot() {
-    let home = TestDir::new();
-    let (manifests, facts) = (home.join("mine/web.yaml"), home.join("mine/rollproof-facts.toml"));
-    let mut transcript = String::new();
-    let mut says = |words: &[&str]| {
-        let output = home.run_args(words);
-        let (code, text) = (output.code, output.text());
-        transcript.push_str(&format!("$ rollproof {}\n{text}[{}]\n\n", words.join(" "), code.unwrap_or(-1)));
-        code
-    };
-    assert_eq!(says(&["lab", "start", "10", "mine"]), Some(0));
-    assert_eq!(says(&["lab", "start", "11", "mine"]), Some(2), "another lab's files are never overwritten");
-    assert_eq!(says(&["lab", "check", "mine"]), Some(1));
-    for _ in 0..3 {
-        assert_eq!(says(&["lab", "hint", "mine"]), Some(0));
-    }
-    replace_in_file(&facts, "rps = 50", "rps = 1");
-    assert_eq!(says(&["lab", "check", "mine"]), Some(1), "the traffic is locked");
-    replace_in_file(&facts, "rps = 1", "rps = 50");
-    replace_in_file(
-        &manifests,
-        "        ports:",
-        "        lifecycle: {preStop: {exec: {command: [sleep, \"3600\"]}}}\n        ports:",
-    );
-    replace_in_file(&manifests, "Seconds: 60", "Seconds: 60 # unchanged");
-    assert_eq!(says(&["lab", "check", "mine"]), Some(1));
-    replace_in_file(&manifests, "3600", "10");
-    assert_eq!(home.run("lab start 10 mine").code, Some(0), "starting again keeps the work");
-    assert_eq!(says(&["lab", "check", "mine"]), Some(0));
-    assert_eq!(says(&["lab", "status"]), Some(0));
-    insta::assert_snapshot!(transcript);
 }
 
 #[test]
@@ -320,58 +94,299 @@ fn syntax_error_in_answers_file_is_reported_with_its_line() {
     home.run("lab check flow").assert_code(2).assert_has("flow/answers.toml:1:");
 }
 
-#[test]
-fn lab_answers_prints_solutions_with_explanations() {
-    let home = TestDir::new();
-    let text = home.run("lab answers").assert_code(0).text();
-    assert_eq!(text.matches("this solution was just checked and passes").count(), 20, "{text}");
-    assert_contains(&text, "  web.yaml:\n    +         lifecycle:");
-    assert_contains(&text, "The preStop hook delays");
-    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-    home.run("lab answers 21").assert_code(2).assert_has("there is no lab 21");
-}
+mod slow {
+    use super::*;
 
-/// Creates labs for three students: one passed two, one has a broken file, and one's name is a spreadsheet formula.
-fn create_labs_for_three_students(home: &TestDir) {
-    for (student, number) in [("ada", "1"), ("ada", "5"), ("ben", "10"), ("=1+1", "13")] {
-        let folder = format!("class/{student}/lab-{number}");
-        home.run_args(&["lab", "start", number, &folder]).assert_code(0);
+    #[test]
+    fn every_labs_starting_scenario_fails_for_the_intended_reason() {
+        for (place, lab) in lab::CATALOG.iter().enumerate() {
+            let scenario = parse_scenario(lab.start);
+            assert_eq!(lab::of_plan(&scenario.name).map(|(number, _)| number), Some(place + 1), "{}", lab.slug);
+            match (check_lab(lab, lab.start, &lab.answers().unwrap_or_default()), lab.law) {
+                (LabCheck::Fails(why, Some(found)), Some(law)) => {
+                    assert_eq!(found.law, law, "{}: {why}", lab.slug);
+                    assert!(!found.chain.is_empty() || law == "completion", "{}: {why}", lab.slug);
+                }
+                (LabCheck::Unanswered(asked), None) => assert_eq!(asked.len(), lab.questions.len(), "{}", lab.slug),
+                (other, _) => panic!("{}: {other:?}", lab.slug),
+            }
+        }
     }
-    home.write("class/ada/lab-1/plan.toml", lab::exercises::why_ha::LAB.solution);
-    home.write("class/ada/lab-5/answers.toml", lab::exercises::version_flow::LAB.answered());
-    home.write("class/ben/lab-10/web.yaml", "apiVersion: v1\nkind: [Service\n");
-    // An earlier release wrote a `.passed` file into a solved exercise. `rollproof lab status` must not trust it.
-    home.write("class/=1+1/lab-13/.passed", "");
-}
 
-#[test]
-fn lab_status_shows_all_students_as_a_table_and_as_csv() {
-    let home = TestDir::new();
-    create_labs_for_three_students(&home);
-    let text = home.run("lab status class --quiet").assert_code(0).text();
-    insta::assert_snapshot!("class", text);
-    let csv = home.run("lab status class --csv --quiet").text();
-    insta::assert_snapshot!("class_csv", csv);
-    // The status says why a lab cannot be read.
-    home.run("lab status class").assert_code(0).assert_has("ben/lab-10/web.yaml:");
-}
+    #[test]
+    fn every_solution_passes_and_changes_only_what_may_be_changed() {
+        for lab in lab::CATALOG {
+            assert!(matches!(check_lab(lab, lab.solution, &lab.answered()), LabCheck::Passed), "{}", lab.slug);
+        }
+    }
 
-#[test]
-fn lab_commands_support_json_output() {
-    let home = TestDir::new();
-    let json = |words: &[&str]| -> (Option<i32>, serde_json::Value) {
-        let output = home.run_args(&[words, &["-o", "json"]].concat());
-        let (code, text) = (output.code, output.text());
-        (code, serde_json::from_str(&text).unwrap_or_else(|error| panic!("{words:?}: {error}: {text}")))
-    };
-    let (_, list) = json(&["lab"]);
-    assert_eq!(list.as_array().map(Vec::len), Some(20));
-    assert_eq!((&list[1]["chapter"], &list[1]["minutes"]), (&"Exercise 18.01".into(), &20.into()));
-    assert_eq!(json(&["lab", "start", "10", "mine"]).1["file"], "mine/web.yaml");
-    let (code, found) = json(&["lab", "check", "mine"]);
-    assert_eq!((code, &found["passed"]), (Some(1), &false.into()));
-    assert!(found["why"].is_string() && found["chain"].as_array().is_some_and(|chain| !chain.is_empty()), "{found}");
-    assert_eq!(json(&["lab", "hint", "mine"]).1["hint"], 1);
-    assert_eq!(json(&["lab", "status"]).1[0]["state"], "open");
-    assert_eq!(json(&["lab", "answers", "13"]).1[0]["changes"][1], "+   maxUnavailable: 1");
+    /// A student's edit of a scenario: the text to find and its replacement.
+    type TextReplacement = (&'static str, &'static str);
+
+    fn apply_edit(lab: &Lab, from: &str, to: &str) -> String {
+        assert!(lab.start.contains(from), "{}: {from}", lab.slug);
+        lab.start.replacen(from, to, 1)
+    }
+
+    const UPGRADE_STAGE_TOML_HEADER: &str = "[[strategy.stage]]";
+
+    #[test]
+    fn correct_lab_answers_that_differ_from_the_reference_solution_pass() {
+        use lab::exercises as of;
+        let right: &[(&Lab, &[TextReplacement])] = &[
+            (&of::why_ha::LAB, &[("replicas = 1", "replicas = 3")]),
+            (&of::drain::LAB, &[("in-place-no-drain", "kubeadm"), ("in-place-no-drain", "gke-surge")]),
+            (&of::one_by_one::LAB, &[("masters-parallel", "kops"), ("masters-parallel", "cluster-api")]),
+            (&of::workers::LAB, &[("\"100%\"", "0")]),
+            (&of::two_nodes::LAB, &[("together", "zones")]),
+            (&of::pre_stop::LAB, &[("grace = ", "pre_stop = \"5s\"\ngrace = ")]),
+            (&of::grace::LAB, &[("pre_stop = \"20s\"", "pre_stop = \"5s\"")]),
+            (&of::probes::LAB, &[("spread = ", "readiness = {}\nspread = ")]),
+            (&of::budget::LAB, &[("min_available = 2", "min_available = 1"), ("replicas = 2", "replicas = 3")]),
+            (&of::capacity::LAB, &[("count = 2", "count = 4")]),
+            (&of::second_fault::LAB, &[("replicas = 3", "replicas = 7")]),
+        ];
+        for (lab, edits) in right {
+            for edit in *edits {
+                let found = check_lab(lab, &apply_edit(lab, edit.0, edit.1), "");
+                assert!(matches!(found, LabCheck::Passed), "{}, {}: {found:?}", lab.slug, edit.1);
+            }
+        }
+    }
+
+    /// Tries the easiest wrong answers to each lab, using only the keys that the lab allows a student to change.
+    #[test]
+    fn obvious_wrong_answers_do_not_pass_a_lab() {
+        use lab::exercises as of;
+        let wrong: &[(&Lab, &[TextReplacement])] = &[
+            (&of::why_ha::LAB, &[("replicas = 1", "replicas = 2")]),
+            (&of::drain::LAB, &[("in-place-no-drain", "none"), ("in-place-no-drain", "kubectl-drain")]),
+            (&of::drain::LAB, &[("in-place-no-drain", "talos-k8s"), ("in-place-no-drain", "delete-drain")]),
+            (&of::one_by_one::LAB, &[("masters-parallel", "none"), ("masters-parallel", "gke-surge")]),
+            (&of::workers::LAB, &[("\"100%\"", "2")]),
+            (&of::activity::LAB, &[("replicas = 1", "replicas = 0")]),
+            (&of::two_nodes::LAB, &[("together", "none")]),
+            (&of::termination::LAB, &[("ignore", "exit")]),
+            (
+                &of::pre_stop::LAB,
+                &[("grace = ", "pre_stop = \"1ms\"\ngrace = "), ("grace = ", "pre_stop = \"1h\"\ngrace = ")],
+            ),
+            (
+                &of::grace::LAB,
+                &[("pre_stop = \"20s\"", "pre_stop = \"100ms\""), ("grace = \"20s\"", "grace = \"21s\"")],
+            ),
+            (
+                &of::probes::LAB,
+                &[
+                    ("spread = ", "readiness = \"none\"\nspread = "),
+                    ("spread = ", "readiness = { initial_delay = \"1h\" }\nspread = "),
+                ],
+            ),
+            (&of::budget::LAB, &[("pdb = { min_available = 2 }", ""), ("{ min_available = 2 }", "\"none\"")]),
+            (
+                &of::budget::LAB,
+                &[("min_available = 2", "min_available = 0"), ("min_available = 2", "max_unavailable = \"100%\"")],
+            ),
+            (&of::capacity::LAB, &[("count = 2", "count = 2 # three")]),
+            (&of::second_fault::LAB, &[("replicas = 3", "replicas = 4")]),
+        ];
+        for (lab, edits) in wrong {
+            for edit in *edits {
+                let found = check_lab(lab, &apply_edit(lab, edit.0, edit.1), "");
+                assert!(matches!(found, LabCheck::Fails(..)), "{}, {}: {found:?}", lab.slug, edit.1);
+            }
+        }
+        let one = |groups: &str, steps: &str| {
+            format!("{UPGRADE_STAGE_TOML_HEADER}\nname = \"a\"\ngroups = \"{groups}\"\nsteps = [{steps}]\n")
+        };
+        let replaced = "\"cordon\", { drain = {} }, \"terminate\", { gate = [\"node-ready\"], every = \"10s\" }";
+        for lab in [&of::etcd_backup::LAB, &of::skew::LAB] {
+            let (before, stages) = lab.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("the lab's plan has stages");
+            let after = stages.find("# A script").map_or("", |place| &stages[place..]);
+            for stages in [
+                one("masters", "\"cordon\", \"uncordon\""),
+                one("masters", "\"etcd-snapshot\""),
+                one("workers", replaced),
+                one("all", "\"kubelet\""),
+            ] {
+                let found = check_lab(lab, &format!("{before}{stages}{after}"), "");
+                assert!(matches!(found, LabCheck::Fails(..)), "{}, {stages}: {found:?}", lab.slug);
+            }
+        }
+        // This exercise destroys etcd's data while a control-plane node boots. An in-place upgrade boots no node and
+        // merely avoids the fault, so it must not pass.
+        let in_place_steps =
+            "{ swap = [\"etcd\", \"kube-apiserver\", \"kube-controller-manager\", \"kube-scheduler\"] }, \"kubelet\"";
+        let steps = "\"kubelet\", { gate = [\"node-ready\", \"apps\"], every = \"10s\", times = 2, again = \"10s\" }";
+        let workers = one("workers", steps).replace("\"a\"", "\"b\"");
+        let (before, _) =
+            of::etcd_backup::LAB.start.split_once(UPGRADE_STAGE_TOML_HEADER).expect("the lab's plan has stages");
+        let (_, after) = of::etcd_backup::LAB.start.split_once("# A script").expect("the lab's plan has a fault");
+        let around = format!("{before}{}{workers}# {after}", one("masters", in_place_steps));
+        let found = check_lab(&of::etcd_backup::LAB, &around, "");
+        assert!(
+            matches!(&found, LabCheck::Fails(why, _) if why.contains("never reaches the injection point")),
+            "{found:?}"
+        );
+    }
+
+    /// Starts from each lab's solution and applies one forbidden change that would make any lab easy, so that this
+    /// change is the only reason to fail.
+    #[test]
+    fn weakening_traffic_or_objectives_does_not_pass_a_lab() {
+        let set = |plan: &mut toml::Table, path: &str, value: &str| {
+            let value: toml::Table = toml::from_str(&format!("it = {value}")).expect("the text is TOML");
+            let mut keys = path.split('.').peekable();
+            let mut table = plan;
+            while let Some(key) = keys.next() {
+                if keys.peek().is_none() {
+                    table.insert(key.to_owned(), value["it"].clone());
+                    break;
+                }
+                let inner = table.entry(key).or_insert_with(|| toml::Table::new().into());
+                table = inner.as_table_mut().expect("a table");
+            }
+        };
+        for lab in lab::CATALOG {
+            for (path, value) in [
+                ("app.web.traffic", "{}"),
+                ("app.web.traffic.new.rps", "0.01"),
+                ("app.web.latency", "'1ms'"),
+                (
+                    "objective",
+                    "{ max_lost = 1000000, max_exposed = '24h', quorum_breaks = 9, completion = 'may-stop-safely' }",
+                ),
+                ("objective.laws", "['completion']"),
+                ("limits.horizon", "'2m'"),
+                ("cluster.version.to", "'1.15.8'"),
+                ("strategy.start", "'5h'"),
+            ] {
+                let mut plan: toml::Table = toml::from_str(lab.solution).expect("the text is TOML");
+                set(&mut plan, path, value);
+                let found = check_lab(lab, &plan.to_string(), &lab.answered());
+                assert!(
+                    matches!(&found, LabCheck::Changed(paths) if !paths.is_empty()),
+                    "{}, {path}: {found:?}",
+                    lab.slug
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn expected_lab_answers_match_the_program_output() {
+        let run = |words: &[&str]| TestDir::new().run_args(&[words, &["--full"]].concat()).stdout;
+        let home = TestDir::new();
+        let file = |lab: &Lab| home.write(format!("{}.toml", lab.slug), lab.start).to_string_lossy().into_owned();
+        let flow = run(&["run", &file(&lab::exercises::version_flow::LAB)]);
+        assert!(flow.contains("minimum members up: 2"), "{flow}");
+        let units: Vec<&str> = flow.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
+        let place = |unit: &str| units.iter().position(|one| *one == unit).expect("a row");
+        assert!(place("master-1") < place("master-2") && place("master-3") < place("workers-1"), "{flow}");
+        let found = run(&["prove", &file(&lab::exercises::counterexample::LAB), "--faults", "0"]);
+        assert_contains(&found, "no-exposure");
+        assert_contains(&found, "refused");
+        assert_contains(&found, "drain of workers-");
+        let strategies = "kops,gke-surge,in-place-no-drain";
+        let plan = file(&lab::exercises::compare::LAB);
+        let compared = run(&["compare", &plan, "--strategies", strategies, "--seeds", "20"]);
+        let refuted =
+            |name: &str| compared.lines().any(|line| line.contains(name) && line.matches("20/20").count() == 2);
+        assert!(refuted("in-place-no-drain") && !refuted("kops"), "{compared}");
+        let (_, why) = compared.split_once("  gke-surge\n").expect("the output has a gke-surge section");
+        assert!(why.starts_with("    longest upgrade phases: surge-wait "), "{compared}");
+    }
+
+    #[test]
+    fn a_lab_session_from_start_to_pass_matches_its_snapshot() {
+        let home = TestDir::new();
+        let (manifests, facts) = (home.join("mine/web.yaml"), home.join("mine/rollproof-facts.toml"));
+        let mut transcript = String::new();
+        let mut says = |words: &[&str]| {
+            let output = home.run_args(words);
+            let (code, text) = (output.code, output.text());
+            transcript.push_str(&format!("$ rollproof {}\n{text}[{}]\n\n", words.join(" "), code.unwrap_or(-1)));
+            code
+        };
+        assert_eq!(says(&["lab", "start", "10", "mine"]), Some(0));
+        assert_eq!(says(&["lab", "start", "11", "mine"]), Some(2), "another lab's files are never overwritten");
+        assert_eq!(says(&["lab", "check", "mine"]), Some(1));
+        for _ in 0..3 {
+            assert_eq!(says(&["lab", "hint", "mine"]), Some(0));
+        }
+        replace_in_file(&facts, "rps = 50", "rps = 1");
+        assert_eq!(says(&["lab", "check", "mine"]), Some(1), "the traffic is locked");
+        replace_in_file(&facts, "rps = 1", "rps = 50");
+        replace_in_file(
+            &manifests,
+            "        ports:",
+            "        lifecycle: {preStop: {exec: {command: [sleep, \"3600\"]}}}\n        ports:",
+        );
+        replace_in_file(&manifests, "Seconds: 60", "Seconds: 60 # unchanged");
+        assert_eq!(says(&["lab", "check", "mine"]), Some(1));
+        replace_in_file(&manifests, "3600", "10");
+        assert_eq!(home.run("lab start 10 mine").code, Some(0), "starting again keeps the work");
+        assert_eq!(says(&["lab", "check", "mine"]), Some(0));
+        assert_eq!(says(&["lab", "status"]), Some(0));
+        insta::assert_snapshot!(transcript);
+    }
+
+    #[test]
+    fn lab_answers_prints_solutions_with_explanations() {
+        let home = TestDir::new();
+        let text = home.run("lab answers").assert_code(0).text();
+        assert_eq!(text.matches("this solution was just checked and passes").count(), 20, "{text}");
+        assert_contains(&text, "  web.yaml:\n    +         lifecycle:");
+        assert_contains(&text, "The preStop hook delays");
+        assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+        home.run("lab answers 21").assert_code(2).assert_has("there is no lab 21");
+    }
+
+    /// Creates labs for three students: one passed two, one has a broken file, and one's name is a spreadsheet formula.
+    fn create_labs_for_three_students(home: &TestDir) {
+        for (student, number) in [("ada", "1"), ("ada", "5"), ("ben", "10"), ("=1+1", "13")] {
+            let folder = format!("class/{student}/lab-{number}");
+            home.run_args(&["lab", "start", number, &folder]).assert_code(0);
+        }
+        home.write("class/ada/lab-1/plan.toml", lab::exercises::why_ha::LAB.solution);
+        home.write("class/ada/lab-5/answers.toml", lab::exercises::version_flow::LAB.answered());
+        home.write("class/ben/lab-10/web.yaml", "apiVersion: v1\nkind: [Service\n");
+        // An earlier release wrote a `.passed` file into a solved exercise. `rollproof lab status` must not trust it.
+        home.write("class/=1+1/lab-13/.passed", "");
+    }
+
+    #[test]
+    fn lab_status_shows_all_students_as_a_table_and_as_csv() {
+        let home = TestDir::new();
+        create_labs_for_three_students(&home);
+        let text = home.run("lab status class --quiet").assert_code(0).text();
+        insta::assert_snapshot!("class", text);
+        let csv = home.run("lab status class --csv --quiet").text();
+        insta::assert_snapshot!("class_csv", csv);
+        // The status says why a lab cannot be read.
+        home.run("lab status class").assert_code(0).assert_has("ben/lab-10/web.yaml:");
+    }
+
+    #[test]
+    fn lab_commands_support_json_output() {
+        let home = TestDir::new();
+        let json = |words: &[&str]| -> (Option<i32>, serde_json::Value) {
+            let output = home.run_args(&[words, &["-o", "json"]].concat());
+            let (code, text) = (output.code, output.text());
+            (code, serde_json::from_str(&text).unwrap_or_else(|error| panic!("{words:?}: {error}: {text}")))
+        };
+        let (_, list) = json(&["lab"]);
+        assert_eq!(list.as_array().map(Vec::len), Some(20));
+        assert_eq!((&list[1]["chapter"], &list[1]["minutes"]), (&"Exercise 18.01".into(), &20.into()));
+        assert_eq!(json(&["lab", "start", "10", "mine"]).1["file"], "mine/web.yaml");
+        let (code, found) = json(&["lab", "check", "mine"]);
+        assert_eq!((code, &found["passed"]), (Some(1), &false.into()));
+        assert!(
+            found["why"].is_string() && found["chain"].as_array().is_some_and(|chain| !chain.is_empty()),
+            "{found}"
+        );
+        assert_eq!(json(&["lab", "hint", "mine"]).1["hint"], 1);
+        assert_eq!(json(&["lab", "status"]).1[0]["state"], "open");
+        assert_eq!(json(&["lab", "answers", "13"]).1[0]["changes"][1], "+   maxUnavailable: 1");
+    }
 }

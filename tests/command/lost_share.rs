@@ -43,18 +43,6 @@ fn the_resolved_scenario_and_the_facts_file_keep_a_percentage() {
 }
 
 #[test]
-fn compare_and_prove_apply_a_percentage() {
-    let home = TestDir::new();
-    let compared = home.run("compare no-prestop --vary objective.max_lost=0%,1% --seeds 3 -o json").json();
-    assert!(compared["rows"][0]["refuted"] == 0 && compared["rows"][1]["refuted"] != 0, "{compared}");
-    let prove = "prove no-prestop --faults 0 --bound 0.3 -o json --set objective.max_lost";
-    let held = home.run(&format!("{prove}=1%")).assert_code(0).json();
-    assert_eq!(held["objectives"][0]["says"][0], "at most 1% of the requests lost");
-    let refuted = home.run(&format!("{prove}=0.0001%")).assert_code(1).json();
-    assert_contains(refuted["counterexample"]["scenario"].as_str().unwrap(), "0.0001%");
-}
-
-#[test]
 fn a_percentage_keeps_faulted_runs_from_stopping_early() {
     use rollproof::sim::FaultFreeReference;
     let reference = |limit| FaultFreeReference::of(&load("book-ch18", &[limit]), 1).unwrap();
@@ -77,4 +65,20 @@ fn a_tolerated_loss_names_the_workload_that_lost_the_largest_share() {
     let quiet = "--set app.quiet.replicas=1 --set app.quiet.traffic.users={from='pool:clients',rps=1}";
     let run = TestDir::new().run(&format!("run no-prestop --seed 1 --no-out --set objective.max_lost=50% {quiet}"));
     run.assert_code(0).assert_says("most affected: quiet lost");
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn compare_and_prove_apply_a_percentage() {
+        let home = TestDir::new();
+        let compared = home.run("compare no-prestop --vary objective.max_lost=0%,1% --seeds 3 -o json").json();
+        assert!(compared["rows"][0]["refuted"] == 0 && compared["rows"][1]["refuted"] != 0, "{compared}");
+        let prove = "prove no-prestop --faults 0 --bound 0.3 -o json --set objective.max_lost";
+        let held = home.run(&format!("{prove}=1%")).assert_code(0).json();
+        assert_eq!(held["objectives"][0]["says"][0], "at most 1% of the requests lost");
+        let refuted = home.run(&format!("{prove}=0.0001%")).assert_code(1).json();
+        assert_contains(refuted["counterexample"]["scenario"].as_str().unwrap(), "0.0001%");
+    }
 }

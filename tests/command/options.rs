@@ -117,43 +117,6 @@ fn is_valid_command_line(workspace: &WorkingDir, line: &str) -> bool {
 }
 
 #[test]
-fn every_help_fits_80_columns_and_has_examples_that_parse() {
-    let workspace = WorkingDir::new();
-    for invalid in ["run", "run x --nope", "prove x --faults 99", "prove x --update-baseline", "list nothing"] {
-        assert!(!is_valid_command_line(&workspace, invalid), "{invalid}");
-    }
-    let commands = command_and_subcommands(&workspace, "");
-    assert!(commands.len() >= 25 && commands.contains(&"lab answers".to_owned()), "{commands:?}");
-    for command in commands {
-        let helps = ["-h", "--help"].map(|flag| workspace.stdout(&format!("{command} {flag}"), &[]));
-        for line in helps.iter().flat_map(|help| help.lines()) {
-            assert!(line.chars().count() <= 80, "{command}: {line}");
-        }
-        assert!(helps[0].lines().count() <= if command.is_empty() { 40 } else { 50 }, "{}", helps[0]);
-        let mut shown: Vec<&str> = helps.iter().flat_map(|help| example_arguments(help)).collect();
-        shown.retain(|example| !example.ends_with("-h") && !example.ends_with("--help"));
-        assert!(shown.iter().any(|example| example.starts_with(&command)), "{command} has no example");
-        for example in shown {
-            assert!(is_valid_command_line(&workspace, example), "rollproof {example}");
-        }
-    }
-}
-
-#[test]
-fn the_help_lists_every_command_and_starts_with_the_main_ones() {
-    let dir = WorkingDir::new();
-    let mut listed = command_and_subcommands(&dir, "");
-    assert_eq!(listed[1..5], ["run", "advise", "compare", "prove"]);
-    listed.push("help".to_owned());
-    let script = dir.stdout("completions bash", &[]);
-    for command in script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')')) {
-        assert!(listed.iter().any(|name| name == command), "`{command}` is in no group of the help");
-    }
-    assert_eq!(dir.run("", &[]).assert_code(2).stderr, dir.stdout("-h", &[]));
-    assert!(dir.stdout("--help", &[]).contains("--color"));
-}
-
-#[test]
 fn only_the_long_help_lists_the_advanced_commands() {
     let dir = WorkingDir::new();
     let short = dir.stdout("-h", &[]);
@@ -174,41 +137,6 @@ fn short_help_has_only_the_usual_options() {
 }
 
 #[test]
-fn provider_names_and_usual_terms_mean_the_real_names() {
-    let dir = WorkingDir::new();
-    for (alias, real) in [
-        ("--strategy AKS", "--strategy aks-rolling"),
-        ("--strategy eks", "--strategy eks-managed"),
-        ("--set workload.web.preStop=7s", "--set app.web.pre_stop=7s"),
-        ("--set workload.*.clients.users.rps=3", "--set app.web.traffic.users.rps=3"),
-        ("--set pool.workers.count=3", "--set node_pool.workers.count=3"),
-    ] {
-        let resolved = |flags: &str| dir.stdout(&format!("check plan.toml --resolved {flags}"), &[]);
-        assert_eq!(resolved(alias), resolved(real), "{alias}");
-    }
-    // A name that the user chose is never an alias.
-    let named = dir.stdout("check plan.toml --resolved", &[("SET", "workload.clients.replicas=1")]);
-    assert!(named.contains("app.clients"), "{named}");
-    assert_eq!(
-        dir.stdout("import web.yaml --strategy gke", &[]),
-        dir.stdout("import web.yaml --strategy gke-surge", &[])
-    );
-}
-
-#[test]
-fn the_shop_example_is_built_in_unless_a_path_has_its_name() {
-    let dir = WorkingDir::new();
-    let built_in = dir.stdout("import shop", &[]);
-    dir.run("run shop --seed 1 --no-out", &[]).assert_code(1).assert_stdout_has("shop/search.yaml");
-    assert!(dir.stdout("list scenarios", &[]).contains("\n  shop "));
-    dir.run("init --from shop", &[]).assert_code(0);
-    assert_eq!(dir.stdout("import shop", &[]), built_in);
-    dir.run("init --from shop", &[]).assert_error(2, "already exists");
-    std::fs::remove_file(dir.0.join("shop/search.yaml")).unwrap();
-    assert!(built_in.contains("app.search") && !dir.stdout("import shop", &[]).contains("app.search"));
-}
-
-#[test]
 fn long_option_lists_are_grouped_under_headings() {
     let help = WorkingDir::new().stdout("prove --help", &[]);
     for (heading, option) in [
@@ -222,73 +150,6 @@ fn long_option_lists_are_grouped_under_headings() {
         assert!(help_section_lines(&help, heading).concat().contains(option), "{option} under {heading}\n{help}");
     }
     assert!(help.contains("[env: ROLLPROOF_SET]"), "{help}");
-}
-
-#[test]
-fn option_aliases_give_the_same_output_as_the_original_names() {
-    let workspace = WorkingDir::new();
-    for (alias, released) in [
-        ("list invariants", "list laws"),
-        ("list Invariants -o json", "list laws -o json"),
-        ("show pdb", "show budget"),
-        ("show PodDisruptionBudget", "show budget"),
-        ("show poddisruptionbudget -o json", "show budget -o json"),
-        ("show HPA", "show hpa-frozen"),
-        ("show preStop", "show no-prestop"),
-        ("show control-plane", "show five-masters"),
-        ("show kOps", "show kops"),
-        ("guide laws", "guide objective"),
-    ] {
-        assert_eq!(workspace.stdout(alias, &[]), workspace.stdout(released, &[]), "{alias}");
-    }
-    let listed: Value = serde_json::from_str(&workspace.stdout("list invariants -o json", &[])).unwrap();
-    assert!(listed["laws"].is_array(), "{listed}");
-}
-
-#[test]
-fn an_invariant_alias_is_stored_under_the_invariants_canonical_name() {
-    let workspace = WorkingDir::new();
-    for (dir, option) in [("alias", "--invariants PDB,quorum"), ("released", "--laws budget,etcd-quorum")] {
-        workspace.stdout(&format!("{SHORT_PROOF_COMMAND} {option} --out {dir}"), &[]);
-        workspace.stdout(&format!("{SHORT_PROOF_COMMAND} {option} --out {dir} --shard 1/2"), &[]);
-    }
-    for file in ["certificate.json", "result.json", "part.json"] {
-        assert_eq!(
-            workspace.read_first_file_named("alias", file).unwrap(),
-            workspace.read_first_file_named("released", file).unwrap(),
-            "{file}"
-        );
-    }
-    let refused = workspace.run("prove plan.toml --invariants hpa", &[]);
-    assert!(refused.code == Some(2) && refused.stderr.contains("unknown invariant `hpa`"), "{}", refused.stderr);
-}
-
-#[test]
-fn an_env_var_acts_like_its_flag_unless_it_is_empty_or_the_flag_is_given() {
-    let workspace = WorkingDir::new();
-    let resolved =
-        |flags: &str, variables: &[_]| workspace.stdout(&format!("check plan.toml --resolved {flags}"), variables);
-    let unchanged = resolved("", &[]);
-    for (name, value, other) in [
-        ("TO", "1.33.4", "1.33.2"),
-        ("LOAD", "3", "2"),
-        ("STRATEGY", "kops", "kubespray"),
-        ("SET", "app.web.replicas=3", "app.web.replicas=4"),
-    ] {
-        let flag = format!("--{} {value}", name.to_lowercase());
-        let changed = resolved(&flag, &[]);
-        assert_ne!(changed, unchanged, "{flag}");
-        assert_eq!(resolved("", &[(name, value)]), changed, "{name}");
-        assert_eq!(resolved(&flag, &[(name, other)]), changed, "{name}");
-    }
-    assert_eq!(resolved("--to 1.33.4", &[("SET", "cluster.version.to='1.33.2'")]), resolved("--to 1.33.4", &[]));
-    let names = "TO SET STRATEGY LOAD SEED JOBS WRITE OUT NO_OUT OUTPUT COLOR QUIET VERBOSE";
-    let empty: Vec<(&str, &str)> = names.split(' ').map(|name| (name, "")).collect();
-    assert_eq!(workspace.stdout("run plan.toml", &empty), workspace.stdout("run plan.toml", &[]));
-    assert_eq!(
-        workspace.stdout("import web.yaml", &[("TO", "1.30")]),
-        workspace.stdout("import web.yaml --to 1.30", &[])
-    );
 }
 
 #[test]
@@ -309,24 +170,6 @@ fn overrides_from_the_environment_are_applied_before_the_flags() {
 }
 
 #[test]
-fn a_flag_wins_over_a_conflicting_env_var() {
-    let workspace = WorkingDir::new();
-    let stderr = |line: &str, variables: &[_]| {
-        let finished = workspace.run(&format!("{line} --seed 1"), variables);
-        assert!(matches!(finished.code, Some(0 | 1)), "{line}: {}", finished.stderr);
-        finished.stderr
-    };
-    assert_eq!(stderr("run plan.toml", &[("NO_OUT", "1"), ("QUIET", "true"), ("VERBOSE", "0")]), "");
-    assert!(stderr("-v run plan.toml --no-out", &[("QUIET", "1"), ("WRITE", "junit")]).contains("digest"));
-    assert_eq!(stderr("run plan.toml --no-out -q", &[("VERBOSE", "1")]), "");
-    assert_eq!(workspace.read_first_file_named("output", "result.json"), None);
-    stderr("run plan.toml --out kept", &[("NO_OUT", "1")]);
-    assert!(workspace.read_first_file_named("kept", "result.json").is_some());
-    stderr("run plan.toml", &[("WRITE", "junit,markdown")]);
-    assert!(workspace.read_first_file_named("output", "junit.xml").is_some());
-}
-
-#[test]
 fn an_invalid_env_var_is_named_in_the_error() {
     let workspace = WorkingDir::new();
     for (name, value) in [("LOAD", "lots"), ("QUIET", "maybe"), ("WRITE", "pdf"), ("TO", "latest")] {
@@ -342,38 +185,6 @@ fn the_reproduce_command_includes_values_from_the_environment() {
     let report = workspace.stdout("run plan.toml --no-out --full", &variables);
     let command = reproduce_arguments(&report).replace('\'', "");
     assert_eq!(workspace.stdout(&format!("{command} --no-out --full"), &[]), report, "{command}");
-}
-
-#[test]
-fn shards_record_the_environment_and_merge_ignores_it() {
-    let workspace = WorkingDir::new();
-    let recorded = [("SET", "app.web.replicas=3"), ("LOAD", "2")];
-    let other = [("SET", "no_such_key=1"), ("LOAD", "lots"), ("STRATEGY", "kops"), ("SEEDS", "x"), ("WRITE", "junit")];
-    for (dir, line) in
-        [("proof", SHORT_PROOF_COMMAND), ("comparison", "compare plan.toml --vary app.web.pre_stop=0s,5s --seeds 4")]
-    {
-        for shard in ["1/2", "2/2"] {
-            workspace.stdout(&format!("{line} --shard {shard} --out {dir}"), &recorded);
-        }
-        let note: Value = serde_json::from_str(&workspace.read_first_file_named(dir, "part.json").unwrap()).unwrap();
-        let words = note["words"].to_string();
-        assert!(words.contains(r#""--set","app.web.replicas=3","--load","2""#), "{words}");
-        let whole = workspace.stdout(&format!("{line} -o json"), &recorded);
-        assert_eq!(workspace.stdout(&format!("merge {dir} --out merged -o json"), &other), whole);
-    }
-    assert_eq!(workspace.read_first_file_named("merged", "junit.xml"), None);
-}
-
-#[test]
-fn advise_patches_manifests_read_from_stdin() {
-    let workspace = WorkingDir::new();
-    workspace.stdout("advise web.yaml --seeds 2 --patch from-file", &[]);
-    workspace.run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS_WITHOUT_PRESTOP).assert_code(0);
-    let patch = workspace.read_first_file_named("from-stdin", "deployment-web.yaml").unwrap();
-    assert!(patch.contains("preStop"), "{patch}");
-    assert_eq!(Some(patch), workspace.read_first_file_named("from-file", "deployment-web.yaml"));
-    let refused = workspace.run_with_stdin("advise - --patch refused", &[], SCENARIO_TOML);
-    assert!(refused.code == Some(2) && refused.stderr.contains("the input is a scenario"), "{}", refused.stderr);
 }
 
 #[test]
@@ -398,87 +209,6 @@ fn run_options_are_parsed() {
     assert!(verbose.contains("(2 requested;"), "{verbose}");
 }
 
-/// The long options in a command's help, each with its environment variable.
-fn options_in_help(help: &str) -> Vec<(String, Option<String>)> {
-    let mut entries: Vec<(String, String)> = Vec::new();
-    for line in help.lines() {
-        // Descriptions are indented further than the options themselves.
-        let is_option = line.starts_with("  -") || line.starts_with("      --");
-        if let Some((_, rest)) = line.split_once("--").filter(|_| is_option) {
-            let long = rest.chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '-').collect();
-            entries.push((long, String::new()));
-        }
-        if let Some((_, text)) = entries.last_mut() {
-            text.extend(line.split_whitespace());
-        }
-    }
-    let variable = |text: &str| Some(text.split_once("[env:")?.1.split_once(']')?.0.to_owned());
-    entries.retain(|(long, _)| long != "help" && long != "version");
-    entries.into_iter().map(|(long, text)| (long, variable(&text))).collect()
-}
-
-#[test]
-fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
-    let dir = WorkingDir::new();
-    let help = |command: &str| dir.stdout(&format!("{command} --help"), &[]);
-    let options: Vec<String> = options_in_help(&help("run")).into_iter().map(|(long, _)| long).collect();
-    assert!(options.len() >= 13, "{options:?}");
-    // The completion script has a case label for every subcommand, wherever the help lists it.
-    let script = dir.stdout("completions bash", &[]);
-    let labels = script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')'));
-    let commands: Vec<&str> = labels.filter(|command| *command != "help").collect();
-    assert!(commands.len() >= 20, "{commands:?}");
-    for command in commands.into_iter().chain([""]) {
-        for (long, found) in options_in_help(&help(command)).into_iter().filter(|(long, _)| options.contains(long)) {
-            // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare
-            // --write` takes different formats from `run --write`. `ROLLPROOF_SEEDS` sizes proofs, and not `run`.
-            // `measure --facts` writes the file, so a variable must not select it. `init --from` names a scenario.
-            // `ROLLPROOF_FAIL_ON`, set for `run`, must not change the exit code of a job's `compare`.
-            let exempt = [
-                ("import", "strict"),
-                ("compare", "write"),
-                ("run", "seeds"),
-                ("measure", "facts"),
-                ("init", "from"),
-                ("compare", "fail-on"),
-            ];
-            if exempt.contains(&(command, &long)) {
-                continue;
-            }
-            let variable = format!("ROLLPROOF_{}", long.to_uppercase().replace('-', "_"));
-            assert_eq!(found, Some(variable), "{command} --{long}");
-        }
-    }
-}
-
-#[test]
-fn every_alias_resolves_to_its_own_existing_name() {
-    // Parse the private tables from their source files. A row is `(Show, "NAME", &["ALIAS", ...]),`, or lacks `Show`.
-    let rows_of = |source: &'static str, start: &str| {
-        source.split_once(start).unwrap().1.lines().skip(1).take_while(|line| *line != "];")
-    };
-    let strategies = rows_of(include_str!("../../src/strategy/catalog.rs"), "SHORT_NAMES: &[");
-    let rows: Vec<&str> =
-        rows_of(include_str!("../../src/scenario/aliases.rs"), "ALIASES: &[").chain(strategies).collect();
-    assert!(rows.len() > 25, "{rows:?}");
-    let dir = WorkingDir::new();
-    for row in rows {
-        let command = if row.contains("(List, ") { "list" } else { "show" };
-        let names: Vec<&str> = row.split('"').skip(1).step_by(2).collect();
-        let by_name = dir.run(&format!("{command} {}", names[0]), &[]);
-        // Resolving an alias prints a note on stderr, so empty stderr shows that this name is not itself an alias.
-        assert_eq!((by_name.code, by_name.stderr.as_str()), (Some(0), ""), "{row}");
-        for alias in &names[1..] {
-            let aliased = dir.run(&format!("{command} {alias}"), &[]);
-            assert!(
-                aliased.code == Some(0) && aliased.stdout == by_name.stdout,
-                "{command} {alias}: {}",
-                aliased.stderr
-            );
-        }
-    }
-}
-
 #[test]
 fn run_writes_its_result_files_reproducibly() {
     let dir = WorkingDir::new();
@@ -494,4 +224,285 @@ fn run_writes_its_result_files_reproducibly() {
     assert_eq!((&back["seed"], &back["verdict"]), (&7.into(), &"undecided".into()));
     assert!(first[1].starts_with("? UNDECIDED: ".as_bytes()));
     assert!(first[2].starts_with(b"<svg") && first[3].starts_with(b"\x89PNG"));
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn every_help_fits_80_columns_and_has_examples_that_parse() {
+        let workspace = WorkingDir::new();
+        for invalid in ["run", "run x --nope", "prove x --faults 99", "prove x --update-baseline", "list nothing"] {
+            assert!(!is_valid_command_line(&workspace, invalid), "{invalid}");
+        }
+        let commands = command_and_subcommands(&workspace, "");
+        assert!(commands.len() >= 25 && commands.contains(&"lab answers".to_owned()), "{commands:?}");
+        for command in commands {
+            let helps = ["-h", "--help"].map(|flag| workspace.stdout(&format!("{command} {flag}"), &[]));
+            for line in helps.iter().flat_map(|help| help.lines()) {
+                assert!(line.chars().count() <= 80, "{command}: {line}");
+            }
+            assert!(helps[0].lines().count() <= if command.is_empty() { 40 } else { 50 }, "{}", helps[0]);
+            let mut shown: Vec<&str> = helps.iter().flat_map(|help| example_arguments(help)).collect();
+            shown.retain(|example| !example.ends_with("-h") && !example.ends_with("--help"));
+            assert!(shown.iter().any(|example| example.starts_with(&command)), "{command} has no example");
+            for example in shown {
+                assert!(is_valid_command_line(&workspace, example), "rollproof {example}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_help_lists_every_command_and_starts_with_the_main_ones() {
+        let dir = WorkingDir::new();
+        let mut listed = command_and_subcommands(&dir, "");
+        assert_eq!(listed[1..5], ["run", "advise", "compare", "prove"]);
+        listed.push("help".to_owned());
+        let script = dir.stdout("completions bash", &[]);
+        for command in script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')')) {
+            assert!(listed.iter().any(|name| name == command), "`{command}` is in no group of the help");
+        }
+        assert_eq!(dir.run("", &[]).assert_code(2).stderr, dir.stdout("-h", &[]));
+        assert!(dir.stdout("--help", &[]).contains("--color"));
+    }
+
+    #[test]
+    fn provider_names_and_usual_terms_mean_the_real_names() {
+        let dir = WorkingDir::new();
+        for (alias, real) in [
+            ("--strategy AKS", "--strategy aks-rolling"),
+            ("--strategy eks", "--strategy eks-managed"),
+            ("--set workload.web.preStop=7s", "--set app.web.pre_stop=7s"),
+            ("--set workload.*.clients.users.rps=3", "--set app.web.traffic.users.rps=3"),
+            ("--set pool.workers.count=3", "--set node_pool.workers.count=3"),
+        ] {
+            let resolved = |flags: &str| dir.stdout(&format!("check plan.toml --resolved {flags}"), &[]);
+            assert_eq!(resolved(alias), resolved(real), "{alias}");
+        }
+        // A name that the user chose is never an alias.
+        let named = dir.stdout("check plan.toml --resolved", &[("SET", "workload.clients.replicas=1")]);
+        assert!(named.contains("app.clients"), "{named}");
+        assert_eq!(
+            dir.stdout("import web.yaml --strategy gke", &[]),
+            dir.stdout("import web.yaml --strategy gke-surge", &[])
+        );
+    }
+
+    #[test]
+    fn the_shop_example_is_built_in_unless_a_path_has_its_name() {
+        let dir = WorkingDir::new();
+        let built_in = dir.stdout("import shop", &[]);
+        dir.run("run shop --seed 1 --no-out", &[]).assert_code(1).assert_stdout_has("shop/search.yaml");
+        assert!(dir.stdout("list scenarios", &[]).contains("\n  shop "));
+        dir.run("init --from shop", &[]).assert_code(0);
+        assert_eq!(dir.stdout("import shop", &[]), built_in);
+        dir.run("init --from shop", &[]).assert_error(2, "already exists");
+        std::fs::remove_file(dir.0.join("shop/search.yaml")).unwrap();
+        assert!(built_in.contains("app.search") && !dir.stdout("import shop", &[]).contains("app.search"));
+    }
+
+    #[test]
+    fn option_aliases_give_the_same_output_as_the_original_names() {
+        let workspace = WorkingDir::new();
+        for (alias, released) in [
+            ("list invariants", "list laws"),
+            ("list Invariants -o json", "list laws -o json"),
+            ("show pdb", "show budget"),
+            ("show PodDisruptionBudget", "show budget"),
+            ("show poddisruptionbudget -o json", "show budget -o json"),
+            ("show HPA", "show hpa-frozen"),
+            ("show preStop", "show no-prestop"),
+            ("show control-plane", "show five-masters"),
+            ("show kOps", "show kops"),
+            ("guide laws", "guide objective"),
+        ] {
+            assert_eq!(workspace.stdout(alias, &[]), workspace.stdout(released, &[]), "{alias}");
+        }
+        let listed: Value = serde_json::from_str(&workspace.stdout("list invariants -o json", &[])).unwrap();
+        assert!(listed["laws"].is_array(), "{listed}");
+    }
+
+    #[test]
+    fn an_invariant_alias_is_stored_under_the_invariants_canonical_name() {
+        let workspace = WorkingDir::new();
+        for (dir, option) in [("alias", "--invariants PDB,quorum"), ("released", "--laws budget,etcd-quorum")] {
+            workspace.stdout(&format!("{SHORT_PROOF_COMMAND} {option} --out {dir}"), &[]);
+            workspace.stdout(&format!("{SHORT_PROOF_COMMAND} {option} --out {dir} --shard 1/2"), &[]);
+        }
+        for file in ["certificate.json", "result.json", "part.json"] {
+            assert_eq!(
+                workspace.read_first_file_named("alias", file).unwrap(),
+                workspace.read_first_file_named("released", file).unwrap(),
+                "{file}"
+            );
+        }
+        let refused = workspace.run("prove plan.toml --invariants hpa", &[]);
+        assert!(refused.code == Some(2) && refused.stderr.contains("unknown invariant `hpa`"), "{}", refused.stderr);
+    }
+
+    #[test]
+    fn an_env_var_acts_like_its_flag_unless_it_is_empty_or_the_flag_is_given() {
+        let workspace = WorkingDir::new();
+        let resolved =
+            |flags: &str, variables: &[_]| workspace.stdout(&format!("check plan.toml --resolved {flags}"), variables);
+        let unchanged = resolved("", &[]);
+        for (name, value, other) in [
+            ("TO", "1.33.4", "1.33.2"),
+            ("LOAD", "3", "2"),
+            ("STRATEGY", "kops", "kubespray"),
+            ("SET", "app.web.replicas=3", "app.web.replicas=4"),
+        ] {
+            let flag = format!("--{} {value}", name.to_lowercase());
+            let changed = resolved(&flag, &[]);
+            assert_ne!(changed, unchanged, "{flag}");
+            assert_eq!(resolved("", &[(name, value)]), changed, "{name}");
+            assert_eq!(resolved(&flag, &[(name, other)]), changed, "{name}");
+        }
+        assert_eq!(resolved("--to 1.33.4", &[("SET", "cluster.version.to='1.33.2'")]), resolved("--to 1.33.4", &[]));
+        let names = "TO SET STRATEGY LOAD SEED JOBS WRITE OUT NO_OUT OUTPUT COLOR QUIET VERBOSE";
+        let empty: Vec<(&str, &str)> = names.split(' ').map(|name| (name, "")).collect();
+        assert_eq!(workspace.stdout("run plan.toml", &empty), workspace.stdout("run plan.toml", &[]));
+        assert_eq!(
+            workspace.stdout("import web.yaml", &[("TO", "1.30")]),
+            workspace.stdout("import web.yaml --to 1.30", &[])
+        );
+    }
+
+    #[test]
+    fn a_flag_wins_over_a_conflicting_env_var() {
+        let workspace = WorkingDir::new();
+        let stderr = |line: &str, variables: &[_]| {
+            let finished = workspace.run(&format!("{line} --seed 1"), variables);
+            assert!(matches!(finished.code, Some(0 | 1)), "{line}: {}", finished.stderr);
+            finished.stderr
+        };
+        assert_eq!(stderr("run plan.toml", &[("NO_OUT", "1"), ("QUIET", "true"), ("VERBOSE", "0")]), "");
+        assert!(stderr("-v run plan.toml --no-out", &[("QUIET", "1"), ("WRITE", "junit")]).contains("digest"));
+        assert_eq!(stderr("run plan.toml --no-out -q", &[("VERBOSE", "1")]), "");
+        assert_eq!(workspace.read_first_file_named("output", "result.json"), None);
+        stderr("run plan.toml --out kept", &[("NO_OUT", "1")]);
+        assert!(workspace.read_first_file_named("kept", "result.json").is_some());
+        stderr("run plan.toml", &[("WRITE", "junit,markdown")]);
+        assert!(workspace.read_first_file_named("output", "junit.xml").is_some());
+    }
+
+    #[test]
+    fn shards_record_the_environment_and_merge_ignores_it() {
+        let workspace = WorkingDir::new();
+        let recorded = [("SET", "app.web.replicas=3"), ("LOAD", "2")];
+        let other =
+            [("SET", "no_such_key=1"), ("LOAD", "lots"), ("STRATEGY", "kops"), ("SEEDS", "x"), ("WRITE", "junit")];
+        for (dir, line) in [
+            ("proof", SHORT_PROOF_COMMAND),
+            ("comparison", "compare plan.toml --vary app.web.pre_stop=0s,5s --seeds 4"),
+        ] {
+            for shard in ["1/2", "2/2"] {
+                workspace.stdout(&format!("{line} --shard {shard} --out {dir}"), &recorded);
+            }
+            let note: Value =
+                serde_json::from_str(&workspace.read_first_file_named(dir, "part.json").unwrap()).unwrap();
+            let words = note["words"].to_string();
+            assert!(words.contains(r#""--set","app.web.replicas=3","--load","2""#), "{words}");
+            let whole = workspace.stdout(&format!("{line} -o json"), &recorded);
+            assert_eq!(workspace.stdout(&format!("merge {dir} --out merged -o json"), &other), whole);
+        }
+        assert_eq!(workspace.read_first_file_named("merged", "junit.xml"), None);
+    }
+
+    #[test]
+    fn advise_patches_manifests_read_from_stdin() {
+        let workspace = WorkingDir::new();
+        workspace.stdout("advise web.yaml --seeds 2 --patch from-file", &[]);
+        workspace
+            .run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS_WITHOUT_PRESTOP)
+            .assert_code(0);
+        let patch = workspace.read_first_file_named("from-stdin", "deployment-web.yaml").unwrap();
+        assert!(patch.contains("preStop"), "{patch}");
+        assert_eq!(Some(patch), workspace.read_first_file_named("from-file", "deployment-web.yaml"));
+        let refused = workspace.run_with_stdin("advise - --patch refused", &[], SCENARIO_TOML);
+        assert!(refused.code == Some(2) && refused.stderr.contains("the input is a scenario"), "{}", refused.stderr);
+    }
+
+    /// The long options in a command's help, each with its environment variable.
+    fn options_in_help(help: &str) -> Vec<(String, Option<String>)> {
+        let mut entries: Vec<(String, String)> = Vec::new();
+        for line in help.lines() {
+            // Descriptions are indented further than the options themselves.
+            let is_option = line.starts_with("  -") || line.starts_with("      --");
+            if let Some((_, rest)) = line.split_once("--").filter(|_| is_option) {
+                let long = rest.chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '-').collect();
+                entries.push((long, String::new()));
+            }
+            if let Some((_, text)) = entries.last_mut() {
+                text.extend(line.split_whitespace());
+            }
+        }
+        let variable = |text: &str| Some(text.split_once("[env:")?.1.split_once(']')?.0.to_owned());
+        entries.retain(|(long, _)| long != "help" && long != "version");
+        entries.into_iter().map(|(long, text)| (long, variable(&text))).collect()
+    }
+
+    #[test]
+    fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
+        let dir = WorkingDir::new();
+        let help = |command: &str| dir.stdout(&format!("{command} --help"), &[]);
+        let options: Vec<String> = options_in_help(&help("run")).into_iter().map(|(long, _)| long).collect();
+        assert!(options.len() >= 13, "{options:?}");
+        // The completion script has a case label for every subcommand, wherever the help lists it.
+        let script = dir.stdout("completions bash", &[]);
+        let labels = script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')'));
+        let commands: Vec<&str> = labels.filter(|command| *command != "help").collect();
+        assert!(commands.len() >= 20, "{commands:?}");
+        for command in commands.into_iter().chain([""]) {
+            for (long, found) in options_in_help(&help(command)).into_iter().filter(|(long, _)| options.contains(long))
+            {
+                // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare
+                // --write` takes different formats from `run --write`. `ROLLPROOF_SEEDS` sizes proofs, and not `run`.
+                // `measure --facts` writes the file, so a variable must not select it. `init --from` names a scenario.
+                // `ROLLPROOF_FAIL_ON`, set for `run`, must not change the exit code of a job's `compare`.
+                let exempt = [
+                    ("import", "strict"),
+                    ("compare", "write"),
+                    ("run", "seeds"),
+                    ("measure", "facts"),
+                    ("init", "from"),
+                    ("compare", "fail-on"),
+                ];
+                if exempt.contains(&(command, &long)) {
+                    continue;
+                }
+                let variable = format!("ROLLPROOF_{}", long.to_uppercase().replace('-', "_"));
+                assert_eq!(found, Some(variable), "{command} --{long}");
+            }
+        }
+    }
+
+    #[test]
+    fn every_alias_resolves_to_its_own_existing_name() {
+        // Parse the private tables from their source files. A row is `(Show, "NAME", &["ALIAS", ...]),`, or lacks
+        // `Show`.
+        let rows_of = |source: &'static str, start: &str| {
+            source.split_once(start).unwrap().1.lines().skip(1).take_while(|line| *line != "];")
+        };
+        let strategies = rows_of(include_str!("../../src/strategy/catalog.rs"), "SHORT_NAMES: &[");
+        let rows: Vec<&str> =
+            rows_of(include_str!("../../src/scenario/aliases.rs"), "ALIASES: &[").chain(strategies).collect();
+        assert!(rows.len() > 25, "{rows:?}");
+        let dir = WorkingDir::new();
+        for row in rows {
+            let command = if row.contains("(List, ") { "list" } else { "show" };
+            let names: Vec<&str> = row.split('"').skip(1).step_by(2).collect();
+            let by_name = dir.run(&format!("{command} {}", names[0]), &[]);
+            // Resolving an alias prints a note on stderr, so empty stderr shows that this name is not itself an alias.
+            assert_eq!((by_name.code, by_name.stderr.as_str()), (Some(0), ""), "{row}");
+            for alias in &names[1..] {
+                let aliased = dir.run(&format!("{command} {alias}"), &[]);
+                assert!(
+                    aliased.code == Some(0) && aliased.stdout == by_name.stdout,
+                    "{command} {alias}: {}",
+                    aliased.stderr
+                );
+            }
+        }
+    }
 }

@@ -44,15 +44,20 @@ fn a_timeline_draws_the_limit_and_no_panel_for_absent_requests() {
     assert_contains(&result_of(&format!("run pools.toml --seed 1 {TRAFFIC}"))("timeline.svg"), "requests per second");
 }
 
-#[test]
-fn the_charts_of_a_comparison_draw_the_limit_and_losses_only_if_there_are_any() {
-    let compare = format!("compare pools.toml --seeds 2 {TRAFFIC}");
-    let safe = result_of(&format!("{compare} --vary strategy.max_surge=1,3"));
-    assert_contains(&safe("compare.svg"), "limit: 20 min");
-    assert!(safe("sweep.svg").contains("limit: 20 min") && !safe("sweep.svg").contains("this many requests"));
-    assert!(!safe("pairs.svg").contains("time at risk"));
-    let lossy =
-        result_of(&format!("{compare} --vary strategy.name=gke-surge,in-place-no-drain --set objective.max_lost=5"));
-    assert!(lossy("sweep.svg").contains("this many requests") && lossy("sweep.svg").contains("limit: 5\n"));
-    assert_contains(&lossy("pairs.svg"), "time at risk");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn the_charts_of_a_comparison_draw_the_limit_and_losses_only_if_there_are_any() {
+        let compare = format!("compare pools.toml --seeds 2 {TRAFFIC}");
+        let safe = result_of(&format!("{compare} --vary strategy.max_surge=1,3"));
+        assert_contains(&safe("compare.svg"), "limit: 20 min");
+        assert!(safe("sweep.svg").contains("limit: 20 min") && !safe("sweep.svg").contains("this many requests"));
+        assert!(!safe("pairs.svg").contains("time at risk"));
+        let lossy = result_of(&format!(
+            "{compare} --vary strategy.name=gke-surge,in-place-no-drain --set objective.max_lost=5"
+        ));
+        assert!(lossy("sweep.svg").contains("this many requests") && lossy("sweep.svg").contains("limit: 5\n"));
+        assert_contains(&lossy("pairs.svg"), "time at risk");
+    }
 }

@@ -35,6 +35,11 @@ fn inputs(dir: &str, suffix: &str) -> Vec<String> {
     paths
 }
 
+/// The path of a snapshot follows the module that asserts it, so the tests of both tiers call this.
+fn assert_pins(name: &str, lines: &[String]) {
+    insta::assert_snapshot!(name, lines.join("\n"));
+}
+
 #[test]
 fn imports_keep_their_output() {
     let mut manifests = vec!["scenarios/shop".to_owned(), "scenarios/shop-fixed".to_owned()];
@@ -45,99 +50,105 @@ fn imports_keep_their_output() {
         flate2::read::GzDecoder::new(file).read_to_end(&mut json).expect("the dump is gzip");
         lines.push(format!("{} import {dump}", short_hash(output("import -", &json))));
     }
-    insta::assert_snapshot!("import", lines.join("\n"));
+    assert_pins("import", &lines);
 }
 
-#[test]
-fn schemas_and_resolved_scenarios_keep_their_output() {
-    let mut by_folder: BTreeMap<String, String> = BTreeMap::new();
-    for name in scenario_names_on_disk() {
-        let folder = name.rsplit_once('/').map_or_else(String::new, |(folder, _)| format!("{folder}/"));
-        *by_folder.entry(folder).or_default() += &output(&format!("check --resolved scenarios/{name}.toml"), &[]);
+mod slow {
+    use super::*;
+
+    #[test]
+    fn schemas_and_resolved_scenarios_keep_their_output() {
+        let mut by_folder: BTreeMap<String, String> = BTreeMap::new();
+        for name in scenario_names_on_disk() {
+            let folder = name.rsplit_once('/').map_or_else(String::new, |(folder, _)| format!("{folder}/"));
+            *by_folder.entry(folder).or_default() += &output(&format!("check --resolved scenarios/{name}.toml"), &[]);
+        }
+        let resolved =
+            by_folder.iter().map(|(dir, all)| format!("{} check --resolved scenarios/{dir}*", short_hash(all)));
+        let lines: Vec<_> = ["schema", "schema result"].map(pin).into_iter().chain(resolved).collect();
+        assert_pins("schema", &lines);
     }
-    let resolved = by_folder.iter().map(|(dir, all)| format!("{} check --resolved scenarios/{dir}*", short_hash(all)));
-    let lines: Vec<_> = ["schema", "schema result"].map(pin).into_iter().chain(resolved).collect();
-    insta::assert_snapshot!("schema", lines.join("\n"));
-}
 
-#[test]
-fn advice_keeps_its_output() {
-    let flawed = inputs("scenarios/flaws", ".toml").into_iter().filter(|path| !path.ends_with("-repaired.toml"));
-    let shop = ["eks-managed", "gke-surge", "kubeadm"].map(|it| format!("scenarios/shop --to 1.36 --strategy {it}"));
-    let lines: Vec<_> = flawed.chain(shop).map(|input| pin(&format!("advise {input} --seeds 2 -o json"))).collect();
-    insta::assert_snapshot!("advise", lines.join("\n"));
-}
-
-/// The commands with a verdict, on the manifests in `tests/released/gate`.
-const RUN: &str = "run base.yaml safe.yaml --to 1.34 --seeds 12";
-const PROVE: &str = "prove base.yaml safe.yaml --to 1.34 --kinds pod-crash --bound 0.5";
-const COMPARE: &str = "compare base.yaml safe.yaml --to 1.34 --strategies eks,gke --seeds 4";
-const ACCEPT: &str = "--accept outage:default/admin,errors:default/web";
-
-fn gate_manifests() -> TestDir {
-    let home = TestDir::new();
-    for name in ["base.yaml", "blocker.yaml", "safe.yaml"] {
-        home.write(name, std::fs::read(repository_root().join("tests/released/gate").join(name)).expect("a file"));
+    #[test]
+    fn advice_keeps_its_output() {
+        let flawed = inputs("scenarios/flaws", ".toml").into_iter().filter(|path| !path.ends_with("-repaired.toml"));
+        let shop =
+            ["eks-managed", "gke-surge", "kubeadm"].map(|it| format!("scenarios/shop --to 1.36 --strategy {it}"));
+        let lines: Vec<_> = flawed.chain(shop).map(|input| pin(&format!("advise {input} --seeds 2 -o json"))).collect();
+        assert_pins("advise", &lines);
     }
-    home
-}
 
-#[test]
-fn verdicts_and_gates_keep_their_json() {
-    let home = gate_manifests();
-    let commands = [
-        RUN.to_owned(),
-        format!("{RUN} {ACCEPT}"),
-        format!("{RUN} blocker.yaml --accept blocks:default/batch"),
-        format!("{RUN} --fail-on blocks"),
-        format!("{RUN} --baseline known.json --update-baseline"),
-        format!("{RUN} blocker.yaml --baseline known.json"),
-        format!("{RUN} {ACCEPT} --baseline known.json"),
-        PROVE.to_owned(),
-        format!("{PROVE} {ACCEPT}"),
-        format!("{PROVE} --baseline known.json"),
-        COMPARE.to_owned(),
-        format!("{COMPARE} {ACCEPT}"),
-    ];
-    let mut lines = Vec::new();
-    for command in commands {
-        let output = home.run(&format!("{command} -o json"));
-        let code = output.code.expect("the command exits");
-        lines.push(format!("{} exit {code}: {command}", short_hash(without_versions(&output.stdout))));
+    /// The commands with a verdict, on the manifests in `tests/released/gate`.
+    const RUN: &str = "run base.yaml safe.yaml --to 1.34 --seeds 12";
+    const PROVE: &str = "prove base.yaml safe.yaml --to 1.34 --kinds pod-crash --bound 0.5";
+    const COMPARE: &str = "compare base.yaml safe.yaml --to 1.34 --strategies eks,gke --seeds 4";
+    const ACCEPT: &str = "--accept outage:default/admin,errors:default/web";
+
+    fn gate_manifests() -> TestDir {
+        let home = TestDir::new();
+        for name in ["base.yaml", "blocker.yaml", "safe.yaml"] {
+            home.write(name, std::fs::read(repository_root().join("tests/released/gate").join(name)).expect("a file"));
+        }
+        home
     }
-    insta::assert_snapshot!("verdicts", lines.join("\n"));
-}
 
-/// The HTML page is left out, because it embeds its scripts and has browser tests.
-#[test]
-fn exports_keep_their_output() {
-    let commands = [
-        format!("{RUN} --write junit,markdown,sarif,openmetrics,trace,csv-requests,csv-steps"),
-        format!("{RUN} --accept outage:default/admin --fail-on outage --write junit,markdown,sarif"),
-        format!("{PROVE} --write junit,markdown,sarif"),
-        format!("{COMPARE} --write markdown,csv-seeds"),
-    ];
-    let mut lines = Vec::new();
-    for command in commands {
+    #[test]
+    fn verdicts_and_gates_keep_their_json() {
         let home = gate_manifests();
-        home.run(&format!("{command} --out out"));
-        // The title of a summary is the name of the directory, which differs in each run.
-        let read = |file: &Path| {
-            let text = without_versions(&home.read(file));
-            if file.ends_with("summary.md") { text.lines().skip(1).collect::<Vec<_>>().join("\n") } else { text }
-        };
-        lines.push(command);
-        let mut files = files_under(&home.join("out"));
-        files.sort();
-        for file in files {
-            let name = file.file_name().expect("a file").to_string_lossy();
-            if [".xml", "summary.md", ".sarif", "metrics.txt", ".csv", "trace.json"]
-                .iter()
-                .any(|suffix| name.ends_with(suffix))
-            {
-                lines.push(format!("  {} {name}", short_hash(read(&file))));
+        let commands = [
+            RUN.to_owned(),
+            format!("{RUN} {ACCEPT}"),
+            format!("{RUN} blocker.yaml --accept blocks:default/batch"),
+            format!("{RUN} --fail-on blocks"),
+            format!("{RUN} --baseline known.json --update-baseline"),
+            format!("{RUN} blocker.yaml --baseline known.json"),
+            format!("{RUN} {ACCEPT} --baseline known.json"),
+            PROVE.to_owned(),
+            format!("{PROVE} {ACCEPT}"),
+            format!("{PROVE} --baseline known.json"),
+            COMPARE.to_owned(),
+            format!("{COMPARE} {ACCEPT}"),
+        ];
+        let mut lines = Vec::new();
+        for command in commands {
+            let output = home.run(&format!("{command} -o json"));
+            let code = output.code.expect("the command exits");
+            lines.push(format!("{} exit {code}: {command}", short_hash(without_versions(&output.stdout))));
+        }
+        assert_pins("verdicts", &lines);
+    }
+
+    /// The HTML page is left out, because it embeds its scripts and has browser tests.
+    #[test]
+    fn exports_keep_their_output() {
+        let commands = [
+            format!("{RUN} --write junit,markdown,sarif,openmetrics,trace,csv-requests,csv-steps"),
+            format!("{RUN} --accept outage:default/admin --fail-on outage --write junit,markdown,sarif"),
+            format!("{PROVE} --write junit,markdown,sarif"),
+            format!("{COMPARE} --write markdown,csv-seeds"),
+        ];
+        let mut lines = Vec::new();
+        for command in commands {
+            let home = gate_manifests();
+            home.run(&format!("{command} --out out"));
+            // The title of a summary is the name of the directory, which differs in each run.
+            let read = |file: &Path| {
+                let text = without_versions(&home.read(file));
+                if file.ends_with("summary.md") { text.lines().skip(1).collect::<Vec<_>>().join("\n") } else { text }
+            };
+            lines.push(command);
+            let mut files = files_under(&home.join("out"));
+            files.sort();
+            for file in files {
+                let name = file.file_name().expect("a file").to_string_lossy();
+                if [".xml", "summary.md", ".sarif", "metrics.txt", ".csv", "trace.json"]
+                    .iter()
+                    .any(|suffix| name.ends_with(suffix))
+                {
+                    lines.push(format!("  {} {name}", short_hash(read(&file))));
+                }
             }
         }
+        assert_pins("exports", &lines);
     }
-    insta::assert_snapshot!("exports", lines.join("\n"));
 }

@@ -63,20 +63,6 @@ const CONFINED: &str = "image: web, securityContext: {runAsNonRoot: true, allowP
     capabilities: {drop: [ALL]}, seccompProfile: {type: RuntimeDefault}}";
 
 #[test]
-fn a_pod_that_would_not_be_admitted_again_refutes_only_an_upgrade_that_recreates_it() {
-    let input = namespace("baseline", "latest") + &deployment("image: web", "hostPID: true");
-    assert_findings(&input, "--to 1.33", NOT_ADMITTED);
-    assert_findings(&input, "--to 1.33 --strategy talos-k8s", &[]);
-    assert_findings(&input, "--to 1.22", &[]);
-    let daemons = input.replace("Deployment", "DaemonSet").replace("replicas: 2, ", "");
-    assert_findings(&daemons, "--to 1.33 --strategy kubeadm", &[]);
-    assert_findings(&daemons, "--to 1.33 --strategy kops", NOT_ADMITTED);
-    assert_findings(&input.replace("baseline", "privileged"), "--to 1.33", &[]);
-    assert_findings(&(namespace("restricted", "latest") + &deployment(CONFINED, "")), "--to 1.33", &[]);
-    assert_findings(&(namespace("baselien", "latest") + &deployment("image: web", "")), "--to 1.33", NOT_ADMITTED);
-}
-
-#[test]
 fn the_policy_is_that_of_the_target_version_unless_the_namespace_pins_it() {
     let web = deployment("image: web, livenessProbe: {tcpSocket: {host: 10.0.0.1, port: 80}}", "");
     let to = |version| format!("--to {version} --accept field:shop/web:host");
@@ -93,26 +79,6 @@ fn what_a_webhook_adds_to_a_running_pod_counts_for_the_next_one() {
     let injected = "containers: [{name: web, image: web}], \
         initContainers: [{name: init, image: mesh, securityContext: {capabilities: {add: [NET_ADMIN]}}}]";
     assert_findings(&(namespace("baseline", "latest") + &bare + &pod("", injected)), "--to 1.33", NOT_ADMITTED);
-}
-
-#[test]
-fn every_command_reports_a_certain_failure_until_it_is_accepted() {
-    let dir = with_input(&(namespace("baseline", "latest") + &deployment("image: web", "hostPID: true")));
-    for command in ["run --seed 1 --no-out", "prove --faults 0 --bound 0.5", "advise --seeds 1"] {
-        dir.run(&format!("{command} in.yaml")).assert_code(1).assert_has("hostPID");
-    }
-    dir.run("check in.yaml").assert_code(0).assert_stdout_has("(pod-security)");
-    let run = "run in.yaml --seed 1 --no-out";
-    dir.run(&format!("{run} --accept outage:shop/web")).assert_code(1);
-    dir.run(&format!("{run} --accept pod-security:shop/web")).assert_code(0).assert_stdout_has("KNOWN");
-    dir.write("facts.toml", "[accept]\n\"pod-security:shop/web\" = \"exempt\"\n");
-    dir.run(&format!("{run} --facts facts.toml")).assert_code(0);
-}
-
-#[test]
-fn a_proof_that_holds_lists_the_warnings() {
-    let dir = with_input(&deployment("image: 'bitnami/redis:7.2'", ""));
-    dir.run("prove in.yaml --faults 0 --bound 0.5").assert_code(0).assert_stdout_has("WARNING Deployment shop/web");
 }
 
 #[test]
@@ -216,37 +182,6 @@ fn a_large_disk_or_a_zone_that_new_nodes_may_lack_is_a_warning() {
 }
 
 #[test]
-fn an_ami_selector_without_an_image_of_the_target_is_a_warning() {
-    let with_terms = |terms| {
-        let class = "apiVersion: karpenter.k8s.aws/v1, kind: EC2NodeClass, metadata: {name: main}";
-        format!("{{{class}, spec: {{amiSelectorTerms: [{terms}]}}}}\n") + &deployment("image: web", "")
-    };
-    assert_findings(&with_terms("{id: ami-1}"), "--strategy karpenter-drift", &["warning pinned-node-image:main"]);
-    assert_findings(&with_terms("{alias: al2023@v20260701}"), "--strategy karpenter-drift", &[]);
-    for (terms, last, first, rule) in [
-        ("{name: 'amazon-eks-node-1.33-*'}", "1.33", "1.34", "pinned"),
-        ("{alias: al2023@v20240807}", "1.30", "1.31", "pinned"),
-        ("{alias: al2023@v20260304}", "1.35", "1.36", "pinned"),
-        ("{alias: al2023@v20260701}", "1.36", "1.37", "pinned"),
-        ("{alias: bottlerocket@v1.39.0}", "1.33", "1.34", "pinned"),
-        ("{alias: al2@latest}", "1.32", "1.33", "retired"),
-    ] {
-        let to = |version| format!("--strategy karpenter-drift --to {version}");
-        assert_findings(&with_terms(terms), &to(last), &[]);
-        assert_findings(&with_terms(terms), &to(first), &[&format!("warning {rule}-node-image:main")]);
-    }
-}
-
-#[test]
-fn compare_judges_the_nodes_for_each_strategy() {
-    let dir = with_input(&nodes("kubeletVersion: v1.34.1, kernelVersion: 3.10.0"));
-    let result = dir.run("compare in.yaml --to 1.35 --strategies kubeadm,kops --seeds 2 -o json").json();
-    let rows = result["rows"].as_array().expect("a list");
-    let refuted = |name| rows.iter().find(|row| row["name"].to_string().contains(name)).map(|row| row["refuted"] != 0);
-    assert_eq!((refuted("kubeadm"), refuted("kops")), (Some(true), Some(false)), "{result}");
-}
-
-#[test]
 fn an_imported_scenario_follows_an_overridden_target() {
     let dir = with_input(&deployment("image: web", "volumes: [{name: v, gitRepo: {repository: r}}]"));
     dir.write("plan.toml", &dir.run("import in.yaml --to 1.32").assert_code(0).stdout);
@@ -278,20 +213,6 @@ fn a_removed_volume_type_is_found_in_the_pod_and_behind_a_claim() {
 }
 
 #[test]
-fn features_that_may_stop_working_are_warnings() {
-    let socket = deployment("image: web", "volumes: [{name: v, hostPath: {path: /var/run/docker.sock}}]");
-    assert_findings(&socket, "--to 1.24", &["warning removed-feature:shop/web:docker-socket"]);
-    let signal = deployment("image: web, lifecycle: {stopSignal: SIGQUIT}", "");
-    assert_findings(&signal, "--to 1.36", &["warning removed-feature:shop/web:stopSignal"]);
-    let file = deployment("image: web", "volumes: [{name: v, azureFile: {secretName: s, shareName: s}}]");
-    assert_findings(&file, "--to 1.30", &["warning removed-feature:shop/web:azureFile"]);
-    let driver = "---\n{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: file.csi.azure.com}}\n";
-    assert_findings(&(file + driver), "--to 1.30", &[]);
-    let portworx = deployment("image: web", "volumes: [{name: v, portworxVolume: {volumeID: a}}]");
-    with_input(&portworx).run("import in.yaml --to 1.31").assert_stdout_has("pxd.portworx.com from 1.31");
-}
-
-#[test]
 fn a_pending_on_delete_revision_is_a_warning() {
     let set = deployment("image: 'web:2'", "")
         .replace("kind: Deployment,", "kind: StatefulSet, status: {replicas: 1, updateRevision: new},")
@@ -300,27 +221,6 @@ fn a_pending_on_delete_revision_is_a_warning() {
         |revision| pod(&format!("controller-revision-hash: {revision}"), "containers: [{name: web, image: 'web:1'}]");
     assert_findings(&(set.clone() + &at("old")), "--to 1.33", &["warning pending-revision:shop/web"]);
     assert_findings(&(set + &at("new")), "--to 1.33", &[]);
-}
-
-#[test]
-fn an_old_system_matters_only_if_the_upgrade_keeps_it() {
-    let old = nodes("kubeletVersion: v1.34.1, kernelVersion: 3.10.0-1160.el7.x86_64");
-    let in_place = "--to 1.35 --strategy kubeadm";
-    assert_findings(&old, in_place, &["blocks node-requirements:nodes:cgroup"]);
-    assert_findings(&old, "--to 1.35 --strategy eks-managed", &[]);
-    assert_findings(&old.replace("v1.34.1", "v1.35.1"), "--to 1.36 --strategy kubeadm", &[]);
-    let config = "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: kubelet-config},\n\
-        data: {kubelet: 'failCgroupV1: false'}}\n";
-    assert_findings(&(old + config), in_place, &[]);
-    let likely = nodes("kubeletVersion: v1.34.1, kernelVersion: 5.4.0-216-generic, osImage: Ubuntu 20.04.6 LTS");
-    assert_findings(&likely, in_place, &["warning node-requirements:nodes:cgroup"]);
-    let running = |system| nodes(&format!("kubeletVersion: v1.34.1, kernelVersion: 5.4.278, osImage: {system}"));
-    for system in ["CentOS Linux 7 (Core)", "Oracle Linux Server 7.9", "Amazon Linux 2"] {
-        assert_findings(&running(system), in_place, &["warning node-requirements:nodes:cgroup"]);
-    }
-    assert_findings(&running("Amazon Linux 2023.6"), in_place, &[]);
-    let amazon = nodes("kubeletVersion: v1.32.3-eks-473151a, osImage: Amazon Linux 2");
-    assert_findings(&amazon, "--to 1.33", &["warning retired-node-image:nodes:system"]);
 }
 
 #[test]
@@ -374,22 +274,6 @@ fn a_removed_api_says_what_else_stops_working() {
 }
 
 #[test]
-fn a_static_pod_that_refers_to_a_secret_is_a_warning() {
-    let with_container = |fields: &str| {
-        format!(
-            "---\n{{apiVersion: v1, kind: Pod, metadata: {{name: kube-vip, namespace: kube-system}},\n\
-             spec: {{hostNetwork: true, containers: [{{name: kube-vip, image: vip, {fields}}}]}}}}\n"
-        ) + &deployment("image: web", "")
-    };
-    let referring = with_container("envFrom: [{secretRef: {name: token}}]");
-    let warning = &["warning removed-feature:kube-system/kube-vip:static-pod"];
-    assert_findings(&referring, "--to 1.34", warning);
-    assert_findings(&referring, "--to 1.36", &[]);
-    assert_findings(&referring, "--to 1.37", warning);
-    assert_findings(&with_container("env: [{name: a, value: b}]"), "--to 1.37", &[]);
-}
-
-#[test]
 fn two_native_sidecars_with_hooks_are_a_gap() {
     let service = "---\n{apiVersion: v1, kind: Service, metadata: {name: web, namespace: shop},\n\
         spec: {selector: {a: b}, ports: [{port: 80}]}}\n";
@@ -402,45 +286,6 @@ fn two_native_sidecars_with_hooks_are_a_gap() {
         dir.run("import in.yaml").assert_code(0).stdout.contains("stopping together")
     };
     assert!(is_gap(hook) && !is_gap(""));
-}
-
-#[test]
-fn images_show_retired_registries_and_unsupported_add_ons() {
-    let addon = &["warning addon-version:shop/web"][..];
-    for (image, expected) in [
-        ("k8s.gcr.io/pause:3.2", &["warning retired-registry:shop/web:k8s.gcr.io"][..]),
-        ("docker.io/bitnami/nginx:1.25", &["warning retired-registry:shop/web:bitnami"]),
-        ("gcr.io/istio-release/pilot:1.28.5", &["warning retired-registry:shop/web:gcr.io/istio-release"]),
-        ("registry.istio.io/release/proxyv2:1.28.5", &["warning retired-registry:shop/web:registry.istio.io/release"]),
-        ("mirror.example/registry.istio.io/release/pilot:1.24.0", addon),
-        ("registry.k8s.io/ingress-nginx/controller:v1.14.0", &["warning addon-version:shop/web:retired"]),
-        ("bitnami/nginx", &[]),
-        ("docker.io/bitnami/sealed-secrets-controller:0.30.0", &[]),
-        ("mirror.example:5000/bitnami/nginx:1.25", &[]),
-        ("mirror.example/jetstack/cert-manager-controller:v1.16.1@sha256:00", addon),
-        ("quay.io/jetstack/cert-manager-controller:v1.18.0", &[]),
-        ("quay.io/jetstack/cert-manager-controller:v9.0.0", addon),
-        ("registry.k8s.io/metrics-server/metrics-server:v0.9.0", addon),
-    ] {
-        assert_findings(&deployment(&format!("image: '{image}'"), ""), "--to 1.33", expected);
-    }
-}
-
-#[test]
-fn amazon_linux_2_in_eksctl_is_certain_for_a_managed_group_or_a_later_version() {
-    let config = |version: &str, list: &str, family: &str| {
-        format!(
-            "---\n{{apiVersion: eksctl.io/v1alpha5, kind: ClusterConfig, metadata: {{name: a, version: '{version}'}},\n\
-             {list}: [{{name: a, amiFamily: {family}}}]}}\n"
-        ) + &deployment("image: web", "")
-    };
-    let refused = &["blocks retired-node-image:a"];
-    assert_findings(&config("1.31", "managedNodeGroups", "AmazonLinux2"), "", &[]);
-    assert_findings(&config("1.32", "managedNodeGroups", "AmazonLinux2"), "", refused);
-    assert_findings(&config("1.32", "managedNodeGroups", "AmazonLinux2023"), "", &[]);
-    assert_findings(&config("1.36", "managedNodeGroups", "Ubuntu2204"), "", &[]);
-    assert_findings(&config("1.32", "nodeGroups", "AmazonLinux2"), "", &["warning retired-node-image:a"]);
-    assert_findings(&config("1.33", "nodeGroups", "AmazonLinux2"), "", refused);
 }
 
 #[test]
@@ -485,4 +330,168 @@ fn a_backend_port_that_the_service_lacks_is_a_warning() {
     };
     assert_eq!(["number: 81", "name: web"].map(warns), [true; 2]);
     assert_eq!(["number: 80", "name: http", "number: 8080"].map(warns), [false; 3]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_pod_that_would_not_be_admitted_again_refutes_only_an_upgrade_that_recreates_it() {
+        let input = namespace("baseline", "latest") + &deployment("image: web", "hostPID: true");
+        assert_findings(&input, "--to 1.33", NOT_ADMITTED);
+        assert_findings(&input, "--to 1.33 --strategy talos-k8s", &[]);
+        assert_findings(&input, "--to 1.22", &[]);
+        let daemons = input.replace("Deployment", "DaemonSet").replace("replicas: 2, ", "");
+        assert_findings(&daemons, "--to 1.33 --strategy kubeadm", &[]);
+        assert_findings(&daemons, "--to 1.33 --strategy kops", NOT_ADMITTED);
+        assert_findings(&input.replace("baseline", "privileged"), "--to 1.33", &[]);
+        assert_findings(&(namespace("restricted", "latest") + &deployment(CONFINED, "")), "--to 1.33", &[]);
+        assert_findings(&(namespace("baselien", "latest") + &deployment("image: web", "")), "--to 1.33", NOT_ADMITTED);
+    }
+
+    #[test]
+    fn every_command_reports_a_certain_failure_until_it_is_accepted() {
+        let dir = with_input(&(namespace("baseline", "latest") + &deployment("image: web", "hostPID: true")));
+        for command in ["run --seed 1 --no-out", "prove --faults 0 --bound 0.5", "advise --seeds 1"] {
+            dir.run(&format!("{command} in.yaml")).assert_code(1).assert_has("hostPID");
+        }
+        dir.run("check in.yaml").assert_code(0).assert_stdout_has("(pod-security)");
+        let run = "run in.yaml --seed 1 --no-out";
+        dir.run(&format!("{run} --accept outage:shop/web")).assert_code(1);
+        dir.run(&format!("{run} --accept pod-security:shop/web")).assert_code(0).assert_stdout_has("KNOWN");
+        dir.write("facts.toml", "[accept]\n\"pod-security:shop/web\" = \"exempt\"\n");
+        dir.run(&format!("{run} --facts facts.toml")).assert_code(0);
+    }
+
+    #[test]
+    fn a_proof_that_holds_lists_the_warnings() {
+        let dir = with_input(&deployment("image: 'bitnami/redis:7.2'", ""));
+        dir.run("prove in.yaml --faults 0 --bound 0.5").assert_code(0).assert_stdout_has("WARNING Deployment shop/web");
+    }
+
+    #[test]
+    fn an_ami_selector_without_an_image_of_the_target_is_a_warning() {
+        let with_terms = |terms| {
+            let class = "apiVersion: karpenter.k8s.aws/v1, kind: EC2NodeClass, metadata: {name: main}";
+            format!("{{{class}, spec: {{amiSelectorTerms: [{terms}]}}}}\n") + &deployment("image: web", "")
+        };
+        assert_findings(&with_terms("{id: ami-1}"), "--strategy karpenter-drift", &["warning pinned-node-image:main"]);
+        assert_findings(&with_terms("{alias: al2023@v20260701}"), "--strategy karpenter-drift", &[]);
+        for (terms, last, first, rule) in [
+            ("{name: 'amazon-eks-node-1.33-*'}", "1.33", "1.34", "pinned"),
+            ("{alias: al2023@v20240807}", "1.30", "1.31", "pinned"),
+            ("{alias: al2023@v20260304}", "1.35", "1.36", "pinned"),
+            ("{alias: al2023@v20260701}", "1.36", "1.37", "pinned"),
+            ("{alias: bottlerocket@v1.39.0}", "1.33", "1.34", "pinned"),
+            ("{alias: al2@latest}", "1.32", "1.33", "retired"),
+        ] {
+            let to = |version| format!("--strategy karpenter-drift --to {version}");
+            assert_findings(&with_terms(terms), &to(last), &[]);
+            assert_findings(&with_terms(terms), &to(first), &[&format!("warning {rule}-node-image:main")]);
+        }
+    }
+
+    #[test]
+    fn compare_judges_the_nodes_for_each_strategy() {
+        let dir = with_input(&nodes("kubeletVersion: v1.34.1, kernelVersion: 3.10.0"));
+        let result = dir.run("compare in.yaml --to 1.35 --strategies kubeadm,kops --seeds 2 -o json").json();
+        let rows = result["rows"].as_array().expect("a list");
+        let refuted =
+            |name| rows.iter().find(|row| row["name"].to_string().contains(name)).map(|row| row["refuted"] != 0);
+        assert_eq!((refuted("kubeadm"), refuted("kops")), (Some(true), Some(false)), "{result}");
+    }
+
+    #[test]
+    fn features_that_may_stop_working_are_warnings() {
+        let socket = deployment("image: web", "volumes: [{name: v, hostPath: {path: /var/run/docker.sock}}]");
+        assert_findings(&socket, "--to 1.24", &["warning removed-feature:shop/web:docker-socket"]);
+        let signal = deployment("image: web, lifecycle: {stopSignal: SIGQUIT}", "");
+        assert_findings(&signal, "--to 1.36", &["warning removed-feature:shop/web:stopSignal"]);
+        let file = deployment("image: web", "volumes: [{name: v, azureFile: {secretName: s, shareName: s}}]");
+        assert_findings(&file, "--to 1.30", &["warning removed-feature:shop/web:azureFile"]);
+        let driver = "---\n{apiVersion: storage.k8s.io/v1, kind: CSIDriver, metadata: {name: file.csi.azure.com}}\n";
+        assert_findings(&(file + driver), "--to 1.30", &[]);
+        let portworx = deployment("image: web", "volumes: [{name: v, portworxVolume: {volumeID: a}}]");
+        with_input(&portworx).run("import in.yaml --to 1.31").assert_stdout_has("pxd.portworx.com from 1.31");
+    }
+
+    #[test]
+    fn an_old_system_matters_only_if_the_upgrade_keeps_it() {
+        let old = nodes("kubeletVersion: v1.34.1, kernelVersion: 3.10.0-1160.el7.x86_64");
+        let in_place = "--to 1.35 --strategy kubeadm";
+        assert_findings(&old, in_place, &["blocks node-requirements:nodes:cgroup"]);
+        assert_findings(&old, "--to 1.35 --strategy eks-managed", &[]);
+        assert_findings(&old.replace("v1.34.1", "v1.35.1"), "--to 1.36 --strategy kubeadm", &[]);
+        let config = "---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: kubelet-config},\n\
+            data: {kubelet: 'failCgroupV1: false'}}\n";
+        assert_findings(&(old + config), in_place, &[]);
+        let likely = nodes("kubeletVersion: v1.34.1, kernelVersion: 5.4.0-216-generic, osImage: Ubuntu 20.04.6 LTS");
+        assert_findings(&likely, in_place, &["warning node-requirements:nodes:cgroup"]);
+        let running = |system| nodes(&format!("kubeletVersion: v1.34.1, kernelVersion: 5.4.278, osImage: {system}"));
+        for system in ["CentOS Linux 7 (Core)", "Oracle Linux Server 7.9", "Amazon Linux 2"] {
+            assert_findings(&running(system), in_place, &["warning node-requirements:nodes:cgroup"]);
+        }
+        assert_findings(&running("Amazon Linux 2023.6"), in_place, &[]);
+        let amazon = nodes("kubeletVersion: v1.32.3-eks-473151a, osImage: Amazon Linux 2");
+        assert_findings(&amazon, "--to 1.33", &["warning retired-node-image:nodes:system"]);
+    }
+
+    #[test]
+    fn a_static_pod_that_refers_to_a_secret_is_a_warning() {
+        let with_container = |fields: &str| {
+            format!(
+                "---\n{{apiVersion: v1, kind: Pod, metadata: {{name: kube-vip, namespace: kube-system}},\n\
+                 spec: {{hostNetwork: true, containers: [{{name: kube-vip, image: vip, {fields}}}]}}}}\n"
+            ) + &deployment("image: web", "")
+        };
+        let referring = with_container("envFrom: [{secretRef: {name: token}}]");
+        let warning = &["warning removed-feature:kube-system/kube-vip:static-pod"];
+        assert_findings(&referring, "--to 1.34", warning);
+        assert_findings(&referring, "--to 1.36", &[]);
+        assert_findings(&referring, "--to 1.37", warning);
+        assert_findings(&with_container("env: [{name: a, value: b}]"), "--to 1.37", &[]);
+    }
+
+    #[test]
+    fn images_show_retired_registries_and_unsupported_add_ons() {
+        let addon = &["warning addon-version:shop/web"][..];
+        for (image, expected) in [
+            ("k8s.gcr.io/pause:3.2", &["warning retired-registry:shop/web:k8s.gcr.io"][..]),
+            ("docker.io/bitnami/nginx:1.25", &["warning retired-registry:shop/web:bitnami"]),
+            ("gcr.io/istio-release/pilot:1.28.5", &["warning retired-registry:shop/web:gcr.io/istio-release"]),
+            (
+                "registry.istio.io/release/proxyv2:1.28.5",
+                &["warning retired-registry:shop/web:registry.istio.io/release"],
+            ),
+            ("mirror.example/registry.istio.io/release/pilot:1.24.0", addon),
+            ("registry.k8s.io/ingress-nginx/controller:v1.14.0", &["warning addon-version:shop/web:retired"]),
+            ("bitnami/nginx", &[]),
+            ("docker.io/bitnami/sealed-secrets-controller:0.30.0", &[]),
+            ("mirror.example:5000/bitnami/nginx:1.25", &[]),
+            ("mirror.example/jetstack/cert-manager-controller:v1.16.1@sha256:00", addon),
+            ("quay.io/jetstack/cert-manager-controller:v1.18.0", &[]),
+            ("quay.io/jetstack/cert-manager-controller:v9.0.0", addon),
+            ("registry.k8s.io/metrics-server/metrics-server:v0.9.0", addon),
+        ] {
+            assert_findings(&deployment(&format!("image: '{image}'"), ""), "--to 1.33", expected);
+        }
+    }
+
+    #[test]
+    fn amazon_linux_2_in_eksctl_is_certain_for_a_managed_group_or_a_later_version() {
+        let config = |version: &str, list: &str, family: &str| {
+            format!(
+                "---\n{{apiVersion: eksctl.io/v1alpha5, kind: ClusterConfig, \
+                 metadata: {{name: a, version: '{version}'}},\n\
+                 {list}: [{{name: a, amiFamily: {family}}}]}}\n"
+            ) + &deployment("image: web", "")
+        };
+        let refused = &["blocks retired-node-image:a"];
+        assert_findings(&config("1.31", "managedNodeGroups", "AmazonLinux2"), "", &[]);
+        assert_findings(&config("1.32", "managedNodeGroups", "AmazonLinux2"), "", refused);
+        assert_findings(&config("1.32", "managedNodeGroups", "AmazonLinux2023"), "", &[]);
+        assert_findings(&config("1.36", "managedNodeGroups", "Ubuntu2204"), "", &[]);
+        assert_findings(&config("1.32", "nodeGroups", "AmazonLinux2"), "", &["warning retired-node-image:a"]);
+        assert_findings(&config("1.33", "nodeGroups", "AmazonLinux2"), "", refused);
+    }
 }

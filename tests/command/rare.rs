@@ -37,44 +37,12 @@ fn estimate_quorum_loss(scenario: &Scenario, effort: u64, replicates: u64, jobs:
     rare(scenario, &ask, &mut exec_options(jobs)).unwrap_or_else(|failed| panic!("{failed}"))
 }
 
-/// Without repair, each of seven members is independently down at the end with probability 1 - exp(-1/50). The fourth
-/// failure breaks quorum: a binomial tail of 5.3e-6, or about one in 200,000 plain runs.
-#[test]
-fn rare_quorum_loss_estimate_matches_the_exact_probability() {
-    let found = estimate_quorum_loss(&etcd_crash_scenario(7, "50h", "never"), 60, 40, 2);
-    let down = -libm::expm1(-1.0 / 50.0);
-    let term = |(choose, n): (f64, f64)| choose * libm::pow(down, n) * libm::pow(1.0 - down, 7.0 - n);
-    let known: f64 = [(35.0, 4.0), (21.0, 5.0), (7.0, 6.0), (1.0, 7.0)].into_iter().map(term).sum();
-    let [low, high] = found.interval;
-    assert!(low <= known && known <= high, "{known:e}: {found:?}");
-    assert!(found.probability > known / 3.0 && found.probability < known * 3.0, "{known:e}: {found:?}");
-}
-
-/// When a run has several faults on average, the estimate uses importance splitting, with one level for each etcd
-/// member that is down.
-#[test]
-fn quorum_loss_from_frequent_faults_is_estimated_by_multilevel_splitting() {
-    let found = estimate_quorum_loss(&etcd_crash_scenario(7, "6h", "never"), 40, 20, 2);
-    let down = -libm::expm1(-1.0 / 6.0);
-    let known = rollproof::statistics::binomial::at_least(4, 7, down);
-    assert!(found.interval[0] <= known && known <= found.interval[1], "{known:e}: {found:?}");
-    assert_eq!((found.levels.len(), found.levels[3].what.as_str()), (4, "etcd quorum lost"));
-}
-
 #[test]
 fn an_event_that_never_occurs_gets_an_upper_bound_that_survives_json() {
     let found = estimate_quorum_loss(&etcd_crash_scenario(5, "90d", "1s"), 20, 10, 2);
     let json: serde_json::Value = serde_json::from_str(&rollproof::report::json::render(&found)).unwrap();
     assert_eq!(json["probability"], 0.0);
     assert!((1e-9..2e-4).contains(&json["interval"][1].as_f64().unwrap()), "{json}");
-}
-
-#[test]
-fn quorum_loss_estimate_does_not_depend_on_the_number_of_threads() {
-    let scenario = etcd_crash_scenario(3, "20h", "10m");
-    let [one, three] = [1, 3].map(|jobs| estimate_quorum_loss(&scenario, 40, 7, jobs));
-    assert_eq!(one, three);
-    assert!(one.probability > 0.0, "{one:?}");
 }
 
 /// A member with a mean uptime of 10 min and a downtime of 1 min crashes 60 / 11 times an hour on average.
@@ -106,23 +74,6 @@ fn fault_keys_every_and_at_are_mutually_exclusive() {
     assert!(refused.to_string().contains("a recurring fault (`every`) cannot also set `at`"), "{refused}");
 }
 
-#[test]
-fn exit_code_of_the_rare_subcommand_says_whether_the_probability_is_below_the_bound() {
-    let dir = TestDir::new();
-    let scenario_file = dir.write("crashing.toml", scenario::resolved(&etcd_crash_scenario(1, "1h", "1m")));
-    let run_with = |more: &[&str]| {
-        output_of(rollproof(&["rare", "--effort", "50", "--replicates", "8"]).arg(&scenario_file).args(more))
-    };
-    // The probability of losing quorum is exactly 1 - exp(-1) = 0.63. Without `--bound`, the exit code is 0.
-    run_with(&[]).assert_code(0);
-    run_with(&["--bound", "0.99"]).assert_code(0);
-    run_with(&["--bound", "0.1"]).assert_code(1);
-    run_with(&["--of", "ready:web"]).assert_code(2);
-    run_in(repository_root(), &["rare", "scenarios/book-ch18.toml"])
-        .assert_code(2)
-        .assert_has("no fault in this scenario sets `every`");
-}
-
 /// Identical recurring faults must use separate random streams, or they would always fire together.
 #[test]
 fn identical_recurring_faults_fire_independently() {
@@ -146,4 +97,57 @@ fn quorum_loss_estimate_is_rejected_for_a_managed_control_plane() {
         scenario::parse("hidden", &text, &[], Some("gke-surge")).unwrap_or_else(|refused| panic!("{refused}"));
     let refused = RareEvent::named("etcd-quorum", &scenario).expect_err("hidden");
     assert!(refused.to_string().contains("etcd is not observable"), "{refused}");
+}
+
+mod slow {
+    use super::*;
+
+    /// Without repair, each of seven members is independently down at the end with probability 1 - exp(-1/50). The
+    /// fourth failure breaks quorum: a binomial tail of 5.3e-6, or about one in 200,000 plain runs.
+    #[test]
+    fn rare_quorum_loss_estimate_matches_the_exact_probability() {
+        let found = estimate_quorum_loss(&etcd_crash_scenario(7, "50h", "never"), 60, 40, 2);
+        let down = -libm::expm1(-1.0 / 50.0);
+        let term = |(choose, n): (f64, f64)| choose * libm::pow(down, n) * libm::pow(1.0 - down, 7.0 - n);
+        let known: f64 = [(35.0, 4.0), (21.0, 5.0), (7.0, 6.0), (1.0, 7.0)].into_iter().map(term).sum();
+        let [low, high] = found.interval;
+        assert!(low <= known && known <= high, "{known:e}: {found:?}");
+        assert!(found.probability > known / 3.0 && found.probability < known * 3.0, "{known:e}: {found:?}");
+    }
+
+    /// When a run has several faults on average, the estimate uses importance splitting, with one level for each etcd
+    /// member that is down.
+    #[test]
+    fn quorum_loss_from_frequent_faults_is_estimated_by_multilevel_splitting() {
+        let found = estimate_quorum_loss(&etcd_crash_scenario(7, "6h", "never"), 40, 20, 2);
+        let down = -libm::expm1(-1.0 / 6.0);
+        let known = rollproof::statistics::binomial::at_least(4, 7, down);
+        assert!(found.interval[0] <= known && known <= found.interval[1], "{known:e}: {found:?}");
+        assert_eq!((found.levels.len(), found.levels[3].what.as_str()), (4, "etcd quorum lost"));
+    }
+
+    #[test]
+    fn quorum_loss_estimate_does_not_depend_on_the_number_of_threads() {
+        let scenario = etcd_crash_scenario(3, "20h", "10m");
+        let [one, three] = [1, 3].map(|jobs| estimate_quorum_loss(&scenario, 40, 7, jobs));
+        assert_eq!(one, three);
+        assert!(one.probability > 0.0, "{one:?}");
+    }
+
+    #[test]
+    fn exit_code_of_the_rare_subcommand_says_whether_the_probability_is_below_the_bound() {
+        let dir = TestDir::new();
+        let scenario_file = dir.write("crashing.toml", scenario::resolved(&etcd_crash_scenario(1, "1h", "1m")));
+        let run_with = |more: &[&str]| {
+            output_of(rollproof(&["rare", "--effort", "50", "--replicates", "8"]).arg(&scenario_file).args(more))
+        };
+        // The probability of losing quorum is exactly 1 - exp(-1) = 0.63. Without `--bound`, the exit code is 0.
+        run_with(&[]).assert_code(0);
+        run_with(&["--bound", "0.99"]).assert_code(0);
+        run_with(&["--bound", "0.1"]).assert_code(1);
+        run_with(&["--of", "ready:web"]).assert_code(2);
+        run_in(repository_root(), &["rare", "scenarios/book-ch18.toml"])
+            .assert_code(2)
+            .assert_has("no fault in this scenario sets `every`");
+    }
 }

@@ -67,33 +67,6 @@ fn assert_near(actual: f64, expected: f64, case: &str) {
 }
 
 #[test]
-fn every_tool_that_obeys_returns_all_workers_without_loss() {
-    for strategy in OBEYING {
-        for at in ["50%", "100%"] {
-            let outcome = simulate(strategy, &[&format!("rollback.at={at}")]);
-            assert_back(&outcome, &format!("{strategy} at {at}"));
-            assert_eq!(outcome.verdict, Verdict::Holds, "{strategy} at {at}: {:?}", outcome.reasons);
-        }
-    }
-}
-
-#[test]
-fn a_tool_can_be_interrupted_at_any_time() {
-    let moments = scaled(2, 25);
-    for strategy in OBEYING {
-        let upgrade = simulate(strategy, &[]).upgrade;
-        let workers = upgrade.pools.last().unwrap().seconds;
-        for moment in 1..=moments {
-            let at = upgrade.seconds - workers + workers * 1.1 * f64::from(moment) / f64::from(moments);
-            let outcome = simulate(strategy, &[&format!("rollback.at={at:.0}s")]);
-            let case = format!("{strategy} at {at:.0}s");
-            assert_back(&outcome, &case);
-            assert_ne!(outcome.verdict, Verdict::Refuted, "{case}: {:?}", outcome.reasons);
-        }
-    }
-}
-
-#[test]
 fn a_new_image_of_the_same_version_is_rolled_back_too() {
     for strategy in ["gke-surge", "aks-rolling", "kops"] {
         let outcome = simulate(strategy, &["cluster.version.to=1.35.4", "rollback.at=50%"]);
@@ -186,17 +159,6 @@ fn a_managed_control_plane_is_not_told_to_restore_etcd() {
 }
 
 #[test]
-fn compare_ranks_the_way_back() {
-    let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
-    let compare = "compare fleet.toml --strategies gke,gke-blue-green --seeds 6 -o json";
-    let compared = home.run(&format!("{compare} --set rollback.at=50%")).assert_code(0).json();
-    assert_eq!((&compared["winner"], &compared["lead"]["figure"]), (&"gke-blue-green".into(), &"rollback-time".into()));
-    assert_eq!(compared["rows"][1]["rollback"]["nodes"]["median"], 3.0);
-    let ignored = home.run(&format!("{compare} --set strategy.cancel_after=10s")).assert_code(0).json();
-    assert_eq!(ignored["no_winner"], "rollback-ignored");
-}
-
-#[test]
 fn green_nodes_leave_the_load_balancer_before_they_are_removed() {
     let outside = ["app.web.service=LoadBalancer", "app.web.traffic.users.from=outside"];
     let back = ["rollback.at=50%", "strategy.respect_pdb=true"];
@@ -252,15 +214,6 @@ fn gke_surge_ignores_budgets_unless_asked_or_complete() {
     assert!(violations(&["rollback.at=84%"]) > 0);
     assert_eq!(violations(&["rollback.at=50%", "strategy.respect_pdb=true"]), 0);
     assert_eq!(violations(&["rollback.after=5h"]), 0);
-}
-
-#[test]
-fn respect_pdb_is_advised_only_for_a_rollback() {
-    let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
-    let run = format!("run fleet.toml --seeds 2 --no-out --set {}", SLOW.join(" --set "));
-    home.run(&format!("{run} --set rollback.at=50%")).assert_code(1).assert_says("respect_pdb");
-    let forced = home.run(&format!("{run} --set strategy.drain_limit=1m")).assert_code(1);
-    assert!(!forced.text().contains("respect_pdb"));
 }
 
 #[test]
@@ -323,12 +276,66 @@ fn a_canary_loses_its_share_of_the_errors_until_the_rollback() {
     }
 }
 
-#[test]
-fn a_smaller_canary_ranks_higher() {
-    let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
-    let settings = CANARY.join(" --set ");
-    let compare = "compare fleet.toml --strategy canary-pool --vary strategy.canary=10,1,3 --seeds 3 -o json";
-    let compared = home.run(&format!("{compare} --set {settings}")).json();
-    let sizes = [0, 1, 2].map(|rank| compared["rows"][rank]["rollback"]["nodes"]["median"].as_f64());
-    assert_eq!(sizes, [1.0, 3.0, 10.0].map(Some));
+mod slow {
+    use super::*;
+
+    #[test]
+    fn every_tool_that_obeys_returns_all_workers_without_loss() {
+        for strategy in OBEYING {
+            for at in ["50%", "100%"] {
+                let outcome = simulate(strategy, &[&format!("rollback.at={at}")]);
+                assert_back(&outcome, &format!("{strategy} at {at}"));
+                assert_eq!(outcome.verdict, Verdict::Holds, "{strategy} at {at}: {:?}", outcome.reasons);
+            }
+        }
+    }
+
+    #[test]
+    fn a_tool_can_be_interrupted_at_any_time() {
+        let moments = scaled(2, 25);
+        for strategy in OBEYING {
+            let upgrade = simulate(strategy, &[]).upgrade;
+            let workers = upgrade.pools.last().unwrap().seconds;
+            for moment in 1..=moments {
+                let at = upgrade.seconds - workers + workers * 1.1 * f64::from(moment) / f64::from(moments);
+                let outcome = simulate(strategy, &[&format!("rollback.at={at:.0}s")]);
+                let case = format!("{strategy} at {at:.0}s");
+                assert_back(&outcome, &case);
+                assert_ne!(outcome.verdict, Verdict::Refuted, "{case}: {:?}", outcome.reasons);
+            }
+        }
+    }
+
+    #[test]
+    fn compare_ranks_the_way_back() {
+        let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
+        let compare = "compare fleet.toml --strategies gke,gke-blue-green --seeds 6 -o json";
+        let compared = home.run(&format!("{compare} --set rollback.at=50%")).assert_code(0).json();
+        assert_eq!(
+            (&compared["winner"], &compared["lead"]["figure"]),
+            (&"gke-blue-green".into(), &"rollback-time".into())
+        );
+        assert_eq!(compared["rows"][1]["rollback"]["nodes"]["median"], 3.0);
+        let ignored = home.run(&format!("{compare} --set strategy.cancel_after=10s")).assert_code(0).json();
+        assert_eq!(ignored["no_winner"], "rollback-ignored");
+    }
+
+    #[test]
+    fn respect_pdb_is_advised_only_for_a_rollback() {
+        let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
+        let run = format!("run fleet.toml --seeds 2 --no-out --set {}", SLOW.join(" --set "));
+        home.run(&format!("{run} --set rollback.at=50%")).assert_code(1).assert_says("respect_pdb");
+        let forced = home.run(&format!("{run} --set strategy.drain_limit=1m")).assert_code(1);
+        assert!(!forced.text().contains("respect_pdb"));
+    }
+
+    #[test]
+    fn a_smaller_canary_ranks_higher() {
+        let home = TestDir::with_files(&[("fleet.toml", FLEET)]);
+        let settings = CANARY.join(" --set ");
+        let compare = "compare fleet.toml --strategy canary-pool --vary strategy.canary=10,1,3 --seeds 3 -o json";
+        let compared = home.run(&format!("{compare} --set {settings}")).json();
+        let sizes = [0, 1, 2].map(|rank| compared["rows"][rank]["rollback"]["nodes"]["median"].as_f64());
+        assert_eq!(sizes, [1.0, 3.0, 10.0].map(Some));
+    }
 }

@@ -219,47 +219,6 @@ fn unused_values_are_not_stored_from_functions_arrays_or_defaults() {
 }
 
 #[test]
-fn markdown_is_read_by_its_shell_blocks_and_never_overwritten() {
-    let text = "# Patch\n\nThe password is hunter2. `kubectl drain` evicts pods; see `kubectl get pods`.\n\n\
-                1. Drain:\n\n   ```sh\n   kubectl drain \\\n     web-1\n   ```\n\n```yaml\nkind: Pod\n```\n\n\
-                ```console\n$ kubectl uncordon web-1\nnode/web-1 uncordoned\n```\n";
-    let folder = TestDir::with_files(&[("c.toml", CLUSTER), ("r.md", text)]);
-    let run = folder.run("run c.toml --runbook r.md --seed 1 -o json --no-out").assert_code(0).json();
-    let lines: Vec<_> = run["upgrade"]["commands"].as_array().unwrap().iter().map(|it| &it["location"]).collect();
-    assert_eq!(lines, ["r.md:8", "r.md:17"]);
-    let stored = folder.run("check c.toml --runbook r.md --resolved").stdout;
-    assert!(stored.contains("uncordon") && !stored.contains("hunter2"), "{stored}");
-    folder.run_with_stdin("shell c.toml --runbook r.md", "sleep 1\nsave\nsave r.md\n");
-    assert_eq!(folder.read("r.md"), text);
-    for step in [
-        "Run `kubectl drain web-2`.",
-        "Then `helm upgrade web .`.",
-        "Next, run kubectl delete pod web-0 and wait.",
-        "Log in and `sudo reboot`.",
-        "    for n in web-1 web-2; do ssh $n sudo reboot; done",
-        "| 1 | kubectl delete pod -l app=web |",
-        "    kubectl drain web-2",
-        "    ansible-playbook -i prod reboot.yml",
-        "```console\n# ssh web-2 reboot\n```",
-        "Then run kubectl -n shop delete pod --all to restart them.",
-        "```powershell\nPS C:\\> kubectl -n shop delete pod --all\n```",
-        "```text\nKUBECONFIG=prod.conf kubectl cordon web-2\n```",
-        "```console\n$ kubectl get nodes\nreboot\n```",
-    ] {
-        folder.write("r.md", format!("{text}\n{step}\n"));
-        folder.run("run c.toml --runbook r.md").assert_error(2, "would not be simulated");
-    }
-    for prompt in ["me@bastion:~$", "[root@bastion ~]#", "%", "❯", "bastion$", "(prod) $", "bastion:~#"] {
-        folder.write("r.md", format!("```console\n$ kubectl get nodes\n{prompt} kubectl cordon web-1\n```\n"));
-        folder.run("run c.toml --runbook r.md --seed 1 --no-out").assert_code(1).assert_says("uncordon");
-    }
-    for language in ["console", "zsh"] {
-        folder.write("r.md", format!("```{language}\nkubectl cordon web-1\n```\n"));
-        folder.run("run c.toml --runbook r.md --seed 1 --no-out").assert_code(1).assert_says("uncordon");
-    }
-}
-
-#[test]
 fn an_import_keeps_the_node_labels_that_the_runbook_selects_by() {
     let node = |name: &str, rack: &str| {
         let status = "status: {allocatable: {cpu: 2, memory: 4Gi}, nodeInfo: {kubeletVersion: v1.34.1}}";
@@ -273,25 +232,6 @@ fn an_import_keeps_the_node_labels_that_the_runbook_selects_by() {
 }
 
 #[test]
-fn a_runbook_that_upgrades_nothing_keeps_an_assumed_version() {
-    let spec = "spec: {replicas: 1, selector: {matchLabels: {app: a}}, \
-                template: {metadata: {labels: {app: a}}, spec: {containers: [{name: a, image: a}]}}}";
-    let manifest = common::flow_style_manifest("apps/v1", "Deployment", "name: a", spec);
-    let install = "ssh workers-1 apt-get install kubeadm";
-    for (runbook, options, completes) in [
-        ("sleep 1", "", true),
-        ("sleep 1", "--to 1.35", false),
-        ("sleep 1", "--from 1.34", false),
-        ("sleep 1", "--set cluster.version.to=1.36.0", false),
-        (install, "", false),
-    ] {
-        let folder = TestDir::with_files(&[("a.yaml", &manifest), ("r.sh", runbook)]);
-        let run = folder.run(format!("run a.yaml --runbook r.sh --seed 1 -o json {options}").trim_end()).json();
-        assert_eq!(run["upgrade"]["blocker"].is_null(), completes, "{runbook} {options}: {}", run["upgrade"]);
-    }
-}
-
-#[test]
 fn the_unread_blocks_of_a_markdown_runbook_are_listed() {
     let text = "You need:\n\n- kubectl 1.33 or newer\n\n```yaml\na: b\n```\n\n```sh\nkubectl cordon workers-1\n```\n";
     let web = common::servers::Server::sound("web").yaml();
@@ -299,4 +239,68 @@ fn the_unread_blocks_of_a_markdown_runbook_are_listed() {
     let output = dir.run("run web.yaml --runbook steps.md --seed 1 --no-out");
     assert_ne!(output.code, Some(2), "{}", output.stderr);
     output.assert_stderr_has("steps.md: code that is not shell is not read: line 5");
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn markdown_is_read_by_its_shell_blocks_and_never_overwritten() {
+        let text = "# Patch\n\nThe password is hunter2. `kubectl drain` evicts pods; see `kubectl get pods`.\n\n\
+                    1. Drain:\n\n   ```sh\n   kubectl drain \\\n     web-1\n   ```\n\n```yaml\nkind: Pod\n```\n\n\
+                    ```console\n$ kubectl uncordon web-1\nnode/web-1 uncordoned\n```\n";
+        let folder = TestDir::with_files(&[("c.toml", CLUSTER), ("r.md", text)]);
+        let run = folder.run("run c.toml --runbook r.md --seed 1 -o json --no-out").assert_code(0).json();
+        let lines: Vec<_> = run["upgrade"]["commands"].as_array().unwrap().iter().map(|it| &it["location"]).collect();
+        assert_eq!(lines, ["r.md:8", "r.md:17"]);
+        let stored = folder.run("check c.toml --runbook r.md --resolved").stdout;
+        assert!(stored.contains("uncordon") && !stored.contains("hunter2"), "{stored}");
+        folder.run_with_stdin("shell c.toml --runbook r.md", "sleep 1\nsave\nsave r.md\n");
+        assert_eq!(folder.read("r.md"), text);
+        for step in [
+            "Run `kubectl drain web-2`.",
+            "Then `helm upgrade web .`.",
+            "Next, run kubectl delete pod web-0 and wait.",
+            "Log in and `sudo reboot`.",
+            "    for n in web-1 web-2; do ssh $n sudo reboot; done",
+            "| 1 | kubectl delete pod -l app=web |",
+            "    kubectl drain web-2",
+            "    ansible-playbook -i prod reboot.yml",
+            "```console\n# ssh web-2 reboot\n```",
+            "Then run kubectl -n shop delete pod --all to restart them.",
+            "```powershell\nPS C:\\> kubectl -n shop delete pod --all\n```",
+            "```text\nKUBECONFIG=prod.conf kubectl cordon web-2\n```",
+            "```console\n$ kubectl get nodes\nreboot\n```",
+        ] {
+            folder.write("r.md", format!("{text}\n{step}\n"));
+            folder.run("run c.toml --runbook r.md").assert_error(2, "would not be simulated");
+        }
+        for prompt in ["me@bastion:~$", "[root@bastion ~]#", "%", "❯", "bastion$", "(prod) $", "bastion:~#"] {
+            folder.write("r.md", format!("```console\n$ kubectl get nodes\n{prompt} kubectl cordon web-1\n```\n"));
+            folder.run("run c.toml --runbook r.md --seed 1 --no-out").assert_code(1).assert_says("uncordon");
+        }
+        for language in ["console", "zsh"] {
+            folder.write("r.md", format!("```{language}\nkubectl cordon web-1\n```\n"));
+            folder.run("run c.toml --runbook r.md --seed 1 --no-out").assert_code(1).assert_says("uncordon");
+        }
+    }
+
+    #[test]
+    fn a_runbook_that_upgrades_nothing_keeps_an_assumed_version() {
+        let spec = "spec: {replicas: 1, selector: {matchLabels: {app: a}}, \
+                    template: {metadata: {labels: {app: a}}, spec: {containers: [{name: a, image: a}]}}}";
+        let manifest = common::flow_style_manifest("apps/v1", "Deployment", "name: a", spec);
+        let install = "ssh workers-1 apt-get install kubeadm";
+        for (runbook, options, completes) in [
+            ("sleep 1", "", true),
+            ("sleep 1", "--to 1.35", false),
+            ("sleep 1", "--from 1.34", false),
+            ("sleep 1", "--set cluster.version.to=1.36.0", false),
+            (install, "", false),
+        ] {
+            let folder = TestDir::with_files(&[("a.yaml", &manifest), ("r.sh", runbook)]);
+            let run = folder.run(format!("run a.yaml --runbook r.sh --seed 1 -o json {options}").trim_end()).json();
+            assert_eq!(run["upgrade"]["blocker"].is_null(), completes, "{runbook} {options}: {}", run["upgrade"]);
+        }
+    }
 }

@@ -94,64 +94,6 @@ fn a_runbook_can_be_simulated_on_imported_manifests() {
     assert!(run["upgrade"]["commands"][0]["output"].as_str().unwrap().contains("web-0"), "{run}");
 }
 
-const SAMPLE_RUNBOOK_COMMANDS: [&str; 14] = [
-    "kubectl drain workers-1 --timeout=1m",
-    "kubectl drain workers-2 master-1 --disable-eviction",
-    "kubectl uncordon workers-1",
-    "kubectl get pods -o wide",
-    "kubectl delete pod -l app=web",
-    "kubectl rollout restart deployment/web",
-    "kubectl wait --for=condition=Ready nodes --all",
-    "ssh master-1 reboot",
-    "ssh master-2 'etcdctl snapshot save a && etcdctl snapshot restore a'",
-    "ssh master-1 'apt-get install -y kubeadm=1.15.7-00 && kubeadm upgrade apply -y v1.15.7'",
-    "ssh workers-3 'apt-get install -y kubelet=1.15.7-00 && systemctl restart kubelet'",
-    "kops rolling-update cluster --force --instance-group master-3 --yes",
-    "fault node-power-off master-2 lasting=2m",
-    "sleep 45",
-];
-const SHELL_SYNTAX_FRAGMENTS: [&str; 24] = [
-    "for", "x", "in", "do", "done", ";", "\n", "'", "\"", "\\", "$x", "${", "&&", "||", "true", "ssh", "exit", "é",
-    "#", "x=1", "cat", "<<x", "\nx\n", "until",
-];
-
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-
-    #[test]
-    fn any_order_of_commands_is_simulated(commands in vec(select(&SAMPLE_RUNBOOK_COMMANDS[..]), 1..7)) {
-        let text: String = commands.iter().flat_map(|command| [command, " || true\n"]).collect();
-        let outcome = common::run(&common::load("book-ch18", &[]).with_runbook("r.sh", &text).unwrap(), 1);
-        prop_assert!(outcome.upgrade.commands.is_sorted_by_key(|command| command.line));
-    }
-
-    #[test]
-    fn any_text_is_accepted_or_refused_with_a_line(words in vec(select(&SHELL_SYNTAX_FRAGMENTS[..]), 0..12)) {
-        if let Err(refused) = common::load("book-ch18", &[]).with_runbook("r.sh", &words.join(" ")) {
-            prop_assert!(refused.to_string().contains("r.sh:"), "{refused}");
-        }
-    }
-}
-
-#[test]
-fn runbook_that_skips_unsimulated_commands_or_the_control_plane_does_not_pass() {
-    let workers_only = "for n in workers-1 workers-2 workers-3; do\nkubectl drain $n --ignore-daemonsets\n\
-                        ssh $n 'sudo apt-get install -y kubelet=1.14.12-* && sudo systemctl restart kubelet'\n\
-                        sleep 60\nkubectl uncordon $n\ndone\n";
-    for (runbook, version, blocker) in [
-        ("kubectl delete pod -l app=other || true\n", "1.14.10", "no workload"),
-        ("kubectl delete pod web-7d9f-abcde --ignore-not-found\n", "1.14.10", "numbered"),
-        (workers_only, "1.14.12", "master-1"),
-    ] {
-        let folder = temp_dir_with_runbook(runbook);
-        let arguments = format!("run book-ch18 --to {version} --runbook r.sh --no-out -o json");
-        let output = folder.run(&arguments);
-        let upgrade = &output.json()["upgrade"];
-        assert_eq!(output.code, Some(1), "{runbook}");
-        assert!(upgrade["blocker"].as_str().unwrap().contains(blocker), "{}", upgrade["blocker"]);
-    }
-}
-
 #[test]
 fn saving_a_session_overwrites_another_file_only_with_the_force_flag() {
     let folder = temp_dir_with_runbook("");
@@ -232,5 +174,67 @@ fn a_session_that_resumes_from_checkpoints_replies_as_one_that_starts_afresh() {
         fresh.load("shell", &session.runbook(), &stop).unwrap();
         assert_eq!(session.enter(command, &stop).unwrap(), fresh.enter(command, &stop).unwrap(), "{command}");
         assert_eq!(session.host(), (command == "ssh master-1").then(|| "master-1".to_owned()));
+    }
+}
+
+mod slow {
+    use super::*;
+
+    const SAMPLE_RUNBOOK_COMMANDS: [&str; 14] = [
+        "kubectl drain workers-1 --timeout=1m",
+        "kubectl drain workers-2 master-1 --disable-eviction",
+        "kubectl uncordon workers-1",
+        "kubectl get pods -o wide",
+        "kubectl delete pod -l app=web",
+        "kubectl rollout restart deployment/web",
+        "kubectl wait --for=condition=Ready nodes --all",
+        "ssh master-1 reboot",
+        "ssh master-2 'etcdctl snapshot save a && etcdctl snapshot restore a'",
+        "ssh master-1 'apt-get install -y kubeadm=1.15.7-00 && kubeadm upgrade apply -y v1.15.7'",
+        "ssh workers-3 'apt-get install -y kubelet=1.15.7-00 && systemctl restart kubelet'",
+        "kops rolling-update cluster --force --instance-group master-3 --yes",
+        "fault node-power-off master-2 lasting=2m",
+        "sleep 45",
+    ];
+    const SHELL_SYNTAX_FRAGMENTS: [&str; 24] = [
+        "for", "x", "in", "do", "done", ";", "\n", "'", "\"", "\\", "$x", "${", "&&", "||", "true", "ssh", "exit", "é",
+        "#", "x=1", "cat", "<<x", "\nx\n", "until",
+    ];
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+        #[test]
+        fn any_order_of_commands_is_simulated(commands in vec(select(&SAMPLE_RUNBOOK_COMMANDS[..]), 1..7)) {
+            let text: String = commands.iter().flat_map(|command| [command, " || true\n"]).collect();
+            let outcome = common::run(&common::load("book-ch18", &[]).with_runbook("r.sh", &text).unwrap(), 1);
+            prop_assert!(outcome.upgrade.commands.is_sorted_by_key(|command| command.line));
+        }
+
+        #[test]
+        fn any_text_is_accepted_or_refused_with_a_line(words in vec(select(&SHELL_SYNTAX_FRAGMENTS[..]), 0..12)) {
+            if let Err(refused) = common::load("book-ch18", &[]).with_runbook("r.sh", &words.join(" ")) {
+                prop_assert!(refused.to_string().contains("r.sh:"), "{refused}");
+            }
+        }
+    }
+
+    #[test]
+    fn runbook_that_skips_unsimulated_commands_or_the_control_plane_does_not_pass() {
+        let workers_only = "for n in workers-1 workers-2 workers-3; do\nkubectl drain $n --ignore-daemonsets\n\
+                            ssh $n 'sudo apt-get install -y kubelet=1.14.12-* && sudo systemctl restart kubelet'\n\
+                            sleep 60\nkubectl uncordon $n\ndone\n";
+        for (runbook, version, blocker) in [
+            ("kubectl delete pod -l app=other || true\n", "1.14.10", "no workload"),
+            ("kubectl delete pod web-7d9f-abcde --ignore-not-found\n", "1.14.10", "numbered"),
+            (workers_only, "1.14.12", "master-1"),
+        ] {
+            let folder = temp_dir_with_runbook(runbook);
+            let arguments = format!("run book-ch18 --to {version} --runbook r.sh --no-out -o json");
+            let output = folder.run(&arguments);
+            let upgrade = &output.json()["upgrade"];
+            assert_eq!(output.code, Some(1), "{runbook}");
+            assert!(upgrade["blocker"].as_str().unwrap().contains(blocker), "{}", upgrade["blocker"]);
+        }
     }
 }

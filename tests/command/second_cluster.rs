@@ -167,26 +167,6 @@ fn accepting_a_gap_that_cannot_exist_warns() {
 }
 
 #[test]
-fn a_claim_that_restricts_no_pod_is_a_gap_only_with_a_second_cluster() {
-    let pod = "{containers: [{name: c, image: app}], volumes: [{name: v, persistentVolumeClaim: {claimName: files}}]}";
-    let manifests = format!(
-        "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {{name: files}}\nspec: {{accessModes: [ReadWriteMany]}}\n\
-         ---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: web}}\n\
-         spec: {{replicas: 2, selector: {{matchLabels: {{a: b}}}}, template: {{metadata: {{labels: {{a: b}}}}, spec: {pod}}}}}\n\
-         ---\napiVersion: batch/v1\nkind: CronJob\nmetadata: {{name: report}}\n\
-         spec: {{schedule: '0 0 * * *', jobTemplate: {{spec: {{template: {{spec: {pod}}}}}}}}}\n"
-    );
-    let dir = TestDir::with_files(&[("in.yaml", &manifests)]);
-    let gaps = |strategy: &str| {
-        let result = dir.run(&format!("run in.yaml --to 1.36 --seed 1 --strategy {strategy} -o json")).json();
-        assert_eq!(result["findings"], serde_json::json!([]));
-        result["gaps"].as_array().expect("a list").iter().map(|gap| gap["id"].to_string()).collect::<Vec<_>>()
-    };
-    assert_eq!(gaps("second-cluster"), ["\"cutover:default/report\"", "\"cutover:default/web\""]);
-    assert!(gaps("eks").is_empty());
-}
-
-#[test]
 fn a_workload_that_calls_a_removed_api_is_a_gap() {
     let api = "app.web.uses_apis=['flowcontrol.apiserver.k8s.io/v1beta3/FlowSchema']";
     shop()
@@ -212,40 +192,6 @@ fn a_cutover_that_shifts_no_client_is_a_gap() {
 }
 
 #[test]
-fn a_variant_with_a_gap_of_its_own_does_not_win() {
-    let dir = shop();
-    let fast = ["--set", "strategy.build_time=1m", "--set", "strategy.soak=7m"];
-    let compare = ["compare", "shop.toml", "--strategies", "eks,second-cluster", "--seeds", "6", "-o", "json"];
-    let winner = |more: &[&str]| dir.run_args(&[&compare[..], &fast, more].concat()).json()["winner"].clone();
-    assert_eq!(winner(&[]), "second-cluster");
-    assert_eq!(winner(&["--set", DATABASE, "--accept", "outage:db"]), "eks-managed");
-}
-
-#[test]
-fn unstated_dns_settings_are_assumptions() {
-    let dir = shop();
-    let open = ["run", "shop.toml", "--seeds", "2", "--set", "strategy={ name = 'second-cluster' }"];
-    dir.run_args(&open).assert_code(0).assert_says("strategy.ttl").assert_says("strategy.stale_clients");
-    dir.run_args(&[&open[..], &["--strict"]].concat()).assert_says("UNDECIDED");
-    dir.run("run shop.toml --seeds 2 --strict").assert_code(0);
-}
-
-#[test]
-fn a_proof_holds_only_without_faults() {
-    let dir = shop();
-    dir.run("prove shop.toml --bound 0.2").assert_says("UNDECIDED").assert_says("faults are not tested");
-    dir.run("prove shop.toml --bound 0.2 --faults 0").assert_code(0);
-}
-
-#[test]
-fn advice_lengthens_the_soak() {
-    let dir = shop();
-    dir.run("advise shop.toml --set strategy.soak=1m --seeds 2 --apply fixed.toml");
-    assert_contains(&dir.read("fixed.toml"), "7m");
-    dir.run("run fixed.toml --seeds 2").assert_code(0);
-}
-
-#[test]
 fn after_counts_from_the_first_shift_that_reaches_clients() {
     for build_time in ["strategy.build_time=5m", "strategy.build_time=2h"] {
         let outcome = simulate(&[build_time, "strategy.steps=4", "rollback={ after = '15m', error_rate = '5%' }"]);
@@ -260,4 +206,65 @@ fn the_figures_are_those_of_the_workers_until_the_old_cluster_is_deleted() {
     let report = home.run("run shop.toml --seed 1 --no-out --full --set strategy.ttl=1h --set strategy.soak=15m");
     let report = report.assert_code(1).assert_says("6 nodes upgraded in an estimated 45 min");
     assert!(!report.text().contains("etcd failure") && !report.text().contains("ETCD"), "{}", report.text());
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_claim_that_restricts_no_pod_is_a_gap_only_with_a_second_cluster() {
+        let pod =
+            "{containers: [{name: c, image: app}], volumes: [{name: v, persistentVolumeClaim: {claimName: files}}]}";
+        let manifests = format!(
+            "apiVersion: v1\nkind: PersistentVolumeClaim\nmetadata: {{name: files}}\n\
+             spec: {{accessModes: [ReadWriteMany]}}\n\
+             ---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: web}}\n\
+             spec: {{replicas: 2, selector: {{matchLabels: {{a: b}}}}, \
+             template: {{metadata: {{labels: {{a: b}}}}, spec: {pod}}}}}\n\
+             ---\napiVersion: batch/v1\nkind: CronJob\nmetadata: {{name: report}}\n\
+             spec: {{schedule: '0 0 * * *', jobTemplate: {{spec: {{template: {{spec: {pod}}}}}}}}}\n"
+        );
+        let dir = TestDir::with_files(&[("in.yaml", &manifests)]);
+        let gaps = |strategy: &str| {
+            let result = dir.run(&format!("run in.yaml --to 1.36 --seed 1 --strategy {strategy} -o json")).json();
+            assert_eq!(result["findings"], serde_json::json!([]));
+            result["gaps"].as_array().expect("a list").iter().map(|gap| gap["id"].to_string()).collect::<Vec<_>>()
+        };
+        assert_eq!(gaps("second-cluster"), ["\"cutover:default/report\"", "\"cutover:default/web\""]);
+        assert!(gaps("eks").is_empty());
+    }
+
+    #[test]
+    fn a_variant_with_a_gap_of_its_own_does_not_win() {
+        let dir = shop();
+        let fast = ["--set", "strategy.build_time=1m", "--set", "strategy.soak=7m"];
+        let compare = ["compare", "shop.toml", "--strategies", "eks,second-cluster", "--seeds", "6", "-o", "json"];
+        let winner = |more: &[&str]| dir.run_args(&[&compare[..], &fast, more].concat()).json()["winner"].clone();
+        assert_eq!(winner(&[]), "second-cluster");
+        assert_eq!(winner(&["--set", DATABASE, "--accept", "outage:db"]), "eks-managed");
+    }
+
+    #[test]
+    fn unstated_dns_settings_are_assumptions() {
+        let dir = shop();
+        let open = ["run", "shop.toml", "--seeds", "2", "--set", "strategy={ name = 'second-cluster' }"];
+        dir.run_args(&open).assert_code(0).assert_says("strategy.ttl").assert_says("strategy.stale_clients");
+        dir.run_args(&[&open[..], &["--strict"]].concat()).assert_says("UNDECIDED");
+        dir.run("run shop.toml --seeds 2 --strict").assert_code(0);
+    }
+
+    #[test]
+    fn a_proof_holds_only_without_faults() {
+        let dir = shop();
+        dir.run("prove shop.toml --bound 0.2").assert_says("UNDECIDED").assert_says("faults are not tested");
+        dir.run("prove shop.toml --bound 0.2 --faults 0").assert_code(0);
+    }
+
+    #[test]
+    fn advice_lengthens_the_soak() {
+        let dir = shop();
+        dir.run("advise shop.toml --set strategy.soak=1m --seeds 2 --apply fixed.toml");
+        assert_contains(&dir.read("fixed.toml"), "7m");
+        dir.run("run fixed.toml --seeds 2").assert_code(0);
+    }
 }

@@ -122,49 +122,6 @@ fn a_workload_with_an_open_gap_is_not_called_safe() {
 }
 
 #[test]
-fn a_runbook_that_tests_nothing_does_not_hold() {
-    let run = |runbook: &str, version: &str| {
-        let versions = format!("--to {version} --set cluster.version.from={version}");
-        web_with(&[("r.sh", runbook)]).run(&format!("{RUN} app --runbook r.sh {versions}"))
-    };
-    for command in
-        ["kubectl drain node-a", "ssh node-a reboot", "kubectl rollout restart deploy/wbe", "kubectl delete pod wbe-0"]
-    {
-        run(&format!("{command} || true\n"), "1.34.0").assert_code(1).assert_says("was not tested");
-    }
-    run("kubectl get node node-a || true\n", "1.34.0").assert_code(0).assert_says("`kubectl get node node-a` exited 1");
-    run("# to do\n", "1.34.0").assert_code(2).assert_says("has no commands");
-    run("# drain\rkubectl drain workers-1\r", "1.34.0").assert_code(2).assert_says("LF line endings");
-    let old_flag = "kubectl drain workers-1 --delete-local-data\nkubectl uncordon workers-1\n";
-    run(old_flag, "1.31.0").assert_code(1).assert_says("unknown flag: --delete-local-data");
-    run(old_flag, "1.30.0").assert_code(0);
-}
-
-#[test]
-fn a_job_or_an_enforced_pod_policy_is_named_under_the_verdict() {
-    let job =
-        "{apiVersion: batch/v1, kind: Job, metadata: {name: a}, spec: {template: {spec: {containers: [{name: a}]}}}}";
-    let kyverno = "{apiVersion: kyverno.io/v1, kind: ClusterPolicy, metadata: {name: a}, spec: {rules: \
-        [{match: {any: [{resources: {kinds: [Pod]}}]}, validate: {failureAction: Enforce}}]}}";
-    let native = "{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: a}, \
-        spec: {matchConstraints: {resourceRules: [{resources: [pods]}]}}}\n---\n\
-        {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: b}, \
-        spec: {policyName: a, validationActions: [Deny]}}";
-    let run = |object: &str| web_with(&[("app/more.yaml", object)]).run(&format!("{RUN} app")).assert_code(0);
-    run(job).assert_says("not used: Job a (assumed to finish before the upgrade)");
-    run(kyverno).assert_says("not used: ClusterPolicy a (assumed to admit every replacement pod)");
-    run(native).assert_says("not used: ValidatingAdmissionPolicy a (assumed");
-    for harmless in [
-        job.replacen("name: a", "name: a, annotations: {helm.sh/hook: pre-install}", 1),
-        kyverno.replace("Enforce", "Audit"),
-        kyverno.replace("[Pod]", "[Ingress]"),
-        native.replace("Deny", "Warn"),
-    ] {
-        assert!(!run(&harmless).text().contains("not used"), "{harmless}");
-    }
-}
-
-#[test]
 fn nothing_is_quoted_from_a_file_of_another_kind() {
     for text in ["PASSWORD=hunter2(\n", "kind: Secret\ndata:\n  password: hunter2\n", "{\"password\": \"hunter2\"}"] {
         for (option, kind) in [("facts", "a facts file"), ("profile", "a profile"), ("runbook", "a runbook")] {
@@ -174,27 +131,80 @@ fn nothing_is_quoted_from_a_file_of_another_kind() {
     }
 }
 
-#[test]
-fn an_operator_resource_without_a_count_is_a_gap() {
-    let run = |group: &str, kind: &str, spec: &str| {
-        let resource = format!("{{apiVersion: {group}/v1, kind: {kind}, metadata: {{name: a}}, spec: {spec}}}");
-        web_with(&[("app/more.yaml", &resource)]).run(&format!("{RUN} app"))
-    };
-    for (group, kind, spec) in [
-        ("k8s.keycloak.org", "Keycloak", "{}"),
-        ("jaegertracing.io", "Jaeger", "{}"),
-        ("operator.victoriametrics.com", "VMSingle", "{}"),
-        ("argoproj.io", "EventBus", "{}"),
-        ("example.com", "Ledger", "{storage: {size: 1Gi}}"),
-    ] {
-        run(group, kind, spec).assert_code(3).assert_says(&format!("kind:default/a:{kind}.{group}"));
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_runbook_that_tests_nothing_does_not_hold() {
+        let run = |runbook: &str, version: &str| {
+            let versions = format!("--to {version} --set cluster.version.from={version}");
+            web_with(&[("r.sh", runbook)]).run(&format!("{RUN} app --runbook r.sh {versions}"))
+        };
+        for command in [
+            "kubectl drain node-a",
+            "ssh node-a reboot",
+            "kubectl rollout restart deploy/wbe",
+            "kubectl delete pod wbe-0",
+        ] {
+            run(&format!("{command} || true\n"), "1.34.0").assert_code(1).assert_says("was not tested");
+        }
+        run("kubectl get node node-a || true\n", "1.34.0")
+            .assert_code(0)
+            .assert_says("`kubectl get node node-a` exited 1");
+        run("# to do\n", "1.34.0").assert_code(2).assert_says("has no commands");
+        run("# drain\rkubectl drain workers-1\r", "1.34.0").assert_code(2).assert_says("LF line endings");
+        let old_flag = "kubectl drain workers-1 --delete-local-data\nkubectl uncordon workers-1\n";
+        run(old_flag, "1.31.0").assert_code(1).assert_says("unknown flag: --delete-local-data");
+        run(old_flag, "1.30.0").assert_code(0);
     }
-    for (group, kind, spec) in [
-        ("k8s.keycloak.org", "Keycloak", "{instances: 0}"),
-        ("k8s.keycloak.org", "KeycloakRealmImport", "{}"),
-        ("rds.services.k8s.aws", "DBInstance", "{}"),
-        ("widgets.acme.io", "Widget", "{}"),
-    ] {
-        run(group, kind, spec).assert_code(0).assert_says(kind);
+
+    #[test]
+    fn a_job_or_an_enforced_pod_policy_is_named_under_the_verdict() {
+        let job = "{apiVersion: batch/v1, kind: Job, metadata: {name: a}, \
+            spec: {template: {spec: {containers: [{name: a}]}}}}";
+        let kyverno = "{apiVersion: kyverno.io/v1, kind: ClusterPolicy, metadata: {name: a}, spec: {rules: \
+            [{match: {any: [{resources: {kinds: [Pod]}}]}, validate: {failureAction: Enforce}}]}}";
+        let native = "{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, \
+            metadata: {name: a}, \
+            spec: {matchConstraints: {resourceRules: [{resources: [pods]}]}}}\n---\n\
+            {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: b}, \
+            spec: {policyName: a, validationActions: [Deny]}}";
+        let run = |object: &str| web_with(&[("app/more.yaml", object)]).run(&format!("{RUN} app")).assert_code(0);
+        run(job).assert_says("not used: Job a (assumed to finish before the upgrade)");
+        run(kyverno).assert_says("not used: ClusterPolicy a (assumed to admit every replacement pod)");
+        run(native).assert_says("not used: ValidatingAdmissionPolicy a (assumed");
+        for harmless in [
+            job.replacen("name: a", "name: a, annotations: {helm.sh/hook: pre-install}", 1),
+            kyverno.replace("Enforce", "Audit"),
+            kyverno.replace("[Pod]", "[Ingress]"),
+            native.replace("Deny", "Warn"),
+        ] {
+            assert!(!run(&harmless).text().contains("not used"), "{harmless}");
+        }
+    }
+
+    #[test]
+    fn an_operator_resource_without_a_count_is_a_gap() {
+        let run = |group: &str, kind: &str, spec: &str| {
+            let resource = format!("{{apiVersion: {group}/v1, kind: {kind}, metadata: {{name: a}}, spec: {spec}}}");
+            web_with(&[("app/more.yaml", &resource)]).run(&format!("{RUN} app"))
+        };
+        for (group, kind, spec) in [
+            ("k8s.keycloak.org", "Keycloak", "{}"),
+            ("jaegertracing.io", "Jaeger", "{}"),
+            ("operator.victoriametrics.com", "VMSingle", "{}"),
+            ("argoproj.io", "EventBus", "{}"),
+            ("example.com", "Ledger", "{storage: {size: 1Gi}}"),
+        ] {
+            run(group, kind, spec).assert_code(3).assert_says(&format!("kind:default/a:{kind}.{group}"));
+        }
+        for (group, kind, spec) in [
+            ("k8s.keycloak.org", "Keycloak", "{instances: 0}"),
+            ("k8s.keycloak.org", "KeycloakRealmImport", "{}"),
+            ("rds.services.k8s.aws", "DBInstance", "{}"),
+            ("widgets.acme.io", "Widget", "{}"),
+        ] {
+            run(group, kind, spec).assert_code(0).assert_says(kind);
+        }
     }
 }

@@ -64,16 +64,6 @@ fn strimzis_rack_is_a_failure_domain_only_if_it_is_the_zone() {
     }
 }
 
-#[test]
-fn five_members_in_three_zones_are_not_told_to_be_five() {
-    let dir = kafka();
-    let store = "--set app.kafka.replicas=5 --set app.kafka.replication={quorum='majority',client_retry='1m'}";
-    let options = "--kinds zone-outage --invariants app-quorum --bound 0.5 --strategy eks";
-    let proof = dir.run(&format!("prove kafka.toml {store} {options}")).assert_code(1);
-    let proof = proof.assert_says("five members over five zones, or 9 evenly over 3 zones");
-    assert!(!collapse_whitespace(&proof.stdout).contains("run five members"));
-}
-
 const SITES: &str = "schema = 1
 cluster.version = { from = '1.35', to = '1.36' }
 cluster.control_plane.zones = 3
@@ -134,4 +124,18 @@ fn copies_without_a_minimum_in_sync_get_a_warning() {
     };
     assert!(warnings("quorum = 'majority', copies = 3").contains("add `min_in_sync = 2`"));
     assert!(!warnings("quorum = 'majority', copies = 3, min_in_sync = 2").contains("min_in_sync"));
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn five_members_in_three_zones_are_not_told_to_be_five() {
+        let dir = kafka();
+        let store = "--set app.kafka.replicas=5 --set app.kafka.replication={quorum='majority',client_retry='1m'}";
+        let options = "--kinds zone-outage --invariants app-quorum --bound 0.5 --strategy eks";
+        let proof = dir.run(&format!("prove kafka.toml {store} {options}")).assert_code(1);
+        let proof = proof.assert_says("five members over five zones, or 9 evenly over 3 zones");
+        assert!(!collapse_whitespace(&proof.stdout).contains("run five members"));
+    }
 }

@@ -31,31 +31,6 @@ fn run_advise(scenario: &Scenario, keep: &[&str]) -> Advice {
 }
 
 #[test]
-fn idle_cluster_loses_no_requests() {
-    let mut looked_at = 0;
-    for shipped in shipped::ALL {
-        let sets = ["limits.horizon=\"8m\"".to_owned()];
-        let Ok(mut plan) = scenario::parse("rest.toml", shipped.text, &sets, Some("none")) else { continue };
-        // The default for a managed control plane depends on the strategy, which this test replaced. Take that setting
-        // from the unchanged scenario.
-        let original = parse("own.toml", shipped.text, &[]);
-        Arc::make_mut(&mut plan.spec).control_plane.managed = original.spec.control_plane.managed;
-        // Skip scenarios in which a workload has a rolling restart, because such a cluster is not idle.
-        if plan.spec.apps.iter().any(|app| app.restart_at.is_some()) {
-            continue;
-        }
-        plan.faults.clear();
-        plan.rollouts.clear();
-        plan.beside.clear();
-        let outcome = run(&plan, 1);
-        let seen = (outcome.requests.lost, outcome.requests.exposed_s);
-        assert_eq!(seen, (0, 0.0), "{}: {:?}", shipped.name, outcome.requests.by_app);
-        looked_at += 1;
-    }
-    assert!(looked_at > 20, "{looked_at}");
-}
-
-#[test]
 fn unreached_concurrency_limit_does_not_change_the_result() {
     let plan = lossless_scenario("eks-managed", "");
     let text = scenario::document(&plan).replace("pre_stop = \"15s\"\n", "");
@@ -125,45 +100,6 @@ fn harm_that_a_fault_causes_without_an_upgrade_does_not_fail_the_upgrade() {
 }
 
 #[test]
-fn fault_that_does_more_harm_during_an_upgrade_fails_it_and_stays_in_the_counterexample() {
-    // Use only two workers, so that losing one while the other is drained takes down the workload's last pod.
-    let plan =
-        parse("shop.toml", &scenario::document(&lossless_scenario("kops", "")).replace("count = 4", "count = 2"), &[]);
-    let proof =
-        prove(&plan, &single_fault_prove_options(&["node-power-off"]), &mut exec_options(2)).expect("the search ends");
-    assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
-    let found = proof.counterexample.expect("a refuted proof has a counterexample");
-    assert!(proof.finding.contains(&found.plans_own.message), "the finding describes this plan: {}", proof.finding);
-    let small = parse("shop.toml", &found.scenario, &[]);
-    assert_eq!((run(&small, found.seed).verdict, small.faults.len()), (Verdict::Refuted, 1));
-    let mut calm = small;
-    calm.faults.clear();
-    calm.objective = plan.objective.clone();
-    assert_eq!(run(&calm, found.seed).verdict, Verdict::Holds, "{}", found.scenario);
-}
-
-#[test]
-fn applied_advice_passes_and_every_change_is_needed() {
-    for strategy in ["eks-managed", "gke-surge", "kops"] {
-        let careless = scenario::document(&lossless_scenario(strategy, ""))
-            .replace("pre_stop = \"15s\"\n", "")
-            .replace("on_sigterm = \"drain\"\n", "")
-            .replace("readiness = {}\n", "");
-        let plan = parse("shop.toml", &careless, &["app.web.replicas=1"]);
-        let advice = run_advise(&plan, &[]);
-        assert!(advice.before.failing > 0 && advice.holds() && !advice.changes.is_empty(), "{strategy}: {advice:#?}");
-        let applied = parse("shop.toml", &advice.document, &[]);
-        for seed in 1..=20 {
-            assert_eq!(run(&applied, seed).verdict, Verdict::Holds, "{strategy}, seed {seed}");
-        }
-        // Every advised change must be necessary, except the PDB, which is advised as standard practice.
-        for change in advice.changes.iter().filter(|change| change.path != "app.web.pdb") {
-            assert!(change.without.failing > 0, "{strategy}: {} is needed", change.path);
-        }
-    }
-}
-
-#[test]
 fn a_cluster_that_is_never_healthy_gets_no_advice_and_no_verdict() {
     let scenario = parse(
         "shop.toml",
@@ -182,16 +118,6 @@ fn advise_honours_the_stop_flag() {
     assert!(matches!(ended, Err(rollproof::prove::SearchFailure::Stopped)), "{ended:?}");
 }
 
-#[test]
-fn advice_does_not_change_settings_listed_in_the_keep_option() {
-    let plan = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
-    let free = run_advise(&parse("shop.toml", &plan, &[]), &[]);
-    assert!(free.changes.iter().any(|change| change.path == "app.web.pre_stop"), "{free:#?}");
-    let bound = run_advise(&parse("shop.toml", &plan, &[]), &["app.web"]);
-    assert!(bound.changes.iter().all(|change| !change.path.starts_with("app.web")), "{bound:#?}");
-    assert!(!bound.holds() && !bound.remains.is_empty());
-}
-
 /// A ReadWriteOnce volume attaches to only one node at a time. Source: kubernetes `attach_detach_controller.go`,
 /// Multi-Attach error.
 #[test]
@@ -201,16 +127,6 @@ fn two_pods_with_one_volume_on_two_nodes_are_never_healthy() {
     let ran = rollproof::sim::run(&scenario, 1, rollproof::sim::RunOptions::default());
     let error = ran.map(|_| "it runs").expect_err("the second pod stays Pending").to_string();
     assert!(error.contains("one ReadWriteOnce volume, which is attached to another node"), "{error}");
-}
-
-#[test]
-fn advice_explains_why_a_single_volume_workload_cannot_scale() {
-    let database = "[app.db]\nreadiness = {}\nvolume = {}\ntraffic.users = { from = \"pool:clients\", rps = 10 }\n";
-    let advice = run_advise(&lossless_scenario("eks-managed", database), &[]);
-    assert!(!advice.holds());
-    assert!(advice.changes.iter().all(|change| change.path != "app.db.replicas"), "{advice:#?}");
-    let remains = advice.remains.iter().find(|remains| remains.of == "db").expect("db has a remaining problem");
-    assert!(remains.why.contains("cannot share this data store's volume"), "{}", remains.why);
 }
 
 /// A kubelet that loses its connection between posting a pod's status and seeing the watch event must still correct the
@@ -247,16 +163,6 @@ fn advise_suggests_a_key_for_an_unknown_path_in_the_keep_option() {
 }
 
 #[test]
-fn proof_stops_sampling_seeds_after_a_batch_with_a_violation() {
-    let careless = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
-    let asked = ProveOptions { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_prove_options(&[]) };
-    let proof = prove(&parse("shop.toml", &careless, &[]), &asked, &mut exec_options(2)).expect("the search ends");
-    let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
-    assert_eq!(proof.verdict, Verdict::Refuted);
-    assert!(runs < 2_000, "{runs} runs, although the first runs refute the plan");
-}
-
-#[test]
 fn strategy_selects_cloud_defaults_and_the_report_lists_them() {
     let balanced = "[app.shop]\nservice = \"LoadBalancer\"\n";
     let of = |strategy: &str| run(&lossless_scenario(strategy, balanced), 1).presets.join(", ");
@@ -281,5 +187,109 @@ fn a_pod_starts_where_its_load_balancer_reaches_it() {
         for seed in 1..=12 {
             assert_eq!(run(&scenario, seed).requests.lost, 0, "{pods}, seed {seed}");
         }
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn idle_cluster_loses_no_requests() {
+        let mut looked_at = 0;
+        for shipped in shipped::ALL {
+            let sets = ["limits.horizon=\"8m\"".to_owned()];
+            let Ok(mut plan) = scenario::parse("rest.toml", shipped.text, &sets, Some("none")) else { continue };
+            // The default for a managed control plane depends on the strategy, which this test replaced. Take that
+            // setting from the unchanged scenario.
+            let original = parse("own.toml", shipped.text, &[]);
+            Arc::make_mut(&mut plan.spec).control_plane.managed = original.spec.control_plane.managed;
+            // Skip scenarios in which a workload has a rolling restart, because such a cluster is not idle.
+            if plan.spec.apps.iter().any(|app| app.restart_at.is_some()) {
+                continue;
+            }
+            plan.faults.clear();
+            plan.rollouts.clear();
+            plan.beside.clear();
+            let outcome = run(&plan, 1);
+            let seen = (outcome.requests.lost, outcome.requests.exposed_s);
+            assert_eq!(seen, (0, 0.0), "{}: {:?}", shipped.name, outcome.requests.by_app);
+            looked_at += 1;
+        }
+        assert!(looked_at > 20, "{looked_at}");
+    }
+
+    #[test]
+    fn fault_that_does_more_harm_during_an_upgrade_fails_it_and_stays_in_the_counterexample() {
+        // Use only two workers, so that losing one while the other is drained takes down the workload's last pod.
+        let plan = parse(
+            "shop.toml",
+            &scenario::document(&lossless_scenario("kops", "")).replace("count = 4", "count = 2"),
+            &[],
+        );
+        let proof = prove(&plan, &single_fault_prove_options(&["node-power-off"]), &mut exec_options(2))
+            .expect("the search ends");
+        assert_eq!(proof.verdict, Verdict::Refuted, "{}", proof.finding);
+        let found = proof.counterexample.expect("a refuted proof has a counterexample");
+        assert!(proof.finding.contains(&found.plans_own.message), "the finding describes this plan: {}", proof.finding);
+        let small = parse("shop.toml", &found.scenario, &[]);
+        assert_eq!((run(&small, found.seed).verdict, small.faults.len()), (Verdict::Refuted, 1));
+        let mut calm = small;
+        calm.faults.clear();
+        calm.objective = plan.objective.clone();
+        assert_eq!(run(&calm, found.seed).verdict, Verdict::Holds, "{}", found.scenario);
+    }
+
+    #[test]
+    fn applied_advice_passes_and_every_change_is_needed() {
+        for strategy in ["eks-managed", "gke-surge", "kops"] {
+            let careless = scenario::document(&lossless_scenario(strategy, ""))
+                .replace("pre_stop = \"15s\"\n", "")
+                .replace("on_sigterm = \"drain\"\n", "")
+                .replace("readiness = {}\n", "");
+            let plan = parse("shop.toml", &careless, &["app.web.replicas=1"]);
+            let advice = run_advise(&plan, &[]);
+            assert!(
+                advice.before.failing > 0 && advice.holds() && !advice.changes.is_empty(),
+                "{strategy}: {advice:#?}"
+            );
+            let applied = parse("shop.toml", &advice.document, &[]);
+            for seed in 1..=20 {
+                assert_eq!(run(&applied, seed).verdict, Verdict::Holds, "{strategy}, seed {seed}");
+            }
+            // Every advised change must be necessary, except the PDB, which is advised as standard practice.
+            for change in advice.changes.iter().filter(|change| change.path != "app.web.pdb") {
+                assert!(change.without.failing > 0, "{strategy}: {} is needed", change.path);
+            }
+        }
+    }
+
+    #[test]
+    fn advice_does_not_change_settings_listed_in_the_keep_option() {
+        let plan = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
+        let free = run_advise(&parse("shop.toml", &plan, &[]), &[]);
+        assert!(free.changes.iter().any(|change| change.path == "app.web.pre_stop"), "{free:#?}");
+        let bound = run_advise(&parse("shop.toml", &plan, &[]), &["app.web"]);
+        assert!(bound.changes.iter().all(|change| !change.path.starts_with("app.web")), "{bound:#?}");
+        assert!(!bound.holds() && !bound.remains.is_empty());
+    }
+
+    #[test]
+    fn advice_explains_why_a_single_volume_workload_cannot_scale() {
+        let database = "[app.db]\nreadiness = {}\nvolume = {}\ntraffic.users = { from = \"pool:clients\", rps = 10 }\n";
+        let advice = run_advise(&lossless_scenario("eks-managed", database), &[]);
+        assert!(!advice.holds());
+        assert!(advice.changes.iter().all(|change| change.path != "app.db.replicas"), "{advice:#?}");
+        let remains = advice.remains.iter().find(|remains| remains.of == "db").expect("db has a remaining problem");
+        assert!(remains.why.contains("cannot share this data store's volume"), "{}", remains.why);
+    }
+
+    #[test]
+    fn proof_stops_sampling_seeds_after_a_batch_with_a_violation() {
+        let careless = scenario::document(&lossless_scenario("eks-managed", "")).replace("pre_stop = \"15s\"\n", "");
+        let asked = ProveOptions { faults: 0, seeds: 100_000, bound: 0.05, ..single_fault_prove_options(&[]) };
+        let proof = prove(&parse("shop.toml", &careless, &[]), &asked, &mut exec_options(2)).expect("the search ends");
+        let runs: u64 = proof.stages.iter().map(|stage| stage.tally.runs).sum();
+        assert_eq!(proof.verdict, Verdict::Refuted);
+        assert!(runs < 2_000, "{runs} runs, although the first runs refute the plan");
     }
 }

@@ -102,25 +102,6 @@ fn unmet_eventually_invariant_fails_and_unmet_sometimes_invariant_is_undecided()
     assert_eq!(unknown.verdict, Verdict::Holds);
 }
 
-#[test]
-fn proof_checks_custom_invariants() {
-    let strict = passing_scenario().with_law(two_ready_pods_invariant());
-    let kinds = ask::kinds(&[]).expect("none");
-    let asked = ProveOptions {
-        faults: 0,
-        kinds,
-        laws: Some(vec![]),
-        seeds: 5,
-        bound: 0.5,
-        confidence: 0.9,
-        statics: false,
-        faults_per_hour: None,
-    };
-    let proof = strict.prove(&asked).expect("the proof finishes");
-    let found = proof.counterexample.expect("a run violates the invariant");
-    assert_eq!((proof.verdict, found.law.as_str()), (Verdict::Refuted, "web keeps both pods"));
-}
-
 static NO_OP_STRATEGY: StrategyEntry = StrategyEntry {
     entry: &CatalogEntry { name: "hands-off", about: "Waits, and is done.", details: "", settings: &[], sources: &[] },
     build: |_| Box::new(PlanExecutor::new(Plan::of(Span::mins(5), Vec::new()))),
@@ -159,37 +140,6 @@ fn custom_strategy_runs_and_must_be_supplied_to_reparse_the_scenario() {
 }
 
 #[test]
-fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
-    let scenario = base_builder()
-        .own_fault(&NETWORK_DISCONNECT_FAULT)
-        .law(two_ready_pods_invariant())
-        .own_strategy(&NO_OP_STRATEGY);
-    let scenario = scenario.set("objective.faults.1={max_lost=0}").build().expect("the scenario is valid");
-    let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &scenario.own).expect("the custom fault is known");
-    let laws = Some(vec!["no-loss"]);
-    let asked = ProveOptions {
-        faults: 1,
-        kinds,
-        laws,
-        seeds: 1,
-        bound: 0.9,
-        confidence: 0.5,
-        statics: false,
-        faults_per_hour: None,
-    };
-    let proof = scenario.prove(&asked).expect("the proof finishes");
-    assert_eq!(proof.verdict, Verdict::Refuted);
-    let shown = proof.counterexample.as_ref().expect("the proof is refuted");
-    assert!(shown.scenario.contains("kind = \"pulled-cable\""), "{}", shown.scenario);
-    let written = certificate(&scenario, &asked, &proof);
-    assert_eq!(written.asked.own, ["web keeps both pods", "hands-off", "pulled-cable"]);
-    let unknown = written.question().expect_err("the extensions are not registered").to_string();
-    assert!(unknown.contains("uses the custom extension `web keeps both pods`"), "{unknown}");
-    let (again, _) = written.question_with(&scenario.own).expect("the extensions are registered");
-    assert_eq!(again.hash, scenario.hash);
-}
-
-#[test]
 fn invalid_custom_strategy_entry_is_a_scenario_error() {
     static STRATEGY_WITH_DUPLICATE_NAME: StrategyEntry = StrategyEntry {
         entry: &CatalogEntry { name: "kops", about: "", details: "", settings: &[], sources: &[] },
@@ -208,5 +158,59 @@ fn an_alias_does_not_hide_a_custom_strategy() {
     let builder = base_builder().own_strategy(&DRAIN);
     for builder in [builder.clone(), builder.set("strategy.name=drain")] {
         assert_eq!(builder.build().unwrap().strategy.name(), "drain");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn proof_checks_custom_invariants() {
+        let strict = passing_scenario().with_law(two_ready_pods_invariant());
+        let kinds = ask::kinds(&[]).expect("none");
+        let asked = ProveOptions {
+            faults: 0,
+            kinds,
+            laws: Some(vec![]),
+            seeds: 5,
+            bound: 0.5,
+            confidence: 0.9,
+            statics: false,
+            faults_per_hour: None,
+        };
+        let proof = strict.prove(&asked).expect("the proof finishes");
+        let found = proof.counterexample.expect("a run violates the invariant");
+        assert_eq!((proof.verdict, found.law.as_str()), (Verdict::Refuted, "web keeps both pods"));
+    }
+
+    #[test]
+    fn custom_fault_is_enumerated_and_recorded_in_the_certificate() {
+        let scenario = base_builder()
+            .own_fault(&NETWORK_DISCONNECT_FAULT)
+            .law(two_ready_pods_invariant())
+            .own_strategy(&NO_OP_STRATEGY);
+        let scenario = scenario.set("objective.faults.1={max_lost=0}").build().expect("the scenario is valid");
+        let kinds = ask::kinds_with(&["pulled-cable".to_owned()], &scenario.own).expect("the custom fault is known");
+        let laws = Some(vec!["no-loss"]);
+        let asked = ProveOptions {
+            faults: 1,
+            kinds,
+            laws,
+            seeds: 1,
+            bound: 0.9,
+            confidence: 0.5,
+            statics: false,
+            faults_per_hour: None,
+        };
+        let proof = scenario.prove(&asked).expect("the proof finishes");
+        assert_eq!(proof.verdict, Verdict::Refuted);
+        let shown = proof.counterexample.as_ref().expect("the proof is refuted");
+        assert!(shown.scenario.contains("kind = \"pulled-cable\""), "{}", shown.scenario);
+        let written = certificate(&scenario, &asked, &proof);
+        assert_eq!(written.asked.own, ["web keeps both pods", "hands-off", "pulled-cable"]);
+        let unknown = written.question().expect_err("the extensions are not registered").to_string();
+        assert!(unknown.contains("uses the custom extension `web keeps both pods`"), "{unknown}");
+        let (again, _) = written.question_with(&scenario.own).expect("the extensions are registered");
+        assert_eq!(again.hash, scenario.hash);
     }
 }

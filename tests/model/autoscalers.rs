@@ -88,11 +88,15 @@ fn a_partly_stated_load_scales_up_but_not_below_the_initial_size() {
     assert_eq!(scaled_to(&idle(&text, &["app.api.replicas=6", batch, "app.api.traffic.users.rps=5"])), Some(4));
 }
 
-#[test]
-fn a_counterexample_still_blocks_when_it_is_replayed() {
-    let options = ProveOptions { faults: 0, bound: 0.5, statics: false, ..ProveOptions::default() };
-    let proof = prove(&parse("api.toml", &imported(HPA, ""), &[]), &options, &mut exec_options(1));
-    let found = proof.expect("the proof runs").counterexample.expect("the drain blocks");
-    let replay = parse("replay.toml", &found.scenario, &[]);
-    assert_eq!((run(&replay, found.seed).verdict, scaled_to(&replay)), (Verdict::Refuted, None));
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_counterexample_still_blocks_when_it_is_replayed() {
+        let options = ProveOptions { faults: 0, bound: 0.5, statics: false, ..ProveOptions::default() };
+        let proof = prove(&parse("api.toml", &imported(HPA, ""), &[]), &options, &mut exec_options(1));
+        let found = proof.expect("the proof runs").counterexample.expect("the drain blocks");
+        let replay = parse("replay.toml", &found.scenario, &[]);
+        assert_eq!((run(&replay, found.seed).verdict, scaled_to(&replay)), (Verdict::Refuted, None));
+    }
 }

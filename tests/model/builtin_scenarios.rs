@@ -21,23 +21,6 @@ fn toml_text_to_json(text: &str) -> Json {
 }
 
 #[test]
-fn every_builtin_scenario_is_listed_and_loads_without_warnings() {
-    let found = scenario_names_on_disk();
-    let mut listed: Vec<&str> = scenario_names().collect();
-    listed.sort_unstable();
-    assert_eq!(found, listed, "the list in src/scenario/shipped.rs lacks a file of scenarios/");
-    for name in scenario_names() {
-        let scenario = common::load(name, &[]);
-        // The scenarios in `flaws/` are misconfigured on purpose, so loading them may give a warning.
-        let is_misconfigured = name.starts_with("flaws/") && !name.ends_with("-repaired");
-        assert!(is_misconfigured || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
-        assert_eq!(scenario.name, name.rsplit('/').next().unwrap_or(name));
-        assert!(scenario.about.ends_with('?'), "{name}: `about` must be a question");
-        assert_eq!(shipped::find(name).map(|one| one.about()), Some(scenario.about));
-    }
-}
-
-#[test]
 fn builtin_scenario_is_found_by_path_or_unique_short_name() {
     let found = |name: &str| shipped::find(name).map(|one| one.name);
     for name in scenario_names() {
@@ -111,26 +94,6 @@ fn every_parameter_of_the_measured_scenarios_can_be_overridden() {
         common::load("measured/masters", &["strategy.signal=\"kill\""]).strategy.values.choice("signal"),
         "kill"
     );
-}
-
-#[test]
-fn resolved_scenario_round_trips_and_resolving_is_idempotent() {
-    for name in scenario_names() {
-        let scenario = common::load(name, &[]);
-        let text = resolved(&scenario);
-        let again = parse("resolved.toml", text, &[], None).unwrap_or_else(|refused| panic!("{name}: {refused}"));
-        assert_eq!(again.spec, scenario.spec, "{name}");
-        assert_eq!(again.objective, scenario.objective, "{name}");
-        assert_eq!(again.limits, scenario.limits, "{name}");
-        assert_eq!(again.strategy.name(), scenario.strategy.name());
-        assert_eq!(
-            rollproof::config::resolved(&again.strategy.values).len(),
-            again.strategy.entry.entry.settings.len()
-        );
-        assert!(!resolved(&again).contains("  # default"), "{name}: a resolved scenario has no defaults");
-        let third = parse("resolved.toml", resolved(&again), &[], None).expect("the resolved scenario parses again");
-        assert_eq!((resolved(&third), &third.hash), (resolved(&again), &again.hash));
-    }
 }
 
 #[test]
@@ -232,20 +195,6 @@ fn replacing_the_strategy_keeps_the_settings_that_both_have() {
 }
 
 #[test]
-fn schema_accepts_every_builtin_scenario_and_its_resolved_form() {
-    let schema = schema();
-    for name in scenario_names() {
-        let text = std::fs::read_to_string(common::path(name)).expect("the scenario is readable");
-        assert_eq!(mismatch(&schema, &schema, &toml_text_to_json(&text)), None, "{name}");
-        assert_eq!(
-            mismatch(&schema, &schema, &toml_text_to_json(resolved(&common::load(name, &[])))),
-            None,
-            "{name}, resolved"
-        );
-    }
-}
-
-#[test]
 fn schema_rejects_misspelled_keys_and_invalid_values_at_any_depth() {
     let schema = schema();
     let text = std::fs::read_to_string(common::path("book-ch18")).expect("the scenario is readable");
@@ -264,5 +213,61 @@ fn schema_rejects_misspelled_keys_and_invalid_values_at_any_depth() {
     ] {
         assert!(text.contains(good), "{good}");
         assert_ne!(mismatch(&schema, &schema, &toml_text_to_json(&text.replacen(good, bad, 1))), None, "{bad}");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn every_builtin_scenario_is_listed_and_loads_without_warnings() {
+        let found = scenario_names_on_disk();
+        let mut listed: Vec<&str> = scenario_names().collect();
+        listed.sort_unstable();
+        assert_eq!(found, listed, "the list in src/scenario/shipped.rs lacks a file of scenarios/");
+        for name in scenario_names() {
+            let scenario = common::load(name, &[]);
+            // The scenarios in `flaws/` are misconfigured on purpose, so loading them may give a warning.
+            let is_misconfigured = name.starts_with("flaws/") && !name.ends_with("-repaired");
+            assert!(is_misconfigured || scenario.warnings.is_empty(), "{name}: {}", scenario.warnings);
+            assert_eq!(scenario.name, name.rsplit('/').next().unwrap_or(name));
+            assert!(scenario.about.ends_with('?'), "{name}: `about` must be a question");
+            assert_eq!(shipped::find(name).map(|one| one.about()), Some(scenario.about));
+        }
+    }
+
+    #[test]
+    fn resolved_scenario_round_trips_and_resolving_is_idempotent() {
+        for name in scenario_names() {
+            let scenario = common::load(name, &[]);
+            let text = resolved(&scenario);
+            let again = parse("resolved.toml", text, &[], None).unwrap_or_else(|refused| panic!("{name}: {refused}"));
+            assert_eq!(again.spec, scenario.spec, "{name}");
+            assert_eq!(again.objective, scenario.objective, "{name}");
+            assert_eq!(again.limits, scenario.limits, "{name}");
+            assert_eq!(again.strategy.name(), scenario.strategy.name());
+            assert_eq!(
+                rollproof::config::resolved(&again.strategy.values).len(),
+                again.strategy.entry.entry.settings.len()
+            );
+            assert!(!resolved(&again).contains("  # default"), "{name}: a resolved scenario has no defaults");
+            let third =
+                parse("resolved.toml", resolved(&again), &[], None).expect("the resolved scenario parses again");
+            assert_eq!((resolved(&third), &third.hash), (resolved(&again), &again.hash));
+        }
+    }
+
+    #[test]
+    fn schema_accepts_every_builtin_scenario_and_its_resolved_form() {
+        let schema = schema();
+        for name in scenario_names() {
+            let text = std::fs::read_to_string(common::path(name)).expect("the scenario is readable");
+            assert_eq!(mismatch(&schema, &schema, &toml_text_to_json(&text)), None, "{name}");
+            assert_eq!(
+                mismatch(&schema, &schema, &toml_text_to_json(resolved(&common::load(name, &[])))),
+                None,
+                "{name}, resolved"
+            );
+        }
     }
 }

@@ -109,15 +109,6 @@ fn scenario_toml_with_subnet(strategy: &str, addresses: u32) -> String {
     scenario_toml(strategy, "count = 2", &subnet)
 }
 
-fn advised_changes(text: &str, overrides: &[&str]) -> Vec<String> {
-    let mut question = AdviseOptions::default();
-    question.seeds = 1;
-    let scenario = try_parse("test.toml", text, overrides).expect("the scenario is valid");
-    let advice = advise(&scenario, &question, &mut exec_options(1)).expect("the search ends");
-    assert!(advice.holds(), "{advice:#?}");
-    advice.changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
-}
-
 /// A surge node cannot be launched if its subnet has no free IP addresses. Source: Azure/AKS issue 2119.
 #[test]
 fn a_full_subnet_stops_every_upgrade_that_adds_nodes() {
@@ -134,15 +125,6 @@ fn a_full_subnet_stops_every_upgrade_that_adds_nodes() {
         &["strategy.max_surge=0", "strategy.max_unavailable=1"],
     );
     assert_eq!(in_place.upgrade.result, UpgradeResult::Completed);
-}
-
-#[test]
-fn advice_lowers_the_surge_or_enlarges_the_subnet() {
-    assert_eq!(advised_changes(&scenario_toml_with_subnet("aks-rolling", 251), &[]), ["subnet.nodes.addresses=507"]);
-    assert_eq!(
-        advised_changes(&scenario_toml_with_subnet("aks-rolling", 303), &["strategy.max_surge=2"]),
-        ["strategy.max_surge=1"]
-    );
 }
 
 #[test]
@@ -200,4 +182,29 @@ fn a_runbook_upgrades_etcd_in_a_loop_over_listed_nodes_too() {
     done\n";
     let warnings = cluster.with_runbook("a.sh", runbook).unwrap().warnings;
     assert_contains(&format!("{warnings:?}"), "to 3.7.0 is not supported");
+}
+
+mod slow {
+    use super::*;
+
+    fn advised_changes(text: &str, overrides: &[&str]) -> Vec<String> {
+        let mut question = AdviseOptions::default();
+        question.seeds = 1;
+        let scenario = try_parse("test.toml", text, overrides).expect("the scenario is valid");
+        let advice = advise(&scenario, &question, &mut exec_options(1)).expect("the search ends");
+        assert!(advice.holds(), "{advice:#?}");
+        advice.changes.iter().map(|change| format!("{}={}", change.path, change.value)).collect()
+    }
+
+    #[test]
+    fn advice_lowers_the_surge_or_enlarges_the_subnet() {
+        assert_eq!(
+            advised_changes(&scenario_toml_with_subnet("aks-rolling", 251), &[]),
+            ["subnet.nodes.addresses=507"]
+        );
+        assert_eq!(
+            advised_changes(&scenario_toml_with_subnet("aks-rolling", 303), &["strategy.max_surge=2"]),
+            ["strategy.max_surge=1"]
+        );
+    }
 }

@@ -32,39 +32,6 @@ fn breaks_the_skew_policy(name: &str) -> bool {
 }
 
 #[test]
-fn strategies_keep_the_skew_policy_and_reject_skipping_a_minor_version() {
-    for name in strategy_names() {
-        let run = finished(&load_with_strategy("book-ch18", name, &[]), 1, true).outcome;
-        assert_eq!(run.skew_violations > 0, breaks_the_skew_policy(name), "{name}: {}", run.skew_violations);
-        let skip = ["cluster.version.to=\"1.16.0\""];
-        let refused =
-            try_load("book-ch18", &skip, Some(name)).expect_err("the upgrade skips a minor version").to_string();
-        assert!(refused.contains("does not allow kube-apiserver to skip a minor version"), "{name}: {refused}");
-        assert!(refused.contains("strategy.hops") && refused.contains("except kOps"), "{name}: {refused}");
-    }
-}
-
-#[test]
-fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
-    // Test only strategies that need a target version. The others upgrade nothing, or only what a user's script says.
-    let needs_target_version = |strategy: &&&StrategyEntry| strategy.target == TargetVersionUse::Needed;
-    for name in CATALOG.iter().filter(needs_target_version).map(|strategy| strategy.entry.name) {
-        for nodes in ["walk", "jump"] {
-            let nodes = format!("strategy.hop_nodes=\"{nodes}\"");
-            let run =
-                finished(&load_with_strategy("hops", name, &[&nodes, "app.web.traffic.new.rps=1"]), 1, true).outcome;
-            assert_eq!(
-                run.skew_violations > 0,
-                breaks_the_skew_policy(name),
-                "{name}, {nodes}: {}",
-                run.skew_violations
-            );
-            assert_eq!(run.upgrade.result, UpgradeResult::Completed, "{name}, {nodes}: {:?}", run.upgrade.blocker);
-        }
-    }
-}
-
-#[test]
 fn listed_intermediate_versions_must_include_every_minor_version() {
     let load =
         |hops: &str| try_load("hops", &[&format!("strategy.hops={hops}")], None).map_err(|refused| refused.to_string());
@@ -261,5 +228,43 @@ fn restarted_tool_finishes_removing_a_node_that_has_left_etcd() {
         let outcome = finished(&load_with_strategy("kcp-surge", "eks-managed", &[&crash]), 1, true).outcome;
         assert_eq!(outcome.never_struck, [""; 0]);
         assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{:?}", outcome.upgrade.blocker);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn strategies_keep_the_skew_policy_and_reject_skipping_a_minor_version() {
+        for name in strategy_names() {
+            let run = finished(&load_with_strategy("book-ch18", name, &[]), 1, true).outcome;
+            assert_eq!(run.skew_violations > 0, breaks_the_skew_policy(name), "{name}: {}", run.skew_violations);
+            let skip = ["cluster.version.to=\"1.16.0\""];
+            let refused =
+                try_load("book-ch18", &skip, Some(name)).expect_err("the upgrade skips a minor version").to_string();
+            assert!(refused.contains("does not allow kube-apiserver to skip a minor version"), "{name}: {refused}");
+            assert!(refused.contains("strategy.hops") && refused.contains("except kOps"), "{name}: {refused}");
+        }
+    }
+
+    #[test]
+    fn strategies_upgrade_three_minor_versions_within_the_skew_policy() {
+        // Test only strategies that need a target version. The others upgrade nothing, or only what a user's script
+        // says.
+        let needs_target_version = |strategy: &&&StrategyEntry| strategy.target == TargetVersionUse::Needed;
+        for name in CATALOG.iter().filter(needs_target_version).map(|strategy| strategy.entry.name) {
+            for nodes in ["walk", "jump"] {
+                let nodes = format!("strategy.hop_nodes=\"{nodes}\"");
+                let run = finished(&load_with_strategy("hops", name, &[&nodes, "app.web.traffic.new.rps=1"]), 1, true)
+                    .outcome;
+                assert_eq!(
+                    run.skew_violations > 0,
+                    breaks_the_skew_policy(name),
+                    "{name}, {nodes}: {}",
+                    run.skew_violations
+                );
+                assert_eq!(run.upgrade.result, UpgradeResult::Completed, "{name}, {nodes}: {:?}", run.upgrade.blocker);
+            }
+        }
     }
 }

@@ -38,19 +38,23 @@ fn idle_time_after_an_upgrade_adds_no_events() {
     assert!(month.sim_seconds - hour.sim_seconds == 719.0 * 3600.0);
 }
 
-/// Counts only the events of the workers' upgrade: those of the control plane do not grow with the node count.
-#[test]
-fn events_grow_linearly_with_nodes() {
-    let per_node = |nodes: u32| {
-        let size = [format!("node_pool.workers.count={nodes}"), format!("app.web.replicas={}", nodes * 4)];
-        let events = |upgrade: &str| {
-            let outcome = run(&load("perf/linear", &[&size[0], &size[1], upgrade]), 1);
-            assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
-            outcome.events
+mod slow {
+    use super::*;
+
+    /// Counts only the events of the workers' upgrade: those of the control plane do not grow with the node count.
+    #[test]
+    fn events_grow_linearly_with_nodes() {
+        let per_node = |nodes: u32| {
+            let size = [format!("node_pool.workers.count={nodes}"), format!("app.web.replicas={}", nodes * 4)];
+            let events = |upgrade: &str| {
+                let outcome = run(&load("perf/linear", &[&size[0], &size[1], upgrade]), 1);
+                assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
+                outcome.events
+            };
+            let workers = events("node_pool.workers.upgrade=true") - events("node_pool.workers.upgrade=false");
+            workers as f64 / f64::from(nodes)
         };
-        let workers = events("node_pool.workers.upgrade=true") - events("node_pool.workers.upgrade=false");
-        workers as f64 / f64::from(nodes)
-    };
-    let (few, many) = (per_node(50), per_node(500));
-    assert!((many / few - 1.0).abs() < 0.03, "{few} events per node with 50 nodes, {many} with 500");
+        let (few, many) = (per_node(50), per_node(500));
+        assert!((many / few - 1.0).abs() < 0.03, "{few} events per node with 50 nodes, {many} with 500");
+    }
 }

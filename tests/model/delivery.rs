@@ -333,23 +333,27 @@ fn canary_rollout_completes_during_a_node_upgrade() {
     assert!(time_of_stage(&finished, RolloutStage::Completed).is_some(), "{:?}", rollout_stages(&finished));
 }
 
-#[test]
-fn aggregated_and_per_request_traffic_models_agree_on_server_errors() {
-    let of = |mode: &str| {
-        let text =
-            scenario::resolved(&rollout_scenario(&rollout_toml_table("flagger", ""), HALF_OF_REQUESTS_FAIL_TOML))
-                .to_owned();
-        let scenario = parse("mode", &text, &[&format!("app.web.traffic.users.mode=\"{mode}\"")]);
-        let outcome = common::run(&scenario, 3);
-        (outcome.requests.lost as f64, outcome.requests.expected_lost)
-    };
-    let (interval_mode, per_request_mode) = (of("interval"), of("per-request"));
-    // Arrivals are random in per-request mode, so its expected loss may differ by 3% from that of interval mode.
-    assert!(
-        (interval_mode.1 - per_request_mode.1).abs() < 0.03 * interval_mode.1,
-        "{interval_mode:?} {per_request_mode:?}"
-    );
-    for (lost, expected) in [interval_mode, per_request_mode] {
-        assert!((lost - expected).abs() < 5.0 * expected.sqrt(), "{lost} of {expected}");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn aggregated_and_per_request_traffic_models_agree_on_server_errors() {
+        let of = |mode: &str| {
+            let text =
+                scenario::resolved(&rollout_scenario(&rollout_toml_table("flagger", ""), HALF_OF_REQUESTS_FAIL_TOML))
+                    .to_owned();
+            let scenario = parse("mode", &text, &[&format!("app.web.traffic.users.mode=\"{mode}\"")]);
+            let outcome = common::run(&scenario, 3);
+            (outcome.requests.lost as f64, outcome.requests.expected_lost)
+        };
+        let (interval_mode, per_request_mode) = (of("interval"), of("per-request"));
+        // Arrivals are random in per-request mode, so its expected loss may differ by 3% from that of interval mode.
+        assert!(
+            (interval_mode.1 - per_request_mode.1).abs() < 0.03 * interval_mode.1,
+            "{interval_mode:?} {per_request_mode:?}"
+        );
+        for (lost, expected) in [interval_mode, per_request_mode] {
+            assert!((lost - expected).abs() < 5.0 * expected.sqrt(), "{lost} of {expected}");
+        }
     }
 }

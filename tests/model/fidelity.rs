@@ -95,34 +95,6 @@ fn bundled_measurements_parse_and_cover_every_experiment() {
     assert!(find("rollout").is_some() && find("rolout").is_none());
 }
 
-// `.ci/soak fidelity` repeats the comparison with the default of 1,000 seeds.
-#[test]
-fn every_experiment_keeps_its_number_of_metrics_that_fit() {
-    /// With 100 seeds, sampling noise alone makes one metric of `rollout` too wide.
-    const SEEDS: u64 = 300;
-    const VERDICTS: [MetricVerdict; 3] = [MetricVerdict::Fits, MetricVerdict::Fitted, MetricVerdict::NotJudged];
-    // The metrics that fit, that calibrated a parameter, and that were measured only on an overloaded host.
-    let pinned = [
-        ("etcdkill", [20, 4, 0]),
-        ("leasekill", [2, 0, 0]),
-        ("masters", [72, 4, 26]),
-        ("nodekill", [42, 0, 0]),
-        ("rollout", [158, 64, 21]),
-        ("drainone", [84, 6, 0]),
-        ("coredns", [14, 0, 0]),
-        ("upgradeworkers", [74, 6, 0]),
-        ("etcdset", [10, 0, 0]),
-    ];
-    let all = read_measurements(&bundled().map(|(name, _)| name).collect::<Vec<_>>());
-    let report = compare_with_measurements(all, SEEDS, 0);
-    let counts = report.families.iter().map(|family| {
-        let metrics = || family.settings.iter().flat_map(|setting| &setting.rows);
-        (family.name, VERDICTS.map(|verdict| metrics().filter(|row| row.verdict == verdict).count()))
-    });
-    assert_eq!(counts.collect::<Vec<_>>(), pinned, "{:?}", report.first);
-    assert!(report.fits, "{:?}", report.first);
-}
-
 #[test]
 fn values_calibrated_on_1_36_do_not_apply_to_older_versions() {
     let unready = |version: &str| {
@@ -149,37 +121,6 @@ fn simulation_fits_measured_failover_times_but_not_those_times_tripled() {
     let late = compare_with_measurements(late, SEEDS_PER_CONFIGURATION, 2);
     assert!(!late.fits);
     assert!(late.first.is_some_and(|first| first.starts_with("leasekill: \"fail-over\"")));
-}
-
-#[test]
-fn measurements_with_tripled_times_fail_the_fidelity_check_in_every_experiment() {
-    for (name, _) in bundled() {
-        let mut late = read_measurements(&[name]);
-        for line in &mut late {
-            line.result.iter_mut().for_each(|(key, value)| triple_measured_durations(value, key));
-        }
-        let is_rejected = |seeds| {
-            let report = compare_with_measurements(late.clone(), seeds, 0);
-            !report.fits && all_metrics(&report).any(|row| row.verdict == MetricVerdict::Off)
-        };
-        // An experiment with few measurements may need more seeds to reach a significant p-value.
-        assert!(is_rejected(SEEDS_PER_CONFIGURATION) || is_rejected(scaled(200, 600)), "{name}");
-    }
-}
-
-#[test]
-fn swapped_loss_causes_are_rejected_by_the_affected_metrics() {
-    let honest = compare_with_measurements(read_measurements(&["drainone.jsonl"]), 200, 0);
-    let mut wrong = read_measurements(&["drainone.jsonl"]);
-    wrong.iter_mut().for_each(|line| swap_measured_request_outcomes(line, "refused", "timeout"));
-    let wrong = compare_with_measurements(wrong, 200, 0);
-    for name in ["refused", "black hole"] {
-        let (before, after) = (min_p_value(&honest, name), min_p_value(&wrong, name));
-        assert!(before > 1e-4 && after < 1e-6, "{name}: {before} before, {after} after");
-    }
-    let mut wrong = read_measurements(&["rollout.jsonl"]);
-    wrong.iter_mut().for_each(|line| swap_measured_request_outcomes(line, "refused", "reset"));
-    assert!(!compare_with_measurements(wrong, 200, 0).fits);
 }
 
 /// `count` synthetic metrics, each with three measurements from a uniform distribution that is 10 s wide. The simulated
@@ -261,18 +202,6 @@ fn metrics_measured_on_a_busy_host_or_used_for_calibration_are_shown_but_not_com
     assert!(judged.coverage.is_empty());
 }
 
-#[test]
-fn threads_and_the_order_of_experiments_change_nothing() {
-    let all = || read_measurements(&["rollout.jsonl", "leasekill.jsonl"]);
-    let mut turned = all();
-    turned.reverse();
-    turned.sort_by_key(|line| line.experiment != "rollout");
-    let one = compare_with_measurements(all(), 20, 1);
-    assert_eq!(one, compare_with_measurements(all(), 20, 3));
-    let names = |found: &FidelityReport| found.families.iter().map(|family| family.name).collect::<Vec<_>>();
-    assert_eq!(names(&one), names(&compare_with_measurements(turned, 20, 2)));
-}
-
 fn simulated_medians<const N: usize>(experiment: &str, params: &str, metric_names: [&str; N]) -> [f64; N] {
     let result = r#"{"load": {"counts": {"ok": 1, "refused": 0, "reset": 0, "timeout": 0}, "sent": 1},
         "members": {"m1": {"longest_ok_gap": [1.0, 0.0], "failed": 1, "failed_sent": [0.0, 1.0], "fail_after": 7}}}"#;
@@ -340,17 +269,6 @@ fn graceful_exit_resets_fewer_requests_but_refuses_as_many() {
     let graceful = simulated_medians("rollout", &rollout_params(0, false, "graceful"), names);
     assert!(abrupt[1] >= 1.5 * graceful[1] && abrupt[1] >= 2.0, "{abrupt:?} against {graceful:?}");
     assert!((graceful[0] / abrupt[0] - 1.0).abs() < 0.35, "{abrupt:?} against {graceful:?}");
-}
-
-// On a real cluster, etcd writes paused for 1.05 to 1.59 s after SIGKILL of the leader, and 0.04 to 0.07 s after
-// SIGTERM. `model/probes.rs` tests the effect of pre-vote.
-#[test]
-fn etcd_leader_outage_after_sigterm_is_a_twentieth_of_that_after_sigkill() {
-    let names = ["longest gap", "puts failed"];
-    let kill = simulated_medians("etcdkill", r#"{"sig": "kill"}"#, names);
-    let term = simulated_medians("etcdkill", r#"{"sig": "term"}"#, names);
-    assert!((1.0..1.6).contains(&kill[0]) && (40.0..80.0).contains(&kill[1]), "{kill:?}");
-    assert!((0.02..0.08).contains(&term[0]) && term[1] <= 1.0, "{term:?}");
 }
 
 #[test]
@@ -494,5 +412,91 @@ mod page {
         assert_contains(&svg, "fail-over");
         assert_eq!(svg, fidelity_plot::svg(&found.families[0]).expect("the chart renders"));
         assert!(fidelity_plot::png(&found.families[0]).expect("the chart renders").starts_with(b"\x89PNG"));
+    }
+}
+
+mod slow {
+    use super::*;
+
+    // `.ci/soak fidelity` repeats the comparison with the default of 1,000 seeds.
+    #[test]
+    fn every_experiment_keeps_its_number_of_metrics_that_fit() {
+        /// With 100 seeds, sampling noise alone makes one metric of `rollout` too wide.
+        const SEEDS: u64 = 300;
+        const VERDICTS: [MetricVerdict; 3] = [MetricVerdict::Fits, MetricVerdict::Fitted, MetricVerdict::NotJudged];
+        // The metrics that fit, that calibrated a parameter, and that were measured only on an overloaded host.
+        let pinned = [
+            ("etcdkill", [20, 4, 0]),
+            ("leasekill", [2, 0, 0]),
+            ("masters", [72, 4, 26]),
+            ("nodekill", [42, 0, 0]),
+            ("rollout", [158, 64, 21]),
+            ("drainone", [84, 6, 0]),
+            ("coredns", [14, 0, 0]),
+            ("upgradeworkers", [74, 6, 0]),
+            ("etcdset", [10, 0, 0]),
+        ];
+        let all = read_measurements(&bundled().map(|(name, _)| name).collect::<Vec<_>>());
+        let report = compare_with_measurements(all, SEEDS, 0);
+        let counts = report.families.iter().map(|family| {
+            let metrics = || family.settings.iter().flat_map(|setting| &setting.rows);
+            (family.name, VERDICTS.map(|verdict| metrics().filter(|row| row.verdict == verdict).count()))
+        });
+        assert_eq!(counts.collect::<Vec<_>>(), pinned, "{:?}", report.first);
+        assert!(report.fits, "{:?}", report.first);
+    }
+
+    #[test]
+    fn measurements_with_tripled_times_fail_the_fidelity_check_in_every_experiment() {
+        for (name, _) in bundled() {
+            let mut late = read_measurements(&[name]);
+            for line in &mut late {
+                line.result.iter_mut().for_each(|(key, value)| triple_measured_durations(value, key));
+            }
+            let is_rejected = |seeds| {
+                let report = compare_with_measurements(late.clone(), seeds, 0);
+                !report.fits && all_metrics(&report).any(|row| row.verdict == MetricVerdict::Off)
+            };
+            // An experiment with few measurements may need more seeds to reach a significant p-value.
+            assert!(is_rejected(SEEDS_PER_CONFIGURATION) || is_rejected(scaled(200, 600)), "{name}");
+        }
+    }
+
+    #[test]
+    fn swapped_loss_causes_are_rejected_by_the_affected_metrics() {
+        let honest = compare_with_measurements(read_measurements(&["drainone.jsonl"]), 200, 0);
+        let mut wrong = read_measurements(&["drainone.jsonl"]);
+        wrong.iter_mut().for_each(|line| swap_measured_request_outcomes(line, "refused", "timeout"));
+        let wrong = compare_with_measurements(wrong, 200, 0);
+        for name in ["refused", "black hole"] {
+            let (before, after) = (min_p_value(&honest, name), min_p_value(&wrong, name));
+            assert!(before > 1e-4 && after < 1e-6, "{name}: {before} before, {after} after");
+        }
+        let mut wrong = read_measurements(&["rollout.jsonl"]);
+        wrong.iter_mut().for_each(|line| swap_measured_request_outcomes(line, "refused", "reset"));
+        assert!(!compare_with_measurements(wrong, 200, 0).fits);
+    }
+
+    #[test]
+    fn threads_and_the_order_of_experiments_change_nothing() {
+        let all = || read_measurements(&["rollout.jsonl", "leasekill.jsonl"]);
+        let mut turned = all();
+        turned.reverse();
+        turned.sort_by_key(|line| line.experiment != "rollout");
+        let one = compare_with_measurements(all(), 20, 1);
+        assert_eq!(one, compare_with_measurements(all(), 20, 3));
+        let names = |found: &FidelityReport| found.families.iter().map(|family| family.name).collect::<Vec<_>>();
+        assert_eq!(names(&one), names(&compare_with_measurements(turned, 20, 2)));
+    }
+
+    // On a real cluster, etcd writes paused for 1.05 to 1.59 s after SIGKILL of the leader, and 0.04 to 0.07 s after
+    // SIGTERM. `model/probes.rs` tests the effect of pre-vote.
+    #[test]
+    fn etcd_leader_outage_after_sigterm_is_a_twentieth_of_that_after_sigkill() {
+        let names = ["longest gap", "puts failed"];
+        let kill = simulated_medians("etcdkill", r#"{"sig": "kill"}"#, names);
+        let term = simulated_medians("etcdkill", r#"{"sig": "term"}"#, names);
+        assert!((1.0..1.6).contains(&kill[0]) && (40.0..80.0).contains(&kill[1]), "{kill:?}");
+        assert!((0.02..0.08).contains(&term[0]) && term[1] <= 1.0, "{term:?}");
     }
 }

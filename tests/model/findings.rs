@@ -153,145 +153,9 @@ fn accepting_the_finding_of_an_unknown_workload_is_an_error() {
 }
 
 #[test]
-fn single_replica_workload_is_advised_a_second_replica_not_a_long_prestop_sleep() {
-    let advice = run_advise(&shop_scenario(
-        "eks-managed",
-        &(workload_with_clients("web", "readiness = {}\ngrace = \"3s\"")
-            + &workload_with_clients("api", SAFE_WORKLOAD_KEYS)),
-    ));
-    let expected = [
-        "app.web.replicas=2",
-        "app.web.pdb={ max_unavailable = 1 }",
-        "app.web.pre_stop=\"10s\"",
-        "app.web.grace=\"20s\"",
-    ];
-    assert_eq!(advised_settings(&advice), expected);
-    assert!(advice.holds() && advice.slow_start.seeds > 0 && advice.slow_start.failing == 0, "{advice:#?}");
-}
-
-#[test]
-fn advice_adds_no_replica_to_a_singleton_workload_and_says_why() {
-    for (keys, obstacle) in [
-        ("role = \"data-store\"", "a separate data store"),
-        ("role = \"quorum-member\"", "three configured members"),
-        ("rollout.type = \"Recreate\"", "must not run twice"),
-        ("kind = \"Pod\"", "run the pod in a Deployment"),
-        ("role = \"data-store\"\npdb = { min_available = 1 }", "relax the PodDisruptionBudget for a planned outage"),
-    ] {
-        let advice = run_advise(&shop_scenario(
-            "eks-managed",
-            &(workload_with_clients("db", keys)
-                + &workload_with_clients("web", &SAFE_WORKLOAD_KEYS.replace("10s", "0s"))),
-        ));
-        assert_eq!(advised_settings(&advice), ["app.web.pre_stop=\"10s\""], "{keys}");
-        assert_eq!((advice.verdict, advice.findings.len()), (Verdict::Refuted, 1), "{keys}");
-        assert!(advice.findings[0].fix.contains(obstacle), "{}", advice.findings[0].fix);
-    }
-}
-
-#[test]
-fn advice_covers_autoscalers_load_balancers_and_the_strategy() {
-    let scaled = run_advise(&shop_scenario(
-        "kubeadm",
-        &workload_with_clients("web", "readiness = {}\nhpa = { min = 1, max = 5, target = 1000 }"),
-    ));
-    assert!(scaled.holds() && advised_settings(&scaled).contains(&"app.web.hpa.min=2".to_owned()), "{scaled:#?}");
-    let scratch = run_advise(&shop_scenario(
-        "kubeadm",
-        &workload_with_clients("web", &format!("{SAFE_WORKLOAD_KEYS}\nlocal_data = true")),
-    ));
-    assert_eq!(
-        (advised_settings(&scratch), scratch.verdict),
-        (vec!["strategy.delete_emptydir_data=true".to_owned()], Verdict::Holds)
-    );
-    let nlb = format!(
-        "[app.web]\n{SAFE_WORKLOAD_KEYS}\nservice = \"LoadBalancer\"\nload_balancer = \"nlb-ip\"\n\
-         traffic.users.from = \"outside\""
-    );
-    let nlb = run_advise(&shop_scenario("eks-managed", &nlb));
-    assert!(nlb.holds() && advised_settings(&nlb).contains(&"app.web.pre_stop=\"150s\"".to_owned()), "{nlb:#?}");
-}
-
-#[test]
-fn a_fix_that_would_block_the_drain_is_withdrawn() {
-    let quota = "[[resource_quota]]\nname = \"small\"\nhard = 1\nper_pod = { web = 1 }\n";
-    let advice = run_advise(&shop_scenario(
-        "kubeadm",
-        &format!("cluster.allow_pending_pods = true\n{}{quota}", workload_with_clients("web", "readiness = {}")),
-    ));
-    assert_eq!(
-        (advised_settings(&advice), finding_ids(&advice.findings)),
-        (vec![], vec![("outage:web", "single-replica")])
-    );
-    assert!(advice.findings[0].fix.contains("ResourceQuota small"), "{}", advice.findings[0].fix);
-}
-
-#[test]
 fn advice_that_runs_out_of_time_reports_the_unchanged_scenario() {
     let advice = run_advise_until(&shop_scenario("kubeadm", &workload_with_clients("web", "readiness = {}")), &|| true);
     assert!(advice.out_of_time && advice.changes.is_empty() && advice.verdict == Verdict::Refuted, "{advice:#?}");
-}
-
-#[test]
-fn advice_for_a_large_cluster_also_fixes_at_risk_workloads_that_no_seed_harmed() {
-    let exposed = "replicas = 2\ncpu = 10\nmemory = 10\nreadiness = {}\npre_stop = \"10s\"";
-    let mut apps: String = (0..130).map(|index| workload_with_clients(&format!("a{index}"), exposed)).collect();
-    apps += &workload_with_clients("sound", SAFE_WORKLOAD_KEYS);
-    let plan = scenario::document(&shop_scenario("kubeadm", &apps)).replace("count = 3", "count = 6");
-    // A packed run would harm every workload.
-    let plan = scenario::parse("shop", &plan, &["cluster.placement=scheduler".to_owned()], None).unwrap();
-    let mut question = AdviseOptions::default();
-    question.events = Some(1);
-    let advice = advise(&plan, &question, &mut exec_options(2)).unwrap();
-    assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 8), "{:#?}", advice.findings);
-    assert_eq!(advice.changes.iter().filter(|change| change.path.ends_with(".pdb")).count(), 130);
-    assert!(advice.changes.iter().all(|change| change.of != "sound"));
-    let presumed =
-        advice.fixes.iter().find(|fix| fix.observed_in.is_some()).expect("some workloads fail only on other seeds");
-    assert!(presumed.finding.problem.starts_with("same risk as a") && presumed.finding.lost == 0, "{presumed:#?}");
-}
-
-fn any_workload() -> impl Strategy<Value = String> {
-    let pdb = prop::sample::select(vec!["\"none\"", "{ max_unavailable = 1 }", "{ min_available = \"100%\" }"]);
-    let role = prop::sample::select(vec!["stateless", "data-store", "singleton"]);
-    (1..4_u32, 0..3_u32, pdb, role, any::<bool>()).prop_map(|(replicas, sleep, pdb, role, is_probed)| {
-        let readiness = if is_probed { "{}" } else { "\"none\"" };
-        let sleep = sleep * 15;
-        format!(
-            "replicas = {replicas}\npre_stop = \"{sleep}s\"\npdb = {pdb}\nrole = \"{role}\"\nreadiness = {readiness}"
-        )
-    })
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(scaled(3, 12)))]
-
-    #[test]
-    fn findings_match_the_verdict_and_advice_does_no_harm(
-        workloads in prop::collection::vec(any_workload(), 1..4),
-        strategy in prop::sample::select(vec!["kubeadm", "eks-managed", "gke-surge"]),
-    ) {
-        let apps = workloads.iter().enumerate().map(
-            |(index, keys)| workload_with_clients(&format!("app{index}"), keys)
-        );
-        let scenario = shop_scenario(strategy, &apps.collect::<String>());
-        let before = run_first_seed(&scenario);
-        prop_assert_eq!(before.findings.is_empty(), before.verdict != Verdict::Refuted);
-
-        let advice = run_advise(&scenario);
-        let changed = parse("changed.toml", &advice.document, &[]);
-        let after = run_first_seed(&changed);
-        prop_assert!(!advice.holds() || after.verdict == Verdict::Holds);
-        for ((old, new), keys) in scenario.spec.apps.iter().zip(changed.spec.apps.iter()).zip(&workloads) {
-            prop_assert!(new.replicas == old.replicas || keys.contains("stateless"));
-            prop_assert!(new.pre_stop == old.pre_stop || new.pre_stop < new.grace);
-        }
-        for finding in &after.findings {
-            let keys = &workloads[finding.object.name["app".len()..].parse::<usize>().unwrap()];
-            prop_assert!(!keys.contains("stateless"), "{finding:#?}");
-            prop_assert!(before.findings.iter().any(|old| old.id == finding.id), "{finding:#?}");
-        }
-    }
 }
 
 #[test]
@@ -312,4 +176,148 @@ fn a_workloads_outage_limit_accepts_its_outage_only_up_to_that_duration() {
 
     let overruled = try_shop_scenario("kubeadm", &(cache("max_exposed = \"5s\"") + "[objective]\nmax_lost = 10"));
     assert!(overruled.unwrap_err().to_string().contains("`app.cache.max_exposed` has no effect"));
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn single_replica_workload_is_advised_a_second_replica_not_a_long_prestop_sleep() {
+        let advice = run_advise(&shop_scenario(
+            "eks-managed",
+            &(workload_with_clients("web", "readiness = {}\ngrace = \"3s\"")
+                + &workload_with_clients("api", SAFE_WORKLOAD_KEYS)),
+        ));
+        let expected = [
+            "app.web.replicas=2",
+            "app.web.pdb={ max_unavailable = 1 }",
+            "app.web.pre_stop=\"10s\"",
+            "app.web.grace=\"20s\"",
+        ];
+        assert_eq!(advised_settings(&advice), expected);
+        assert!(advice.holds() && advice.slow_start.seeds > 0 && advice.slow_start.failing == 0, "{advice:#?}");
+    }
+
+    #[test]
+    fn advice_adds_no_replica_to_a_singleton_workload_and_says_why() {
+        for (keys, obstacle) in [
+            ("role = \"data-store\"", "a separate data store"),
+            ("role = \"quorum-member\"", "three configured members"),
+            ("rollout.type = \"Recreate\"", "must not run twice"),
+            ("kind = \"Pod\"", "run the pod in a Deployment"),
+            (
+                "role = \"data-store\"\npdb = { min_available = 1 }",
+                "relax the PodDisruptionBudget for a planned outage",
+            ),
+        ] {
+            let advice = run_advise(&shop_scenario(
+                "eks-managed",
+                &(workload_with_clients("db", keys)
+                    + &workload_with_clients("web", &SAFE_WORKLOAD_KEYS.replace("10s", "0s"))),
+            ));
+            assert_eq!(advised_settings(&advice), ["app.web.pre_stop=\"10s\""], "{keys}");
+            assert_eq!((advice.verdict, advice.findings.len()), (Verdict::Refuted, 1), "{keys}");
+            assert!(advice.findings[0].fix.contains(obstacle), "{}", advice.findings[0].fix);
+        }
+    }
+
+    #[test]
+    fn advice_covers_autoscalers_load_balancers_and_the_strategy() {
+        let scaled = run_advise(&shop_scenario(
+            "kubeadm",
+            &workload_with_clients("web", "readiness = {}\nhpa = { min = 1, max = 5, target = 1000 }"),
+        ));
+        assert!(scaled.holds() && advised_settings(&scaled).contains(&"app.web.hpa.min=2".to_owned()), "{scaled:#?}");
+        let scratch = run_advise(&shop_scenario(
+            "kubeadm",
+            &workload_with_clients("web", &format!("{SAFE_WORKLOAD_KEYS}\nlocal_data = true")),
+        ));
+        assert_eq!(
+            (advised_settings(&scratch), scratch.verdict),
+            (vec!["strategy.delete_emptydir_data=true".to_owned()], Verdict::Holds)
+        );
+        let nlb = format!(
+            "[app.web]\n{SAFE_WORKLOAD_KEYS}\nservice = \"LoadBalancer\"\nload_balancer = \"nlb-ip\"\n\
+             traffic.users.from = \"outside\""
+        );
+        let nlb = run_advise(&shop_scenario("eks-managed", &nlb));
+        assert!(nlb.holds() && advised_settings(&nlb).contains(&"app.web.pre_stop=\"150s\"".to_owned()), "{nlb:#?}");
+    }
+
+    #[test]
+    fn a_fix_that_would_block_the_drain_is_withdrawn() {
+        let quota = "[[resource_quota]]\nname = \"small\"\nhard = 1\nper_pod = { web = 1 }\n";
+        let advice = run_advise(&shop_scenario(
+            "kubeadm",
+            &format!("cluster.allow_pending_pods = true\n{}{quota}", workload_with_clients("web", "readiness = {}")),
+        ));
+        assert_eq!(
+            (advised_settings(&advice), finding_ids(&advice.findings)),
+            (vec![], vec![("outage:web", "single-replica")])
+        );
+        assert!(advice.findings[0].fix.contains("ResourceQuota small"), "{}", advice.findings[0].fix);
+    }
+
+    #[test]
+    fn advice_for_a_large_cluster_also_fixes_at_risk_workloads_that_no_seed_harmed() {
+        let exposed = "replicas = 2\ncpu = 10\nmemory = 10\nreadiness = {}\npre_stop = \"10s\"";
+        let mut apps: String = (0..130).map(|index| workload_with_clients(&format!("a{index}"), exposed)).collect();
+        apps += &workload_with_clients("sound", SAFE_WORKLOAD_KEYS);
+        let plan = scenario::document(&shop_scenario("kubeadm", &apps)).replace("count = 3", "count = 6");
+        // A packed run would harm every workload.
+        let plan = scenario::parse("shop", &plan, &["cluster.placement=scheduler".to_owned()], None).unwrap();
+        let mut question = AdviseOptions::default();
+        question.events = Some(1);
+        let advice = advise(&plan, &question, &mut exec_options(2)).unwrap();
+        assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 8), "{:#?}", advice.findings);
+        assert_eq!(advice.changes.iter().filter(|change| change.path.ends_with(".pdb")).count(), 130);
+        assert!(advice.changes.iter().all(|change| change.of != "sound"));
+        let presumed =
+            advice.fixes.iter().find(|fix| fix.observed_in.is_some()).expect("some workloads fail only on other seeds");
+        assert!(presumed.finding.problem.starts_with("same risk as a") && presumed.finding.lost == 0, "{presumed:#?}");
+    }
+
+    fn any_workload() -> impl Strategy<Value = String> {
+        let pdb = prop::sample::select(vec!["\"none\"", "{ max_unavailable = 1 }", "{ min_available = \"100%\" }"]);
+        let role = prop::sample::select(vec!["stateless", "data-store", "singleton"]);
+        (1..4_u32, 0..3_u32, pdb, role, any::<bool>()).prop_map(|(replicas, sleep, pdb, role, is_probed)| {
+            let readiness = if is_probed { "{}" } else { "\"none\"" };
+            let sleep = sleep * 15;
+            format!(
+                "replicas = {replicas}\npre_stop = \"{sleep}s\"\npdb = {pdb}\nrole = \"{role}\"\n\
+                 readiness = {readiness}"
+            )
+        })
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(scaled(3, 12)))]
+
+        #[test]
+        fn findings_match_the_verdict_and_advice_does_no_harm(
+            workloads in prop::collection::vec(any_workload(), 1..4),
+            strategy in prop::sample::select(vec!["kubeadm", "eks-managed", "gke-surge"]),
+        ) {
+            let apps = workloads.iter().enumerate().map(
+                |(index, keys)| workload_with_clients(&format!("app{index}"), keys)
+            );
+            let scenario = shop_scenario(strategy, &apps.collect::<String>());
+            let before = run_first_seed(&scenario);
+            prop_assert_eq!(before.findings.is_empty(), before.verdict != Verdict::Refuted);
+
+            let advice = run_advise(&scenario);
+            let changed = parse("changed.toml", &advice.document, &[]);
+            let after = run_first_seed(&changed);
+            prop_assert!(!advice.holds() || after.verdict == Verdict::Holds);
+            for ((old, new), keys) in scenario.spec.apps.iter().zip(changed.spec.apps.iter()).zip(&workloads) {
+                prop_assert!(new.replicas == old.replicas || keys.contains("stateless"));
+                prop_assert!(new.pre_stop == old.pre_stop || new.pre_stop < new.grace);
+            }
+            for finding in &after.findings {
+                let keys = &workloads[finding.object.name["app".len()..].parse::<usize>().unwrap()];
+                prop_assert!(!keys.contains("stateless"), "{finding:#?}");
+                prop_assert!(before.findings.iter().any(|old| old.id == finding.id), "{finding:#?}");
+            }
+        }
+    }
 }

@@ -123,27 +123,6 @@ fn ingress_retries_hide_refused_and_reset_connections() {
     }
 }
 
-/// Compares the mean loss over many seeds in interval mode and per-request mode with a z-test.
-#[test]
-fn aggregated_and_per_request_traffic_models_agree_behind_an_ingress() {
-    let group = "idempotent = false\nsteps = [{ at = \"4m\", rps = 0 }]";
-    for (connections, seeds) in [("new", scaled(4, 12)), ("kept-alive", scaled(8, 24))] {
-        for rolled in ["web", "front"] {
-            let moments = |mode: &str, first: u64| {
-                let group = format!("{group}\nconnections = \"{connections}\"\nmode = \"{mode}\"");
-                let scenario = ingress_scenario("envoy", rolled, ABRUPT_EXIT_TOML, ABRUPT_EXIT_TOML, &group);
-                let lost: Vec<f64> = (first..first + seeds).map(|seed| lost_requests(&scenario, seed) as f64).collect();
-                let mean = lost.iter().sum::<f64>() / seeds as f64;
-                let spread = lost.iter().map(|lost| (lost - mean) * (lost - mean)).sum::<f64>() / (seeds - 1) as f64;
-                (mean, spread / seeds as f64)
-            };
-            let (counts, calls) = (moments("interval", 1), moments("per-request", 101));
-            let z = (counts.0 - calls.0) / (counts.1 + calls.1).sqrt().max(1e-9);
-            assert!(z.abs() < 4.0, "{connections} {rolled}: {counts:?} {calls:?}, z = {z}");
-        }
-    }
-}
-
 #[test]
 fn frontend_calling_the_service_uses_its_nodes_kube_proxy_rules() {
     let careful = lost_requests(&ingress_scenario("none", "web", GRACEFUL_SHUTDOWN, GRACEFUL_SHUTDOWN, ""), 2);
@@ -188,5 +167,32 @@ fn a_new_ingress_pod_is_ready_only_after_its_first_sync() {
         assert_eq!(lost(preset, "app.front.router.ready_early=false"), 0, "{preset}");
         assert!(lost(preset, "app.front.router.ready_early=true") > 0, "{preset}");
         assert!(lost(preset, "app.front.readiness='none'") > 0, "{preset}");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    /// Compares the mean loss over many seeds in interval mode and per-request mode with a z-test.
+    #[test]
+    fn aggregated_and_per_request_traffic_models_agree_behind_an_ingress() {
+        let group = "idempotent = false\nsteps = [{ at = \"4m\", rps = 0 }]";
+        for (connections, seeds) in [("new", scaled(4, 12)), ("kept-alive", scaled(8, 24))] {
+            for rolled in ["web", "front"] {
+                let moments = |mode: &str, first: u64| {
+                    let group = format!("{group}\nconnections = \"{connections}\"\nmode = \"{mode}\"");
+                    let scenario = ingress_scenario("envoy", rolled, ABRUPT_EXIT_TOML, ABRUPT_EXIT_TOML, &group);
+                    let lost: Vec<f64> =
+                        (first..first + seeds).map(|seed| lost_requests(&scenario, seed) as f64).collect();
+                    let mean = lost.iter().sum::<f64>() / seeds as f64;
+                    let spread =
+                        lost.iter().map(|lost| (lost - mean) * (lost - mean)).sum::<f64>() / (seeds - 1) as f64;
+                    (mean, spread / seeds as f64)
+                };
+                let (counts, calls) = (moments("interval", 1), moments("per-request", 101));
+                let z = (counts.0 - calls.0) / (counts.1 + calls.1).sqrt().max(1e-9);
+                assert!(z.abs() < 4.0, "{connections} {rolled}: {counts:?} {calls:?}, z = {z}");
+            }
+        }
     }
 }

@@ -107,23 +107,6 @@ fn a_replaced_static_pod_waits_for_the_kubelets_next_attempt() {
 }
 
 #[test]
-fn replacing_a_member_strands_kubelets_unless_the_load_balancer_closes_connections() {
-    let search = |balancer: &str| {
-        let overrides = [
-            "cluster.version={ from = '1.34.3', to = '1.35.1' }",
-            "node_pool=[{ name = 'workers', count = 2 }, \
-             { name = 'c', count = 1, upgrade = false, runs_apps = false }]",
-            "app.web={ replicas = 2, readiness = {}, pre_stop = '15s', pdb.max_unavailable = 1 }",
-            "app.web.traffic.users={ from = 'pool:c', rps = 10 }",
-            &format!("cluster.control_plane.load_balancer={balancer}"),
-        ];
-        cluster(&overrides).search_runs(200).unwrap()
-    };
-    assert!(search("elb-classic").findings.iter().any(|finding| finding.cause == "stranded-kubelets"));
-    assert_eq!(search("haproxy").verdict, Verdict::Holds);
-}
-
-#[test]
 fn kubeadm_goes_on_before_an_api_server_is_ready() {
     let trace = trace_of(&cluster(&["cluster.control_plane.api_server.ready=3m"]), 1);
     let stopped = event_times(&trace, |fact| matches!(fact, Fact::ServerStopped { .. }));
@@ -289,23 +272,6 @@ fn imported(yaml: &str, tool: &str) -> Scenario {
 }
 
 #[test]
-fn a_degraded_cluster_does_not_hold() {
-    for tool in ["kubeadm", "kured", "talos-os"] {
-        assert_eq!(verdict(&imported(&dump(["True"; 3]), tool)), Verdict::Holds, "{tool}");
-        for (status, problem) in [
-            (["Unknown", "True", "True"], "node cp3 (master-3) is unreachable"),
-            (["False", "True", "True"], "node cp3 (master-3) is not Ready"),
-            (["True", "False", "True"], "etcd is down on node cp3"),
-            (["True", "True", "Unknown"], "is unreachable"),
-        ] {
-            let outcome = imported(&dump(status), tool).search_runs(3).unwrap();
-            assert_ne!(outcome.verdict, Verdict::Holds, "{tool}: {problem}");
-            assert_contains(&outcome.existing_problems.join("\n"), problem);
-        }
-    }
-}
-
-#[test]
 fn kubespray_stops_at_a_member_that_is_down() {
     let outcome = run(&imported(&dump(["True", "False", "True"]), "kubespray"), 1);
     assert_contains(blocker(&outcome), "etcd member");
@@ -379,4 +345,42 @@ fn a_scale_up_during_the_control_plane_upgrade_is_tested_as_an_assumption() {
     };
     assert_eq!(flips("minSize: 3, maxSize: 9"), Some(true));
     assert_eq!(flips("minSize: 3, maxSize: 3"), None);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn replacing_a_member_strands_kubelets_unless_the_load_balancer_closes_connections() {
+        let search = |balancer: &str| {
+            let overrides = [
+                "cluster.version={ from = '1.34.3', to = '1.35.1' }",
+                "node_pool=[{ name = 'workers', count = 2 }, \
+                 { name = 'c', count = 1, upgrade = false, runs_apps = false }]",
+                "app.web={ replicas = 2, readiness = {}, pre_stop = '15s', pdb.max_unavailable = 1 }",
+                "app.web.traffic.users={ from = 'pool:c', rps = 10 }",
+                &format!("cluster.control_plane.load_balancer={balancer}"),
+            ];
+            cluster(&overrides).search_runs(200).unwrap()
+        };
+        assert!(search("elb-classic").findings.iter().any(|finding| finding.cause == "stranded-kubelets"));
+        assert_eq!(search("haproxy").verdict, Verdict::Holds);
+    }
+
+    #[test]
+    fn a_degraded_cluster_does_not_hold() {
+        for tool in ["kubeadm", "kured", "talos-os"] {
+            assert_eq!(verdict(&imported(&dump(["True"; 3]), tool)), Verdict::Holds, "{tool}");
+            for (status, problem) in [
+                (["Unknown", "True", "True"], "node cp3 (master-3) is unreachable"),
+                (["False", "True", "True"], "node cp3 (master-3) is not Ready"),
+                (["True", "False", "True"], "etcd is down on node cp3"),
+                (["True", "True", "Unknown"], "is unreachable"),
+            ] {
+                let outcome = imported(&dump(status), tool).search_runs(3).unwrap();
+                assert_ne!(outcome.verdict, Verdict::Holds, "{tool}: {problem}");
+                assert_contains(&outcome.existing_problems.join("\n"), problem);
+            }
+        }
+    }
 }

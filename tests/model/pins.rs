@@ -6,7 +6,7 @@ use proptest::test_runner::TestRunner;
 use rollproof::{Outcome, RunError, Scenario};
 
 use crate::common::{load, parse, scenario_names_on_disk, short_hash};
-use crate::properties::plans::any_scenario;
+use crate::slow::properties::plans::any_scenario;
 
 const GENERATED_PLANS: usize = 200;
 const PLANS_PER_LINE: usize = 8;
@@ -26,18 +26,28 @@ fn pin(scenario: &Scenario) -> String {
     }
 }
 
+/// The path of a snapshot follows the module that asserts it, so the tests of both tiers call this.
+fn assert_pins(name: &str, lines: &[String]) {
+    insta::assert_snapshot!(name, lines.join("\n"));
+}
+
 #[test]
 fn shipped_scenarios_keep_their_results() {
     let names = scenario_names_on_disk().into_iter().filter(|name| !name.starts_with("perf/"));
     let lines: Vec<_> = names.map(|name| format!("{} {name}", pin(&load(&name, &[])))).collect();
-    insta::assert_snapshot!("shipped", lines.join("\n"));
+    assert_pins("shipped", &lines);
 }
 
-#[test]
-fn generated_plans_keep_their_results() {
-    let (mut runner, plans) = (TestRunner::deterministic(), any_scenario());
-    let mut next = || plans.new_tree(&mut runner).expect("a plan is generated").current().with_one_hour_limit().toml();
-    let pins: Vec<_> = (0..GENERATED_PLANS).map(|_| pin(&parse("random.toml", &next(), &[]))).collect();
-    let lines: Vec<_> = pins.chunks(PLANS_PER_LINE).map(|pins| pins.join(" ")).collect();
-    insta::assert_snapshot!("generated", lines.join("\n"));
+mod slow {
+    use super::*;
+
+    #[test]
+    fn generated_plans_keep_their_results() {
+        let (mut runner, plans) = (TestRunner::deterministic(), any_scenario());
+        let mut next =
+            || plans.new_tree(&mut runner).expect("a plan is generated").current().with_one_hour_limit().toml();
+        let pins: Vec<_> = (0..GENERATED_PLANS).map(|_| pin(&parse("random.toml", &next(), &[]))).collect();
+        let lines: Vec<_> = pins.chunks(PLANS_PER_LINE).map(|pins| pins.join(" ")).collect();
+        assert_pins("generated", &lines);
+    }
 }

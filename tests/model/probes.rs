@@ -87,34 +87,6 @@ fn median(mut values: Vec<f64>) -> f64 {
 }
 
 #[test]
-fn etcd_puts_sent_during_an_election_fail_after_seven_seconds() {
-    let scenario = leader_stop_scenario(3, "kill", false, ETCD_VERSION_WITHOUT_PRE_VOTE);
-    let mut all = Vec::new();
-    for seed in 1..=40 {
-        for figures in surviving_member_probes(&scenario, seed) {
-            let [first, last] = figures.failed_sent_s.expect("some probes fail");
-            assert!(first - FAULT_TIME_S < PUT_INTERVAL_S + 0.003, "seed {seed}: first failed probe sent at {first}");
-            assert!(
-                (7.0..7.02).contains(&figures.fail_after_s),
-                "seed {seed}: probes fail after {} s",
-                figures.fail_after_s
-            );
-            // Every put between the first and the last failed put also fails, so that interval gives their number.
-            let intervals_between_failures = (last - first) / (PUT_INTERVAL_S + 0.0015);
-            assert!(
-                (intervals_between_failures + 1.0 - figures.failed as f64).abs() < 2.5,
-                "seed {seed}: {} failures over {intervals_between_failures} intervals",
-                figures.failed
-            );
-            assert_eq!(figures.sent, figures.ok + figures.failed + figures.in_flight, "seed {seed}");
-            all.push((figures.failed as f64, last - FAULT_TIME_S));
-        }
-    }
-    let (failed, last) = (median(all.iter().map(|x| x.0).collect()), median(all.iter().map(|x| x.1).collect()));
-    assert!((44.0..64.0).contains(&failed) && (0.95..1.4).contains(&last), "{failed} until {last}");
-}
-
-#[test]
 fn sigterm_of_the_etcd_leader_fails_at_most_two_puts_per_member() {
     let scenario = leader_stop_scenario(3, "term", false, ETCD_VERSION_WITHOUT_PRE_VOTE);
     for seed in 1..=40 {
@@ -144,80 +116,6 @@ fn api_server_watches_delay_etcd_leadership_transfer_by_seven_seconds() {
     };
     assert!((7.0..7.1).contains(&hands_over(true)), "{}", hands_over(true));
     assert!((0.0..0.1).contains(&hands_over(false)), "{}", hands_over(false));
-}
-
-// Source: etcd raft.go, campaign: without pre-vote, a candidate raises its term even if its vote request is ignored
-// during the leader lease, and the other member must wait for its own timeout.
-#[test]
-fn pre_vote_and_sigterm_each_shorten_the_longest_etcd_leader_outages() {
-    let outages = |etcd: &str, signal: &str| -> Vec<f64> {
-        let scenario = leader_stop_scenario(3, signal, false, etcd);
-        let longest = |seed| {
-            let gaps =
-                surviving_member_probes(&scenario, seed).into_iter().filter_map(|figures| figures.longest_ok_gap_s);
-            gaps.map(|[gap, _]| gap).fold(0.0, f64::max)
-        };
-        (1..=150).map(longest).collect()
-    };
-    let beyond = |gaps: &[f64]| gaps.iter().filter(|gap| **gap > 2.0).count();
-    let (off, on) = (outages(ETCD_VERSION_WITHOUT_PRE_VOTE, "kill"), outages(ETCD_VERSION_WITH_PRE_VOTE, "kill"));
-    assert!(
-        beyond(&off) >= 4 && beyond(&on) <= 2,
-        "outages over 2 s: {} without pre-vote, {} with",
-        beyond(&off),
-        beyond(&on)
-    );
-    let gentle = outages(ETCD_VERSION_WITH_PRE_VOTE, "term");
-    assert!(median(gentle) < 0.1 * median(on));
-}
-
-/// For each seed, the seconds from SIGKILL of the etcd leader until a new one is elected.
-fn leaderless_secs_per_seed(
-    members: u32,
-    etcd_toml: &str,
-    network_toml: &str,
-    seeds: std::ops::Range<u64>,
-) -> Vec<f64> {
-    let text = format!(
-        "schema = 1\ncluster.version = {{ from = \"1.20.2\", to = \"1.20.15\" }}\ncluster.etcd = {{ {etcd_toml} }}\n\
-         cluster.timings.network = \"{network_toml}\"\ncluster.control_plane.replicas = {members}\n\
-         strategy = {{ name = \"kops-1.15\", start = \"10h\" }}\nlimits.horizon = \"40s\"\n\
-         [[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"etcd-leader\"\nat = \"20s\"\nsignal = \"kill\"\n\
-         lasting = \"never\"\n"
-    );
-    let scenario = parse("gaps", &text, &[]);
-    let gap = |seed| {
-        let run = finished(&scenario, seed, false);
-        let etcd_toml = run.outcome.etcd.expect("the result has etcd metrics");
-        assert!(etcd_toml.leader_changes >= 1, "seed {seed}: no leader was elected");
-        etcd_toml.no_leader_s
-    };
-    seeds.map(gap).collect()
-}
-
-// The expected mean, median, p90 and p99, in seconds, come from a tick-by-tick simulation of etcd's raft.go that is
-// independent of this model.
-#[test]
-fn election_time_quantiles_match_an_independent_raft_simulation() {
-    let fixed = |version: &str, fsync: &str| {
-        format!("version = {{ from = \"{version}\", to = \"{version}\" }}, fsync = \"{fsync}\"")
-    };
-    let rows = [
-        (3, fixed("3.5.16", "3ms"), "500us", [1.24, 1.20, 1.59, 1.82]),
-        (3, fixed("3.5.16", "20ms"), "500us", [1.28, 1.23, 1.63, 1.85]),
-        (3, fixed("3.5.16", "10ms"), "10ms", [1.32, 1.26, 1.67, 2.71]),
-        (3, fixed("3.4.13", "3ms"), "500us", [1.33, 1.22, 1.85, 2.72]),
-        (5, fixed("3.5.16", "3ms"), "500us", [1.11, 1.07, 1.35, 1.60]),
-    ];
-    for (members, etcd, network, expected) in rows {
-        let mut gaps = leaderless_secs_per_seed(members, &etcd, network, 0..1_500);
-        gaps.sort_by(f64::total_cmp);
-        let quantile = |q: f64| gaps[(gaps.len() as f64 * q) as usize];
-        let mean = gaps.iter().sum::<f64>() / gaps.len() as f64;
-        let ours = [mean, quantile(0.5), quantile(0.9), quantile(0.99)];
-        let near = ours.iter().zip(expected).all(|(ours, real)| (ours / real - 1.0).abs() < 0.15);
-        assert!(near, "{members} members, {etcd}, {network}: {ours:.2?}, expected {expected:.2?}");
-    }
 }
 
 /// Simulates a client that writes to the API through HAProxy while one API server crashes permanently.
@@ -313,4 +211,114 @@ fn synthetic_probes_are_part_of_the_run_digest() {
     assert_ne!(one.digest, other.digest);
     let empty: BTreeMap<String, BTreeMap<String, ProbeFigures>> = BTreeMap::new();
     assert_ne!(one.probes, empty);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn etcd_puts_sent_during_an_election_fail_after_seven_seconds() {
+        let scenario = leader_stop_scenario(3, "kill", false, ETCD_VERSION_WITHOUT_PRE_VOTE);
+        let mut all = Vec::new();
+        for seed in 1..=40 {
+            for figures in surviving_member_probes(&scenario, seed) {
+                let [first, last] = figures.failed_sent_s.expect("some probes fail");
+                assert!(
+                    first - FAULT_TIME_S < PUT_INTERVAL_S + 0.003,
+                    "seed {seed}: first failed probe sent at {first}"
+                );
+                assert!(
+                    (7.0..7.02).contains(&figures.fail_after_s),
+                    "seed {seed}: probes fail after {} s",
+                    figures.fail_after_s
+                );
+                // Every put between the first and the last failed put also fails, so that interval gives their number.
+                let intervals_between_failures = (last - first) / (PUT_INTERVAL_S + 0.0015);
+                assert!(
+                    (intervals_between_failures + 1.0 - figures.failed as f64).abs() < 2.5,
+                    "seed {seed}: {} failures over {intervals_between_failures} intervals",
+                    figures.failed
+                );
+                assert_eq!(figures.sent, figures.ok + figures.failed + figures.in_flight, "seed {seed}");
+                all.push((figures.failed as f64, last - FAULT_TIME_S));
+            }
+        }
+        let (failed, last) = (median(all.iter().map(|x| x.0).collect()), median(all.iter().map(|x| x.1).collect()));
+        assert!((44.0..64.0).contains(&failed) && (0.95..1.4).contains(&last), "{failed} until {last}");
+    }
+
+    // Source: etcd raft.go, campaign: without pre-vote, a candidate raises its term even if its vote request is ignored
+    // during the leader lease, and the other member must wait for its own timeout.
+    #[test]
+    fn pre_vote_and_sigterm_each_shorten_the_longest_etcd_leader_outages() {
+        let outages = |etcd: &str, signal: &str| -> Vec<f64> {
+            let scenario = leader_stop_scenario(3, signal, false, etcd);
+            let longest = |seed| {
+                let gaps =
+                    surviving_member_probes(&scenario, seed).into_iter().filter_map(|figures| figures.longest_ok_gap_s);
+                gaps.map(|[gap, _]| gap).fold(0.0, f64::max)
+            };
+            (1..=150).map(longest).collect()
+        };
+        let beyond = |gaps: &[f64]| gaps.iter().filter(|gap| **gap > 2.0).count();
+        let (off, on) = (outages(ETCD_VERSION_WITHOUT_PRE_VOTE, "kill"), outages(ETCD_VERSION_WITH_PRE_VOTE, "kill"));
+        assert!(
+            beyond(&off) >= 4 && beyond(&on) <= 2,
+            "outages over 2 s: {} without pre-vote, {} with",
+            beyond(&off),
+            beyond(&on)
+        );
+        let gentle = outages(ETCD_VERSION_WITH_PRE_VOTE, "term");
+        assert!(median(gentle) < 0.1 * median(on));
+    }
+
+    /// For each seed, the seconds from SIGKILL of the etcd leader until a new one is elected.
+    fn leaderless_secs_per_seed(
+        members: u32,
+        etcd_toml: &str,
+        network_toml: &str,
+        seeds: std::ops::Range<u64>,
+    ) -> Vec<f64> {
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = \"1.20.2\", to = \"1.20.15\" }}\n\
+             cluster.etcd = {{ {etcd_toml} }}\n\
+             cluster.timings.network = \"{network_toml}\"\ncluster.control_plane.replicas = {members}\n\
+             strategy = {{ name = \"kops-1.15\", start = \"10h\" }}\nlimits.horizon = \"40s\"\n\
+             [[fault]]\nkind = \"etcd-member-stop\"\ntarget = \"etcd-leader\"\nat = \"20s\"\nsignal = \"kill\"\n\
+             lasting = \"never\"\n"
+        );
+        let scenario = parse("gaps", &text, &[]);
+        let gap = |seed| {
+            let run = finished(&scenario, seed, false);
+            let etcd_toml = run.outcome.etcd.expect("the result has etcd metrics");
+            assert!(etcd_toml.leader_changes >= 1, "seed {seed}: no leader was elected");
+            etcd_toml.no_leader_s
+        };
+        seeds.map(gap).collect()
+    }
+
+    // The expected mean, median, p90 and p99, in seconds, come from a tick-by-tick simulation of etcd's raft.go that is
+    // independent of this model.
+    #[test]
+    fn election_time_quantiles_match_an_independent_raft_simulation() {
+        let fixed = |version: &str, fsync: &str| {
+            format!("version = {{ from = \"{version}\", to = \"{version}\" }}, fsync = \"{fsync}\"")
+        };
+        let rows = [
+            (3, fixed("3.5.16", "3ms"), "500us", [1.24, 1.20, 1.59, 1.82]),
+            (3, fixed("3.5.16", "20ms"), "500us", [1.28, 1.23, 1.63, 1.85]),
+            (3, fixed("3.5.16", "10ms"), "10ms", [1.32, 1.26, 1.67, 2.71]),
+            (3, fixed("3.4.13", "3ms"), "500us", [1.33, 1.22, 1.85, 2.72]),
+            (5, fixed("3.5.16", "3ms"), "500us", [1.11, 1.07, 1.35, 1.60]),
+        ];
+        for (members, etcd, network, expected) in rows {
+            let mut gaps = leaderless_secs_per_seed(members, &etcd, network, 0..1_500);
+            gaps.sort_by(f64::total_cmp);
+            let quantile = |q: f64| gaps[(gaps.len() as f64 * q) as usize];
+            let mean = gaps.iter().sum::<f64>() / gaps.len() as f64;
+            let ours = [mean, quantile(0.5), quantile(0.9), quantile(0.99)];
+            let near = ours.iter().zip(expected).all(|(ours, real)| (ours / real - 1.0).abs() < 0.15);
+            assert!(near, "{members} members, {etcd}, {network}: {ours:.2?}, expected {expected:.2?}");
+        }
+    }
 }

@@ -125,77 +125,6 @@ fn causes(case: &Case) -> Vec<&'static str> {
 }
 
 #[test]
-fn the_saved_case_fails_for_the_reason_that_was_printed() {
-    let (_folder, search) = search();
-    for (builder, property, expected) in failing_properties() {
-        let sizes = (2..5_u32).prop_map(move |count| builder.clone().set(&format!("node_pool.workers.count={count}")));
-        let shrunk = failure(&search, &cases_of(sizes), property);
-        assert_replays(&shrunk, property, expected);
-        assert!(shrunk.case.toml().contains("on_sigterm"), "the generator always sets it: {shrunk}");
-
-        let minimal = failure(&search.clone().fewest_keys(), &Just(shrunk.case.clone()), property);
-        assert_replays(&minimal, property, expected);
-        assert_eq!(causes(&minimal.case), causes(&shrunk.case), "{minimal}");
-        assert!(minimal.case.toml().len() < shrunk.case.toml().len(), "{minimal}");
-    }
-}
-
-fn assert_replays(found: &FailingCase, property: Property, expected: &str) {
-    let again = message(property, &saved_case(found));
-    assert!(again.contains(expected), "no `{expected}` in {again}");
-    assert!(found.why.ends_with(&again), "{found}\nbut the saved case gives: {again}");
-    let printed = format!("{found:?}");
-    assert!(printed.contains(&found.why) && printed.contains(&found.command()), "{printed}");
-}
-
-#[test]
-fn fewest_keys_keeps_the_replicas_that_a_condition_counts() {
-    let (_folder, search) = search();
-    let search = search.fewest_keys();
-    let by_invariant = failure(&search, &cases_of(Just(web(2).invariant(at_least(2)))), holds);
-    let by_figure = failure(&search, &cases_of(Just(web(2))), keeps_two_pods);
-    for found in [by_invariant, by_figure] {
-        assert_eq!(replicas(&found.case), 2, "{found}");
-    }
-}
-
-fn tested_replicas(search: &Search, cases: &impl Strategy<Value = Case>) -> Vec<u32> {
-    let tested = RefCell::new(Vec::new());
-    let result = search.find(cases, |case| {
-        tested.borrow_mut().push(replicas(case));
-        Ok(())
-    });
-    result.expect("the property holds");
-    tested.into_inner()
-}
-
-#[test]
-fn a_saved_failure_is_tested_first_on_request_and_passes_after_a_fix() {
-    let (folder, search) = search();
-    let builders = (1..20_u32).prop_map(|pods| web(pods).own_strategy(&ROLL).invariant(at_least(1)));
-    let cases = cases_of(builders.clone());
-    let new_cases = tested_replicas(&search, &cases);
-    let first = failure(&search, &cases, has_few_replicas);
-    assert_eq!(tested_replicas(&search, &cases), new_cases);
-
-    let search = search.replay_failures();
-    let tested = tested_replicas(&search, &cases);
-    assert_eq!(tested[..2], [7, new_cases[first.drawn as usize - 1]]);
-    assert_eq!(tested[2..], new_cases);
-
-    let again = failure(&search.clone().cases(0), &cases, has_few_replicas);
-    assert_eq!(again.case.toml(), first.case.toml());
-    assert_eq!(again.case.scenario.own.invariants().len(), 1);
-
-    let fixed = cases_of(builders.prop_map(|builder| builder.set("app.web.replicas=2")));
-    assert_eq!(search.find(&fixed, has_few_replicas).unwrap(), 22);
-    search.find(&cases_of(Just(web(2))), has_few_replicas).expect("the saved steps need not fit the generator");
-
-    std::fs::write(folder.path().join("test.seeds"), "damaged\n").unwrap();
-    assert_eq!(tested_replicas(&search, &cases), new_cases);
-}
-
-#[test]
 fn a_failure_that_cannot_be_saved_is_reported_and_leaves_no_file() {
     let (folder, search) = search();
     std::fs::create_dir(folder.path().join("test.toml")).unwrap();
@@ -217,36 +146,6 @@ fn an_unknown_strategy_or_fault_kind_fails_the_search() {
         let cases = cases_of(prop_oneof![Just(web(2)), Just(mistake)]);
         let error = Search::new("unknown").find(&cases, |_| Ok(())).unwrap_err();
         assert!(format!("{error:?}").contains(&format!("did you mean `{meant}`?")), "{error}");
-    }
-}
-
-#[test]
-fn a_search_that_tests_nothing_says_why() {
-    let invalid = cases_of(Just(web(2).set("app.web.grace=soon")));
-    let error = Search::new("invalid").find(&invalid, |_| Ok(())).unwrap_err().to_string();
-    assert!(error.contains("discarded 2,000 invalid scenarios") && error.contains("soon"), "{error}");
-
-    let valid = Just(Case { scenario: web(2).build().unwrap(), seed: 1 });
-    let error = Search::new("rejected").find(&valid, |_| Err(TestCaseError::reject("too small"))).unwrap_err();
-    assert!(error.to_string().contains("too small"), "{error}");
-}
-
-#[test]
-fn cases_draw_the_conditions_that_the_scenario_leaves_open() {
-    let imported = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &Default::default()).unwrap();
-    let open = imported.to_builder().pool(Pool::new("more", 1)).set("app.web.pdb=none").set("app.web.pre_stop=1s");
-    let cases = cases_of(Just(open));
-    let (_folder, search) = search();
-    let conditions = ["\"packed\"", "slow_start", "busy_proxy", "reverse_order", "shuffle_order"];
-    for condition in conditions {
-        let result = search.find(&cases, |case| {
-            prop_assert!(!case.toml().contains(condition));
-            Ok(())
-        });
-        let found = result.expect_err(condition).found().unwrap();
-        let saved = saved_case(&found);
-        assert_eq!(conditions.iter().filter(|key| saved.toml().contains(**key)).count(), 1, "{found}");
-        assert_eq!(saved.run().unwrap().digest, found.case.run().unwrap().digest);
     }
 }
 
@@ -284,15 +183,6 @@ fn stderr_of(test: &str, flags: &[&str]) -> String {
 }
 
 #[test]
-fn check_prints_one_failure_and_the_panics_of_other_threads() {
-    let printed = stderr_of("a_panic_shrinks", &["--nocapture"]);
-    assert_eq!(printed.matches(" replicas\n").count(), 1, "{printed}");
-    for expected in ["on another thread", ": panicked at tests", "property_tests.a_panic_shrinks.toml", "pre_stop"] {
-        assert!(printed.contains(expected), "{printed}");
-    }
-}
-
-#[test]
 fn a_test_that_passes_says_what_it_discarded() {
     let printed = stderr_of("a_missing_fault_target_is_discarded", &[]);
     assert!(printed.contains("property targets discarded") && printed.contains("workers-3"), "{printed}");
@@ -323,27 +213,6 @@ fn a_misspelt_key_fails_the_test() {
     }
 }
 
-#[test]
-fn a_key_of_another_strategy_or_kind_is_discarded() {
-    static PACED: StrategyEntry = StrategyEntry {
-        entry: &CatalogEntry { settings: &[Setting { key: "our_pace", ..ROLL.entry.settings[0] }], ..*ROLL.entry },
-        ..ROLL
-    };
-    let misfits = [
-        web(2).strategy("kubeadm").set("strategy.max_surge=1"),
-        web(2).custom_strategy(&PACED).strategy("kubeadm").set("strategy.our_pace=1"),
-        web(2).set("node_pool.workers.strategy.budget=1"),
-        web(2).set("app.web.rollout.partition=1"),
-        web(2).fault(Fault::new("pod-delete").target("web-0").at("1m").lasting("1m")),
-        web(2).set("invariant.quota={ measure = 'extra-nodes', max = 1, faults.1.min = 1 }"),
-    ];
-    let (_folder, search) = search();
-    for misfit in misfits {
-        assert!(misfit.clone().build().unwrap_err().to_string().contains("unknown key"));
-        search.find(&cases_of(prop_oneof![Just(web(2)), Just(misfit)]), |_| Ok(())).unwrap();
-    }
-}
-
 fn has_replicas(count: u32) -> Invariant {
     Invariant::sometimes(&format!("has {count}"), move |state| state.workload("web").desired() == count)
 }
@@ -352,36 +221,6 @@ fn has_replicas(count: u32) -> Invariant {
 fn reaching(counts: [u32; 2]) -> BoxedStrategy<Case> {
     let invariants = counts.map(has_replicas);
     cases_of((2..4_u32).prop_map(move |pods| invariants.iter().cloned().fold(web(pods), ScenarioBuilder::invariant)))
-}
-
-#[test]
-fn each_sometimes_needs_one_case() {
-    let properties: [Property; 4] = [
-        holds,
-        |case| holds(&case.with(&["app.web.grace=40s"])?),
-        |case| Ok(case.scenario.search_runs(1)?.ensure_holds()?),
-        |case| std::thread::scope(|scope| scope.spawn(|| holds(case)).join().expect("no panic")),
-    ];
-    let (_folder, search) = search();
-    let search = search.cases(6);
-    for property in properties {
-        assert_eq!(search.find(&reaching([2, 3]), property).unwrap(), 6);
-        let found = failure(&search, &reaching([3, 4]), property);
-        assert!(found.why.starts_with("no case satisfied `has 4`") && !found.why.contains("has 3"), "{found}");
-        assert!(property(&found.case).is_err());
-    }
-}
-
-#[test]
-fn the_proof_of_another_case_satisfies_sometimes() {
-    let (_folder, search) = search();
-    let counts = RefCell::new(vec![3, 2]);
-    let result = search.cases(2).find(&reaching([2, 3]), |case| {
-        let count = counts.borrow_mut().pop().expect("no case is tested again");
-        let scenario = case.with(&[&format!("app.web.replicas={count}")])?.scenario;
-        Ok(scenario.prove(&ProveOptions::default().faults(0).bound(0.8))?.ensure_holds()?)
-    });
-    result.unwrap();
 }
 
 #[test]
@@ -422,20 +261,6 @@ fn a_test_that_passes_names_an_unsatisfied_sometimes() {
     assert!(printed.contains("no case satisfied `has 4`"), "{printed}");
 }
 
-#[test]
-fn a_failing_variation_points_at_its_input() {
-    let imported = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &Default::default()).unwrap();
-    let (_folder, search) = search();
-    for scenario in [imported, Scenario::from_file("scenarios/no-prestop.toml").unwrap()] {
-        let location = scenario.run(2).unwrap().findings.remove(0).location.unwrap();
-        let found = failure(&search, &cases_of(variations(&scenario)), holds);
-        assert!(found.why.contains(&location), "{found}");
-        assert!(message(holds, &found.case.with(&["about=changed"]).unwrap()).contains(&location));
-        let replaced = found.case.scenario.to_builder().app(App::new("web")).build().unwrap();
-        assert!(!replaced.locations().contains_key("web"));
-    }
-}
-
 rollproof::check! {
     #![proptest_config(ProptestConfig::with_cases(3))]
 
@@ -457,15 +282,196 @@ rollproof::check! {
     }
 }
 
-#[test]
-fn the_environment_overrides_the_configured_number_of_cases() {
-    let runs =
-        [("default", None, 256), ("default", Some("5"), 5), ("configured", None, 3), ("configured", Some("5"), 5)];
-    for (test, variable, expected) in runs {
-        let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["--nocapture", "--exact", &format!("property_tests::prints_{test}_cases")]);
-        command.env_remove("PROPTEST_CASES").envs(variable.map(|cases| ("PROPTEST_CASES", cases)));
-        let printed = String::from_utf8(command.output().unwrap().stdout).unwrap();
-        assert_eq!(printed.matches("seed ").count(), expected, "{printed}");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn the_saved_case_fails_for_the_reason_that_was_printed() {
+        let (_folder, search) = search();
+        for (builder, property, expected) in failing_properties() {
+            let sizes =
+                (2..5_u32).prop_map(move |count| builder.clone().set(&format!("node_pool.workers.count={count}")));
+            let shrunk = failure(&search, &cases_of(sizes), property);
+            assert_replays(&shrunk, property, expected);
+            assert!(shrunk.case.toml().contains("on_sigterm"), "the generator always sets it: {shrunk}");
+
+            let minimal = failure(&search.clone().fewest_keys(), &Just(shrunk.case.clone()), property);
+            assert_replays(&minimal, property, expected);
+            assert_eq!(causes(&minimal.case), causes(&shrunk.case), "{minimal}");
+            assert!(minimal.case.toml().len() < shrunk.case.toml().len(), "{minimal}");
+        }
+    }
+
+    fn assert_replays(found: &FailingCase, property: Property, expected: &str) {
+        let again = message(property, &saved_case(found));
+        assert!(again.contains(expected), "no `{expected}` in {again}");
+        assert!(found.why.ends_with(&again), "{found}\nbut the saved case gives: {again}");
+        let printed = format!("{found:?}");
+        assert!(printed.contains(&found.why) && printed.contains(&found.command()), "{printed}");
+    }
+
+    #[test]
+    fn fewest_keys_keeps_the_replicas_that_a_condition_counts() {
+        let (_folder, search) = search();
+        let search = search.fewest_keys();
+        let by_invariant = failure(&search, &cases_of(Just(web(2).invariant(at_least(2)))), holds);
+        let by_figure = failure(&search, &cases_of(Just(web(2))), keeps_two_pods);
+        for found in [by_invariant, by_figure] {
+            assert_eq!(replicas(&found.case), 2, "{found}");
+        }
+    }
+
+    fn tested_replicas(search: &Search, cases: &impl Strategy<Value = Case>) -> Vec<u32> {
+        let tested = RefCell::new(Vec::new());
+        let result = search.find(cases, |case| {
+            tested.borrow_mut().push(replicas(case));
+            Ok(())
+        });
+        result.expect("the property holds");
+        tested.into_inner()
+    }
+
+    #[test]
+    fn a_saved_failure_is_tested_first_on_request_and_passes_after_a_fix() {
+        let (folder, search) = search();
+        let builders = (1..20_u32).prop_map(|pods| web(pods).own_strategy(&ROLL).invariant(at_least(1)));
+        let cases = cases_of(builders.clone());
+        let new_cases = tested_replicas(&search, &cases);
+        let first = failure(&search, &cases, has_few_replicas);
+        assert_eq!(tested_replicas(&search, &cases), new_cases);
+
+        let search = search.replay_failures();
+        let tested = tested_replicas(&search, &cases);
+        assert_eq!(tested[..2], [7, new_cases[first.drawn as usize - 1]]);
+        assert_eq!(tested[2..], new_cases);
+
+        let again = failure(&search.clone().cases(0), &cases, has_few_replicas);
+        assert_eq!(again.case.toml(), first.case.toml());
+        assert_eq!(again.case.scenario.own.invariants().len(), 1);
+
+        let fixed = cases_of(builders.prop_map(|builder| builder.set("app.web.replicas=2")));
+        assert_eq!(search.find(&fixed, has_few_replicas).unwrap(), 22);
+        search.find(&cases_of(Just(web(2))), has_few_replicas).expect("the saved steps need not fit the generator");
+
+        std::fs::write(folder.path().join("test.seeds"), "damaged\n").unwrap();
+        assert_eq!(tested_replicas(&search, &cases), new_cases);
+    }
+
+    #[test]
+    fn a_search_that_tests_nothing_says_why() {
+        let invalid = cases_of(Just(web(2).set("app.web.grace=soon")));
+        let error = Search::new("invalid").find(&invalid, |_| Ok(())).unwrap_err().to_string();
+        assert!(error.contains("discarded 2,000 invalid scenarios") && error.contains("soon"), "{error}");
+
+        let valid = Just(Case { scenario: web(2).build().unwrap(), seed: 1 });
+        let error = Search::new("rejected").find(&valid, |_| Err(TestCaseError::reject("too small"))).unwrap_err();
+        assert!(error.to_string().contains("too small"), "{error}");
+    }
+
+    #[test]
+    fn cases_draw_the_conditions_that_the_scenario_leaves_open() {
+        let imported = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &Default::default()).unwrap();
+        let open = imported.to_builder().pool(Pool::new("more", 1)).set("app.web.pdb=none").set("app.web.pre_stop=1s");
+        let cases = cases_of(Just(open));
+        let (_folder, search) = search();
+        let conditions = ["\"packed\"", "slow_start", "busy_proxy", "reverse_order", "shuffle_order"];
+        for condition in conditions {
+            let result = search.find(&cases, |case| {
+                prop_assert!(!case.toml().contains(condition));
+                Ok(())
+            });
+            let found = result.expect_err(condition).found().unwrap();
+            let saved = saved_case(&found);
+            assert_eq!(conditions.iter().filter(|key| saved.toml().contains(**key)).count(), 1, "{found}");
+            assert_eq!(saved.run().unwrap().digest, found.case.run().unwrap().digest);
+        }
+    }
+
+    #[test]
+    fn check_prints_one_failure_and_the_panics_of_other_threads() {
+        let printed = stderr_of("a_panic_shrinks", &["--nocapture"]);
+        assert_eq!(printed.matches(" replicas\n").count(), 1, "{printed}");
+        for expected in ["on another thread", ": panicked at tests", "property_tests.a_panic_shrinks.toml", "pre_stop"]
+        {
+            assert!(printed.contains(expected), "{printed}");
+        }
+    }
+
+    #[test]
+    fn a_key_of_another_strategy_or_kind_is_discarded() {
+        static PACED: StrategyEntry = StrategyEntry {
+            entry: &CatalogEntry { settings: &[Setting { key: "our_pace", ..ROLL.entry.settings[0] }], ..*ROLL.entry },
+            ..ROLL
+        };
+        let misfits = [
+            web(2).strategy("kubeadm").set("strategy.max_surge=1"),
+            web(2).custom_strategy(&PACED).strategy("kubeadm").set("strategy.our_pace=1"),
+            web(2).set("node_pool.workers.strategy.budget=1"),
+            web(2).set("app.web.rollout.partition=1"),
+            web(2).fault(Fault::new("pod-delete").target("web-0").at("1m").lasting("1m")),
+            web(2).set("invariant.quota={ measure = 'extra-nodes', max = 1, faults.1.min = 1 }"),
+        ];
+        let (_folder, search) = search();
+        for misfit in misfits {
+            assert!(misfit.clone().build().unwrap_err().to_string().contains("unknown key"));
+            search.find(&cases_of(prop_oneof![Just(web(2)), Just(misfit)]), |_| Ok(())).unwrap();
+        }
+    }
+
+    #[test]
+    fn each_sometimes_needs_one_case() {
+        let properties: [Property; 4] = [
+            holds,
+            |case| holds(&case.with(&["app.web.grace=40s"])?),
+            |case| Ok(case.scenario.search_runs(1)?.ensure_holds()?),
+            |case| std::thread::scope(|scope| scope.spawn(|| holds(case)).join().expect("no panic")),
+        ];
+        let (_folder, search) = search();
+        let search = search.cases(6);
+        for property in properties {
+            assert_eq!(search.find(&reaching([2, 3]), property).unwrap(), 6);
+            let found = failure(&search, &reaching([3, 4]), property);
+            assert!(found.why.starts_with("no case satisfied `has 4`") && !found.why.contains("has 3"), "{found}");
+            assert!(property(&found.case).is_err());
+        }
+    }
+
+    #[test]
+    fn the_proof_of_another_case_satisfies_sometimes() {
+        let (_folder, search) = search();
+        let counts = RefCell::new(vec![3, 2]);
+        let result = search.cases(2).find(&reaching([2, 3]), |case| {
+            let count = counts.borrow_mut().pop().expect("no case is tested again");
+            let scenario = case.with(&[&format!("app.web.replicas={count}")])?.scenario;
+            Ok(scenario.prove(&ProveOptions::default().faults(0).bound(0.8))?.ensure_holds()?)
+        });
+        result.unwrap();
+    }
+
+    #[test]
+    fn a_failing_variation_points_at_its_input() {
+        let imported = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &Default::default()).unwrap();
+        let (_folder, search) = search();
+        for scenario in [imported, Scenario::from_file("scenarios/no-prestop.toml").unwrap()] {
+            let location = scenario.run(2).unwrap().findings.remove(0).location.unwrap();
+            let found = failure(&search, &cases_of(variations(&scenario)), holds);
+            assert!(found.why.contains(&location), "{found}");
+            assert!(message(holds, &found.case.with(&["about=changed"]).unwrap()).contains(&location));
+            let replaced = found.case.scenario.to_builder().app(App::new("web")).build().unwrap();
+            assert!(!replaced.locations().contains_key("web"));
+        }
+    }
+
+    #[test]
+    fn the_environment_overrides_the_configured_number_of_cases() {
+        let runs =
+            [("default", None, 256), ("default", Some("5"), 5), ("configured", None, 3), ("configured", Some("5"), 5)];
+        for (test, variable, expected) in runs {
+            let mut command = Command::new(std::env::current_exe().unwrap());
+            command.args(["--nocapture", "--exact", &format!("property_tests::prints_{test}_cases")]);
+            command.env_remove("PROPTEST_CASES").envs(variable.map(|cases| ("PROPTEST_CASES", cases)));
+            let printed = String::from_utf8(command.output().unwrap().stdout).unwrap();
+            assert_eq!(printed.matches("seed ").count(), expected, "{printed}");
+        }
     }
 }

@@ -37,43 +37,6 @@ fn each_shipped_scenario_is_tested_here() {
     }
 }
 
-/// The blocker must name a workload, pod, node or node pool of the scenario, unless it is about something else.
-#[test]
-fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
-    let other_subjects = [
-        ("quota-surge", "instance quota"),
-        ("flaws/surge-without-quota", "instance quota"),
-        ("flaws/no-backup", "API server"),
-        ("strategies/cluster-api-worst", "etcd on control-plane node 3"),
-        ("strategies/talos-k8s-worst", "kube-apiserver on control-plane node 2"),
-    ];
-    let mut names = scenario_names_on_disk();
-    names.retain(|name| !name.starts_with("perf/") && !name.starts_with("public/"));
-    let mut blocked = 0;
-    for name in names {
-        let scenario = load(&name, &[]);
-        let upgrade = run(&scenario, 1).upgrade;
-        if !matches!(upgrade.result, UpgradeResult::Stalled | UpgradeResult::Failed) {
-            continue;
-        }
-        blocked += 1;
-        let blocker = upgrade.blocker.unwrap_or_default();
-        if let Some((_, subject)) = other_subjects.iter().find(|(other, _)| *other == name) {
-            assert!(blocker.contains(subject), "{name}: `{blocker}`");
-            continue;
-        }
-        let apps = scenario.spec.apps.iter().map(|app| app.name.as_str());
-        let pools = scenario.spec.pools.iter().map(|pool| pool.name.as_str());
-        let objects: Vec<&str> = apps.chain(pools).chain(["master"]).collect();
-        let is_object = |word: &str| {
-            let numbered = word.rsplit_once('-').filter(|(_, number)| number.parse::<u32>().is_ok());
-            objects.contains(&word) || numbered.is_some_and(|(owner, _)| objects.contains(&owner))
-        };
-        assert!(blocker.split([' ', ':', ',', ';']).any(is_object), "{name}: `{blocker}`");
-    }
-    assert!(blocked >= 30, "{blocked}");
-}
-
 #[test]
 fn custom_upgrade_plan_loses_no_requests() {
     let outcomes = run_shipped_on_all_seeds("own-plan", &[]);
@@ -262,39 +225,6 @@ fn a_webhook_without_a_backend_stops_the_upgrade_unless_its_own_pods_are_exempt(
 }
 
 #[test]
-fn webhook_on_leases_makes_nodes_unknown_while_its_only_pod_is_down() {
-    let alone = run_shipped_on_all_seeds("webhook-leases", &[]);
-    assert_completed(&alone);
-    let lost: Vec<u64> = alone.iter().map(|outcome| outcome.requests.lost).collect();
-    assert!(lost.iter().filter(|lost| **lost > 0).count() >= 3 && lost.contains(&0), "{lost:?}");
-    assert!(loss_causes(&alone).contains("no-endpoint"), "{:?}", loss_causes(&alone));
-    let two = ["app.policy.replicas=2", "app.policy.pool=\"workers\""];
-    for harmless in [&two[..], &["webhook[0].failure_policy=\"Ignore\""]] {
-        let outcomes = run_shipped_on_all_seeds("webhook-leases", harmless);
-        assert_completed(&outcomes);
-        assert!(outcomes.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", loss_causes(&outcomes));
-    }
-    // If the webhook also rejects Node status updates, no node is marked Unknown and no new node becomes Ready.
-    for outcome in
-        run_shipped_on_all_seeds("webhook-leases", &["webhook[0].rules=[\"UPDATE leases\", \"UPDATE nodes/status\"]"])
-    {
-        assert_eq!(
-            (outcome.upgrade.result, outcome.requests.lost),
-            (UpgradeResult::Failed, 0),
-            "seed {}",
-            outcome.seed
-        );
-        let blocker = outcome.upgrade.blocker.unwrap_or_default();
-        assert!(blocker.contains("tools-1.1 is not ready"), "seed {}: {blocker}", outcome.seed);
-        assert!(
-            blocker.contains("webhook policy (failurePolicy: Fail) rejects UPDATE"),
-            "seed {}: {blocker}",
-            outcome.seed
-        );
-    }
-}
-
-#[test]
 fn canary_analysis_limits_the_errors_of_a_bad_version() {
     let stopped = run_shipped_on_all_seeds("canary-abort", &[]);
     for outcome in &stopped {
@@ -361,20 +291,6 @@ fn cluster_autoscaler_removes_new_nodes_without_request_loss() {
     }
     let fights = fought.iter().filter(|outcome| removes(outcome)).count();
     assert!(fights >= 8, "EKS pauses long enough for the autoscaler in nearly every run: {fights}");
-}
-
-#[test]
-fn draining_the_metrics_server_delays_hpa_scale_up() {
-    let (frozen, free) = (
-        run_shipped_on_all_seeds("hpa-frozen", &[]),
-        run_shipped_on_all_seeds("hpa-frozen", &["app.web.hpa.metrics=\"always\""]),
-    );
-    assert_completed(&frozen);
-    assert_completed(&free);
-    let lost = |found: &[Outcome]| found.iter().filter(|outcome| outcome.requests.lost > 0).count();
-    assert!(lost(&frozen) >= 5, "most upgrades evict the metrics pod while load rises: {}", lost(&frozen));
-    assert_eq!(lost(&free), 0);
-    assert_eq!(loss_causes(&frozen), BTreeSet::from(["overload"]));
 }
 
 #[test]
@@ -469,9 +385,98 @@ fn the_fault_tolerant_scenario_always_has_a_spare_pod_and_a_spare_etcd_member() 
     );
 }
 
-#[test]
-fn three_pools_miss_their_window_at_a_surge_of_one() {
-    for outcome in run_shipped_on_all_seeds("three-pools", &[]) {
-        assert_eq!(violated_invariants(&outcome), BTreeSet::from(["duration"]), "seed {}", outcome.seed);
+mod slow {
+    use super::*;
+
+    /// The blocker must name a workload, pod, node or node pool of the scenario, unless it is about something else.
+    #[test]
+    fn an_upgrade_that_does_not_complete_names_what_it_waits_for() {
+        let other_subjects = [
+            ("quota-surge", "instance quota"),
+            ("flaws/surge-without-quota", "instance quota"),
+            ("flaws/no-backup", "API server"),
+            ("strategies/cluster-api-worst", "etcd on control-plane node 3"),
+            ("strategies/talos-k8s-worst", "kube-apiserver on control-plane node 2"),
+        ];
+        let mut names = scenario_names_on_disk();
+        names.retain(|name| !name.starts_with("perf/") && !name.starts_with("public/"));
+        let mut blocked = 0;
+        for name in names {
+            let scenario = load(&name, &[]);
+            let upgrade = run(&scenario, 1).upgrade;
+            if !matches!(upgrade.result, UpgradeResult::Stalled | UpgradeResult::Failed) {
+                continue;
+            }
+            blocked += 1;
+            let blocker = upgrade.blocker.unwrap_or_default();
+            if let Some((_, subject)) = other_subjects.iter().find(|(other, _)| *other == name) {
+                assert!(blocker.contains(subject), "{name}: `{blocker}`");
+                continue;
+            }
+            let apps = scenario.spec.apps.iter().map(|app| app.name.as_str());
+            let pools = scenario.spec.pools.iter().map(|pool| pool.name.as_str());
+            let objects: Vec<&str> = apps.chain(pools).chain(["master"]).collect();
+            let is_object = |word: &str| {
+                let numbered = word.rsplit_once('-').filter(|(_, number)| number.parse::<u32>().is_ok());
+                objects.contains(&word) || numbered.is_some_and(|(owner, _)| objects.contains(&owner))
+            };
+            assert!(blocker.split([' ', ':', ',', ';']).any(is_object), "{name}: `{blocker}`");
+        }
+        assert!(blocked >= 30, "{blocked}");
+    }
+
+    #[test]
+    fn webhook_on_leases_makes_nodes_unknown_while_its_only_pod_is_down() {
+        let alone = run_shipped_on_all_seeds("webhook-leases", &[]);
+        assert_completed(&alone);
+        let lost: Vec<u64> = alone.iter().map(|outcome| outcome.requests.lost).collect();
+        assert!(lost.iter().filter(|lost| **lost > 0).count() >= 3 && lost.contains(&0), "{lost:?}");
+        assert!(loss_causes(&alone).contains("no-endpoint"), "{:?}", loss_causes(&alone));
+        let two = ["app.policy.replicas=2", "app.policy.pool=\"workers\""];
+        for harmless in [&two[..], &["webhook[0].failure_policy=\"Ignore\""]] {
+            let outcomes = run_shipped_on_all_seeds("webhook-leases", harmless);
+            assert_completed(&outcomes);
+            assert!(outcomes.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", loss_causes(&outcomes));
+        }
+        // If the webhook also rejects Node status updates, no node is marked Unknown and no new node becomes Ready.
+        for outcome in run_shipped_on_all_seeds(
+            "webhook-leases",
+            &["webhook[0].rules=[\"UPDATE leases\", \"UPDATE nodes/status\"]"],
+        ) {
+            assert_eq!(
+                (outcome.upgrade.result, outcome.requests.lost),
+                (UpgradeResult::Failed, 0),
+                "seed {}",
+                outcome.seed
+            );
+            let blocker = outcome.upgrade.blocker.unwrap_or_default();
+            assert!(blocker.contains("tools-1.1 is not ready"), "seed {}: {blocker}", outcome.seed);
+            assert!(
+                blocker.contains("webhook policy (failurePolicy: Fail) rejects UPDATE"),
+                "seed {}: {blocker}",
+                outcome.seed
+            );
+        }
+    }
+
+    #[test]
+    fn draining_the_metrics_server_delays_hpa_scale_up() {
+        let (frozen, free) = (
+            run_shipped_on_all_seeds("hpa-frozen", &[]),
+            run_shipped_on_all_seeds("hpa-frozen", &["app.web.hpa.metrics=\"always\""]),
+        );
+        assert_completed(&frozen);
+        assert_completed(&free);
+        let lost = |found: &[Outcome]| found.iter().filter(|outcome| outcome.requests.lost > 0).count();
+        assert!(lost(&frozen) >= 5, "most upgrades evict the metrics pod while load rises: {}", lost(&frozen));
+        assert_eq!(lost(&free), 0);
+        assert_eq!(loss_causes(&frozen), BTreeSet::from(["overload"]));
+    }
+
+    #[test]
+    fn three_pools_miss_their_window_at_a_surge_of_one() {
+        for outcome in run_shipped_on_all_seeds("three-pools", &[]) {
+            assert_eq!(violated_invariants(&outcome), BTreeSet::from(["duration"]), "seed {}", outcome.seed);
+        }
     }
 }

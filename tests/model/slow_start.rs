@@ -36,16 +36,20 @@ fn a_stated_start_up_or_a_pdb_exempts_a_workload() {
     }
 }
 
-#[test]
-fn a_search_that_slows_only_the_imported_workload_replays() {
-    let imported = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &Default::default()).unwrap();
-    let mixed = imported.to_builder().app(App::new("batch").replicas(2));
-    let mixed = mixed.set("app.web.pdb=none").set("app.web.pre_stop=20s").set("cluster.placement=packed");
-    let scenario = mixed.build().unwrap();
-    let outcome = scenario.search_runs(4).unwrap();
-    assert_eq!(outcome.overrides, ["cluster.slow_start=search"]);
+mod slow {
+    use super::*;
 
-    let digest = |change| scenario.to_builder().set(change).build().unwrap().run(outcome.seed).unwrap().digest;
-    assert_eq!(digest("cluster.slow_start=search"), outcome.digest);
-    assert_ne!(digest("cluster.slow_start=true"), outcome.digest);
+    #[test]
+    fn a_search_that_slows_only_the_imported_workload_replays() {
+        let imported = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &Default::default()).unwrap();
+        let mixed = imported.to_builder().app(App::new("batch").replicas(2));
+        let mixed = mixed.set("app.web.pdb=none").set("app.web.pre_stop=20s").set("cluster.placement=packed");
+        let scenario = mixed.build().unwrap();
+        let outcome = scenario.search_runs(4).unwrap();
+        assert_eq!(outcome.overrides, ["cluster.slow_start=search"]);
+
+        let digest = |change| scenario.to_builder().set(change).build().unwrap().run(outcome.seed).unwrap().digest;
+        assert_eq!(digest("cluster.slow_start=search"), outcome.digest);
+        assert_ne!(digest("cluster.slow_start=true"), outcome.digest);
+    }
 }

@@ -127,18 +127,6 @@ fn a_pod_without_a_task_may_use_up_its_own_grace_period() {
 }
 
 #[test]
-fn a_drain_that_times_out_on_a_task_is_fixed_by_a_longer_timeout() {
-    for overrides in [&[TASK][..], &[HOOK], &[TASK, JOB, PDB]] {
-        assert_eq!(finding(&run("aks-rolling", overrides), "blocks:batch").cause, "task-outlasts-drain");
-        let mut options = AdviseOptions::default();
-        options.seeds = 1;
-        let advice = scenario("aks-rolling", overrides).advise(&options).expect("advice");
-        assert_eq!(advice.verdict, Verdict::Holds);
-        assert_eq!(advice.changes.iter().map(|it| it.path.as_str()).collect::<Vec<_>>(), ["strategy.drain_timeout"]);
-    }
-}
-
-#[test]
 fn a_protected_job_delays_a_drain_only_until_it_completes() {
     let annotation = "app.batch.do_not_disrupt=true";
     for (strategy, protection) in [("kubeadm", PDB), ("karpenter-drift", PDB), ("karpenter-drift", annotation)] {
@@ -199,22 +187,41 @@ fn a_task_time_makes_a_job_run_and_its_later_pods_are_a_gap() {
     }
 }
 
-#[test]
-fn drains_that_queue_until_a_pod_is_deleted_are_slowed_before_a_node_is_added() {
-    let scenario = scenario(
-        "gke-surge",
-        &[
-            r#"node_pool=[{ name = "workers", count = 8, zones = 1, cpu = "3900m" }]"#,
-            r#"app.batch={ replicas = 8, cpu = "3000m", start_up = "20m", readiness.period = "5s" }"#,
-            "app.batch.pdb.max_unavailable=1",
-            "strategy.max_surge=0",
-            "strategy.max_unavailable=4",
-        ],
-    );
-    let outcome = scenario.run(1).unwrap();
-    assert_eq!(finding(&outcome, "violation:batch").cause, "drain-queue-forced");
-    let mut options = AdviseOptions::default();
-    options.seeds = 1;
-    let advice = scenario.advise(&options).unwrap();
-    assert_eq!(advice.changes.iter().map(|it| it.path.as_str()).collect::<Vec<_>>(), ["strategy.max_unavailable"]);
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_drain_that_times_out_on_a_task_is_fixed_by_a_longer_timeout() {
+        for overrides in [&[TASK][..], &[HOOK], &[TASK, JOB, PDB]] {
+            assert_eq!(finding(&run("aks-rolling", overrides), "blocks:batch").cause, "task-outlasts-drain");
+            let mut options = AdviseOptions::default();
+            options.seeds = 1;
+            let advice = scenario("aks-rolling", overrides).advise(&options).expect("advice");
+            assert_eq!(advice.verdict, Verdict::Holds);
+            assert_eq!(
+                advice.changes.iter().map(|it| it.path.as_str()).collect::<Vec<_>>(),
+                ["strategy.drain_timeout"]
+            );
+        }
+    }
+
+    #[test]
+    fn drains_that_queue_until_a_pod_is_deleted_are_slowed_before_a_node_is_added() {
+        let scenario = scenario(
+            "gke-surge",
+            &[
+                r#"node_pool=[{ name = "workers", count = 8, zones = 1, cpu = "3900m" }]"#,
+                r#"app.batch={ replicas = 8, cpu = "3000m", start_up = "20m", readiness.period = "5s" }"#,
+                "app.batch.pdb.max_unavailable=1",
+                "strategy.max_surge=0",
+                "strategy.max_unavailable=4",
+            ],
+        );
+        let outcome = scenario.run(1).unwrap();
+        assert_eq!(finding(&outcome, "violation:batch").cause, "drain-queue-forced");
+        let mut options = AdviseOptions::default();
+        options.seeds = 1;
+        let advice = scenario.advise(&options).unwrap();
+        assert_eq!(advice.changes.iter().map(|it| it.path.as_str()).collect::<Vec<_>>(), ["strategy.max_unavailable"]);
+    }
 }

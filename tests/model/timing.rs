@@ -68,26 +68,6 @@ fn assert_accounted(upgrade: &Upgrade, case: &str) {
 }
 
 #[test]
-fn the_times_by_pool_cover_the_upgrade_of_every_strategy() {
-    let mut runner = TestRunner::deterministic();
-    let cases = (2..6_u32, 1..5_u32, 1..400_u32, 0..24_u32, select(&[0, 25, 240][..]));
-    // The others work on no node pool.
-    for strategy in strategies().filter(|name| !["none", "second-cluster"].contains(name)) {
-        for _ in 0..scaled(3, 20) {
-            let (brokers, general, start_up, hour, minutes) = cases.new_tree(&mut runner).unwrap().current();
-            let settings = window(strategy, hour, minutes).filter(|_| minutes > 0).unwrap_or_default();
-            let overrides = [
-                format!("node_pool.brokers.count={brokers}"),
-                format!("node_pool.general.count={general}"),
-                format!("app.kafka.start_up={start_up}s"),
-            ];
-            let upgrade = simulate(strategy, &settings, &overrides.each_ref().map(String::as_str)).upgrade;
-            assert_accounted(&upgrade, &format!("{strategy}{settings} {overrides:?}"));
-        }
-    }
-}
-
-#[test]
 fn a_pool_owns_its_wait_for_a_budget_between_two_nodes() {
     let upgrade = simulate("karpenter-drift", "", &["app.kafka.start_up=15m"]).upgrade;
     assert!(pool(&upgrade, "brokers").seconds > 1800.0, "{:?}", upgrade.pools);
@@ -119,26 +99,6 @@ fn a_closed_window_belongs_to_no_pool() {
 }
 
 #[test]
-fn the_hour_of_a_window_changes_neither_the_verdict_nor_the_duration() {
-    for strategy in strategies().filter(|name| window(name, 0, 1).is_some()) {
-        for minutes in [20, 240] {
-            let at =
-                |hour| simulate(strategy, &window(strategy, hour, minutes).unwrap(), &["objective.max_duration=4h"]);
-            let midnight = at(0);
-            assert_eq!(midnight.upgrade.result, UpgradeResult::Completed, "{strategy}");
-            for hour in (1..24).step_by(scaled(11, 1)) {
-                let shifted = at(hour);
-                let case = format!("{strategy}, {minutes} min from {hour}:00");
-                assert_eq!(shifted.verdict, midnight.verdict, "{case}");
-                assert_eq!(shifted.upgrade.maintenance_windows, midnight.upgrade.maintenance_windows, "{case}");
-                let ratio = shifted.upgrade.seconds / midnight.upgrade.seconds;
-                assert!((ratio - 1.0).abs() <= 0.02, "{case}: {ratio}");
-            }
-        }
-    }
-}
-
-#[test]
 fn a_stated_start_waits_for_the_window() {
     let upgrade = simulate("gke-surge", &window("gke-surge", 3, 240).unwrap(), &["strategy.start=1h"]).upgrade;
     assert_eq!(upgrade.window_wait_s, Some(2.0 * HOUR_S));
@@ -154,6 +114,51 @@ fn the_hours_outside_a_window_add_nothing_to_an_error_budget() {
             let settings = window("gke-surge", hour, minutes).unwrap();
             let outcome = simulate("gke-surge", &settings, &[&lossy[..], &[&limit]].concat());
             assert_eq!(outcome.verdict, verdict, "{share}, {minutes} min from {hour}:00");
+        }
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn the_times_by_pool_cover_the_upgrade_of_every_strategy() {
+        let mut runner = TestRunner::deterministic();
+        let cases = (2..6_u32, 1..5_u32, 1..400_u32, 0..24_u32, select(&[0, 25, 240][..]));
+        // The others work on no node pool.
+        for strategy in strategies().filter(|name| !["none", "second-cluster"].contains(name)) {
+            for _ in 0..scaled(3, 20) {
+                let (brokers, general, start_up, hour, minutes) = cases.new_tree(&mut runner).unwrap().current();
+                let settings = window(strategy, hour, minutes).filter(|_| minutes > 0).unwrap_or_default();
+                let overrides = [
+                    format!("node_pool.brokers.count={brokers}"),
+                    format!("node_pool.general.count={general}"),
+                    format!("app.kafka.start_up={start_up}s"),
+                ];
+                let upgrade = simulate(strategy, &settings, &overrides.each_ref().map(String::as_str)).upgrade;
+                assert_accounted(&upgrade, &format!("{strategy}{settings} {overrides:?}"));
+            }
+        }
+    }
+
+    #[test]
+    fn the_hour_of_a_window_changes_neither_the_verdict_nor_the_duration() {
+        for strategy in strategies().filter(|name| window(name, 0, 1).is_some()) {
+            for minutes in [20, 240] {
+                let at = |hour| {
+                    simulate(strategy, &window(strategy, hour, minutes).unwrap(), &["objective.max_duration=4h"])
+                };
+                let midnight = at(0);
+                assert_eq!(midnight.upgrade.result, UpgradeResult::Completed, "{strategy}");
+                for hour in (1..24).step_by(scaled(11, 1)) {
+                    let shifted = at(hour);
+                    let case = format!("{strategy}, {minutes} min from {hour}:00");
+                    assert_eq!(shifted.verdict, midnight.verdict, "{case}");
+                    assert_eq!(shifted.upgrade.maintenance_windows, midnight.upgrade.maintenance_windows, "{case}");
+                    let ratio = shifted.upgrade.seconds / midnight.upgrade.seconds;
+                    assert!((ratio - 1.0).abs() <= 0.02, "{case}: {ratio}");
+                }
+            }
         }
     }
 }

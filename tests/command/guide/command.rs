@@ -2,26 +2,13 @@
 
 use rollproof::guide::{PAGES, find};
 
+use super::split_markdown;
 use crate::common::TestDir;
 
 fn without_styles(text: &str) -> String {
     let mut parts = text.split('\u{1b}');
     let first = parts.next().unwrap_or_default();
     parts.fold(first.to_owned(), |plain, part| plain + part.split_once('m').map_or(part, |(_, rest)| rest))
-}
-
-#[test]
-fn a_pipe_gets_the_markdown_of_a_page_by_its_name_or_file() {
-    let dir = TestDir::new();
-    let list = dir.run("guide").stdout;
-    assert!(list.lines().all(|line| line.len() <= 80), "{list}");
-    for page in PAGES {
-        assert!(list.contains(page.about), "{list}");
-        assert_eq!(dir.run(&format!("guide docs/{}.md", page.name)).stdout, page.text);
-    }
-    dir.run("guide scenario-reference").assert_stdout_has("pre_stop");
-    dir.run("guide verdict").assert_error(2, "did you mean `verdicts`?");
-    dir.run("guide facts#sigtrem").assert_error(2, "did you mean `facts#sigterm`?");
 }
 
 #[test]
@@ -34,17 +21,6 @@ fn a_section_is_printed_with_its_subsections() {
 }
 
 #[test]
-fn every_topic_leads_to_a_page_or_section() {
-    let (_, table) = include_str!("../../../src/guide/mod.rs").split_once("const TOPICS").expect("the table exists");
-    let rows = table.lines().skip(1).take_while(|line| *line != "];");
-    let dir = TestDir::new();
-    for names in rows.map(|row| row.split('"').skip(1).step_by(2).collect::<Vec<_>>()) {
-        let text = |name: &str| dir.run(&format!("guide {name}")).assert_code(0).stdout;
-        assert!(names[1..].iter().all(|name| text(name) == text(names[0])), "{names:?}");
-    }
-}
-
-#[test]
 fn page_names_of_earlier_releases_still_resolve() {
     let released = "installation first import facts measure operators containers networking verdicts findings \
                     preflight patches helm questions scenarios strategies runbooks objective faults editor proofs \
@@ -53,22 +29,6 @@ fn page_names_of_earlier_releases_still_resolve() {
                     editor-setup.md writing-labs.md docs/compatibility.md";
     for name in released.split(' ') {
         assert!(find(name).is_some(), "{name}");
-    }
-}
-
-#[test]
-fn rendered_pages_fit_80_columns_and_keep_code_verbatim() {
-    let dir = TestDir::new();
-    for page in PAGES {
-        let rendered = without_styles(&dir.run(&format!("guide {} --color always", page.name)).stdout);
-        let (blocks, _) = super::split_markdown(page.text);
-        let code: Vec<String> = blocks.iter().flat_map(|it| &it.lines).map(|line| format!("    {line}")).collect();
-        assert!(code.iter().all(|line| rendered.contains(line.trim_end())), "{}", page.name);
-        for line in rendered.lines().filter(|line| !code.iter().any(|code| code == line)) {
-            let is_markup = line.contains("](") || line.contains("|---") || line.starts_with("```");
-            let is_one_word = !line.trim().contains(' ');
-            assert!((line.chars().count() <= 80 || is_one_word) && !is_markup, "{}: {line}", page.name);
-        }
     }
 }
 
@@ -97,4 +57,50 @@ fn no_link_to_another_page_leads_out_of_the_guide() {
 fn the_manual_states_the_current_model_version() {
     let sentence = format!("It is currently {}.", rollproof::sim::MODEL_VERSION);
     TestDir::new().run("guide installation").assert_says(&sentence);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_pipe_gets_the_markdown_of_a_page_by_its_name_or_file() {
+        let dir = TestDir::new();
+        let list = dir.run("guide").stdout;
+        assert!(list.lines().all(|line| line.len() <= 80), "{list}");
+        for page in PAGES {
+            assert!(list.contains(page.about), "{list}");
+            assert_eq!(dir.run(&format!("guide docs/{}.md", page.name)).stdout, page.text);
+        }
+        dir.run("guide scenario-reference").assert_stdout_has("pre_stop");
+        dir.run("guide verdict").assert_error(2, "did you mean `verdicts`?");
+        dir.run("guide facts#sigtrem").assert_error(2, "did you mean `facts#sigterm`?");
+    }
+
+    #[test]
+    fn every_topic_leads_to_a_page_or_section() {
+        let (_, table) =
+            include_str!("../../../src/guide/mod.rs").split_once("const TOPICS").expect("the table exists");
+        let rows = table.lines().skip(1).take_while(|line| *line != "];");
+        let dir = TestDir::new();
+        for names in rows.map(|row| row.split('"').skip(1).step_by(2).collect::<Vec<_>>()) {
+            let text = |name: &str| dir.run(&format!("guide {name}")).assert_code(0).stdout;
+            assert!(names[1..].iter().all(|name| text(name) == text(names[0])), "{names:?}");
+        }
+    }
+
+    #[test]
+    fn rendered_pages_fit_80_columns_and_keep_code_verbatim() {
+        let dir = TestDir::new();
+        for page in PAGES {
+            let rendered = without_styles(&dir.run(&format!("guide {} --color always", page.name)).stdout);
+            let (blocks, _) = split_markdown(page.text);
+            let code: Vec<String> = blocks.iter().flat_map(|it| &it.lines).map(|line| format!("    {line}")).collect();
+            assert!(code.iter().all(|line| rendered.contains(line.trim_end())), "{}", page.name);
+            for line in rendered.lines().filter(|line| !code.iter().any(|code| code == line)) {
+                let is_markup = line.contains("](") || line.contains("|---") || line.starts_with("```");
+                let is_one_word = !line.trim().contains(' ');
+                assert!((line.chars().count() <= 80 || is_one_word) && !is_markup, "{}: {line}", page.name);
+            }
+        }
+    }
 }

@@ -158,19 +158,24 @@ prop_compose! {
     }
 }
 
-proptest! {
-    // Run 64 property test cases by default, and proportionally more if `PROPTEST_CASES` is raised above 256.
-    #![proptest_config(ProptestConfig::with_cases(64 * (ProptestConfig::default().cases / 256).max(1)))]
+mod slow {
+    use super::*;
 
-    #[test]
-    fn lines_fit_80_columns_and_control_characters_are_escaped(outcome in any_outcome()) {
-        let page = render(&outcome, None, &Style::default());
-        for line in page.lines() {
-            prop_assert!(columns(line) <= 80, "{} columns: {line}", columns(line));
+    proptest! {
+        // Run 64 property test cases by default, and proportionally more if `PROPTEST_CASES` is raised above 256.
+        #![proptest_config(ProptestConfig::with_cases(64 * (ProptestConfig::default().cases / 256).max(1)))]
+
+        #[test]
+        fn lines_fit_80_columns_and_control_characters_are_escaped(outcome in any_outcome()) {
+            let page = render(&outcome, None, &Style::default());
+            for line in page.lines() {
+                prop_assert!(columns(line) <= 80, "{} columns: {line}", columns(line));
+            }
+            let raw = |c: char| {
+                (c.is_control() && c != '\n') || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2028}' | '\u{2029}')
+            };
+            prop_assert!(!page.contains(raw), "{page:?}");
+            prop_assert!(page.contains("reproduce: rollproof run "));
         }
-        let raw =
-            |c: char| (c.is_control() && c != '\n') || matches!(c, '\u{202a}'..='\u{202e}' | '\u{2028}' | '\u{2029}');
-        prop_assert!(!page.contains(raw), "{page:?}");
-        prop_assert!(page.contains("reproduce: rollproof run "));
     }
 }

@@ -5,17 +5,6 @@ use rollproof::report::timeline::{png, svg};
 use super::fixtures::{self, sample_runs};
 
 #[test]
-fn rendering_a_run_twice_gives_identical_bytes() {
-    for (name, outcome, trace) in sample_runs() {
-        assert_eq!(svg(&outcome, &trace), svg(&outcome, &trace), "{name}");
-        assert!(
-            png(&outcome, &trace).expect("the chart renders") == png(&outcome, &trace).expect("the chart renders"),
-            "{name}"
-        );
-    }
-}
-
-#[test]
 fn markup_in_names_is_escaped_in_the_svg() {
     let (mut outcome, mut trace) = (fixtures::refuted_outcome(), fixtures::trace_with_lost_requests());
     outcome.scenario.name = "<script>alert(1)</script>\u{1b}[31m".to_owned();
@@ -37,5 +26,20 @@ fn write_sample_timelines() {
             .expect("written");
         std::fs::write(dir.join(format!("{name}.svg")), svg(&outcome, &trace).expect("the chart renders"))
             .expect("written");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn rendering_a_run_twice_gives_identical_bytes() {
+        for (name, outcome, trace) in sample_runs() {
+            assert_eq!(svg(&outcome, &trace), svg(&outcome, &trace), "{name}");
+            assert!(
+                png(&outcome, &trace).expect("the chart renders") == png(&outcome, &trace).expect("the chart renders"),
+                "{name}"
+            );
+        }
     }
 }

@@ -1,4 +1,4 @@
-"""Compares rollproof's verdicts and predicted losses with the recorded rows, as tests/model/stack_recording.rs does."""
+"""Compares rollproof's verdicts and predicted losses with the recorded rows."""
 
 import statistics
 import textwrap

@@ -3,7 +3,7 @@
 use rollproof::Outcome;
 use rollproof::world::fact::Fact;
 
-use super::{CART, WEB, cluster, downtime, search};
+use super::{CART, WEB, cluster, downtime, open_ids, search};
 use crate::common::{event_times, fault_toml, run, run_traced};
 
 /// No upgrade, so that only the deleted pod does harm.
@@ -60,17 +60,6 @@ fn time_in_which_a_client_sends_nothing_adds_no_downtime() {
 }
 
 #[test]
-fn ten_times_the_load_leaves_the_downtime_of_new_connections() {
-    let tables = [WEB, CART].concat();
-    let usual = search(&tables, &["app.*.traffic.users.rps=2"]);
-    let loaded = search(&tables, &["app.*.traffic.users.rps=20"]);
-    for workload in ["web", "cart"] {
-        assert_close(downtime(&loaded, workload).usual, downtime(&usual, workload).usual);
-        assert_close(downtime(&loaded, workload).worst, downtime(&usual, workload).worst);
-    }
-}
-
-#[test]
 fn a_node_that_reuses_the_ports_of_black_holed_connections_has_more_downtime() {
     let at = |rate: u32| of_users(&run(&cluster(WEB, &[&format!("app.web.traffic.users.rps={rate}")]), 1), "web");
     assert_close(at(20), at(2));
@@ -98,12 +87,27 @@ fn a_workload_has_the_downtime_of_its_worst_clients_and_none_without_clients() {
     assert_eq!(outcome.workload("idle").expect("it is listed").downtime_s, None);
 }
 
-#[test]
-fn behind_a_blocker_the_figures_are_those_of_the_whole_upgrade() {
-    let blocker = "[app.stuck]\nreplicas = 3\nspread = 'hosts'\npdb.min_available = 3\n";
-    let blocked = search(&[CART, blocker].concat(), &[]);
-    assert_eq!(super::open_ids(&blocked), ["blocks:stuck", "outage:cart"]);
-    assert!(downtime(&blocked, "cart").usual > 20.0);
-    assert_eq!(blocked.findings[0].downtime_s, None);
-    assert_eq!(blocked.findings[1].downtime_s, Some(downtime(&blocked, "cart").worst));
+mod slow {
+    use super::*;
+
+    #[test]
+    fn ten_times_the_load_leaves_the_downtime_of_new_connections() {
+        let tables = [WEB, CART].concat();
+        let usual = search(&tables, &["app.*.traffic.users.rps=2"]);
+        let loaded = search(&tables, &["app.*.traffic.users.rps=20"]);
+        for workload in ["web", "cart"] {
+            assert_close(downtime(&loaded, workload).usual, downtime(&usual, workload).usual);
+            assert_close(downtime(&loaded, workload).worst, downtime(&usual, workload).worst);
+        }
+    }
+
+    #[test]
+    fn behind_a_blocker_the_figures_are_those_of_the_whole_upgrade() {
+        let blocker = "[app.stuck]\nreplicas = 3\nspread = 'hosts'\npdb.min_available = 3\n";
+        let blocked = search(&[CART, blocker].concat(), &[]);
+        assert_eq!(open_ids(&blocked), ["blocks:stuck", "outage:cart"]);
+        assert!(downtime(&blocked, "cart").usual > 20.0);
+        assert_eq!(blocked.findings[0].downtime_s, None);
+        assert_eq!(blocked.findings[1].downtime_s, Some(downtime(&blocked, "cart").worst));
+    }
 }

@@ -1,8 +1,11 @@
 //! Downtime, the allowance that limits it, and the results that are minor.
 
-mod allowance;
 mod closed_forms;
-mod generated;
+
+mod slow {
+    mod allowance;
+    mod generated;
+}
 
 use rollproof::results::Downtime;
 use rollproof::{Outcome, Scenario};

@@ -149,24 +149,6 @@ fn import_simulates_clients_for_a_headless_stateful_set_unless_a_pdb_keeps_a_pod
 }
 
 #[test]
-fn clients_of_a_headless_service_lose_requests_unless_the_pods_outlast_the_dns_cache() {
-    let verdict = |sleep: u32, service: &str| {
-        let hook = format!("lifecycle: {{preStop: {{sleep: {{seconds: {sleep}}}}}}}");
-        let container = format!("containers: [{{name: a, readinessProbe: {{httpGet: {{port: 80}}}}, {hook}}}]");
-        let pod = format!("terminationGracePeriodSeconds: 90, {container}");
-        let rule = "spec: {selector: {matchLabels: {app: web}}, maxUnavailable: 1}";
-        let budget = flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", rule);
-        let text = deployment_yaml(&pod, "  replicas: 3\n") + &service_yaml(service) + &budget;
-        let dir = TestDir::with_files(&[("web.yaml", &text)]);
-        let scenario = Scenario::from_manifests(&[dir.join("web.yaml")], &ImportOptions::default()).unwrap();
-        scenario.search_runs(4).unwrap().verdict
-    };
-    assert_eq!(verdict(10, ""), Verdict::Holds);
-    assert_eq!(verdict(10, ", clusterIP: None"), Verdict::Refuted);
-    assert_eq!(verdict(40, ", clusterIP: None"), Verdict::Holds);
-}
-
-#[test]
 fn a_caller_caches_pod_addresses_only_if_it_names_the_headless_service() {
     let calls = |host: &str| {
         let container = format!("containers: [{{name: a, env: [{{name: URL, value: 'http://{host}'}}]}}]");
@@ -334,5 +316,27 @@ fn a_port_without_a_service_gets_no_clients_if_no_request_can_be_lost() {
     ];
     for manifest in manifests {
         assert!(!import_yaml_text(&manifest).scenario.contains("\ntraffic."), "{manifest}");
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn clients_of_a_headless_service_lose_requests_unless_the_pods_outlast_the_dns_cache() {
+        let verdict = |sleep: u32, service: &str| {
+            let hook = format!("lifecycle: {{preStop: {{sleep: {{seconds: {sleep}}}}}}}");
+            let container = format!("containers: [{{name: a, readinessProbe: {{httpGet: {{port: 80}}}}, {hook}}}]");
+            let pod = format!("terminationGracePeriodSeconds: 90, {container}");
+            let rule = "spec: {selector: {matchLabels: {app: web}}, maxUnavailable: 1}";
+            let budget = flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", rule);
+            let text = deployment_yaml(&pod, "  replicas: 3\n") + &service_yaml(service) + &budget;
+            let dir = TestDir::with_files(&[("web.yaml", &text)]);
+            let scenario = Scenario::from_manifests(&[dir.join("web.yaml")], &ImportOptions::default()).unwrap();
+            scenario.search_runs(4).unwrap().verdict
+        };
+        assert_eq!(verdict(10, ""), Verdict::Holds);
+        assert_eq!(verdict(10, ", clusterIP: None"), Verdict::Refuted);
+        assert_eq!(verdict(40, ", clusterIP: None"), Verdict::Holds);
     }
 }

@@ -13,13 +13,16 @@ mod hook_oracle;
 mod jobs;
 mod ledger;
 mod load_balancer_controller;
-mod patch;
 mod pods;
 mod procedures;
 mod proxies;
 mod roles;
 mod scale;
 mod traffic;
+
+mod slow {
+    mod patch;
+}
 
 use rollproof::import::{Imported, InputFiles, ObjectFilter, Options, import};
 

@@ -53,20 +53,6 @@ fn only_at_end_requires_a_recovery() {
 }
 
 #[test]
-fn one_run_of_any_search_satisfies_sometimes() {
-    for (ready, verdict) in [(3, Verdict::Holds), (0, Verdict::Undecided)] {
-        let reached = Invariant::sometimes("reached", move |state| state.workload("kafka").ready() == ready);
-        let scenario = platform(&["strategy.name=gke-surge"]).with_invariant(reached);
-        assert_eq!(scenario.run(1).unwrap().verdict, Verdict::Undecided);
-        assert_eq!(scenario.search_runs(4).unwrap().verdict, verdict);
-        let proof = scenario.prove(&ProveOptions { faults: 0, bound: 0.5, ..ProveOptions::default() }).unwrap();
-        assert_eq!((proof.verdict, proof.undecided.is_empty()), (verdict, verdict == Verdict::Holds));
-        let compared = scenario.compare(&[Variant { name: "only".to_owned(), plan: scenario.clone() }], 3, 0.95);
-        assert_eq!(compared.unwrap().rows[0].holds == 3, verdict == Verdict::Holds);
-    }
-}
-
-#[test]
 fn pods_nodes_and_leaders_agree_with_the_measures() {
     let invariants = [
         Invariant::always("cordons", |state| {
@@ -164,4 +150,22 @@ fn the_debug_form_of_each_state_fits_on_a_line() {
         format!("{others:?}").len() < 200
     });
     platform(&[]).with_invariant(short).run(1).unwrap().ensure_holds().unwrap();
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn one_run_of_any_search_satisfies_sometimes() {
+        for (ready, verdict) in [(3, Verdict::Holds), (0, Verdict::Undecided)] {
+            let reached = Invariant::sometimes("reached", move |state| state.workload("kafka").ready() == ready);
+            let scenario = platform(&["strategy.name=gke-surge"]).with_invariant(reached);
+            assert_eq!(scenario.run(1).unwrap().verdict, Verdict::Undecided);
+            assert_eq!(scenario.search_runs(4).unwrap().verdict, verdict);
+            let proof = scenario.prove(&ProveOptions { faults: 0, bound: 0.5, ..ProveOptions::default() }).unwrap();
+            assert_eq!((proof.verdict, proof.undecided.is_empty()), (verdict, verdict == Verdict::Holds));
+            let compared = scenario.compare(&[Variant { name: "only".to_owned(), plan: scenario.clone() }], 3, 0.95);
+            assert_eq!(compared.unwrap().rows[0].holds == 3, verdict == Verdict::Holds);
+        }
+    }
 }

@@ -39,20 +39,6 @@ fn a_stretch_that_the_time_limit_cuts_off_is_undecided() {
 }
 
 #[test]
-fn a_long_wait_for_a_node_gets_a_tested_fix() {
-    let scenario = platform(&[
-        "strategy={ name = 'gke-surge', max_surge = 0, max_unavailable = 1 }",
-        "node_pool.workers.count=3",
-        "node_pool.workers.node_time=5m",
-        "invariant.placed={ measure = 'pending-pods', max = 0, for = '2m' }",
-    ]);
-    let outcome = scenario.search_runs(4).unwrap();
-    let finding = outcome.findings.iter().find(|finding| finding.id == "violation:placed").unwrap();
-    assert_contains(&finding.description(), "pod db-");
-    assert_eq!((finding.cause, finding.fix_status), ("pending-limit", FixStatus::Tested));
-}
-
-#[test]
 fn a_search_replays_its_longest_stretch_and_keeps_the_worst_value() {
     let scenario = platform(&[
         "invariant.plain={ measure = 'unavailable-pods', of = '*', max = 'any' }",
@@ -63,17 +49,6 @@ fn a_search_replays_its_longest_stretch_and_keeps_the_worst_value() {
     assert_eq!((timed.holds, timed.worst, plain.longest_s), (true, plain.worst, None));
     assert_eq!(timed.object.as_deref(), Some("data/db"));
     assert_eq!(scenario.replay(timed.replay.as_ref().unwrap()).unwrap().invariants[1].longest_s, timed.longest_s);
-}
-
-#[test]
-fn a_proof_times_the_stretches_beyond_the_bound_for_its_number_of_faults() {
-    let limit = "invariant.x={ measure = 'unavailable-pods', of = 'web', max = 1, for = '5s' }";
-    let slow = ["app.web.start_up=30s", "app.web.readiness.period=2s", "node_pool.workers.count=4", limit];
-    let flawed = platform(&slow).prove(&one_fault("pod-delete")).unwrap();
-    assert_eq!((flawed.levels[0].verdict, flawed.invariants[0].holds), (Some(Verdict::Holds), false));
-    assert!(flawed.invariants[0].longest_s > Some(5.0));
-    let lenient = platform(&[&slow[..], &["invariant.x.faults.1.max=2"]].concat());
-    assert_eq!(lenient.prove(&one_fault("pod-delete")).unwrap().invariants[0].longest_s, Some(0.0));
 }
 
 #[test]
@@ -88,4 +63,33 @@ fn a_duration_that_an_estimate_decides_says_so_either_way() {
     let late = serde_json::to_value(run(longest - 5.0, &[])).unwrap();
     assert_eq!(late["estimates"][0]["finding"], "violation:x");
     assert_eq!(run(longest + 5.0, &["node_pool.workers.node_time=3m"]).invariants[0].warnings, [""; 0]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_long_wait_for_a_node_gets_a_tested_fix() {
+        let scenario = platform(&[
+            "strategy={ name = 'gke-surge', max_surge = 0, max_unavailable = 1 }",
+            "node_pool.workers.count=3",
+            "node_pool.workers.node_time=5m",
+            "invariant.placed={ measure = 'pending-pods', max = 0, for = '2m' }",
+        ]);
+        let outcome = scenario.search_runs(4).unwrap();
+        let finding = outcome.findings.iter().find(|finding| finding.id == "violation:placed").unwrap();
+        assert_contains(&finding.description(), "pod db-");
+        assert_eq!((finding.cause, finding.fix_status), ("pending-limit", FixStatus::Tested));
+    }
+
+    #[test]
+    fn a_proof_times_the_stretches_beyond_the_bound_for_its_number_of_faults() {
+        let limit = "invariant.x={ measure = 'unavailable-pods', of = 'web', max = 1, for = '5s' }";
+        let slow = ["app.web.start_up=30s", "app.web.readiness.period=2s", "node_pool.workers.count=4", limit];
+        let flawed = platform(&slow).prove(&one_fault("pod-delete")).unwrap();
+        assert_eq!((flawed.levels[0].verdict, flawed.invariants[0].holds), (Some(Verdict::Holds), false));
+        assert!(flawed.invariants[0].longest_s > Some(5.0));
+        let lenient = platform(&[&slow[..], &["invariant.x.faults.1.max=2"]].concat());
+        assert_eq!(lenient.prove(&one_fault("pod-delete")).unwrap().invariants[0].longest_s, Some(0.0));
+    }
 }

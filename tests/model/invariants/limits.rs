@@ -38,17 +38,6 @@ fn an_invariant_that_could_pass_vacuously_is_an_error() {
 }
 
 #[test]
-fn a_violation_has_its_object_value_cause_replay_and_a_tested_fix() {
-    let scenario = platform(&[ONE_DOWN]);
-    let outcome = scenario.search_runs(4).unwrap();
-    let finding = &outcome.findings[0];
-    assert_contains(&finding.title(), "StatefulSet data/kafka: 2 unavailable pods at ");
-    assert_contains(&finding.chain.join("\n"), "was evicted");
-    assert_eq!((finding.id.as_str(), finding.fix_status), ("violation:one-down", FixStatus::Tested));
-    assert_eq!(scenario.replay(finding.replay.as_ref().unwrap()).unwrap().findings[0].at_s, finding.at_s);
-}
-
-#[test]
 fn a_search_has_the_worst_figures_of_all_runs_and_their_replays() {
     let scenario = platform(&[ONE_DOWN, "invariant.one-down.max=3"]);
     let outcome = scenario.search_runs(8).unwrap();
@@ -64,15 +53,6 @@ fn a_search_has_the_worst_figures_of_all_runs_and_their_replays() {
 fn the_resolved_scenario_keeps_its_invariants() {
     let again = parse("resolved.toml", scenario::resolved(&platform(&[ONE_DOWN])), &[]);
     assert_eq!(run(&again, 1).invariants[0].limit, Some(1));
-}
-
-#[test]
-fn a_percentage_is_not_rounded_in_the_plans_favor() {
-    let outcome = search(&[
-        "invariant.a={ measure = 'cordoned-nodes', of = 'workers', max = '25%' }",
-        "invariant.b={ measure = 'ready-pods', of = 'kafka', min = '70%' }",
-    ]);
-    assert_eq!([outcome.invariants[0].limit, outcome.invariants[1].limit], [Some(1), Some(4)]);
 }
 
 #[test]
@@ -101,14 +81,6 @@ fn a_limit_at_the_end_waits_for_a_recovery() {
 }
 
 #[test]
-fn a_blocked_upgrade_neither_hides_a_violation_nor_completes_a_pass() {
-    let outcome =
-        search(&[ONE_DOWN, "invariant.flat={ measure = 'extra-nodes', max = 0 }", "app.web.pdb.max_unavailable=0"]);
-    assert!(!outcome.invariant("one-down").unwrap().holds);
-    assert!(!outcome.invariant("flat").unwrap().complete);
-}
-
-#[test]
 fn a_daemon_set_counts_only_on_the_users_nodes() {
     let overrides = [
         "strategy.name=gke-surge",
@@ -116,48 +88,6 @@ fn a_daemon_set_counts_only_on_the_users_nodes() {
         "invariant.agents={ measure = 'ready-pods', of = 'agent', min = 6, when = 'at-end' }",
     ];
     assert_eq!(run(&platform(&overrides), 1).invariants[0].worst, Some(6));
-}
-
-#[test]
-fn a_proof_applies_the_limit_for_its_number_of_faults() {
-    let with = |limit: &str| {
-        let small = "app={ kafka = { kind = 'StatefulSet', replicas = 4, pdb = { max_unavailable = 1 } } }";
-        platform(&[small, "node_pool.workers.count=3", ONE_DOWN, "invariant.one-down.of=kafka", limit])
-    };
-    let refuted = with("invariant.one-down.faults.1.max=1").prove(&one_fault("pod-delete")).unwrap();
-    assert_eq!(refuted.risks.flaws[0].id, "one-down/kafka");
-    let found = refuted.counterexample.unwrap();
-    assert_eq!(run(&Scenario::from_toml(&found.scenario).unwrap(), found.seed).reasons[0].law, "one-down");
-
-    let lenient = with("invariant.one-down.faults.1.max=2");
-    let proof = lenient.prove(&one_fault("pod-delete")).unwrap();
-    let result = &proof.invariants[0];
-    assert_eq!((proof.verdict, result.worst), (Verdict::Holds, Some(2)));
-    let replayed = &lenient.replay(result.replay.as_ref().unwrap()).unwrap().invariants[0];
-    assert_eq!((replayed.holds, replayed.worst, replayed.at_s), (true, Some(2), result.at_s));
-}
-
-#[test]
-fn no_fix_that_violates_an_invariant_is_called_tested() {
-    let licence = "invariant.licence={ measure = 'ready-pods', of = 'web', max = 1 }";
-    let scenario = load("no-prestop", &["app.web.replicas=1", "app.web.pdb='none'", licence]);
-    let searched = scenario.search_runs(4).unwrap();
-    assert_eq!(searched.findings[0].cause, "single-replica");
-    assert_ne!(searched.findings[0].fix_status, FixStatus::Tested);
-    let mut options = AdviseOptions::default();
-    options.seeds = 4;
-    let advice = scenario.advise(&options).unwrap();
-    assert!(advice.verdict == Verdict::Refuted && advice.invariants[0].holds, "{:?}", advice.changes);
-}
-
-#[test]
-fn a_search_does_not_let_an_assumed_start_up_keep_an_invariant() {
-    let quick = PLATFORM.replace("replicas = 5", "replicas = 6\nstart_up = '1s'\nreadiness.period = '1s'");
-    let assumed = format!("{quick}[assumed]\nstart-up = [{{ start_up = '1s', of = ['kafka'] }}]");
-    let overrides =
-        [ONE_DOWN, "app.kafka.kind=Deployment", "app.kafka.pdb.max_unavailable=4", "cluster.placement=scheduler"];
-    let worst = |text: &str| parse("platform.toml", text, &overrides).search_runs(4).unwrap().invariants[0].worst;
-    assert!(worst(&assumed) > worst(&quick));
 }
 
 #[test]
@@ -183,18 +113,6 @@ fn a_late_fault_counts_although_kubernetes_notices_it_only_after_the_tail() {
 }
 
 #[test]
-fn a_scale_up_is_not_blamed_on_the_disruption_budget() {
-    let outcome = search(&[
-        "strategy.name=gke-surge",
-        "app.web.cpu=200",
-        "app.web.hpa={ min = 3, max = 8, target_cpu = '80%', cpu_time = '100ms' }",
-        "app.web.traffic.u={ from = 'pool:workers', rps = 2, steps = [{ at = '5m', rps = 12 }] }",
-        "invariant.down={ measure = 'unavailable-pods', of = 'web', max = 1 }",
-    ]);
-    assert_eq!(outcome.findings.iter().find(|it| it.id == "violation:down").unwrap().cause, "scaled-limit");
-}
-
-#[test]
 fn a_rollout_moves_a_replica_but_scaling_and_new_nodes_do_not() {
     let moves = |scenario: &Scenario| run(scenario, 1).invariants[0].worst;
     let limit = "invariant.x={ measure = 'replica-moves', of = 'web', max = 'any' }";
@@ -206,4 +124,90 @@ fn a_rollout_moves_a_replica_but_scaling_and_new_nodes_do_not() {
     assert_eq!(moves(&idle.with_runbook("restart.sh", &restart).unwrap()), Some(2));
     let agent = ["app.agent={ kind = 'DaemonSet' }", limit, "invariant.x.of=agent", "strategy.name=gke-surge"];
     assert_eq!(moves(&platform(&agent)), Some(0));
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_violation_has_its_object_value_cause_replay_and_a_tested_fix() {
+        let scenario = platform(&[ONE_DOWN]);
+        let outcome = scenario.search_runs(4).unwrap();
+        let finding = &outcome.findings[0];
+        assert_contains(&finding.title(), "StatefulSet data/kafka: 2 unavailable pods at ");
+        assert_contains(&finding.chain.join("\n"), "was evicted");
+        assert_eq!((finding.id.as_str(), finding.fix_status), ("violation:one-down", FixStatus::Tested));
+        assert_eq!(scenario.replay(finding.replay.as_ref().unwrap()).unwrap().findings[0].at_s, finding.at_s);
+    }
+
+    #[test]
+    fn a_percentage_is_not_rounded_in_the_plans_favor() {
+        let outcome = search(&[
+            "invariant.a={ measure = 'cordoned-nodes', of = 'workers', max = '25%' }",
+            "invariant.b={ measure = 'ready-pods', of = 'kafka', min = '70%' }",
+        ]);
+        assert_eq!([outcome.invariants[0].limit, outcome.invariants[1].limit], [Some(1), Some(4)]);
+    }
+
+    #[test]
+    fn a_blocked_upgrade_neither_hides_a_violation_nor_completes_a_pass() {
+        let outcome =
+            search(&[ONE_DOWN, "invariant.flat={ measure = 'extra-nodes', max = 0 }", "app.web.pdb.max_unavailable=0"]);
+        assert!(!outcome.invariant("one-down").unwrap().holds);
+        assert!(!outcome.invariant("flat").unwrap().complete);
+    }
+
+    #[test]
+    fn a_proof_applies_the_limit_for_its_number_of_faults() {
+        let with = |limit: &str| {
+            let small = "app={ kafka = { kind = 'StatefulSet', replicas = 4, pdb = { max_unavailable = 1 } } }";
+            platform(&[small, "node_pool.workers.count=3", ONE_DOWN, "invariant.one-down.of=kafka", limit])
+        };
+        let refuted = with("invariant.one-down.faults.1.max=1").prove(&one_fault("pod-delete")).unwrap();
+        assert_eq!(refuted.risks.flaws[0].id, "one-down/kafka");
+        let found = refuted.counterexample.unwrap();
+        assert_eq!(run(&Scenario::from_toml(&found.scenario).unwrap(), found.seed).reasons[0].law, "one-down");
+
+        let lenient = with("invariant.one-down.faults.1.max=2");
+        let proof = lenient.prove(&one_fault("pod-delete")).unwrap();
+        let result = &proof.invariants[0];
+        assert_eq!((proof.verdict, result.worst), (Verdict::Holds, Some(2)));
+        let replayed = &lenient.replay(result.replay.as_ref().unwrap()).unwrap().invariants[0];
+        assert_eq!((replayed.holds, replayed.worst, replayed.at_s), (true, Some(2), result.at_s));
+    }
+
+    #[test]
+    fn no_fix_that_violates_an_invariant_is_called_tested() {
+        let licence = "invariant.licence={ measure = 'ready-pods', of = 'web', max = 1 }";
+        let scenario = load("no-prestop", &["app.web.replicas=1", "app.web.pdb='none'", licence]);
+        let searched = scenario.search_runs(4).unwrap();
+        assert_eq!(searched.findings[0].cause, "single-replica");
+        assert_ne!(searched.findings[0].fix_status, FixStatus::Tested);
+        let mut options = AdviseOptions::default();
+        options.seeds = 4;
+        let advice = scenario.advise(&options).unwrap();
+        assert!(advice.verdict == Verdict::Refuted && advice.invariants[0].holds, "{:?}", advice.changes);
+    }
+
+    #[test]
+    fn a_search_does_not_let_an_assumed_start_up_keep_an_invariant() {
+        let quick = PLATFORM.replace("replicas = 5", "replicas = 6\nstart_up = '1s'\nreadiness.period = '1s'");
+        let assumed = format!("{quick}[assumed]\nstart-up = [{{ start_up = '1s', of = ['kafka'] }}]");
+        let overrides =
+            [ONE_DOWN, "app.kafka.kind=Deployment", "app.kafka.pdb.max_unavailable=4", "cluster.placement=scheduler"];
+        let worst = |text: &str| parse("platform.toml", text, &overrides).search_runs(4).unwrap().invariants[0].worst;
+        assert!(worst(&assumed) > worst(&quick));
+    }
+
+    #[test]
+    fn a_scale_up_is_not_blamed_on_the_disruption_budget() {
+        let outcome = search(&[
+            "strategy.name=gke-surge",
+            "app.web.cpu=200",
+            "app.web.hpa={ min = 3, max = 8, target_cpu = '80%', cpu_time = '100ms' }",
+            "app.web.traffic.u={ from = 'pool:workers', rps = 2, steps = [{ at = '5m', rps = 12 }] }",
+            "invariant.down={ measure = 'unavailable-pods', of = 'web', max = 1 }",
+        ]);
+        assert_eq!(outcome.findings.iter().find(|it| it.id == "violation:down").unwrap().cause, "scaled-limit");
+    }
 }

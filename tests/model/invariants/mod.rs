@@ -4,9 +4,12 @@ mod blame;
 mod conditions;
 mod durations;
 mod limits;
-mod recount;
-mod shortcuts;
 mod wishes;
+
+mod slow {
+    mod recount;
+    mod shortcuts;
+}
 
 use rollproof::{ProveOptions, Scenario, fault_kinds};
 

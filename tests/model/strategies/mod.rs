@@ -4,7 +4,6 @@
 //! also tests kOps in isolation (blocked drains in each kind of group, validation, older releases), and `tests/model`
 //! covers rollouts that never become Ready.
 
-mod advice;
 mod back;
 mod clock;
 mod drains;
@@ -89,51 +88,6 @@ fn allowed_violations(name: &str) -> &'static [&'static str] {
 fn assert_only_known_violations(name: &str, outcome: &Outcome) {
     let all_known = violated_invariants(outcome).iter().all(|law| allowed_violations(name).contains(law));
     assert!(all_known, "{name}, seed {}: {:?}", outcome.seed, outcome.reasons);
-}
-
-#[test]
-fn every_strategy_completes_with_only_its_known_violations() {
-    for name in strategy_names() {
-        let scenario = load_with_strategy("book-ch18", name, &[]);
-        for seed in 1..=3 {
-            let outcome = run(&scenario, seed);
-            assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{name}: {:?}", outcome.upgrade.blocker);
-            assert_only_known_violations(name, &outcome);
-            let bad = KNOWN_VIOLATIONS.iter().find(|breaks| breaks.strategy == name);
-            assert!(
-                bad.is_none_or(|breaks| !breaks.on_every_seed) || outcome.verdict == Verdict::Refuted,
-                "{name}, seed {seed}"
-            );
-            assert_eq!(outcome.etcd.is_none(), scenario.strategy.entry.hides_etcd, "{name}");
-        }
-    }
-}
-
-/// The environment variable `SEEDS` overrides the number of seeds.
-#[test]
-fn violations_over_many_seeds_are_exactly_the_known_ones() {
-    let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(scaled(25, 100));
-    let mut wrong = String::new();
-    for name in strategy_names() {
-        let scenario = load_with_strategy("book-ch18", name, &[]);
-        let mut violated = BTreeSet::new();
-        for seed in 1..=seeds {
-            let outcome = run(&scenario, seed);
-            assert_ne!(outcome.verdict, Verdict::Undecided, "{name}, seed {seed}: {:?}", outcome.reasons);
-            assert_only_known_violations(name, &outcome);
-            violated.extend(violated_invariants(&outcome).into_iter().map(str::to_owned));
-        }
-        // The invariants violated over all seeds must be exactly the known ones. A listed violation that no longer
-        // occurs fails too, because its entry would hide a regression.
-        if violated.iter().ne(allowed_violations(name)) {
-            let source = KNOWN_VIOLATIONS
-                .iter()
-                .find(|breaks| breaks.strategy == name)
-                .map_or("no source", |breaks| breaks.citation);
-            wrong += &format!("{name}: {violated:?}, listed {:?} ({source})\n", allowed_violations(name));
-        }
-    }
-    assert!(wrong.is_empty(), "{wrong}");
 }
 
 /// The duration of the longest step in this phase, in seconds.
@@ -231,5 +185,56 @@ fn custom_plan_passes_and_invalid_edits_of_it_are_rejected() {
         let refused = scenario::parse("own-plan.toml", &text.replacen(right, wrong, 1), &[], None);
         let refused = refused.err().unwrap_or_else(|| panic!("{wrong} should be rejected")).to_string();
         assert!(refused.contains(said), "{wrong}: {refused}");
+    }
+}
+
+mod slow {
+    mod advice;
+
+    use super::*;
+
+    #[test]
+    fn every_strategy_completes_with_only_its_known_violations() {
+        for name in strategy_names() {
+            let scenario = load_with_strategy("book-ch18", name, &[]);
+            for seed in 1..=3 {
+                let outcome = run(&scenario, seed);
+                assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{name}: {:?}", outcome.upgrade.blocker);
+                assert_only_known_violations(name, &outcome);
+                let bad = KNOWN_VIOLATIONS.iter().find(|breaks| breaks.strategy == name);
+                assert!(
+                    bad.is_none_or(|breaks| !breaks.on_every_seed) || outcome.verdict == Verdict::Refuted,
+                    "{name}, seed {seed}"
+                );
+                assert_eq!(outcome.etcd.is_none(), scenario.strategy.entry.hides_etcd, "{name}");
+            }
+        }
+    }
+
+    /// The environment variable `SEEDS` overrides the number of seeds.
+    #[test]
+    fn violations_over_many_seeds_are_exactly_the_known_ones() {
+        let seeds: u64 = std::env::var("SEEDS").ok().and_then(|seeds| seeds.parse().ok()).unwrap_or(scaled(25, 100));
+        let mut wrong = String::new();
+        for name in strategy_names() {
+            let scenario = load_with_strategy("book-ch18", name, &[]);
+            let mut violated = BTreeSet::new();
+            for seed in 1..=seeds {
+                let outcome = run(&scenario, seed);
+                assert_ne!(outcome.verdict, Verdict::Undecided, "{name}, seed {seed}: {:?}", outcome.reasons);
+                assert_only_known_violations(name, &outcome);
+                violated.extend(violated_invariants(&outcome).into_iter().map(str::to_owned));
+            }
+            // The invariants violated over all seeds must be exactly the known ones. A listed violation that no longer
+            // occurs fails too, because its entry would hide a regression.
+            if violated.iter().ne(allowed_violations(name)) {
+                let source = KNOWN_VIOLATIONS
+                    .iter()
+                    .find(|breaks| breaks.strategy == name)
+                    .map_or("no source", |breaks| breaks.citation);
+                wrong += &format!("{name}: {violated:?}, listed {:?} ({source})\n", allowed_violations(name));
+            }
+        }
+        assert!(wrong.is_empty(), "{wrong}");
     }
 }

@@ -19,25 +19,6 @@ fn gke_change(key: &str, old: Value, new: Value) -> Value {
 }
 
 #[test]
-fn nodes_in_the_input_are_replaced_by_nodes_of_the_planned_size() {
-    let manifests = large_web_yaml() + &nodes_yaml("cloud.google.com/gke-nodepool: a");
-    for (machine, verdict) in [("e2-standard-8", Verdict::Holds), ("e2-medium", Verdict::Refuted)] {
-        let [old, new] = ["e2-standard-4", machine].map(|name| json!([{ "machine_type": name }]));
-        assert_eq!(search(&gke_change("node_config", old, new).to_string(), &manifests, &[]).verdict, verdict);
-    }
-}
-
-#[test]
-fn nodes_in_the_input_get_the_planned_labels_and_taints() {
-    let manifests =
-        web_yaml(2, true, "nodeSelector: {role: web}") + &nodes_yaml("eks.amazonaws.com/nodegroup: a, role: web");
-    let verdict = |key, old, new| search(&eks_change(key, old, new).to_string(), &manifests, &[]).verdict;
-    assert_eq!(verdict("labels", json!({ "role": "web" }), json!({ "role": "web", "a": "b" })), Verdict::Holds);
-    assert_eq!(verdict("labels", json!({ "role": "web" }), json!({ "role": "app" })), Verdict::Refuted);
-    assert_eq!(verdict("taint", json!([]), json!([{ "key": "d", "effect": "NO_SCHEDULE" }])), Verdict::Refuted);
-}
-
-#[test]
 fn a_change_that_stops_pods_outside_the_rolling_update_is_a_gap() {
     let size = |count| json!([{ "desired_size": count }]);
     for (plan, problem) in [
@@ -49,36 +30,6 @@ fn a_change_that_stops_pods_outside_the_rolling_update_is_a_gap() {
         assert_imports(&plan, &["[[gap]]", problem]);
     }
     assert!(!assert_imports(&eks_change("scaling_config", size(2), size(3)), &[]).contains("[[gap]]"));
-}
-
-#[test]
-fn amazon_linux_2_refutes_only_a_plan_that_takes_it_past_its_last_version() {
-    for (group, verdict) in [("1.33", Verdict::Refuted), ("1.32", Verdict::Holds)] {
-        let mut after = eks("1.33", &[group]);
-        after[1]["values"]["ami_type"] = json!("AL2_x86_64");
-        let plan = plan_json(&eks("1.32", &["1.32"]), &after);
-        assert_imports(&plan, &["retired-node-image:aws_eks_node_group.a"]);
-        assert_eq!(search(&plan.to_string(), &web_yaml(2, true, ""), &[]).verdict, verdict);
-    }
-}
-
-#[test]
-fn a_state_is_refuted_if_the_next_version_has_no_image_of_a_pools_system() {
-    let mut amazon = eks("1.32", &["1.32"]);
-    amazon[1]["values"]["ami_type"] = json!("AL2_x86_64");
-    let aks = |version: &str, sku: &str| {
-        let pool = json!({ "name": "system", "node_count": 3, "vm_size": "Standard_D4s_v5", "os_sku": sku });
-        let cluster = json!({ "name": "shop", "kubernetes_version": version, "default_node_pool": [pool] });
-        vec![terraform_resource_json("azurerm_kubernetes_cluster.a", cluster)]
-    };
-    for (resources, verdict) in [
-        (amazon, Verdict::Refuted),
-        (aks("1.36", "AzureLinux3"), Verdict::Refuted),
-        (aks("1.35", "AzureLinux3"), Verdict::Holds),
-        (aks("1.36", "AzureLinux"), Verdict::Holds),
-    ] {
-        assert_eq!(search(&state_json(&resources).to_string(), &web_yaml(2, true, ""), &[]).verdict, verdict);
-    }
 }
 
 #[test]
@@ -122,26 +73,6 @@ fn auto_mode_beside_a_node_group_is_a_pool_or_a_gap() {
         resources[0]["values"]["compute_config"] = json!([{ "enabled": true, "node_pools": pools }]);
         assert_imports(&state_json(&resources), &[expected]);
     }
-}
-
-#[test]
-fn another_architecture_is_a_gap_and_refutes_pods_that_select_the_old_one() {
-    let gke_to = |name| {
-        gke_change("node_config", json!([{ "machine_type": "e2-standard-4" }]), json!([{ "machine_type": name }]))
-    };
-    let eks_to = |name| eks_change("instance_types", json!(["m6i.large"]), json!([name]));
-    for (plan, is_gap) in [
-        (gke_to("t2a-standard-4"), true),
-        (gke_to("n2d-standard-4"), false),
-        (eks_to("m7g.large"), true),
-        (eks_to("g4dn.xlarge"), false),
-        (eks_change("ami_type", json!("AL2023_ARM_64_STANDARD"), json!("BOTTLEROCKET_x86_64")), true),
-    ] {
-        assert_eq!(assert_imports(&plan, &[]).contains(":architecture"), is_gap, "{plan}");
-    }
-    let manifests = web_yaml(2, true, "nodeSelector: {kubernetes.io/arch: amd64}")
-        + &nodes_yaml("cloud.google.com/gke-nodepool: a, kubernetes.io/arch: amd64");
-    assert_eq!(search(&gke_to("t2a-standard-4").to_string(), &manifests, &[]).verdict, Verdict::Refuted);
 }
 
 #[test]
@@ -190,4 +121,77 @@ fn deleting_a_resource_of_an_unknown_type_is_a_gap_with_or_without_a_known_clust
 fn a_change_that_gke_makes_in_place_says_that_it_is_simulated_as_a_replacement() {
     let [old, new] = ["a", "b"].map(|role| json!([{ "labels": { "role": role } }]));
     assert_imports(&gke_change("node_config", old, new), &["`node_config.labels`", "changes it in place"]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn nodes_in_the_input_are_replaced_by_nodes_of_the_planned_size() {
+        let manifests = large_web_yaml() + &nodes_yaml("cloud.google.com/gke-nodepool: a");
+        for (machine, verdict) in [("e2-standard-8", Verdict::Holds), ("e2-medium", Verdict::Refuted)] {
+            let [old, new] = ["e2-standard-4", machine].map(|name| json!([{ "machine_type": name }]));
+            assert_eq!(search(&gke_change("node_config", old, new).to_string(), &manifests, &[]).verdict, verdict);
+        }
+    }
+
+    #[test]
+    fn nodes_in_the_input_get_the_planned_labels_and_taints() {
+        let manifests =
+            web_yaml(2, true, "nodeSelector: {role: web}") + &nodes_yaml("eks.amazonaws.com/nodegroup: a, role: web");
+        let verdict = |key, old, new| search(&eks_change(key, old, new).to_string(), &manifests, &[]).verdict;
+        assert_eq!(verdict("labels", json!({ "role": "web" }), json!({ "role": "web", "a": "b" })), Verdict::Holds);
+        assert_eq!(verdict("labels", json!({ "role": "web" }), json!({ "role": "app" })), Verdict::Refuted);
+        assert_eq!(verdict("taint", json!([]), json!([{ "key": "d", "effect": "NO_SCHEDULE" }])), Verdict::Refuted);
+    }
+
+    #[test]
+    fn amazon_linux_2_refutes_only_a_plan_that_takes_it_past_its_last_version() {
+        for (group, verdict) in [("1.33", Verdict::Refuted), ("1.32", Verdict::Holds)] {
+            let mut after = eks("1.33", &[group]);
+            after[1]["values"]["ami_type"] = json!("AL2_x86_64");
+            let plan = plan_json(&eks("1.32", &["1.32"]), &after);
+            assert_imports(&plan, &["retired-node-image:aws_eks_node_group.a"]);
+            assert_eq!(search(&plan.to_string(), &web_yaml(2, true, ""), &[]).verdict, verdict);
+        }
+    }
+
+    #[test]
+    fn a_state_is_refuted_if_the_next_version_has_no_image_of_a_pools_system() {
+        let mut amazon = eks("1.32", &["1.32"]);
+        amazon[1]["values"]["ami_type"] = json!("AL2_x86_64");
+        let aks = |version: &str, sku: &str| {
+            let pool = json!({ "name": "system", "node_count": 3, "vm_size": "Standard_D4s_v5", "os_sku": sku });
+            let cluster = json!({ "name": "shop", "kubernetes_version": version, "default_node_pool": [pool] });
+            vec![terraform_resource_json("azurerm_kubernetes_cluster.a", cluster)]
+        };
+        for (resources, verdict) in [
+            (amazon, Verdict::Refuted),
+            (aks("1.36", "AzureLinux3"), Verdict::Refuted),
+            (aks("1.35", "AzureLinux3"), Verdict::Holds),
+            (aks("1.36", "AzureLinux"), Verdict::Holds),
+        ] {
+            assert_eq!(search(&state_json(&resources).to_string(), &web_yaml(2, true, ""), &[]).verdict, verdict);
+        }
+    }
+
+    #[test]
+    fn another_architecture_is_a_gap_and_refutes_pods_that_select_the_old_one() {
+        let gke_to = |name| {
+            gke_change("node_config", json!([{ "machine_type": "e2-standard-4" }]), json!([{ "machine_type": name }]))
+        };
+        let eks_to = |name| eks_change("instance_types", json!(["m6i.large"]), json!([name]));
+        for (plan, is_gap) in [
+            (gke_to("t2a-standard-4"), true),
+            (gke_to("n2d-standard-4"), false),
+            (eks_to("m7g.large"), true),
+            (eks_to("g4dn.xlarge"), false),
+            (eks_change("ami_type", json!("AL2023_ARM_64_STANDARD"), json!("BOTTLEROCKET_x86_64")), true),
+        ] {
+            assert_eq!(assert_imports(&plan, &[]).contains(":architecture"), is_gap, "{plan}");
+        }
+        let manifests = web_yaml(2, true, "nodeSelector: {kubernetes.io/arch: amd64}")
+            + &nodes_yaml("cloud.google.com/gke-nodepool: a, kubernetes.io/arch: amd64");
+        assert_eq!(search(&gke_to("t2a-standard-4").to_string(), &manifests, &[]).verdict, Verdict::Refuted);
+    }
 }

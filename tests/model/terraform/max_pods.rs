@@ -27,15 +27,6 @@ fn only_the_limit_is_read_from_a_launch_template() {
 }
 
 #[test]
-fn a_plan_that_lowers_the_limit_leaves_pods_pending() {
-    let manifests = web_yaml(4, true, "") + &nodes_yaml("eks.amazonaws.com/nodegroup: a");
-    for (user_data, verdict) in [(MANY_PODS, Verdict::Holds), (ONE_POD, Verdict::Refuted)] {
-        let plan = plan_json(&eks_with_user_data("1.34", MANY_PODS), &eks_with_user_data("1.35", user_data));
-        assert_eq!(search(&plan.to_string(), &manifests, &[]).verdict, verdict);
-    }
-}
-
-#[test]
 fn eksctl_kops_and_karpenter_state_the_limit() {
     let object = |api: &str, kind: &str, key: &str, value: Value| json!({ "apiVersion": api, "kind": kind, "metadata": { "name": "a" }, key: value });
     let eksctl = |group| object("eksctl.io/v1alpha5", "ClusterConfig", "nodeGroups", json!([group]));
@@ -51,5 +42,18 @@ fn eksctl_kops_and_karpenter_state_the_limit() {
         ]),
     ] {
         assert_imports(&objects, &["max_pods = 7 "]);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_plan_that_lowers_the_limit_leaves_pods_pending() {
+        let manifests = web_yaml(4, true, "") + &nodes_yaml("eks.amazonaws.com/nodegroup: a");
+        for (user_data, verdict) in [(MANY_PODS, Verdict::Holds), (ONE_POD, Verdict::Refuted)] {
+            let plan = plan_json(&eks_with_user_data("1.34", MANY_PODS), &eks_with_user_data("1.35", user_data));
+            assert_eq!(search(&plan.to_string(), &manifests, &[]).verdict, verdict);
+        }
     }
 }

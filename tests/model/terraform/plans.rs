@@ -87,30 +87,6 @@ fn a_new_image_alone_keeps_the_minor_version() {
 }
 
 #[test]
-fn a_single_replica_is_at_risk_if_it_could_be_in_an_upgraded_pool() {
-    let verdict = |groups: &[&str], pod: &str| {
-        let plan = plan_json(&eks("1.34", &["1.34"; 3]), &eks("1.35", groups));
-        search(&plan.to_string(), &web_yaml(1, false, pod), &[]).verdict
-    };
-    assert_eq!(verdict(&["1.34"; 3], ""), Verdict::Holds);
-    assert_eq!(verdict(&["1.35", "1.34", "1.34"], ""), Verdict::Refuted);
-    assert_eq!(verdict(&["1.34", "1.34", "1.35"], ""), Verdict::Refuted);
-    assert_eq!(verdict(&["1.35", "1.34", "1.34"], "nodeSelector: {eks.amazonaws.com/nodegroup: b}"), Verdict::Holds);
-}
-
-#[test]
-fn independent_node_groups_are_updated_at_the_same_time() {
-    let apart = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: \
-                 kubernetes.io/hostname, labelSelector: {matchLabels: {app: web}}}]}}";
-    let mut plan = plan_json(&eks("1.34", &["1.34"; 2]), &eks("1.35", &["1.35"; 2]));
-    assert_eq!(search(&plan.to_string(), &web_yaml(2, false, apart), &[]).verdict, Verdict::Refuted);
-    assert_eq!(search(&plan.to_string(), &web_yaml(2, true, apart), &[]).verdict, Verdict::Holds);
-    let waiting = json!({ "address": "aws_eks_node_group.b", "depends_on": ["aws_eks_node_group.a"] });
-    plan["configuration"] = json!({ "root_module": { "resources": [waiting] } });
-    assert_eq!(search(&plan.to_string(), &web_yaml(2, false, apart), &[]).verdict, Verdict::Holds);
-}
-
-#[test]
 fn groups_that_wait_for_the_same_group_do_not_wait_for_each_other() {
     let mut resources = eks("1.34", &["1.34"; 3]);
     for group in &mut resources[2..] {
@@ -158,4 +134,35 @@ fn a_two_step_upgrade_of_gke_is_a_gap() {
     let mut after = gke("1.34", "1.34", false);
     after[0]["values"]["rollback_safe_upgrade"] = json!([{ "control_plane_soak_duration": "21600s" }]);
     assert_imports(&plan_json(&gke("1.33", "1.33", false), &after), &["upgrades its control plane in two steps"]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_single_replica_is_at_risk_if_it_could_be_in_an_upgraded_pool() {
+        let verdict = |groups: &[&str], pod: &str| {
+            let plan = plan_json(&eks("1.34", &["1.34"; 3]), &eks("1.35", groups));
+            search(&plan.to_string(), &web_yaml(1, false, pod), &[]).verdict
+        };
+        assert_eq!(verdict(&["1.34"; 3], ""), Verdict::Holds);
+        assert_eq!(verdict(&["1.35", "1.34", "1.34"], ""), Verdict::Refuted);
+        assert_eq!(verdict(&["1.34", "1.34", "1.35"], ""), Verdict::Refuted);
+        assert_eq!(
+            verdict(&["1.35", "1.34", "1.34"], "nodeSelector: {eks.amazonaws.com/nodegroup: b}"),
+            Verdict::Holds
+        );
+    }
+
+    #[test]
+    fn independent_node_groups_are_updated_at_the_same_time() {
+        let apart = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: \
+                     kubernetes.io/hostname, labelSelector: {matchLabels: {app: web}}}]}}";
+        let mut plan = plan_json(&eks("1.34", &["1.34"; 2]), &eks("1.35", &["1.35"; 2]));
+        assert_eq!(search(&plan.to_string(), &web_yaml(2, false, apart), &[]).verdict, Verdict::Refuted);
+        assert_eq!(search(&plan.to_string(), &web_yaml(2, true, apart), &[]).verdict, Verdict::Holds);
+        let waiting = json!({ "address": "aws_eks_node_group.b", "depends_on": ["aws_eks_node_group.a"] });
+        plan["configuration"] = json!({ "root_module": { "resources": [waiting] } });
+        assert_eq!(search(&plan.to_string(), &web_yaml(2, false, apart), &[]).verdict, Verdict::Holds);
+    }
 }

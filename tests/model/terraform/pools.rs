@@ -72,34 +72,6 @@ fn the_fallback_of_aks_from_surge_to_unavailable_nodes_is_not_dropped() {
 }
 
 #[test]
-fn pods_select_pools_by_the_labels_that_the_provider_adds() {
-    let settings = json!([{ "max_surge": "0", "max_unavailable": "1" }]);
-    let pool = json!({ "name": "apps", "vm_size": "Standard_D4s_v5", "node_count": 1, "upgrade_settings": settings });
-    let state = state_json(&aks("1.34.1", pool)).to_string();
-    for (label, verdict) in [
-        ("agentpool: apps", Verdict::Refuted),
-        ("kubernetes.azure.com/mode: user, node.kubernetes.io/instance-type: Standard_D4s_v5", Verdict::Refuted),
-        ("agentpool: system", Verdict::Holds),
-    ] {
-        assert_eq!(
-            search(&state, &web_yaml(2, true, &format!("nodeSelector: {{{label}}}")), &[]).verdict,
-            verdict,
-            "{label}"
-        );
-    }
-}
-
-#[test]
-fn an_aks_spot_pool_is_not_drained() {
-    let pod = "nodeSelector: {agentpool: apps}, \
-               tolerations: [{key: kubernetes.azure.com/scalesetpriority, operator: Exists}]";
-    for (priority, verdict) in [("Spot", Verdict::Refuted), ("Regular", Verdict::Holds)] {
-        let state = state_json(&aks("1.34.1", json!({ "name": "apps", "node_count": 3, "priority": priority })));
-        assert_eq!(search(&state.to_string(), &web_yaml(3, true, pod), &[]).verdict, verdict);
-    }
-}
-
-#[test]
 fn an_aks_force_upgrade_ends_at_its_deadline() {
     let mut resources = aks("1.34.1", json!({}));
     resources[0]["values"]["upgrade_override"] =
@@ -119,34 +91,76 @@ fn an_aks_change_that_recreates_a_pool_is_a_gap() {
     assert_imports(&plan_json(&before, &after), &["[[gap]]", "changing `vm_size` deletes and recreates"]);
 }
 
-#[test]
-fn a_second_pool_has_another_name() {
-    let config = |groups: &str| {
-        let group = json!({ "name": "old", "desiredCapacity": 2, "labels": { "tier": "apps" } });
-        let metadata = json!({ "name": "shop", "version": "1.33" });
-        json!({ "apiVersion": "eksctl.io/v1alpha5", "kind": "ClusterConfig", "metadata": metadata, groups: [group] })
-            .to_string()
-    };
-    let verdict = |groups: &str, label: &str, overrides: &[&str]| {
-        search(&config(groups), &web_yaml(2, true, &format!("nodeSelector: {{{label}}}")), overrides).verdict
-    };
-    let by_name = "alpha.eksctl.io/nodegroup-name: old";
-    let pinned = search(&config("nodeGroups"), &web_yaml(2, true, &format!("nodeSelector: {{{by_name}}}")), &[]);
-    assert!(format!("{:?}", pinned.findings).contains("the new node pool has another name"), "{:?}", pinned.findings);
-    assert_eq!(verdict("nodeGroups", by_name, &["node_pool.old.replacement_name=old"]), Verdict::Holds);
-    assert_eq!(verdict("nodeGroups", "tier: apps", &[]), Verdict::Holds);
-    assert_eq!(verdict("managedNodeGroups", by_name, &[]), Verdict::Holds);
-}
+mod slow {
+    use super::*;
 
-#[test]
-fn karpenter_does_not_evict_pods_that_tolerate_its_taint() {
-    let pool =
-        json!({ "apiVersion": "karpenter.sh/v1", "kind": "NodePool", "metadata": { "name": "general" }, "spec": {} });
-    let outcome = |key: &str| {
-        search(&pool.to_string(), &web_yaml(3, true, &format!("tolerations: [{{key: {key}, operator: Exists}}]")), &[])
-    };
-    assert_eq!(outcome("example.com/other").verdict, Verdict::Holds);
-    let tolerant = outcome("karpenter.sh/disrupted");
-    assert_eq!(tolerant.verdict, Verdict::Refuted);
-    assert!(format!("{:?}", tolerant.findings).contains("Karpenter never evicts"), "{:?}", tolerant.findings);
+    #[test]
+    fn pods_select_pools_by_the_labels_that_the_provider_adds() {
+        let settings = json!([{ "max_surge": "0", "max_unavailable": "1" }]);
+        let pool =
+            json!({ "name": "apps", "vm_size": "Standard_D4s_v5", "node_count": 1, "upgrade_settings": settings });
+        let state = state_json(&aks("1.34.1", pool)).to_string();
+        for (label, verdict) in [
+            ("agentpool: apps", Verdict::Refuted),
+            ("kubernetes.azure.com/mode: user, node.kubernetes.io/instance-type: Standard_D4s_v5", Verdict::Refuted),
+            ("agentpool: system", Verdict::Holds),
+        ] {
+            assert_eq!(
+                search(&state, &web_yaml(2, true, &format!("nodeSelector: {{{label}}}")), &[]).verdict,
+                verdict,
+                "{label}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_aks_spot_pool_is_not_drained() {
+        let pod = "nodeSelector: {agentpool: apps}, \
+                   tolerations: [{key: kubernetes.azure.com/scalesetpriority, operator: Exists}]";
+        for (priority, verdict) in [("Spot", Verdict::Refuted), ("Regular", Verdict::Holds)] {
+            let state = state_json(&aks("1.34.1", json!({ "name": "apps", "node_count": 3, "priority": priority })));
+            assert_eq!(search(&state.to_string(), &web_yaml(3, true, pod), &[]).verdict, verdict);
+        }
+    }
+
+    #[test]
+    fn a_second_pool_has_another_name() {
+        let config = |groups: &str| {
+            let group = json!({ "name": "old", "desiredCapacity": 2, "labels": { "tier": "apps" } });
+            let metadata = json!({ "name": "shop", "version": "1.33" });
+            json!({ "apiVersion": "eksctl.io/v1alpha5", "kind": "ClusterConfig", "metadata": metadata,
+                    groups: [group] })
+            .to_string()
+        };
+        let verdict = |groups: &str, label: &str, overrides: &[&str]| {
+            search(&config(groups), &web_yaml(2, true, &format!("nodeSelector: {{{label}}}")), overrides).verdict
+        };
+        let by_name = "alpha.eksctl.io/nodegroup-name: old";
+        let pinned = search(&config("nodeGroups"), &web_yaml(2, true, &format!("nodeSelector: {{{by_name}}}")), &[]);
+        assert!(
+            format!("{:?}", pinned.findings).contains("the new node pool has another name"),
+            "{:?}",
+            pinned.findings
+        );
+        assert_eq!(verdict("nodeGroups", by_name, &["node_pool.old.replacement_name=old"]), Verdict::Holds);
+        assert_eq!(verdict("nodeGroups", "tier: apps", &[]), Verdict::Holds);
+        assert_eq!(verdict("managedNodeGroups", by_name, &[]), Verdict::Holds);
+    }
+
+    #[test]
+    fn karpenter_does_not_evict_pods_that_tolerate_its_taint() {
+        let pool = json!({ "apiVersion": "karpenter.sh/v1", "kind": "NodePool",
+                           "metadata": { "name": "general" }, "spec": {} });
+        let outcome = |key: &str| {
+            search(
+                &pool.to_string(),
+                &web_yaml(3, true, &format!("tolerations: [{{key: {key}, operator: Exists}}]")),
+                &[],
+            )
+        };
+        assert_eq!(outcome("example.com/other").verdict, Verdict::Holds);
+        let tolerant = outcome("karpenter.sh/disrupted");
+        assert_eq!(tolerant.verdict, Verdict::Refuted);
+        assert!(format!("{:?}", tolerant.findings).contains("Karpenter never evicts"), "{:?}", tolerant.findings);
+    }
 }

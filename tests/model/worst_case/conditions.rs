@@ -104,39 +104,11 @@ fn a_stated_placement_is_the_only_one_tried() {
 }
 
 #[test]
-fn a_replica_that_only_a_fast_start_protects_is_refuted_until_its_start_up_is_stated() {
-    let scenario = imported(&web(1, 45, ""), "gke-surge", &[]);
-    assert_eq!(scenario.run(1).expect("a run").verdict, Verdict::Holds, "the sleep outlasts a fast start");
-    let outcome = scenario.search_runs(3).expect("a search");
-    assert_eq!(
-        (outcome.findings[0].cause, &outcome.overrides[..]),
-        ("single-replica", &["cluster.slow_start=true".into()][..])
-    );
-
-    let proof = scenario.prove(&ProveOptions { faults: 0, seeds: 2, ..Default::default() }).expect("a proof");
-    let found = proof.counterexample.expect("the plan is refuted");
-    let replayed = parse("counterexample.toml", &found.scenario, &[]).run(found.seed).expect("a run");
-    assert_eq!((replayed.verdict, replayed.digest), (Verdict::Refuted, found.digest));
-
-    let stated = imported(&web(1, 45, ""), "gke-surge", &["app.web.start_up=2s"]);
-    assert_eq!(stated.search_runs(3).expect("a search").verdict, Verdict::Holds);
-}
-
-#[test]
 fn a_refused_eviction_does_not_hide_the_outage_of_the_same_workload() {
     let scratch = "volumes: [{name: tmp, emptyDir: {}}],";
     let outcome = imported(&web(1, 1, scratch), "kubeadm", &[]).run(1).expect("a run");
     let findings: Vec<_> = outcome.findings.iter().map(|it| (it.cause, it.after_unblocking)).collect();
     assert_eq!(findings, [("empty-dir", false), ("single-replica", true)]);
-}
-
-#[test]
-fn unblocking_a_workload_does_not_blame_it_for_a_missing_pdb() {
-    let pdb = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}";
-    let yaml = web(2, 5, "volumes: [{name: tmp, emptyDir: {}}],")
-        + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", pdb);
-    let outcome = imported(&yaml, "kubeadm", &[]).search_runs(3).expect("a search");
-    assert_eq!(outcome.findings.iter().map(|it| it.cause).collect::<Vec<_>>(), ["empty-dir"]);
 }
 
 #[test]
@@ -157,17 +129,6 @@ fn a_finding_says_that_a_data_store_in_an_empty_dir_is_erased() {
         outcome.findings[0].description().contains("data is lost")
     };
     assert!(is_erased("data-store") && !is_erased("stateless"));
-}
-
-const APART: &str = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: \
-                     kubernetes.io/hostname, labelSelector: {matchLabels: {app: web}}}]}},";
-
-#[test]
-fn replicas_that_must_be_apart_are_tried_on_nodes_that_are_drained_in_turn() {
-    let scenario = imported(&web(2, 5, APART), "kubeadm", &["node_pool.workers.count=30"]);
-    let outcome = scenario.search_runs(3).expect("a search");
-    assert_eq!(outcome.findings[0].cause, "no-pdb");
-    assert!(!outcome.findings[0].description().contains("share a node"), "{}", outcome.findings[0].description());
 }
 
 #[test]
@@ -203,22 +164,65 @@ fn a_pdb_that_also_counts_daemon_set_pods_is_named_as_the_problem() {
     assert!(outcome.findings[0].fix.contains("selector"), "{:?}", outcome.findings);
 }
 
-#[test]
-fn a_slow_start_is_also_tried_without_packing() {
-    let outcome = imported(&web(2, 5, APART), "kubeadm", &[]).search_runs(4).expect("a search");
-    assert_eq!(outcome.overrides, ["cluster.slow_start=true"]);
-}
+mod slow {
+    use super::*;
 
-#[test]
-fn a_sleep_must_outlast_a_busy_kube_proxy() {
-    let pdb = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}";
-    let search = |sleep, overrides| {
-        let yaml = web(3, sleep, "") + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", pdb);
-        imported(&yaml, "kubeadm", overrides).search_runs(4).expect("a search")
-    };
-    let finding = &search(1, &[]).findings[0];
-    assert!(finding.description().contains("only if other Services delay kube-proxy."), "{finding:?}");
-    assert!(finding.fix.contains("preStop sleep"), "{finding:?}");
-    assert_eq!(search(1, &["cluster.busy_proxy=false"]).verdict, Verdict::Holds);
-    assert_eq!(search(3, &["cluster.busy_proxy=true"]).verdict, Verdict::Holds);
+    #[test]
+    fn a_replica_that_only_a_fast_start_protects_is_refuted_until_its_start_up_is_stated() {
+        let scenario = imported(&web(1, 45, ""), "gke-surge", &[]);
+        assert_eq!(scenario.run(1).expect("a run").verdict, Verdict::Holds, "the sleep outlasts a fast start");
+        let outcome = scenario.search_runs(3).expect("a search");
+        assert_eq!(
+            (outcome.findings[0].cause, &outcome.overrides[..]),
+            ("single-replica", &["cluster.slow_start=true".into()][..])
+        );
+
+        let proof = scenario.prove(&ProveOptions { faults: 0, seeds: 2, ..Default::default() }).expect("a proof");
+        let found = proof.counterexample.expect("the plan is refuted");
+        let replayed = parse("counterexample.toml", &found.scenario, &[]).run(found.seed).expect("a run");
+        assert_eq!((replayed.verdict, replayed.digest), (Verdict::Refuted, found.digest));
+
+        let stated = imported(&web(1, 45, ""), "gke-surge", &["app.web.start_up=2s"]);
+        assert_eq!(stated.search_runs(3).expect("a search").verdict, Verdict::Holds);
+    }
+
+    #[test]
+    fn unblocking_a_workload_does_not_blame_it_for_a_missing_pdb() {
+        let pdb = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}";
+        let yaml = web(2, 5, "volumes: [{name: tmp, emptyDir: {}}],")
+            + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", pdb);
+        let outcome = imported(&yaml, "kubeadm", &[]).search_runs(3).expect("a search");
+        assert_eq!(outcome.findings.iter().map(|it| it.cause).collect::<Vec<_>>(), ["empty-dir"]);
+    }
+
+    const APART: &str = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: \
+                         kubernetes.io/hostname, labelSelector: {matchLabels: {app: web}}}]}},";
+
+    #[test]
+    fn replicas_that_must_be_apart_are_tried_on_nodes_that_are_drained_in_turn() {
+        let scenario = imported(&web(2, 5, APART), "kubeadm", &["node_pool.workers.count=30"]);
+        let outcome = scenario.search_runs(3).expect("a search");
+        assert_eq!(outcome.findings[0].cause, "no-pdb");
+        assert!(!outcome.findings[0].description().contains("share a node"), "{}", outcome.findings[0].description());
+    }
+
+    #[test]
+    fn a_slow_start_is_also_tried_without_packing() {
+        let outcome = imported(&web(2, 5, APART), "kubeadm", &[]).search_runs(4).expect("a search");
+        assert_eq!(outcome.overrides, ["cluster.slow_start=true"]);
+    }
+
+    #[test]
+    fn a_sleep_must_outlast_a_busy_kube_proxy() {
+        let pdb = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}";
+        let search = |sleep, overrides| {
+            let yaml = web(3, sleep, "") + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", pdb);
+            imported(&yaml, "kubeadm", overrides).search_runs(4).expect("a search")
+        };
+        let finding = &search(1, &[]).findings[0];
+        assert!(finding.description().contains("only if other Services delay kube-proxy."), "{finding:?}");
+        assert!(finding.fix.contains("preStop sleep"), "{finding:?}");
+        assert_eq!(search(1, &["cluster.busy_proxy=false"]).verdict, Verdict::Holds);
+        assert_eq!(search(3, &["cluster.busy_proxy=true"]).verdict, Verdict::Holds);
+    }
 }

@@ -95,18 +95,6 @@ fn assert_fixes_work(
     assert!(broken.is_empty(), "{broken:#?}");
 }
 
-#[test]
-fn a_fix_of_a_search_removes_its_finding_and_adds_none_as_severe() {
-    // A search costs hundreds of runs, so the default covers every twelfth strategy.
-    let step = if std::env::var_os("MANIFEST_SETS").is_some() { 1 } else { 12 };
-    let sets = hazardous_sets().step_by(step);
-    assert_fixes_work(
-        sets,
-        |_, new, unfixed| is_in_longer_search(new, unfixed),
-        |scenario| (search(scenario).findings, Vec::new()),
-    );
-}
-
 fn assert_fixes_of_one_run_work(sets: impl Iterator<Item = (u64, ManifestSet)>) {
     assert_fixes_work(
         sets,
@@ -116,11 +104,6 @@ fn assert_fixes_of_one_run_work(sets: impl Iterator<Item = (u64, ManifestSet)>) 
             (outcome.findings, outcome.overrides)
         },
     );
-}
-
-#[test]
-fn a_fix_of_one_run_removes_its_finding_and_adds_none_as_severe() {
-    assert_fixes_of_one_run_work(hazardous_sets());
 }
 
 fn finding_of_one_run(index: u64, strategy: &'static str, id: &str) -> Finding {
@@ -166,4 +149,25 @@ fn a_probe_needs_a_test_if_the_present_sleep_must_outlast_other_evictions() {
     let finding = finding_of_one_run(81_237_296, "system-upgrade-controller", "errors:shop/feed");
     assert_eq!(finding.cause, "no-readiness");
     assert_eq!(finding.fix_overrides, [""; 0]);
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_fix_of_a_search_removes_its_finding_and_adds_none_as_severe() {
+        // A search costs hundreds of runs, so the default covers every twelfth strategy.
+        let step = if std::env::var_os("MANIFEST_SETS").is_some() { 1 } else { 12 };
+        let sets = hazardous_sets().step_by(step);
+        assert_fixes_work(
+            sets,
+            |_, new, unfixed| is_in_longer_search(new, unfixed),
+            |scenario| (search(scenario).findings, Vec::new()),
+        );
+    }
+
+    #[test]
+    fn a_fix_of_one_run_removes_its_finding_and_adds_none_as_severe() {
+        assert_fixes_of_one_run_work(hazardous_sets());
+    }
 }

@@ -3,8 +3,8 @@
 use rollproof::results::WorkloadStatus;
 use rollproof::{AdviseOptions, Outcome, ProveOptions, Verdict};
 
-use super::{CART, WEB, cluster, downtime, open_ids, search};
 use crate::common::{assert_contains, fault_toml};
+use crate::downtime::{CART, WEB, cluster, downtime, open_ids, search};
 
 const FIVE_SECONDS: &str = "objective.max_downtime='5s'";
 /// A workload that loses nothing.

@@ -7,8 +7,8 @@ use rollproof::import::{Imported, InputFiles, Options, import};
 use rollproof::prove::advise::{Advice, AdviseOptions, AdvisedChange, SeedResults, advise};
 use rollproof::prove::patch::Patch;
 
-use super::{flow_style_manifest, scenario_value};
 use crate::common::exec_options;
+use crate::import::{flow_style_manifest, scenario_value};
 
 const WEB_CONTAINER_YAML: &str = "{name: web, image: shop/web, ports: [{name: http, containerPort: 8080}]}";
 const CLUSTER_IP_SPEC_YAML: &str = "ports: [{port: 80, targetPort: http}]";

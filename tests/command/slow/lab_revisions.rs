@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use super::lab_grading::StudentDir;
 use crate::common::TestDir;
-use crate::lab_grading::StudentDir;
 use crate::labs::replace_in_file;
 
 fn released(number: u32) -> StudentDir {

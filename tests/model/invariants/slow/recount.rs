@@ -16,8 +16,8 @@ use rollproof::world::ids::{NodeId, PodId};
 use rollproof::world::store::NodeReady;
 use rollproof::{ClusterState, Invariant, Outcome, Scenario, Variant, Verdict};
 
-use super::platform;
 use crate::common::{exec_options, run, run_traced, scaled};
+use crate::invariants::platform;
 
 const STRATEGIES: [&str; 10] = [
     "kubeadm",

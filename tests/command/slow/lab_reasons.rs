@@ -1,6 +1,6 @@
 //! Tests that a lab fails what a real cluster would, and names the student's mistake.
 
-use crate::lab_grading::StudentDir;
+use super::lab_grading::StudentDir;
 
 const SET: &str = "kops set cluster spec.kubernetesVersion=1.15.7";
 const UPDATE: &str = "kops update cluster";

@@ -43,7 +43,7 @@ impl FakeClusterDir {
             fs::create_dir(sandbox.path(dir)).unwrap();
         }
         sandbox.install_fake_program("kubectl");
-        sandbox.append_to_file("cluster/api-resources.txt", include_str!("stand_in/api-resources.txt"));
+        sandbox.append_to_file("cluster/api-resources.txt", include_str!("../stand_in/api-resources.txt"));
         sandbox.append_to_file("cluster/version.out", r#"{"serverVersion": {"gitVersion": "v1.33.7-eks-1"}}"#);
         sandbox.serve_objects("nodes", &["a", "b", "c"].map(node_json));
         sandbox.serve_objects("deployments.apps", &["web", "stock"].map(deployment_json));

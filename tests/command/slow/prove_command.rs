@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::shards::UNNAMED_SCENARIO_TOML;
 use crate::common::TestDir;
 use crate::harness::{first_subdirectory, read_tree, reproduce_arguments};
-use crate::shards::UNNAMED_SCENARIO_TOML;
 
 fn dir_with_control_plane_scenario() -> TestDir {
     TestDir::with_files(&[("masters.toml", &format!("name = \"masters\"\n{UNNAMED_SCENARIO_TOML}"))])

@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use crate::common::TestDir;
 
-const OBJECTS: &str = include_str!("../conformance/recorded/validation/objects.jsonl");
-const CASES: &str = include_str!("../conformance/recorded/validation/cases.jsonl");
+const OBJECTS: &str = include_str!("../../conformance/recorded/validation/objects.jsonl");
+const CASES: &str = include_str!("../../conformance/recorded/validation/cases.jsonl");
 
 fn parse_lines(text: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).expect("each line is JSON")).collect()

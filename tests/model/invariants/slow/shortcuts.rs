@@ -3,8 +3,8 @@
 use rollproof::prove::{InjectionCoverage, SearchOptions, prove_within};
 use rollproof::{App, Invariant, Pool, Proof, Scenario, ScenarioBuilder, Verdict};
 
-use super::one_fault;
 use crate::common::{exec_options, scaled, set_indices};
+use crate::invariants::one_fault;
 
 /// Enough equal workloads for a search with classes.
 fn fleet(strategy: &str, workloads: usize, replicas: u32) -> ScenarioBuilder {

@@ -1,0 +1,15 @@
+//! The modules that are slow as a whole. `.ci/test --all` runs them, with optimisation.
+
+mod closed_forms;
+mod comparisons;
+mod coverage;
+mod flaws;
+mod kubeadm_recording;
+mod large_proofs;
+#[cfg(feature = "proptest")]
+mod planted;
+mod progress;
+pub mod properties;
+mod services;
+mod stack_recording;
+mod traffic_recording;
