@@ -38,9 +38,14 @@ on_sigterm = "drain"
 readiness = { period = "2s" }
 pdb = { max_unavailable = 1 }"#;
 
-/// Chooses how much work a test does: `quick` by default, and `thorough` if `THOROUGH` is set, as in `.ci/soak`.
-pub fn scaled<T>(quick: T, thorough: T) -> T {
-    if std::env::var_os("THOROUGH").is_some() { thorough } else { quick }
+/// An override that gives a small cluster enough events for the shortcuts of a large search. They all come before the
+/// upgrade, so the runs with faults share them.
+pub const MANY_EVENTS: &str =
+    "probe=[{ name = 'early', kind = 'etcd-put', target = 'master-1', interval = '10ms', until = '40s' }]";
+
+/// Chooses how much work a test does: `usual` by default, and `thorough` if `THOROUGH` is set, as in `.ci/soak`.
+pub fn scaled<T>(usual: T, thorough: T) -> T {
+    if std::env::var_os("THOROUGH").is_some() { thorough } else { usual }
 }
 
 /// The number in the environment variable `name`, if it is set.

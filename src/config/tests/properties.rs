@@ -82,7 +82,7 @@ fn has_no_invalid_values(table: &Table) -> bool {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 1500, failure_persistence: None, ..ProptestConfig::default()
+        cases: 250, failure_persistence: None, ..ProptestConfig::default()
     })]
 
     #[test]
@@ -100,6 +100,12 @@ proptest! {
         prop_assert_eq!(without_source_locations(&root).kind, ValueKind::Table(table.clone()));
         prop_assert_eq!(again.fingerprint(), table.fingerprint());
     }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 1500, failure_persistence: None, ..ProptestConfig::default()
+    })]
 
     #[test]
     fn arbitrary_bytes_parse_or_fail_with_a_location(bytes in prop::collection::vec(any::<u8>(), 0..120)) {

@@ -1,10 +1,7 @@
-//! Compares the shortcuts of a search with the plain search, which runs every injection point alone to its end.
+//! Tests how a large search orders, shares and ends its runs. `tests/model/slow/shortcuts.rs` tests what it finds.
 
-use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::sync::atomic::AtomicBool;
-
-use proptest::prelude::*;
 
 use super::alike::SearchSize;
 use super::fault_order::FaultKindSeverityFilter;
@@ -14,7 +11,6 @@ use crate::base::{Span, Time};
 use crate::fault::Trigger;
 use crate::prove::fault_harm::classify::HarmClassifier;
 use crate::prove::fault_harm::objective::with_objective_for;
-use crate::prove::fault_harm::violations::HarmAvoidability;
 use crate::prove::placement::TargetedFault;
 use crate::prove::runs::batch::{BatchRunner, aggregate_runs};
 use crate::prove::{ExecOptions, InjectionCoverage, NoJournal, ProveOptions, ask};
@@ -38,73 +34,6 @@ fn cluster(strategy: &str, replicas: &[u32], overrides: &[String]) -> Scenario {
     }
     let scenario = scenario::parse("plan.toml", &text, overrides, None).unwrap_or_else(|refused| panic!("{refused}"));
     with_objective_for(&scenario, &ProveOptions::default(), 1, &[])
-}
-
-/// The flaws that this kind of fault causes, by invariant and workload, and the number of injection points simulated.
-fn flaws(
-    scenario: &Scenario,
-    kind: &str,
-    coverage: InjectionCoverage,
-    size: fn(u64, u64) -> SearchSize,
-) -> (BTreeSet<(String, Option<String>)>, u64) {
-    let targeted_faults = &TargetedFault::sparing_clients(&ask::kinds(&[kind.to_owned()]).unwrap(), scenario);
-    let (classifier, stop) = (&HarmClassifier::new(scenario, 1), &AtomicBool::new(false));
-    let inputs = FaultSearchInputs { scenario, classifier, targeted_faults, coverage, stop };
-    let context = SingleFaultSearchContext::sized(inputs, size).unwrap();
-    let mut exec = ExecOptions { jobs: 2, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal };
-    let mut runner = BatchRunner::new(&mut exec).unwrap();
-    let runs = search_single_faults(&context, false, &mut runner).unwrap().tally.runs;
-    let found = runner.violations_of_batches(|_| true).groups.into_iter().map(|group| group.key);
-    (
-        found
-            .filter(|key| key.class == HarmAvoidability::Flaw)
-            .map(|key| (key.harm.unwrap().0, key.workload))
-            .collect(),
-        runs,
-    )
-}
-
-/// Whether a large search names `app`, and no other workload, if only that one has a short preStop sleep.
-fn finds_short_sleep(strategy: &str, kind: &str, app: &str, sleep: u32, settings: &[&str]) -> bool {
-    let sleep = format!("app.{app}.pre_stop='{sleep}s'");
-    let overrides = ["node_pool.a.count=6", "node_pool.b.count=6", &sleep].into_iter().chain(settings.iter().copied());
-    let scenario = cluster(strategy, &[3; 8], &overrides.map(str::to_owned).collect::<Vec<_>>());
-    let (found, _) = flaws(&scenario, kind, InjectionCoverage::Classes, |_, _| SearchSize::Large);
-    let weak = found.iter().filter_map(|(_, app)| app.as_deref()).collect::<BTreeSet<_>>();
-    assert!(weak.iter().all(|other| *other == app), "{weak:?}");
-    !weak.is_empty()
-}
-
-#[test]
-fn a_large_search_finds_a_sleep_that_is_shorter_than_a_restart_of_a_callers_kube_proxy() {
-    // The simulated clients call w2, and w0 calls w7.
-    let finds = |app, sleep, settings| finds_short_sleep("gke-surge", "kube-proxy-restart", app, sleep, settings);
-    assert!(finds("w2", 5, &[]) && finds("w7", 5, &[]));
-    assert!(!finds("w7", 10, &[]));
-    assert!(finds("w7", 6, &["cluster.busy_proxy=true"]), "the restart comes at the end of a slow sync");
-}
-
-#[test]
-fn a_restart_meets_a_busy_kube_proxy_in_a_cluster_from_manifests_unless_that_is_ruled_out() {
-    let finds = |sleep, settings: &[&str]| finds_short_sleep("gke-surge", "kube-proxy-restart", "w7", sleep, settings);
-    let imported = "app.w7.object='Deployment shop/w7'";
-    assert!(finds(7, &[imported]) && !finds(10, &[imported]));
-    assert!(!finds(7, &[imported, "cluster.busy_proxy=false"]));
-}
-
-#[test]
-fn a_large_search_finds_a_sleep_that_is_shorter_than_a_failover_of_the_controller_manager() {
-    for app in ["w1", "w4", "w7"] {
-        assert!(finds_short_sleep("kubeadm", "controller-manager-crash", app, 12, &[]), "{app}");
-    }
-}
-
-#[test]
-fn a_restart_before_the_kube_proxy_pod_of_a_new_node_has_started_does_no_harm() {
-    let daemon_set = "app.kube-proxy={kind='DaemonSet',addon='kube-proxy',host_network=true,tolerate_all=true}";
-    let scenario = cluster("eks-managed", &[3, 3], &[daemon_set.to_owned()]);
-    let (found, runs) = flaws(&scenario, "kube-proxy-restart", InjectionCoverage::Every, SearchSize::of);
-    assert!(found.is_empty() && runs > 0, "{found:?}");
 }
 
 /// Calls `test` with the context of a large search for one kind of fault.
@@ -158,25 +87,4 @@ fn runs_that_share_a_prefix_equal_runs_of_their_own() {
         let shared = simulator.run_each(7, &faults).unwrap().into_iter().map(Ok);
         assert_eq!(aggregate_runs(shared).unwrap().tally, aggregate_runs(alone).unwrap().tally);
     });
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(3))]
-
-    #[test]
-    fn the_fast_search_and_the_plain_one_find_the_same_flaws(
-        strategy in prop::sample::select(&["kubeadm", "gke-surge", "eks-managed"][..]),
-        kind in prop::sample::select(&["pod-crash", "pod-delete", "memory-kill", "kubelet-start-failure"][..]),
-        others in prop::collection::vec(2_u32..=3, 3),
-    ) {
-        let scenario = cluster(strategy, &[&others[..], &[2]].concat(), &[]);
-        let (plain, many) = flaws(&scenario, kind, InjectionCoverage::Every, SearchSize::of);
-        prop_assert!(kind != "pod-crash" || plain.iter().any(|(_, app)| app.as_deref() == Some("w3")), "{:?}", plain);
-        prop_assert_eq!(&flaws(&scenario, kind, InjectionCoverage::Classes, SearchSize::of).0, &plain);
-
-        // A large search can miss a rare race that violates another invariant, but no weak workload.
-        let (large, few) = flaws(&scenario, kind, InjectionCoverage::Classes, |_, _| SearchSize::Large);
-        prop_assert!(large.is_subset(&plain) && plain.difference(&large).all(|(_, app)| app.is_none()), "{:?} {:?}", large, plain);
-        prop_assert!(few < many, "{} of {}", few, many);
-    }
 }

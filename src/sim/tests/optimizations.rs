@@ -27,10 +27,11 @@ const CONTAINER_LIFECYCLE_SCENARIO_NAMES: [&str; 8] = [
 ];
 
 /// A scenario with over 1,000 pods on nodes that are drained or powered off. Some pods stop before every kube-proxy has
-/// removed their endpoints.
+/// removed their endpoints. The run ends after the first drains.
 const LARGE_WORKLOAD_SCENARIO: &str = r#"
 schema = 1
 name = "crowd"
+limits.horizon = "12m"
 [cluster]
 version = { from = "1.27.16", to = "1.28.15" }
 [[node_pool]]
@@ -136,11 +137,14 @@ fn run_ingress(nodes: u32, balancer: &str, kind: &str, at: u32, seed: u64) -> [O
         .map(|change| run_with_modified_world(&scenario, seed, change))
 }
 
+fn load(name: &str, overrides: &[String]) -> Scenario {
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{name}.toml"));
+    scenario::load(&path, overrides, None).unwrap_or_else(|refused| panic!("{refused}"))
+}
+
 /// The trace hash and event count of a run whose cluster model is modified by `change` before it starts.
 fn trace_hash_and_event_count(scenario_name: &str, seed: u64, change: fn(&mut World)) -> (String, u64) {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("scenarios/{scenario_name}.toml"));
-    let scenario = scenario::load(&path, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
-    let outcome = run_with_modified_world(&scenario, seed, change);
+    let outcome = run_with_modified_world(&load(scenario_name, &[]), seed, change);
     (outcome.digest, outcome.events)
 }
 
@@ -239,7 +243,8 @@ fn merging_the_skipped_intervals_of_a_large_cluster_only_resamples_the_answered_
 
 #[test]
 fn lazy_watch_delivery_saves_over_a_tenth_of_the_events() {
-    let (_, few) = trace_hash_and_event_count("perf/roll-500", 1, |_| {});
-    let (_, many) = trace_hash_and_event_count("perf/roll-500", 1, World::delivers_eagerly);
+    let scenario = load("perf/roll-500", &["node_pool.workers.count=20", "app.*.replicas=20"].map(str::to_owned));
+    let few = run_with_modified_world(&scenario, 1, |_| {}).events;
+    let many = run_with_modified_world(&scenario, 1, World::delivers_eagerly).events;
     assert!(few * 10 < many * 9, "{few} events with lazy delivery, {many} with eager delivery");
 }

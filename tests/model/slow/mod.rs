@@ -11,5 +11,7 @@ mod planted;
 mod progress;
 pub mod properties;
 mod services;
+mod shortcuts;
+mod splitting;
 mod stack_recording;
 mod traffic_recording;

@@ -8,6 +8,8 @@ use crate::world::messages::LossCause;
 use crate::world::spec::{Arrivals, ClientGroupSpec, Connections, OnSigterm, RequestModel, Spec};
 
 const SEEDS_PER_REQUEST_SIMULATION_MODE: u32 = 300;
+/// When the pod is deleted. The requests before that only open connections, and each of them costs an event.
+const DELETION_MS: u64 = 500;
 
 /// Returns the mean and variance, over `seeds`, of refused, reset, black-holed and sent requests.
 fn request_count_means_and_variances(spec: &Spec, seeds: std::ops::Range<u32>) -> [(f64, f64); 4] {
@@ -15,9 +17,11 @@ fn request_count_means_and_variances(spec: &Spec, seeds: std::ops::Range<u32>) -
     let count = f64::from(seeds.end - seeds.start);
     for seed in seeds {
         let mut harness = Harness::new(spec.clone(), u64::from(seed), 4);
-        harness.call_traffic_at(9_960, |traffic, ctx| traffic.processors_work(at_ms(10_300), ctx));
-        harness.delete_first_pod(400);
-        let ledger = harness.finish_run_at(12_000);
+        harness.call_traffic_at(DELETION_MS - 40, |traffic, ctx| {
+            traffic.processors_work(at_ms(DELETION_MS + 300), ctx);
+        });
+        harness.delete_first_pod_at(DELETION_MS, 400);
+        let ledger = harness.finish_run_at(DELETION_MS + 2_000);
         let lost = [LossCause::Refused, LossCause::Reset, LossCause::BlackHole].map(|loss| ledger.lost_by(loss));
         for (sum, value) in sums.iter_mut().zip([lost[0], lost[1], lost[2], ledger.sent]) {
             let value = value as f64;

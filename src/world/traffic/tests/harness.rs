@@ -168,13 +168,16 @@ impl Harness {
     /// Deletes the first pod at 10 s without a preStop hook. SIGTERM is immediate, the sandbox is removed 200 ms after
     /// the exit, and the client's rules are updated after `rule_update_lag_ms` ms.
     pub(super) fn delete_first_pod(&mut self, rule_update_lag_ms: u64) {
+        self.delete_first_pod_at(10_000, rule_update_lag_ms);
+    }
+    pub(super) fn delete_first_pod_at(&mut self, millis: u64, rule_update_lag_ms: u64) {
         let pod = self.pods[0];
         self.set_endpoint(pod, Endpoint::Absent);
-        self.call_traffic_at(10_000, |traffic, ctx| traffic.sigterm(pod, ctx));
+        self.call_traffic_at(millis, |traffic, ctx| traffic.sigterm(pod, ctx));
         if rule_update_lag_ms > 205 {
-            self.call_traffic_at(10_205, |traffic, ctx| traffic.sandbox(pod, false, ctx));
+            self.call_traffic_at(millis + 205, |traffic, ctx| traffic.sandbox(pod, false, ctx));
         }
-        self.sync_kube_proxy_on_client_node(10_000 + rule_update_lag_ms);
+        self.sync_kube_proxy_on_client_node(millis + rule_update_lag_ms);
     }
 }
 
