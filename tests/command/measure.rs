@@ -101,38 +101,6 @@ fn a_server_without_a_handler_exits_and_the_note_says_that_pid_1_would_not() {
 }
 
 #[test]
-fn start_up_lasts_until_the_server_answers_without_an_error() {
-    let result = Bench::new().json("", "SERVER exit warm-up");
-    assert!(result["observed"]["start_up_seconds"].as_f64().unwrap() >= PHASE.as_secs_f64(), "{result}");
-}
-
-#[test]
-fn a_server_that_closes_idle_connections_after_a_delay_has_a_lameduck_period() {
-    let bench = Bench::new();
-    let result = bench.json("--workload default/web --facts facts.toml", "SERVER close-idle lameduck");
-    assert_eq!(findings(&result), ["close-idle", "answered", "closed"], "{result}");
-    bench.dir.write("web.yaml", DEPLOYMENT);
-    let imported = bench.dir.run("import web.yaml --facts facts.toml").assert_code(0);
-    imported.assert_stdout_has(&format!("lameduck = {}  # read facts.toml:4", result["facts"]["lameduck"]));
-}
-
-#[test]
-fn a_server_that_ignores_the_signal_is_killed_after_the_grace_period() {
-    let result = Bench::new().json("--grace 3s", "SERVER ignore");
-    assert_eq!((findings(&result)[0], &result["observed"]["killed"]), ("ignore", &json!(true)), "{result}");
-    assert!(result["observed"]["ends_after_seconds"].as_f64().unwrap() >= 3.0, "{result}");
-}
-
-#[test]
-fn a_server_that_answers_before_the_body_counts_as_graceful_only_with_a_slow_path() {
-    let result = Bench::new().json("", "SERVER close-idle hasty");
-    assert_eq!(findings(&result), ["exit", "unknown", "closed"], "{result}");
-    assert!(result["notes"][0].as_str().unwrap().contains("--slow-path"), "{result}");
-    let result = Bench::new().json("--slow-path /slow", "SERVER close-idle hasty");
-    assert_eq!(findings(&result), ["close-idle", "answered", "closed"], "{result}");
-}
-
-#[test]
 fn the_printed_text_is_a_facts_file_and_the_signal_can_be_chosen() {
     let printed = Bench::new().measure("--signal quit --workload shop/web", &["SERVER close-idle quit"]);
     let printed = printed.assert_code(0).assert_stdout_has("finishes its requests on SIGQUIT").stdout;
@@ -144,20 +112,6 @@ fn the_printed_text_is_a_facts_file_and_the_signal_can_be_chosen() {
 fn only_the_first_process_gets_the_signal_and_its_exit_ends_the_others() {
     let output = Bench::new().measure("", &["sh", "-c", "SERVER; true"]);
     output.assert_code(0).assert_stdout_has("on_sigterm = \"exit\"");
-}
-
-#[test]
-fn facts_are_merged_into_a_file_that_keeps_its_comments_link_and_permissions() {
-    let bench = Bench::new();
-    let before = "# Ours\r\n[workload.\"shop/web\"]\r\n# Guessed\r\non_sigterm = \"exit\"  # check\r\nrps = 5\r\n";
-    let file = bench.dir.write("real.toml", before);
-    fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
-    symlink("real.toml", bench.dir.join("facts.toml")).unwrap();
-    let result = bench.json("--workload shop/web --facts facts.toml", "SERVER");
-    assert_eq!(findings(&result), ["drain", "answered", "announced"], "{result}");
-    let expected = format!("{}start_up = {}\r\n", before.replace("exit", "drain"), result["facts"]["start_up"]);
-    assert!(bench.dir.read("real.toml").starts_with(&expected), "{}", bench.dir.read("real.toml"));
-    assert_eq!(fs::metadata(file).unwrap().permissions().mode() & 0o777, 0o640);
 }
 
 #[test]
@@ -226,16 +180,70 @@ fn a_daemon_that_left_the_process_group_is_killed() {
     assert!(!bench.has_process());
 }
 
-#[test]
-#[cfg(target_os = "linux")]
-fn under_unshare_the_signal_goes_to_pid_1() {
-    const UNSHARE: &str = "unshare --map-root-user --pid --fork";
-    if !Command::new("sh").args(["-c", &format!("{UNSHARE} true")]).output().unwrap().status.success() {
-        eprintln!("skipped: this user may not create PID namespaces");
-        return;
+mod slow {
+    use super::*;
+
+    #[test]
+    fn start_up_lasts_until_the_server_answers_without_an_error() {
+        let result = Bench::new().json("", "SERVER exit warm-up");
+        assert!(result["observed"]["start_up_seconds"].as_f64().unwrap() >= PHASE.as_secs_f64(), "{result}");
     }
-    for (handler, behaviour) in [("close-idle", "close-idle"), ("exit", "ignore")] {
-        let result = Bench::new().json("--grace 5s", &format!("{UNSHARE} SERVER {handler}"));
-        assert_eq!((findings(&result)[0], &result["observed"]["recipient"]), (behaviour, &json!("init")), "{result}");
+
+    #[test]
+    fn a_server_that_closes_idle_connections_after_a_delay_has_a_lameduck_period() {
+        let bench = Bench::new();
+        let result = bench.json("--workload default/web --facts facts.toml", "SERVER close-idle lameduck");
+        assert_eq!(findings(&result), ["close-idle", "answered", "closed"], "{result}");
+        bench.dir.write("web.yaml", DEPLOYMENT);
+        let imported = bench.dir.run("import web.yaml --facts facts.toml").assert_code(0);
+        imported.assert_stdout_has(&format!("lameduck = {}  # read facts.toml:4", result["facts"]["lameduck"]));
+    }
+
+    #[test]
+    fn a_server_that_ignores_the_signal_is_killed_after_the_grace_period() {
+        let result = Bench::new().json("--grace 3s", "SERVER ignore");
+        assert_eq!((findings(&result)[0], &result["observed"]["killed"]), ("ignore", &json!(true)), "{result}");
+        assert!(result["observed"]["ends_after_seconds"].as_f64().unwrap() >= 3.0, "{result}");
+    }
+
+    #[test]
+    fn a_server_that_answers_before_the_body_counts_as_graceful_only_with_a_slow_path() {
+        let result = Bench::new().json("", "SERVER close-idle hasty");
+        assert_eq!(findings(&result), ["exit", "unknown", "closed"], "{result}");
+        assert!(result["notes"][0].as_str().unwrap().contains("--slow-path"), "{result}");
+        let result = Bench::new().json("--slow-path /slow", "SERVER close-idle hasty");
+        assert_eq!(findings(&result), ["close-idle", "answered", "closed"], "{result}");
+    }
+
+    #[test]
+    fn facts_are_merged_into_a_file_that_keeps_its_comments_link_and_permissions() {
+        let bench = Bench::new();
+        let before = "# Ours\r\n[workload.\"shop/web\"]\r\n# Guessed\r\non_sigterm = \"exit\"  # check\r\nrps = 5\r\n";
+        let file = bench.dir.write("real.toml", before);
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
+        symlink("real.toml", bench.dir.join("facts.toml")).unwrap();
+        let result = bench.json("--workload shop/web --facts facts.toml", "SERVER");
+        assert_eq!(findings(&result), ["drain", "answered", "announced"], "{result}");
+        let expected = format!("{}start_up = {}\r\n", before.replace("exit", "drain"), result["facts"]["start_up"]);
+        assert!(bench.dir.read("real.toml").starts_with(&expected), "{}", bench.dir.read("real.toml"));
+        assert_eq!(fs::metadata(file).unwrap().permissions().mode() & 0o777, 0o640);
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn under_unshare_the_signal_goes_to_pid_1() {
+        const UNSHARE: &str = "unshare --map-root-user --pid --fork";
+        if !Command::new("sh").args(["-c", &format!("{UNSHARE} true")]).output().unwrap().status.success() {
+            eprintln!("skipped: this user may not create PID namespaces");
+            return;
+        }
+        for (handler, behaviour) in [("close-idle", "close-idle"), ("exit", "ignore")] {
+            let result = Bench::new().json("--grace 5s", &format!("{UNSHARE} SERVER {handler}"));
+            assert_eq!(
+                (findings(&result)[0], &result["observed"]["recipient"]),
+                (behaviour, &json!("init")),
+                "{result}"
+            );
+        }
     }
 }

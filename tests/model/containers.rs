@@ -217,21 +217,6 @@ fn init_containers_delay_a_new_pod() {
 }
 
 #[test]
-fn sigkill_cuts_the_requests_of_a_graceful_server() {
-    let web = Web::of(&[probed("app", 80, 10, "")]);
-    // Requests are simulated one by one if the concurrency limit is within reach.
-    for (handling, limit) in [("close-idle", 100_000), ("drain", 100_000), ("close-idle", 500)] {
-        let slow = |grace: &str| {
-            let (handling, limit) = (format!("app.web.on_sigterm={handling}"), format!("app.web.concurrency={limit}"));
-            web.run(&["app.web.latency=40s", "app.web.traffic.users.timeout=60s", &handling, &limit, grace])
-        };
-        let finding = &slow("app.web.grace=30s").findings[0];
-        assert_eq!((finding.cause, finding.fix.as_str()), ("short-grace", "a 60 s grace period"), "{handling} {limit}");
-        assert_eq!(slow("app.web.grace=60s").verdict, Verdict::Holds, "{handling} {limit}");
-    }
-}
-
-#[test]
 fn a_service_that_publishes_unready_pods_loses_requests() {
     let web = Web { service: "publishNotReadyAddresses: true,", ..Web::of(&[probed("app", 80, 10, "")]) };
     assert_eq!(web.cause(&[]), Some("unready-published"));
@@ -266,4 +251,28 @@ fn containers_survive_resolving_and_contradictions_are_errors() {
     let error = |set| try_parse("web.toml", resolved, &[set]).unwrap_err().to_string();
     assert_contains(&error("app.web.container.app.pre_stop=5s"), "set `app.web.pre_stop`");
     assert_contains(&error("app.web.container.other.role=proxy"), "has the same `role`");
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn sigkill_cuts_the_requests_of_a_graceful_server() {
+        let web = Web::of(&[probed("app", 80, 10, "")]);
+        // Requests are simulated one by one if the concurrency limit is within reach.
+        for (handling, limit) in [("close-idle", 100_000), ("drain", 100_000), ("close-idle", 500)] {
+            let slow = |grace: &str| {
+                let (handling, limit) =
+                    (format!("app.web.on_sigterm={handling}"), format!("app.web.concurrency={limit}"));
+                web.run(&["app.web.latency=40s", "app.web.traffic.users.timeout=60s", &handling, &limit, grace])
+            };
+            let finding = &slow("app.web.grace=30s").findings[0];
+            assert_eq!(
+                (finding.cause, finding.fix.as_str()),
+                ("short-grace", "a 60 s grace period"),
+                "{handling} {limit}"
+            );
+            assert_eq!(slow("app.web.grace=60s").verdict, Verdict::Holds, "{handling} {limit}");
+        }
+    }
 }

@@ -379,14 +379,6 @@ mod page {
     }
 
     #[test]
-    fn fidelity_report_fits_80_columns_without_truncation() {
-        let all = read_measurements(&rollproof::fidelity::bundled().map(|(name, _)| name).collect::<Vec<_>>());
-        let page = fidelity_text::render(&compare_with_measurements(all, 20, 0), false);
-        assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
-        assert!(!page.contains('…'), "no line is truncated:\n{page}");
-    }
-
-    #[test]
     fn fidelity_json_keeps_its_stable_keys() {
         let found = compare_with_measurements(read_measurements(&["leasekill.jsonl"]), 20, 1);
         let value: serde_json::Value = serde_json::from_str(&json::render(&found)).expect("the text is JSON");
@@ -498,5 +490,14 @@ mod slow {
         let term = simulated_medians("etcdkill", r#"{"sig": "term"}"#, names);
         assert!((1.0..1.6).contains(&kill[0]) && (40.0..80.0).contains(&kill[1]), "{kill:?}");
         assert!((0.02..0.08).contains(&term[0]) && term[1] <= 1.0, "{term:?}");
+    }
+
+    #[cfg(feature = "cli")]
+    #[test]
+    fn fidelity_report_fits_80_columns_without_truncation() {
+        let all = read_measurements(&rollproof::fidelity::bundled().map(|(name, _)| name).collect::<Vec<_>>());
+        let page = rollproof::report::fidelity_text::render(&compare_with_measurements(all, 20, 0), false);
+        assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
+        assert!(!page.contains('…'), "no line is truncated:\n{page}");
     }
 }

@@ -65,10 +65,14 @@ fn the_users_quota_does_not_fail_the_providers_upgrade() {
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
 }
 
-#[test]
-fn a_fault_in_a_managed_control_plane_is_a_residual_risk() {
-    let small = ["node_pool.workers.count=2", "app.web.replicas=2"];
-    let risks = proof(&cluster("gke-surge", &small), "api-cut").risks;
-    assert!(risks.flaws.is_empty(), "{:#?}", risks.flaws);
-    assert!(risks.residual_risks.iter().any(|risk| risk.id == "provider"), "{:#?}", risks.residual_risks);
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_fault_in_a_managed_control_plane_is_a_residual_risk() {
+        let small = ["node_pool.workers.count=2", "app.web.replicas=2"];
+        let risks = proof(&cluster("gke-surge", &small), "api-cut").risks;
+        assert!(risks.flaws.is_empty(), "{:#?}", risks.flaws);
+        assert!(risks.residual_risks.iter().any(|risk| risk.id == "provider"), "{:#?}", risks.residual_risks);
+    }
 }

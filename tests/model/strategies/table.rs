@@ -1,5 +1,5 @@
 //! Generates `src/strategy/differences.md` from simulations: the comparison of strategies that `rollproof list
-//! strategies -v` prints. Update it with `BLESS=1 cargo test --test model strategies::table`.
+//! strategies -v` prints. Update it with `BLESS=1 .ci/test --slow strategies::table`.
 
 use std::fmt::Write;
 
@@ -294,16 +294,20 @@ fn render_strategy_comparison_page(rows: &[StrategyRow]) -> String {
     page.lines().fold(String::new(), |page, line| page + line.trim_end() + "\n")
 }
 
-#[test]
-fn strategy_differences_page_is_up_to_date() {
-    let tools = strategy_names().filter(|name| !["none", "by-hand", "kubectl-drain"].contains(name));
-    let rows: Vec<StrategyRow> = tools.map(measure_strategy).collect();
-    let page = render_strategy_comparison_page(&rows);
-    assert!(page.lines().all(|line| line.chars().count() <= 80), "the page fits in 80 columns:\n{page}");
-    let path = crate::common::repository_root().join("src/strategy/differences.md");
-    if std::env::var_os("BLESS").is_some() {
-        std::fs::write(&path, &page).expect("the page can be written");
+mod slow {
+    use super::*;
+
+    #[test]
+    fn strategy_differences_page_is_up_to_date() {
+        let tools = strategy_names().filter(|name| !["none", "by-hand", "kubectl-drain"].contains(name));
+        let rows: Vec<StrategyRow> = tools.map(measure_strategy).collect();
+        let page = render_strategy_comparison_page(&rows);
+        assert!(page.lines().all(|line| line.chars().count() <= 80), "the page fits in 80 columns:\n{page}");
+        let path = crate::common::repository_root().join("src/strategy/differences.md");
+        if std::env::var_os("BLESS").is_some() {
+            std::fs::write(&path, &page).expect("the page can be written");
+        }
+        let kept = std::fs::read_to_string(&path).unwrap_or_default().replace("\r\n", "\n");
+        assert!(page == kept, "src/strategy/differences.md is out of date; review, then run with BLESS=1:\n{page}");
     }
-    let kept = std::fs::read_to_string(&path).unwrap_or_default().replace("\r\n", "\n");
-    assert!(page == kept, "src/strategy/differences.md is out of date; review, then run with BLESS=1:\n{page}");
 }

@@ -42,14 +42,6 @@ fn a_strategy_selects_its_providers_load_balancer_after_the_import() {
     assert_eq!(preset("type: LoadBalancer,", "aks-rolling", &["app.web.cloud_balancer=false"]), generic);
 }
 
-#[test]
-fn gke_deletes_a_node_only_after_its_connections_have_drained() {
-    for strategy in ["gke-surge", "gke-autopilot"] {
-        let scenario = scenario("web", "", "type: LoadBalancer,", strategy, &["app.web.pre_stop=5s"]);
-        assert_eq!(scenario.search_runs(40).unwrap().verdict, Verdict::Holds, "{strategy}");
-    }
-}
-
 /// The ids of the assumptions without which `scenario` would not hold.
 fn decisive(scenario: &Scenario) -> Vec<&'static str> {
     let outcome = scenario.run(1).expect("the run ends");
@@ -144,4 +136,16 @@ fn no_fix_deletes_a_databases_empty_dir_until_the_loss_is_accepted() {
     assert_contains(&findings[0].fix, "move the data of default/web to a persistent volume");
     let accepted = scenario.accepting(&owned_strings(&["data-loss:default/web"])).unwrap();
     assert_contains(&accepted.run(1).unwrap().findings[0].fix, "--delete-emptydir-data");
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn gke_deletes_a_node_only_after_its_connections_have_drained() {
+        for strategy in ["gke-surge", "gke-autopilot"] {
+            let scenario = scenario("web", "", "type: LoadBalancer,", strategy, &["app.web.pre_stop=5s"]);
+            assert_eq!(scenario.search_runs(40).unwrap().verdict, Verdict::Holds, "{strategy}");
+        }
+    }
 }
