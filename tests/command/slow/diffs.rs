@@ -62,8 +62,9 @@ fn git(dir: &Path, arguments: &[&str]) {
     output_of(Command::new("git").args(arguments).current_dir(dir)).assert_code(0);
 }
 
+/// One drain shows the flaws of these workloads, in a fraction of the time of an upgrade.
 fn advise(dir: &Path, arguments: &[&str]) -> CommandOutput {
-    run_in(dir, &[&["advise", "--seeds=1", "--patch=fixes"], arguments].concat())
+    run_in(dir, &[&["advise", "--strategy=kubectl-drain", "--seeds=1", "--patch=fixes"], arguments].concat())
 }
 
 fn patch_json(dir: &Path, arguments: &[&str]) -> Value {
@@ -161,7 +162,7 @@ fn advise_with_kustomize(dir: &TestDir, input: &str, script: &str) -> Value {
     use std::os::unix::fs::PermissionsExt;
     let program = dir.write("bin/kustomize", format!("#!/bin/sh\n{script}\n"));
     std::fs::set_permissions(program, PermissionsExt::from_mode(0o755)).expect("the script exists");
-    let mut command = dir.command(&format!("advise {input} --seeds 1 --patch fixes -o json"));
+    let mut command = dir.command(&format!("advise {input} --strategy kubectl-drain --seeds 1 --patch fixes -o json"));
     output_of(command.env("PATH", format!("{}:/usr/bin:/bin", dir.join("bin").display()))).json()
 }
 

@@ -11,6 +11,9 @@ use crate::common::servers::Server;
 use crate::common::{TestDir, repository_root};
 use crate::harness::{CommandOutput, output_of};
 
+/// One drain shows the flaws of these workloads, in a fraction of the time of an upgrade.
+const ADVISE: &str = "advise deploy/chart --render --strategy kubectl-drain --seeds 1 --patch fixes -o json";
+
 /// One replica of `name` behind a Service, as helm would print it for the chart at `source`.
 fn workload(source: &str, name: &str) -> String {
     format!(
@@ -203,7 +206,7 @@ fn a_value_is_found_in_the_templates_of_a_packed_dependency() {
     let charts = dir.join("deploy/chart/charts");
     output_of(Command::new("tar").args(["-czf", "redis-1.0.0.tgz", "vendored"]).current_dir(&charts)).assert_code(0);
     fs::remove_dir_all(charts.join("vendored")).unwrap();
-    let result = run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").json();
+    let result = run(&dir, ADVISE).json();
     assert_eq!(result["patch"]["helm"]["values"], "cache:\n  replicaCount: 2\n");
 }
 
@@ -247,8 +250,7 @@ fn replicas_that_a_template_refuses_are_not_forced_by_the_post_renderer() {
     let dir = shop();
     with_replica_values(&dir);
     dir.write("render.sh", "has :2 && echo 'Error: execution error at (a)' >&2 && exit 1\ncat rendered.yaml\n");
-    let patch =
-        &run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").assert_code(1).json()["patch"];
+    let patch = &run(&dir, ADVISE).assert_code(1).json()["patch"];
     assert_eq!(patch["manual"][0]["path"], "app.web.replicas");
     assert!(!dir.read("fixes/post-renderer/deployment-web.yaml").contains("replicas:"));
 }
@@ -272,7 +274,7 @@ fn a_post_renderer_does_not_raise_a_commented_count_with_an_unusual_name() {
                       apps:\n- spare: false\n- size: &one 1 # holds a lock\nsame: *one\nreplicas: 1\n";
         dir.write("deploy/chart/values.yaml", values);
         dir.write("render.sh", format!("count=1\n{script}\nsed \"s/replicas: 1/replicas: $count/\" rendered.yaml\n"));
-        let result = run(&dir, "advise deploy/chart --render --seeds 1 --patch fixes -o json").json();
+        let result = run(&dir, ADVISE).json();
         assert_eq!(result["patch"]["included"] != serde_json::json!([]), is_raised, "{script}");
         assert_eq!(result["patch"]["manual"].to_string().contains("holds a lock"), !is_raised, "{script}");
     }
@@ -286,7 +288,7 @@ fn a_count_with_a_comment_in_a_chart_or_its_values_is_not_raised() {
         let dir = shop();
         with_replica_values(&dir);
         dir.write(file, text);
-        let result = run(&dir, "advise deploy/chart --render -f prod.yaml --seeds 1 --patch fixes -o json").json();
+        let result = run(&dir, &format!("{ADVISE} -f prod.yaml")).json();
         assert_eq!(result["patch"]["included"], serde_json::json!([]), "{file}");
         assert!(result["patch"]["manual"].to_string().contains("must stay 1"), "{file}");
     }

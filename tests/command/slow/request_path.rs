@@ -1,7 +1,7 @@
 //! The verdict follows the load balancer and the proxy in front of an application, and the replication of a store.
 
 use crate::common::servers::{APART, Server};
-use crate::common::{TestDir, flow_style_manifest as manifest, repository_root};
+use crate::common::{TestDir, flow_style_manifest as manifest, repository_root, scaled};
 use crate::harness::CommandOutput;
 
 const HOLDS: i32 = 0;
@@ -166,8 +166,9 @@ fn assert_advice_holds(yaml: &str, strategy: &str) {
 
 #[test]
 fn advice_makes_a_textbook_application_hold_behind_each_proxy() {
-    for (image, class) in PROXIES {
-        for service_type in ["LoadBalancer", LOCAL] {
+    // `Local` is the harder case, because the balancer must also notice that a node has lost its proxy.
+    for (service_type, proxies) in [(LOCAL, &PROXIES[..]), ("LoadBalancer", scaled(&PROXIES[..1], &PROXIES))] {
+        for (image, class) in proxies {
             assert_advice_holds(&(proxy(image, service_type, 0) + &web(0) + &ingress(class, "")), "kubeadm");
         }
     }

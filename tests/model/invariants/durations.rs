@@ -86,6 +86,8 @@ mod slow {
     fn a_proof_times_the_stretches_beyond_the_bound_for_its_number_of_faults() {
         let limit = "invariant.x={ measure = 'unavailable-pods', of = 'web', max = 1, for = '5s' }";
         let slow = ["app.web.start_up=30s", "app.web.readiness.period=2s", "node_pool.workers.count=4", limit];
+        // The other workloads would only add runs.
+        let slow = [&slow[..], &["app.kafka.replicas=0", "app.db.replicas=0"]].concat();
         let flawed = platform(&slow).prove(&one_fault("pod-delete")).unwrap();
         assert_eq!((flawed.levels[0].verdict, flawed.invariants[0].holds), (Some(Verdict::Holds), false));
         assert!(flawed.invariants[0].longest_s > Some(5.0));

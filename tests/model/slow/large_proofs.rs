@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use rollproof::prove::certificate::CertificateFile;
-use rollproof::prove::{Proof, ProveOptions, ask, prove};
+use rollproof::prove::{Proof, ProveOptions, SearchOptions, ask, prove, prove_within};
 use rollproof::report::json;
 use rollproof::scenario::Scenario;
 use rollproof::sim::outcome::Verdict;
@@ -54,6 +54,12 @@ fn options(kind: &str) -> ProveOptions {
 
 fn proof(scenario: &Scenario, kind: &str, jobs: usize) -> Proof {
     prove(scenario, &options(kind), &mut exec_options(jobs)).unwrap_or_else(|failed| panic!("{failed}"))
+}
+
+/// Stops at the first flaw, and so does not minimize it or test its fix.
+fn quick_verdict(scenario: &Scenario, kind: &str) -> Verdict {
+    let search = SearchOptions { fail_fast: true, ..SearchOptions::default() };
+    prove_within(scenario, &options(kind), search, &mut exec_options(2)).expect("the proof runs").verdict
 }
 
 /// Measured with kube-proxy 1.34.3: after a cut of 120 s, it had the missed endpoints within 0.1 to 6.3 s.
@@ -188,7 +194,7 @@ fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_test
     assert_eq!(run(&parse("example.toml", &example.scenario, &[]), example.seed).verdict, Verdict::Refuted);
 
     let stated = [&keys[..], &["cluster.placement='scheduler'"]].concat();
-    let verdict = |order: &[&str]| proof(&cluster(20, &POOLS, &[&stated, order].concat()), "pod-crash", 2).verdict;
+    let verdict = |order: &[&str]| quick_verdict(&cluster(20, &POOLS, &[&stated, order].concat()), "pod-crash");
     assert_eq!(verdict(&["cluster.shuffle_order=false"]), Verdict::Holds);
     assert_eq!(verdict(&[]), Verdict::Refuted, "some orders of the drains gather the replicas too");
 }

@@ -3,10 +3,10 @@
 use rollproof::prove::{InjectionCoverage, SearchOptions, prove_within};
 use rollproof::{App, Invariant, Pool, Proof, Scenario, ScenarioBuilder, Verdict};
 
-use crate::common::{exec_options, scaled, set_indices};
+use crate::common::{MANY_EVENTS, exec_options, scaled, set_indices};
 use crate::invariants::one_fault;
 
-/// Enough equal workloads for a search with classes.
+/// Equal workloads on four nodes.
 fn fleet(strategy: &str, workloads: usize, replicas: u32) -> ScenarioBuilder {
     let cluster =
         Scenario::builder("fleet").version("1.35.4", "1.36.2").pool(Pool::new("workers", 4)).strategy(strategy);
@@ -50,14 +50,16 @@ fn assert_agreement(set: usize, fleet: ScenarioBuilder, kind: &str) {
 
 #[test]
 fn a_search_with_classes_finds_the_worst_values_of_an_exhaustive_one() {
-    // Just enough pods for classes, because the cost of the exhaustive search grows with their cube.
+    // Just enough pods for classes. The cost of the exhaustive search grows with their cube, so the usual run gets its
+    // classes from many events instead.
     let sizes = [(19, 4), (16, 5), (14, 6), (25, 3), (37, 2)];
     for set in set_indices(scaled(1, 30)) {
         let set = set as usize;
         let strategy = ["gke-surge", "kubeadm", "aks-rolling"][set % 3];
         let (workloads, replicas) = sizes[set % sizes.len()];
         let kind = ["pod-delete", "pod-crash"][set % 2];
-        assert_agreement(set, fleet(strategy, workloads, replicas), kind);
+        let fleet = scaled(fleet(strategy, 13, 3).set(MANY_EVENTS), fleet(strategy, workloads, replicas));
+        assert_agreement(set, fleet, kind);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use rollproof::prove::compare::{RiskOptions, compare_risks};
 use rollproof::prove::ranking::NoWinner;
-use rollproof::prove::{Proof, ask, prove};
+use rollproof::prove::{Proof, SearchOptions, ask, prove, prove_within};
 use rollproof::scenario::grid::Grid;
 use rollproof::{ProveOptions, Scenario, Variant, Verdict};
 
@@ -126,21 +126,25 @@ fn proof_with_lost_nodes(overrides: &[&str]) -> Proof {
     prove(&parse("order.toml", TWO_POOLS, overrides), &lost_nodes(), &mut exec_options(2)).expect("a proof")
 }
 
-fn fails_at_a_low_point(proof: &Proof) -> bool {
+/// Stops at the first failure, which skips the search for a fix.
+fn fails_at_a_low_point(overrides: &[&str]) -> bool {
+    let scenario = parse("order.toml", TWO_POOLS, overrides);
+    let options = SearchOptions { fail_fast: true, ..SearchOptions::default() };
+    let proof = prove_within(&scenario, &lost_nodes(), options, &mut exec_options(2)).expect("a proof");
     let mut batches = proof.batches.iter();
     batches.any(|(name, tally)| name.starts_with("low-points") && tally.refuted > 0)
 }
 
 #[test]
 fn a_quorum_that_another_order_leaves_to_one_node_is_found() {
-    assert!(fails_at_a_low_point(&proof_with_lost_nodes(&QUORUM)));
+    assert!(fails_at_a_low_point(&QUORUM));
 }
 
 #[test]
 fn many_replicas_that_another_order_leaves_on_one_node_are_found() {
     let pods = format!("app.zk.pods=[{}'b']", "'a', ".repeat(71));
     let sizes = ["app.zk.replicas=72", "app.zk.cpu=1", "app.zk.memory=1", "app.zk.pdb.max_unavailable=20"];
-    assert!(fails_at_a_low_point(&proof_with_lost_nodes(&[&sizes[..], &[&pods]].concat())));
+    assert!(fails_at_a_low_point(&[&sizes[..], &[&pods]].concat()));
 }
 
 #[test]
