@@ -1,5 +1,5 @@
 //! Pins the results of all shipped scenarios and of generated ones. A refactoring moves no pin, and a commit that moves
-//! one says why. Update them with `INSTA_UPDATE=always cargo test --all-features pins`.
+//! one says why. Update them with `INSTA_UPDATE=always .ci/test --slow pins`.
 
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::TestRunner;
