@@ -52,9 +52,9 @@ fn expected_refused_requests() -> f64 {
 
 #[test]
 fn refusals_before_endpoint_removal_match_the_closed_form() {
-    let (expected, (mean, half)) = (expected_refused_requests(), simulated_refused_requests(10_000));
+    let (expected, (mean, half)) = (expected_refused_requests(), simulated_refused_requests(40_000));
     assert!((mean - expected).abs() < half, "expected {expected}, simulated {mean} +- {half}");
-    assert!(half < 0.08 * expected, "the confidence interval is too wide: +- {half}");
+    assert!(half < 0.04 * expected, "the confidence interval is too wide: +- {half}");
 }
 
 #[test]
