@@ -14,8 +14,6 @@ const ASSUMPTIONS_TOML_TABLE_HEADER: &str = "
 # change the value above. If an assumed value is correct, delete its entry.
 [assumed]
 ";
-/// The scenario's default start-up time, which applies if the import writes no `start_up`.
-const DEFAULT_START_UP_TIME_TOML: &str = "start_up = { uniform = [\"500ms\", \"2s\"] }";
 const DEFAULT_LATENCY_TOML: &str = "latency = { lognormal = { median = \"5ms\", p99 = \"20ms\" } }";
 const DEFAULT_CPU_TIME_TOML: &str = "cpu_time = \"5ms\"";
 const DEFAULT_CONNECTIONS_TOML: &str = "connections = \"new\", idempotent = true";
@@ -85,7 +83,6 @@ impl AssumedValuesByTopic {
             self.add_assumption("serving-port", format!("port = {port}"), Some(name));
         }
         self.add_unstated(name, app);
-        let mut has_clients = app.has_key("router");
         for row in app.lines.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
             // The scenario key is `traffic.GROUP` if one inline table holds all settings of a group of simulated
@@ -99,7 +96,6 @@ impl AssumedValuesByTopic {
                 key => ((key == "rps").then_some(&row.value), key == "connections"),
             };
             let subject = format!("{name}/{group}");
-            has_clients = true;
             if let Some(rps) = rps {
                 self.add_assumption("request-rate", format!("rps = {rps}"), Some(&subject));
             }
@@ -107,19 +103,10 @@ impl AssumedValuesByTopic {
                 self.add_assumption("keep-alive", DEFAULT_CONNECTIONS_TOML.to_owned(), Some(&subject));
             }
         }
-        if app.lines.iter().any(|row| row.key.starts_with("traffic."))
-            && app.find_line_by_key("hpa").is_some_and(|it| it.value.get("target_cpu").is_some())
-        {
+        if is_called(app) && app.find_line_by_key("hpa").is_some_and(|it| it.value.get("target_cpu").is_some()) {
             self.add_assumption("cpu-time", DEFAULT_CPU_TIME_TOML.to_owned(), Some(name));
         }
-        // The start-up time of a replicated application's members affects its quorum, even without clients.
-        let is_replicated = app.lines.iter().any(|row| row.key.split('.').next() == Some("replication"));
-        if (has_clients || is_replicated) && !app.has_key("start_up") {
-            self.add_assumption("start-up", DEFAULT_START_UP_TIME_TOML.to_owned(), Some(name));
-        }
-        if has_clients || is_replicated {
-            self.add_container_assumptions(name, app);
-        }
+        self.add_container_assumptions(name, app);
     }
 
     /// Records the guesses that are not simply a setting with an assumed value.
@@ -131,12 +118,12 @@ impl AssumedValuesByTopic {
                 self.add_assumption(topic, format_toml_assignment(row), Some(name));
             }
         }
-        let is_called = app.lines.iter().any(|row| row.key.starts_with("traffic."));
         let is_dns = app.value("addon").and_then(LineValue::as_str) == Some("dns");
-        if is_called && !is_dns && !app.has_key("latency") {
+        if is_called(app) && !is_dns && !app.has_key("latency") {
             self.add_assumption("latency", DEFAULT_LATENCY_TOML.to_owned(), Some(name));
         }
-        if !is_called && !app.has_key("router") {
+        // A hook that fails only makes the pod stop sooner, which can harm nothing but requests.
+        if !serves_requests(app) {
             return;
         }
         for row in app.lines.iter().filter(|row| app.unverified_hooks.contains(&row.key)) {
@@ -156,7 +143,7 @@ impl AssumedValuesByTopic {
             };
             let needed = app.find_line_by_key(&format!("container.{container}.needed"));
             let topic = match (key, needed.is_none_or(|row| row.value.is_true())) {
-                ("needed", false) => "needed",
+                ("needed", false) if serves_requests(app) => "needed",
                 ("pre_stop", true) => "container-pre-stop",
                 ("on_sigterm", true) => "container-sigterm",
                 ("start_up", true) => "container-start",
@@ -188,6 +175,14 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
         let _ = writeln!(text, "{topic} = [{}]", of_topic.iter().map(entry).collect_vec().join(", "));
     }
     text
+}
+
+fn is_called(app: &ScenarioTable) -> bool {
+    app.lines.iter().any(|row| row.key.starts_with("traffic."))
+}
+
+fn serves_requests(app: &ScenarioTable) -> bool {
+    is_called(app) || app.has_key("router")
 }
 
 fn assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {

@@ -148,8 +148,8 @@ fn convert_workloads<'p, 'a>(
     profiles: &'p ProductProfiles,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> ImportedWorkloadsAndServices<'p, 'a> {
-    let is_running = |job: &Object<'_>| request.has_task(job, job.name);
-    let (mut apps, mut messages) = workloads::find_workloads(objects, &is_running, format_location);
+    let has_task = |object: &Object<'_>| request.has_task(object, object.name);
+    let (mut apps, mut messages) = workloads::find_workloads(objects, &has_task, format_location);
     let mut general = ScenarioTable::new(Header::Cluster);
     general.unsupported_fields = std::mem::take(&mut cluster.unsupported_fields);
     general.unsimulated_inputs = custom_resources::operator_pod_gaps(objects, &apps);
@@ -179,13 +179,12 @@ fn convert_workloads<'p, 'a>(
     role_evidence::add_inferred_roles(&mut apps, &services, lookup);
     let version = start_version(cluster, request).value;
     let context = PreStopHookCheckContext { object_index: lookup, profiles, version, format_location };
-    let has_task = |app: &App<'_>| request.has_task(&app.object, &app.name);
-    messages.extend(termination::import_pod_termination(&mut apps, &has_task, &context));
+    messages.extend(termination::import_pod_termination(&mut apps, &context));
     apps.iter_mut().for_each(|app| start::import_container_starts(app, lookup));
     products.add_replication_settings(&mut apps);
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
-    for app in apps.iter_mut().filter(|app| has_task(app)) {
+    for app in apps.iter_mut().filter(|app| request.has_task(&app.object, &app.name)) {
         jobs::report_later_pods(app);
         sigterm::report_doubtful_task(app);
     }
@@ -242,6 +241,7 @@ fn add_per_workload_settings<'a>(
         mesh::import_mesh_sidecar(app, lookup, profiles, version);
         rollout::import_rollout_strategy(app);
         jobs::import_backoff_limit(app);
+        jobs::import_restart_policy(app);
         volumes::import_volume_placement(app, lookup);
         eviction_annotations::import_annotations(app);
     }

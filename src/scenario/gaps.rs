@@ -5,7 +5,6 @@ use serde::Serialize;
 
 use super::Scenario;
 use super::context::ReadContext;
-use super::guesses::Guess;
 use super::preflight::{self, PreflightProblem};
 use crate::base::{Collect, VecSet};
 use crate::config::{Item, Reader, Value, matches_wildcard};
@@ -142,42 +141,12 @@ impl Scenario {
             true => self.cutover_gaps(),
             false => self.spare_connection_gaps(),
         };
-        gaps.extend(self.task_gaps());
         let patterns = self.table.get(ACCEPT.name).and_then(Value::as_array).into_iter().flatten();
         let patterns = patterns.filter_map(Value::as_str).collect_vec();
         for gap in &mut gaps {
             gap.accepted = patterns.iter().any(|pattern| matches_wildcard(pattern, &gap.id));
         }
         self.gaps.extend(gaps);
-    }
-
-    /// One gap for each worker that got its `task_time` after the import, which then did not read its command.
-    fn task_gaps(&self) -> Vec<Gap> {
-        if self.assumed.is_empty() {
-            return Vec::new();
-        }
-        let mut gaps = Vec::new();
-        for app in self.spec.apps.ids() {
-            let pod = self.ext.pod(&self.spec, app);
-            let name = &pod.app.name;
-            let is_worker = pod.ext.task_time.is_some() && !pod.completes();
-            if !is_worker || pod.ext.states_sigterm || self.subjects_of(Guess::Sigterm).any(|it| it == name) {
-                continue;
-            }
-            gaps.push(Gap {
-                id: format!("field:{}:command", self.workload_object_name(app).qualified()),
-                message: format!("the import did not check whether SIGTERM reaches the process of `{name}`"),
-                fix: "state its `on_sigterm`, or import it with `task_time` in the facts file".to_owned(),
-                location: None,
-                accepted: false,
-                objects: 1,
-                restricts: Vec::new(),
-                concerns: Vec::new(),
-                old_id: None,
-                content: None,
-            });
-        }
-        gaps
     }
 }
 

@@ -573,6 +573,7 @@ fn build_scenario(
     Arc::make_mut(&mut scenario.ext).has_window = scenario.strategy.window().is_some();
     scenario.link_revisions();
     scenario.add_derived_gaps();
+    scenario.assumed.extend(scenario.open_shutdowns());
     scenario.apply_stress();
     scenario
 }

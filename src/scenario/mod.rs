@@ -69,6 +69,7 @@ pub(crate) use upgrade::calls::{CallGraph, SharedAllowance};
 pub(crate) use upgrade::fault::RUNBOOK_TRIGGER;
 pub use upgrade::objective::{Limits, default_with_faults};
 pub use upgrade::strategy::SelectedStrategy;
+pub(crate) use upgrade::tool_limit::ToolLimit;
 pub use workload::objects::ObjectName;
 pub(crate) use workload::objects::forget_workload;
 

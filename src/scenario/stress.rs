@@ -41,9 +41,9 @@ keys! { pub(super) static STRESS_KEYS = [
 fn slow_start_schema() -> Json {
     let about = format!(
         "Whether pods that no PodDisruptionBudget keeps available start slowly: in {SLOW_START_UP} if their start-up \
-         time is assumed or not stated, and otherwise {BUSY_NODE_DELAY} late if they have clients and their `object` \
-         has a namespace. A probe that would restart them limits this. `{SEARCH}` is like true, but treats the default \
-         `start_up` as stated. If this is not set, one seed uses false, and a search also tries `{SEARCH}`."
+         time is assumed or not stated, and otherwise {BUSY_NODE_DELAY} late if their `object` has a namespace. A \
+         probe that would restart them limits this. `{SEARCH}` is like true, but treats the default `start_up` as \
+         stated. If this is not set, one seed uses false, and a search also tries `{SEARCH}`."
     );
     json!({ "enum": [true, false, SEARCH], "description": about })
 }
@@ -255,6 +255,11 @@ impl Scenario {
         }
     }
 
+    /// Whether a workload comes from manifests. They leave open what a hand-written scenario states by its defaults.
+    pub(super) fn is_imported(&self, app: AppId) -> bool {
+        self.workload_object_name(app).namespace.is_some()
+    }
+
     /// Whether the strategy leaves the order open, and the nodes differ by their pool or their pods.
     fn may_depend_on_order(&self) -> bool {
         let pools = self.spec.pools.iter().filter(|pool| pool.upgrade && pool.count > 0).count();
@@ -264,10 +269,9 @@ impl Scenario {
 
     /// Whether a busy kube-proxy can add to a fault's delay. Unlike without faults, no sleep is long enough to rule it out.
     pub(crate) fn may_have_busy_proxy(&self) -> bool {
-        let is_imported = |app| self.workload_object_name(app).namespace.is_some();
         self.stress.busy_proxy.is_none()
             && !self.ext.network.has_ebpf_proxy
-            && self.spec.groups.iter().any(|group| is_imported(group.app))
+            && self.spec.groups.iter().any(|group| self.is_imported(group.app))
     }
 
     /// A copy that runs as with [`Stress::overrides`], but keeps the hash.
@@ -359,7 +363,7 @@ impl Scenario {
             let delay = pod.shutdown_delay();
             !delay.is_zero() && delay < BUSY_PROXY_SYNC * 2 + pod.app.slow_request()
         };
-        self.ext.layout.templates(app).any(is_short) && self.workload_object_name(app).namespace.is_some()
+        self.ext.layout.templates(app).any(is_short) && self.is_imported(app)
     }
 
     /// The workloads that start slowly because of `cluster.slow_start`.
@@ -436,11 +440,12 @@ impl Scenario {
         apps
     }
 
-    /// The [sensitive](Self::start_sensitive) workloads whose start-up time is assumed, or that have clients and come
-    /// from manifests, which do not say how fast a node starts pods.
+    /// The [sensitive](Self::start_sensitive) workloads whose start-up time is assumed, or that come from manifests,
+    /// which do not say how fast a node starts pods.
     fn slow_starters(&self) -> Vec<AppId> {
-        let (assumed, served) = (self.assumed_start_ups(), self.spec.groups.iter().map(|it| it.app).collect_set());
-        let is_imported = |app: &AppId| served.contains(app) && self.workload_object_name(*app).namespace.is_some();
-        self.start_sensitive().into_iter().filter(|app| assumed.contains(app) || is_imported(app)).collect_vec()
+        let assumed = self.assumed_start_ups();
+        let mut apps = self.start_sensitive();
+        apps.retain(|app| assumed.contains(app) || self.is_imported(*app));
+        apps
     }
 }

@@ -1,8 +1,8 @@
-//! Imports how many evictions a Job survives, and how many pods it runs.
+//! Imports pods that run to completion: how many evictions a Job survives, and how many pods it runs.
 //!
 //! Source: kubernetes `pkg/controller/job/job_controller.go` (`syncJob`) and `pod_failure_policy.go`.
 
-use super::App;
+use super::{App, WorkloadKind};
 use crate::import::objects::kinds::Kind;
 use crate::import::output::UnsimulatedInput;
 use crate::import::syntax::tree::{Location, YamlRef};
@@ -11,6 +11,24 @@ use crate::import::syntax::tree::{Location, YamlRef};
 const DEFAULT_BACKOFF_LIMIT: u64 = 6;
 /// The exit codes of a container that SIGTERM or SIGKILL ends: 128 plus the number of the signal.
 const EVICTION_EXIT_CODES: [i64; 2] = [143, 137];
+
+impl App<'_> {
+    /// Whether the pods end when their process succeeds.
+    pub(crate) fn can_complete(&self) -> bool {
+        self.workload_kind == WorkloadKind::Job
+            || matches!(self.pod_spec.text_at("restartPolicy"), Some("Never" | "OnFailure"))
+    }
+}
+
+/// Sets `restart_policy` for a bare pod that can complete.
+pub(crate) fn import_restart_policy(app: &mut App<'_>) {
+    if app.workload_kind == WorkloadKind::Pod
+        && app.can_complete()
+        && let Some(policy) = app.pod_spec.text_at("restartPolicy")
+    {
+        app.table.add_from_input("restart_policy", policy, app.pod_spec.location_of("restartPolicy"));
+    }
+}
 
 /// Sets `backoff_limit` for a Job, unless its `podFailurePolicy` ignores evictions.
 pub(crate) fn import_backoff_limit(app: &mut App<'_>) {

@@ -10,16 +10,16 @@ use crate::import::objects::{Object, labels_at, template_lacks_containers};
 use crate::import::output::{UniqueNameAllocator, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 
-/// The workloads, sorted by namespace and name, and a warning for each one that is skipped. `is_running` tells
-/// whether the user states that a Job runs.
+/// The workloads, sorted by namespace and name, and a warning for each one that is skipped. `has_task` tells
+/// whether the user states a `task_time`, and thereby that a Job runs.
 pub(crate) fn find_workloads<'a>(
     objects: &[Object<'a>],
-    is_running: &dyn Fn(&Object<'_>) -> bool,
+    has_task: &dyn Fn(&Object<'_>) -> bool,
     format_location: &dyn Fn(YamlRef<'_>) -> String,
 ) -> (Vec<App<'a>>, Vec<Message>) {
     let (mut apps, mut messages) = (Vec::new(), Vec::new());
     for object in objects {
-        let stated = (object.kind == Kind::Job && is_running(object)).then_some(WorkloadKind::Job);
+        let stated = (object.kind == Kind::Job && has_task(object)).then_some(WorkloadKind::Job);
         let Some(workload_kind) = stated.or_else(|| workload_kind_to_simulate(object, objects)) else { continue };
         match app_from_template(object, workload_kind) {
             Ok(app) => apps.push(app),
@@ -29,8 +29,13 @@ pub(crate) fn find_workloads<'a>(
             }
         }
     }
-    let orphans = assign_pods_to_workloads(objects, &mut apps);
-    apps.extend(orphans);
+    for mut orphan in assign_pods_to_workloads(objects, &mut apps) {
+        // Some operators also use `Never` for pods that they replace forever, so only a task makes them a Job's.
+        if orphan.workload_kind == WorkloadKind::StatefulSet && orphan.can_complete() && has_task(&orphan.object) {
+            orphan.workload_kind = WorkloadKind::Job;
+        }
+        apps.push(orphan);
+    }
     apps.dyn_sort_by_key(|app| (app.object.namespace, app.object.name));
     let mut names = UniqueNameAllocator::default();
     for app in &mut apps {

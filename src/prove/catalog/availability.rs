@@ -50,7 +50,10 @@ rules! {
         fix: "upgrade fewer nodes at a time in the workload's node pool",
         source: "rollproof guide scenarios, \"Invariants\"",
         remedy: Fix::Workload(|index, app| index.drain_queue_remedy(app)),
-        details: |index, app| index.drain_limit(app).map(|it| format!("A drain waits {} ({}).", it.time, it.path)),
+        details: |index, app| {
+            let limit = index.scenario.drain_limit(app)?;
+            Some(format!("A drain waits {} ({}).", limit.time, limit.path))
+        },
     }
     AllPodsOnOneNode "same-node" Outage {
         explanation: "Pod affinity keeps all pods on one node.",

@@ -34,19 +34,24 @@ rules! {
         source: DRAIN,
         checks: &[("task-outlasts-drain", Workload(outlasts_drain))],
         remedy: Fix::Workload(|index, app| index.longer_drain_remedy(app)),
-        details: useless_acceptance,
+        details: |index, app| {
+            let sentences = [ignored_sigterm(index, app), useless_acceptance(index, app)];
+            sentences.into_iter().flatten().reduce(|first, second| format!("{first} {second}"))
+        },
     }
     ForcedStop "forced-stop" Violation {
         explanation: "The upgrade tool stops waiting before a pod has finished its task or its shutdown.",
         fix: "drain nodes through the Eviction API, and give drains more time",
         source: GUIDE,
         remedy: Fix::Workload(|index, app| index.longer_drain_remedy(app)),
+        details: ignored_sigterm,
     }
     GraceOverridden "grace-overridden" Violation {
         explanation: "Pods are deleted with less than their own grace period.",
         fix: "let pods have their own grace period",
         source: DRAIN,
         remedy: Fix::Workload(|index, app| index.own_grace_remedy(app)),
+        details: ignored_sigterm,
     }
     JobEvicted "job-evicted" Violation {
         explanation: "The drain evicts a running pod of the Job, whose work so far is lost.",
@@ -60,6 +65,11 @@ rules! {
         source: GUIDE,
         remedy: Fix::Cluster(|index| index.undrained_node_remedy()),
     }
+}
+
+fn ignored_sigterm(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let grace = index.app(app).grace;
+    index.pod(app).ignores_sigterm().then(|| format!("It ignores SIGTERM, so it runs for its grace period of {grace}."))
 }
 
 fn useless_acceptance(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
@@ -81,6 +91,6 @@ fn outlasts_drain(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
         return None;
     }
     let needed = pod.finish_time().min(pod.app.grace);
-    let limit = index.drain_limit(app).filter(|limit| limit.time < needed)?;
+    let limit = index.scenario.drain_limit(app).filter(|limit| limit.time < needed)?;
     Some(format!("a pod of `{}` takes {needed} to stop, but {} is {}", pod.app.name, limit.path, limit.time))
 }

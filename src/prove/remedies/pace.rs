@@ -80,7 +80,8 @@ impl ScenarioIndex<'_> {
         let pools = self.scenario.spec.pools.entries().filter(|(_, pool)| pool.upgrade && pool.count > 0).collect_vec();
         let mut paces = Vec::new();
         for (role, key) in keys(&shared) {
-            let sizes = pools.iter().filter(|(id, _)| !self.overrides(*id, key)).map(|(_, pool)| pool.count);
+            let sizes =
+                pools.iter().filter(|(id, _)| !self.scenario.pool_overrides(*id, key)).map(|(_, pool)| pool.count);
             let nodes = if role == Role::AllWorkers { sizes.sum() } else { sizes.max().unwrap_or(0) };
             paces.extend(Pace::new(&shared, &strategy.values, role, key, nodes).filter(|_| nodes > 0));
         }
@@ -88,7 +89,8 @@ impl ScenarioIndex<'_> {
             let own = self.scenario.pool_strategies().iter().find(|own| own.pool == id);
             let (tool, values) = own.map_or((&shared, &strategy.values), |own| (own.tool, &own.values));
             for (role, key) in keys(tool) {
-                let can_differ = tool.pool_keys.contains(&key) && (pools.len() > 1 || self.overrides(id, key));
+                let can_differ =
+                    tool.pool_keys.contains(&key) && (pools.len() > 1 || self.scenario.pool_overrides(id, key));
                 let Some(pace) = Pace::new(tool, values, role, key, pool.count).filter(|_| can_differ) else {
                     continue;
                 };

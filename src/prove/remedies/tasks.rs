@@ -3,20 +3,12 @@
 use super::tool::ToolAdjustment;
 use super::{Remedy, ScenarioIndex, change};
 use crate::base::Span;
+use crate::scenario::ToolLimit;
 use crate::strategy::descriptor::Role;
-use crate::world::ids::{AppId, PoolId};
+use crate::world::ids::AppId;
 
 /// What a suggested grace period adds to the task, for the process to exit. An estimate: the default grace period.
 const EXIT_MARGIN: Span = Span::secs(30);
-
-/// A setting that limits how long an upgrade tool waits for a pod.
-pub(crate) struct ToolLimit {
-    /// Such as `strategy.drain_timeout`.
-    pub(crate) path: String,
-    pub(crate) time: Span,
-    tool: &'static str,
-    role: Role,
-}
 
 impl ToolLimit {
     fn fix(&self, needed: Span) -> String {
@@ -30,35 +22,6 @@ impl ToolLimit {
 }
 
 impl ScenarioIndex<'_> {
-    /// The shortest time limit of a drain on the workload's nodes.
-    pub(crate) fn drain_limit(&self, app: AppId) -> Option<ToolLimit> {
-        self.tool_limit(app, &[Role::DrainTimeout, Role::DrainDeadline, Role::ProviderDeadline])
-    }
-
-    fn tool_limit(&self, app: AppId, roles: &[Role]) -> Option<ToolLimit> {
-        let spec = &self.scenario.spec;
-        let upgraded = spec.pools.ids().filter(|pool| spec.pools[*pool].upgrade);
-        let hosts = upgraded.filter(|pool| self.scenario.ext.layout.node_group_allows_workload(spec, app, Some(*pool)));
-        hosts.flat_map(|pool| self.pool_limits(pool, roles)).min_by_key(|limit| limit.time)
-    }
-
-    fn pool_limits(&self, pool: PoolId, roles: &[Role]) -> Vec<ToolLimit> {
-        let strategy = &self.scenario.strategy;
-        let own = self.scenario.pool_strategies().iter().find(|own| own.pool == pool);
-        let tool = own.map_or_else(|| strategy.descriptor(), |own| *own.tool);
-        let values = own.map_or(&strategy.values, |own| &own.values);
-        let mut limits = Vec::new();
-        for &(role, key) in tool.roles.iter().filter(|(role, _)| roles.contains(role)) {
-            let Some(time) = values.find::<Span>(key).filter(|time| !time.is_zero()) else { continue };
-            let path = match self.overrides(pool, key) {
-                true => format!("node_pool.{}.strategy.{key}", self.scenario.spec.pools[pool].name),
-                false => format!("strategy.{key}"),
-            };
-            limits.push(ToolLimit { path, time, tool: tool.name(), role });
-        }
-        limits
-    }
-
     /// Whether a drain waits until the pods of a Job have completed.
     pub(crate) fn is_awaited_job(&self, app: AppId) -> bool {
         let has_pdb = self.pdbs(app).iter().any(|pdb| self.scenario.evictions_allowed(pdb) == 0);
@@ -72,7 +35,7 @@ impl ScenarioIndex<'_> {
         let seconds = (needed + EXIT_MARGIN).as_nanos().div_ceil(Span::secs(1).as_nanos());
         let grace = self.duration_change(app, change::TASK_GRACE_SETTING, seconds, "grace period");
         let words = format!("raise terminationGracePeriodSeconds above {needed}");
-        let Some(limit) = self.drain_limit(app).filter(|limit| limit.time < needed) else {
+        let Some(limit) = self.scenario.drain_limit(app).filter(|limit| limit.time < needed) else {
             return Remedy::default().with_alternative([grace]).in_words(words);
         };
         let remedy = Remedy::with_only_manual_steps(format!("{words}, and {}", limit.fix(needed)));
@@ -87,29 +50,40 @@ impl ScenarioIndex<'_> {
         let needed = self.pod(app).finish_time();
         let evictions = self.tool_setting_changes_for(ToolAdjustment::UseEvictionApi);
         // A limit that is long enough is not the cause if the tool skips the drain.
-        let limit = self.drain_limit(app).filter(|limit| limit.time < needed || evictions.is_empty());
-        Remedy::with_only_manual_steps(limit.map(|limit| limit.fix(needed)).unwrap_or_default())
+        let limit = self.scenario.drain_limit(app).filter(|limit| limit.time < needed || evictions.is_empty());
+        let words = self.sigterm_fix(app).or(limit.map(|limit| limit.fix(needed)));
+        Remedy::with_only_manual_steps(words.unwrap_or_default())
             .with_alternative(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout))
             .with_each_as_alternative(evictions)
     }
 
     pub(in crate::prove) fn own_grace_remedy(&self, app: AppId) -> Remedy {
-        let Some(limit) = self.tool_limit(app, &[Role::Grace]).filter(|limit| limit.time < self.app(app).grace) else {
+        let Some(limit) =
+            self.scenario.tool_limit(app, &[Role::Grace]).filter(|limit| limit.time < self.app(app).grace)
+        else {
             let tool = self.scenario.strategy.name();
             let words = format!("finish within the time that {tool} gives a pod, or move the pods before the upgrade");
             return Remedy { words: words.clone(), manual_steps: words, ..self.longer_drain_remedy(app) };
         };
         let needed = self.pod(app).finish_time();
         let mut changes = self.tool_setting_changes_for(ToolAdjustment::LongerGrace);
-        if self.drain_limit(app).is_some_and(|limit| limit.time < needed) {
+        if self.scenario.drain_limit(app).is_some_and(|limit| limit.time < needed) {
             changes.extend(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout));
         }
-        Remedy::with_only_manual_steps(limit.fix(needed)).with_alternative(changes)
+        let words = self.sigterm_fix(app).unwrap_or_else(|| limit.fix(needed));
+        Remedy::with_only_manual_steps(words).with_alternative(changes)
+    }
+
+    /// The fix for a pod that outlasts the tool's limit only because it ignores SIGTERM.
+    fn sigterm_fix(&self, app: AppId) -> Option<String> {
+        let limit = self.scenario.time_to_stop(app).filter(|limit| *limit < self.app(app).grace)?;
+        let exec = "make the process exit on SIGTERM (a shell must start it with `exec`)";
+        self.pod(app).ignores_sigterm().then(|| format!("{exec}, or lower terminationGracePeriodSeconds below {limit}"))
     }
 
     /// A Job has no scale subresource, so only a whole number works in its PodDisruptionBudget.
     pub(in crate::prove) fn job_remedy(&self, app: AppId) -> Remedy {
-        let limit = self.drain_limit(app).filter(|limit| limit.time < self.pod(app).finish_time());
+        let limit = self.scenario.drain_limit(app).filter(|limit| limit.time < self.pod(app).finish_time());
         if let Some(ToolLimit { path, time, tool, role: Role::ProviderDeadline }) = &limit {
             let words = format!("upgrade after the Job: {tool} waits only {time} for a PodDisruptionBudget ({path})");
             return Remedy::with_only_manual_steps(words);

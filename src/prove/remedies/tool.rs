@@ -7,7 +7,6 @@ use crate::config::SettingValues;
 use crate::strategy::aks::SPOT;
 use crate::strategy::descriptor::{Platform, Role};
 use crate::strategy::rollback::RESPECT_PDB_KEY;
-use crate::world::ids::PoolId;
 
 /// The drain timeout to suggest, in minutes. An estimate.
 const DRAIN_MINS: u64 = 60;
@@ -123,12 +122,6 @@ impl ScenarioIndex<'_> {
         changes
     }
 
-    /// Whether a node pool does not take `key` from `[strategy]`.
-    pub(super) fn overrides(&self, pool: PoolId, key: &str) -> bool {
-        let mut own = self.scenario.pool_strategies().iter().filter(|own| own.pool == pool);
-        own.any(|own| own.tool.name() != self.scenario.strategy.name() || own.keys.contains(&key))
-    }
-
     /// Whether the upgrade strategy has a setting `key`, such as `max_surge`, whose value is more than one node.
     pub(super) fn exceeds_one_node(&self, key: &str) -> bool {
         self.shared_value(ToolAdjustment::OneWorkerAtATime, Role::Workers, key).is_some()
@@ -162,8 +155,12 @@ impl ScenarioIndex<'_> {
     /// The value to suggest for `key` in `[strategy]`. `None` if it needs no change or applies to no node.
     fn shared_value(&self, adjustment: ToolAdjustment, role: Role, key: &str) -> Option<String> {
         let (spec, strategy, own) = (&self.scenario.spec, &self.scenario.strategy, self.scenario.pool_strategies());
-        let pools =
-            spec.pools.entries().filter(|(id, _)| !self.overrides(*id, key)).map(|(_, pool)| pool).collect_vec();
+        let pools = spec
+            .pools
+            .entries()
+            .filter(|(id, _)| !self.scenario.pool_overrides(*id, key))
+            .map(|(_, pool)| pool)
+            .collect_vec();
         let drains_control_plane = !spec.control_plane.managed && !matches!(role, Role::Workers | Role::Surge);
         if !own.is_empty() && !drains_control_plane && !pools.iter().any(|pool| pool.upgrade) {
             return None;

@@ -116,7 +116,8 @@ impl ScenarioIndex<'_> {
 
     /// The changes that add the standard protections which a workload lacks: a second replica, a PodDisruptionBudget, a
     /// preStop hook and probes. They are suggested together, because a single seed may not show the need for each.
-    /// Empty for a workload without clients, a bare pod, a Job, or a single replica that cannot be scaled up.
+    /// Empty for a bare pod, a Job, or a single replica that cannot be scaled up. They protect only requests, so a
+    /// workload without clients needs none.
     pub(super) fn missing_best_practices(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let has_peers = self.has_protected_peers(app);

@@ -1,11 +1,12 @@
 //! Guesses about a workload's replicas, and about how its pods start and stop.
 
 use super::edit::Edit;
-use super::row::Clause::Text;
-use super::row::{Harm, OF_CAPACITY, OF_ONE_REPLICA, Worse, guesses};
+use super::row::Clause::{Text, Worded};
+use super::row::{Assumed, Harm, OF_CAPACITY, OF_ONE_REPLICA, Worse, guesses};
 use super::subject::Subject;
 use crate::base::Span;
-use crate::world::spec::{PodController, WorkloadRole};
+use crate::scenario::Scenario;
+use crate::world::spec::{PodController, SLOW_START_UP, WorkloadRole};
 
 /// The longest time that a pod takes to start if the scenario sets no start-up time.
 const DEFAULT_START_UP_MAX: Span = Span::secs(2);
@@ -93,13 +94,23 @@ guesses! {
         options: &["on_sigterm=exit|close-idle|drain"],
         fact: Some("exit, close-idle, drain or ignore"),
     }
+    TaskTime "task-time" {
+        keys: &["on_sigterm"],
+        worse: Worse::Text("ignore"),
+        claim: "Pods have no long task (task_time)",
+        statement: |it| format!("Pods of {} have no task that needs their long grace period", it.names),
+        condition: Text("If a pod needs its whole grace period"),
+        options: &["task_time=TIME"],
+        fact: Some("how long a pod needs to finish its work"),
+        example: Some(("task_time", "\"1m\"")),
+    }
     StartUp "start-up" {
         keys: &["start_up"],
         worse: Worse::Edited(slow_down),
         about: "how long a workload's pods take to start serving",
         claim: "Pods start serving within seconds",
         statement: |it| format!("Pods of {} start serving within seconds", it.names),
-        condition: Text("If pods need up to 60 s to start serving"),
+        condition: Worded(word_slow_start),
         options: &["start_up=TIME"],
         fact: Some("the real time until a new pod serves"),
         // The default is a distribution, but its upper end is easier to edit.
@@ -109,8 +120,16 @@ guesses! {
 
 /// Starts the workload as slowly as its probes tolerate, if that is slower than the default.
 pub(super) fn slow_down(edit: &mut Edit<'_>) -> bool {
-    let slower = edit.spec().map(|app| app.slow_start_up()).filter(|time| *time > DEFAULT_START_UP_MAX);
+    let slower = edit.spec().map(|app| app.slowest_start_up()).filter(|time| *time > DEFAULT_START_UP_MAX);
     slower.is_some_and(|time| edit.set_text("start_up", &time.to_string()))
+}
+
+fn word_slow_start(scenario: &Scenario, assumed: &Assumed) -> String {
+    let mut apps = scenario.spec.apps.iter().filter(|app| app.slowest_start_up() > SLOW_START_UP);
+    match apps.any(|app| assumed.applies_to.contains(&app.name)) {
+        true => "If pods need 60 s to start serving, or as long as their startup probe allows".to_owned(),
+        false => "If pods need up to 60 s to start serving".to_owned(),
+    }
 }
 
 fn explain_claim(harm: &Harm<'_>) -> Option<String> {

@@ -13,3 +13,4 @@ pub(super) mod pool_strategy;
 pub(super) mod probe;
 pub(super) mod rollback;
 pub(super) mod strategy;
+pub(super) mod tool_limit;

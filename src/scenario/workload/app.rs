@@ -112,6 +112,7 @@ fn read_workload_table<'a>(
     let _ = reader.get(keys::COUNT);
     let mut ext = AppExtension::PLAIN;
     let (object, pdb_name) = read_names(ctx, &mut reader, &mut ext);
+    ext.runs_once = read_restart_policy(ctx, &mut reader, read_pod_owner(&fields));
     let limits = super::workload_limit::read(ctx, &mut reader);
     let mut network = ParsedAnnouncement::read(ctx, &mut reader, &mut ext);
     let probed = containers::read_application(ctx, &mut reader, &fields, &mut ext);
@@ -178,6 +179,17 @@ fn read_names(
     let jobs = ctx.read_and_record(reader, keys::PDB_JOBS).items();
     ext.pdb_jobs = jobs.iter().filter_map(Item::string).map(str::to_owned).collect_vec();
     (super::objects::read_kubernetes_object_ref(ctx, &object), pdb_name.string().map(str::to_owned))
+}
+
+/// Whether `restart_policy` lets the pod complete.
+fn read_restart_policy(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, owner: PodController) -> bool {
+    let item = ctx.read_and_record(reader, keys::RESTART_POLICY);
+    if item.is_given() && owner != PodController::Nobody {
+        let message = format!("`{}` is only for bare pods: a workload's kind decides it for its pods", item.path());
+        let help = "set `kind = \"Pod\"`, or remove `restart_policy`";
+        ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));
+    }
+    item.choice(&keys::RESTART_POLICIES).unwrap_or(false)
 }
 
 /// Writes a workload's own keys. Omits the default `start_up` if stating it would turn off `cluster.slow_start`.

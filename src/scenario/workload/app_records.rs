@@ -26,6 +26,8 @@ use crate::world::spec::WorkloadRole;
 
 const APPS_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/apps/v1/defaults.go";
 const CORE_V1_API_DEFAULTS_CITATION: &str = "kubernetes pkg/apis/core/v1/defaults.go";
+/// The values of `restart_policy`, and whether each lets a pod complete.
+pub(super) const RESTART_POLICIES: [(&str, bool); 3] = [("Always", false), ("OnFailure", true), ("Never", true)];
 
 /// The top-level settings of `[app.NAME]`.
 pub(crate) static WORKLOAD_TABLE: TomlTableDefinition = TomlTableDefinition::new(&define_table(
@@ -83,6 +85,9 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
     PDB_NAME = optional("pdb_name", Shape::Text).about(
         "The name of the PodDisruptionBudget in `pdb`, if it is not the workload's. Findings use this name. It does \
          not affect the simulation.",
+    ),
+    RESTART_POLICY = optional("restart_policy", Shape::Choice(|| names(&RESTART_POLICIES))).about(
+        "The restartPolicy of a bare pod. Unless it is `Always`, the default, the pod ends after its `task_time`.",
     ),
     PDB_JOBS = optional("pdb_jobs", Shape::List(&Shape::Text)).about(
         "The Jobs and CronJobs whose finished pods the workload's PodDisruptionBudget also selects, such as \

@@ -448,9 +448,13 @@ impl AppSpec {
     pub const fn is_daemon(&self) -> bool {
         matches!(self.kind, WorkloadKind::DaemonSet { .. })
     }
-    /// The slowest plausible start-up: [`SLOW_START_UP`], unless a probe would restart the container sooner.
+    /// A slow start-up: [`SLOW_START_UP`], unless a probe would restart the container sooner.
     pub(crate) fn slow_start_up(&self) -> Span {
         self.within_probe_limit(SLOW_START_UP)
+    }
+    /// The slowest plausible start-up. A startup probe shows how long its authors expect it to take.
+    pub(crate) fn slowest_start_up(&self) -> Span {
+        if self.startup.is_some() { self.within_probe_limit(Span::FOREVER) } else { self.slow_start_up() }
     }
     /// Limits a start-up time to one second less than the time after which a probe would restart the container.
     pub(crate) fn within_probe_limit(&self, start_up: Span) -> Span {

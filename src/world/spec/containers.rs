@@ -157,9 +157,9 @@ impl<'a> PodSpec<'a> {
         regular.map(|container| delay(self.process(container))).min().unwrap_or_else(|| delay(self.application()))
     }
 
-    /// Whether the pod belongs to a Job, and ends after its `task_time`.
+    /// Whether the pod ends after its `task_time`, as that of a Job does.
     pub(crate) fn completes(self) -> bool {
-        self.ext.task_time.is_some() && self.app.keeper == PodController::Job
+        self.ext.task_time.is_some() && (self.app.keeper == PodController::Job || self.ext.runs_once)
     }
 
     /// How long after SIGTERM a worker exits, if that is before the end of its task.
@@ -177,6 +177,13 @@ impl<'a> PodSpec<'a> {
     /// Whether a worker goes on taking new tasks after SIGTERM.
     pub(crate) fn works_until_killed(self) -> bool {
         self.ext.task_time.is_some() && !self.completes() && self.app.on_sigterm == OnSigterm::Ignore
+    }
+
+    /// Whether a process of the pod ignores SIGTERM, so that only SIGKILL ends it.
+    pub(crate) fn ignores_sigterm(self) -> bool {
+        let running = self.ext.containers.iter().filter(|container| container.kind != ContainerKind::Init);
+        let mut processes = running.map(|container| self.process(container)).chain([self.application()]);
+        processes.any(|process| process.on_sigterm == OnSigterm::Ignore)
     }
 
     /// The longest time for which a drain must wait so that the pod can finish its work.

@@ -84,6 +84,8 @@ pub(crate) struct AppExtension {
     pub(crate) shutdown_timeout: Option<Span>,
     /// How long one piece of work takes.
     pub(crate) task_time: Option<Span>,
+    /// Whether a bare pod's `restartPolicy` lets it complete.
+    pub(crate) runs_once: bool,
     /// Whether the user states `on_sigterm`. A `task_time` overrides an `exit` that is only a default or a guess.
     pub(crate) states_sigterm: bool,
     /// Whether this is an ingress controller whose readiness probe passes before its first endpoint sync.
@@ -113,6 +115,7 @@ impl AppExtension {
         lameduck: None,
         shutdown_timeout: None,
         task_time: None,
+        runs_once: false,
         states_sigterm: false,
         ready_early: false,
         ignores_spare: false,

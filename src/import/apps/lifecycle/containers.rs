@@ -5,7 +5,7 @@ use crate::base::Collect;
 use crate::config::quantity::label_of;
 use crate::import::apps::network::services::{Service, client_ports_by_workload};
 use crate::import::apps::software::{is_bystander, is_database_helper, is_reverse_proxy, is_worker};
-use crate::import::apps::{App, PodContainer, WorkloadKind, is_mesh_proxy};
+use crate::import::apps::{App, PodContainer, is_mesh_proxy};
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::{ContainerKind, ContainerRole};
@@ -20,11 +20,7 @@ pub(crate) fn classify<'a>(apps: &mut [App<'a>], services: &[Service<'a>], profi
         let is_product =
             app.table.has_key("router") || profiles.find_network_setting(app, |rule| rule.shutdown.as_ref()).is_some();
         app.parts = list(app);
-        let is_alone = is_product || !app.has_clients();
-        assign_roles(&mut app.parts, app.object.name, &ports, is_alone);
-        if app.workload_kind == WorkloadKind::DaemonSet && !app.has_clients() {
-            app.parts.retain(|part| part.role == ContainerRole::Application);
-        }
+        assign_roles(&mut app.parts, app.object.name, &ports, is_product);
         if app.parts.len() > 1 {
             write_roles(app, is_product);
         }
@@ -96,7 +92,6 @@ fn assign_roles(parts: &mut [PodContainer<'_>], workload: &str, ports: &[&str], 
 }
 
 fn write_roles(app: &mut App<'_>, is_product: bool) {
-    let is_guess = app.has_clients() && !is_product;
     for part in &app.parts {
         let (table, at) = (&mut app.table, part.yaml.location());
         match part.kind {
@@ -110,7 +105,7 @@ fn write_roles(app: &mut App<'_>, is_product: bool) {
         match part.role {
             ContainerRole::Application => table.add_from_input(&part.key("role"), "application", at),
             ContainerRole::Proxy => table.add_from_input(&part.key("role"), "proxy", at),
-            ContainerRole::Helper | ContainerRole::Mesh if !is_guess => {
+            ContainerRole::Helper | ContainerRole::Mesh if is_product => {
                 table.add_from_input(&part.key("needed"), false, at)
             }
             ContainerRole::Helper | ContainerRole::Mesh => {

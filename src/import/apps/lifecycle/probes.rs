@@ -84,8 +84,8 @@ impl StartUpTimeBounds {
     }
 }
 
-/// Sets the workload's `readiness`, `liveness`, `startup` and `start_up` keys. Call this after its simulated clients
-/// have been added.
+/// Sets the workload's `readiness`, `liveness`, `startup` and `start_up` keys. Call this after its containers have
+/// been classified.
 pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     let [readiness, liveness, startup] =
         ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest_among_containers(app, field));
@@ -114,11 +114,10 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
             let reason = "the live pods took this long to become Ready, but the application has no probe of its own";
             app.table.add_assumed("start_up", bounds.to_toml(), reason);
         }
-        Some(_) | None if app.has_clients() => {
+        Some(_) | None => {
             let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
             app.table.add_assumed("start_up", toml_uniform(ASSUMED_START_UP_RANGE), reason);
         }
-        Some(_) | None => {}
     }
 }
 

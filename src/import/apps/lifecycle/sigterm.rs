@@ -8,7 +8,6 @@ use crate::config::quantity::span;
 use crate::import::apps::network::clients;
 use crate::import::apps::settings::{configured_duration, settings_of};
 use crate::import::apps::{App, PodContainer, flag_value, image_name};
-use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::Origin;
@@ -114,7 +113,7 @@ pub(crate) fn import_sigterm_reactions<'a>(app: &mut App<'a>, running: &[PodCont
 pub(crate) fn report_doubtful_task(app: &mut App<'_>) {
     let line = app.table.find_line_by_key("on_sigterm").filter(|line| line.value.as_str() == Some("exit"));
     let Some(Origin::Guessed(reason)) = line.map(|line| &line.origin) else { return };
-    if app.object.kind != Kind::Job && reason != DEFAULT_SIGTERM_REACTION.1 {
+    if !app.can_complete() && reason != DEFAULT_SIGTERM_REACTION.1 {
         let message = format!("{} may not finish its task after SIGTERM: {reason}", app.qualified_name());
         let fix = "state its `on_sigterm` in the facts file: \"drain\" if it does, or else \"exit\"";
         let gap = UnsimulatedInput::for_unsupported_field("command", &app.object, message, fix);

@@ -39,7 +39,6 @@ struct PreStopHook<'a> {
 /// for each needed container whose preStop hook does not keep it serving.
 pub(crate) fn import_pod_termination<'a>(
     apps: &mut [App<'a>],
-    has_task: &dyn Fn(&App<'_>) -> bool,
     context: &PreStopHookCheckContext<'_, 'a>,
 ) -> Vec<Message> {
     let events = PreStopHookEvents::new(context.object_index);
@@ -57,9 +56,7 @@ pub(crate) fn import_pod_termination<'a>(
         if let Some((count, at)) = grace.zip(app.pod_spec.field("terminationGracePeriodSeconds")) {
             app.table.add_from_input("grace", toml_seconds(count), at.location());
         }
-        if app.has_clients() || has_task(app) {
-            sigterm::import_sigterm_reactions(app, &running, context.object_index);
-        }
+        sigterm::import_sigterm_reactions(app, &running, context.object_index);
     }
     warnings
 }
@@ -143,6 +140,7 @@ fn ineffective_hook_warning(
     let text = format!("the preStop hook of {workload} does not keep the pod serving: it {reason}");
     let help = "sleep first: use `sleep: {seconds: 10}` on Kubernetes 1.30 or later, or `exec: {command: [sleep, \
         \"10\"]}` if the image contains `sleep`";
+    // The warning is only about requests.
     let is_harmful = app.has_clients() && !app.table.has_key("lameduck");
     is_harmful.then(|| Message::warning(code::DOUBTFUL, (context.format_location)(pre_stop.yaml), text).with_help(help))
 }

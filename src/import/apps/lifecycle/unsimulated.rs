@@ -11,10 +11,14 @@ use crate::world::spec::{ContainerKind, ContainerRole};
 
 /// Call this after the facts have been applied.
 pub(crate) fn report(app: &mut App<'_>) {
+    let mut gaps = Vec::new();
+    // Each of these can only make a pod stop serving or working sooner, which blocks no drain.
     if app.has_clients() {
-        let gaps = [injected_container(app), outdated_pod(app), second_server(app), ordered_sidecars(app)];
-        app.table.unsimulated_inputs.extend(gaps.into_iter().flatten());
+        gaps.extend([injected_container(app), outdated_pod(app), second_server(app), ordered_sidecars(app)]);
+    } else if app.table.has_key("task_time") {
+        gaps.push(outdated_pod(app));
     }
+    app.table.unsimulated_inputs.extend(gaps.into_iter().flatten());
 }
 
 fn gap(app: &App<'_>, field: &str, at: YamlRef<'_>, message: String, fix: &str) -> UnsimulatedInput {

@@ -166,9 +166,14 @@ impl KubectlCommand {
             Self::Version | Self::Get(_) | Self::Wait(_) | Self::Rollout(_) => PodOverrides::default(),
             Self::Describe(_) | Self::Scale(_) => PodOverrides::default(),
             Self::Nodes(command) => PodOverrides { taints: command.evicts(), ..PodOverrides::default() },
-            Self::CordonOrDrain(command) => command.settings().map_or_else(PodOverrides::default, |drain| {
-                PodOverrides { disables_eviction: drain.past_budgets, grace: drain.grace, ..PodOverrides::default() }
-            }),
+            Self::CordonOrDrain(command) => {
+                command.settings().map_or_else(PodOverrides::default, |drain| PodOverrides {
+                    disables_eviction: drain.past_budgets,
+                    grace: drain.grace,
+                    drain_limit: drain.timeout.into_iter().chain(drain.grace).min(),
+                    ..PodOverrides::default()
+                })
+            }
             Self::Delete(command) => {
                 PodOverrides { deletes: true, grace: command.grace_period, ..PodOverrides::default() }
             }
@@ -200,4 +205,6 @@ pub(crate) struct PodOverrides {
     pub(crate) taints: bool,
     /// The grace period that replaces the pods' own.
     pub(crate) grace: Option<crate::base::Span>,
+    /// The longest time for which a drain waits for a pod.
+    pub(crate) drain_limit: Option<crate::base::Span>,
 }
