@@ -353,8 +353,11 @@ impl WorkloadImpactTracker {
                 harm.was_queued = self.overtaken.get(&pod).is_some_and(|progress| progress.is_on_other_node);
             }
         }
-        if !state.has_ready_pod(app) && figures.apps[app].fell.is_some_and(|fell| fell.event == trace_event.event) {
-            let down = &mut self.workloads.entry(app).or_default().current_unready;
+        if figures.apps[app].fell.is_none_or(|fell| fell.event != trace_event.event) {
+            return;
+        }
+        for service in state.store.services_of(pod).filter(|service| !state.has_ready_pod(*service)) {
+            let down = &mut self.workloads.entry(service).or_default().current_unready;
             let start_event = *trace_event;
             down.get_or_insert(UnreadyPeriod { start_event, duration: Span::ZERO, recovery_stages: Vec::new() });
         }

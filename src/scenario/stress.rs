@@ -379,7 +379,7 @@ impl Scenario {
     }
 
     pub(crate) fn can_pack(&self, app: AppId) -> bool {
-        self.ext.layout.can_pack(&self.spec, app)
+        self.ext.can_pack(&self.spec, app)
     }
 
     /// The workloads of whose Service drains may evict all pods, or more members than a quorum can spare. They stay

@@ -120,13 +120,15 @@ impl<'p> ScenarioIndex<'p> {
         self.scenario.ext.backends(app).map(|backend| self.app(backend).replicas).sum()
     }
 
-    /// Whether neither the input nor a required constraint spreads the workload's pods.
+    /// Whether neither the input nor a required constraint spreads the pods of the workload's Service.
     pub(crate) fn may_share_a_node(&self, app: AppId) -> bool {
-        let rules = self.scenario.ext.layout.pod_rules(&self.scenario.spec, app);
-        self.app(app).replicas > 1
-            && self.scenario.can_pack(app)
-            && rules.spreads.is_empty()
-            && !rules.anti_affinity.iter().any(|term| term.apps.contains(&app))
+        let ext = &self.scenario.ext;
+        let is_free = |backend: AppId| {
+            let rules = ext.layout.pod_rules(&self.scenario.spec, backend);
+            let mut avoided = rules.anti_affinity.iter().flat_map(|term| &term.apps);
+            rules.spreads.is_empty() && !avoided.any(|other| ext.selects(app, *other))
+        };
+        self.service_replicas(app) > 1 && self.scenario.can_pack(app) && ext.backends(app).all(is_free)
     }
 
     /// Whether several pods use one volume, which only one node can attach.

@@ -121,7 +121,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn missing_best_practices(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let has_peers = self.has_protected_peers(app);
-        let is_evicted_safely = has_peers || spec.replicas > 1 || self.can_add_replica(app);
+        let is_evicted_safely = self.service_replicas(app) > 1 || self.can_add_replica(app);
         if !self.has_clients(app) || !is_evicted_safely || spec.keeper != PodController::Controller {
             return Vec::new();
         }
@@ -141,11 +141,33 @@ impl ScenarioIndex<'_> {
         changes
     }
 
-    /// The changes to the workload's replica count and PDB.
+    /// The changes to replica counts and PDBs with which a drain leaves a pod of the workload's Service Ready. They keep
+    /// the ratio of the workloads behind that Service, because it splits the traffic.
     pub(super) fn redundancy_changes(&self, app: AppId) -> Vec<SettingChange> {
+        let backends = || self.scenario.ext.backends(app);
+        let Some(larger) = backends().find(|backend| self.fewest_pods(*backend) > 1) else {
+            return backends().flat_map(|backend| self.own_redundancy_changes(backend)).collect_vec();
+        };
+        let mut changes = self.own_redundancy_changes(larger);
+        if let [own] = *self.pdbs(app)
+            && larger != app
+            && self.is_inline_pdb(app, own)
+            && self.scenario.evictions_allowed(own) == 0
+        {
+            changes.extend(self.inline_pdb_change(app, Some(own)));
+        }
+        changes
+    }
+
+    fn fewest_pods(&self, app: AppId) -> u32 {
         let spec = self.app(app);
-        let fewest = spec.hpa.map_or(spec.replicas, |hpa| hpa.min.min(spec.replicas));
-        let mut changes = if fewest == 1 { self.scaling_changes(app, 2) } else { Vec::new() };
+        spec.hpa.map_or(spec.replicas, |hpa| hpa.min.min(spec.replicas))
+    }
+
+    /// The changes to the workload's replica count and PDB.
+    fn own_redundancy_changes(&self, app: AppId) -> Vec<SettingChange> {
+        let spec = self.app(app);
+        let mut changes = if self.fewest_pods(app) == 1 { self.scaling_changes(app, 2) } else { Vec::new() };
         let replicas = if changes.is_empty() { spec.replicas } else { spec.replicas.max(2) };
         let takes_pdb = replicas > 1 && spec.keeper == PodController::Controller && !spec.is_daemon();
         let takes_pdb = takes_pdb && !self.shares_volume(app);
@@ -253,7 +275,7 @@ impl ScenarioIndex<'_> {
                  for bare pods or DaemonSets, which have no scale subresource",
             );
         }
-        let words = match self.app(app).replicas {
+        let words = match self.service_replicas(app) {
             0 | 1 => "run two replicas, and set maxUnavailable: 1 in the PodDisruptionBudget",
             2.. => "set maxUnavailable: 1 in the PodDisruptionBudget",
         };

@@ -20,8 +20,8 @@ impl World {
         self.place_pods(packed.as_ref())
     }
 
-    /// Places the pods as usual, and then moves each workload's pods together. Packing while placing could leave no
-    /// room for a later workload, and would put all volumes of a StatefulSet into one zone.
+    /// Places the pods as usual, and then moves the pods of each Service together. Packing while placing could leave
+    /// no room for a later workload, and would put all volumes of a StatefulSet into one zone.
     fn packed_placement(mut self) -> Result<Placement, UnschedulableAtStart> {
         self.place_pods(None)?;
         // Moving these would leave other pods without the neighbor that their affinity requires.
@@ -30,13 +30,14 @@ impl World {
             terms.flat_map(|term| &term.apps).copied().filter(move |other| *other != app)
         };
         let anchored: BTreeSet<AppId> = self.spec.apps.ids().flat_map(partners).collect();
-        let mut placement = Placement::new();
-        for app in self.spec.apps.ids() {
-            let mut bound = self.bound_pods(app);
-            if self.store.layout().can_pack(&self.spec, app) && !anchored.contains(&app) {
-                self.schedulers.pack(&mut bound, &mut ctx!(self));
-                self.keep_reachable(app, &mut bound);
-            }
+        let can_move = |app: &AppId| self.store.ext().can_pack(&self.spec, *app) && !anchored.contains(app);
+        let mut unpacked: BTreeSet<AppId> = self.spec.apps.ids().filter(can_move).collect();
+        let mut placement: Placement = self.spec.apps.ids().flat_map(|app| self.bound_pods(app)).collect();
+        while let Some(&app) = unpacked.first() {
+            let peers = self.store.ext().peers(app).into_iter().filter(|peer| unpacked.remove(peer));
+            let mut bound: Vec<_> = peers.flat_map(|peer| self.bound_pods(peer)).collect();
+            self.schedulers.pack(&mut bound, &mut ctx!(self));
+            self.keep_reachable(app, &mut bound);
             placement.extend(bound);
         }
         Ok(placement)

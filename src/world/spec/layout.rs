@@ -294,8 +294,8 @@ impl ClusterLayout {
     }
 
     /// Whether the input leaves open how many of a workload's pods share a node at the start, or whether they are in
-    /// a node pool that is upgraded.
-    pub(crate) fn can_pack(&self, spec: &Spec, app: AppId) -> bool {
+    /// a node pool that is upgraded. `pods` is the number of pods behind its Service.
+    pub(super) fn can_pack(&self, spec: &Spec, app: AppId, pods: u32) -> bool {
         let workload = &spec.apps[app];
         let is_pinned = workload.volume.is_some_and(|volume| volume.on_node || !workload.is_stateful());
         let has_pool = |upgrade: bool| {
@@ -303,7 +303,7 @@ impl ClusterLayout {
             pools.any(|pool| self.node_group_allows_workload(spec, app, Some(pool)))
         };
         !is_pinned
-            && (workload.replicas > 1 || has_pool(false) && has_pool(true))
+            && (pods > 1 || has_pool(false) && has_pool(true))
             && !workload.is_daemon()
             && self.workload_layout(app).pods.iter().all(|pod| pod.node.is_none())
     }

@@ -3,6 +3,7 @@
 use std::iter::once;
 
 use super::{PdbSpec, Spec, SpecExtension};
+use crate::base::{Collect, VecSet};
 use crate::world::ids::AppId;
 
 impl SpecExtension {
@@ -22,6 +23,17 @@ impl SpecExtension {
 
     pub(crate) fn is_shared(&self, service: AppId) -> bool {
         !self.app(service).also_selects.is_empty()
+    }
+
+    /// The workloads that share a Service with this one, and itself, sorted.
+    pub(crate) fn peers(&self, app: AppId) -> VecSet<AppId> {
+        self.services(app).flat_map(|service| self.backends(service)).collect_set()
+    }
+
+    /// Whether packing may move the workload's pods.
+    pub(crate) fn can_pack(&self, spec: &Spec, app: AppId) -> bool {
+        let pods = self.peers(app).into_iter().map(|peer| spec.apps[peer].replicas).sum();
+        self.layout.can_pack(spec, app, pods)
     }
 
     /// The number of pods that both the Service and the PodDisruptionBudget select.
