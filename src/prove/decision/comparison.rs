@@ -14,7 +14,7 @@ use crate::prove::catalog;
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::{Digest, Input};
 use crate::prove::table::{Column, Harm, Origin, Table};
-use crate::scenario::{Gap, Severity};
+use crate::scenario::{Gap, ObjectName, Severity};
 use crate::sim::MODEL_VERSION;
 use crate::sim::result::gate::{GateFinding, Status};
 
@@ -104,6 +104,28 @@ impl<'a> Comparison<'a> {
         {
             return Some(format!("it missed its limit by {before}, and now by {now}"));
         }
+        self.size_growth(harm, now, before).filter(|_| self.resized_for(harm).is_none())
+    }
+
+    /// The assumed number of nodes before and now, if that is all that has changed for the harmed workload.
+    fn resized_for(&self, harm: &Harm) -> Option<(u32, u32)> {
+        let (before, now) = self.inputs()?;
+        now.resized_since(before).filter(|_| harm.workload.is_some() && self.is_unchanged_for(harm))
+    }
+
+    /// Says that known harm has grown with the assumed number of nodes, if it has.
+    fn resize_note(&self, harm: &Harm) -> Option<String> {
+        let (before, now) = self.resized_for(harm)?;
+        let growth = self.size_growth(harm, &Figures::new(harm, self.table), &self.entries.get(harm)?.figures)?;
+        Some(format!(
+            "{}: {growth}, but the baseline assumed {} and this run assumes {now}; state the nodes in a facts file",
+            harm.id,
+            counted(before.into(), "node")
+        ))
+    }
+
+    /// How known harm has become larger or more frequent, if it has.
+    fn size_growth(&self, harm: &Harm, now: &Figures, before: &Figures) -> Option<String> {
         if self.was_behind_blocker(harm) || self.was_behind_caller(harm, before) {
             return None;
         }
@@ -176,13 +198,16 @@ impl<'a> Comparison<'a> {
             && chance_of_all_hits_in(hits, runs, self.earlier_cases()) >= SIGNIFICANCE
     }
 
-    /// Names the callers and backends that a change has exposed to known harm.
+    /// Names the callers and backends that a change has exposed to known harm. Those behind one Service count as one.
     fn new_victims(&self, harm: &Harm) -> Option<String> {
         let (before, now) = self.inputs()?;
         self.related(harm).find(|figures| !figures.causes.is_empty())?;
         let known = self.related(harm).flat_map(|figures| &figures.affects).collect_set();
         let is_chance = |name: &str| self.is_unchanged_for(harm) && now.has_unchanged(name, before);
-        let new = harm.affects.iter().filter(|name| !known.contains(name) && !is_chance(name)).collect_vec();
+        let own = harm.key.row.object().map(ObjectName::qualified);
+        let has_known_peer = |name| now.peers_of(name).any(|peer| known.contains(&peer) || Some(peer) == own.as_ref());
+        let mut new = harm.affects.iter().collect_vec();
+        new.retain(|name| !known.contains(name) && !has_known_peer(name) && !is_chance(name));
         (!new.is_empty()).then(|| format!("it now also affects {}", abbreviated_list(&new, MAX_NAMED, "more workload")))
     }
 
@@ -216,6 +241,7 @@ impl<'a> Comparison<'a> {
     pub(super) fn is_settled(&self, harm: &Harm) -> bool {
         let is_current = self.snapshot.is_some_and(|snapshot| snapshot.model == MODEL_VERSION);
         let is_bystander = self.is_unchanged_for(harm) || self.is_untouched(harm) && !self.has_halved(harm);
+        let is_bystander = is_bystander && self.resized_for(harm).is_none();
         is_current && (!self.table.is_complete() || is_bystander && !self.is_unchanged())
     }
 
@@ -392,6 +418,7 @@ impl<'a> Comparison<'a> {
             return vec![self.missing_plan_note()];
         };
         let mut notes = Vec::from_iter(self.gap_note());
+        notes.extend(open_harms(self.table).filter_map(|harm| self.resize_note(harm)));
         if self.unlisted_findings().is_some() || self.has_unlisted_flaws() {
             notes.push(format!(
                 "the baseline is from a release that did not list its findings, so every blocker counts as new, and \

@@ -17,6 +17,8 @@ const HASH_BYTES: usize = 4;
 const WORKLOAD_LISTS: [&str; 3] = ["budget", "rollout", "webhook"];
 /// Baselines of earlier releases were hashed without these keys, which change no harm to a workload.
 const UNHASHED_KEYS: [&str; 2] = ["pdb_name", "covers_system"];
+/// The keys of a node pool that follow from an assumed number of nodes.
+const POOL_SIZE_KEYS: [&str; 2] = ["count", "zones"];
 /// The other keys of a scenario that adding a workload changes, and those that do not affect a run.
 const NON_CLUSTER_KEYS: [&str; 10] =
     ["app", "about", "accept", "assumed", "gap", "left_out", "name", "preflight", "strict", "unused"];
@@ -28,9 +30,34 @@ pub(in crate::prove) struct Digest {
     pub(in crate::prove) upgrade: String,
     /// A hash of the settings that belong to no workload.
     cluster: String,
+    /// `None` if the input states its nodes, and in the baselines of releases before model 46.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    assumed_nodes: Option<AssumedNodes>,
     /// By the workload's name in the scenario.
     #[serde(deserialize_with = "skip_nulls")]
     pub(in crate::prove) workloads: VecMap<String, Settings>,
+}
+
+/// Node pools whose size the import has derived from the workloads.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct AssumedNodes {
+    count: u32,
+    /// A hash of the pools' other settings.
+    pools: String,
+}
+
+impl AssumedNodes {
+    fn of(scenario: &Scenario) -> Option<AssumedNodes> {
+        if !scenario.assumes(Guess::NodeCount) {
+            return None;
+        }
+        let mut pools = scenario.table.tables_in_array("node_pool").cloned().collect_vec();
+        for pool in &mut pools {
+            pool.entries.retain(|(key, _)| !POOL_SIZE_KEYS.contains(&key.name.as_str()));
+        }
+        let count = scenario.spec.pools.iter().filter(|pool| pool.upgrade).map(|pool| pool.count).sum();
+        Some(AssumedNodes { count, pools: hash(&Table::of([("node_pool", Value::array(pools))])) })
+    }
 }
 
 /// What a baseline knows of one workload.
@@ -110,6 +137,8 @@ pub(in crate::prove) struct Input {
     neighbors: VecMap<String, VecSet<String>>,
     /// The workloads whose objects have the same name, by that name.
     namesakes: VecMap<String, Vec<String>>,
+    /// The workloads that share a Service with each workload, all as `NAMESPACE/NAME`.
+    peers: VecMap<String, VecSet<String>>,
 }
 
 impl Input {
@@ -129,9 +158,22 @@ impl Input {
         let digest = Digest {
             upgrade: format!("{} to {}", plane.from, plane.to),
             cluster: cluster_hash(scenario),
+            assumed_nodes: AssumedNodes::of(scenario),
             workloads: members.iter().map(|(name, member)| (name.clone(), member.settings())).collect_map(),
         };
-        Input { digest, members, neighbors, namesakes }
+        Input { digest, members, neighbors, namesakes, peers: peers(scenario) }
+    }
+
+    /// The workloads that share a Service with the one called `NAMESPACE/NAME`.
+    pub(in crate::prove) fn peers_of(&self, qualified: &str) -> impl Iterator<Item = &String> {
+        self.peers.get(qualified).into_iter().flatten()
+    }
+
+    /// The assumed number of nodes in `before` and now, if nothing else differs in the node pools.
+    pub(in crate::prove) fn resized_since(&self, before: &Digest) -> Option<(u32, u32)> {
+        let old = before.assumed_nodes.as_ref()?;
+        let new = self.digest.assumed_nodes.as_ref()?;
+        (old.pools == new.pools && old.count != new.count).then_some((old.count, new.count))
     }
 
     /// Whether it is unknown which name the workload had in `before`. A new namesake can take over a name in the
@@ -170,6 +212,17 @@ impl Input {
         let both = self.members.get(workload).zip(before.workloads.get(workload));
         both.is_some_and(|(member, settings)| member.has(settings))
     }
+}
+
+fn peers(scenario: &Scenario) -> VecMap<String, VecSet<String>> {
+    let name = |app| scenario.workload_object_name(app).qualified();
+    let mut peers: VecMap<String, VecSet<String>> = VecMap::new();
+    for app in scenario.spec.apps.ids() {
+        for peer in scenario.ext.peers(app).into_iter().filter(|peer| *peer != app) {
+            peers.entry(name(app)).or_default().insert(name(peer));
+        }
+    }
+    peers
 }
 
 /// Pairs of a workload and one that it depends on: through a PodDisruptionBudget, a Service, a request, a scheduling
