@@ -8,7 +8,7 @@ use crate::base::Collect;
 use crate::config::Table;
 use crate::config::printed::document;
 use crate::fault::FaultEntry;
-use crate::scenario::{self, Extensions, SCHEMA, Scenario};
+use crate::scenario::{self, Extensions, SCHEMA, Scenario, WorkloadSource};
 use crate::strategy::StrategyEntry;
 use crate::{Invariant, ScenarioError};
 
@@ -22,6 +22,7 @@ pub struct ScenarioBuilder {
     pub(super) custom_definitions: Extensions,
     /// What findings point at, because the generated TOML is in no file that a user could open.
     locations: Arc<BTreeMap<String, String>>,
+    source: WorkloadSource,
 }
 
 impl Scenario {
@@ -34,6 +35,7 @@ impl Scenario {
             overrides: Vec::new(),
             custom_definitions: Extensions::new(),
             locations: Arc::default(),
+            source: WorkloadSource::Scenario,
         }
     }
 
@@ -52,6 +54,7 @@ impl Scenario {
             overrides: Vec::new(),
             custom_definitions: self.own.clone(),
             locations: self.manifest_locations.clone().unwrap_or_default(),
+            source: self.source,
         }
     }
 
@@ -147,7 +150,8 @@ impl ScenarioBuilder {
             self.root.ensure_table("strategy").set("name", name);
         }
         let overrides = self.overrides.iter().map(|change| own.resolve_override(change)).collect_vec();
-        let mut built = scenario::parse_with("built.toml", &document(&self.root), (&overrides, strategy), own)?;
+        let text = document(&self.root);
+        let mut built = scenario::parse_from(self.source, "built.toml", &text, (&overrides, strategy), own)?;
         built.manifest_locations = Some(self.locations);
         Ok(built)
     }

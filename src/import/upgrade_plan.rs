@@ -1,14 +1,14 @@
 //! Determines the scenario's name, the start and target versions of the upgrade, and the upgrade strategy.
 
 use super::cluster::pool_tools::{self, DetectedAndChosenUpgradeStrategy};
-use super::cluster::{Cluster, UpgradeTool, are_same_family};
+use super::cluster::{Cluster, UpgradeTool};
 use super::facts::FactsFile;
 use super::message::{Message, code};
 use super::objects::Object;
 use super::output::tables::{Header, Origin, ScenarioTable, TomlLine, ValueWithOrigin};
 use super::sources::files::ServerVersion;
 use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_partial_version};
-use crate::base::Version;
+use crate::base::{Collect, Version};
 use crate::scenario::NodeMarks;
 use crate::strategy::catalog;
 
@@ -165,11 +165,13 @@ pub(super) fn build_strategy_table(
     let tools = DetectedAndChosenUpgradeStrategy { detected: found.name.value, chosen: chosen.value };
     table.add_line("name", chosen.value, chosen.origin);
     table.lines.extend(settings);
-    if are_same_family(tools.detected, tools.chosen) {
-        let settings = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
-        let is_supported = |row: &TomlLine| settings.iter().any(|setting| setting.key == row.key);
-        table.lines.extend(found.setting_lines.into_iter().filter(is_supported));
-    }
+    let known = catalog::find(tools.chosen).map_or(&[][..], |strategy| strategy.entry.settings);
+    let keys = known.iter().map(|setting| setting.key).collect_vec();
+    let carried = match tools.detected == tools.chosen {
+        true => found.setting_lines.into_iter().filter(|line| keys.contains(&line.key.as_str())).collect_vec(),
+        false => pool_tools::carry_over(&found.setting_lines, tools.chosen, &keys, "the cluster", &mut table),
+    };
+    table.lines.extend(carried);
     pool_tools::assign_upgrade_settings(&mut cluster.pools, tools, &mut table);
     request.facts.iter().for_each(|facts| cluster.apply_strategy_facts(&facts.cluster, tools.chosen, &mut table));
     let from = start_version(cluster, request).value;

@@ -5,7 +5,7 @@ use crate::config::{Diagnostic, Diagnostics, InputLocation, SourceId, Table, cod
 
 /// Where a scenario's own workloads come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WorkloadSource {
+pub(crate) enum WorkloadSource {
     /// An override may add a workload.
     Scenario,
     /// The manifests define every workload.

@@ -11,7 +11,7 @@ use super::platform::managed::ControlPlaneHosting;
 use super::read_tables::{self, ParsedScenarioTables};
 use super::settings::{key_hints, presets};
 use super::unknown_keys::UnknownKeys;
-use super::upgrade::pool_strategy::PoolStrategies;
+use super::upgrade::pool_strategy::{self, PoolStrategies};
 use super::upgrade::{fault, strategy};
 use super::{Extensions, Limits, assumed, runbook, wrong_file_type};
 use crate::base::{Collect, IdVec, Ratio, Span, VecMap, debug_as_display};
@@ -87,6 +87,7 @@ pub struct Scenario {
     /// The runbook parsed from `strategy.commands`, if there is one.
     pub(super) runbook: Option<Arc<Runbook>>,
     pub(crate) prepared: Arc<crate::strategy::runbook::Prepared>,
+    pub(crate) source: WorkloadSource,
     /// The input of the import, if a runbook may change its objects.
     pub(crate) manifests: Option<Arc<dyn super::Manifests>>,
     /// The directories in which a runbook may read files.
@@ -330,7 +331,7 @@ pub fn load(path: &Path, overrides: &[String], strategy: Option<&str>) -> Result
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let Some(id) = sources.read(path, &problems) else { return Err(ScenarioError::new(sources, problems)) };
     let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default().to_owned();
-    parse_scenario_source(sources, problems, id, &stem, overrides, strategy, &Extensions::default())
+    parse_scenario_source(sources, problems, id, &stem, overrides, strategy)
 }
 
 /// Parses a scenario from TOML text. `name` is the file name to show in messages.
@@ -356,15 +357,7 @@ pub fn parse_bytes(
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
     let id = sources.add_bytes(name.to_owned(), bytes, &problems);
     let Some(id) = id else { return Err(ScenarioError::new(sources, problems)) };
-    parse_scenario_source(
-        sources,
-        problems,
-        id,
-        name.trim_matches(['<', '>']),
-        overrides,
-        strategy,
-        &Extensions::default(),
-    )
+    parse_scenario_source(sources, problems, id, name.trim_matches(['<', '>']), overrides, strategy)
 }
 
 /// Like [`parse`], with custom strategies, fault kinds and invariants. `changes` holds the overrides and the strategy.
@@ -377,11 +370,22 @@ pub fn parse_with(
     changes: (&[String], Option<&str>),
     own: &Extensions,
 ) -> Result<Scenario, ScenarioError> {
+    parse_from(WorkloadSource::Scenario, name, text, changes, own)
+}
+
+/// Like [`parse_with`], for the text of a scenario that may come from manifests.
+pub(crate) fn parse_from(
+    source: WorkloadSource,
+    name: &str,
+    text: &str,
+    changes: (&[String], Option<&str>),
+    own: &Extensions,
+) -> Result<Scenario, ScenarioError> {
     let (mut sources, problems) = (Sources::new(), Diagnostics::new());
-    let id = sources.add(name, text);
-    let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str()).unwrap_or(name).to_owned();
-    let (overrides, strategy) = changes;
-    parse_scenario_source(sources, problems, id, &stem, overrides, strategy, own)
+    let file = sources.add(name, text);
+    let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str()).unwrap_or(name);
+    let root = parse_text(&sources, file, &problems);
+    override_and_build(root, ScenarioSources::new(sources, file, stem), problems, changes, source, own)
 }
 
 /// Parses the text that the import generated. `places` has the `FILE:LINE` of each workload's manifest. Findings,
@@ -423,11 +427,10 @@ fn parse_scenario_source(
     default_name: &str,
     overrides: &[String],
     strategy: Option<&str>,
-    custom_catalog: &Extensions,
 ) -> Result<Scenario, ScenarioError> {
     let root = parse_text(&sources, file, &problems);
     let sources = ScenarioSources::new(sources, file, default_name);
-    override_and_build(root, sources, problems, (overrides, strategy), WorkloadSource::Scenario, custom_catalog)
+    override_and_build(root, sources, problems, (overrides, strategy), WorkloadSource::Scenario, &Extensions::default())
 }
 
 fn override_and_build(
@@ -449,7 +452,8 @@ fn override_and_build(
     if let Some(name) = strategy {
         strategy::replace_scenario_strategy(&mut root, name, custom_catalog, &mut texts.sources, &problems);
     }
-    build_validated(root, texts, problems, custom_catalog)
+    pool_strategy::apply_options(&mut root, workloads, &problems);
+    Ok(Scenario { source: workloads, ..build_validated(root, texts, problems, custom_catalog)? })
 }
 
 /// The TOML texts that a scenario was read from: its file and any overrides.
@@ -536,6 +540,7 @@ fn build_scenario(
         pool_strategies: parsed_parts.pool_strategies,
         runbook: parsed_parts.runbook,
         prepared: Arc::new(parsed_parts.prepared),
+        source: WorkloadSource::Scenario,
         manifests: None,
         folders: Vec::new(),
         rollback: parsed_parts.rollback,

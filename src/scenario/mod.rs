@@ -50,15 +50,16 @@ mod wrong_file_type;
 pub(crate) use crate::world::spec::WorkloadRole;
 pub(crate) use accepted::AcceptList;
 pub use accepted::Severity;
+pub(crate) use added_workloads::WorkloadSource;
 pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
 pub use context::SCHEMA;
 pub use custom_definitions::Extensions;
 pub use gaps::Gap;
 pub(crate) use hash::table_hash_hex;
-pub(crate) use load::parse_imported;
 pub use load::{
     Scenario, ScenarioError, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved,
 };
+pub(crate) use load::{parse_from, parse_imported};
 pub(crate) use manifests::{Background, Manifests, NodeMarks};
 pub(crate) use runbook::RunbookFile;
 pub use scale_traffic::scaled_load_overrides;

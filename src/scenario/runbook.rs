@@ -89,6 +89,7 @@ impl Scenario {
 
     /// Takes over what `other` knows about its input, and its table does not say.
     pub(super) fn copy_origin(&mut self, other: &Scenario) {
+        self.source = other.source;
         self.input_title.clone_from(&other.input_title);
         self.programs.clone_from(&other.programs);
         self.manifest_locations.clone_from(&other.manifest_locations);

@@ -46,7 +46,8 @@ impl Case {
     /// Returns every problem in the modified scenario.
     pub fn with(&self, changes: &[&str]) -> Result<Case, ScenarioError> {
         let changes = changes.iter().map(|change| self.scenario.own.resolve_override(change)).collect_vec();
-        let mut scenario = scenario::parse_with("case.toml", &self.toml(), (&changes, None), &self.scenario.own)?;
+        let Scenario { source, own, .. } = &self.scenario;
+        let mut scenario = scenario::parse_from(*source, "case.toml", &self.toml(), (&changes, None), own)?;
         scenario.manifest_locations.clone_from(&self.scenario.manifest_locations);
         Ok(Case { scenario, seed: self.seed })
     }

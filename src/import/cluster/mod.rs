@@ -34,7 +34,6 @@ pub(super) use provider::tool_from_version;
 pub(super) use static_pods::is_static_pod;
 pub(super) use subnets::build_subnet_toml_tables;
 pub(super) use terraform::follow_plan;
-pub(super) use upgrade_tools::are_same_family;
 
 use super::objects::Object;
 use super::output::gaps::UnsimulatedInput;

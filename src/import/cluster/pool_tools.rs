@@ -1,9 +1,12 @@
 //! Writes each node pool's upgrade tool and rolling update settings, where they differ from the cluster-wide ones.
 
-use super::{NodePool, are_same_family};
+use super::NodePool;
 use crate::base::Collect;
-use crate::import::output::tables::{ScenarioTable, TomlLine, UnsupportedField};
-use crate::strategy::catalog::can_mix;
+use crate::base::words::listed;
+use crate::config::table::value_of;
+use crate::config::{self, CatalogEntry, Diagnostics, Reader, SettingValues, Severity, Table};
+use crate::import::output::tables::{Origin, ScenarioTable, TomlLine, UnsupportedField};
+use crate::strategy::catalog::{can_mix, check_settings};
 use crate::strategy::descriptor::{Descriptor, Platform};
 
 /// Settings that are always written per node pool, because in `[strategy]` they would apply to the control plane too.
@@ -28,7 +31,7 @@ pub(crate) fn assign_upgrade_settings(
     for pool in pools.iter_mut().filter(|pool| pool.left_out_at.is_none()) {
         let own = tool_override(pool, tools);
         let name = own.unwrap_or(tools.chosen);
-        let settings = supported_settings(pool, name);
+        let settings = supported_settings(pool, name, strategy);
         match pool.upgrade_tool.as_ref().filter(|_| own.is_some()) {
             Some(tool) => {
                 let name = TomlLine::new("name", name, tool.name.origin.clone());
@@ -77,17 +80,60 @@ fn tool_override(pool: &mut NodePool, cluster_strategy: DetectedAndChosenUpgrade
     None
 }
 
-/// Returns the node pool's settings that the strategy `strategy_name` supports, and lists the others as not simulated.
-fn supported_settings(pool: &mut NodePool, strategy_name: &str) -> Vec<TomlLine> {
-    let tool = pool.upgrade_tool.as_ref().filter(|tool| are_same_family(tool.name.value, strategy_name));
-    let Some(tool) = tool else { return Vec::new() };
-    let keys = Descriptor::find(strategy_name).map_or(&[][..], |tool| tool.pool_keys);
+/// Returns the node pool's settings that the strategy `name` supports. The others are listed as not simulated, or in
+/// `table` as not used if they are those of another tool.
+fn supported_settings(pool: &mut NodePool, name: &str, table: &mut ScenarioTable) -> Vec<TomlLine> {
+    let Some(tool) = &pool.upgrade_tool else { return Vec::new() };
+    let keys = Descriptor::find(name).map_or(&[][..], |tool| tool.pool_keys);
+    if tool.name.value != name {
+        return carry_over(&tool.setting_lines, name, keys, &format!("node pool {}", pool.name), table);
+    }
     let (known, unknown): (Vec<TomlLine>, Vec<TomlLine>) =
         tool.setting_lines.iter().cloned().partition(|row| keys.contains(&row.key.as_str()));
-    if let Some(location) = pool.defined_at.filter(|_| tool.name.value == strategy_name && !unknown.is_empty()) {
+    if let Some(location) = pool.defined_at.filter(|_| !unknown.is_empty()) {
         let keys = unknown.iter().map(|row| row.key.as_str()).collect_vec();
-        let reason = format!("strategy `{strategy_name}` has no setting for {}", keys.join(", "));
+        let reason = format!("strategy `{name}` has no setting for {}", keys.join(", "));
         pool.unsupported_fields.push(UnsupportedField::new("rolling update settings", reason, location));
     }
     known
+}
+
+/// Returns those of another tool's `settings` that are among `keys`, and whose values the strategy `name` accepts.
+/// Lists the other settings of `owner` in `table` as not used, unless they are only assumed.
+pub(crate) fn carry_over(
+    settings: &[TomlLine],
+    name: &str,
+    keys: &[&str],
+    owner: &str,
+    table: &mut ScenarioTable,
+) -> Vec<TomlLine> {
+    let mut kept = settings.iter().filter(|line| keys.contains(&line.key.as_str())).cloned().collect_vec();
+    if let Some(tool) = Descriptor::find(name) {
+        drop_rejected(&mut kept, tool.strategy.entry);
+    }
+    let dropped = settings.iter().filter(|line| !kept.contains(line) && matches!(line.origin, Origin::Taken(_)));
+    let dropped = dropped.map(|line| line.key.as_str()).collect_vec();
+    if !dropped.is_empty() {
+        table.unused.push(format!("{} of {owner} (not a setting of {name})", listed(&dropped)));
+    }
+    kept
+}
+
+fn drop_rejected(lines: &mut Vec<TomlLine>, strategy: &'static CatalogEntry) {
+    lines.retain(|line| read_settings(std::slice::from_ref(line), strategy).is_some());
+    let Some(values) = read_settings(lines, strategy) else { return };
+    for problem in check_settings(&values, 0).into_iter().filter(|problem| problem.severity == Severity::Error) {
+        lines.retain(|line| line.key != problem.key);
+    }
+}
+
+/// `None` if a value has the wrong type or range.
+fn read_settings(lines: &[TomlLine], strategy: &'static CatalogEntry) -> Option<SettingValues> {
+    let table =
+        Table::of(lines.iter().map(|line| (line.key.as_str(), value_of(&line.value.to_string()))).collect_vec());
+    let problems = Diagnostics::new();
+    let mut reader = Reader::new(&table, &problems);
+    let values = config::read(strategy, &mut reader);
+    reader.abandon();
+    (!problems.has_errors()).then_some(values)
 }

@@ -56,7 +56,7 @@ pub(super) fn toml_percentage(yaml: YamlRef<'_>) -> Option<LineValue> {
 }
 
 /// Whether two strategies are variants of one tool or belong to one provider.
-pub(crate) fn are_same_family(strategy: &str, other_strategy: &str) -> bool {
+pub(super) fn are_same_family(strategy: &str, other_strategy: &str) -> bool {
     let are_kops = [strategy, other_strategy].map(Platform::of) == [Platform::Kops; 2];
     let are_karpenter =
         [strategy, other_strategy].iter().all(|name| name.starts_with("karpenter") || *name == EKS_AUTO_STRATEGY_NAME);

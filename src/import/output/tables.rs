@@ -205,6 +205,8 @@ pub(crate) struct ScenarioTable {
     pub(crate) unsimulated_inputs: Vec<UnsimulatedInput>,
     /// Objects that have no effect on the simulation, each with a phrase that says why.
     pub(crate) idle_objects: Vec<(Definition, &'static str)>,
+    /// Settings of the input that the simulation does not use. One phrase each.
+    pub(crate) unused: Vec<String>,
     /// What the input refers to and lacks, although that is no gap. One phrase each.
     pub(crate) left_out: Vec<String>,
     /// The port on which the workload is assumed to have clients, although no Service selects it.

@@ -33,7 +33,8 @@ pub(crate) fn render_scenario(
 ) -> String {
     let mut text = SCENARIO_FILE_HEADER_TEXT.to_owned();
     left_out.extend(tables.iter().flat_map(|table| &table.left_out).cloned().collect_set());
-    for (key, items) in [("unused", unused), ("left_out", &left_out)] {
+    let unused = tables.iter().flat_map(|table| &table.unused).chain(unused).cloned().collect_vec();
+    for (key, items) in [("unused", &unused), ("left_out", &left_out)] {
         if !items.is_empty() {
             let _ = writeln!(text, "{key} = {}", toml_array(items.iter().map(|item| escaped(item).into_owned())));
         }

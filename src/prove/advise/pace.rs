@@ -8,6 +8,7 @@ use std::cell::{Cell, RefCell};
 use super::search::{CandidateFixWithResults, FixSearch, is_worse_problem};
 use super::trials::{MultiSeedResults, ScenarioFixStep, last_change_per_setting};
 use crate::base::{Collect, VecMap, VecSet};
+use crate::config::code;
 use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{Pace, ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::SearchFailure;
@@ -133,8 +134,10 @@ impl FixSearch<'_, '_> {
         let scenario = self.trial_runner.scenario_with_steps(&setup.steps);
         let scenario = scenario.ok_or("the upgrade tool does not allow this value")?;
         let known = setup.base.warnings.messages().collect_set();
-        if let Some(warning) = scenario.warnings.messages().find(|warning| !known.contains(warning)) {
-            return Err(warning.to_owned());
+        // A pace of `[strategy]` is meant only for the pools that have none of their own.
+        let mut warnings = scenario.warnings.records().into_iter().filter(|warning| warning.code != code::OVERRIDE);
+        if let Some(warning) = warnings.find(|warning| !known.contains(warning.message.as_str())) {
+            return Err(warning.message);
         }
         let blockers: VecSet<AppId> = setup.blockers.keys().copied().collect_set();
         Ok(if blockers.is_empty() { scenario } else { scenario.without_eviction_blockers(&blockers) })

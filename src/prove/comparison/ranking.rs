@@ -147,12 +147,15 @@ pub enum NoWinner {
     DilutedLoss,
     /// The top-ranked variant has a gap that another variant does not have.
     OwnGap,
+    /// Another variant simulates exactly as the top-ranked one does, so the settings in which they differ have no effect.
+    NoEffect,
 }
 
 #[derive(Default)]
 pub(in crate::prove) struct TopVariantComparison {
     pub(in crate::prove) pairs: Vec<PairedComparison>,
     pub(in crate::prove) ties: Vec<Tie>,
+    pub(in crate::prove) no_effect: Vec<String>,
     pub(in crate::prove) lead_over_second: Option<Difference>,
     pub(in crate::prove) no_winner: Option<NoWinner>,
 }
@@ -301,6 +304,7 @@ pub(in crate::prove) fn rank_variants(
         (NoWinner::RiskNotMeasured, first.has_understated_risk()),
         (NoWinner::LessAvailable, !first.shortfalls.is_empty()),
         (NoWinner::Tie, !ranking.ties.is_empty()),
+        (NoWinner::NoEffect, !ranking.no_effect.is_empty()),
     ];
     ranking.no_winner = obstacles.into_iter().find_map(|(obstacle, applies)| applies.then_some(obstacle));
     ranking
@@ -335,7 +339,9 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
                 |it: &Difference| matches!(it.figure.per_run_accessor(), PerRunMetricAccessor::Success(_));
             ranking.lead_over_second = ranked_by.filter(counts_seeds).or(beaten_by).or(ranked_by);
         }
-        if beaten_by.is_none() {
+        if ranked_by.is_none() && have_same_runs(first, other) {
+            ranking.no_effect.push(other.name.clone());
+        } else if beaten_by.is_none() {
             let excludes_zero = |it: &Difference| it.interval.is_some_and(|(low, high)| low > 0.0 || high < 0.0);
             let differs = REPORTED_ON_TIE.into_iter().map(difference).filter(excludes_zero).collect_vec();
             ranking.ties.push(Tie { name: other.name.clone(), ranked_by, differs });
@@ -350,6 +356,10 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
         });
     }
     ranking
+}
+
+fn have_same_runs(one: &VariantResult, other: &VariantResult) -> bool {
+    one.runs.iter().zip(&other.runs).all(|(one, other)| one.digest == other.digest)
 }
 
 fn mark_own_gaps(rows: &mut [VariantResult]) {

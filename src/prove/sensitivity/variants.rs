@@ -73,6 +73,7 @@ fn vary(scenario: &Scenario, guesses: &[Guess], edit: fn(Guess, &mut Edit<'_>) -
     let varied = scenario::from_table(&scenario.name, root, &scenario.own).map(|mut varied| {
         varied.hash.clone_from(&scenario.hash);
         varied.objective.clone_from(&scenario.objective);
+        varied.source = scenario.source;
         varied.max_duration = scenario.max_duration;
         varied.max_lost_share.clone_from(&scenario.max_lost_share);
         varied.allowances.clone_from(&scenario.allowances);

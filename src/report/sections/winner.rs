@@ -43,6 +43,7 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(NoWinner::DilutedLoss) => "the top-ranked variant meets max_lost only by taking longer".to_owned(),
         Some(NoWinner::OwnGap) => "the top-ranked variant has a gap that others do not".to_owned(),
         Some(NoWinner::Tie) => tie_reason(comparison),
+        Some(NoWinner::NoEffect) => format!("the difference between {} has no effect", comparison.no_effect.len() + 1),
     };
     match comparison.smallest_fit.as_ref().filter(|_| comparison.no_winner == Some(NoWinner::Tie)) {
         Some(fit) => format!("{fit} fits with the fewest extra nodes; {reason}"),
@@ -162,6 +163,7 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         let reason = why_ranked_lower(second, lead, comparison.seeds);
         sentences.extend(reason.map(|reason| format!("Next is {}: it {reason}.", second.label)));
     }
+    sentences.extend(no_effect_note(comparison));
     let ties = comparison.ties.iter().filter(|tie| !tie.lacks_seeds()).collect_vec();
     let named_ties = ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1);
     sentences.extend(named_ties.filter_map(|tie| describe_variant_tie(comparison, tie)));
@@ -179,6 +181,14 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         .extend(pool_times::sentence(&first.pools).map(|times| format!("Time by pool in {}: {times}.", first.label)));
     sentences.extend(safer_quorum_note(comparison, first).filter(|_| comparison.failure_rate.is_none()));
     sentences
+}
+
+fn no_effect_note(comparison: &Comparison) -> Option<String> {
+    let same = comparison.rows.iter().filter(|row| comparison.no_effect.contains(&row.name));
+    let labels = same.map(|row| row.label.as_str()).collect_vec();
+    let labels = Some(labels).filter(|labels| !labels.is_empty())?;
+    let others = abbreviated_list(&labels, MAX_VARIANTS_LISTED_BY_NAME, "more variant");
+    Some(format!("Every run is the same with {others}, so that change has no effect."))
 }
 
 fn dilution_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {

@@ -123,6 +123,7 @@ fn next_step(comparison: &Comparison) -> &'static str {
         None => "Review the page that --write html saves.",
         Some(NoWinner::Tie) if winner::lacks_seeds(comparison) => "Compare again with more --seeds, at least 6.",
         Some(NoWinner::Tie) => "Choose by capacity, cost and safety margins.",
+        Some(NoWinner::NoEffect) => "Choose any of these, or vary a setting that applies to this cluster.",
         Some(NoWinner::LessAvailable) => "Choose by the kind of downtime that matters more to you.",
         Some(NoWinner::NotCompleted | NoWinner::ObjectivesNotMet) => {
             "Find fixes with `rollproof advise`, and compare again."

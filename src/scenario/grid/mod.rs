@@ -5,10 +5,10 @@ mod factors;
 use serde::{Deserialize, Serialize};
 
 use self::factors::{ComparisonAxis, ComparisonAxisValue};
-use super::added_workloads::{self, WorkloadSource};
+use super::added_workloads;
 use super::load::{ScenarioSources, build_validated};
 use super::settings::presets;
-use super::upgrade::strategy;
+use super::upgrade::{pool_strategy, strategy};
 use super::{Scenario, ScenarioError, cloud, infrastructure, scaled_load_overrides, variant};
 use crate::base::{Collect, VecMap};
 use crate::config::printed::printed_value;
@@ -143,8 +143,7 @@ fn expand_some(
         .map(|levels| build_unvalidated_variant(base, &root, &axes, levels, &mut sources))
         .collect_vec();
     reject_unknown_settings(&drafts, request_start);
-    let source = if base.manifest_locations.is_some() { WorkloadSource::Manifests } else { WorkloadSource::Scenario };
-    drafts.iter().for_each(|draft| added_workloads::report(&draft.root, request_start, source, &draft.problems));
+    drafts.iter().for_each(|draft| added_workloads::report(&draft.root, request_start, base.source, &draft.problems));
     let mut roots = drafts.iter_mut().map(|draft| &mut draft.root).collect_vec();
     let shared_infrastructure = infrastructure::align_providers(platform, &mut roots);
     drafts.retain(|draft| strategy.is_none() || cloud::strategy_name(&draft.root) == strategy);
@@ -197,6 +196,7 @@ fn build_unvalidated_variant(
     let before = strategy_key_locations(&root);
     let selected = chosen.iter().find_map(|level| level.strategy.as_deref());
     apply_selected_strategy(base, &mut root, selected, sources, &problems);
+    pool_strategy::apply_options(&mut root, base.source, &problems);
     let warned = problems.sorted().iter().map(|problem| problem.place).collect_set();
     let after = strategy_key_locations(&root);
     let (ignored, places): (Vec<String>, Vec<InputLocation>) =

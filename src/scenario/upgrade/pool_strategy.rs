@@ -3,8 +3,14 @@
 use serde_json::{Map, Value as Json, json};
 
 use super::strategy::SelectedStrategy;
+use crate::base::words::listed;
 use crate::base::{Collect, Id};
-use crate::config::{Diagnostic, Diagnostics, Item, SettingValues, Table, Value, ValueKind, code, nearest, resolved};
+use crate::config::{
+    Diagnostic, Diagnostics, InputLocation, Item, SettingValues, SourceId, Table, Value, ValueKind, code, nearest,
+    resolved,
+};
+use crate::scenario::WorkloadSource;
+use crate::scenario::cloud::strategy_name;
 use crate::scenario::context::ReadContext;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::json_schema::{closed_object_schema, json_schema_properties};
@@ -181,6 +187,63 @@ fn drop_unsupported_keys(
         false
     });
     !table.entries.is_empty()
+}
+
+/// Lets each `strategy.KEY` from an option take effect in the node pools, or says where it has none.
+pub(in crate::scenario) fn apply_options(root: &mut Table, source: WorkloadSource, problems: &Diagnostics) {
+    match source {
+        WorkloadSource::Manifests => spread_options(root),
+        WorkloadSource::Scenario => warn_of_ignored_options(root, problems),
+    }
+}
+
+/// Replaces the values that the import gave to node pools. A pool's value from an option stays.
+fn spread_options(root: &mut Table) {
+    let options = options(root);
+    let shared = strategy_name(root).map(str::to_owned);
+    for pool in root.tables_in_array_mut("node_pool") {
+        let Some(own) = pool.child_table_mut("strategy") else { continue };
+        let name = own.get("name").and_then(Value::as_str).filter(|name| Some(*name) != shared.as_deref());
+        let other_tool = name.and_then(Descriptor::find);
+        for (key, value) in options.iter().filter(|(key, _)| !own.get(key).is_some_and(is_option)).collect_vec() {
+            own.entries.retain(|(known, _)| known.name != *key);
+            // Another tool inherits nothing. Its copy has no location, so that a later option replaces it again.
+            if other_tool.is_some_and(|tool| tool.pool_keys.contains(&key.as_str())) {
+                own.set(key, value.kind.clone());
+            }
+        }
+    }
+}
+
+/// In a scenario file, a pool's own table takes precedence.
+fn warn_of_ignored_options(root: &Table, problems: &Diagnostics) {
+    for (key, value) in options(root) {
+        let overrides =
+            |pool: &&Table| pool.child_table("strategy").and_then(|own| own.get(&key)).is_some_and(is_stated);
+        let pools = root.tables_in_array("node_pool").filter(overrides);
+        let names = pools.filter_map(|pool| pool.get("name")?.as_str()).collect_vec();
+        let Some(first) = names.first() else { continue };
+        let pools = if names.len() == 1 { "node pool" } else { "node pools" };
+        let message = format!("`strategy.{key}` has no effect on {pools} {}, whose own value wins", listed(&names));
+        let help = format!("set `node_pool.{first}.strategy.{key}` too");
+        problems.report(Diagnostic::warning(code::OVERRIDE, message, value.place).help(help));
+    }
+}
+
+/// The settings of `[strategy]` that come from `--set` or `--vary`.
+fn options(root: &Table) -> Vec<(String, Value)> {
+    let entries = root.child_table("strategy").into_iter().flat_map(|table| &table.entries);
+    let options = entries.filter(|(key, value)| key.name != "name" && is_option(value));
+    options.map(|(key, value)| (key.name.clone(), value.clone())).collect_vec()
+}
+
+/// The scenario's own text is always the first source.
+fn is_option(value: &Value) -> bool {
+    matches!(value.place, InputLocation::At(source, _) if source != SourceId(0))
+}
+
+fn is_stated(value: &Value) -> bool {
+    !is_option(value)
 }
 
 /// The JSON Schema of `[node_pool.strategy]`. It allows the keys of all strategies, because the table need not name

@@ -104,6 +104,9 @@ pub struct Comparison {
     pub pairs: Vec<PairedComparison>,
     /// The variants that are not significantly worse than the top-ranked variant, in the order of the ranking.
     pub ties: Vec<Tie>,
+    /// The names of the variants that simulate exactly as the top-ranked one does on every seed. They are not in `ties`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub no_effect: Vec<String>,
     /// The settings that differ between variants although the user did not vary them, such as a strategy's defaults.
     pub differences: Vec<SettingDifference>,
     /// Notes for the reader, one sentence each, on the infrastructure settings that were made equal for all variants
@@ -281,6 +284,7 @@ pub fn compare_risks(
         rows,
         pairs: ranking.pairs,
         ties: ranking.ties,
+        no_effect: ranking.no_effect,
         differences: differences::unintended_differences(&inputs),
         shared_infrastructure: grid.shared_infrastructure.clone(),
         command: Vec::new(),
