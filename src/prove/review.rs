@@ -6,7 +6,7 @@ use super::decision;
 use super::diagnosis::{Examination, examine};
 use super::policy::Policy;
 use super::runs::cases::Condition;
-use super::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial, estimates, workloads_at_risk};
+use super::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial, estimates, minor_pass, workloads_at_risk};
 use super::table::{Case, Column, Sample, Table};
 use crate::base::Collect;
 use crate::scenario::Scenario;
@@ -68,12 +68,12 @@ pub(crate) fn run_seed(
     }
     run.outcome.findings = table.findings();
     let overrides = review.overrides(&effective);
-    run.outcome.invariants = table.invariants(&effective, &overrides);
     run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &overrides));
-    let holds = run.outcome.verdict == Verdict::Holds;
-    let trial = if holds { Trial::Seed(seed) } else { Trial::Cases(0) };
-    let caveats = review.caveats(&effective, &table, trial, monitor)?;
-    table.add_assumptions(&caveats.assumptions, u64::from(holds));
+    let minor = minor_pass(&effective, &table);
+    let passing = if run.outcome.verdict == Verdict::Holds { Some(&*effective) } else { minor.as_ref() };
+    let caveats = review.caveats(&effective, passing, &table, Trial::Seed(seed), monitor)?;
+    table.add_assumptions(&caveats.assumptions, u64::from(passing.is_some()));
+    run.outcome.invariants = table.invariants(&effective, &overrides);
     let mut concluded = conclude(run, table, &effective, caveats);
     estimates::review(&effective, &mut concluded.run.outcome, Trial::Seed(seed), run_options)?;
     Ok(concluded)
@@ -105,7 +105,7 @@ pub(super) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, 
     outcome.caveats =
         Caveats { failed_commands: outcome.upgrade.tolerated_failures(), gaps: table.gaps.clone(), ..caveats };
     if outcome.verdict == Verdict::Undecided {
-        for (name, message) in table.margins.unreached() {
+        for (name, message) in table.margins.unproven() {
             if outcome.reasons.iter().all(|reason| reason.law != name) {
                 outcome.reasons.push(Reason {
                     law: name.to_owned(),

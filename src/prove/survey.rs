@@ -3,6 +3,7 @@
 //!
 //! Most runs are reduced to a [`Sample`]. The few that a report quotes are simulated again in full.
 
+use std::borrow::Cow;
 use std::sync::atomic::AtomicBool;
 
 use super::decision::{self, Waive};
@@ -15,7 +16,7 @@ use super::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, c
 use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, none_if_unhealthy};
 use super::runs::seeds::SeedResults;
 use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
-use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial};
+use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial, estimates};
 use super::table::{Case, Column, Key, MEASURED_CASES, Sample, Table};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::scenario::Scenario;
@@ -205,30 +206,47 @@ impl Survey {
         Cases::stress_of(&self.scenario, self.shown.outcome.seed)
     }
 
-    /// Tests the worse value of each assumption, unless the result is a failure either way, and returns the caveats.
-    /// `original` is the surveyed scenario. `waive` names the findings that a gate lets pass.
+    /// Tests the worse value of each assumption against whatever holds, and returns the caveats. `original` is the
+    /// surveyed scenario. `waive` names the findings that a gate lets pass.
     pub(super) fn test_assumptions(
         &mut self,
         original: &Scenario,
         waive: Option<Waive<'_>>,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<Caveats, SearchFailure> {
-        let policy = Policy::of(original);
-        let mut waived = None;
-        let is_tested = match decision::is_refuted(&self.table, &policy) {
-            true => {
-                let ids = waive.filter(|_| policy.counts_assumptions()).and_then(|waive| waive(&self.table));
-                waived = ids.and_then(|ids| self.review.waiving(&original.for_search(), &ids));
-                waived.is_some()
-            }
-            false => self.table.untested().next().is_none(),
-        };
-        let runs = if is_tested { self.cases_per_assumption(&policy) } else { 0 };
-        let scenario = waived.as_ref().unwrap_or(&self.scenario);
-        let trial = Trial::Cases(runs);
-        let caveats = catch_enumerated_failure(|| self.review.caveats(scenario, &self.table, trial, monitor))?;
+        let passing = self.passing_scenario(original, waive);
+        let runs = self.cases_per_assumption(&Policy::of(original));
+        let test = || self.review.caveats(&self.scenario, passing.as_deref(), &self.table, Trial::Cases(runs), monitor);
+        let caveats = catch_enumerated_failure(test)?;
+        let runs = if passing.is_some() { runs } else { 0 };
         self.table.add_assumptions(&caveats.assumptions, runs);
         Ok(Caveats { gaps: self.table.gaps.clone(), ..caveats })
+    }
+
+    /// The scenario under which the result is a pass. `None` if it is a failure either way.
+    fn passing_scenario(&self, original: &Scenario, waive: Option<Waive<'_>>) -> Option<Cow<'_, Scenario>> {
+        let policy = Policy::of(original);
+        if !decision::is_refuted(&self.table, &policy) {
+            return self.table.untested().next().is_none().then_some(Cow::Borrowed(&self.scenario));
+        }
+        let ids = waive.filter(|_| policy.counts_assumptions()).and_then(|waive| waive(&self.table));
+        let waived = ids.and_then(|ids| self.review.waiving(&original.for_search(), &ids));
+        waived.or_else(|| sensitivity::minor_pass(&self.scenario, &self.table)).map(Cow::Owned)
+    }
+
+    /// Adds the estimates that decide the window to `caveats`. Returns the invariants, each with those that decide it.
+    pub(super) fn test_estimates(
+        &self,
+        caveats: &mut Caveats,
+        stop: &AtomicBool,
+    ) -> Result<Vec<InvariantResult>, SearchFailure> {
+        let verdict = decision::verdict(&self.table, &Policy::of(&self.scenario));
+        let mut invariants = self.invariants();
+        let trial = Trial::Cases(self.totals.runs);
+        let options = RunOptions::cancellable(stop);
+        let test = || estimates::review_passes(&self.scenario, verdict, &mut invariants, trial, options);
+        caveats.estimates = catch_enumerated_failure(test)?;
+        Ok(invariants)
     }
 
     /// An assumption that decides the verdict gets all cases. Otherwise it gets each condition once, if runs are cheap.
@@ -245,13 +263,8 @@ impl Survey {
         self.table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec()
     }
 
-    pub(super) fn invariants(&self) -> Vec<InvariantResult> {
+    fn invariants(&self) -> Vec<InvariantResult> {
         self.table.invariants(&self.scenario, &self.review.overrides(&self.scenario))
-    }
-
-    /// Like [`Survey::findings_without_replays`].
-    pub(super) fn invariants_without_replays(&self) -> Vec<InvariantResult> {
-        self.invariants().into_iter().map(|result| InvariantResult { replay: None, ..result }).collect_vec()
     }
 
     /// Turns the shown run into the result of the whole survey.
@@ -263,6 +276,11 @@ impl Survey {
         outcome.runs_refuted = self.totals.refuted;
         review::conclude(self.shown, self.table, &self.scenario, caveats)
     }
+}
+
+/// Like [`Survey::findings_without_replays`].
+pub(super) fn without_replays(invariants: Vec<InvariantResult>) -> Vec<InvariantResult> {
+    invariants.into_iter().map(|result| InvariantResult { replay: None, ..result }).collect_vec()
 }
 
 /// What a survey keeps of one case.

@@ -12,8 +12,8 @@ use crate::world::messages::Fact;
 /// Summarizes the run's result, such as `no requests lost` or `41 of 1,204,331 requests lost`.
 pub fn finding(outcome: &Outcome) -> String {
     let summary = summary(outcome);
-    match outcome.caveats.decisive_conditions(None) {
-        Some(conditions) => format!("{summary}; max_duration is met by an estimate, and missed {conditions}"),
+    match outcome.caveats.window_doubt() {
+        Some(doubt) => format!("{summary}; {doubt}"),
         None => summary,
     }
 }

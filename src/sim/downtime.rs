@@ -86,6 +86,13 @@ impl Downtimes {
     pub(super) fn are_minor(&self, scenario: &Scenario, problems: &ProblemsByWorkload) -> bool {
         Judge { scenario, problems, allowance: &|_| Some(MINOR_DOWNTIME) }.judge(self).excesses.is_empty()
     }
+
+    /// What [`RunDowntime::overdrawn`] would be with that allowance.
+    pub(super) fn overdrawn_if_minor(&self, scenario: &Scenario, problems: &ProblemsByWorkload) -> VecMap<AppId, Span> {
+        let mut judgement = Judgement::default();
+        Judge { scenario, problems, allowance: &|_| Some(MINOR_DOWNTIME) }.judge_callers(self, &mut judgement);
+        judgement.overdrawn
+    }
 }
 
 fn largest_first(parts: impl Iterator<Item = (AppId, Span)>) -> Vec<Part> {

@@ -55,6 +55,7 @@ pub(super) fn build_outcome(
         monitors,
         scenario,
         world: &run.world,
+        view: super::monitors::view(&run.world, &run.statistics),
         seed: run.seed,
         end: run.world.now(),
         has_settled: !limit.cuts_run_short(),
@@ -79,6 +80,9 @@ pub(super) fn build_outcome(
     let mut outcome =
         Outcome { backdrop, reasons, accepted, problems: workloads, downtime, preflight, stated, ..figures };
     outcome.minor = is_minor(scenario, run, &outcome, &downtimes);
+    if outcome.minor {
+        outcome.downtime.overdrawn = downtimes.overdrawn_if_minor(scenario, &outcome.problems);
+    }
     outcome.upgrade.has_hit_limit = limit != SimulationLimitReached::None;
     if let Some(losses) = &run.cutover {
         losses.add_figures(scenario, &mut outcome);

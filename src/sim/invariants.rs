@@ -6,7 +6,7 @@ use super::result::outcome::{LIMIT, Reason};
 use crate::base::words::clock;
 use crate::base::{Collect, Span, Time, VecMap, VecSet};
 use crate::observe::own::{
-    Excursion, InvariantFailure, Limit, Reading, Side, Stretch, Target, Tracked, When, affected_node, changed_pod,
+    Excursion, InvariantFailure, Limit, Reading, Side, Stretch, Target, Tracked, View, When, affected_node, changed_pod,
 };
 use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, tell};
@@ -19,6 +19,7 @@ pub(super) struct Judge<'a> {
     pub(super) monitors: &'a Monitors,
     pub(super) scenario: &'a Scenario,
     pub(super) world: &'a World,
+    pub(super) view: View<'a>,
     pub(super) seed: u64,
     pub(super) end: Time,
     /// False if a simulation limit has cut the run short.
@@ -39,7 +40,10 @@ impl Judge<'_> {
         let excursions = self.excursions();
         let mut stated = Stated { watch: self.monitors.conditions.watch().clone(), ..Stated::default() };
         stated.watch.add_limits(set);
-        for (limit, margin) in set.limits.iter().zip(self.margins(&excursions)) {
+        for (index, (limit, mut margin)) in set.limits.iter().zip(self.margins(&excursions)).enumerate() {
+            let gauges = set.gauges.iter().filter(|gauge| gauge.limit == index);
+            let reads = gauges.map(|gauge| (limit.measure, gauge.subject)).collect_vec();
+            margin.blind_spot = self.monitors.blind_spot(&reads, limit.is_at_end, self.view);
             stated.margins.insert(&limit.name, &margin);
         }
         stated.breaches = self.limit_breaches(&excursions);
@@ -341,6 +345,8 @@ impl Judge<'_> {
         };
         let absent = tracked.absent.clone();
         let mut margin = Margin { standing, at_ns: at.map(Time::nanos), seed: self.seed, absent, ..Margin::default() };
+        let reads = tracked.fallible.iter().copied().collect_vec();
+        margin.blind_spot = self.monitors.blind_spot(&reads, tracked.invariant.when == When::AtEnd, self.view);
         if let Some(grace) = tracked.invariant.grace() {
             judge_stretches(&mut margin, &stretches, grace, None);
         }

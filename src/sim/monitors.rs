@@ -1,13 +1,15 @@
 //! Follows the invariants that a user states during a run.
 
-use crate::base::{Time, Version};
+use crate::base::{Time, VecSet, Version};
 use crate::observe::ObservedEvent;
 use crate::observe::figures::RunStatistics;
-use crate::observe::own::{ClusterState, InvariantMonitor, LimitMonitor, Measure, Plane, View, When};
+use crate::observe::own::{
+    BlindSpot, ClusterState, InvariantMonitor, LimitMonitor, Measure, Plane, Subject, View, When,
+};
 use crate::scenario::Scenario;
 use crate::world::cluster::World;
 use crate::world::fact::Fact;
-use crate::world::ids::PoolId;
+use crate::world::ids::{NodeId, PoolId};
 
 /// The monitors of a run whose scenario states invariants.
 #[derive(Clone, Debug)]
@@ -18,6 +20,8 @@ pub(super) struct Monitors {
     pub(super) awaits_end: bool,
     /// Whether one limits the Ready nodes at that time.
     pub(super) awaits_nodes: bool,
+    /// The nodes that were off but still Ready while the control plane was down.
+    unmarked: VecSet<NodeId>,
     karpenter_pools: Vec<PoolId>,
     /// A buffer, to spare each evaluation an allocation.
     api_versions: Vec<Version>,
@@ -48,6 +52,7 @@ impl Monitors {
             awaits_nodes: limits.iter().any(|limit| limit.is_at_end && limit.measure == Measure::ReadyNodes),
             karpenter_pools: scenario.spec.pools.ids().filter(|pool| uses_karpenter(scenario, *pool)).collect(),
             api_versions: Vec::new(),
+            unmarked: VecSet::new(),
         };
         monitors.evaluate(None, false, world, view(world, statistics));
         monitors
@@ -66,6 +71,22 @@ impl Monitors {
         if !self.conditions.is_empty() {
             self.evaluate(Some(*event), false, world, view);
         }
+        let is_relevant =
+            matches!(event.fact, Fact::MachineOff { .. } | Fact::ApiServes { .. } | Fact::QuorumIs { .. });
+        if is_relevant && is_plane_down(world, statistics) {
+            self.unmarked.extend(view.instances.ids().filter(|node| view.is_ready(*node) && !world.is_powered(*node)));
+        }
+    }
+
+    /// The blind spot of an invariant that has made these `reads`. At the end of a run, all nodes have been marked.
+    pub(super) fn blind_spot(
+        &self,
+        reads: &[(Measure, Subject)],
+        is_at_end: bool,
+        view: View<'_>,
+    ) -> Option<BlindSpot> {
+        let none = VecSet::new();
+        BlindSpot::find(reads, if is_at_end { &none } else { &self.unmarked }, view)
     }
 
     pub(super) fn observe_end(&mut self, world: &World, statistics: &RunStatistics) {
@@ -94,6 +115,11 @@ impl Monitors {
     pub(super) fn error(&self) -> Option<&str> {
         self.conditions.error.as_deref()
     }
+}
+
+/// A leader election does not count, because it is over long before a node would be marked.
+fn is_plane_down(world: &World, statistics: &RunStatistics) -> bool {
+    statistics.quorum.margin < 0 || !world.api().installations().any(|(_, _, is_up)| is_up)
 }
 
 fn uses_karpenter(scenario: &Scenario, pool: PoolId) -> bool {

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::lookups::{Lookups, Reads, Watch};
+use super::measure::{Measure, Subject};
 use super::state::ClusterState;
 use super::stretch::Stretch;
 use crate::base::words::clock;
@@ -131,6 +132,8 @@ pub(crate) struct Tracked {
     records: Vec<Stretch>,
     /// The workloads that it asked for in vain.
     pub(crate) absent: VecSet<String>,
+    /// The measures that it has read, and that can have a blind spot.
+    pub(crate) fallible: VecSet<(Measure, Subject)>,
 }
 
 /// The result for a custom invariant that did not pass.
@@ -179,6 +182,7 @@ impl InvariantMonitor {
             }
             let is_true = call(&tracked.invariant, state, &mut self.lookups);
             tracked.absent.extend(self.lookups.absent.drain(..));
+            tracked.fallible.extend(self.lookups.fallible.drain(..));
             if let Some(unknown) = self.lookups.error.take() {
                 self.error.get_or_insert(format!("invariant `{}`: {unknown}", tracked.invariant.name));
             }
@@ -228,6 +232,7 @@ impl Tracked {
             false_since: None,
             records: Vec::new(),
             absent: VecSet::new(),
+            fallible: VecSet::new(),
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! A file states a limit on a measure, and a program a condition on the [`ClusterState`]. Both read the same measures.
 
+mod blind_spots;
 mod condition;
 mod directory;
 mod limit;
@@ -13,6 +14,7 @@ mod state;
 mod stretch;
 mod view;
 
+pub(crate) use blind_spots::BlindSpot;
 pub use condition::{Invariant, InvariantFailure, InvariantMonitor};
 pub(crate) use condition::{Tracked, When};
 pub(crate) use directory::{Directory, UnknownName};

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::lookups::{describe_node, describe_pod};
-use super::measure::Target;
+use super::measure::{Measure, Target};
 use super::state::{ClusterState, WorkloadState};
 use crate::base::Version;
 use crate::world::ids::{NodeId, PodId};
@@ -98,6 +98,8 @@ impl<'a> NodeState<'a> {
     /// Whether the node is registered and Ready.
     pub fn is_ready(&self) -> bool {
         let is_ready = self.cluster.view.is_ready(self.id);
+        let group = Target::Group(self.cluster.view.instances[self.id].pool);
+        self.cluster.note(|lookups| lookups.fallible.push((Measure::ReadyNodes, group.into())));
         self.note(!is_ready);
         is_ready
     }

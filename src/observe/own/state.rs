@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 
+use super::blind_spots::BlindSpot;
 use super::directory::{Directory, UnknownName};
 use super::lookups::{Lookup, Lookups};
 use super::measure::{Measure, Scope, Subject, Target};
@@ -251,6 +252,7 @@ impl<'a> ClusterState<'a> {
         self.note(|lookups| {
             lookups.reads.values.push(Lookup::Measure(measure, subject, value));
             lookups.watch.add_measure(measure, subject);
+            lookups.fallible.extend(BlindSpot::can_affect(measure).then_some((measure, subject)));
         });
         value
     }

@@ -180,13 +180,15 @@ impl<'a> View<'a> {
 
     /// The subject's registered nodes.
     fn nodes(self, subject: Subject) -> impl Iterator<Item = NodeId> {
-        let instances = self.instances.entries();
-        let own =
-            instances.filter(move |(_, it)| subject.target.includes(it.pool, self.spec) && subject.covers(it.zone));
-        own.map(|(node, _)| node).filter(move |node| self.node(*node).exists)
+        self.instances.ids().filter(move |node| self.includes(subject, *node) && self.node(*node).exists)
     }
 
-    pub(super) fn is_ready(self, id: NodeId) -> bool {
+    pub(super) fn includes(self, subject: Subject, node: NodeId) -> bool {
+        let instance = &self.instances[node];
+        subject.target.includes(instance.pool, self.spec) && subject.covers(instance.zone)
+    }
+
+    pub(crate) fn is_ready(self, id: NodeId) -> bool {
         let node = self.node(id);
         node.exists && node.ready == NodeReady::True
     }

@@ -29,7 +29,7 @@ use super::policy::Policy;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use super::runs::cases::{Cases, none_if_unhealthy};
 use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation};
-use super::survey::{Request, Survey};
+use super::survey::{Request, Survey, without_replays};
 use super::table::Column;
 use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::scenario::guesses::Guess;
@@ -184,7 +184,7 @@ fn conclude(
     advice.caveats = survey.test_assumptions(advised, None, monitor)?;
     advice.verdict = decision::verdict(&survey.table, &Policy::of(advised));
     advice.measured = Some(survey.measured());
-    advice.invariants = survey.invariants_without_replays();
+    advice.invariants = without_replays(survey.test_estimates(&mut advice.caveats, runner.stop_flag())?);
     advice.workloads = survey.table.workloads();
     advice.out_of_time |= advice.verdict == Verdict::Undecided && runner.is_out_of_time_callback()();
     Ok(advice)

@@ -180,7 +180,7 @@ impl Doubts {
             doubts.open.extend(table.why_untested(Column::Assumptions).map(str::to_owned));
         }
         doubts.open.extend(table.untested().collect_set().into_iter().map(str::to_owned));
-        doubts.open.extend(table.margins.unreached().map(|(_, why)| why));
+        doubts.open.extend(table.margins.unproven().map(|(_, why)| why));
         if table.stops_early() && baseline.is_some_and(|baseline| !baseline.is_unchanged()) {
             doubts.open.push(wording::UNTESTED_CHANGE.to_owned());
         }

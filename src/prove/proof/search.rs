@@ -239,10 +239,10 @@ impl<'a> Prover<'a> {
             proof.undecided = vec![reason.to_owned()];
         }
         if proof.verdict == Verdict::Undecided {
-            proof.undecided.extend(survey.table.margins.unreached().map(|(_, why)| why));
+            proof.undecided.extend(survey.table.margins.unproven().map(|(_, why)| why));
         }
         proof.minor = survey.table.is_minor() && has_finished(&proof);
-        proof.invariants = survey.invariants();
+        proof.invariants = past_deadline(exec, |stop| survey.test_estimates(&mut proof.caveats, stop))?;
         proof.levels = verdicts_by_fault_count(&proof);
         proof.existing_problems = sim::pre_upgrade_problems(&survey.scenario, ENUMERATED_SEED);
         proof.findings = survey.table.findings();

@@ -30,5 +30,7 @@ pub(super) fn assumption(scenario: &Scenario, table: &Table) -> Option<Assumptio
         affected,
         option: format!("--set app.{}.max_downtime={enough}s", printed_key(scenario.table_name(worst))),
         fact: None,
+        culprits: Vec::new(),
+        invariant_warnings: Vec::new(),
     })
 }

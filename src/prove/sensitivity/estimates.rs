@@ -28,8 +28,8 @@ pub(in crate::prove) fn all(scenario: &Scenario) -> Vec<Estimate> {
     guesses::all().flat_map(|row| (row.estimates)(scenario)).collect_vec()
 }
 
-/// Finds the estimates that decide a finding of `outcome` or its window, and adds them to it. Simulates nothing if
-/// there is no such finding or window, and no invariant comes close to its duration.
+/// Finds the estimates that decide a finding of `outcome`, its window or an invariant, and adds them to it. Simulates
+/// nothing if there is no such finding or window, and no invariant comes close to its duration.
 pub(in crate::prove) fn review(
     scenario: &Scenario,
     outcome: &mut Outcome,
@@ -37,24 +37,11 @@ pub(in crate::prove) fn review(
     options: RunOptions<'_>,
 ) -> Result<(), RunError> {
     let options = RunOptions { trace: false, progress: None, ..options };
-    if outcome.verdict != Verdict::Refuted {
-        warn_of_close_calls(scenario, &mut outcome.invariants, trial, options)?;
-    }
-    let is_window_met = scenario.max_duration.is_some() && outcome.verdict != Verdict::Refuted;
-    if !is_window_met && !outcome.findings.iter().any(depends_on_timing) {
-        return Ok(());
-    }
-    let mut decisive = Vec::new();
-    for estimate in all(scenario) {
-        let ids = match estimate.end {
-            End::Faster => {
-                removed_findings(&estimate, &outcome.findings, trial, options)?.into_iter().map(Some).collect_vec()
-            }
-            End::Slower if is_window_met && misses_window(&estimate, trial, options)? => vec![None],
-            End::Slower => Vec::new(),
-        };
-        for finding in ids {
-            decisive.push(DecisiveEstimate { key: estimate.key.clone(), condition: estimate.phrase.clone(), finding });
+    let mut decisive = review_passes(scenario, outcome.verdict, &mut outcome.invariants, trial, options)?;
+    if outcome.findings.iter().any(depends_on_timing) {
+        for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Faster) {
+            let ids = removed_findings(estimate, &outcome.findings, trial, options)?;
+            decisive.extend(ids.into_iter().map(|id| decides(estimate, Some(id))));
         }
     }
     outcome.caveats.estimates = decisive;
@@ -64,6 +51,28 @@ pub(in crate::prove) fn review(
             conditions.map(|conditions| format!("that rests on an estimate, and does not happen {conditions}"));
     }
     Ok(())
+}
+
+/// The part of [`review`] that concerns what holds. Returns the estimates that decide the window.
+pub(in crate::prove) fn review_passes(
+    scenario: &Scenario,
+    verdict: Verdict,
+    invariants: &mut [InvariantResult],
+    trial: Trial,
+    options: RunOptions<'_>,
+) -> Result<Vec<DecisiveEstimate>, RunError> {
+    warn_of_close_calls(scenario, invariants, trial, options)?;
+    let mut decisive = Vec::new();
+    if scenario.max_duration.is_some() && verdict != Verdict::Refuted {
+        for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Slower) {
+            decisive.extend(misses_window(estimate, trial, options)?.then(|| decides(estimate, None)));
+        }
+    }
+    Ok(decisive)
+}
+
+fn decides(estimate: &Estimate, finding: Option<String>) -> DecisiveEstimate {
+    DecisiveEstimate { key: estimate.key.clone(), condition: estimate.phrase.clone(), finding }
 }
 
 /// Warns of each invariant with a duration that holds, but not if its worst run is repeated at a slower pace.
@@ -113,12 +122,13 @@ fn depends_on_timing(finding: &Finding) -> bool {
     !finding.accepted && (is_late(finding) || is_timed)
 }
 
-fn concerns(estimate: &Estimate, finding: &Finding) -> bool {
-    let is_in_scope = match &estimate.scope {
+/// Whether another value of the estimate could change the finding.
+pub(in crate::prove) fn is_in_scope(estimate: &Estimate, finding: &Finding) -> bool {
+    let is_named = match &estimate.scope {
         Scope::Causes(causes) => causes.contains(&finding.cause),
         Scope::Workloads(names) => finding.workload.as_ref().is_some_and(|name| names.contains(name)),
     };
-    depends_on_timing(finding) && (is_in_scope || is_late(finding))
+    is_named || is_late(finding)
 }
 
 /// The ids of the findings that none of the runs shows with this value. Other timing can hide a finding in one run
@@ -129,7 +139,7 @@ fn removed_findings(
     trial: Trial,
     options: RunOptions<'_>,
 ) -> Result<Vec<String>, RunError> {
-    let mut gone = findings.iter().filter(|finding| concerns(estimate, finding)).collect_vec();
+    let mut gone = findings.iter().filter(|it| depends_on_timing(it) && is_in_scope(estimate, it)).collect_vec();
     if gone.is_empty() {
         return Ok(Vec::new());
     }
@@ -159,9 +169,8 @@ pub(in crate::prove) fn misses_window(
     trial: Trial,
     options: RunOptions<'_>,
 ) -> Result<bool, RunError> {
-    let is_late = |outcome: &Outcome| outcome.reasons.iter().any(|reason| reason.law == DURATION);
-    let outcome = trial.at_most(MIN_CASES).run_until(&estimate.scenario, options, is_late)?;
-    Ok(outcome.as_ref().is_some_and(is_late))
+    let mut is_late = |outcome: Outcome| outcome.reasons.iter().any(|reason| reason.law == DURATION);
+    trial.at_most(MIN_CASES).run_until(&estimate.scenario, options, &mut is_late)
 }
 
 /// Whether the run has the finding too. A run that is cut short by a blocked drain does not meet a window.

@@ -19,8 +19,7 @@ pub(super) fn example_toml(scenario: &Scenario, row: &Row, assumption: &Assumpti
         return Some(format!("[pool.{}]{}  # {comment}", printed_key(assumption.of.first()?), lines()));
     }
     let (mut key, value) = row.example.or_else(|| Some((row.keys[0], assumption.values.get(row.keys[0])?.as_str())))?;
-    let is_affected = |subject: &&String| assumption.affected.iter().any(|name| name == workload_name_prefix(subject));
-    let subject = assumption.of.iter().find(is_affected).or(assumption.of.first())?;
+    let subject = assumption.culprits.first().or(assumption.of.first())?;
     let app = scenario.spec.apps.ids().find(|app| scenario.spec.apps[*app].name == workload_name_prefix(subject))?;
     let mut header = format!("workload.{}", workload_key_in_facts_file(scenario, app)?);
     // A `--facts` file lists a request rate per caller (`callers.NAME`). All other values go in the workload's own

@@ -2,7 +2,7 @@
 //!
 //! - If all harm is due to the assumed node capacity or load balancer, this simulates their better values instead, and
 //!   tells the user so.
-//! - If the upgrade passes, it tests the worse value of each assumption.
+//! - If the upgrade passes, is minor, or keeps an invariant, it tests the worse value of each assumption.
 //! - If a finding or the duration depends on timing, it tests the ends of each estimate.
 
 mod calls;
@@ -60,6 +60,19 @@ pub(super) fn workloads_at_risk(scenario: &Scenario, outcome: &Outcome) -> VecSe
     at_risk.map(|(name, _)| name.clone()).collect_set()
 }
 
+/// The workloads that blocked a run of `scenario`, or whose tasks or invariants it broke.
+fn workloads_at_fault(scenario: &Scenario, outcome: &Outcome) -> VecSet<String> {
+    let killed = outcome.problems.iter().filter(|(_, problems)| problems.kills.is_some()).map(|(app, _)| *app);
+    let breached = outcome.stated.breaches.iter().filter_map(|breach| breach.claim.target.workload());
+    let apps = outcome.upgrade.causes.slow_workloads.iter().copied().chain(killed).chain(breached);
+    apps.map(|app| scenario.spec.apps[app].name.clone()).collect_set()
+}
+
+/// The scenario under which a minor result is a pass. `None` for any other result.
+pub(super) fn minor_pass(scenario: &Scenario, table: &Table) -> Option<Scenario> {
+    table.is_minor().then(|| scenario.allowing_minor()).flatten()
+}
+
 /// A copy of the scenario in which these kinds of assumed value, such as SIGTERM handling, are replaced by plausible
 /// worse ones. `None` if there is no worse value.
 pub(super) fn with_worse_assumptions(scenario: &Scenario, topics: &[Guess]) -> Option<Scenario> {
@@ -112,6 +125,10 @@ struct VariedRun {
     outcome: Option<Outcome>,
     /// The workloads whose clients were at risk in that run, or in another that fails with the same settings.
     affected: VecSet<String>,
+    /// The workloads that made that run fail in another way.
+    at_fault: VecSet<String>,
+    /// The invariants that hold with the assumed values, and not with these.
+    violated: VecSet<String>,
 }
 
 impl AssumptionReview {
@@ -140,7 +157,7 @@ impl AssumptionReview {
             };
             if passes_confirmation(&favorable, run.outcome.seed, monitor)? {
                 let outcome = Some(run.outcome.clone());
-                let failing_run = VariedRun { changed, outcome, affected: affected.clone() };
+                let failing_run = VariedRun { changed, outcome, affected: affected.clone(), ..VariedRun::default() };
                 self.blamed.push(Blame { guesses: topics.to_vec(), failing_run });
                 return Ok(true);
             }
@@ -189,16 +206,20 @@ impl AssumptionReview {
     }
 
     /// Lists the manifest contents that could not be simulated, and the settings that were guessed at import. Simulates
-    /// a worse value of each guess in the runs of `trial`, to see whether the upgrade would then fail.
+    /// a worse value of each guess in the runs of `trial`, to see whether `passing` or an invariant would then fail.
+    /// `passing` is the form of `scenario` under which the result is a pass, if there is one.
     pub(super) fn caveats(
         &self,
         scenario: &Scenario,
+        passing: Option<&Scenario>,
         table: &Table,
         trial: Trial,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<Caveats, RunError> {
+        let scenario = passing.unwrap_or(scenario);
+        let stakes = Stakes { has_pass: passing.is_some(), invariants: table.margins.kept() };
+        let is_tested = stakes.has_pass || !stakes.invariants.is_empty();
         let mut assumptions = Vec::new();
-        let is_tested = trial != Trial::Cases(0);
         let open = assumed::open_cutover_settings(scenario);
         let topics = scenario.assumed.chunk_by(|one, next| one.topic == next.topic).chain(open.chunks(1));
         let total = topics.clone().count() as u64;
@@ -208,16 +229,18 @@ impl AssumptionReview {
             let mut worse = None;
             if blamed.is_none() && is_tested && !matches!(row.worse, Worse::Untested) {
                 (monitor.report_progress)(WORSE_ASSUMPTIONS_LABEL, done, total);
-                worse = Some(VariedRun::worsen(scenario, row.guess, trial, monitor.run_options)?);
+                worse = Some(VariedRun::worsen(scenario, row.guess, &stakes, trial, monitor.run_options)?);
             }
-            let run = blamed.map(|blamed| &blamed.failing_run).or(worse.as_ref());
+            let run = blamed.map(|blamed| &blamed.failing_run).or(worse.as_ref().filter(|_| stakes.has_pass));
             for entry in entries {
-                let described =
+                let mut described =
                     run.map_or_else(|| untested(entry), |run| run.describe(scenario, entry, blamed.is_some()));
-                assumptions.push(Assumption { fact: facts::example_toml(scenario, row, &described), ..described });
+                described.fact = facts::example_toml(scenario, row, &described);
+                described.invariant_warnings = worse.iter().flat_map(|run| run.warnings(scenario, entry)).collect_vec();
+                assumptions.push(described);
             }
         }
-        assumptions.extend(calls::assumption(scenario, table).filter(|_| is_tested));
+        assumptions.extend(passing.and_then(|passing| calls::assumption(passing, table)));
         Ok(Caveats {
             gaps: scenario.gaps.clone(),
             unused: scenario.unused.clone(),
@@ -234,10 +257,18 @@ impl AssumptionReview {
     }
 }
 
+/// What a worse value could still refute.
+struct Stakes {
+    has_pass: bool,
+    /// The names of the invariants that hold.
+    invariants: VecSet<String>,
+}
+
 impl VariedRun {
     fn worsen(
         scenario: &Scenario,
         guess: Guess,
+        stakes: &Stakes,
         trial: Trial,
         run_options: RunOptions<'_>,
     ) -> Result<VariedRun, RunError> {
@@ -247,9 +278,37 @@ impl VariedRun {
         let Ok(scenario) = &worse.scenario else {
             return Ok(Self { changed: worse.changed, ..Self::default() });
         };
-        let outcome = trial.run_until(scenario, run_options, |outcome| outcome.verdict != Verdict::Holds)?;
-        let affected = outcome.as_ref().map(|outcome| workloads_at_risk(scenario, outcome)).unwrap_or_default();
-        Ok(Self { changed: worse.changed, outcome, affected })
+        let mut run = Self { changed: worse.changed, ..Self::default() };
+        trial.run_until(scenario, run_options, &mut |outcome| {
+            run.add(scenario, outcome, stakes);
+            (run.fails() || !stakes.has_pass) && run.violated.len() == stakes.invariants.len()
+        })?;
+        Ok(run)
+    }
+
+    /// Keeps the first outcome that fails, or else the last.
+    fn add(&mut self, scenario: &Scenario, outcome: Outcome, stakes: &Stakes) {
+        let breached = outcome.stated.breaches.iter().map(|breach| &breach.claim.name);
+        self.violated.extend(breached.filter(|name| stakes.invariants.contains(*name)).cloned());
+        if !self.fails() {
+            self.affected = workloads_at_risk(scenario, &outcome);
+            self.at_fault = workloads_at_fault(scenario, &outcome);
+            self.outcome = Some(outcome);
+        }
+    }
+
+    fn fails(&self) -> bool {
+        self.outcome.as_ref().is_some_and(|outcome| outcome.verdict != Verdict::Holds)
+    }
+
+    /// A warning for each invariant that this run's values violate, with its name.
+    fn warnings(&self, scenario: &Scenario, assumed: &Assumed) -> Vec<(String, String)> {
+        if !assumed.applies_to.iter().any(|name| self.changed.contains(name)) {
+            return Vec::new();
+        }
+        let condition = wording::describe_condition(scenario, assumed, false);
+        let warning = format!("that rests on an assumption ({}). {condition}, it is violated", assumed.topic.id());
+        self.violated.iter().map(|name| (name.clone(), warning.clone())).collect_vec()
     }
 
     /// Builds the report entry for a setting that was guessed at import, saying whether this run's different value
@@ -270,10 +329,13 @@ impl VariedRun {
             return harmless();
         }
         let mut affected = self.affected.iter().map(String::as_str).collect_set();
-        let suffers = |subject: &String| affected.contains(wording::workload_name_prefix(subject));
+        let suffers = |subject: &String| {
+            let workload = wording::workload_name_prefix(subject);
+            self.affected.contains(workload) || self.at_fault.contains(workload)
+        };
         if assumed.topic.row().subject.is_of_workload() && self.changed.iter().any(suffers) {
             subjects.retain(|subject| suffers(subject));
-            affected = subjects.iter().map(|subject| wording::workload_name_prefix(subject)).collect_set();
+            affected.retain(|name| subjects.iter().any(|subject| wording::workload_name_prefix(subject) == *name));
         }
         let Some(first) = subjects.first() else { return harmless() };
         let affected = affected.into_iter().map(str::to_owned).collect_vec();
@@ -284,6 +346,7 @@ impl VariedRun {
             consequence: Some(format!("{condition}, {}", wording::describe_run_failure(outcome, &affected))),
             option: wording::override_option(assumed.topic, first),
             affected,
+            culprits: subjects.iter().map(|subject| (*subject).clone()).collect_vec(),
             ..untested(assumed)
         }
     }
@@ -300,6 +363,8 @@ fn untested(assumed: &Assumed) -> Assumption {
         consequence: None,
         affected: Vec::new(),
         fact: None,
+        culprits: Vec::new(),
+        invariant_warnings: Vec::new(),
         option: wording::override_option(assumed.topic, subject),
     }
 }

@@ -30,23 +30,21 @@ impl Trial {
         matches!(self, Trial::Cases(_)).then(|| Cases::new(scenario))
     }
 
-    /// The first run that `is_wanted`, or else the last. `None` if none can be simulated.
+    /// Passes each run that can be simulated to `is_enough`, and returns whether that has ended the trial.
     pub(super) fn run_until(
         self,
         scenario: &Scenario,
         options: RunOptions<'_>,
-        is_wanted: fn(&Outcome) -> bool,
-    ) -> Result<Option<Outcome>, RunError> {
+        is_enough: &mut dyn FnMut(Outcome) -> bool,
+    ) -> Result<bool, RunError> {
         let cases = self.cases(scenario);
-        let mut last = None;
         for seed in self.seeds() {
             let scenario = cases.as_ref().map_or(scenario, |cases| cases.scenario(seed));
-            last = run_if_simulable(scenario, seed, options)?.map(|run| run.outcome).or(last);
-            if last.as_ref().is_some_and(is_wanted) {
-                break;
+            if run_if_simulable(scenario, seed, options)?.is_some_and(|run| is_enough(run.outcome)) {
+                return Ok(true);
             }
         }
-        Ok(last)
+        Ok(false)
     }
 }
 

@@ -106,6 +106,8 @@ pub(crate) struct Table {
     pub(super) gaps: Vec<Gap>,
     /// A warning for each assumption whose worse value fails or cannot be simulated.
     pub(super) sensitive_assumptions: Vec<String>,
+    /// The invariants that the worse value of an assumption violates, each with a warning.
+    invariant_warnings: VecSet<(String, String)>,
     pub(super) totals: Totals,
     downtimes: Downtimes,
     /// The workloads by their names in the scenario.
@@ -137,6 +139,7 @@ impl Table {
             examples: Vec::new(),
             gaps: scenario.gaps.clone(),
             sensitive_assumptions: Vec::new(),
+            invariant_warnings: VecSet::new(),
             totals: Totals::default(),
             downtimes: Downtimes::default(),
             apps: scenario.spec.apps.entries().map(|(app, spec)| (spec.name.clone(), app)).collect_map(),
@@ -237,6 +240,7 @@ impl Table {
     /// Records how each assumption did with its worse value. `runs` is 0 if that was not tried.
     pub(super) fn add_assumptions(&mut self, assumptions: &[Assumption], runs: u64) {
         self.sensitive_assumptions = assumptions.iter().filter_map(Assumption::warning).collect_vec();
+        self.invariant_warnings = assumptions.iter().flat_map(|it| &it.invariant_warnings).cloned().collect_set();
         match runs {
             _ if assumptions.is_empty() => {}
             0 => self.leave_untested(Column::Assumptions, "the assumptions were not tested with worse values"),
@@ -315,7 +319,7 @@ impl Table {
     pub(super) fn is_minor(&self) -> bool {
         let open = self.harms().filter(|harm| harm.is_real() && !harm.key.is_accepted).collect_vec();
         let is_small = |harm: &&Harm| harm.worst_downtime_s.is_some_and(|worst| worst <= MINOR_DOWNTIME.as_secs_f64());
-        let has_doubt = self.gaps.iter().any(|gap| !gap.accepted) || self.margins.unreached().next().is_some();
+        let has_doubt = self.gaps.iter().any(|gap| !gap.accepted) || self.margins.unproven().next().is_some();
         let is_explained = !open.is_empty() && !self.has_unexplained_failure;
         self.is_mild && is_explained && open.iter().all(is_small) && self.is_complete() && !has_doubt
     }
@@ -343,7 +347,13 @@ impl Table {
         let is_blocked = self.harms().any(|harm| harm.severity == Severity::Blocks && !harm.key.is_accepted);
         let has_gap = self.gaps.iter().any(|gap| !gap.accepted);
         let is_covered = self.has_completed() && self.untested().next().is_none();
-        self.margins.results(scenario, &[&self.pins, overrides].concat(), is_covered && !is_blocked && !has_gap)
+        let overrides = [&self.pins, overrides].concat();
+        let mut results = self.margins.results(scenario, &overrides, is_covered && !is_blocked && !has_gap);
+        for result in &mut results {
+            let own = self.invariant_warnings.iter().filter(|(name, _)| *name == result.name);
+            result.warnings.extend(own.map(|(_, warning)| warning.clone()));
+        }
+        results
     }
 
     /// Makes a replay keep the guesses of the search.

@@ -33,7 +33,15 @@ pub(crate) fn undecided_advice(caveats: &Caveats) -> Option<&'static str> {
 /// Prints the limitations of a verdict: input that is not simulated, settings that were guessed because the manifests
 /// do not give them, and problems that the cluster had before the upgrade.
 pub(crate) fn print_caveats_section(page: &mut Page, caveats: &Caveats, problems: &[String], verdict: Verdict) {
+    print_window_doubt(page, caveats);
     print_with_gaps(page, caveats, &caveats.gaps.iter().collect_vec(), problems, verdict);
+}
+
+/// For the reports whose verdict line does not say it, as that of `run` does.
+pub(crate) fn print_window_doubt(page: &mut Page, caveats: &Caveats) {
+    if let Some(doubt) = caveats.window_doubt() {
+        page.paragraph("  ", &format!("{doubt}."));
+    }
 }
 
 /// Like [`print_caveats_section`], with only some of the gaps.

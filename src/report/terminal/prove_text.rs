@@ -46,6 +46,7 @@ fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
     print_proof_verdict(page, proof);
     let rows = Rows::of_proof(proof);
     let gaps = rows.listed_gaps(page.is_full());
+    caveats::print_window_doubt(page, &proof.caveats);
     caveats::print_with_gaps(page, &proof.caveats, &gaps, &proof.existing_problems, proof.verdict);
     measured::print_workloads(page, proof.strategy_evidence, &proof.workloads, &proof.findings);
     let findings = rows.listed_findings(page.is_full());

@@ -31,6 +31,16 @@ impl Scenario {
         self.allowances.own.get(&app).copied().or(default)
     }
 
+    /// This scenario as with `--max-downtime` of [`MINOR_DOWNTIME`].
+    pub(crate) fn allowing_minor(&self) -> Option<Scenario> {
+        let mut root = self.table.clone();
+        root.ensure_table("objective").set("max_downtime", MINOR_DOWNTIME.to_string());
+        let mut allowing = self.with_table(root).ok()?;
+        allowing.objective.laws.clone_from(&self.objective.laws);
+        allowing.assumed.clone_from(&self.assumed);
+        Some(allowing)
+    }
+
     /// The workloads whose allowance limits the group's downtime: its target, the workload that it runs in, and a proxy
     /// on its way that has its own.
     pub(crate) fn victims(&self, group: &ClientGroupSpec) -> impl Iterator<Item = AppId> + use<> {

@@ -81,6 +81,12 @@ pub struct Assumption {
     /// The lines of a facts file (--facts) that replace this assumed value for one workload, once you correct the
     /// value in them. Null if a facts file cannot state the value.
     pub fact: Option<String>,
+    /// Those of `of` whose worse value makes the upgrade fail.
+    #[serde(skip)]
+    pub(crate) culprits: Vec<String>,
+    /// A warning for each invariant that holds, but not with the worse value, by the invariant's name.
+    #[serde(skip)]
+    pub(crate) invariant_warnings: Vec<(String, String)>,
 }
 
 /// An estimate whose range includes a value with another result. The verdict is that of its default value.
@@ -127,6 +133,12 @@ impl Caveats {
         let estimates = self.estimates.iter().filter(|it| it.finding.as_deref() == finding);
         let conditions = estimates.map(|it| format!("if {} ({})", it.condition, it.key));
         conditions.reduce(|all, next| format!("{all}, or {next}"))
+    }
+
+    /// Says which estimates decide `objective.max_duration`, if any do.
+    pub(crate) fn window_doubt(&self) -> Option<String> {
+        let conditions = self.decisive_conditions(None)?;
+        Some(format!("max_duration is met by an estimate, and missed {conditions}"))
     }
 
     /// Says in a few words why an upgrade without violations still cannot pass: some input could not be simulated or,

@@ -8,7 +8,7 @@ use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::config::Value;
 use crate::config::printed::printed_value;
 use crate::observe::ObservedEvent;
-use crate::observe::own::{Limit, Measure, Scope, Side, Target, Watch, When, claim_key};
+use crate::observe::own::{BlindSpot, Limit, Measure, Scope, Side, Target, Watch, When, claim_key};
 use crate::scenario::Scenario;
 use crate::scenario::stress::Stress;
 
@@ -22,7 +22,7 @@ pub struct InvariantResult {
     /// Whether the runs have tested it, and none has violated it. An accepted violation counts too.
     pub holds: bool,
     /// Whether the runs covered the whole upgrade. False if a blocked drain, a gap or an unfinished search could hide
-    /// a worse value.
+    /// a worse value, or if a measure could not see what it counts.
     pub complete: bool,
     /// The name of the measure. Null for a program's condition, like the four fields that follow.
     pub measure: Option<&'static str>,
@@ -44,7 +44,7 @@ pub struct InvariantResult {
     /// The command that repeats the run of `at_s`. Null for `advise` and `compare`.
     #[cfg_attr(feature = "cli", schemars(with = "Option<String>"))]
     pub replay: Option<Replay>,
-    /// Reasons to doubt the result, such as an unknown name in a program's condition, or an estimate that decides it.
+    /// Reasons to doubt the result, such as an unknown name in a program's condition, or a guess that decides it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
     #[serde(skip)]
@@ -88,6 +88,8 @@ pub(crate) struct Margin {
     /// Whether a run ended within a stretch that could still have become too long.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_cut_short: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) blind_spot: Option<BlindSpot>,
 }
 
 /// The longest stretch in which an invariant was not met.
@@ -126,6 +128,7 @@ impl Margin {
     fn absorb(&mut self, milder: &Margin) {
         self.absent.extend(milder.absent.iter().cloned());
         self.is_cut_short |= milder.is_cut_short;
+        self.blind_spot = self.blind_spot.or(milder.blind_spot);
         if self.longest.is_some() && milder.extreme > self.extreme {
             self.extreme.clone_from(&milder.extreme);
         }
@@ -203,10 +206,25 @@ impl Margins {
         self
     }
 
-    /// The `sometimes` invariants that no run has satisfied, each with a sentence that says so.
-    pub(crate) fn unreached(&self) -> impl Iterator<Item = (&str, String)> {
-        let names = self.0.iter().filter(|(_, it)| it.standing == Standing::Unreached).map(|(name, _)| name.as_str());
-        names.map(|name| (name, format!("custom invariant `{name}` was never satisfied, so no run exercised it")))
+    /// The invariants that are neither violated nor shown to hold, each with a sentence that says why.
+    pub(crate) fn unproven(&self) -> impl Iterator<Item = (&str, String)> {
+        self.0.iter().filter_map(|(name, margin)| {
+            let why = match margin.standing {
+                Standing::Unreached => format!("custom invariant `{name}` was never satisfied, so no run exercised it"),
+                Standing::Kept => format!("invariant `{name}` {}", margin.blind_spot?.describe()),
+                Standing::Untested | Standing::Violated => return None,
+            };
+            Some((name.as_str(), why))
+        })
+    }
+
+    /// The names of the invariants that hold.
+    pub(crate) fn kept(&self) -> VecSet<String> {
+        self.0
+            .iter()
+            .filter(|(_, margin)| margin.standing == Standing::Kept)
+            .map(|(name, _)| name.clone())
+            .collect_set()
     }
 
     /// `overrides` turn the user's input into `scenario`.
@@ -219,7 +237,7 @@ impl Margins {
             results.push(InvariantResult {
                 name: name.clone(),
                 holds: margin.standing == Standing::Kept,
-                complete: complete && !margin.is_cut_short,
+                complete: complete && !margin.is_cut_short && margin.blind_spot.is_none(),
                 measure: limit.map(|limit| limit.measure.name()),
                 worst: extreme.map(|extreme| extreme.value.into()),
                 limit: extreme.and_then(|extreme| extreme.limit).map(u64::from),

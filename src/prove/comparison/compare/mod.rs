@@ -8,6 +8,8 @@ mod row;
 mod surveys;
 mod upsets;
 
+use std::borrow::Cow;
+
 use serde::Serialize;
 
 pub use self::differences::{DifferenceKind, SettingDifference};
@@ -22,7 +24,7 @@ use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 use crate::prove::runs::cases::Cases;
 use crate::prove::runs::drawn::RunMetrics;
-use crate::prove::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial};
+use crate::prove::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial};
 use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::sim::caveats::Caveats;
@@ -331,10 +333,15 @@ fn best_caveats(
     if !review.blames_infrastructure() {
         return Ok(survey.caveats.clone());
     }
-    let trial = Trial::Cases(if row.passes_on_every_seed() { survey.cases_per_assumption } else { 0 });
+    let passing = match row.passes_on_every_seed() {
+        true => Some(Cow::Borrowed(scenario)),
+        false => sensitivity::minor_pass(scenario, &row.table).map(Cow::Owned),
+    };
+    let trial = Trial::Cases(survey.cases_per_assumption);
     let monitor = ProgressAndCancellation::new(Some(runner.stop_flag()), runner.exec_options().progress);
-    let caveats = catch_enumerated_failure(|| review.caveats(scenario, &row.table, trial, monitor))?;
-    Ok(Caveats { gaps: survey.caveats.gaps.clone(), ..caveats })
+    let caveats =
+        catch_enumerated_failure(|| review.caveats(scenario, passing.as_deref(), &row.table, trial, monitor))?;
+    Ok(Caveats { assumptions: caveats.assumptions, ..survey.caveats.clone() })
 }
 
 /// The versions before and after the upgrade, if all variants have those of `scenario`.

@@ -7,7 +7,7 @@ use crate::prove::diagnosis::examine;
 use crate::prove::policy::Policy;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
 use crate::prove::sensitivity::{AssumptionReview, ProgressAndCancellation};
-use crate::prove::survey::{Request, Survey};
+use crate::prove::survey::{Request, Survey, without_replays};
 use crate::prove::table::{Column, Key, Table};
 use crate::scenario::Scenario;
 use crate::scenario::guesses::Guess;
@@ -74,10 +74,11 @@ impl VariantSurvey {
         let stop = runner.stop_flag();
         let mut survey = Survey::take(scenario, Request::new(stop), runner)?;
         let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
-        let caveats = survey.test_assumptions(scenario, None, monitor)?;
+        let mut caveats = survey.test_assumptions(scenario, None, monitor)?;
+        let invariants = without_replays(survey.test_estimates(&mut caveats, stop)?);
         let found = VariantSurvey {
             caveats,
-            invariants: survey.invariants_without_replays(),
+            invariants,
             runs: survey.totals.runs,
             first_failure: survey.failures.first,
             cases_per_assumption: survey.cases_per_assumption(&Policy::of(scenario)),

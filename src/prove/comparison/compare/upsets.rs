@@ -5,12 +5,12 @@ use serde::Serialize;
 use super::{Variant, VariantResult};
 use crate::base::Collect;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, run_seed_with_detail};
-use crate::prove::runs::cases::{MIN_CASES, none_if_unhealthy};
+use crate::prove::runs::cases::{Cases, MIN_CASES, none_if_unhealthy};
 use crate::prove::runs::drawn::RunMetrics;
 use crate::prove::sensitivity::{Trial, estimates};
-use crate::scenario::Scenario;
 use crate::scenario::guesses::{End, Estimate};
-use crate::sim::outcome::DURATION;
+use crate::scenario::{Scenario, Severity};
+use crate::sim::outcome::Verdict;
 use crate::sim::{OutcomeDetailLevel, RunOptions};
 
 /// The most variants that are tried against the winner. An estimate of how many can be close to it.
@@ -56,13 +56,18 @@ pub(super) fn find(
     let Some(((best, winner), others)) = ranked.split_first() else { return Ok(Vec::new()) };
     let own = estimates::all(&winner.plan);
     let mut upsets: Vec<Upset> = Vec::new();
-    for (row, rival) in others.iter().filter(|(row, _)| loses_on_timing(row, best)).take(MAX_RIVALS) {
-        let theirs = estimates::all(&rival.plan);
+    let rivals = others.iter().filter(|(row, _)| may_lose_on_timing(row, best));
+    let rivals = rivals.map(|(row, rival)| (row, rival, estimates::all(&rival.plan)));
+    let rivals = rivals.filter(|(row, _, theirs)| is_unrefuted(row) || theirs.iter().any(|it| may_clear(it, row)));
+    for (row, rival, theirs) in rivals.take(MAX_RIVALS) {
         let only_theirs = theirs.iter().filter(|estimate| counterpart(&own, estimate).is_none());
         for estimate in own.iter().chain(only_theirs) {
-            let first = counterpart(&own, estimate).unwrap_or(&winner.plan);
-            let second = counterpart(&theirs, estimate).unwrap_or(&rival.plan);
-            if upsets.iter().all(|known| known.key != estimate.key) && beats(second, first, runner)? {
+            let first = counterpart(&own, estimate).map_or(&winner.plan, |it| &it.scenario);
+            let varied = counterpart(&theirs, estimate);
+            let second = varied.map_or(&rival.plan, |it| &it.scenario);
+            let is_open = is_unrefuted(row) || varied.is_some_and(|it| may_clear(it, row));
+            let is_new = upsets.iter().all(|known| known.key != estimate.key);
+            if is_new && is_open && beats(second, first, runner)? && (is_unrefuted(row) || holds(second, runner)?) {
                 upsets.push(Upset::new(estimate, row));
             }
         }
@@ -86,17 +91,29 @@ pub(super) fn find_miss(
     Ok(None)
 }
 
-/// Whether nothing but its times puts `row` behind `best`.
-fn loses_on_timing(row: &VariantResult, best: &VariantResult) -> bool {
-    let is_only_late = row.violations.keys().all(|name| name == DURATION) && row.shortfalls.is_empty();
-    let is_behind =
-        row.runs.iter().zip(&best.runs).take(MIN_CASES as usize).any(|(own, other)| score(own) > score(other));
-    row.is_comparable() && is_only_late && is_behind && !row.has_flaws()
+fn may_lose_on_timing(row: &VariantResult, best: &VariantResult) -> bool {
+    let mut pairs = row.runs.iter().zip(&best.runs).take(MIN_CASES as usize);
+    let is_behind = !is_unrefuted(row) || pairs.any(|(own, other)| score(own) > score(other));
+    row.is_comparable() && row.shortfalls.is_empty() && is_behind && !row.has_flaws()
 }
 
-fn counterpart<'e>(all: &'e [Estimate], estimate: &Estimate) -> Option<&'e Scenario> {
-    let same = all.iter().find(|other| other.key == estimate.key && other.end == estimate.end);
-    same.map(|other| &other.scenario)
+fn is_unrefuted(row: &VariantResult) -> bool {
+    row.verdict != Verdict::Refuted
+}
+
+/// Whether the estimate could remove every finding that refutes `row`.
+fn may_clear(estimate: &Estimate, row: &VariantResult) -> bool {
+    let mut open = row.findings.iter().filter(|finding| !finding.accepted && finding.severity != Severity::Warning);
+    open.all(|finding| estimates::is_in_scope(estimate, finding))
+}
+
+fn counterpart<'e>(all: &'e [Estimate], estimate: &Estimate) -> Option<&'e Estimate> {
+    all.iter().find(|other| other.key == estimate.key && other.end == estimate.end)
+}
+
+/// Whether a default search finds no failure.
+fn holds(scenario: &Scenario, runner: &BatchRunner<'_, '_>) -> Result<bool, SearchFailure> {
+    Ok(Cases::new(scenario).first_failure(0, runner)?.is_none())
 }
 
 /// Whether `rival` holds, and is better than `winner`, on each of a few seeds.
