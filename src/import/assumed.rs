@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use super::apps::scheduling::node_sizing::{ESTIMATED_NODE_COUNT_REASON, ESTIMATED_NODE_SIZE_REASON};
-use super::apps::scheduling::volumes::MISSING_CLAIM_REASON;
+use super::apps::scheduling::volumes::{MISSING_CLAIM_REASON, SHARED_CLAIM_REASON};
 use super::apps::workloads::NO_REPLICAS_REASON;
 use super::output::tables::{Header, LineValue, Origin, ScenarioTable, TomlLine, toml_array};
 use crate::base::{Collect, VecMap};
@@ -111,9 +111,11 @@ impl AssumedValuesByTopic {
 
     /// Records the guesses that are not simply a setting with an assumed value.
     fn add_unstated(&mut self, name: &str, app: &ScenarioTable) {
-        for (topic, key, reason) in
-            [("replicas", "replicas", NO_REPLICAS_REASON), ("claim", "volume", MISSING_CLAIM_REASON)]
-        {
+        for (topic, key, reason) in [
+            ("replicas", "replicas", NO_REPLICAS_REASON),
+            ("claim", "volume", MISSING_CLAIM_REASON),
+            ("shared-claim", "volume", SHARED_CLAIM_REASON),
+        ] {
             if let Some(row) = app.find_line_by_key(key).filter(|row| row.origin == Origin::assumed(reason)) {
                 self.add_assumption(topic, format_toml_assignment(row), Some(name));
             }

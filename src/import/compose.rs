@@ -163,6 +163,7 @@ fn convert_workloads<'p, 'a>(
     addons::mark_addons(&mut apps, &services, lookup, profiles);
     proportional_scaling::apply(&mut apps, lookup);
     let shrinking = scaling::apply_autoscalers(&mut apps, &services, objects, &mut general);
+    apps.iter_mut().for_each(|app| volumes::import_volume_placement(app, lookup));
     let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
     let (unmanaged, jobs) = (products.unmanaged_pdbs(objects), JobPodIndex::new(objects, &apps));
     let budgets = pdbs::import_pdbs(&mut apps, &unmanaged, &jobs, profiles, &mut general, &mut warn);
@@ -242,7 +243,6 @@ fn add_per_workload_settings<'a>(
         rollout::import_rollout_strategy(app);
         jobs::import_backoff_limit(app);
         jobs::import_restart_policy(app);
-        volumes::import_volume_placement(app, lookup);
         eviction_annotations::import_annotations(app);
     }
 }

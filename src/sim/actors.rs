@@ -385,7 +385,7 @@ impl ToolAndControllerRunners {
         }
         self.reset_wakeup_timer(actor_index, world);
         if let Some((log, signals)) = self.rollback.as_mut().zip(signals) {
-            log.update(signals, &self.runners[0].wait_reasons, world);
+            log.update(signals, world);
         }
     }
 }

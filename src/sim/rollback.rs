@@ -6,7 +6,7 @@ use super::rollback_log::{RollbackLog, Snapshot};
 use super::simulation::Simulation;
 use crate::scenario::Scenario;
 use crate::strategy::cutover;
-use crate::strategy::rollback::{Budgets, RollbackRule, Stop};
+use crate::strategy::rollback::{RollbackRule, Stop};
 use crate::world::ids::PoolId;
 
 fn start(run: &Simulation) -> Option<Snapshot> {
@@ -59,16 +59,10 @@ fn doubt(scenario: &Scenario, run: &Simulation) -> Option<String> {
 /// What a node pool's way back relied on, although its provider does not promise it.
 fn missing_rule(scenario: &Scenario, log: &RollbackLog, pool: PoolId, rule: RollbackRule) -> Option<String> {
     let name = &scenario.spec.pools[pool].name;
-    if rule.stop == Stop::InFinalSoak && log.replaced.contains(&pool) {
-        return Some(format!(
+    (rule.stop == Stop::InFinalSoak && log.replaced.contains(&pool)).then(|| {
+        format!(
             "node pool {name} can be rolled back only during its final soak, which was over; lengthen the soak, or \
              roll back sooner"
-        ));
-    }
-    let (_, app) = log.budget_waits.iter().find(|(of, _)| *of == pool && rule.budgets == Budgets::Undocumented)?;
-    Some(format!(
-        "the rollback of node pool {name} relied on the PDB of {}, but the provider does not document that a rollback \
-         respects PDBs; test that on a real cluster",
-        scenario.spec.apps[*app].name
-    ))
+        )
+    })
 }

@@ -1,9 +1,9 @@
 //! Follows the operator of `[rollback]`, and restores the old node image once the upgrade tool has stopped.
 
 use crate::base::{Time, VecSet};
-use crate::strategy::{Orders, WaitReason};
+use crate::strategy::Orders;
 use crate::world::cluster::World;
-use crate::world::ids::{AppId, PoolId};
+use crate::world::ids::PoolId;
 use crate::world::messages::{StepPhase, UpgradeUnit};
 
 /// What one call of the upgrade tool has reported about the cluster's phase `Rollback`.
@@ -39,14 +39,12 @@ pub(super) struct RollbackLog {
     pub(super) stopped: Option<Snapshot>,
     /// The node pools that had only new nodes when the tool stopped.
     pub(super) replaced: VecSet<PoolId>,
-    /// The workloads whose PodDisruptionBudget has delayed a pool's way back.
-    pub(super) budget_waits: VecSet<(PoolId, AppId)>,
 }
 
 impl RollbackLog {
-    pub(super) fn update(&mut self, signals: Signals, reasons: &[WaitReason], world: &mut World) {
+    pub(super) fn update(&mut self, signals: Signals, world: &mut World) {
         if self.stopped.is_some() {
-            return self.note_waits(reasons, world);
+            return;
         }
         if signals.begins && self.decided.is_none() {
             self.decided = Some(Snapshot::take(world));
@@ -59,16 +57,6 @@ impl RollbackLog {
             let old = running().filter(|(node, _)| world.cloud().old_images().contains(*node));
             for pool in old.filter_map(|(_, instance)| instance.pool) {
                 self.replaced.remove(&pool);
-            }
-        }
-    }
-
-    fn note_waits(&mut self, reasons: &[WaitReason], world: &World) {
-        for reason in reasons.iter().flat_map(WaitReason::each) {
-            let WaitReason::BudgetSpent { pod } = reason else { continue };
-            let pod = world.store().pods().now(*pod);
-            if let Some(pool) = pod.node.and_then(|node| world.cloud().instances()[node].pool) {
-                self.budget_waits.insert((pool, pod.app));
             }
         }
     }

@@ -63,8 +63,6 @@ pub(crate) enum Budgets {
     AsInUpgrade,
     /// Only with [`RESPECT_PDB_KEY`], unless the pool's upgrade was complete.
     OnRequest,
-    /// They are simulated as in the upgrade, and a run in which one delays the way back is undecided.
-    Undocumented,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,9 +127,10 @@ pub(super) static EKS_AUTO: RollbackNote = RollbackNote {
 };
 
 pub(super) static AKS_ROLLING: RollbackNote = RollbackNote {
-    rule: Some(RollbackRule { stop: Stop::AtOnce, budgets: Budgets::Undocumented }),
+    rule: Some(RollbackRule { stop: Stop::AtOnce, budgets: Budgets::AsInUpgrade }),
     text: "You can abort the upgrade, and roll a node pool back to its previous version and image for 7 days. \
-           Disable the automatic upgrade channel first. AKS does not say whether the rollback respects PDBs.",
+           Disable the automatic upgrade channel first. The rollback is an ordinary update of the pool, \
+           which implies that it respects PDBs, although AKS does not state that.",
     source: "AKS API, \"Abort Latest Operation\"; AKS documentation, roll-back-node-pool-version",
 };
 

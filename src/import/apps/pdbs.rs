@@ -177,6 +177,11 @@ fn pdb_limit_to_simulate(
     }
 }
 
+fn states_limit(pdb: &Object<'_>) -> bool {
+    PdbLimit::from_pdb(pdb).is_ok()
+        && pdb.yaml.get("spec.minAvailable").or(pdb.yaml.get("spec.maxUnavailable")).is_some()
+}
+
 fn report_idle(
     pdb: &Object<'_>,
     jobs: &[&JobPods<'_>],
@@ -219,7 +224,10 @@ pub(crate) fn import_pdbs<'a>(
         }
         if chosen.is_empty() {
             report_idle(budget, &jobs, cluster, warn);
-            continue;
+            // AKS checks every PDB's limit, whatever it selects.
+            if !states_limit(budget) {
+                continue;
+            }
         }
         cluster.unsimulated_inputs.extend(running_job_gap(budget, &chosen, apps));
         let gap = operator_pdb_gap(budget, &chosen, apps, profiles).map(Box::new);

@@ -43,11 +43,15 @@ impl PodKinds {
     }
 }
 
+/// A shorter kind begins a group's name by chance, as `Api` does in `apigateway`. An estimate.
+const MIN_PREFIX_LETTERS: usize = 4;
+
 /// Whether the kind is the product that its API group names, as with `Keycloak` in `k8s.keycloak.org`.
 fn is_named_after_operator(group: &str, kind: &str) -> bool {
     let name = kind.to_ascii_lowercase();
     // A plural names the resource, and not a product.
-    group.split('.').filter_map(|label| label.strip_prefix(&name)).any(|rest| !matches!(rest, "s" | "es"))
+    let is_product = |rest: &str| rest.is_empty() || name.len() >= MIN_PREFIX_LETTERS && !matches!(rest, "s" | "es");
+    group.split('.').filter_map(|label| label.strip_prefix(&name)).any(is_product)
 }
 
 struct Irrelevant {

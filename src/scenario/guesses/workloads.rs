@@ -5,6 +5,7 @@ use super::row::Clause::{Text, Worded};
 use super::row::{Assumed, Harm, OF_CAPACITY, OF_ONE_REPLICA, Worse, guesses};
 use super::subject::Subject;
 use crate::base::Span;
+use crate::config::Table;
 use crate::scenario::Scenario;
 use crate::world::spec::{PodController, SLOW_START_UP, WorkloadRole};
 
@@ -28,6 +29,15 @@ guesses! {
         about: "the access mode of a PersistentVolumeClaim",
         claim: "Missing claims are ReadWriteOnce",
         statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is ReadWriteOnce", it.names),
+        options: &["volume=none"],
+    }
+    SharedClaim "shared-claim" {
+        keys: &["volume"],
+        worse: Worse::Edited(attach_to_one_node),
+        about: "that several replicas can mount a PersistentVolumeClaim",
+        claim: "Replicas can share a missing claim",
+        statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is shared storage", it.names),
+        condition: Text("If it is ReadWriteOnce"),
         options: &["volume=none"],
     }
     Role "role" {
@@ -122,6 +132,11 @@ guesses! {
 pub(super) fn slow_down(edit: &mut Edit<'_>) -> bool {
     let slower = edit.spec().map(|app| app.slowest_start_up()).filter(|time| *time > DEFAULT_START_UP_MAX);
     slower.is_some_and(|time| edit.set_text("start_up", &time.to_string()))
+}
+
+fn attach_to_one_node(edit: &mut Edit<'_>) -> bool {
+    edit.table.set("volume", Table::EMPTY);
+    true
 }
 
 fn word_slow_start(scenario: &Scenario, assumed: &Assumed) -> String {

@@ -30,7 +30,8 @@ keys! { static BUDGET_KEYS = [
     NAME = required("name", Shape::Label),
     PDB_NAME = optional("pdb_name", Shape::Text)
         .about("The name of the PodDisruptionBudget in the cluster, if it is not `name`. Findings use this name."),
-    APPS = required("apps", Shape::NonEmptyList(&Shape::Text)),
+    APPS = required("apps", Shape::List(&Shape::Text))
+        .about("The workloads whose pods it selects. Without any, it matters only to a provider's checks."),
 ]}
 settings! { static PDB_SETTINGS = [
     UNHEALTHY_POD_EVICTION: &str = setting(
@@ -98,9 +99,6 @@ pub(crate) fn read_budget_tables(
                 "duplicate PodDisruptionBudget name `{name}` (a workload's own `pdb` is named after the workload)"
             );
             ctx.problems.report(Diagnostic::error(code::DUPLICATE, message, name_item.place()));
-        }
-        if selected.is_given() && selected.items().is_empty() {
-            selected.error(code::VALUE, "a PodDisruptionBudget must list at least one workload in `apps`");
         }
         let Some(pdb) = pdb else { continue };
         ctx.resolved_toml.write_table_header("[[budget]]");

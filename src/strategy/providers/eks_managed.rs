@@ -95,9 +95,10 @@ static MINIMAL_ENTRY: CatalogEntry = CatalogEntry {
     about: "EKS managed node groups with updateStrategy MINIMAL: terminates old nodes before launching replacements, \
             and adds no extra nodes.",
     details: "The MINIMAL update strategy of EKS managed node groups works like eks-managed, but the node group does \
-              not grow. EKS cordons, drains and terminates `max_unavailable` nodes at a time, and the group launches \
-              their replacements. rollproof does not wait for a replacement to become Ready before draining the next \
-              node, because the EKS API reference does not guarantee that EKS does.",
+              not grow. EKS cordons all of its nodes first. It then drains and terminates `max_unavailable` nodes at \
+              a time, and the group launches their replacements. An evicted pod therefore stays Pending until then, \
+              unless another group has room. rollproof does not wait for a replacement to become Ready before \
+              draining the next node, because the EKS API reference does not guarantee that EKS does.",
     settings: EKS_MANAGED_SETTINGS,
     sources: EKS_MANAGED_UPDATE_CITATIONS,
 };
@@ -202,12 +203,7 @@ fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> P
     let drain = Step::Drain(Drain { how, on_deadline });
     let settle = Step::Wait(StepPhase::Detaching, values.get(POST_DRAIN_WAIT));
     let excludes_early = values.get(EXCLUDE_FROM_LOAD_BALANCERS) == "with-cordon";
-    let mut steps = match (adds_surge_nodes, excludes_early) {
-        (true, true) => vec![drain],
-        (true, false) => vec![drain, Step::Exclude],
-        (false, true) => vec![Step::Cordon, Step::Exclude, drain],
-        (false, false) => vec![Step::Cordon, drain, Step::Exclude],
-    };
+    let mut steps = if excludes_early { vec![drain] } else { vec![drain, Step::Exclude] };
     steps.extend([settle.clone(), Step::Transition(Transition::Terminate)]);
     let group = Stage {
         delay: EKS_NODE_UPDATE_START_DELAY,
@@ -217,12 +213,12 @@ fn eks_managed_upgrade_plan(values: &SettingValues, adds_surge_nodes: bool) -> P
         ..Stage::of("node groups", Groups::Workers, steps)
     };
     let mut group = group.at_once(most);
+    group.premark = if excludes_early { Premark::CordonAndExclude } else { Premark::Cordon };
     let ready_check = |condition| Gate::of(vec![condition], WATCH_POLL).within(values.get(NODE_TIMEOUT));
     group.finish = vec![FinalStep::Gate(ready_check(Condition::GroupReady))];
     if adds_surge_nodes {
         let until = ready_check(Condition::ExtrasInEachZone).provisions();
         group.surge = Some(Surge { by: SurgeBy::PerZone { each: 2, least: most }, until });
-        group.premark = if excludes_early { Premark::CordonAndExclude } else { Premark::Cordon };
         let scale_in = vec![
             Step::Wait(StepPhase::Premarked, values.get(SCALE_IN_DELAY)),
             Step::Exclude,

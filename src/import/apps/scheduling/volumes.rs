@@ -5,7 +5,7 @@ use crate::base::Collect;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::tables::toml_table;
+use crate::import::output::tables::{Origin, toml_table};
 use crate::import::output::{UnsimulatedInput, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 
@@ -38,13 +38,17 @@ enum VolumePlacement {
 }
 
 pub(crate) const MISSING_CLAIM_REASON: &str = "zonal disk (the PersistentVolumeClaim is not in the input)";
+pub(crate) const SHARED_CLAIM_REASON: &str =
+    "shared storage (the PersistentVolumeClaim is not in the input, and several replicas mount it)";
 
-/// Sets the workload's `volume` and `local_data` scenario keys from its pod's volumes.
+/// Sets the workload's `volume` and `local_data` scenario keys from its pod's volumes. Call this once its number of
+/// replicas is known.
 pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
     if app.workload_kind == WorkloadKind::DaemonSet {
         return;
     }
-    let strictest = placements_of_claims(app, lookup).into_iter().max_by_key(|binding| binding.value);
+    let is_guess = |it: &ValueWithOrigin<_>| it.origin == Origin::assumed(SHARED_CLAIM_REASON);
+    let strictest = placements_of_claims(app, lookup).into_iter().max_by_key(|it| (it.value, is_guess(it)));
     if let Some(ValueWithOrigin { value, origin }) = strictest {
         let volume = match value {
             VolumePlacement::SameNode => toml_table([("binds", "node".into())]),
@@ -90,7 +94,10 @@ fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<ValueWit
         found.push(strictest.unwrap_or_else(|| placement_of_claim(template, lookup)));
     }
     for name in app.pod_spec.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName")) {
-        let missing = || ValueWithOrigin::assumed(VolumePlacement::SameZone, MISSING_CLAIM_REASON);
+        let missing = || match app.workload_kind == WorkloadKind::Deployment && app.replicas.value > 1 {
+            true => ValueWithOrigin::assumed(VolumePlacement::Anywhere, SHARED_CLAIM_REASON),
+            false => ValueWithOrigin::assumed(VolumePlacement::SameZone, MISSING_CLAIM_REASON),
+        };
         found.push(claim(name).map_or_else(missing, |claim| placement_of_claim(claim.yaml, lookup)));
     }
     found

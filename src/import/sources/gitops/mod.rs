@@ -3,6 +3,7 @@
 //! Each source is followed completely or stays a gap. What it deploys replaces what the arguments gave for the same files.
 
 mod application_set;
+mod directory;
 mod plan;
 mod releases;
 mod repository;

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::directory::Selection;
 use super::repository::{Refusal, Repository, relative};
 use crate::base::Collect;
 use crate::import::sources::chart_store::RemoteChart;
@@ -72,9 +73,18 @@ pub(super) struct Plan {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Scan {
-    Argo { recurse: bool },
+enum Scan<'a> {
+    Argo(&'a Selection<'a>),
     Flux,
+}
+
+impl Scan<'_> {
+    fn selects(self, file: &Path) -> bool {
+        match self {
+            Scan::Argo(selection) => selection.selects(file),
+            Scan::Flux => true,
+        }
+    }
 }
 
 /// Refuses the settings in the mapping at `path` that are not among the words of `known`.
@@ -164,8 +174,8 @@ impl Plan {
             }
             ([], false, true) => self.add_kustomization(&directory, repository)?,
             ([] | ["directory"], false, false) => {
-                let scan = Scan::Argo { recurse: source.is_true_at("directory.recurse") };
-                self.scan(&directory, scan, repository, MAX_LEVELS)?;
+                let selection = Selection::read(source, &directory)?;
+                self.scan(&directory, Scan::Argo(&selection), repository, MAX_LEVELS)?;
             }
             _ => return Err("its settings and its directory do not agree on Helm, kustomize or plain files".to_owned()),
         }
@@ -223,22 +233,30 @@ impl Plan {
 
     /// Adds the manifests in a directory. Sources: Argo CD, docs/user-guide/directory.md, and `generateKustomization`
     /// in fluxcd/pkg.
-    fn scan(&mut self, directory: &Path, scan: Scan, repository: &Repository, levels: usize) -> Result<(), Refusal> {
+    fn scan(
+        &mut self,
+        directory: &Path,
+        scan: Scan<'_>,
+        repository: &Repository,
+        levels: usize,
+    ) -> Result<(), Refusal> {
         let refuse = |path: &Path, what: &str| Err(format!("`{}` {what}", relative(path).display()));
         let is_flux = scan == Scan::Flux;
         let inside = directory.ancestors().take_while(|it| it.starts_with(&repository.root));
+        let mut markers = KUSTOMIZATION_FILE_NAMES.iter().chain([&CHART_FILE]).map(|name| directory.join(name));
         if is_flux && is_kustomization(directory) {
             return self.add_kustomization(directory, repository);
-        } else if is_kustomization(directory) || directory.join(CHART_FILE).is_file() {
+        } else if markers.any(|file| file.is_file() && scan.selects(&file)) {
             return refuse(directory, "is a chart or a kustomization among plain manifests");
         } else if let Some(file) = inside.map(|it| it.join(".sourceignore")).find(|it| is_flux && it.is_file()) {
             return refuse(&file, "may leave out files, and is not applied");
         }
-        for path in list(directory).into_iter().filter(|path| !path.ends_with(".git")) {
+        let is_read = |path: &PathBuf| !path.ends_with(".git") && (path.is_dir() || scan.selects(path));
+        for path in list(directory).into_iter().filter(is_read) {
             let extension = path.extension().and_then(|it| it.to_str()).unwrap_or_default();
             if path.is_dir() {
                 match (scan, levels.checked_sub(1)) {
-                    (Scan::Argo { recurse: false }, _) => {}
+                    (Scan::Argo(Selection { recurse: false, .. }), _) => {}
                     (_, Some(levels)) if !path.is_symlink() => self.scan(&path, scan, repository, levels)?,
                     (_, Some(_) | None) => return refuse(&path, "is a link to a directory, or nested too deeply"),
                 }
@@ -292,7 +310,7 @@ fn check_source(source: YamlRef<'_>) -> Result<(), Refusal> {
         return Err("it does not apply `plugin`".to_owned());
     }
     check_fields(source, "kustomize", "")?;
-    check_fields(source, "directory", "recurse")?;
+    check_fields(source, "directory", "recurse include exclude")?;
     check_fields(source, "helm", HELM_FIELDS)
 }
 
