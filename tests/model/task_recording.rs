@@ -1,6 +1,7 @@
 //! Compares killed tasks and drains with those of real kubelets, which `.ci/conformance --tasks` recorded.
 
 use rollproof::import::InputFiles;
+use rollproof::results::Severity;
 use rollproof::{ImportOptions, Scenario};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -47,7 +48,11 @@ impl Drain {
 }
 
 fn recorded() -> Vec<Drain> {
-    let path = repository_root().join("tests/conformance/recorded/tasks/drains.jsonl");
+    read("drains.jsonl")
+}
+
+fn read(file: &str) -> Vec<Drain> {
+    let path = repository_root().join("tests/conformance/recorded/tasks").join(file);
     let text = std::fs::read_to_string(path).expect("the recording");
     let drains: Vec<Drain> = text.lines().map(|line| serde_json::from_str(line).expect("a drain")).collect();
     assert!(drains.len() >= MIN_DRAINS);
@@ -86,6 +91,23 @@ fn drains_take_about_as_long_as_the_real_ones_did() {
             let seconds = command.end_s.expect("the drain has a timeout") - command.start_s;
             let real = drain.real.drain_s;
             assert!((seconds - real).abs() <= TOLERANCE, "{}, seed {seed}: {seconds} s for {real} s", drain.name);
+        }
+    }
+}
+
+/// These pods have no Service, and no fact says how they stop.
+#[test]
+fn manifests_alone_tell_which_shutdowns_can_outlast_a_drain() {
+    for mut drain in read("shutdowns.jsonl") {
+        // The recording goes on after a timeout, but an upgrade does not.
+        drain.runbook = drain.runbook.replace(" || true", "");
+        let outcome = drain.scenario().search_runs(2).expect("the search ends");
+        let blocks = outcome.findings.iter().any(|finding| finding.severity == Severity::Blocks);
+        let is_assumed = outcome.caveats.assumptions.iter().any(|it| it.id == "task-time" && it.consequence.is_some());
+        match drain.real.drained {
+            true => assert!(!blocks, "{}", drain.name),
+            false if drain.name.starts_with("shell") => assert!(blocks, "{}", drain.name),
+            false => assert!(blocks || is_assumed, "{}", drain.name),
         }
     }
 }

@@ -1,6 +1,6 @@
 """The drains to record, and rollproof's input for each. Times are in seconds."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Literal
 
 from ..control_plane import Json
@@ -19,9 +19,9 @@ HEAD_START = 2
 @dataclass(frozen=True)
 class Case:
     name: str
-    #: At SIGTERM, `job` exits, `job-ignore` works on, and `worker` begins a whole task.
-    mode: Literal["job", "job-ignore", "worker"]
-    task: int
+    #: At SIGTERM, `job` and `idle` exit, `job-ignore` works on, and `worker` begins a whole task.
+    mode: Literal["job", "job-ignore", "worker", "idle"]
+    task: int = 0
     grace: int = 30
     timeout: int = 60
     pods: int = 1
@@ -29,10 +29,14 @@ class Case:
     pre_stop: int = 0
     #: The value of `kubectl drain --grace-period`.
     drain_grace: int | None = None
+    #: The container's `command`, if it has one.
+    command: tuple[str, ...] = ()
+    #: The `command` of a second container, if there is one.
+    helper: tuple[str, ...] = ()
 
     @property
     def is_job(self) -> bool:
-        return self.mode != "worker"
+        return self.mode in ("job", "job-ignore")
 
     def manifests(self) -> list[Json]:
         template = {"metadata": {"labels": {APP: self.name}}, "spec": self._pod_spec()}
@@ -66,6 +70,10 @@ class Case:
             'strategy = "kubeadm"',
             "[pool.workers]",
             f"count = {len(WORKERS)}",
+        ]
+        if self in SHUTDOWNS:
+            return "\n".join(lines) + "\n"
+        lines += [
             f'[workload."default/{self.name}"]',
             f'task_time = "{self.task}s"',
             'start_up = "0s"',
@@ -94,10 +102,15 @@ class Case:
         }
         if self.pre_stop:
             container["lifecycle"] = {"preStop": {"sleep": {"seconds": self.pre_stop}}}
+        if self.command:
+            container["command"] = list(self.command)
+        containers = [container]
+        if self.helper:
+            containers.append({"name": "helper", "image": IMAGE, "command": list(self.helper)})
         return {
             "restartPolicy": "Never" if self.is_job else "Always",
             "terminationGracePeriodSeconds": self.grace,
-            "containers": [container],
+            "containers": containers,
             "volumes": [{"name": "journal", "hostPath": {"path": f"{JOURNALS}/{self.name}"}}],
         }
 
@@ -106,7 +119,7 @@ _KEEP_ONE = {"minAvailable": 1}
 _EVICT_NONE = {"maxUnavailable": 0}
 
 #: Each task and each drain ends at least 10 s before or after the limit that decides it.
-CASES = (
+DRAINS = (
     Case("job-short", "job", task=20, grace=40),
     Case("job-long", "job", task=50, timeout=20),
     Case("job-min-short", "job", task=25, grace=10, pdb=_KEEP_ONE),
@@ -133,3 +146,26 @@ CASES = (
     Case("worker-override", "worker", task=30, grace=60, drain_grace=10),
     Case("worker-extended", "worker", task=25, grace=10, drain_grace=40),
 )
+
+_LOOP = ("sh", "-c", "while true; do sleep 1; done")
+
+#: How a container without a Service is started. The names of those in which a shell stays PID 1 begin with `shell`.
+_PROCESSES = (
+    Case("plain", "idle", command=("/task",)),
+    Case("busy", "worker", task=50, command=("/task",)),
+    Case("sleep", "idle", command=("sleep", "3600")),
+    Case("exec", "idle", command=("sh", "-c", "echo starting; exec /task")),
+    Case("bash", "idle", command=("bash", "-c", "/task")),
+    Case("shell-dash", "idle", command=("sh", "-c", "echo starting; /task")),
+    Case("shell-pipe", "idle", command=("bash", "-c", "/task | cat")),
+    Case("shell-loop", "idle", command=_LOOP),
+    Case("shell-helper", "idle", command=("/task",), helper=_LOOP),
+)
+
+#: Each process with a grace period above and below the drain's timeout. Their facts describe only the cluster.
+SHUTDOWNS = tuple(
+    replace(case, name=f"{case.name}-{grace}", grace=grace, timeout=20) for case in _PROCESSES for grace in (45, 8)
+)
+
+#: The cases of each file of the recording. Each file gets a cluster of its own.
+SUITES = {"drains": DRAINS, "shutdowns": SHUTDOWNS}

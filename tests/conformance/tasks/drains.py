@@ -1,9 +1,10 @@
-"""Drains all cases in one cluster. `measure` starts this module in a sandbox. Times are in seconds."""
+"""Drains all cases of a suite in one cluster. `measure` starts this module in a sandbox. Times are in seconds."""
 
 import json
 import os
 import sys
 import time
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
@@ -13,7 +14,7 @@ from ..control_plane import ClusterError, Json
 from ..objects import APP, condition, is_ready, is_terminating, name_of, node_of
 from ..traffic.cluster import WORKERS, Cluster
 from ..traffic.upgrade import cpu_ticks, report
-from .cases import CASES, HEAD_START, JOURNALS, NODE, Case
+from .cases import HEAD_START, JOURNALS, NODE, SUITES, Case
 
 #: The time between the starts of two drains, so that the replacement pods do not compete for the CPUs.
 _STAGGER = 1
@@ -33,16 +34,16 @@ class _TaskCluster(Cluster):
     def journal(self, case: Case) -> Path:
         return self.folder / "journals" / case.name
 
-    def install(self) -> None:
+    def install(self, cases: Sequence[Case]) -> None:
         """Start all pods on `NODE`, and leave the other workers free for their replacements."""
-        for case in CASES:
+        for case in cases:
             self.journal(case).mkdir(parents=True)
         for worker in self.workers:
             sandbox.shell(f"mkdir {JOURNALS}; mount --bind '{self.folder}/journals' {JOURNALS}", *worker.enter)
         others = [name for name in WORKERS if name != NODE]
         self.kubectl("cordon", *others)
-        self.create([obj for case in CASES for obj in case.manifests()])
-        self.wait(self._has_started, f"the pods to start on {NODE}")
+        self.create([obj for case in cases for obj in case.manifests()])
+        self.wait(lambda: self._has_started(cases), f"the pods to start on {NODE}")
         self.kubectl("uncordon", *others)
 
     def drain(self, position: int, case: Case) -> _Drain:
@@ -61,31 +62,31 @@ class _TaskCluster(Cluster):
             return False
         return all(condition(job, "Complete") for job in self.get("jobs"))
 
-    def _has_started(self) -> bool:
+    def _has_started(self, cases: Sequence[Case]) -> bool:
         ready = [pod for pod in self.get("pods") if is_ready(pod) and node_of(pod) == NODE]
-        return len(ready) == sum(case.pods for case in CASES)
+        return len(ready) == sum(case.pods for case in cases)
 
 
-def measure(tools: Path, built: Path) -> list[Json]:
-    """Return what happened in each of `CASES`."""
-    command = [sys.executable, "-m", __name__, str(tools), str(built)]
+def measure(tools: Path, built: Path, suite: str) -> list[Json]:
+    """Return what happened in each case of the suite."""
+    command = [sys.executable, "-m", __name__, str(tools), str(built), suite]
     return list(json.loads(sandbox.run(command, "", sandbox.root_cgroups())))
 
 
-def _record(cluster: _TaskCluster) -> list[Json]:
-    report(f"starting {len(CASES)} workloads")
-    cluster.install()
+def _record(cluster: _TaskCluster, cases: Sequence[Case]) -> list[Json]:
+    report(f"starting {len(cases)} workloads")
+    cluster.install(cases)
     report(f"draining {NODE}")
     ticks = cpu_ticks()
-    with ThreadPoolExecutor(len(CASES)) as pool:
-        drains = list(pool.map(cluster.drain, range(len(CASES)), CASES))
+    with ThreadPoolExecutor(len(cases)) as pool:
+        drains = list(pool.map(cluster.drain, range(len(cases)), cases))
     idle, total = (after - before for before, after in zip(ticks, cpu_ticks(), strict=True))
     cluster.wait(cluster.is_idle, "the tasks to end")
     cluster.check()
 
     statuses = {name_of(job): job["status"] for job in cluster.get("jobs")}
     results = []
-    for case, drain in zip(CASES, drains, strict=True):
+    for case, drain in zip(cases, drains, strict=True):
         tasks = _read_tasks(cluster.journal(case), drain.start)
         real = {
             "drained": drain.finished,
@@ -111,12 +112,12 @@ def _read_tasks(journal: Path, start: float) -> list[dict[str, float]]:
 
 
 def main() -> int:
-    tools, built, cgroup = sys.argv[1:]
+    tools, built, suite, cgroup = sys.argv[1:]
     try:
         if os.getppid() != 1:
             raise ClusterError("this module changes mounts and routes; start it with .ci/conformance --tasks")
         report("starting the cluster")
-        json.dump(_record(_TaskCluster(Path(tools), Path(built), cgroup)), sys.stdout)
+        json.dump(_record(_TaskCluster(Path(tools), Path(built), cgroup), SUITES[suite]), sys.stdout)
     except ClusterError as error:
         print(f"error: {error}", file=sys.stderr)
         return 2

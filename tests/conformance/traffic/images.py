@@ -38,16 +38,21 @@ def build(tools: Path, folder: Path) -> None:
             archive.add_image(name, [layer], settings | {"Env": ["PATH=/usr/sbin:/bin", "GOMAXPROCS=1"]})
 
 
+def add_programs(layer: tarfile.TarFile, programs: tuple[str, ...]) -> None:
+    """Add programs of this machine with their libraries. The layer must dereference links."""
+    libraries = re.findall(r"\s(/\S+) \(", subprocess.check_output(["ldd", *programs], text=True))
+    for path in sorted({*programs, *libraries}):
+        layer.add(path)
+
+
 def _layer(server: Path) -> bytes:
-    libraries = re.findall(r"\s(/\S+) \(", subprocess.check_output(["ldd", *_NATIVE_PROGRAMS], text=True))
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w", dereference=True) as layer:
         for name in ("tmp", "var/lib/nginx"):
             folder = tarfile.TarInfo(name)
             folder.type, folder.mode = tarfile.DIRTYPE, 0o1777
             layer.addfile(folder)
-        for path in sorted({*_NATIVE_PROGRAMS, *libraries}):
-            layer.add(path)
+        add_programs(layer, _NATIVE_PROGRAMS)
         layer.add(server, "server")
         layer.add(PROGRAMS / "nginx.conf", "etc/nginx/nginx.conf")
         oci.add_file(layer, "etc/passwd", b"root:x:0:0::/:/bin/sh\nnobody:x:65534:65534::/:/bin/sh\n")
