@@ -15,6 +15,9 @@ use crate::sim::{OutcomeDetailLevel, RunOptions};
 
 /// The most variants that are tried against the winner. An estimate of how many can be close to it.
 const MAX_RIVALS: usize = 3;
+/// The seeds on most of which a refuted variant must be better, once an estimate clears it. Such a variant has
+/// downtime, which varies too much for it to be better on all. An estimate.
+const MAJORITY_SEEDS: u64 = 9;
 
 /// A plausible value of an estimate, with which the answer of a comparison changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -65,9 +68,14 @@ pub(super) fn find(
             let first = counterpart(&own, estimate).map_or(&winner.plan, |it| &it.scenario);
             let varied = counterpart(&theirs, estimate);
             let second = varied.map_or(&rival.plan, |it| &it.scenario);
-            let is_open = is_unrefuted(row) || varied.is_some_and(|it| may_clear(it, row));
-            let is_new = upsets.iter().all(|known| known.key != estimate.key);
-            if is_new && is_open && beats(second, first, runner)? && (is_unrefuted(row) || holds(second, runner)?) {
+            if upsets.iter().any(|known| known.key == estimate.key) {
+                continue;
+            }
+            let is_upset = match is_unrefuted(row) {
+                true => beats(second, first, MIN_CASES, 0, runner)?,
+                false => varied.is_some_and(|it| may_clear(it, row)) && recovers(second, first, runner)?,
+            };
+            if is_upset {
                 upsets.push(Upset::new(estimate, row));
             }
         }
@@ -111,15 +119,22 @@ fn counterpart<'e>(all: &'e [Estimate], estimate: &Estimate) -> Option<&'e Estim
     all.iter().find(|other| other.key == estimate.key && other.end == estimate.end)
 }
 
-/// Whether a default search finds no failure.
-fn holds(scenario: &Scenario, runner: &BatchRunner<'_, '_>) -> Result<bool, SearchFailure> {
-    Ok(Cases::new(scenario).first_failure(0, runner)?.is_none())
+/// Whether a rival that was refuted is usually better than `winner`, and passes a default search.
+fn recovers(rival: &Scenario, winner: &Scenario, runner: &BatchRunner<'_, '_>) -> Result<bool, SearchFailure> {
+    let is_better = beats(rival, winner, MAJORITY_SEEDS, MAJORITY_SEEDS / 2, runner)?;
+    Ok(is_better && Cases::new(rival).first_failure(0, runner)?.is_none())
 }
 
-/// Whether `rival` holds, and is better than `winner`, on each of a few seeds.
-fn beats(rival: &Scenario, winner: &Scenario, runner: &BatchRunner<'_, '_>) -> Result<bool, SearchFailure> {
+/// Whether `rival` holds on each of the first `seeds`, and is better than `winner` on all but `losses` of them.
+fn beats(
+    rival: &Scenario,
+    winner: &Scenario,
+    seeds: u64,
+    mut losses: u64,
+    runner: &BatchRunner<'_, '_>,
+) -> Result<bool, SearchFailure> {
     let stop = runner.stop_flag();
-    for seed in 1..=MIN_CASES {
+    for seed in 1..=seeds {
         let simulate = |scenario: &&Scenario| {
             let outcome = none_if_unhealthy(run_seed_with_detail(scenario, seed, OutcomeDetailLevel::Totals, stop))?;
             Ok(outcome.as_ref().map(RunMetrics::of))
@@ -127,9 +142,11 @@ fn beats(rival: &Scenario, winner: &Scenario, runner: &BatchRunner<'_, '_>) -> R
         let runs =
             runner.map_parallel(&[rival, winner], simulate).into_iter().collect::<Result<Vec<_>, SearchFailure>>()?;
         let [one, other] = &runs.into_iter().flatten().collect_vec()[..] else { return Ok(false) };
-        if !one.holds || score(one) >= score(other) {
+        let is_behind = score(one) >= score(other);
+        if !one.holds || is_behind && losses == 0 {
             return Ok(false);
         }
+        losses -= u64::from(is_behind);
     }
     Ok(true)
 }
