@@ -70,6 +70,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("old-pod-rules.json", 42, "no-pre-stop-repaired holds"),
         ("unseen-pods.json", 43, "no-pre-stop-repaired holds"),
         ("early-step-down.json", 44, "no-pre-stop-repaired holds"),
+        ("packed-apart.json", 45, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)
@@ -205,6 +206,14 @@ fn a_baseline_without_downtime_is_compared_by_time_at_risk_until_it_is_updated()
     home.run(&slower).assert_code(1).assert_says("its time at risk was");
     home.run(&format!("{run} --update-baseline")).assert_code(0);
     home.run(&slower).assert_code(1).assert_says("its mean downtime was");
+}
+
+#[test]
+fn a_baseline_without_the_number_of_nodes_is_compared_by_its_downtimes() {
+    let home = with_gate_files(&["base.yaml", "downtimes.json"]);
+    let run = "run base.yaml --to 1.34 --seeds 12 --no-out --baseline downtimes.json";
+    home.run(run).assert_code(0).assert_says("2 findings are in the baseline").assert_says("model version 45");
+    home.run(&format!("{run} --set app.admin.start_up=5m")).assert_code(1).assert_says("its mean downtime was");
 }
 
 #[test]
