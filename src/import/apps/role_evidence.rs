@@ -67,6 +67,7 @@ pub(crate) fn database<'a>(app: &App<'a>) -> Option<(YamlRef<'a>, &'a str)> {
         let is_stateful = STATEFUL.iter().any(|(kind, ..)| kind.is_in_name(name));
         is_stateful && !Trait::Disposable.is_in_name(name) && !is_companion(name)
     };
+    // An image's name is weak evidence: without clients, the pod more likely runs that database's client tools.
     let is_exposed = matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet)
         && app.has_clients()
         && (!app.is_replicated() || app.table.assumes(stores::IN_SYNC));

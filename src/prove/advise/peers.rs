@@ -45,6 +45,7 @@ pub(super) fn infer_problems(
     }
     let presume = |app: AppId| {
         let (subject, &(observed_in, example)) = (AffectedObject::Workload(app), examples.get(&class(app))?);
+        // The examples are lost requests.
         let is_exposed = index.has_clients(app) && !index.policy.exempts(app, example.severity);
         let has_same_role = scenario.workload_role(app) == scenario.workload_role(observed_in);
         let is_alike = has_same_role && allowances.get(&app) == allowances.get(&observed_in);

@@ -191,6 +191,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         // Test slow pod start-ups for each changed workload, and for each workload whose start-up time is only assumed.
         let changed = steps.iter().filter_map(|step| step.subject.workload()).collect_set();
         let is_tested = |app: &AppId| changed.contains(app) || self.index.is_start_up_time_assumed(*app);
+        // These runs are for requests. The cases already slow a workload whose invariant may depend on its start.
         let served = scenario.spec.apps.ids().filter(|app| self.index.has_clients(*app));
         let slow_start_scenario =
             self.slows_pods.then(|| with_slow_pod_starts(&scenario, served.filter(is_tested))).flatten();

@@ -160,6 +160,7 @@ fn import_sigterm_reaction(app: &mut App<'_>, part: Option<&PodContainer<'_>>, g
         _ if app.table.has_key("router") => {
             (SigtermReaction::CloseIdle, "ingress controllers finish their requests when they stop")
         }
+        // The protocol is evidence of the server. Either reaction ends the pod once its requests are done.
         AssumedSigtermReaction(SigtermReaction::Unknown, _) if clients::has_grpc_clients(app) => {
             (SigtermReaction::Drain, "gRPC servers usually send GOAWAY and finish their calls on SIGTERM")
         }
