@@ -125,6 +125,18 @@ fn subdirectories_are_read_only_with_recurse_and_an_undeployed_file_is_a_gap() {
 }
 
 #[test]
+fn the_globs_of_a_directory_select_its_files() {
+    let dir = checkout();
+    dir.write("plain/more/api.yaml", workload("api"));
+    for (globs, expected) in [("include: '{more/*,x}'", ["a/api"]), ("exclude: '*api.yaml'", ["a/web"])] {
+        dir.write("app.yaml", application("a", &format!("path: plain, directory: {{recurse: true, {globs}}}")));
+        assert_eq!(import(&dir, "app.yaml --render").0, expected);
+    }
+    dir.write("app.yaml", application("a", "path: plain, directory: {include: '[ab].yaml'}"));
+    run(&dir, "import app.yaml --render").assert_has("directory.include");
+}
+
+#[test]
 fn flux_reads_directories_recursively_and_replaces_namespaces() {
     let dir = checkout();
     dir.write("cluster/sync.yaml", GIT_REPOSITORY.to_owned() + &kustomization("root", "path: ./cluster"));

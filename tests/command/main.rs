@@ -12,6 +12,7 @@ mod changes;
 mod cli;
 mod cluster_facts;
 mod commands;
+mod consistency;
 mod counts;
 mod estimates;
 mod facts;

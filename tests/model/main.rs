@@ -18,6 +18,7 @@ mod builtin_scenarios;
 mod by_hand;
 mod causes;
 mod clouds;
+mod consistency;
 mod containers;
 mod control_planes;
 mod cost;

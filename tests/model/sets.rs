@@ -45,8 +45,8 @@ pub struct Workload {
     is_external: bool,
     /// Further fields of the Service's metadata and spec.
     service_fields: [&'static str; 2],
-    /// Whether two Deployments run half of the replicas each.
-    is_split: bool,
+    /// The replicas that a second Deployment runs.
+    split_off: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -84,7 +84,7 @@ impl Workload {
             spread: pick(rng, &spreads),
             is_external,
             service_fields: ["", ""],
-            is_split: false,
+            split_off: 0,
         }
     }
 
@@ -120,12 +120,14 @@ impl Workload {
             );
             flow_style_manifest("apps/v1", kind, metadata, &spec)
         };
-        let half = |part: &str| {
+        let part = |part: &str, replicas: u32| {
             let labels = format!("{{app: {name}, part: {part}}}");
-            controller(&format!("name: {name}-{part}, namespace: shop"), replicas / 2, &labels)
+            controller(&format!("name: {name}-{part}, namespace: shop"), replicas, &labels)
         };
-        let controllers =
-            if self.is_split { half("a") + &half("b") } else { controller(&metadata, *replicas, &selector) };
+        let controllers = match self.split_off {
+            0 => controller(&metadata, *replicas, &selector),
+            second => part("a", replicas - second) + &part("b", second),
+        };
         let service = if self.is_external { "LoadBalancer" } else { "ClusterIP" };
         let [annotations, policy] = self.service_fields;
         let service = format!("spec: {{{policy}type: {service}, selector: {selector}, ports: [{{port: 8080}}]}}");
@@ -154,7 +156,11 @@ impl ManifestSet {
             };
             (0..times).for_each(|_| workload.weaken(rng));
         }
-        let strategy = pick(rng, &STRATEGIES);
+        let strategy = match pick(rng, &STRATEGIES) {
+            // MINIMAL cordons every node first, so that it blocks on any two pods of a PDB that share one.
+            "eks-managed-minimal" if class == Class::Sound => "eks-managed",
+            strategy => strategy,
+        };
         // AKS stops nodes that are still load balancer targets, unless the Service has the policy Local.
         if class == Class::Sound && strategy == "aks-rolling" {
             workloads.iter_mut().for_each(|workload| workload.is_external = false);
@@ -191,8 +197,31 @@ impl ManifestSet {
     /// The same set with two halves for a Deployment that has a PDB and four or more replicas, if there is one.
     pub fn split(&self) -> Option<ManifestSet> {
         let mut set = self.clone();
-        set.workloads.iter_mut().find(|it| !it.is_stateful && it.pdb.is_some() && it.replicas >= 4)?.is_split = true;
+        let workload = set.workloads.iter_mut().find(|it| !it.is_stateful && it.pdb.is_some() && it.replicas >= 4)?;
+        workload.split_off = workload.replicas / 2;
         Some(set)
+    }
+
+    /// A set with one sound Deployment, and the same set with two for its Service. By turns, the pods have a PDB,
+    /// nothing, or required anti-affinity with or without a PDB.
+    pub fn whole_and_split(index: u64) -> [ManifestSet; 2] {
+        const APART: &str = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: \
+                             [{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: APP}}}]}},";
+        let rng = &mut ChaCha8Rng::seed_from_u64(index);
+        let mut whole = Workload { is_stateful: false, is_external: false, spread: "", ..Workload::sound("web", rng) };
+        whole.pdb = whole.pdb.filter(|_| index.is_multiple_of(2));
+        if index % 4 >= 2 {
+            whole.spread = APART;
+        }
+        let split = Workload { split_off: rng.random_range(1..=whole.replicas / 2), ..whole.clone() };
+        let strategy = pick(rng, &STRATEGIES);
+        [whole, split].map(|workload| ManifestSet { class: Class::Borderline, strategy, workloads: vec![workload] })
+    }
+
+    /// The same set without preStop hooks, which loses a few requests.
+    pub fn without_sleeps(mut self) -> ManifestSet {
+        self.workloads.iter_mut().for_each(|workload| workload.sleep = 0);
+        self
     }
 
     pub fn yaml(&self) -> String {

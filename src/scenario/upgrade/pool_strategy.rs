@@ -275,3 +275,75 @@ pub(crate) fn pool_strategy_json_schema() -> Json {
     schema["description"] = json!("The node pool's own upgrade tool or rolling settings, which override [strategy].");
     schema
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::SettingKind;
+    use crate::scenario::{Scenario, ScenarioError, parse_from};
+
+    const VALUES: [&str; 7] = ["2", "3", "true", "false", "'20m'", "'40m'", "'50%'"];
+
+    /// A scenario whose two node pools have these `strategy` tables.
+    fn parse(source: WorkloadSource, tool: &str, pools: [&str; 2], sets: &[String]) -> Result<Scenario, ScenarioError> {
+        let [a, b] = pools;
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = '1.33.4', to = '1.34.2' }}\nstrategy.name = '{tool}'\n\
+             node_pool = [{{ name = 'a', count = 3, strategy = {{ {a} }} }}, \
+             {{ name = 'b', count = 3, strategy = {{ {b} }} }}]"
+        );
+        parse_from(source, "pools.toml", &text, (sets, None), &Default::default())
+    }
+
+    /// Each pool's line for `key`, without its comment.
+    fn settings(scenario: &Scenario, key: &str) -> Vec<String> {
+        let lines = scenario.pool_strategies().iter().flat_map(|pool| resolved(&pool.values));
+        let own = lines.filter(|line| line.starts_with(&format!("{key} =")));
+        own.map(|line| line.split("  #").next().unwrap().to_owned()).collect_vec()
+    }
+
+    /// Two assignments of `key` that the tool accepts.
+    fn assignments(tool: &Descriptor, key: &str) -> [String; 2] {
+        let setting = tool.strategy.entry.settings.iter().find(|setting| setting.key == key).unwrap();
+        let choices = if let SettingKind::Choice(names) = setting.kind { names } else { &[] };
+        let values = choices.iter().map(|name| format!("'{name}'")).chain(VALUES.map(str::to_owned));
+        let lines = values.map(|value| format!("{key} = {value}"));
+        let mut valid = lines.filter(|line| parse(WorkloadSource::Manifests, tool.name(), [line, line], &[]).is_ok());
+        [(); 2].map(|()| valid.next().unwrap_or_else(|| panic!("{} has no value for {key}", tool.name())))
+    }
+
+    #[test]
+    fn an_option_changes_every_setting_of_imported_pools_that_differ() {
+        for tool in pool_tools() {
+            for key in tool.pool_keys {
+                let [a, b] = assignments(tool, key);
+                let imported = |pools, sets: &[String]| parse(WorkloadSource::Manifests, tool.name(), pools, sets);
+                for line in [&a, &b] {
+                    let changed = imported([&a, &b], &[format!("strategy.{}", line.replace(' ', ""))]).unwrap();
+                    let expected = settings(&imported([line, line], &[]).unwrap(), key);
+                    assert_eq!(expected.len(), 2);
+                    assert_eq!(settings(&changed, key), expected, "{}", tool.name());
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn an_option_for_one_pool_wins_in_any_order() {
+        let mut sets = ["node_pool.a.strategy.max_surge=5", "strategy.max_surge=4"].map(str::to_owned);
+        for _ in 0..2 {
+            let scenario = parse(WorkloadSource::Manifests, "aks-rolling", ["max_surge = 1", "max_surge = 2"], &sets);
+            assert_eq!(settings(&scenario.unwrap(), "max_surge"), ["max_surge = 5", "max_surge = 4"]);
+            sets.reverse();
+        }
+    }
+
+    #[test]
+    fn a_pool_of_a_scenario_file_keeps_its_value_and_is_named() {
+        let sets = ["strategy.max_surge=4".to_owned()];
+        let scenario = parse(WorkloadSource::Scenario, "aks-rolling", ["", "max_surge = 2"], &sets).unwrap();
+        assert_eq!(settings(&scenario, "max_surge"), ["max_surge = 4", "max_surge = 2"]);
+        let warnings = scenario.warnings.messages().collect_vec();
+        assert_eq!(warnings, ["`strategy.max_surge` has no effect on node pool b, whose own value wins"]);
+    }
+}

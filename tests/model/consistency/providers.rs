@@ -1,0 +1,53 @@
+//! Rules of providers, and guesses, that hold for every form of the input.
+
+use rollproof::results::Severity;
+use rollproof::{Outcome, Verdict};
+
+use super::{assumed_ids, import, pdb, service, workload};
+use crate::common::{assert_contains, flow_style_manifest};
+
+const NODES: &str = "[pool.workers]\ncount = 3\n";
+
+/// A sound server with further fields of its pod.
+fn web(replicas: u32, fields: &str) -> String {
+    let container = "{name: main, image: example.com/web:1, readinessProbe: {httpGet: {port: 8080}}, \
+                     lifecycle: {preStop: {sleep: {seconds: 10}}}}";
+    let pod = format!("{fields} containers: [{container}]");
+    workload("Deployment", "web", replicas, &pod) + &service("web") + &pdb("web", "maxUnavailable: 1")
+}
+
+fn run(yaml: &str, strategy: &str) -> Outcome {
+    import(yaml, NODES, strategy, &[]).run(1).expect("a run")
+}
+
+#[test]
+fn eks_minimal_leaves_an_evicted_pod_no_node() {
+    assert_eq!(run(&web(6, ""), "eks-managed-minimal").findings[0].severity, Severity::Blocks);
+    assert_eq!(run(&web(6, ""), "eks-managed").verdict, Verdict::Holds);
+}
+
+#[test]
+fn aks_rejects_a_closed_pdb_that_selects_no_pod() {
+    let yaml = web(2, "") + &pdb("batch", "maxUnavailable: 0");
+    assert_contains(&run(&yaml, "aks-rolling").upgrade.blocker.unwrap(), "batch has maxUnavailable = 0");
+    assert_eq!(run(&yaml, "eks-managed").verdict, Verdict::Holds);
+}
+
+#[test]
+fn a_missing_claim_of_several_replicas_is_assumed_to_be_shared() {
+    let volumes = "volumes: [{name: files, persistentVolumeClaim: {claimName: files}}],";
+    let outcome = run(&web(2, volumes), "eks-managed");
+    assert_eq!(outcome.verdict, Verdict::Holds);
+    assert!(assumed_ids(&outcome).contains(&"shared-claim"));
+    let claim = "spec: {accessModes: [ReadWriteOnce]}";
+    let claim = flow_style_manifest("v1", "PersistentVolumeClaim", "name: files, namespace: shop", claim);
+    assert_eq!(run(&(web(2, volumes) + &claim), "eks-managed").verdict, Verdict::Refuted);
+}
+
+#[test]
+fn the_name_of_a_route_or_an_api_suggests_no_pods() {
+    for (api, kind) in [("projectcontour.io/v1", "HTTPProxy"), ("apigateway.cloud.test/v1", "Api")] {
+        let object = flow_style_manifest(api, kind, "name: web, namespace: shop", "spec: {}");
+        assert_eq!(run(&(web(2, "") + &object), "eks-managed").verdict, Verdict::Holds, "{kind}");
+    }
+}

@@ -1,0 +1,58 @@
+//! A Service is one unit, however many workloads run its pods.
+
+use std::collections::BTreeSet;
+
+use rollproof::{Outcome, Verdict};
+
+use super::{RUNS, import, search, sets};
+use crate::common::is_sample;
+use crate::sets::ManifestSet;
+
+/// Enough for six pods that avoid each other, and one replacement.
+const NODES: &str = "[pool.workers]\ncount = 7\n";
+
+fn examine(set: &ManifestSet) -> Outcome {
+    search(&import(&set.yaml(), NODES, set.strategy, &[]), RUNS)
+}
+
+/// The verdict, and the causes of the most severe findings.
+fn answer(outcome: &Outcome) -> (Verdict, BTreeSet<&'static str>) {
+    let worst = outcome.findings.iter().map(|finding| finding.severity).min();
+    let findings = outcome.findings.iter().filter(|finding| Some(finding.severity) == worst);
+    (outcome.verdict, findings.map(|finding| finding.cause).collect())
+}
+
+#[test]
+fn splitting_a_deployment_keeps_the_verdict_and_the_cause() {
+    let mut refuted = 0;
+    let mut changed = Vec::new();
+    for index in sets(4) {
+        let [whole, split] = ManifestSet::whole_and_split(index).map(|set| answer(&examine(&set)));
+        refuted += u32::from(whole.0 == Verdict::Refuted);
+        changed.extend((whole != split).then(|| format!("set {index}: {whole:?}, but split {split:?}")));
+    }
+    assert!(changed.is_empty(), "{changed:#?}");
+    assert!(refuted > 0 || is_sample());
+}
+
+/// The fixes for stable pods and a canary without a PDB.
+fn fixes(stable: u32) -> BTreeSet<String> {
+    let [_, set] = ManifestSet::whole_and_split(1);
+    let counts = [&format!("app.web-a.replicas={stable}"), "app.web-b.replicas=1"];
+    let outcome = search(&import(&set.yaml(), NODES, "kubeadm", &counts), RUNS);
+    let advice = import(&set.yaml(), NODES, "kubeadm", &counts).advise(&Default::default()).expect("advice");
+    assert_eq!(outcome.findings[0].cause, "no-pdb");
+    assert!(advice.holds(), "{advice:#?}");
+    advice.changes.iter().map(|change| change.path.clone()).collect()
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn advice_keeps_a_canarys_share_of_the_traffic() {
+        let scaled = |stable| fixes(stable).into_iter().filter(|path| path.ends_with(".replicas")).count();
+        assert_eq!(scaled(4), 0);
+        assert_eq!(scaled(1), 2);
+    }
+}
