@@ -2,7 +2,7 @@
 
 use super::apps::job_pods::JobPodIndex;
 use super::apps::lifecycle::termination::PreStopHookCheckContext;
-use super::apps::lifecycle::{containers, mesh, probes, sigterm, start, termination, unsimulated};
+use super::apps::lifecycle::{containers, mesh, probes, start, termination, unsimulated};
 use super::apps::network::clients::ClientImportContext;
 use super::apps::network::{addons, clients, clouds, service_options, services, shared};
 use super::apps::scheduling::inventory::NodeInventory;
@@ -163,7 +163,7 @@ fn convert_workloads<'p, 'a>(
     addons::mark_addons(&mut apps, &services, lookup, profiles);
     proportional_scaling::apply(&mut apps, lookup);
     let shrinking = scaling::apply_autoscalers(&mut apps, &services, objects, &mut general);
-    apps.iter_mut().for_each(|app| volumes::import_volume_placement(app, lookup));
+    volumes::import_volumes(&mut apps, lookup);
     let mut warn = |at: YamlRef<'_>, text| messages.push(Message::warning(code::DOUBTFUL, format_location(at), text));
     let (unmanaged, jobs) = (products.unmanaged_pdbs(objects), JobPodIndex::new(objects, &apps));
     let budgets = pdbs::import_pdbs(&mut apps, &unmanaged, &jobs, profiles, &mut general, &mut warn);
@@ -187,7 +187,6 @@ fn convert_workloads<'p, 'a>(
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
     for app in apps.iter_mut().filter(|app| request.has_task(&app.object, &app.name)) {
         jobs::report_later_pods(app);
-        sigterm::report_doubtful_task(app);
     }
     add_stores(&mut apps, &products, lookup);
     apps.iter_mut().for_each(unsimulated::report);

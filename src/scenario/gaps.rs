@@ -5,10 +5,12 @@ use serde::Serialize;
 
 use super::Scenario;
 use super::context::ReadContext;
+use super::guesses::Guess;
 use super::preflight::{self, PreflightProblem};
 use crate::base::{Collect, VecSet};
 use crate::config::{Item, Reader, Value, matches_wildcard};
 use crate::scenario::settings::key::{Shape, keys, optional, required};
+use crate::world::ids::AppId;
 
 /// The key that lists the input which the import did not use.
 pub(super) const UNUSED_KEY: &str = "unused";
@@ -141,12 +143,25 @@ impl Scenario {
             true => self.cutover_gaps(),
             false => self.spare_connection_gaps(),
         };
+        gaps.extend(self.spec.apps.ids().filter_map(|app| self.abandoned_task_gap(app)));
         let patterns = self.table.get(ACCEPT.name).and_then(Value::as_array).into_iter().flatten();
         let patterns = patterns.filter_map(Value::as_str).collect_vec();
         for gap in &mut gaps {
             gap.accepted = patterns.iter().any(|pattern| matches_wildcard(pattern, &gap.id));
         }
         self.gaps.extend(gaps);
+    }
+
+    /// The gap for a worker that has a `task_time`, although its command suggests that it exits at once.
+    fn abandoned_task_gap(&self, app: AppId) -> Option<Gap> {
+        let pod = self.ext.pod(&self.spec, app);
+        pod.ext.task_time.filter(|_| !pod.completes())?;
+        self.subjects_of(Guess::EarlyExit).find(|name| *name == pod.app.name)?;
+        let object = self.workload_object_name(app).qualified();
+        let message =
+            format!("{object} may not finish its task, because its command suggests that it exits at SIGTERM");
+        let fix = "state its `on_sigterm` in the facts file: \"drain\" if it does finish, or else \"exit\"";
+        Some(Gap { objects: 1, ..Gap::new(format!("field:{object}:command"), message, fix) })
     }
 }
 

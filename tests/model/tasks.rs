@@ -116,7 +116,7 @@ fn an_imported_worker_finishes_its_task_unless_its_command_says_otherwise() {
         let input = rollproof::import::InputFiles::of_text("etl.yaml", &worker).unwrap();
         let text = rollproof::import::import(&input, &ImportOptions::default()).unwrap().scenario;
         let edits = ["app.etl.task_time=2m", "app.etl.on_sigterm=drain"];
-        assert_eq!(parse("etl.toml", &text, &edits[..1]).run(1).unwrap().verdict, Verdict::Undecided);
+        assert_eq!(parse("etl.toml", &text, &edits[..1]).run(1).unwrap().verdict, verdict, "{command}");
         assert_eq!(parse("etl.toml", &text, &edits).run(1).unwrap().verdict, Verdict::Holds);
     }
 }

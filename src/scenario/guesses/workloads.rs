@@ -104,6 +104,13 @@ guesses! {
         options: &["on_sigterm=exit|close-idle|drain"],
         fact: Some("exit, close-idle, drain or ignore"),
     }
+    EarlyExit "early-exit" {
+        keys: &["on_sigterm"],
+        about: "that the program in a container's command exits at once on SIGTERM",
+        claim: "Some programs exit at once on SIGTERM",
+        statement: |it| format!("The program of {} is of a kind that exits at once on SIGTERM", it.names),
+        options: &["on_sigterm=exit|close-idle|drain"],
+    }
     TaskTime "task-time" {
         keys: &["on_sigterm"],
         worse: Worse::Text("ignore"),

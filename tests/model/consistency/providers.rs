@@ -46,8 +46,24 @@ fn a_missing_claim_of_several_replicas_is_assumed_to_be_shared() {
 
 #[test]
 fn the_name_of_a_route_or_an_api_suggests_no_pods() {
-    for (api, kind) in [("projectcontour.io/v1", "HTTPProxy"), ("apigateway.cloud.test/v1", "Api")] {
-        let object = flow_style_manifest(api, kind, "name: web, namespace: shop", "spec: {}");
+    let route = "spec: {routes: [{services: [{name: web, port: 8080}]}]}";
+    for (api, kind, spec) in
+        [("projectcontour.io/v1", "HTTPProxy", route), ("apigateway.cloud.test/v1", "Api", "spec: {}")]
+    {
+        let object = flow_style_manifest(api, kind, "name: shop, namespace: shop", spec);
         assert_eq!(run(&(web(2, "") + &object), "eks-managed").verdict, Verdict::Holds, "{kind}");
     }
+}
+
+#[test]
+fn a_claim_of_two_deployments_is_a_gap_if_only_one_node_can_attach_it() {
+    let volumes = "volumes: [{name: files, persistentVolumeClaim: {claimName: files}}],";
+    let pod = format!("{volumes} containers: [{{name: main}}]");
+    let yaml = workload("Deployment", "a", 1, &pod) + &workload("Deployment", "b", 1, &pod);
+    for (mode, verdict) in [("ReadWriteOnce", Verdict::Undecided), ("ReadWriteMany", Verdict::Holds)] {
+        let spec = format!("spec: {{accessModes: [{mode}]}}");
+        let claim = flow_style_manifest("v1", "PersistentVolumeClaim", "name: files, namespace: shop", &spec);
+        assert_eq!(run(&(yaml.clone() + &claim), "kubeadm").verdict, verdict, "{mode}");
+    }
+    assert!(run(&yaml, "kubeadm").caveats.assumptions.iter().any(|it| it.id == "shared-claim"));
 }

@@ -9,7 +9,6 @@ use crate::import::apps::network::clients;
 use crate::import::apps::settings::{configured_duration, settings_of};
 use crate::import::apps::{App, PodContainer, flag_value, image_name};
 use crate::import::objects::lookup::ObjectIndex;
-use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::Origin;
 use crate::import::products;
 use crate::import::syntax::tree::YamlRef;
@@ -38,12 +37,13 @@ impl SigtermReaction {
         AssumedSigtermReaction(self, reason)
     }
 
-    /// The entry of `[assumed]` that names the other possible reaction.
+    /// The entry of `[assumed]` that says what else is known of the reaction.
     const fn assumption(self) -> Option<&'static str> {
         match self {
             Self::Handler => Some(HANDLER_ASSUMPTION),
             Self::LateDrain => Some(NOTICE_ASSUMPTION),
-            Self::Exit | Self::Unknown | Self::CloseIdle | Self::Drain | Self::Ignore => None,
+            Self::Exit => Some(EXIT_ASSUMPTION),
+            Self::Unknown | Self::CloseIdle | Self::Drain | Self::Ignore => None,
         }
     }
 }
@@ -65,7 +65,8 @@ const GUNICORN_VARIABLE: &str = "GUNICORN_CMD_ARGS";
 const GUNICORN_TIMEOUT_SETTINGS: [&str; 2] = ["graceful-timeout", "graceful_timeout"];
 const SIGTERM: &str = "SIGTERM";
 /// The assumptions that end when the workload's `on_sigterm` is stated.
-pub(crate) const REACTION_ASSUMPTIONS: [&str; 2] = [HANDLER_ASSUMPTION, NOTICE_ASSUMPTION];
+pub(crate) const REACTION_ASSUMPTIONS: [&str; 3] = [EXIT_ASSUMPTION, HANDLER_ASSUMPTION, NOTICE_ASSUMPTION];
+const EXIT_ASSUMPTION: &str = "early-exit";
 const HANDLER_ASSUMPTION: &str = "sigterm-handler";
 const NOTICE_ASSUMPTION: &str = "close-notice";
 /// Programs that stay PID 1 and forward signals to their child.
@@ -106,18 +107,6 @@ pub(crate) fn import_sigterm_reactions<'a>(app: &mut App<'a>, running: &[PodCont
     // The pods of a custom resource have no containers in the input.
     if !app.table.has_key("on_sigterm") {
         import_sigterm_reaction(app, None, gunicorn_options);
-    }
-}
-
-/// Adds a gap for a worker with a `task_time` whose manifest suggests that it exits at once.
-pub(crate) fn report_doubtful_task(app: &mut App<'_>) {
-    let line = app.table.find_line_by_key("on_sigterm").filter(|line| line.value.as_str() == Some("exit"));
-    let Some(Origin::Guessed(reason)) = line.map(|line| &line.origin) else { return };
-    if !app.can_complete() && reason != DEFAULT_SIGTERM_REACTION.1 {
-        let message = format!("{} may not finish its task after SIGTERM: {reason}", app.qualified_name());
-        let fix = "state its `on_sigterm` in the facts file: \"drain\" if it does, or else \"exit\"";
-        let gap = UnsimulatedInput::for_unsupported_field("command", &app.object, message, fix);
-        app.table.unsimulated_inputs.push(gap);
     }
 }
 

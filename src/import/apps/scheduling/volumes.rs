@@ -1,7 +1,7 @@
 //! Persistent volumes, and the nodes to which they restrict a workload's pods.
 
 use super::volume_affinity::{Reach, is_zone_label, reach_of};
-use crate::base::Collect;
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -39,16 +39,58 @@ enum VolumePlacement {
 
 pub(crate) const MISSING_CLAIM_REASON: &str = "zonal disk (the PersistentVolumeClaim is not in the input)";
 pub(crate) const SHARED_CLAIM_REASON: &str =
-    "shared storage (the PersistentVolumeClaim is not in the input, and several replicas mount it)";
+    "shared storage (the PersistentVolumeClaim is not in the input, and several pods mount it)";
 
-/// Sets the workload's `volume` and `local_data` scenario keys from its pod's volumes. Call this once its number of
-/// replicas is known.
-pub(crate) fn import_volume_placement(app: &mut App<'_>, lookup: &ObjectIndex<'_>) {
-    if app.workload_kind == WorkloadKind::DaemonSet {
-        return;
+/// The workloads with pods that mount each claim, by its `NAMESPACE/NAME`.
+type Mounts = VecMap<String, VecSet<String>>;
+
+/// Sets each workload's `volume` and `local_data` scenario keys from its pod's volumes. Call this once the numbers of
+/// replicas are known.
+pub(crate) fn import_volumes(apps: &mut [App<'_>], lookup: &ObjectIndex<'_>) {
+    let mut mounts = Mounts::new();
+    for app in apps.iter().filter(|app| app.replicas.value > 0) {
+        for claim in claim_names(app) {
+            mounts.entry(format!("{}/{claim}", app.object.namespace)).or_default().insert(app.qualified_name());
+        }
     }
+    for app in apps.iter_mut().filter(|app| app.workload_kind != WorkloadKind::DaemonSet) {
+        import_volume_placement(app, &mounts, lookup);
+        app.table.unsimulated_inputs.extend(shared_disk_gap(app, &mounts, lookup));
+    }
+}
+
+fn claim_names<'a>(app: &App<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
+    app.pod_spec.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName"))
+}
+
+/// Another workload that mounts the claim too.
+fn other_user<'m>(app: &App<'_>, claim: &str, mounts: &'m Mounts) -> Option<&'m String> {
+    let users = mounts.get(&format!("{}/{claim}", app.object.namespace))?;
+    users.iter().find(|user| **user != app.qualified_name()).filter(|_| app.replicas.value > 0)
+}
+
+/// A volume belongs to one workload in a scenario, so nothing there keeps two workloads on its node.
+fn shared_disk_gap(app: &App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) -> Option<UnsimulatedInput> {
+    let is_disk = |name: &&str| {
+        let claim = lookup.get("PersistentVolumeClaim", app.object.namespace, name);
+        claim.is_some_and(|claim| {
+            !is_shared(claim.yaml) && placement_of_claim(claim.yaml, lookup).value != VolumePlacement::Anywhere
+        })
+    };
+    let (claim, other) = claim_names(app).filter(is_disk).find_map(|it| Some((it, other_user(app, it, mounts)?)))?;
+    let message = format!(
+        "{} shares the claim `{claim}` with {other}, and only one node can attach it, but each is simulated with its \
+         own volume",
+        app.object.display_name()
+    );
+    let fix = "use ReadWriteMany storage, or give each workload its own claim";
+    let gap = UnsimulatedInput::for_unsupported_field("persistentVolumeClaim", &app.object, message, fix);
+    Some(gap.restricting(&app.name))
+}
+
+fn import_volume_placement(app: &mut App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) {
     let is_guess = |it: &ValueWithOrigin<_>| it.origin == Origin::assumed(SHARED_CLAIM_REASON);
-    let strictest = placements_of_claims(app, lookup).into_iter().max_by_key(|it| (it.value, is_guess(it)));
+    let strictest = placements_of_claims(app, mounts, lookup).into_iter().max_by_key(|it| (it.value, is_guess(it)));
     if let Some(ValueWithOrigin { value, origin }) = strictest {
         let volume = match value {
             VolumePlacement::SameNode => toml_table([("binds", "node".into())]),
@@ -83,7 +125,11 @@ fn add_affinity_gap(app: &mut App<'_>) {
     app.table.unsimulated_inputs.push(gap.restricting(&app.name));
 }
 
-fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<ValueWithOrigin<VolumePlacement>> {
+fn placements_of_claims(
+    app: &App<'_>,
+    mounts: &Mounts,
+    lookup: &ObjectIndex<'_>,
+) -> Vec<ValueWithOrigin<VolumePlacement>> {
     let claim = |name: &str| lookup.get("PersistentVolumeClaim", app.object.namespace, name);
     let mut found = Vec::new();
     for template in app.object.yaml.items_at("spec.volumeClaimTemplates") {
@@ -93,8 +139,9 @@ fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<ValueWit
         let strictest = created.map(|claim| placement_of_claim(claim.yaml, lookup)).max_by_key(|binding| binding.value);
         found.push(strictest.unwrap_or_else(|| placement_of_claim(template, lookup)));
     }
-    for name in app.pod_spec.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName")) {
-        let missing = || match app.workload_kind == WorkloadKind::Deployment && app.replicas.value > 1 {
+    let has_replicas = app.workload_kind == WorkloadKind::Deployment && app.replicas.value > 1;
+    for name in claim_names(app) {
+        let missing = || match has_replicas || other_user(app, name, mounts).is_some() {
             true => ValueWithOrigin::assumed(VolumePlacement::Anywhere, SHARED_CLAIM_REASON),
             false => ValueWithOrigin::assumed(VolumePlacement::SameZone, MISSING_CLAIM_REASON),
         };
@@ -103,9 +150,12 @@ fn placements_of_claims(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Vec<ValueWit
     found
 }
 
+fn is_shared(claim: YamlRef<'_>) -> bool {
+    claim.items_at("spec.accessModes").any(|mode| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany")))
+}
+
 fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> ValueWithOrigin<VolumePlacement> {
-    let is_many = |mode: YamlRef<'_>| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany"));
-    let is_shared = claim.items_at("spec.accessModes").any(is_many);
+    let is_shared = is_shared(claim);
     let volume_name = claim.text_at("spec.volumeName");
     if let Some(volume) = volume_name.and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name)) {
         let placement = placement_of_bound_volume(&volume, is_shared, lookup);
