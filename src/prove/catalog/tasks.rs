@@ -68,8 +68,11 @@ rules! {
 }
 
 fn ignored_sigterm(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
-    let grace = index.app(app).grace;
-    index.pod(app).ignores_sigterm().then(|| format!("It ignores SIGTERM, so it runs for its grace period of {grace}."))
+    let subject = match index.pod(app).ignoring_sigterm()? {
+        "" => "Its process".to_owned(),
+        name => format!("Container `{name}`"),
+    };
+    Some(format!("{subject} ignores SIGTERM, so a pod runs for its whole grace period of {}.", index.app(app).grace))
 }
 
 fn useless_acceptance(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {

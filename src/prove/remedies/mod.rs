@@ -12,6 +12,7 @@ mod network;
 mod operators;
 mod pace;
 mod quorum;
+mod redundancy;
 mod scenario_index;
 mod subnet;
 mod tasks;

@@ -141,47 +141,6 @@ impl ScenarioIndex<'_> {
         changes
     }
 
-    /// The changes to replica counts and PDBs with which a drain leaves a pod of the workload's Service Ready. They keep
-    /// the ratio of the workloads behind that Service, because it splits the traffic.
-    pub(super) fn redundancy_changes(&self, app: AppId) -> Vec<SettingChange> {
-        let backends = || self.scenario.ext.backends(app);
-        let Some(larger) = backends().find(|backend| self.fewest_pods(*backend) > 1) else {
-            return backends().flat_map(|backend| self.own_redundancy_changes(backend)).collect_vec();
-        };
-        let mut changes = self.own_redundancy_changes(larger);
-        if let [own] = *self.pdbs(app)
-            && larger != app
-            && self.is_inline_pdb(app, own)
-            && self.scenario.evictions_allowed(own) == 0
-        {
-            changes.extend(self.inline_pdb_change(app, Some(own)));
-        }
-        changes
-    }
-
-    fn fewest_pods(&self, app: AppId) -> u32 {
-        let spec = self.app(app);
-        spec.hpa.map_or(spec.replicas, |hpa| hpa.min.min(spec.replicas))
-    }
-
-    /// The changes to the workload's replica count and PDB.
-    fn own_redundancy_changes(&self, app: AppId) -> Vec<SettingChange> {
-        let spec = self.app(app);
-        let mut changes = if self.fewest_pods(app) == 1 { self.scaling_changes(app, 2) } else { Vec::new() };
-        let replicas = if changes.is_empty() { spec.replicas } else { spec.replicas.max(2) };
-        let takes_pdb = replicas > 1 && spec.keeper == PodController::Controller && !spec.is_daemon();
-        let takes_pdb = takes_pdb && !self.shares_volume(app);
-        let allows_none_or_all = |pdb: &PdbSpec| !(1..replicas).contains(&pdb.max_disruptions(replicas));
-        match *self.pdbs(app) {
-            [] if takes_pdb => changes.extend(self.inline_pdb_change(app, None)),
-            [own] if takes_pdb && self.is_inline_pdb(app, own) && allows_none_or_all(own) => {
-                changes.extend(self.inline_pdb_change(app, Some(own)));
-            }
-            _ => {}
-        }
-        changes
-    }
-
     /// Whether the scenario defines this PodDisruptionBudget in the workload's own table (`app.NAME.pdb`), rather than
     /// in a separate `[[budget]]` table.
     pub(super) fn is_inline_pdb(&self, app: AppId, budget: &PdbSpec) -> bool {
@@ -290,7 +249,7 @@ impl ScenarioIndex<'_> {
         self.scaling_changes(app, self.app(app).replicas.saturating_add(1))
     }
 
-    fn scaling_changes(&self, app: AppId, replicas: u32) -> Vec<SettingChange> {
+    pub(super) fn scaling_changes(&self, app: AppId, replicas: u32) -> Vec<SettingChange> {
         let spec = self.app(app);
         if !self.can_add_replica(app) {
             return Vec::new();

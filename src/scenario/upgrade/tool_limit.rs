@@ -62,7 +62,7 @@ impl Scenario {
         limits.chain(steps.filter_map(|step| step.action.pod_overrides().drain_limit)).min()
     }
 
-    /// That pods stop in time although their grace period is longer than the tool waits.
+    /// That pods stop in time although their grace period is as long as the tool waits, or longer.
     pub(in crate::scenario) fn open_shutdowns(&self) -> Option<Assumed> {
         let apps = self.spec.apps.ids().filter(|app| self.is_imported(*app) && self.may_stop_late(*app));
         let applies_to = apps.map(|app| self.spec.apps[app].name.clone()).collect_vec();
@@ -74,7 +74,7 @@ impl Scenario {
         // No tool waits for the pods of a DaemonSet.
         let is_drained = !pod.app.is_daemon() && pod.app.replicas > 0 && !self.ext.is_template(app);
         let is_open = is_drained && pod.ext.task_time.is_none();
-        is_open && self.time_to_stop(app).is_some_and(|limit| limit < pod.app.grace && limit < self.longest_stop(app))
+        is_open && self.time_to_stop(app).is_some_and(|limit| limit <= self.longest_stop(app).min(pod.app.grace))
     }
 
     /// The longest shutdown of the application that the input allows.

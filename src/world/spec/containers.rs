@@ -179,11 +179,12 @@ impl<'a> PodSpec<'a> {
         self.ext.task_time.is_some() && !self.completes() && self.app.on_sigterm == OnSigterm::Ignore
     }
 
-    /// Whether a process of the pod ignores SIGTERM, so that only SIGKILL ends it.
-    pub(crate) fn ignores_sigterm(self) -> bool {
-        let running = self.ext.containers.iter().filter(|container| container.kind != ContainerKind::Init);
-        let mut processes = running.map(|container| self.process(container)).chain([self.application()]);
-        processes.any(|process| process.on_sigterm == OnSigterm::Ignore)
+    /// The name of a container that only SIGKILL ends. It is empty for an application that is not listed.
+    pub(crate) fn ignoring_sigterm(self) -> Option<&'a str> {
+        let ignores = |process: Process| process.on_sigterm == OnSigterm::Ignore;
+        let mut running = self.ext.containers.iter().filter(|container| container.kind != ContainerKind::Init);
+        let listed = running.find(|container| ignores(self.process(container)));
+        listed.map(|container| container.name.as_str()).or(ignores(self.application()).then_some(""))
     }
 
     /// The longest time for which a drain must wait so that the pod can finish its work.

@@ -102,6 +102,7 @@ fn a_grace_period_beyond_the_tools_limit_is_an_assumption_until_the_task_is_stat
     assert_eq!(long.verdict, Verdict::Holds);
     assert_eq!(assumed_ids(&long), ["task-time"]);
     assert_contains(&assumed(&long.caveats)[0], "task_time");
+    assert_eq!(assumed_ids(&on_eks(&worker(PLAIN, 900), "")), ["task-time"]);
     assert!(assumed_ids(&on_eks(&worker(PLAIN, 600), "")).is_empty());
     for fact in ["task_time = '1m'", "on_sigterm = 'exit'"] {
         let stated = on_eks(&worker(PLAIN, 3600), &format!("[workload.'shop/worker']\n{fact}"));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollproof::{Outcome, Verdict};
+use rollproof::Verdict;
 
 use super::{RUNS, import, search, sets};
 use crate::common::is_sample;
@@ -11,12 +11,10 @@ use crate::sets::ManifestSet;
 /// Enough for six pods that avoid each other, and one replacement.
 const NODES: &str = "[pool.workers]\ncount = 7\n";
 
-fn examine(set: &ManifestSet) -> Outcome {
-    search(&import(&set.yaml(), NODES, set.strategy, &[]), RUNS)
-}
-
-/// The verdict, and the causes of the most severe findings.
-fn answer(outcome: &Outcome) -> (Verdict, BTreeSet<&'static str>) {
+/// The verdict and the causes of the most severe findings. A default search gets no number of `runs`.
+fn answer(set: &ManifestSet, runs: Option<u64>) -> (Verdict, BTreeSet<&'static str>) {
+    let scenario = import(&set.yaml(), NODES, set.strategy, &[]);
+    let outcome = runs.map_or_else(|| scenario.search().expect("the search ends"), |runs| search(&scenario, runs));
     let worst = outcome.findings.iter().map(|finding| finding.severity).min();
     let findings = outcome.findings.iter().filter(|finding| Some(finding.severity) == worst);
     (outcome.verdict, findings.map(|finding| finding.cause).collect())
@@ -27,7 +25,12 @@ fn splitting_a_deployment_keeps_the_verdict_and_the_cause() {
     let mut refuted = 0;
     let mut changed = Vec::new();
     for index in sets(4) {
-        let [whole, split] = ManifestSet::whole_and_split(index).map(|set| answer(&examine(&set)));
+        let pair = ManifestSet::whole_and_split(index);
+        let [mut whole, mut split] = pair.each_ref().map(|set| answer(set, Some(RUNS)));
+        // A few runs can miss an order of the nodes.
+        if whole != split {
+            [whole, split] = pair.each_ref().map(|set| answer(set, None));
+        }
         refuted += u32::from(whole.0 == Verdict::Refuted);
         changed.extend((whole != split).then(|| format!("set {index}: {whole:?}, but split {split:?}")));
     }
@@ -41,7 +44,7 @@ fn fixes(stable: u32) -> BTreeSet<String> {
     let counts = [&format!("app.web-a.replicas={stable}"), "app.web-b.replicas=1"];
     let outcome = search(&import(&set.yaml(), NODES, "kubeadm", &counts), RUNS);
     let advice = import(&set.yaml(), NODES, "kubeadm", &counts).advise(&Default::default()).expect("advice");
-    assert_eq!(outcome.findings[0].cause, "no-pdb");
+    assert_eq!(outcome.findings.iter().map(|finding| finding.cause).collect::<BTreeSet<_>>(), ["no-pdb"].into());
     assert!(advice.holds(), "{advice:#?}");
     advice.changes.iter().map(|change| change.path.clone()).collect()
 }
