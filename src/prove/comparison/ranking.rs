@@ -147,7 +147,7 @@ pub enum NoWinner {
     DilutedLoss,
     /// The top-ranked variant has a gap that another variant does not have.
     OwnGap,
-    /// Another variant simulates exactly as the top-ranked one does, so the settings in which they differ have no effect.
+    /// Another variant has the same runs as the top-ranked one, so the settings in which they differ have no effect.
     NoEffect,
 }
 

@@ -43,7 +43,9 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(NoWinner::DilutedLoss) => "the top-ranked variant meets max_lost only by taking longer".to_owned(),
         Some(NoWinner::OwnGap) => "the top-ranked variant has a gap that others do not".to_owned(),
         Some(NoWinner::Tie) => tie_reason(comparison),
-        Some(NoWinner::NoEffect) => format!("the difference between {} has no effect", comparison.no_effect.len() + 1),
+        Some(NoWinner::NoEffect) => {
+            format!("{} have the same runs, so the change has no effect", comparison.no_effect.len() + 1)
+        }
     };
     match comparison.smallest_fit.as_ref().filter(|_| comparison.no_winner == Some(NoWinner::Tie)) {
         Some(fit) => format!("{fit} fits with the fewest extra nodes; {reason}"),
@@ -188,7 +190,7 @@ fn no_effect_note(comparison: &Comparison) -> Option<String> {
     let labels = same.map(|row| row.label.as_str()).collect_vec();
     let labels = Some(labels).filter(|labels| !labels.is_empty())?;
     let others = abbreviated_list(&labels, MAX_VARIANTS_LISTED_BY_NAME, "more variant");
-    Some(format!("Every run is the same with {others}, so that change has no effect."))
+    Some(format!("Changing it to {others} has no effect on any run."))
 }
 
 fn dilution_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {

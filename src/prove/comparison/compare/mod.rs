@@ -106,7 +106,7 @@ pub struct Comparison {
     pub pairs: Vec<PairedComparison>,
     /// The variants that are not significantly worse than the top-ranked variant, in the order of the ranking.
     pub ties: Vec<Tie>,
-    /// The names of the variants that simulate exactly as the top-ranked one does on every seed. They are not in `ties`.
+    /// The names of the variants that have the same run as the top-ranked one on every seed. They are not in `ties`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub no_effect: Vec<String>,
     /// The settings that differ between variants although the user did not vary them, such as a strategy's defaults.
@@ -163,10 +163,11 @@ impl Comparison {
         self.rows.iter().any(VariantResult::is_cut_short)
     }
 
-    /// The variants that the comparison may recommend: the first, those that tie with it, and the smallest that fits.
+    /// The variants that the comparison may recommend: the first, those that equal it, and the smallest that fits.
     pub(crate) fn contenders(&self) -> impl Iterator<Item = &VariantResult> {
         let named = |row: &&VariantResult| {
-            self.smallest_fit.as_ref() == Some(&row.name) || self.ties.iter().any(|tie| tie.name == row.name)
+            let is_equal = self.no_effect.contains(&row.name) || self.ties.iter().any(|tie| tie.name == row.name);
+            is_equal || self.smallest_fit.as_ref() == Some(&row.name)
         };
         self.rows.iter().take(1).chain(self.rows.iter().skip(1).filter(named))
     }

@@ -15,9 +15,8 @@ use crate::sim::{OutcomeDetailLevel, RunOptions};
 
 /// The most variants that are tried against the winner. An estimate of how many can be close to it.
 const MAX_RIVALS: usize = 3;
-/// The seeds on most of which a refuted variant must be better, once an estimate clears it. Such a variant has
-/// downtime, which varies too much for it to be better on all. An estimate.
-const MAJORITY_SEEDS: u64 = 9;
+/// The most seeds on which a refuted variant is compared again, once an estimate clears it. An estimate.
+const MAX_RETRIED_SEEDS: usize = 20;
 
 /// A plausible value of an estimate, with which the answer of a comparison changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -72,8 +71,8 @@ pub(super) fn find(
                 continue;
             }
             let is_upset = match is_unrefuted(row) {
-                true => beats(second, first, MIN_CASES, 0, runner)?,
-                false => varied.is_some_and(|it| may_clear(it, row)) && recovers(second, first, runner)?,
+                true => beats(second, first, runner)?,
+                false => varied.is_some_and(|it| may_clear(it, row)) && recovers(second, first, row, runner)?,
             };
             if is_upset {
                 upsets.push(Upset::new(estimate, row));
@@ -119,34 +118,54 @@ fn counterpart<'e>(all: &'e [Estimate], estimate: &Estimate) -> Option<&'e Estim
     all.iter().find(|other| other.key == estimate.key && other.end == estimate.end)
 }
 
-/// Whether a rival that was refuted is usually better than `winner`, and passes a default search.
-fn recovers(rival: &Scenario, winner: &Scenario, runner: &BatchRunner<'_, '_>) -> Result<bool, SearchFailure> {
-    let is_better = beats(rival, winner, MAJORITY_SEEDS, MAJORITY_SEEDS / 2, runner)?;
-    Ok(is_better && Cases::new(rival).first_failure(0, runner)?.is_none())
-}
-
-/// Whether `rival` holds on each of the first `seeds`, and is better than `winner` on all but `losses` of them.
-fn beats(
+/// Whether `rival`, whose `row` was refuted, is better than `winner` in total, and passes a default search. Such a
+/// variant has downtime, which varies too much for it to be better on every seed.
+fn recovers(
     rival: &Scenario,
     winner: &Scenario,
-    seeds: u64,
-    mut losses: u64,
+    row: &VariantResult,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<bool, SearchFailure> {
-    let stop = runner.stop_flag();
-    for seed in 1..=seeds {
-        let simulate = |scenario: &&Scenario| {
-            let outcome = none_if_unhealthy(run_seed_with_detail(scenario, seed, OutcomeDetailLevel::Totals, stop))?;
-            Ok(outcome.as_ref().map(RunMetrics::of))
-        };
-        let runs =
-            runner.map_parallel(&[rival, winner], simulate).into_iter().collect::<Result<Vec<_>, SearchFailure>>()?;
-        let [one, other] = &runs.into_iter().flatten().collect_vec()[..] else { return Ok(false) };
-        let is_behind = score(one) >= score(other);
-        if !one.holds || is_behind && losses == 0 {
+    let rivals = Cases::new(rival);
+    let winners = Cases::new(winner);
+    let mut pairs = Vec::new();
+    for seed in 1..=row.runs.len().min(MAX_RETRIED_SEEDS) as u64 {
+        match run_both(rivals.scenario(seed), winners.scenario(seed), seed, runner)? {
+            Some(pair) if pair[0].holds => pairs.push(pair),
+            Some(_) | None => return Ok(false),
+        }
+    }
+    let total = |side: usize| {
+        let runs = pairs.iter().map(|pair| &pair[side]);
+        let exposed: u64 = runs.clone().map(|run| run.exposed).sum();
+        (exposed, runs.filter_map(|run| run.duration).sum::<u64>())
+    };
+    Ok(total(0) < total(1) && rivals.first_failure(0, runner)?.is_none())
+}
+
+/// Whether `rival` holds, and is better than `winner`, on each of a few seeds.
+fn beats(rival: &Scenario, winner: &Scenario, runner: &BatchRunner<'_, '_>) -> Result<bool, SearchFailure> {
+    for seed in 1..=MIN_CASES {
+        let Some([one, other]) = run_both(rival, winner, seed, runner)? else { return Ok(false) };
+        if !one.holds || score(&one) >= score(&other) {
             return Ok(false);
         }
-        losses -= u64::from(is_behind);
     }
     Ok(true)
+}
+
+/// `None` if a cluster never becomes healthy.
+fn run_both(
+    one: &Scenario,
+    other: &Scenario,
+    seed: u64,
+    runner: &BatchRunner<'_, '_>,
+) -> Result<Option<[RunMetrics; 2]>, SearchFailure> {
+    let stop = runner.stop_flag();
+    let simulate = |scenario: &&Scenario| {
+        let outcome = none_if_unhealthy(run_seed_with_detail(scenario, seed, OutcomeDetailLevel::Totals, stop))?;
+        Ok(outcome.as_ref().map(RunMetrics::of))
+    };
+    let runs = runner.map_parallel(&[one, other], simulate).into_iter().collect::<Result<Vec<_>, SearchFailure>>()?;
+    Ok(runs.into_iter().flatten().collect_vec().try_into().ok())
 }
