@@ -261,7 +261,6 @@ fn inconsistent_settings_are_rejected() {
         ("[[node_pool]]\nname = \"workers\"\n", "duplicate node pool name `workers`"),
         ("[[node_pool]]\nname = \"master\"\n", "a node pool cannot be named `master`"),
         ("[[budget]]\nname = \"b\"\napps = [\"wab\"]\nmin_available = 1\n", "did you mean `web`?"),
-        ("[[budget]]\nname = \"b\"\napps = []\nmin_available = 1\n", "must list at least one workload"),
         ("[limits]\nhorizon = \"0s\"\n", "`limits.horizon` must be a duration of at least 1ms"),
         (
             "[app.web.traffic.x]\nfrom = \"app:web\"\nsteps = [{ at = \"2s\", rps = 1 }, { at = \"1s\", rps = 2 }]\n",

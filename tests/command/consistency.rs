@@ -8,7 +8,8 @@ const SOUND: &str = "readinessProbe: {httpGet: {port: 8080}}, lifecycle: {preSto
 fn deployment(name: &str, app: &str, replicas: u32, fields: &str) -> String {
     let labels = format!("{{app: {app}, part: {name}}}");
     let spec = format!(
-        "spec: {{replicas: {replicas}, selector: {{matchLabels: {labels}}}, template: {{metadata: {{labels: {labels}}}, \
+        "spec: {{replicas: {replicas}, selector: {{matchLabels: {labels}}}, \
+         template: {{metadata: {{labels: {labels}}}, \
          spec: {{containers: [{{name: main, image: 'example.com/{app}:1', {fields}}}]}}}}}}"
     );
     flow_style_manifest("apps/v1", "Deployment", &format!("name: {name}"), &spec)
@@ -69,7 +70,7 @@ const GROUPS: &str = "{apiVersion: eksctl.io/v1alpha5, kind: ClusterConfig, meta
     {name: b, desiredCapacity: 3, updateConfig: {maxUnavailable: 2}}]}\n";
 
 fn groups() -> TestDir {
-    TestDir::with_files(&[("eks.yaml", &format!("{GROUPS}{}", deployment("web", "web", 2, SOUND)))])
+    TestDir::with_files(&[("eks.yaml", &format!("{GROUPS}{}", deployment("web", "web", 2, "")))])
 }
 
 #[test]
@@ -82,7 +83,7 @@ fn a_varied_setting_reaches_imported_pools_that_differ() {
 fn identical_runs_are_no_tie() {
     let dir = groups();
     let compare = "compare eks.yaml --vary strategy.eviction_limit=15m,20m --seeds 2";
-    dir.run(compare).assert_says("that change has no effect");
+    dir.run(compare).assert_says("has no effect on any run");
     let result = dir.run(&format!("{compare} -o json")).json();
     assert_eq!(result["no_winner"], "no-effect");
     assert_eq!(result["ties"], serde_json::json!([]));

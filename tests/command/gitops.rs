@@ -600,7 +600,7 @@ mod slow {
             (argo("path: chart, helm: {fileParameters: [{name: a}]}"), "`helm.fileParameters`"),
             (argo("path: overlay, kustomize: {images: [a=b]}"), "`kustomize.images`"),
             (argo("path: plain, plugin: {}"), "`plugin`"),
-            (argo("path: plain, directory: {exclude: pdb.yaml}"), "`directory.exclude`"),
+            (argo("path: plain, directory: {exclude: 'p?b.yaml'}"), "`directory.exclude`"),
             (argo("path: program"), "Jsonnet"),
             (argo("path: updated"), ".argocd-source-x.yaml"),
             (argo("path: remote"), "`remote` needs files"),

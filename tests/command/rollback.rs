@@ -217,10 +217,10 @@ fn gke_surge_ignores_budgets_unless_asked_or_complete() {
 }
 
 #[test]
-fn a_budget_that_the_provider_does_not_promise_decides_nothing() {
+fn an_aks_rollback_waits_for_a_budget() {
     let outcome = simulate("aks-rolling", &[&SLOW[..], &["rollback.at=50%"]].concat());
-    assert_eq!(outcome.verdict, Verdict::Undecided);
-    assert_contains(&outcome.reasons[0].message, "relied on the PDB of web");
+    assert_eq!(outcome.verdict, Verdict::Holds);
+    assert_eq!(outcome.pdb_violations, 0);
 }
 
 #[test]

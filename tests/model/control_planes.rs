@@ -255,8 +255,10 @@ mod slow {
         for name in CATALOG.iter().filter(needs_target_version).map(|strategy| strategy.entry.name) {
             for nodes in ["walk", "jump"] {
                 let nodes = format!("strategy.hop_nodes=\"{nodes}\"");
-                let run = finished(&load_with_strategy("hops", name, &[&nodes, "app.web.traffic.new.rps=1"]), 1, true)
-                    .outcome;
+                let mut overrides = vec![nodes.as_str(), "app.web.traffic.new.rps=1"];
+                // It cordons every node first, so a PDB would block it.
+                overrides.extend((name == "eks-managed-minimal").then_some("app.*.pdb=none"));
+                let run = finished(&load_with_strategy("hops", name, &overrides), 1, true).outcome;
                 assert_eq!(
                     run.skew_violations > 0,
                     breaks_the_skew_policy(name),

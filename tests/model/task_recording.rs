@@ -99,8 +99,9 @@ fn drains_take_about_as_long_as_the_real_ones_did() {
 #[test]
 fn manifests_alone_tell_which_shutdowns_can_outlast_a_drain() {
     for mut drain in read("shutdowns.jsonl") {
-        // The recording goes on after a timeout, but an upgrade does not.
+        // The recording goes on after a timeout, and upgrades nothing.
         drain.runbook = drain.runbook.replace(" || true", "");
+        drain.set.push("cluster.version={from='1.34.0',to='1.34.0'}".to_owned());
         let outcome = drain.scenario().search_runs(2).expect("the search ends");
         let blocks = outcome.findings.iter().any(|finding| finding.severity == Severity::Blocks);
         let is_assumed = outcome.caveats.assumptions.iter().any(|it| it.id == "task-time" && it.consequence.is_some());

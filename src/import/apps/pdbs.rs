@@ -256,14 +256,9 @@ pub(crate) fn import_pdbs<'a>(
                 }
             }
             several => {
-                let mut table = ScenarioTable::new(Header::Budget);
-                let list = Value::array(several.iter().map(|(index, _)| &apps[*index].name));
                 let name = names.allocate_first_unused(&[budget.name, &format!("{}-budget", budget.name)]);
-                table.add_from_input("name", &name, location);
-                if name != budget.name {
-                    table.add_from_input("pdb_name", budget.name, location);
-                }
-                table.add_from_input("apps", list, location);
+                let list = Value::array(several.iter().map(|(index, _)| &apps[*index].name));
+                let mut table = budget_table(budget, &name, list);
                 table.add_line(key, value, origin);
                 if let Some(policy) = policy {
                     table.add_from_input("unhealthy_pod_eviction", policy, location);
@@ -273,6 +268,18 @@ pub(crate) fn import_pdbs<'a>(
         }
     }
     tables
+}
+
+/// The start of a `[[budget]]` table called `name`, for the workloads in `apps`.
+fn budget_table(pdb: &Object<'_>, name: &str, apps: Value) -> ScenarioTable {
+    let location = pdb.yaml.location();
+    let mut table = ScenarioTable::new(Header::Budget);
+    table.add_from_input("name", name, location);
+    if name != pdb.name {
+        table.add_from_input("pdb_name", pdb.name, location);
+    }
+    table.add_from_input("apps", apps, location);
+    table
 }
 
 /// A PodDisruptionBudget's limit as a number of the workload's pods. The disruption controller rounds a percentage up.

@@ -282,7 +282,7 @@ mod tests {
     use crate::config::SettingKind;
     use crate::scenario::{Scenario, ScenarioError, parse_from};
 
-    const VALUES: [&str; 7] = ["2", "3", "true", "false", "'20m'", "'40m'", "'50%'"];
+    const VALUES: [&str; 9] = ["2", "3", "true", "false", "'20m'", "'10m'", "'2h'", "'50%'", "'25%'"];
 
     /// A scenario whose two node pools have these `strategy` tables.
     fn parse(source: WorkloadSource, tool: &str, pools: [&str; 2], sets: &[String]) -> Result<Scenario, ScenarioError> {

@@ -110,9 +110,8 @@ fn read_workload_table<'a>(
     let role = super::role::read_workload_role(ctx, &mut reader);
     // The expansion has removed this key. The lookup lets the reader suggest it for a misspelled one.
     let _ = reader.get(keys::COUNT);
-    let mut ext = AppExtension::PLAIN;
+    let mut ext = AppExtension { runs_once: read_restart_policy(ctx, &mut reader, &fields), ..AppExtension::PLAIN };
     let (object, pdb_name) = read_names(ctx, &mut reader, &mut ext);
-    ext.runs_once = read_restart_policy(ctx, &mut reader, read_pod_owner(&fields));
     let limits = super::workload_limit::read(ctx, &mut reader);
     let mut network = ParsedAnnouncement::read(ctx, &mut reader, &mut ext);
     let probed = containers::read_application(ctx, &mut reader, &fields, &mut ext);
@@ -182,9 +181,9 @@ fn read_names(
 }
 
 /// Whether `restart_policy` lets the pod complete.
-fn read_restart_policy(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, owner: PodController) -> bool {
+fn read_restart_policy(ctx: &mut ReadContext<'_>, reader: &mut Reader<'_>, fields: &TableValues) -> bool {
     let item = ctx.read_and_record(reader, keys::RESTART_POLICY);
-    if item.is_given() && owner != PodController::Nobody {
+    if item.is_given() && read_pod_owner(fields) != PodController::Nobody {
         let message = format!("`{}` is only for bare pods: a workload's kind decides it for its pods", item.path());
         let help = "set `kind = \"Pod\"`, or remove `restart_policy`";
         ctx.problems.report(Diagnostic::error(code::VALUE, message, item.place()).help(help));

@@ -265,11 +265,11 @@ fn run_property_test<S: Strategy>(cases: u32, values: S, test: impl Fn(S::Value)
 }
 
 #[test]
-fn a_variant_compared_with_itself_is_a_tie() {
+fn a_variant_compared_with_itself_has_no_effect() {
     run_property_test(scaled(3, 8), any_comparison_variant_toml(), |keys| {
         let found = compare_variants([&keys, &keys].into_iter().enumerate(), SEED_COUNT);
-        let [tie] = &found.ties[..] else { panic!("{:?}", found.ties) };
-        assert!(found.winner.is_none() && tie.ranked_by.is_none() && tie.differs.is_empty(), "{tie:?}");
+        assert!(found.winner.is_none() && found.ties.is_empty(), "{:?}", found.ties);
+        assert_eq!(found.no_effect.len(), 1);
         assert_eq!(found.differences, []);
     });
 }

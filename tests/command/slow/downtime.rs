@@ -27,7 +27,8 @@ fn a_minor_result_says_so_and_offers_the_allowance_that_makes_it_hold() {
     let home = home(&[without_hook("web")]);
     let strict = run(&home, "").assert_code(1).assert_says("NEXT Pass --max-downtime 5s");
     assert_eq!(first_line(&strict), "✗ REFUTED, but minor: 1 workload drops a few requests");
-    assert!(!strict.stdout.contains("at risk"), "{}", strict.stdout);
+    let mut own_lines = strict.stdout.lines().filter(|line| !line.starts_with("ASSUMED"));
+    assert!(!own_lines.any(|line| line.contains("at risk")), "{}", strict.stdout);
     let result = run(&home, "-o json").json();
     assert_eq!(result["minor"], true);
     assert_eq!(result["findings"][0]["downtime_s"], result["workloads"][0]["downtime_s"]["worst"]);

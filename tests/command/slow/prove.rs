@@ -384,8 +384,8 @@ fn a_compared_scenario_wins_only_with_a_counterexample_or_a_significant_differen
 fn a_scenario_compared_with_itself_has_no_winner() {
     let found =
         run_comparison(&[("one", control_plane_only_scenario(3, "")), ("same", control_plane_only_scenario(3, ""))], 8);
-    assert_eq!(found.ties.len(), 1);
-    assert!(found.ties[0].ranked_by.is_none() && found.ties[0].differs.is_empty(), "{:?}", found.ties);
+    assert!(found.winner.is_none() && found.ties.is_empty(), "{:?}", found.ties);
+    assert_eq!(found.no_effect, ["same"]);
 }
 
 #[test]

@@ -143,7 +143,8 @@ fn a_finding_names_the_guess_that_it_depends_on() {
     assert!(!run(&stated, "").stdout.contains("(assumed:"));
     run(&stated.replace("replicas: 1, ", ""), "").assert_says("blocks the drain (assumed: 1 replica)");
 
-    let mounted = troubled("web", 7);
+    let volumes = "volumes: [{name: data, persistentVolumeClaim: {claimName: data}}], containers:";
+    let mounted = stated.replace("containers:", volumes);
     run(&mounted, "").assert_says("(assumed: a ReadWriteOnce claim)").assert_says("Claim is not in the input");
     let spec = "spec: {accessModes: [ReadWriteOnce]}";
     let claim = flow_style_manifest("v1", "PersistentVolumeClaim", "name: data, namespace: shop", spec);

@@ -40,7 +40,13 @@ struct KnownViolations {
     citation: &'static str,
 }
 
-const KNOWN_VIOLATIONS: [KnownViolations; 6] = [
+const KNOWN_VIOLATIONS: [KnownViolations; 7] = [
+    KnownViolations {
+        strategy: "eks-managed-minimal",
+        invariants: &["completion"],
+        on_every_seed: true,
+        citation: "EKS user guide, \"Understand each phase of node updates\": all nodes are cordoned first",
+    },
     KnownViolations {
         strategy: "in-place-no-drain",
         invariants: &["no-exposure", "no-loss"],
@@ -199,7 +205,9 @@ mod slow {
             let scenario = load_with_strategy("book-ch18", name, &[]);
             for seed in 1..=3 {
                 let outcome = run(&scenario, seed);
-                assert_eq!(outcome.upgrade.result, UpgradeResult::Completed, "{name}: {:?}", outcome.upgrade.blocker);
+                let is_completed = outcome.upgrade.result == UpgradeResult::Completed;
+                let may_block = allowed_violations(name).contains(&"completion");
+                assert!(is_completed || may_block, "{name}: {:?}", outcome.upgrade.blocker);
                 assert_only_known_violations(name, &outcome);
                 let bad = KNOWN_VIOLATIONS.iter().find(|breaks| breaks.strategy == name);
                 assert!(
