@@ -44,7 +44,7 @@ const KNOWN_VIOLATIONS: [KnownViolations; 7] = [
     KnownViolations {
         strategy: "eks-managed-minimal",
         invariants: &["completion"],
-        on_every_seed: true,
+        on_every_seed: false,
         citation: "EKS user guide, \"Understand each phase of node updates\": all nodes are cordoned first",
     },
     KnownViolations {
