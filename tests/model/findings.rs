@@ -316,9 +316,7 @@ mod slow {
             for finding in &after.findings {
                 let keys = &workloads[finding.object.name["app".len()..].parse::<usize>().unwrap()];
                 prop_assert!(!keys.contains("stateless"), "{finding:#?}");
-                // A single replica outlasts some drains by luck, and any change moves the timings.
-                let has_it = |outcome: &Outcome| outcome.findings.iter().any(|old| old.id == finding.id);
-                prop_assert!(has_it(&before) || has_it(&scenario.search().unwrap()), "{finding:#?}");
+                prop_assert!(before.findings.iter().any(|old| old.id == finding.id), "{finding:#?}");
             }
         }
     }
