@@ -227,10 +227,6 @@ proptest! {
         prop_assume!(pair.is_some());
         let Some((before, mut after)) = pair else { unreachable!("assumed") };
         prop_assert!(after.requests.by_client.remove("a0/added").is_some());
-        // The first group also brings in kube-proxies, which are clients of the API servers.
-        if before.requests.by_client.is_empty() {
-            return Ok(());
-        }
         prop_assert_eq!(&before.requests.by_client, &after.requests.by_client);
         prop_assert_eq!(outcome_without_request_results(&before), outcome_without_request_results(&after));
     }
