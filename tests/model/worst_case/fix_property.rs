@@ -74,9 +74,7 @@ fn assert_fixes_work(
             let overrides: Vec<_> = guesses.iter().chain(&finding.fix_overrides).map(String::as_str).collect();
             let (after, _) = examine(&set.scenario(&overrides));
             for failure in failures(finding, &before, after) {
-                // An untested fix speaks only of the causes that its run has shown.
-                let is_other = failure.id != finding.id || !is_tested && failure.cause != finding.cause;
-                if is_other && is_latent(finding, &failure, &unfixed) {
+                if failure.id != finding.id && is_latent(finding, &failure, &unfixed) {
                     eprintln!("set {index} also has {} without the fix of {}", failure.id, finding.id);
                     continue;
                 }
@@ -100,7 +98,7 @@ fn assert_fixes_work(
 fn assert_fixes_of_one_run_work(sets: impl Iterator<Item = (u64, ManifestSet)>) {
     assert_fixes_work(
         sets,
-        |fixed, new, unfixed| (new.workload != fixed.workload || new.id == fixed.id) && is_in_other_run(new, unfixed),
+        |fixed, new, unfixed| new.workload != fixed.workload && is_in_other_run(new, unfixed),
         |scenario| {
             let outcome = scenario.run(1).expect("a run");
             (outcome.findings, outcome.overrides)
@@ -132,14 +130,6 @@ fn a_sleep_that_must_outlast_a_failover_is_not_named_without_a_test() {
 fn a_fix_is_not_blamed_for_a_race_that_another_workload_loses_anyway() {
     let index = 4_750_874;
     let set = ManifestSet::generate(index).with_hazard(index, "kops");
-    assert_fixes_of_one_run_work([(index, set)].into_iter());
-}
-
-/// On other seeds, AKS stops a node that the load balancer of `orders` still uses.
-#[test]
-fn an_untested_fix_is_not_blamed_for_a_cause_of_other_seeds() {
-    let index = 922_930_262;
-    let set = ManifestSet::generate(index).with_hazard(index, "aks-auto-upgrade");
     assert_fixes_of_one_run_work([(index, set)].into_iter());
 }
 
