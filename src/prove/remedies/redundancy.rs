@@ -1,24 +1,16 @@
 //! Suggests the replicas and PodDisruptionBudgets that keep a Service available.
 
 use super::ScenarioIndex;
-use super::change::SettingChange;
+use super::change::{self, SettingChange};
 use crate::base::Collect;
 use crate::world::ids::AppId;
 use crate::world::spec::{PdbSpec, PodController};
 
 impl ScenarioIndex<'_> {
-    /// The changes to replica counts and PDBs with which a drain leaves a pod of the workload's Service Ready. They
-    /// keep the ratio of the workloads behind that Service, because it splits the traffic.
+    /// The changes to replica counts and PDBs with which a drain leaves a pod of the workload's Service Ready.
     pub(super) fn redundancy_changes(&self, app: AppId) -> Vec<SettingChange> {
-        let backends = || self.scenario.ext.backends(app);
-        let Some(larger) = backends().find(|backend| self.fewest_pods(*backend) > 1) else {
-            let peers = backends().filter(|peer| *peer != app && self.fewest_pods(*peer) == 1);
-            let scaled = peers.flat_map(|peer| self.for_peer(peer, self.scaling_changes(peer, 2)));
-            return self.own_redundancy_changes(app).into_iter().chain(scaled).collect_vec();
-        };
-        if larger == app {
-            return self.own_redundancy_changes(app);
-        }
+        let larger = self.scenario.ext.backends(app).find(|backend| self.fewest_pods(*backend) > 1);
+        let Some(larger) = larger.filter(|larger| *larger != app) else { return self.own_redundancy_changes(app) };
         let mut changes = self.for_peer(larger, self.own_redundancy_changes(larger));
         if let [own] = *self.pdbs(app)
             && self.is_inline_pdb(app, own)
@@ -29,9 +21,36 @@ impl ScenarioIndex<'_> {
         changes
     }
 
+    /// Raises the workload to at least `replicas`. The workloads that share a Service with it split the traffic by
+    /// their replicas, so all of them double, or none does.
+    pub(super) fn scaling_changes(&self, app: AppId, replicas: u32) -> Vec<SettingChange> {
+        let mut peers = self.scenario.ext.peers(app).into_iter().collect_vec();
+        peers.retain(|peer| *peer != app && self.app(*peer).replicas > 0);
+        if !self.can_add_replica(app) || !peers.iter().all(|peer| self.can_add_replica(*peer)) {
+            return Vec::new();
+        }
+        if peers.is_empty() {
+            return self.own_scaling_changes(app, replicas);
+        }
+        let double = |part| self.own_scaling_changes(part, self.fewest_pods(part).saturating_mul(2));
+        let others = peers.into_iter().flat_map(|peer| self.for_peer(peer, double(peer)));
+        double(app).into_iter().chain(others).collect_vec()
+    }
+
+    fn own_scaling_changes(&self, app: AppId, replicas: u32) -> Vec<SettingChange> {
+        let spec = self.app(app);
+        let set = |setting, value: u32, summary: String| self.workload_setting_change(app, setting, value, summary);
+        let count = set(change::REPLICAS_SETTING, replicas.max(spec.replicas), format!("{replicas} replicas"));
+        let Some(hpa) = spec.hpa else { return vec![count] };
+        let min = set(change::HPA_MIN_SETTING, replicas, format!("minReplicas: {replicas} in the autoscaler"));
+        let max = set(change::HPA_MAX_SETTING, replicas, format!("maxReplicas: {replicas}"));
+        let count = SettingChange { summary: String::new(), ..count };
+        [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect_vec()
+    }
+
     /// Names the workload in changes that fix a finding of another.
     fn for_peer(&self, peer: AppId, mut changes: Vec<SettingChange>) -> Vec<SettingChange> {
-        for change in &mut changes {
+        for change in changes.iter_mut().filter(|change| !change.summary.is_empty()) {
             change.summary += &format!(" for {}", self.scenario.workload_object_name(peer).name);
         }
         changes

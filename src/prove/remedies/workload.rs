@@ -249,20 +249,6 @@ impl ScenarioIndex<'_> {
         self.scaling_changes(app, self.app(app).replicas.saturating_add(1))
     }
 
-    pub(super) fn scaling_changes(&self, app: AppId, replicas: u32) -> Vec<SettingChange> {
-        let spec = self.app(app);
-        if !self.can_add_replica(app) {
-            return Vec::new();
-        }
-        let set = |setting, value: u32, summary: String| self.workload_setting_change(app, setting, value, summary);
-        let count = set(change::REPLICAS_SETTING, replicas.max(spec.replicas), format!("{replicas} replicas"));
-        let Some(hpa) = spec.hpa else { return vec![count] };
-        let min = set(change::HPA_MIN_SETTING, replicas, format!("minReplicas: {replicas} in the autoscaler"));
-        let max = set(change::HPA_MAX_SETTING, replicas, format!("maxReplicas: {replicas}"));
-        let count = SettingChange { summary: String::new(), ..count };
-        [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect_vec()
-    }
-
     pub(crate) fn node_spread_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
         let is_spread = matches!(spec.spread, Spread::OnePerHost | Spread::Hosts(_));

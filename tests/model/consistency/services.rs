@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rollproof::Verdict;
 
 use super::{RUNS, import, search, sets};
-use crate::common::is_sample;
+use crate::common::{flow_style_manifest, is_sample, parse};
 use crate::sets::ManifestSet;
 
 /// Enough for six pods that avoid each other, and one replacement.
@@ -38,15 +38,14 @@ fn splitting_a_deployment_keeps_the_verdict_and_the_cause() {
     assert!(refuted > 0 || is_sample());
 }
 
-/// The fixes for stable pods and a canary without a PDB.
-fn fixes(stable: u32) -> BTreeSet<String> {
+/// The replicas of the stable pods and the canary after the advice, which must hold.
+fn advised_replicas(stable: u32, more_yaml: &str) -> Vec<u32> {
     let [_, set] = ManifestSet::whole_and_split(1);
     let counts = [&format!("app.web-a.replicas={stable}"), "app.web-b.replicas=1"];
-    let outcome = search(&import(&set.yaml(), NODES, "kubeadm", &counts), RUNS);
-    let advice = import(&set.yaml(), NODES, "kubeadm", &counts).advise(&Default::default()).expect("advice");
-    assert_eq!(outcome.findings.iter().map(|finding| finding.cause).collect::<BTreeSet<_>>(), ["no-pdb"].into());
+    let scenario = import(&(set.yaml() + more_yaml), NODES, "kubeadm", &counts);
+    let advice = scenario.advise(&Default::default()).expect("advice");
     assert!(advice.holds(), "{advice:#?}");
-    advice.changes.iter().map(|change| change.path.clone()).collect()
+    parse("advised.toml", &advice.document, &[]).spec.apps.iter().map(|app| app.replicas).collect()
 }
 
 mod slow {
@@ -54,8 +53,10 @@ mod slow {
 
     #[test]
     fn advice_keeps_a_canarys_share_of_the_traffic() {
-        let scaled = |stable| fixes(stable).into_iter().filter(|path| path.ends_with(".replicas")).count();
-        assert_eq!(scaled(4), 0);
-        assert_eq!(scaled(1), 2);
+        assert_eq!(advised_replicas(4, ""), [4, 1]);
+        assert_eq!(advised_replicas(1, ""), [2, 2]);
+        let spec = "spec: {selector: {app: web, part: b}, ports: [{port: 8080}]}";
+        let preview = flow_style_manifest("v1", "Service", "name: preview, namespace: shop", spec);
+        assert_eq!(advised_replicas(4, &preview), [8, 2]);
     }
 }
