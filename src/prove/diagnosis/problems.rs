@@ -409,8 +409,8 @@ fn traffic_problem(
         if cause == RootCause::DaemonSetPod && follows_restart(index, app, &began) {
             cause = RootCause::DaemonSetRollout;
         }
-        if cause == RootCause::ShortPreStop && is_in_shared_outage(index, app, evidence, &began) {
-            cause = no_endpoints_cause(index, app, evidence);
+        if cause == RootCause::ShortPreStop && follows_last_eviction(index, app, evidence, &began) {
+            cause = RootCause::NoPdb;
         }
         if let Some(recent) = recent_fault(outcome, &began).filter(|_| SUDDEN_STOPS.contains(&cause)) {
             (cause, fault) = (RootCause::InjectedFault, fault.or(Some(recent.to_owned())));
@@ -431,16 +431,16 @@ fn traffic_problem(
     })
 }
 
-/// Whether `event` came while a shared Service had no Ready pod. Proxies then fall back on the terminating pods of all
-/// its workloads, however long these sleep.
-fn is_in_shared_outage(
+/// Whether `event` came while the Service had no Ready pod for lack of a PDB. Proxies then fall back on its terminating
+/// pods, however long these sleep.
+fn follows_last_eviction(
     index: &ScenarioIndex<'_>,
     app: AppId,
     evidence: &ObservedWorkloadProblems,
     event: &ObservedEvent,
 ) -> bool {
     let covers = |down: &UnreadyPeriod| (down.start_event.at..=down.start_event.at + down.duration).contains(&event.at);
-    index.scenario.ext.is_shared(app) && evidence.unready.as_ref().is_some_and(covers)
+    evidence.unready.as_ref().is_some_and(covers) && no_endpoints_cause(index, app, evidence) == RootCause::NoPdb
 }
 
 /// Whether `event` came while the first pod of a workload's scheduled restart was being replaced.

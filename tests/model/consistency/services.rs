@@ -11,13 +11,11 @@ use crate::sets::ManifestSet;
 /// Enough for six pods that avoid each other, and one replacement.
 const NODES: &str = "[pool.workers]\ncount = 7\n";
 
-/// The verdict and the causes of the most severe findings. A default search gets no number of `runs`.
+/// The verdict and the causes. A default search gets no number of `runs`.
 fn answer(set: &ManifestSet, runs: Option<u64>) -> (Verdict, BTreeSet<&'static str>) {
     let scenario = import(&set.yaml(), NODES, set.strategy, &[]);
     let outcome = runs.map_or_else(|| scenario.search().expect("the search ends"), |runs| search(&scenario, runs));
-    let worst = outcome.findings.iter().map(|finding| finding.severity).min();
-    let findings = outcome.findings.iter().filter(|finding| Some(finding.severity) == worst);
-    (outcome.verdict, findings.map(|finding| finding.cause).collect())
+    (outcome.verdict, outcome.findings.iter().map(|finding| finding.cause).collect())
 }
 
 #[test]
