@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use super::apps::scheduling::node_sizing::{ESTIMATED_NODE_COUNT_REASON, ESTIMATED_NODE_SIZE_REASON};
-use super::apps::scheduling::volumes::{MISSING_CLAIM_REASON, SHARED_CLAIM_REASON};
+use super::apps::scheduling::volumes::{COMMON_CLAIM_REASON, MISSING_CLAIM_REASON, SHARED_CLAIM_REASON};
 use super::apps::workloads::NO_REPLICAS_REASON;
 use super::output::tables::{Header, LineValue, Origin, ScenarioTable, TomlLine, toml_array};
 use crate::base::{Collect, VecMap};
@@ -115,6 +115,7 @@ impl AssumedValuesByTopic {
             ("replicas", "replicas", NO_REPLICAS_REASON),
             ("claim", "volume", MISSING_CLAIM_REASON),
             ("shared-claim", "volume", SHARED_CLAIM_REASON),
+            ("common-claim", "volume", COMMON_CLAIM_REASON),
         ] {
             if let Some(row) = app.find_line_by_key(key).filter(|row| row.origin == Origin::assumed(reason)) {
                 self.add_assumption(topic, format_toml_assignment(row), Some(name));

@@ -272,6 +272,12 @@ impl VariedRun {
         trial: Trial,
         run_options: RunOptions<'_>,
     ) -> Result<VariedRun, RunError> {
+        if matches!(guess.row().worse, Worse::Unknown) {
+            return Ok(Self {
+                changed: scenario.subjects_of(guess).map(str::to_owned).collect_set(),
+                ..Self::default()
+            });
+        }
         let Some(worse) = variants::worsen(scenario, guess) else {
             return Ok(VariedRun::default());
         };

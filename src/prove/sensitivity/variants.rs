@@ -23,7 +23,7 @@ pub(super) fn worsen(scenario: &Scenario, guess: Guess) -> Option<Variant> {
     vary(scenario, &guesses, |guess, edit| match guess.row().worse {
         Worse::Text(text) => edit.set_text(guess.row().keys[0], text),
         Worse::Edited(worsen) => worsen(edit),
-        Worse::Already | Worse::Untested | Worse::Setting(_) => false,
+        Worse::Already | Worse::Untested | Worse::Unknown | Worse::Setting(_) => false,
     })
 }
 

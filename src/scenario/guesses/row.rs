@@ -100,6 +100,8 @@ pub(crate) enum Worse {
     Already,
     /// Reports name the guess, but no other value is simulated.
     Untested,
+    /// The model cannot simulate it, so it counts as one that could refute the upgrade.
+    Unknown,
     /// A string for the row's first key.
     Text(&'static str),
     /// The function returns whether it has changed the subject.

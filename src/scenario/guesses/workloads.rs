@@ -40,6 +40,14 @@ guesses! {
         condition: Text("If it is ReadWriteOnce"),
         options: &["volume=none"],
     }
+    CommonClaim "common-claim" {
+        keys: &["volume"],
+        worse: Worse::Unknown,
+        about: "that several workloads can mount a PersistentVolumeClaim",
+        claim: "Workloads can share a missing claim",
+        statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is shared storage", it.names),
+        options: &["volume=none"],
+    }
     Role "role" {
         explains: explain_role,
         label: Some((10, "the role")),

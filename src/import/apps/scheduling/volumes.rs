@@ -39,7 +39,9 @@ enum VolumePlacement {
 
 pub(crate) const MISSING_CLAIM_REASON: &str = "zonal disk (the PersistentVolumeClaim is not in the input)";
 pub(crate) const SHARED_CLAIM_REASON: &str =
-    "shared storage (the PersistentVolumeClaim is not in the input, and several pods mount it)";
+    "shared storage (the PersistentVolumeClaim is not in the input, and several replicas mount it)";
+pub(crate) const COMMON_CLAIM_REASON: &str =
+    "shared storage (the PersistentVolumeClaim is not in the input, and several workloads mount it)";
 
 /// The workloads with pods that mount each claim, by its `NAMESPACE/NAME`.
 type Mounts = VecMap<String, VecSet<String>>;
@@ -89,7 +91,9 @@ fn shared_disk_gap(app: &App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) -> 
 }
 
 fn import_volume_placement(app: &mut App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) {
-    let is_guess = |it: &ValueWithOrigin<_>| it.origin == Origin::assumed(SHARED_CLAIM_REASON);
+    // Of claims that any node can mount, report one that is only assumed to be such.
+    let is_guess =
+        |it: &ValueWithOrigin<_>| [SHARED_CLAIM_REASON, COMMON_CLAIM_REASON].map(Origin::assumed).contains(&it.origin);
     let strictest = placements_of_claims(app, mounts, lookup).into_iter().max_by_key(|it| (it.value, is_guess(it)));
     if let Some(ValueWithOrigin { value, origin }) = strictest {
         let volume = match value {
@@ -141,9 +145,10 @@ fn placements_of_claims(
     }
     let has_replicas = app.workload_kind == WorkloadKind::Deployment && app.replicas.value > 1;
     for name in claim_names(app) {
-        let missing = || match has_replicas || other_user(app, name, mounts).is_some() {
-            true => ValueWithOrigin::assumed(VolumePlacement::Anywhere, SHARED_CLAIM_REASON),
-            false => ValueWithOrigin::assumed(VolumePlacement::SameZone, MISSING_CLAIM_REASON),
+        let missing = || match (has_replicas, other_user(app, name, mounts)) {
+            (true, _) => ValueWithOrigin::assumed(VolumePlacement::Anywhere, SHARED_CLAIM_REASON),
+            (false, Some(_)) => ValueWithOrigin::assumed(VolumePlacement::Anywhere, COMMON_CLAIM_REASON),
+            (false, None) => ValueWithOrigin::assumed(VolumePlacement::SameZone, MISSING_CLAIM_REASON),
         };
         found.push(claim(name).map_or_else(missing, |claim| placement_of_claim(claim.yaml, lookup)));
     }
