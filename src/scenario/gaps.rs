@@ -152,15 +152,21 @@ impl Scenario {
         self.gaps.extend(gaps);
     }
 
-    /// The gap for a worker that has a `task_time`, although its command suggests that it exits at once.
+    /// The gap for a worker that has a `task_time`, although it may exit at once.
     fn abandoned_task_gap(&self, app: AppId) -> Option<Gap> {
         let pod = self.ext.pod(&self.spec, app);
         pod.ext.task_time.filter(|_| !pod.completes())?;
-        self.subjects_of(Guess::EarlyExit).find(|name| *name == pod.app.name)?;
+        let assumes = |guess| self.subjects_of(guess).any(|name| name == pod.app.name);
+        // Files that were imported before model 46 say nothing of how a workload without clients stops.
+        let is_unread = !self.assumed.is_empty() && !pod.ext.states_sigterm && !assumes(Guess::Sigterm);
+        let reason = match (assumes(Guess::EarlyExit), is_unread) {
+            (true, _) => "its command suggests that it exits at SIGTERM",
+            (false, true) => "the import did not check whether SIGTERM reaches its process",
+            (false, false) => return None,
+        };
         let object = self.workload_object_name(app).qualified();
-        let message =
-            format!("{object} may not finish its task, because its command suggests that it exits at SIGTERM");
-        let fix = "state its `on_sigterm` in the facts file: \"drain\" if it does finish, or else \"exit\"";
+        let message = format!("{object} may not finish its task, because {reason}");
+        let fix = "state its `on_sigterm`: \"drain\" if it does finish, or else \"exit\"";
         Some(Gap { objects: 1, ..Gap::new(format!("field:{object}:command"), message, fix) })
     }
 }

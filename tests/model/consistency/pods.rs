@@ -9,7 +9,7 @@ use rollproof::results::Severity;
 use rollproof::{Outcome, Verdict};
 
 use super::{RUNS, assumed, assumed_ids, import, pdb, search, service, sets, workload};
-use crate::common::{assert_contains, flow_style_manifest, is_sample};
+use crate::common::{assert_contains, flow_style_manifest, is_sample, parse};
 
 const PLAIN: &str = "{name: main, image: example.com/worker:1, command: [worker]}";
 const BEHIND_SHELL: &str = "{name: main, image: example.com/worker:1, command: [sh, -c, 'worker | tee log']}";
@@ -130,4 +130,13 @@ fn a_bare_pod_completes_unless_it_always_restarts() {
         let outcome = on_eks(&(pod + &pdb("build", "minAvailable: 1")), "[workload.'shop/build']\ntask_time = '5m'");
         assert_eq!(outcome.verdict, verdict, "{policy}: {:#?}", outcome.findings);
     }
+}
+
+#[test]
+fn an_imported_file_that_does_not_say_how_a_worker_stops_has_a_gap() {
+    let text = "schema = 1\ncluster.version = { from = '1.34', to = '1.35' }\nstrategy.name = 'eks-managed'\n\
+        node_pool = [{ name = 'workers', count = 3 }]\nassumed.node-count = [{ count = 3, of = ['workers'] }]\n\
+        app.worker = { object = 'Deployment shop/worker', task_time = '10s' }";
+    assert_eq!(parse("old.toml", text, &[]).gaps[0].id, "field:shop/worker:command");
+    assert!(parse("old.toml", text, &["app.worker.on_sigterm=drain"]).gaps.is_empty());
 }
