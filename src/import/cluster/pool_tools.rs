@@ -114,7 +114,7 @@ pub(crate) fn carry_over(
     let dropped = settings.iter().filter(|line| !kept.contains(line) && matches!(line.origin, Origin::Taken(_)));
     let dropped = dropped.map(|line| line.key.as_str()).collect_vec();
     if !dropped.is_empty() {
-        table.unused.push(format!("{} of {owner} (not a setting of {name})", listed(&dropped)));
+        table.unused.push(format!("{} of {owner} (not applicable to {name})", listed(&dropped)));
     }
     kept
 }

@@ -256,7 +256,7 @@ fn difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2
     [second_low - first_high, second_high - first_low]
 }
 
-fn is_refuted(row: &VariantResult) -> bool {
+pub(super) fn is_refuted(row: &VariantResult) -> bool {
     row.verdict == Verdict::Refuted
 }
 

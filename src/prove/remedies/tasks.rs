@@ -76,9 +76,9 @@ impl ScenarioIndex<'_> {
 
     /// The fix for a pod that outlasts the tool's limit only because it ignores SIGTERM.
     fn sigterm_fix(&self, app: AppId) -> Option<String> {
+        self.pod(app).ignoring_sigterm()?;
         let limit = self.scenario.time_to_stop(app).filter(|limit| *limit <= self.app(app).grace)?;
         let exec = "make the process exit on SIGTERM (a shell must start it with `exec`)";
-        self.pod(app).ignoring_sigterm()?;
         Some(format!("{exec}, or lower terminationGracePeriodSeconds below {limit}"))
     }
 

@@ -188,9 +188,8 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
 fn no_effect_note(comparison: &Comparison) -> Option<String> {
     let same = comparison.rows.iter().filter(|row| comparison.no_effect.contains(&row.name));
     let labels = same.map(|row| row.label.as_str()).collect_vec();
-    let labels = Some(labels).filter(|labels| !labels.is_empty())?;
     let others = abbreviated_list(&labels, MAX_VARIANTS_LISTED_BY_NAME, "more variant");
-    Some(format!("Changing it to {others} has no effect on any run."))
+    (!labels.is_empty()).then(|| format!("Changing it to {others} has no effect on any run."))
 }
 
 fn dilution_note(comparison: &Comparison, first: &VariantResult) -> Option<String> {

@@ -218,9 +218,7 @@ fn spread_options(root: &mut Table) {
 /// In a scenario file, a pool's own table takes precedence.
 fn warn_of_ignored_options(root: &Table, problems: &Diagnostics) {
     for (key, value) in options(root) {
-        let overrides =
-            |pool: &&Table| pool.child_table("strategy").and_then(|own| own.get(&key)).is_some_and(is_stated);
-        let pools = root.tables_in_array("node_pool").filter(overrides);
+        let pools = root.tables_in_array("node_pool").filter(|pool| states(pool, &key));
         let names = pools.filter_map(|pool| pool.get("name")?.as_str()).collect_vec();
         let Some(first) = names.first() else { continue };
         let pools = if names.len() == 1 { "node pool" } else { "node pools" };
@@ -228,6 +226,11 @@ fn warn_of_ignored_options(root: &Table, problems: &Diagnostics) {
         let help = format!("set `node_pool.{first}.strategy.{key}` too");
         problems.report(Diagnostic::warning(code::OVERRIDE, message, value.place).help(help));
     }
+}
+
+/// Whether the scenario's own text gives the node pool a value for `key`.
+fn states(pool: &Table, key: &str) -> bool {
+    pool.child_table("strategy").and_then(|own| own.get(key)).is_some_and(|value| !is_option(value))
 }
 
 /// The settings of `[strategy]` that come from `--set` or `--vary`.
@@ -240,10 +243,6 @@ fn options(root: &Table) -> Vec<(String, Value)> {
 /// The scenario's own text is always the first source.
 fn is_option(value: &Value) -> bool {
     matches!(value.place, InputLocation::At(source, _) if source != SourceId(0))
-}
-
-fn is_stated(value: &Value) -> bool {
-    !is_option(value)
 }
 
 /// The JSON Schema of `[node_pool.strategy]`. It allows the keys of all strategies, because the table need not name

@@ -75,7 +75,8 @@ fn killed_tasks_are_not_seen_without_a_task_time() {
             let outcome = search(&scenario, 1);
             assert_eq!(outcome.verdict, verdict);
             assert_eq!(outcome.invariant("work").unwrap().complete, verdict == Verdict::Holds);
-            assert!(outcome.reasons.iter().all(|reason| reason.message.contains("`task_time`")));
+            let names_key = outcome.reasons.iter().any(|reason| reason.message.contains("`task_time`"));
+            assert_eq!(names_key, verdict == Verdict::Undecided);
         }
     }
 }

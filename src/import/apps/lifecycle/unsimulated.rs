@@ -12,7 +12,7 @@ use crate::world::spec::{ContainerKind, ContainerRole};
 /// Call this after the facts have been applied.
 pub(crate) fn report(app: &mut App<'_>) {
     let mut gaps = Vec::new();
-    // Each of these can only make a pod stop serving or working sooner, which blocks no drain.
+    // These gaps are about an early stop. A late one ends with the grace period, which the `task-time` guess tests.
     if app.has_clients() {
         gaps.extend([injected_container(app), outdated_pod(app), second_server(app), ordered_sidecars(app)]);
     } else if app.table.has_key("task_time") {

@@ -4,13 +4,13 @@ use serde::Serialize;
 
 use super::{Variant, VariantResult};
 use crate::base::Collect;
+use crate::prove::comparison::ranking::is_refuted;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, run_seed_with_detail};
 use crate::prove::runs::cases::{Cases, MIN_CASES, none_if_unhealthy};
 use crate::prove::runs::drawn::RunMetrics;
 use crate::prove::sensitivity::{Trial, estimates};
 use crate::scenario::guesses::{End, Estimate};
 use crate::scenario::{Scenario, Severity};
-use crate::sim::outcome::Verdict;
 use crate::sim::{OutcomeDetailLevel, RunOptions};
 
 /// The most variants that are tried against the winner. An estimate of how many can be close to it.
@@ -60,7 +60,7 @@ pub(super) fn find(
     let mut upsets: Vec<Upset> = Vec::new();
     let rivals = others.iter().filter(|(row, _)| may_lose_on_timing(row, best));
     let rivals = rivals.map(|(row, rival)| (row, rival, estimates::all(&rival.plan)));
-    let rivals = rivals.filter(|(row, _, theirs)| is_unrefuted(row) || theirs.iter().any(|it| may_clear(it, row)));
+    let rivals = rivals.filter(|(row, _, theirs)| !is_refuted(row) || theirs.iter().any(|it| may_clear(it, row)));
     for (row, rival, theirs) in rivals.take(MAX_RIVALS) {
         let only_theirs = theirs.iter().filter(|estimate| counterpart(&own, estimate).is_none());
         for estimate in own.iter().chain(only_theirs) {
@@ -70,9 +70,9 @@ pub(super) fn find(
             if upsets.iter().any(|known| known.key == estimate.key) {
                 continue;
             }
-            let is_upset = match is_unrefuted(row) {
-                true => beats(second, first, runner)?,
-                false => varied.is_some_and(|it| may_clear(it, row)) && recovers(second, first, row, runner)?,
+            let is_upset = match is_refuted(row) {
+                true => varied.is_some_and(|it| may_clear(it, row)) && recovers(second, first, row, runner)?,
+                false => beats(second, first, runner)?,
             };
             if is_upset {
                 upsets.push(Upset::new(estimate, row));
@@ -100,12 +100,8 @@ pub(super) fn find_miss(
 
 fn may_lose_on_timing(row: &VariantResult, best: &VariantResult) -> bool {
     let mut pairs = row.runs.iter().zip(&best.runs).take(MIN_CASES as usize);
-    let is_behind = !is_unrefuted(row) || pairs.any(|(own, other)| score(own) > score(other));
+    let is_behind = is_refuted(row) || pairs.any(|(own, other)| score(own) > score(other));
     row.is_comparable() && row.shortfalls.is_empty() && is_behind && !row.has_flaws()
-}
-
-fn is_unrefuted(row: &VariantResult) -> bool {
-    row.verdict != Verdict::Refuted
 }
 
 /// Whether the estimate could remove every finding that refutes `row`.
