@@ -59,6 +59,7 @@ fn lacks_namespace(object: &Object<'_>) -> bool {
         | MachineHealthCheck | Eksctl | TerraformCluster | TerraformPool | KarpenterNodePool | Kubeadm
         | LocalKindConfig | MachineConfigPool | Irrelevant | ManifestGenerator => false,
     };
+    // The API server gives every namespaced object a namespace, so an export without one is cluster-scoped.
     is_namespaced && own_namespace(object).is_none() && !object.name.is_empty() && !object.is_exported_from_cluster()
 }
 

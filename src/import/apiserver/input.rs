@@ -140,6 +140,7 @@ fn to_json(object: &Object<'_>) -> Json {
     let metadata = entry(&mut json, "metadata");
     set(metadata, "name", object.name.into());
     set(metadata, "namespace", (object.kind != Kind::Namespace).then_some(object.namespace).into());
+    // A manifest is taken to be deployed with `kubectl apply`. An exported object shows whether it was.
     if !object.is_exported_from_cluster() && annotation(&json, LAST_APPLIED).is_none() {
         save_config(&mut json);
     }

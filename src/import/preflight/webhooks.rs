@@ -34,5 +34,6 @@ fn single_backend<'r, 'a>(webhook: YamlRef<'_>, apps: &'r [App<'a>], index: &Obj
     let selector = Selector::from_label_map(Some(service.yaml.get("spec.selector")?));
     let backends = apps.iter().filter(|app| app.pods_matching_selector(namespace, &selector) != SelectedPodCount::None);
     let &[app] = backends.collect_vec().as_slice() else { return None };
+    // A DaemonSet's manifest has no pod count, so its `replicas` of 1 does not mean one pod.
     (app.replicas.value == 1 && app.workload_kind != WorkloadKind::DaemonSet).then_some(app)
 }

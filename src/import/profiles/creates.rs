@@ -103,6 +103,7 @@ struct InputPodsByNamespace<'a>(VecMap<&'a str, Vec<(Kind, Labels<'a>)>>);
 impl<'a> InputPodsByNamespace<'a> {
     fn new(objects: &[Object<'a>], namespaces: &VecSet<&str>) -> InputPodsByNamespace<'a> {
         let mut all: VecMap<&str, Vec<_>> = VecMap::new();
+        // A Job's pods finish, so they cannot stand in for a workload that an operator creates.
         let workloads = objects.iter().filter(|it| is_workload_kind(it.kind) && it.kind != Kind::Job);
         for object in workloads.filter(|it| namespaces.contains(it.namespace)) {
             let path = if object.kind == Kind::Pod { "metadata.labels" } else { "spec.template.metadata.labels" };

@@ -126,6 +126,7 @@ impl SoftwareInstallation<'_> {
     /// Whether the installation has the rule's `min_members`, and a leader Service if the rule needs one.
     fn meets_requirements(&self, context: &InstallationDetectionInput<'_, '_>) -> bool {
         let apps = || self.workload_indices.iter().map(|index| &context.apps[*index]);
+        // A DaemonSet's pod count follows from the nodes, not from `replicas`, so it is taken to suffice.
         let pods =
             |app: &App<'_>| if app.workload_kind == WorkloadKind::DaemonSet { u32::MAX } else { app.replicas.value };
         let InstallationDetectionInput { services, apps: all_apps, .. } = context;
@@ -208,6 +209,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
         if let Some(resource) = resource.filter(|_| settings.setting_value("operator.resource").is_none()) {
             settings.set_from_input("operator.resource", &resource, object.yaml.location());
         }
+        // A scenario accepts `replication.volumes` only for a DaemonSet.
         if let Some(location) = claims.example_location.filter(|_| workload_kind == WorkloadKind::DaemonSet) {
             let volumes = claims.count.clamp(1, MAX_STORAGE_COUNT);
             settings.set_from_input("replication.volumes", volumes, location);

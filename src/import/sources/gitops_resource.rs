@@ -20,6 +20,7 @@ pub(super) enum Role {
 impl Role {
     pub(super) fn of(object: &Object<'_>) -> Option<Role> {
         match (object.api_group(), object.kind_name) {
+            // The objects that an exported resource deployed are read from the cluster, not from its source.
             _ if object.is_exported_from_cluster() => None,
             ("argoproj.io", "Application") => Some(Role::Application),
             ("argoproj.io", "ApplicationSet") => Some(Role::ApplicationSet),

@@ -152,6 +152,7 @@ impl<'a> Walk<'a> {
     /// Another version of the API may have the field, unless it looks like a misspelling.
     fn reject_unknown(&mut self, key: &str, value: YamlRef<'a>, api_type: &ApiType) {
         match nearest(key, api_type.fields.keys().copied()) {
+            // An API server has accepted an exported object, so its fields are not misspelled.
             Some(meant) if self.scope >= Scope::Fragment && !self.object.is_exported_from_cluster() => {
                 self.reject(value, Flaw::Syntax, "is an unknown field", format!("did you mean `{meant}`?"));
             }

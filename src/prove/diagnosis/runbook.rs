@@ -100,6 +100,7 @@ impl DiagnosedProblem {
 }
 
 fn ignores_cordons(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> bool {
+    // Kubernetes adds this toleration to every DaemonSet pod, so the user cannot remove it.
     let Some(app) = problem.subject.target().filter(|app| !index.app(*app).is_daemon()) else { return false };
     let template = problem.evidence.revised.as_ref().map_or(app, |state| state.template);
     index.scenario.ext.layout.workload_layout(template).tolerates_cordon

@@ -33,6 +33,7 @@ impl<'p, 'a> L2Announcers<'p, 'a> {
     pub(crate) fn new(apps: &[App<'a>], lookup: &ObjectIndex<'a>, profiles: &'p ProductProfiles) -> Self {
         let activate = |(profile, announcer): (&ProductProfile, &'p L2Announcer)| {
             let speaker = profile.find_by_network_role(apps, NetworkRole::L2Speaker);
+            // A scenario accepts only a DaemonSet as `l2_speaker`.
             let speaker = speaker.filter(|it| it.workload_kind == WorkloadKind::DaemonSet);
             let is_enabled =
                 |it: &Object<'_>| announcer.enabled_field_path.as_ref().is_none_or(|path| it.yaml.is_true_at(path));

@@ -173,6 +173,7 @@ impl<'a> AffinityResolver<'_, 'a> {
     fn unknown_domains_gap(&self, app: &App<'a>, term: &PodAffinityOrSpreadTerm<'a>) -> Option<UnsimulatedInput> {
         let is_alone =
             app.replicas.value < 2 && term.matched_workloads.iter().all(|index| self.apps[*index].name == app.name);
+        // A drain does not move a DaemonSet's pods, so too few domains for them cannot block it.
         let is_daemon_set = app.workload_kind == WorkloadKind::DaemonSet;
         if self.inventory.has_real_labels || is_daemon_set || app.replicas.value == 0 || is_alone {
             return None;

@@ -20,6 +20,7 @@ pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory
     let mut tolerations = effective_tolerations(app, pinned_node.is_some());
     import_node_selector(app, pinned_node, &tolerations, inventory);
     let is_homeless = !inventory.has_real_labels && !inventory.any_pool_admits_pod(&[], &tolerations);
+    // A DaemonSet that no pool admits has no pods, so it needs no assumed tolerations.
     let is_admitted = is_homeless && app.workload_kind != WorkloadKind::DaemonSet;
     let location = pinned_node.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
     if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
