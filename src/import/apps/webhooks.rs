@@ -6,7 +6,7 @@ use crate::base::{Collect, DynSort, VecMap};
 use crate::config::Value;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::Selector;
-use crate::import::objects::{Labels, Object, has_live_pods};
+use crate::import::objects::{Labels, Object};
 use crate::import::output::tables::{Header, ScenarioTable, toml_seconds};
 use crate::import::output::{UniqueNameAllocator, UnsimulatedInput, UnsimulatedInputKind};
 use crate::import::syntax::tree::YamlRef;
@@ -57,7 +57,7 @@ pub(crate) fn build_webhook_tables(
             let behind = services.iter().find(|it| Some(it.object.name) == service && it.object.namespace == namespace);
             let Some(app) = behind.and_then(|found| found.apps.first()) else {
                 report_unsupported("the workload that serves this webhook is not in the input");
-                cluster.unsimulated_inputs.extend(missing_backend_gap(object, webhook, objects));
+                cluster.unsimulated_inputs.extend(missing_backend_gap(object, webhook));
                 continue;
             };
             let mut table = ScenarioTable::new(Header::Webhook);
@@ -93,9 +93,9 @@ pub(crate) fn guards_system_pods(config: &Object<'_>, webhook: YamlRef<'_>, obje
 }
 
 /// The gap for a webhook without a workload, if it rejects requests while its Service has no endpoints.
-fn missing_backend_gap(object: &Object<'_>, webhook: YamlRef<'_>, objects: &[Object<'_>]) -> Option<UnsimulatedInput> {
+fn missing_backend_gap(object: &Object<'_>, webhook: YamlRef<'_>) -> Option<UnsimulatedInput> {
     let service = webhook.get("clientConfig.service")?;
-    if !fails_closed(object, webhook) || object.is_exported_from_cluster() && has_live_pods(objects) {
+    if !fails_closed(object, webhook) {
         return None;
     }
     let [namespace, name] = ["namespace", "name"].map(|key| service.text_at(key).unwrap_or_default());

@@ -2,7 +2,7 @@
 
 use super::start::init_seconds;
 use crate::base::{Collect, DynSort};
-use crate::import::apps::{App, parse_unix_seconds};
+use crate::import::apps::{App, parse_unix_seconds, running_containers};
 use crate::import::objects::Object;
 use crate::import::output::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, toml_seconds, toml_table, toml_uniform};
@@ -121,27 +121,33 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
     }
 }
 
-/// Reports as not simulated a readiness or startup probe on a port name that its own container does not define. The
-/// kubelet discards every result of such a probe. Live pods show whether they are Ready, so they are not reported.
+/// The port name of a readiness or startup probe that its own container does not define. The kubelet discards every
+/// result of such a probe.
 ///
 /// Sources: kubernetes `pkg/probe/util.go`, `ResolveContainerPort`; `pkg/kubelet/prober/worker.go`, `doProbe`.
-fn undefined_port_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
+fn undefined_port(pod_spec: YamlRef<'_>) -> Option<YamlRef<'_>> {
     const PROBE_PORT_PATHS: [&str; 4] = [
         "readinessProbe.httpGet.port",
         "readinessProbe.tcpSocket.port",
         "startupProbe.httpGet.port",
         "startupProbe.tcpSocket.port",
     ];
-    let has_live_pods = !app.pods.is_empty() && app.pods.iter().all(|pod| pod.yaml.field("status").is_some());
-    if has_live_pods || app.replicas.value == 0 {
-        return None;
-    }
-    let port = app.containers().find_map(|container| {
+    running_containers(pod_spec).find_map(|container| {
         let is_defined = |port: &YamlRef<'_>| container.items_at("ports").any(|it| it.text_at("name") == port.text());
         let is_name =
             |port: &YamlRef<'_>| port.as_int().is_none() && port.text().is_some_and(|it| !it.contains(['$', '{']));
         PROBE_PORT_PATHS.iter().filter_map(|path| container.get(path)).find(|port| is_name(port) && !is_defined(port))
-    })?;
+    })
+}
+
+/// Reports an [undefined port](undefined_port), unless the live pods have it too, and so show whether they are Ready.
+fn undefined_port_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
+    let mut live_specs = app.pods.iter().map(|pod| pod.yaml.field("status").and(pod.yaml.field("spec")));
+    let is_shown = !app.pods.is_empty() && live_specs.all(|spec| spec.and_then(undefined_port).is_some());
+    if is_shown || app.replicas.value == 0 {
+        return None;
+    }
+    let port = undefined_port(app.pod_spec)?;
     let message = format!(
         "a probe of {} uses the port name `{}`, which its container does not define, so the pods never become Ready; \
          they are simulated as healthy",

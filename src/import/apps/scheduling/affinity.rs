@@ -75,7 +75,9 @@ fn is_karpenter_without_preferences(app: &App<'_>) -> bool {
 impl<'a> AffinityResolver<'_, 'a> {
     fn affinity_settings_table(&self, workload_index: usize) -> ScenarioTable {
         let (app, mut table) = (&self.apps[workload_index], ScenarioTable::default());
-        if app.workload_kind == WorkloadKind::DaemonSet && app.pod_spec.get(REQUIRED_ANTI_AFFINITY_PATH).is_none() {
+        let required = app.pod_spec.get(REQUIRED_AFFINITY_PATH).or(app.pod_spec.get(REQUIRED_ANTI_AFFINITY_PATH));
+        // Each pod of a DaemonSet has only one possible node, so preferences decide nothing.
+        if app.workload_kind == WorkloadKind::DaemonSet && required.is_none() {
             return table;
         }
         let terms =

@@ -48,7 +48,7 @@ impl InitialPod<'_> {
 /// explain missing pods.
 pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has_quota: bool) {
     if app.workload_kind == WorkloadKind::DaemonSet {
-        return;
+        return report_unready_daemons(app);
     }
     let wanted = app.replicas.value as usize;
     let is_live = app.object.yaml.get("status.observedGeneration").is_some();
@@ -85,6 +85,21 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     }
 }
 
+/// A scenario has no state for a DaemonSet's pods. No drain evicts them, but a tool that validates the cluster waits
+/// for the critical ones.
+fn report_unready_daemons(app: &mut App<'_>) {
+    let is_critical = app.pod_spec.text_at("priorityClassName").is_some_and(|name| name.starts_with("system-"));
+    let Some(pod) = app.pods.iter().find(|pod| is_critical && pod_state(pod) != PodState::Ready) else { return };
+    let message = format!(
+        "the critical pod {} of {} is not Ready, which can block the upgrade; it is simulated as healthy",
+        pod.name,
+        app.object.display_name()
+    );
+    let fix = "repair the pod, and dump the cluster again";
+    let gap = UnsimulatedInput::for_unsupported_field("status", &app.object, message, fix);
+    app.table.unsimulated_inputs.push(gap);
+}
+
 /// Adds a gap if pods that are not Ready are left out of the simulation, because a tool that validates the cluster
 /// would wait for them, and an evicted pod may be replaced by one like them. `pods` has the healthiest first.
 fn report_surplus_pods(app: &mut App<'_>, pods: &[InitialPod<'_>]) {
@@ -104,13 +119,16 @@ fn report_surplus_pods(app: &mut App<'_>, pods: &[InitialPod<'_>]) {
     app.table.unsimulated_inputs.push(gap);
 }
 
-/// Whether the workload is a Deployment whose `status` shows all its replicas as available.
+/// Whether the workload's `status` shows all its replicas as available. Only a Deployment counts those that it lacks.
 /// Source: kubernetes `pkg/controller/deployment/sync.go`, `calculateStatus`.
 fn all_replicas_available(app: &App<'_>) -> bool {
     let count = |field| app.object.yaml.field("status")?.u64_at(field);
-    app.object.kind_name == "Deployment"
-        && count("availableReplicas").is_some_and(|available| count("replicas") == Some(available))
-        && count("unavailableReplicas").is_none_or(|unavailable| unavailable == 0)
+    let Some(available) = count("availableReplicas") else { return false };
+    let lacks_none = match app.object.kind_name == "Deployment" {
+        true => count("unavailableReplicas").is_none_or(|unavailable| unavailable == 0),
+        false => app.object.yaml.u64_at("spec.replicas") == Some(available),
+    };
+    lacks_none && count("replicas") == Some(available)
 }
 
 /// Orders a StatefulSet's pods by ordinal and fills unused ordinals with `placeholder`. `None` unless every name has a

@@ -55,8 +55,11 @@ pub(crate) fn import_volumes(apps: &mut [App<'_>], lookup: &ObjectIndex<'_>) {
             mounts.entry(format!("{}/{claim}", app.object.namespace)).or_default().insert(app.qualified_name());
         }
     }
-    for app in apps.iter_mut().filter(|app| app.workload_kind != WorkloadKind::DaemonSet) {
-        import_volume_placement(app, &mounts, lookup);
+    for app in apps {
+        // A DaemonSet's pod never moves, so no volume has to follow it.
+        if app.workload_kind != WorkloadKind::DaemonSet {
+            import_volume_placement(app, &mounts, lookup);
+        }
         app.table.unsimulated_inputs.extend(shared_disk_gap(app, &mounts, lookup));
     }
 }
@@ -71,7 +74,16 @@ fn other_user<'m>(app: &App<'_>, claim: &str, mounts: &'m Mounts) -> Option<&'m 
     users.iter().find(|user| **user != app.qualified_name()).filter(|_| app.replicas.value > 0)
 }
 
-/// A volume belongs to one workload in a scenario, so nothing there keeps two workloads on its node.
+/// Who else mounts the claim, if the simulation would give that one a volume of its own. In a scenario, only the
+/// replicas of one Deployment can share a volume.
+fn unsimulated_user(app: &App<'_>, claim: &str, mounts: &Mounts) -> Option<String> {
+    if let Some(other) = other_user(app, claim, mounts) {
+        return Some(format!("with {other}"));
+    }
+    let is_replicated_set = app.workload_kind == WorkloadKind::StatefulSet && app.replicas.value > 1;
+    (is_replicated_set || app.workload_kind == WorkloadKind::DaemonSet).then(|| "among its pods".to_owned())
+}
+
 fn shared_disk_gap(app: &App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) -> Option<UnsimulatedInput> {
     let is_disk = |name: &&str| {
         let claim = lookup.get("PersistentVolumeClaim", app.object.namespace, name);
@@ -79,13 +91,14 @@ fn shared_disk_gap(app: &App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) -> 
             !is_shared(claim.yaml) && placement_of_claim(claim.yaml, lookup).value != VolumePlacement::Anywhere
         })
     };
-    let (claim, other) = claim_names(app).filter(is_disk).find_map(|it| Some((it, other_user(app, it, mounts)?)))?;
+    let mut disks = claim_names(app).filter(is_disk);
+    let (claim, user) = disks.find_map(|it| Some((it, unsimulated_user(app, it, mounts)?)))?;
     let message = format!(
-        "{} shares the claim `{claim}` with {other}, and only one node can attach it, but each is simulated with its \
+        "{} shares the claim `{claim}` {user}, and only one node can attach it, but each is simulated with its \
          own volume",
         app.object.display_name()
     );
-    let fix = "use ReadWriteMany storage, or give each workload its own claim";
+    let fix = "use ReadWriteMany storage, or give each its own claim";
     let gap = UnsimulatedInput::for_unsupported_field("persistentVolumeClaim", &app.object, message, fix);
     Some(gap.restricting(&app.name))
 }
