@@ -163,7 +163,7 @@ pub mod results {
     pub use crate::sim::result::invariants::InvariantResult;
     pub use crate::sim::result::pools::PoolTime;
     pub use crate::sim::result::rollback::RollbackFigures;
-    pub use crate::sim::result::status::{Workload, WorkloadStatus};
+    pub use crate::sim::result::status::{Workload, WorkloadStatus, WorstRun};
     pub use crate::sim::result::worst::{Worst, WorstReplays};
     pub use crate::sim::runbook::{ClusterStatus, CommandResult, EtcdStatus, RunbookLine};
 

@@ -32,12 +32,6 @@ const SETTING_BY_TOPIC: [(&str, &str); 11] = [
     ("start-up", "start_up"),
 ];
 
-/// Whether the table is a node pool whose size was estimated from pod requests.
-#[cfg(feature = "cli")]
-pub(super) fn has_estimated_count(table: &ScenarioTable) -> bool {
-    table.find_line_by_key("count").is_some_and(|row| row.origin == Origin::assumed(ESTIMATED_NODE_COUNT_REASON))
-}
-
 /// The values that the import had to assume. Maps a topic, such as `start-up`, and an assumed value to the names of
 /// the workloads or node pools that have that value.
 #[derive(Default)]

@@ -63,6 +63,8 @@ pub use sources::input::Input;
 pub use sources::live::{EXPORT_COMMAND, gather_command};
 pub use sources::read::MAX_FILES;
 #[cfg(feature = "cli")]
+pub(crate) use sources::render::RENDERED_SUFFIX;
+#[cfg(feature = "cli")]
 pub(crate) use sources::render::rendered_label;
 pub use sources::walk::{MAX_ENTRIES, MAX_LEVELS};
 pub use summary::{Imported, ValueOriginCounts};

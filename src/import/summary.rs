@@ -148,23 +148,17 @@ impl Imported {
     pub fn line(&self) -> String {
         let ValueOriginCounts { taken, guessed, lost } = self.counts;
         let values = format!(": {} read, {guessed} assumed, {lost} not simulated", counted(taken as u64, "value"));
-        self.line_with(&format!("{}{values}", self.on_nodes()))
+        let gaps = match self.unsimulated_inputs.len() {
+            0 => String::new(),
+            count => format!(", {}", counted(count as u64, "gap")),
+        };
+        self.line_with(&format!(" on {}{values}{gaps}", counted(self.machines.into(), "node")))
     }
 
-    /// Like [`Imported::line`], without the counts of values. Says if the nodes are not in the input, and omits them
-    /// unless `keeps_nodes`.
+    /// Like [`Imported::line`], without what a report says again.
     #[cfg(feature = "cli")]
-    pub(crate) fn short_line(&self, keeps_nodes: bool) -> String {
-        let assumed = if self.tables.iter().any(super::assumed::has_estimated_count) { " (assumed)" } else { "" };
-        let nodes = if keeps_nodes { self.on_nodes() + assumed } else { String::new() };
-        self.line_with(&match self.counts.lost {
-            0 => nodes,
-            lost => format!("{nodes}, {} not simulated", counted(lost as u64, "field")),
-        })
-    }
-
-    fn on_nodes(&self) -> String {
-        format!(" on {}", counted(self.machines.into(), "node"))
+    pub(crate) fn short_line(&self) -> String {
+        self.line_with("")
     }
 
     /// Whether neither the input nor an option gives the current or the target version.
@@ -180,15 +174,11 @@ impl Imported {
             0 => String::new(),
             count => format!(", {} skipped", many(count, "file")),
         };
-        let gaps = match self.unsimulated_inputs.len() {
-            0 => String::new(),
-            count => format!(", {}", many(count, "gap")),
-        };
         let facts = match self.facts_file.as_str() {
             "" => String::new(),
             file => format!("; facts from {}", escaped(file)),
         };
-        format!("{} as {}{values}{gaps}{skipped}{facts}", many(self.objects, "object"), many(self.apps, "workload"),)
+        format!("{} as {}{values}{skipped}{facts}", many(self.objects, "object"), many(self.apps, "workload"),)
     }
 
     /// Returns a line for each kind of object and each gap (unsimulated input), followed by [`Imported::line`].

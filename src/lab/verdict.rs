@@ -142,11 +142,7 @@ fn describe(lab: &LabDefinition, scenario: &Scenario, finding: &Finding, hides_c
 
 /// In which runs a finding occurs. `None` if it does in all of them.
 fn condition(finding: &Finding) -> Option<String> {
-    let share = finding.share().filter(|_| finding.runs_affected != Some(finding.runs))?;
-    Some(match finding.needs.phrase() {
-        Some(phrase) => format!("This happens {share}, only {phrase}."),
-        None => format!("This happens {share}."),
-    })
+    Some(format!("This happens {}.", finding.condition()?))
 }
 
 /// Whether the lab's fault interrupted a command, whose failure kept the runbook from running the later ones.

@@ -67,13 +67,13 @@ pub(crate) fn run_seed(
         table = table_of_one(&effective, &run.outcome, examination);
     }
     run.outcome.findings = table.findings();
-    let overrides = review.overrides(&effective);
-    run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &overrides));
+    table.overrides = review.overrides(&effective);
+    run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &table.overrides));
     let minor = minor_pass(&effective, &table);
     let passing = if run.outcome.verdict == Verdict::Holds { Some(&*effective) } else { minor.as_ref() };
     let caveats = review.caveats(&effective, passing, &table, Trial::Seed(seed), monitor)?;
     table.add_assumptions(&caveats.assumptions, u64::from(passing.is_some()));
-    run.outcome.invariants = table.invariants(&effective, &overrides);
+    run.outcome.invariants = table.invariants(&effective);
     let mut concluded = conclude(run, table, &effective, caveats);
     estimates::review(&effective, &mut concluded.run.outcome, Trial::Seed(seed), run_options)?;
     Ok(concluded)

@@ -17,7 +17,7 @@ use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, non
 use super::runs::seeds::SeedResults;
 use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
 use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial, estimates};
-use super::table::{Case, Column, Key, MEASURED_CASES, Sample, Table};
+use super::table::{Case, Column, Exposure, Key, MEASURED_CASES, Sample, Table};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::scenario::Scenario;
 use crate::scenario::stress::Stress;
@@ -29,6 +29,8 @@ use crate::sim::result::measured::Measured;
 use crate::sim::result::scene;
 use crate::sim::result::worst::Worst;
 use crate::sim::{self, FinishedRun, Outcome, OutcomeDetailLevel, RunOptions};
+use crate::world::ids::AppId;
+use crate::world::spec::slowest;
 
 /// The number of runs in a batch, which keeps memory from growing with their total. An estimate.
 const BATCH: usize = 256;
@@ -112,7 +114,7 @@ impl Survey {
         Ok(stated)
     }
 
-    /// The guesses that the replay of a finding would replace, because it judges them by its own seed.
+    /// The guesses that a replay would replace, because it judges them by its own seed.
     fn review_of_replays(
         &self,
         request: Request<'_>,
@@ -126,6 +128,7 @@ impl Survey {
         }
         let monitor = ProgressAndCancellation::of_run(request.options, runner.exec_options().progress);
         let mut seeds = self.table.findings().into_iter().filter_map(|it| Some(it.replay?.seed)).collect_set();
+        seeds.extend(self.table.worst_seeds());
         if !self.table.has_accepted_harm() {
             seeds.remove(&self.shown.outcome.seed);
         }
@@ -160,7 +163,10 @@ impl Survey {
         // The few runs of a large, flawed cluster are mostly all quoted, and keeping one costs less than repeating it.
         let keeps_runs = count <= MIN_CASES && first.outcome.verdict == Verdict::Refuted;
         runs.add_remaining(&mut tally, count, request, keeps_runs, runner)?;
-        let Tally { mut table, totals, failures, worst, kept, violated } = tally;
+        let Tally { mut table, totals, failures, mut worst, kept, violated } = tally;
+        table.overrides.clone_from(&runs.overrides);
+        table.exposures = exposures(runs.cases.most_stressed());
+        worst.closest_trigger = worst.closest.as_ref().and_then(|usage| table.usage_trigger(usage));
         let mut shown = match failures.mildest_refuted.or(failures.mildest_undecided) {
             Some(case) if case.seed != ENUMERATED_SEED => {
                 drop(first);
@@ -264,7 +270,7 @@ impl Survey {
     }
 
     fn invariants(&self) -> Vec<InvariantResult> {
-        self.table.invariants(&self.scenario, &self.review.overrides(&self.scenario))
+        self.table.invariants(&self.scenario)
     }
 
     /// Turns the shown run into the result of the whole survey.
@@ -428,14 +434,12 @@ impl Runs<'_> {
     /// Simulates a case as its replay would.
     fn in_full(&self, seed: u64, options: RunOptions<'_>) -> Result<(FinishedRun, Examination), SearchFailure> {
         let scenario = self.cases.scenario(seed);
-        let stress = self.cases.stress(seed);
         let (mut finished, examination) =
             catch_run_failure(seed, Vec::new, || examine(scenario, self.original, seed, options))?;
         let outcome = &mut finished.outcome;
         outcome.overrides = self.overrides_of(seed);
         let replay = Replay::new(seed, &outcome.overrides);
         outcome.findings.iter_mut().for_each(|finding| finding.replay = Some(replay.clone()));
-        add_conditions(&mut outcome.findings, scenario, stress);
         Ok((finished, examination))
     }
 
@@ -482,20 +486,20 @@ impl Runs<'_> {
     }
 }
 
-/// Records which of a run's conditions apply to the workload of each finding.
-fn add_conditions(findings: &mut [Finding], scenario: &Scenario, stress: Stress) {
+/// The conditions that act on each workload of a scenario that has them all.
+fn exposures(scenario: &Scenario) -> VecMap<AppId, Exposure> {
     let index = ScenarioIndex::new(scenario);
     let slowed = scenario.slowed().into_iter().collect_set();
-    let apps = scenario.spec.apps.entries().map(|(id, app)| (&app.name, id)).collect_map();
-    for finding in findings {
-        finding.needs = match finding.workload.as_ref().and_then(|name| apps.get(name)) {
-            Some(&app) => stress.and(Stress {
-                packed: index.may_share_a_node(app),
-                slow_start: slowed.contains(&app),
-                busy_proxy: scenario.stops_soon(app),
-                ..Stress::SHUFFLED
-            }),
-            None => stress,
+    let mut exposures = VecMap::new();
+    for (app, spec) in scenario.spec.apps.entries() {
+        let conditions = Stress {
+            packed: index.may_share_a_node(app),
+            slow_start: slowed.contains(&app),
+            busy_proxy: scenario.stops_soon(app),
+            ..Stress::SHUFFLED
         };
+        let start_up = conditions.slow_start.then(|| slowest(&spec.start_up));
+        exposures.insert(app, Exposure { conditions, start_up });
     }
+    exposures
 }

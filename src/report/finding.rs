@@ -5,6 +5,7 @@ use crate::base::{Collect, Version};
 use crate::observe::laws::API_PATH;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
+use crate::sim::findings::Finding;
 use crate::sim::outcome::{DURATION, LIMIT, PREFLIGHT, Reason, UpgradeResult, Verdict};
 use crate::sim::result::downtime::Usage;
 use crate::world::messages::Fact;
@@ -26,7 +27,10 @@ fn summary(outcome: &Outcome) -> String {
     let requests = &outcome.requests;
     let margin = outcome.worst.closest.as_ref().filter(|_| outcome.verdict == Verdict::Holds);
     let mut parts = Vec::from_iter(margin.map(Usage::describe_margin));
-    if requests.lost > 0 && margin.is_none() {
+    let accepted = accepted_losses(outcome).filter(|_| margin.is_none());
+    let is_explained = margin.is_some() || accepted.is_some();
+    parts.extend(accepted);
+    if requests.lost > 0 && !is_explained {
         let within = if outcome.verdict == Verdict::Holds { ", within the objective" } else { "" };
         parts.push(format!("{} of {} lost{within}", format_count(requests.lost), counted(requests.sent, "request")));
     }
@@ -53,7 +57,7 @@ fn summary(outcome: &Outcome) -> String {
     if let Some((name, figures)) = outcome.applications.iter().find(|(_, figures)| figures.quorum_breaks > 0) {
         parts.push(format!("{name} lost quorum for {}", format_duration(figures.quorum_lost_s)));
     }
-    if requests.lost == 0 && requests.exposed_s > 0.0 && margin.is_none() {
+    if requests.lost == 0 && requests.exposed_s > 0.0 && !is_explained {
         let harm = match requests.most_downtime_s().filter(|downtime| *downtime > 0.0) {
             Some(downtime) => format!("{} of downtime", format_duration(downtime)),
             None => format!("at risk of dropping requests for {}", format_duration(requests.exposed_s)),
@@ -69,7 +73,7 @@ fn summary(outcome: &Outcome) -> String {
     if outcome.skew_violations > 0 && outcome.verdict == Verdict::Refuted {
         parts.push("version skew policy violated".to_owned());
     }
-    parts.extend(violated_invariants(outcome));
+    parts.extend(violated_invariants(&outcome.findings));
     let notes_suffix = notes_suffix(outcome);
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
         (Some(_), ..) => parts.join("; "),
@@ -83,9 +87,26 @@ fn summary(outcome: &Outcome) -> String {
         // If the clients sent no requests, say so, because "no requests lost" would be misleading.
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) if requests.sent == 0 => {
             let of_clients = if outcome.probes.is_empty() { "" } else { " to workloads" };
-            format!("no requests were sent{of_clients}{notes_suffix}")
+            let reason =
+                if outcome.caveats.coverage.lacks_clients() { ", because no workload has clients" } else { "" };
+            format!("no requests were sent{of_clients}{reason}{notes_suffix}")
         }
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{notes_suffix}"),
+    }
+}
+
+/// Says that the findings which a passing result lists are all its harm. `None` if there are none, or other losses.
+fn accepted_losses(outcome: &Outcome) -> Option<String> {
+    let listed = outcome.findings.iter().filter(|finding| finding.accepted && !finding.is_preflight());
+    let (delays, accepted): (Vec<_>, Vec<_>) = listed.partition(|finding| finding.is_tolerated);
+    let losing = accepted.iter().filter(|finding| finding.downtime_s.is_some()).collect_vec();
+    let lost: u64 = losing.iter().map(|finding| finding.lost).sum();
+    if outcome.verdict != Verdict::Holds || lost < outcome.requests.lost {
+        None
+    } else if !losing.is_empty() {
+        Some(format!("no requests lost, except through {}", counted(losing.len() as u64, "accepted finding")))
+    } else {
+        (!delays.is_empty()).then(|| "no requests lost, but DNS lookups can be delayed".to_owned())
     }
 }
 
@@ -107,8 +128,8 @@ fn missed_window(outcome: &Outcome) -> Option<String> {
 }
 
 /// Names or counts the stated invariants that refute the plan.
-pub(super) fn violated_invariants(outcome: &Outcome) -> Option<String> {
-    let open = outcome.findings.iter().filter(|finding| !finding.accepted && finding.breach.is_some());
+pub(super) fn violated_invariants(findings: &[Finding]) -> Option<String> {
+    let open = findings.iter().filter(|finding| !finding.accepted && finding.breach.is_some());
     let names = open.map(|finding| &finding.invariant).collect_set();
     let first = names.first()?;
     Some(match names.len() {
@@ -138,11 +159,13 @@ fn unavailable_workloads_note(outcome: &Outcome) -> Option<String> {
     };
     let mut down = outcome.pods.min_ready.iter().filter(|(app, ready)| **ready == 0 && !is_left_out(app));
     let first = down.next()?.0;
-    Some(match down.count() {
-        0 => format!("{first} temporarily had no ready pods (no traffic to it is simulated)"),
-        1 => format!("{first} and 1 other workload temporarily had no ready pods (no traffic to them is simulated)"),
-        n => format!("{first} and {n} other workloads temporarily had no ready pods (no traffic to them is simulated)"),
-    })
+    let (subject, pronoun) = match down.count() {
+        0 => (first.clone(), "it"),
+        others => (format!("{first} and {}", counted(others as u64, "other workload")), "them"),
+    };
+    let has_said_so = outcome.caveats.coverage.lacks_clients();
+    let scope = if has_said_so { String::new() } else { format!(" (no traffic to {pronoun} is simulated)") };
+    Some(format!("{subject} temporarily had no ready pods{scope}"))
 }
 
 /// The summary with the scenario, strategy, versions and duration: `book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min:

@@ -135,17 +135,42 @@ impl Stress {
         self.entries().map(set).collect_vec()
     }
 
+    /// Whether a search chose these conditions. A random order of the nodes is chance.
+    pub(crate) fn is_forced(self) -> bool {
+        !self.is_none() && self != Stress::SHUFFLED
+    }
+
+    /// The names of the forced conditions in JSON.
+    pub(crate) fn names(self) -> Vec<&'static str> {
+        let conditions = [
+            (self.packed, PACKED),
+            (self.slow_start, SLOW_START.name),
+            (self.busy_proxy, BUSY_PROXY.name),
+            (self.reverse_order && !self.shuffle_order, REVERSE_ORDER.name),
+        ];
+        conditions.into_iter().filter_map(|(is_set, name)| is_set.then_some(name)).collect_vec()
+    }
+
     /// The conditions as an if-clause. `None` if there are none.
     pub(crate) fn phrase(self) -> Option<String> {
+        self.phrase_with(None)
+    }
+
+    /// Like [`Stress::phrase`], with the time that a slow start takes.
+    pub(crate) fn phrase_with(self, start_up: Option<Span>) -> Option<String> {
+        let slow = match start_up {
+            Some(time) => format!("take {:.0} s to start", time.as_secs_f64()),
+            None => "start slowly".to_owned(),
+        };
         let pods = match (self.packed, self.slow_start) {
             (false, false) => None,
-            (true, false) => Some("replicas share a node"),
-            (false, true) => Some("pods start slowly"),
-            (true, true) => Some("replicas share a node and start slowly"),
+            (true, false) => Some("replicas share a node".to_owned()),
+            (false, true) => Some(format!("pods {slow}")),
+            (true, true) => Some(format!("replicas share a node and {slow}")),
         };
         let proxy = self.busy_proxy.then_some("other Services delay kube-proxy");
         let order = self.reverse_order.then_some("nodes are upgraded in another order");
-        let parts = [pods, proxy, order].into_iter().flatten().collect_vec();
+        let parts = [pods.as_deref(), proxy, order].into_iter().flatten().collect_vec();
         (!parts.is_empty()).then(|| format!("if {}", parts.join(" and ")))
     }
 

@@ -3,10 +3,11 @@
 use std::cmp::Reverse;
 
 use super::evidence::RequestLossesNotAcceptedByUser;
-use super::result::downtime::{Downtime, Excess, RunDowntime, Usage, raise};
+use super::result::downtime::{Excess, RunDowntime, Usage, raise};
 use super::result::outcome::Reason;
 use super::result::workloads::ProblemsByWorkload;
 use super::simulation::Simulation;
+use crate::base::words::format_duration;
 use crate::base::{Collect, DynSort, Span, VecMap};
 use crate::observe::figures::Occurrence;
 use crate::observe::harm::RunState;
@@ -224,12 +225,12 @@ pub(super) fn violation(
     let (app, problems) = exceeding.max_by_key(|(_, problems)| problems.downtime)?;
     let object = scenario.workload_object_name(*app);
     let seconds = problems.downtime.as_secs_f64();
-    let size = Downtime { usual: seconds, worst: seconds }.describe();
+    let size = format_duration(seconds.max(f64::MIN_POSITIVE));
     let excess = problems.excess.as_ref().and_then(|excess| excess.describe(object, seconds));
     let excess = excess.unwrap_or_else(|| "it has no allowance".to_owned());
     let (_, began) = problems.symptoms.first()?;
     let first = Occurrence { at: began.at, event: began.event };
-    let message = format!("{} causes {size}; {excess}", object.qualified());
+    let message = format!("{} causes {size} of downtime; {excess}", object.qualified());
     Some((allowance_law(scenario)?, laws::InvariantViolation { first, message }))
 }
 

@@ -94,7 +94,8 @@ pub(crate) fn run_prove_command(
         proof.next = advise::quick_fixes(&scenario, counterexample.plans_own.seed, events_per_run, terminal);
     }
     let input: Arc<[String]> = source::to_argv(&options.input).into();
-    result::replays(&mut proof.findings, &mut proof.invariants).for_each(|replay| replay.input = Arc::clone(&input));
+    let replays = result::replays(&mut proof.findings, &mut proof.invariants, &mut proof.workloads);
+    replays.for_each(|replay| replay.input = Arc::clone(&input));
     let judged = gatekeeper.map_or(Ok(()), |gatekeeper| judge(&mut proof, &gatekeeper));
     let written = judged.and(journal.ensure_writes_succeeded()).and(folder).and_then(|folder| {
         save(&folder, &scenario, &prove_options, options, &proof, terminal)?;

@@ -76,7 +76,7 @@ pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result
         Some(Ok(folder)) => source::rerun_args(&run.input, folder).into(),
         Some(Err(_)) | None => source::to_argv(&run.input).into(),
     };
-    let replays = result::replays(&mut outcome.findings, &mut outcome.invariants);
+    let replays = result::replays(&mut outcome.findings, &mut outcome.invariants, &mut outcome.workloads);
     replays.chain(outcome.worst.replays.iter_mut()).for_each(|replay| replay.input = Arc::clone(&input));
     let command = [rerun_command(&input, run.seed, run.runs), run.gate.words()].concat();
     let save = |folder: Result<_, _>| save(&folder?, run, &scenario, &finished, &command, terminal);

@@ -103,13 +103,6 @@ fn print_import_warnings(imported: &Imported, has_note: bool, terminal: &Termina
     0
 }
 
-/// Whether a `--set` argument may change the number of nodes.
-fn changes_node_count(setting: &str) -> bool {
-    let path = setting.split('=').next().unwrap_or_default().trim();
-    let is_count = path.ends_with(".count") || path.ends_with(".replicas") || path.split('.').count() <= 2;
-    is_count && (path.starts_with("node_pool") || path.starts_with("cluster.control_plane"))
-}
-
 /// The workloads to which `--set` or `--vary` gives a `task_time`.
 fn task_apps(args: &ScenarioArgs) -> Vec<String> {
     let paths = args.overrides.iter().chain(&args.varied).filter_map(|setting| setting.split('=').next());
@@ -187,8 +180,7 @@ impl ScenarioSource {
             count => format!("{} and ", counted(count as u64, "more warning")),
         };
         let is_full = invocation.is_full;
-        let keeps_nodes = !scenario_args.overrides.iter().any(|it| changes_node_count(it));
-        let line = if is_full { imported.line() } else { imported.short_line(keeps_nodes) };
+        let line = if is_full { imported.line() } else { imported.short_line() };
         terminal.print_wrapped_note(&format!("imported: {line}"));
         if is_full || !more.is_empty() {
             terminal.print_note(&format!("  run `{}` to see {more}the source of each value", escaped(&command)));

@@ -12,6 +12,7 @@ use rollproof::sim::findings::{Finding, Replay};
 use rollproof::sim::outcome::Verdict;
 use rollproof::sim::result::gate::Gate;
 use rollproof::sim::result::invariants::InvariantResult;
+use rollproof::sim::result::status::Workload;
 use serde::Serialize;
 
 use self::regions::RegionFinder;
@@ -89,7 +90,10 @@ pub(crate) fn write_formats(
 pub(crate) fn replays<'a>(
     findings: &'a mut [Finding],
     invariants: &'a mut [InvariantResult],
+    workloads: &'a mut [Workload],
 ) -> impl Iterator<Item = &'a mut Replay> {
     let of_findings = findings.iter_mut().flat_map(|finding| &mut finding.replay);
-    of_findings.chain(invariants.iter_mut().flat_map(|result| &mut result.replay))
+    let of_invariants = invariants.iter_mut().flat_map(|result| &mut result.replay);
+    let worst_runs = workloads.iter_mut().flat_map(|workload| &mut workload.worst_run);
+    of_findings.chain(of_invariants).chain(worst_runs.map(|run| &mut run.replay))
 }

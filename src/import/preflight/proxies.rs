@@ -6,7 +6,8 @@ use crate::import::apps::{App, WorkloadKind};
 use crate::world::behaviour::preflight::PreflightRule;
 
 pub(super) fn check(app: &App<'_>) -> Option<Problem> {
-    let is_single = matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet) && app.replicas.value == 1;
+    let is_single =
+        matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet) && app.replicas.value == 1;
     if !is_single || !is_proxy_control_plane(app) {
         return None;
     }

@@ -185,7 +185,7 @@ fn conclude(
     advice.verdict = decision::verdict(&survey.table, &Policy::of(advised));
     advice.measured = Some(survey.measured());
     advice.invariants = without_replays(survey.test_estimates(&mut advice.caveats, runner.stop_flag())?);
-    advice.workloads = survey.table.workloads();
+    advice.workloads = survey.table.workloads_without_replays();
     advice.out_of_time |= advice.verdict == Verdict::Undecided && runner.is_out_of_time_callback()();
     Ok(advice)
 }

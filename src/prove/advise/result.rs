@@ -179,7 +179,7 @@ pub(super) fn copy_sizes<'a>(findings: impl Iterator<Item = &'a mut Finding>, su
     for finding in findings.filter(|finding| finding.downtime_s.is_some()) {
         if let Some(largest) = largest.get(&finding.object) {
             finding.downtime_s = largest.downtime_s;
-            finding.magnitude = Magnitude { other: None, ..largest.magnitude.clone() };
+            finding.magnitude = Magnitude { usual_cause: None, ..largest.magnitude.clone() };
         }
     }
 }

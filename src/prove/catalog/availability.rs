@@ -2,6 +2,7 @@
 
 use super::rule::Check::{Pool, Scenario, Served, Workload};
 use super::rule::{Fix, Hit, rules};
+use crate::base::words::counted;
 use crate::base::{Collect, IntOrPercent};
 use crate::prove::remedies::{BARE_POD_FIX, ScenarioIndex};
 use crate::strategy::descriptor::Role;
@@ -25,12 +26,13 @@ rules! {
         inherent: |index, app| index.is_stuck_below(app, 2),
     }
     NoPdb "no-pdb" Outage {
-        explanation: "No PodDisruptionBudget keeps drains from evicting all pods at once.",
+        explanation: "Drains can evict all pods at once.",
         fix: KEEP_A_POD,
         source: "kubernetes pkg/registry/core/pod/storage/eviction.go",
         checks: &[("no-budget", Served(no_pdb)), ("budget-allows-all", Scenario(pdb_allows_all))],
         remedy: Fix::Workload(|index, app| index.missing_pdb_remedy(app)),
         inherent: |index, app| index.shares_pdb_with_daemons(app),
+        details: describe_open_pdb,
     }
     PdbBypassed "pdb-bypassed" Violation {
         explanation: "Pods are deleted in violation of their PodDisruptionBudget.",
@@ -204,6 +206,19 @@ fn no_pdb(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     let is_open = !spec.is_daemon() && !has_pdb(index, app) && !index.has_protected_peers(app);
     (is_open && index.service_replicas(app) > 1 && !index.shares_volume(app)).then(|| {
         format!("workload `{name}` has no PodDisruptionBudget, so node drains can evict all of its pods at once")
+    })
+}
+
+/// Why no PodDisruptionBudget keeps a pod of the workload.
+fn describe_open_pdb(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
+    let scenario = index.scenario;
+    let Some(pdb) = index.pdbs(app).first() else { return Some("There is no PodDisruptionBudget.".to_owned()) };
+    let name = scenario.pdb_name(pdb);
+    let allowed = counted(scenario.evictions_allowed(pdb).into(), "eviction");
+    let other = pdb.apps.iter().find(|other| !scenario.ext.selects(app, **other) && **other != app);
+    Some(match other.map(|other| scenario.workload_object_name(*other).qualified()) {
+        Some(other) => format!("PDB {name} also counts the pods of {other}, so it allows {allowed}."),
+        None => format!("PDB {name} allows {allowed}."),
     })
 }
 

@@ -26,6 +26,7 @@ use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{DURATION, UpgradeResult};
 use crate::sim::result::downtime::RunDowntime;
+use crate::sim::result::magnitude::Tier;
 use crate::sim::result::scene;
 use crate::sim::{self, FinishedRun, Outcome, RunError, RunOptions};
 use crate::world::ids::AppId;
@@ -203,12 +204,15 @@ impl Blockers {
     }
 }
 
-/// The order of findings: blockers, those without a downtime, those with one by its size, and then the accepted ones
-/// and the warnings. Lost data leads its kind, because it does not come back.
+/// The order of findings: blockers, then each [`Tier`] by the downtime that defines it, and then the accepted ones and
+/// the warnings. Lost data leads its kind, because it does not come back.
 pub(crate) fn finding_sort_key(finding: &Finding) -> impl Ord + use<> {
     let keeps_data = finding.accepted || finding.cause != RootCause::DataLoss.rule().id();
     let standing = (finding.accepted, finding.severity == Severity::Warning, finding.severity != Severity::Blocks);
-    let downtime = finding.downtime_s.map(|seconds| Reverse(seconds.to_bits()));
+    let tier = finding.tier();
+    let worst = finding.downtime_s.unwrap_or_default();
+    let size = if tier == Tier::SometimesAbove { worst } else { finding.usual_s() };
+    let downtime = (tier, Reverse(size.to_bits()), Reverse(worst.to_bits()));
     (standing, downtime, keeps_data, finding.severity, finding.workload.is_some(), Reverse(finding.seconds.to_bits()))
 }
 

@@ -68,6 +68,7 @@ pub(super) fn describe(
         replay: None,
         runs: 0,
         needs: Default::default(),
+        trigger: None,
         guesses: Vec::new(),
         can_scale: false,
         group: None,

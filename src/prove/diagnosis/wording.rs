@@ -105,6 +105,7 @@ fn build_finding(
         replay: None,
         runs: 0,
         needs: Default::default(),
+        trigger: None,
         guesses: guesses.iter().map(|(guess, _)| *guess).collect_vec(),
         can_scale: app.is_some_and(|app| !index.cannot_spare_a_pod(app)),
     }
@@ -142,13 +143,12 @@ fn magnitude(scenario: &Scenario, problem: &DiagnosedProblem) -> Magnitude {
     let evidence = &problem.evidence;
     Magnitude {
         usual_s: evidence.downtime.as_secs_f64(),
-        unready_s: unserved_period(problem).map_or(0.0, |period| period.duration.as_secs_f64()),
         cuts_streams: evidence.has_streams_at_risk(&scenario.spec),
         is_endless: problem.causes == [RootCause::Removed]
             && problem.severity == Severity::Outage
             && evidence.revised.as_ref().is_some_and(|state| state.stays_removed),
         excess: evidence.excess.clone(),
-        other: None,
+        ..Magnitude::default()
     }
 }
 

@@ -101,7 +101,12 @@ impl<'p> ScenarioIndex<'p> {
         let stops_early = |mesh: &Container| hook(mesh) < if cuts(mesh) { last_answer } else { new };
         if with_role(ContainerRole::Mesh).any(|mesh| stops_early(mesh) || pod.app.sidecar_goes_first) {
             changes.push(match self.scenario.spec.control_plane.from.at_least(1, NATIVE_SIDECAR_MINOR) {
-                true => self.workload_setting_change(app, change::NATIVE_SIDECAR_SETTING, true, "a native sidecar"),
+                true => self.workload_setting_change(
+                    app,
+                    change::NATIVE_SIDECAR_SETTING,
+                    true,
+                    "the mesh proxy as a native sidecar",
+                ),
                 false => set(change::SIDECAR_PRE_STOP_SETTING, mesh_sleep, "preStop sleep in the sidecar"),
             });
         }

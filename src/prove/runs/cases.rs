@@ -142,6 +142,12 @@ impl<'s> Cases<'s> {
         self.stressed(seed).unwrap_or(self.plain)
     }
 
+    /// The scenario in which pods are both packed and slow, as far as that is open.
+    pub(in crate::prove) fn most_stressed(&self) -> &Scenario {
+        let seed = (1..=FIRST_ROUND_END).find(|seed| Condition::of(*seed) == Condition::PackedAndSlow);
+        seed.map_or(self.plain, |seed| self.scenario(seed))
+    }
+
     /// Simulates one case. `None` if the pods do not fit with this seed, so that there is no cluster to upgrade.
     fn run(&self, seed: u64, stop: &AtomicBool) -> Result<Option<Outcome>, SearchFailure> {
         none_if_unhealthy(run_seed_with_detail(self.scenario(seed), seed, OutcomeDetailLevel::Totals, stop))

@@ -1,7 +1,8 @@
 //! The harmed cells of the table: what is harmed, how badly, and in which columns.
 
+use super::series::Series;
 use super::{Case, Column};
-use crate::base::{Collect, VecMap, VecSet};
+use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::observe::laws;
 use crate::prove::fault_harm::risk::{HarmMetric, Risk};
 use crate::scenario::stress::Stress;
@@ -113,6 +114,8 @@ pub(in crate::prove) struct Harm {
     pub(super) downtime_s: f64,
     /// Its most in any run. `None` if the harm fails no requests.
     pub(super) worst_downtime_s: Option<f64>,
+    /// Its downtime in each run without faults that showed it.
+    pub(super) series: Series,
     /// The worst of all runs.
     pub(in crate::prove) magnitude: Magnitude,
     /// The case that shows the harm with the fewest conditions.
@@ -148,6 +151,7 @@ impl Harm {
             at_risk_s: 0.0,
             downtime_s: 0.0,
             worst_downtime_s: finding.downtime_s,
+            series: Series::of(case, Span::from_secs_f64(finding.downtime_s.unwrap_or_default())),
             magnitude: finding.magnitude.clone(),
             mildest: case,
             needs: case.stress,
@@ -205,6 +209,7 @@ impl Harm {
             at_risk_s: 0.0,
             downtime_s: 0.0,
             worst_downtime_s: None,
+            series: Series::default(),
             magnitude: Magnitude::default(),
             mildest: Case { stress: risk.example.stress, seed: risk.example.seed },
             needs: risk.example.stress,
@@ -236,6 +241,7 @@ impl Harm {
         self.at_risk_s += other.at_risk_s;
         self.downtime_s += other.downtime_s;
         self.worst_downtime_s = self.worst_downtime_s.into_iter().chain(other.worst_downtime_s).reduce(f64::max);
+        self.series.merge(other.series);
         self.magnitude.raise(other.magnitude);
         self.sizes.extend(other.sizes);
         self.excess = self.excess.max(other.excess);

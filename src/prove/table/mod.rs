@@ -6,25 +6,27 @@
 
 mod ambiguity;
 mod downtimes;
+mod findings;
 mod harm;
 pub(crate) mod input;
 mod sample;
+mod series;
 mod shape;
 mod workloads;
 
 pub(super) use harm::{Harm, Key, Origin, Row};
 pub(super) use sample::{Case, Sample};
+pub(super) use series::Exposure;
 
 use self::downtimes::Downtimes;
 use self::input::Input;
 use self::workloads::WorkloadRow;
-use super::diagnosis::finding_sort_key;
 use super::runs::cases::Condition;
 use crate::base::{Collect, DynSort, Span, VecMap, VecSet};
 use crate::import::UNNAMED_CLUSTER;
 use crate::scenario::{Gap, MINOR_DOWNTIME, Scenario, Severity};
 use crate::sim::caveats::Assumption;
-use crate::sim::findings::{Finding, Magnitude, Replay};
+use crate::sim::findings::{Finding, Replay};
 use crate::sim::result::invariants::{InvariantResult, Margins};
 use crate::world::ids::AppId;
 
@@ -112,12 +114,18 @@ pub(crate) struct Table {
     downtimes: Downtimes,
     /// The workloads by their names in the scenario.
     apps: VecMap<String, AppId>,
+    /// The conditions of the search that act on each workload.
+    pub(super) exposures: VecMap<AppId, Exposure>,
+    /// The `max_downtime` of each workload that may have some.
+    allowances: VecMap<AppId, Span>,
     /// Whether each run without faults holds, or is refuted only by minor harm.
     pub(super) is_mild: bool,
     /// The worst that any run did to each invariant that the user states.
     pub(super) margins: Margins,
     /// The `--set` arguments without which a replay would replace a guess that the search kept.
     pub(super) pins: Vec<String>,
+    /// The `--set` arguments that turn the user's input into the simulated scenario.
+    pub(super) overrides: Vec<String>,
     /// `None` until [`Table::describe_input`] is called, which only a comparison with a baseline needs.
     pub(super) input: Option<Input>,
     /// The columns in which a case completed the upgrade, if only once its blockers were removed.
@@ -143,9 +151,12 @@ impl Table {
             totals: Totals::default(),
             downtimes: Downtimes::default(),
             apps: scenario.spec.apps.entries().map(|(app, spec)| (spec.name.clone(), app)).collect_map(),
+            exposures: VecMap::new(),
+            allowances: allowances(scenario),
             is_mild: true,
             margins: Margins::default(),
             pins: Vec::new(),
+            overrides: Vec::new(),
             input: None,
             completed: VecSet::new(),
             has_unexplained_failure: false,
@@ -198,7 +209,7 @@ impl Table {
         self.add_runs(sample.column, 1);
         self.totals.cases += 1;
         self.margins.add(&sample.margins);
-        self.downtimes.add(&sample.downtime, sample.is_usual);
+        self.downtimes.add(&sample.downtime, sample.case);
         self.is_mild &= sample.is_mild;
         if let Some(reason) = &sample.cut_short {
             self.leave_untested(sample.column, reason);
@@ -222,19 +233,6 @@ impl Table {
             Some(known) => known.merge(harm),
             None => _ = self.harms.insert(harm.key.clone(), harm),
         }
-    }
-
-    /// Keeps a finding for the report, with its size in all runs. One that no case has shown counts as harm on a
-    /// further seed.
-    pub(super) fn quote(&mut self, mut finding: Finding) {
-        let harm = Harm::of_finding(&finding, Column::Seeds, Case::default());
-        let app = finding.workload.as_ref().and_then(|name| self.apps.get(name));
-        let usual = app.map_or(Span::ZERO, |app| self.downtimes.usually_caused(*app));
-        let harm = self.harms.entry(harm.key.clone()).or_insert(harm);
-        finding.downtime_s = harm.worst_downtime_s;
-        finding.magnitude = Magnitude { usual_s: usual.as_secs_f64(), other: None, ..harm.magnitude.clone() };
-        harm.summary = finding.harm();
-        self.examples.push(finding);
     }
 
     /// Records how each assumption did with its worse value. `runs` is 0 if that was not tried.
@@ -342,12 +340,12 @@ impl Table {
         simulated.all(|(column, _)| !matches!(column, Column::Cases(_)) || self.completed.contains(column))
     }
 
-    /// The result of each invariant of `scenario`, into which `overrides` turn the user's input.
-    pub(super) fn invariants(&self, scenario: &Scenario, overrides: &[String]) -> Vec<InvariantResult> {
+    /// The result of each invariant of the simulated scenario.
+    pub(super) fn invariants(&self, scenario: &Scenario) -> Vec<InvariantResult> {
         let is_blocked = self.harms().any(|harm| harm.severity == Severity::Blocks && !harm.key.is_accepted);
         let has_gap = self.gaps.iter().any(|gap| !gap.accepted);
         let is_covered = self.has_completed() && self.untested().next().is_none();
-        let overrides = [&self.pins, overrides].concat();
+        let overrides = [&*self.pins, &self.overrides].concat();
         let mut results = self.margins.results(scenario, &overrides, is_covered && !is_blocked && !has_gap);
         for result in &mut results {
             let own = self.invariant_warnings.iter().filter(|(name, _)| *name == result.name);
@@ -360,39 +358,11 @@ impl Table {
     pub(super) fn pin(&self, replay: &mut Replay) {
         replay.overrides = self.pins.iter().chain(&*replay.overrides).cloned().collect();
     }
-
-    /// The quoted findings, worst first, each with the number of runs that showed it.
-    pub(super) fn findings(&self) -> Vec<Finding> {
-        let mut findings = self.examples.clone();
-        for finding in &mut findings {
-            let harm = &self.harms[&Key::of_finding(finding)];
-            finding.runs = self.runs_for(harm);
-            finding.runs_affected = Some(harm.total_hits());
-            finding.needs = finding.needs.and(harm.known_needs());
-            if let Some(replay) = &mut finding.replay {
-                self.pin(replay);
-            }
-        }
-        findings.dyn_sort_by_key(finding_sort_key);
-        link_alternatives(&mut findings);
-        findings
-    }
 }
 
-/// Tells a workload's largest finding about the one that its other runs have. A short report shows only the former.
-fn link_alternatives(findings: &mut [Finding]) {
-    let mut largest = VecMap::new();
-    for index in 0..findings.len() {
-        let finding = &findings[index];
-        if finding.accepted || finding.downtime_s.is_none() {
-            continue;
-        }
-        let other = finding.runs_affected.map(|runs| (runs, finding.explanation));
-        let first = *largest.entry(finding.object.clone()).or_insert(index);
-        if first != index {
-            findings[first].magnitude.other = other;
-        }
-    }
+fn allowances(scenario: &Scenario) -> VecMap<AppId, Span> {
+    let stated = scenario.spec.apps.ids().filter_map(|app| Some((app, scenario.allowance(app)?)));
+    stated.filter(|(_, allowance)| !allowance.is_zero()).collect_map()
 }
 
 pub(crate) fn plan_key(scenario: &str, strategy: &str) -> String {

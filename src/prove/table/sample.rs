@@ -19,6 +19,7 @@ pub(in crate::prove) struct Case {
 
 pub(in crate::prove) struct Sample {
     pub(super) column: Column,
+    pub(super) case: Case,
     /// Whether the run's figures count towards the sizes and totals.
     pub(super) is_measured: bool,
     pub(super) harms: Vec<Harm>,
@@ -31,8 +32,6 @@ pub(in crate::prove) struct Sample {
     pub(super) exposed_s: f64,
     pub(super) margins: Margins,
     pub(super) downtime: RunDowntime,
-    /// Whether the search added no unfavorable condition. A random order of the nodes is none.
-    pub(super) is_usual: bool,
     /// Whether the run holds, or is refuted only by minor harm.
     pub(super) is_mild: bool,
 }
@@ -56,6 +55,7 @@ impl Sample {
         }
         Sample {
             column,
+            case,
             is_measured,
             harms,
             safe,
@@ -65,7 +65,6 @@ impl Sample {
             exposed_s: outcome.requests.exposed_s,
             margins: outcome.stated.margins.clone().under(case.stress),
             downtime: outcome.downtime.clone(),
-            is_usual: Stress { shuffle_order: false, ..case.stress }.is_none(),
             is_mild: outcome.verdict == Verdict::Holds || outcome.minor,
         }
     }

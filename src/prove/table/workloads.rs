@@ -3,8 +3,10 @@
 use super::{Harm, Table};
 use crate::base::{Collect, DynSort, VecMap};
 use crate::scenario::{Gap, ObjectName, Scenario};
-use crate::sim::result::downtime::Downtime;
-use crate::sim::result::status::{Workload, WorkloadStatus};
+use crate::sim::findings::Replay;
+use crate::sim::result::downtime::{Downtime, Usage};
+use crate::sim::result::status::{Workload, WorkloadStatus, WorstRun};
+use crate::sim::result::trigger::Trigger;
 use crate::world::ids::AppId;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -70,10 +72,37 @@ impl Table {
                 group: row.group.clone(),
                 status,
                 downtime_s: self.downtime(row),
+                worst_run: self.worst_run(row.app),
                 findings,
             });
         }
         workloads
+    }
+
+    /// Like [`Table::workloads`], for a scenario that no command line names.
+    pub(in crate::prove) fn workloads_without_replays(&self) -> Vec<Workload> {
+        self.workloads().into_iter().map(|workload| Workload { worst_run: None, ..workload }).collect_vec()
+    }
+
+    fn worst_run(&self, app: AppId) -> Option<WorstRun> {
+        let case = self.downtimes.suffered.get(&app)?.worst_case;
+        let overrides = [&*self.pins, &self.overrides, &case.stress.overrides()].concat();
+        Some(WorstRun { conditions: case.stress.names(), replay: Replay::new(case.seed, &overrides) })
+    }
+
+    /// The seeds of the workloads' worst runs.
+    pub(in crate::prove) fn worst_seeds(&self) -> impl Iterator<Item = u64> {
+        self.downtimes.suffered.values().map(|series| series.worst_case.seed)
+    }
+
+    /// What it takes to come close to the downtime of `usage`.
+    pub(in crate::prove) fn usage_trigger(&self, usage: &Usage) -> Option<Trigger> {
+        let app = self.workloads.iter().find(|row| row.object == usage.workload)?.app;
+        let series = match usage.is_caller {
+            true => self.downtimes.with_calls.get(&usage.workload)?,
+            false => self.downtimes.suffered.get(&app)?,
+        };
+        self.worst_trigger(series, app)
     }
 
     fn downtime(&self, row: &WorkloadRow) -> Option<Downtime> {

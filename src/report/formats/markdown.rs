@@ -9,7 +9,7 @@ use crate::report::rows::{Row, Rows, Standing};
 use crate::report::safe::escaped;
 use crate::report::sections::end_state::upgrade_result_label;
 use crate::report::sections::hints::suggested_next_steps;
-use crate::report::sections::{caveats, finding_list, reasons, risk_text, runs};
+use crate::report::sections::{caveats, headline, reasons, risk_text, runs};
 use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::Verdict;
@@ -69,7 +69,7 @@ impl<'a> Summary<'a> {
             name: outcome.title(),
             verdict: outcome.verdict,
             is_minor: outcome.minor,
-            sentence: finding_list::workload_summary(outcome).or(margin).map(|sentence| format!("{sentence}.")),
+            sentence: headline::of_run(outcome).or(margin).map(|sentence| format!("{sentence}.")),
             rows: Rows::of_run(outcome),
             caveats: fitted(caveat_lines(&outcome.caveats, outcome.verdict), PART_BYTES),
             details: run_detail_lines(outcome),
@@ -81,7 +81,7 @@ impl<'a> Summary<'a> {
             name: proof.title(),
             verdict: proof.verdict,
             is_minor: proof.minor,
-            sentence: Some(escape_md(&proof.finding)),
+            sentence: Some(escape_md(&headline::of_proof(proof).unwrap_or_else(|| proof.finding.clone()))),
             rows: Rows::of_proof(proof),
             caveats: fitted(caveat_lines(&proof.caveats, proof.verdict), PART_BYTES),
             details: proof_detail_lines(proof),

@@ -6,6 +6,7 @@ use super::html::{self, Document, assumptions, definitions, inputs, note, paragr
 use super::replay::Player;
 use super::rows::{Row, Rows, Standing};
 use super::safe::escape_html;
+use super::sections::headline;
 use super::sections::risk_text;
 use crate::base::Collect;
 use crate::config::escape::shell_quote;
@@ -55,10 +56,11 @@ pub(super) fn render(proof: &Proof, command: &str) -> Option<String> {
     let digest = &proof.digest;
     let identity =
         format!("Simulated by rollproof {program}, model version {model}. Scenario {hash}, digest {digest}.");
+    let summary = headline::of_proof(proof).unwrap_or_else(|| proof.finding.clone());
     let document = Document {
         title: &heading,
         css: &[player.as_ref().map_or("", |_| Player::CSS), CSS].concat(),
-        header_html: html::header("Upgrade proof", Some(proof.verdict), &heading, &proof.finding),
+        header_html: html::header("Upgrade proof", Some(proof.verdict), &heading, &summary),
         main_html: main.concat(),
         footer_html: escape_html(&identity),
         scripts_html: player.map(|_| Player::scripts("")).unwrap_or_default(),

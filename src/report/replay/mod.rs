@@ -14,7 +14,7 @@ use super::figures::{clock, counted, format_count};
 use super::finding::{finding, version_change_suffix};
 use super::html::{self, Document, assumptions, inputs, section};
 use super::safe::escape_html;
-use super::sections::finding_list::workload_summary;
+use super::sections::headline;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
 use crate::sim::outcome::FiredFault;
@@ -54,7 +54,7 @@ pub fn render(outcome: &Outcome, trace: &Trace, command: &str) -> Option<String>
         section("reproduce", "Reproduce", &html::command(command)),
     ];
     let Outcome { scenario, strategy, seed, model_version, digest, .. } = outcome;
-    let summary = workload_summary(outcome).unwrap_or_else(|| finding(outcome));
+    let summary = headline::of_run(outcome).unwrap_or_else(|| finding(outcome));
     let title = format!("{}: {summary}{}", outcome.title(), if outcome.minor { " (minor)" } else { "" });
     let shown = match outcome.runs {
         1 => format!("One run, with seed {seed}"),

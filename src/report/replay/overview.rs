@@ -1,9 +1,10 @@
-//! The figures that a run's page opens with: duration, cost, and the time of each node pool.
+//! The figures that a run's page opens with: downtime, duration, cost, and the time of each node pool.
 
 use crate::base::Collect;
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::report::safe::escape_html;
 use crate::report::sections::pool_times;
+use crate::scenario::guesses::Guess;
 use crate::sim::Outcome;
 use crate::sim::outcome::UpgradeResult;
 use crate::sim::result::measured::Measured;
@@ -19,7 +20,7 @@ struct Tile {
 }
 
 pub(super) fn render(outcome: &Outcome) -> String {
-    let tiles = [Some(duration(outcome)), Some(cost(outcome)), requests(outcome), rollback(outcome)];
+    let tiles = [downtime(outcome), Some(duration(outcome)), Some(cost(outcome)), requests(outcome), rollback(outcome)];
     let tiles: String = tiles.iter().flatten().map(Tile::html).collect();
     format!(
         "<section id=\"overview\" aria-label=\"Overview\">\n<dl class=\"tiles\">\n{tiles}</dl>\n{}</section>\n",
@@ -64,11 +65,21 @@ fn cost(outcome: &Outcome) -> Tile {
     }
 }
 
+/// The size of the first finding that has one.
+fn downtime(outcome: &Outcome) -> Option<Tile> {
+    let finding = outcome.findings.iter().find(|it| !it.accepted && it.downtime_s.is_some())?;
+    let value = if finding.magnitude.is_endless { "endless".to_owned() } else { format_duration(finding.usual_s()) };
+    let worst = finding.worst_harm().map(|worst| format!("; at worst {worst}"));
+    let note = format!("{}{}", finding.object.qualified(), worst.unwrap_or_default());
+    Some(Tile { label: "Usual downtime", value, note })
+}
+
+/// `None` if there are no requests, or if their number follows from an assumed rate.
 fn requests(outcome: &Outcome) -> Option<Tile> {
-    let requests = Some(&outcome.requests).filter(|requests| requests.sent > 0)?;
+    let is_stated = !outcome.caveats.assumes(Guess::RequestRate);
+    let requests = Some(&outcome.requests).filter(|requests| requests.sent > 0 && is_stated)?;
     let how = if outcome.upgrade.calculated { ", calculated" } else { "" };
-    let downtime = requests.most_downtime_s().map(|seconds| format!("; {} of downtime", format_duration(seconds)));
-    let note = format!("of {}{how}{}", format_count(requests.sent), downtime.unwrap_or_default());
+    let note = format!("of {}{how}, with seed {}", format_count(requests.sent), outcome.seed);
     Some(Tile { label: "Requests lost", value: format_count(requests.lost), note })
 }
 

@@ -12,6 +12,8 @@ use crate::scenario::guesses::Guess;
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 
+const UNUSED: &str = "not used";
+const FAILED: &str = "failed, but the runbook went on";
 const MAX_LISTED_PROBLEMS: usize = 5;
 /// The number of unused inputs, or of failed commands, that a note names.
 const MAX_LISTED_ITEMS: usize = 8;
@@ -34,6 +36,7 @@ pub(crate) fn undecided_advice(caveats: &Caveats) -> Option<&'static str> {
 /// do not give them, and problems that the cluster had before the upgrade.
 pub(crate) fn print_caveats_section(page: &mut Page, caveats: &Caveats, problems: &[String], verdict: Verdict) {
     print_window_doubt(page, caveats);
+    print_premises(page, caveats);
     print_with_gaps(page, caveats, &caveats.gaps.iter().collect_vec(), problems, verdict);
 }
 
@@ -44,7 +47,22 @@ pub(crate) fn print_window_doubt(page: &mut Page, caveats: &Caveats) {
     }
 }
 
-/// Like [`print_caveats_section`], with only some of the gaps.
+/// Prints the assumptions that did not change the verdict, and whether requests are judged.
+pub(crate) fn print_premises(page: &mut Page, caveats: &Caveats) {
+    if let Some(note) = harmless_assumptions_note(caveats, page.is_full()) {
+        page.paragraph("  ", &note);
+    }
+    print_coverage(page, caveats);
+}
+
+/// Says if no workload has clients. A full report also says if only some have.
+pub(crate) fn print_coverage(page: &mut Page, caveats: &Caveats) {
+    if let Some(note) = coverage_note(caveats).filter(|_| page.is_full() || caveats.coverage.lacks_clients()) {
+        page.paragraph("  ", &note);
+    }
+}
+
+/// The rest of [`print_caveats_section`], with only some of the gaps.
 pub(crate) fn print_with_gaps(
     page: &mut Page,
     caveats: &Caveats,
@@ -52,14 +70,11 @@ pub(crate) fn print_with_gaps(
     problems: &[String],
     verdict: Verdict,
 ) {
-    if let Some(note) = harmless_assumptions_note(caveats, page.is_full()) {
-        page.paragraph("  ", &note);
-    }
     let balancer = caveats.assumptions.iter().find(|it| it.id == Guess::ApiBalancer.id());
     if let Some(balancer) = balancer.filter(|_| verdict != Verdict::Refuted) {
         page.paragraph("  ", &format!("assumed, not tested: {}. If not, add {}", balancer.message, balancer.option));
     }
-    page.part(Weight::Note, |page, form| print_scope(page, caveats, form));
+    page.part(Weight::Note, |page, form| print_scope(page, caveats, verdict, form));
     page.part(Weight::Warning, |page, form| print_existing_problems(page, problems, form));
     gaps::print(page, gaps, verdict);
     match page.is_full() {
@@ -70,11 +85,14 @@ pub(crate) fn print_with_gaps(
     }
 }
 
-fn print_scope(page: &mut Page, caveats: &Caveats, form: Form) {
+fn print_scope(page: &mut Page, caveats: &Caveats, verdict: Verdict, form: Form) {
     let mut notes = Vec::from_iter(left_out_note(caveats, page.is_full()));
-    notes.extend(coverage_note(caveats));
     let most = if form == Form::Long { MAX_LISTED_ITEMS } else { 0 };
-    notes.extend(item_notes(caveats, most));
+    // Unused input limits a pass, but takes nothing from a finding.
+    if page.is_full() || verdict != Verdict::Refuted {
+        notes.extend(item_note(UNUSED, &caveats.unused, most));
+    }
+    notes.extend(item_note(FAILED, &caveats.failed_commands, most));
     if form == Form::Line {
         notes.truncate(1);
     }
@@ -137,7 +155,8 @@ fn harmless_assumptions_note(caveats: &Caveats, lists_all: bool) -> Option<Strin
 /// not simulated.
 fn scope_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let mut notes = Vec::from_iter(coverage_note(caveats));
-    notes.extend(item_notes(caveats, MAX_LISTED_ITEMS));
+    notes.extend(item_note(UNUSED, &caveats.unused, MAX_LISTED_ITEMS));
+    notes.extend(item_note(FAILED, &caveats.failed_commands, MAX_LISTED_ITEMS));
     if verdict == Verdict::Refuted && !caveats.gaps.is_empty() {
         let ids = caveats.gaps.iter().take(MAX_LISTED_IDS).map(|gap| gap.id.as_str()).collect_vec();
         let more = if caveats.gaps.len() > MAX_LISTED_IDS { " and more" } else { "" };
@@ -169,18 +188,13 @@ fn coverage_note(caveats: &Caveats) -> Option<String> {
     }
 }
 
-/// The unused input and the runbook's failed commands, with at most `most` names each.
-fn item_notes(caveats: &Caveats, most: usize) -> Vec<String> {
-    let mut notes = Vec::new();
-    for (label, items) in [("not used", &caveats.unused), ("failed, but the runbook went on", &caveats.failed_commands)]
-    {
-        let (shown, rest) = items.split_at(items.len().min(most));
-        match (shown.join(", "), rest.len()) {
-            (_, 0) if shown.is_empty() => {}
-            (names, 0) => notes.push(format!("{label}: {names}")),
-            (_, more) if shown.is_empty() => notes.push(format!("{label}: {}", counted(more as u64, "item"))),
-            (names, more) => notes.push(format!("{label}: {names}, and {more} more in the JSON result")),
-        }
+/// A list with at most `most` names. `None` if it is empty.
+fn item_note(label: &str, items: &[String], most: usize) -> Option<String> {
+    let (shown, rest) = items.split_at(items.len().min(most));
+    match (shown.join(", "), rest.len()) {
+        (_, 0) if shown.is_empty() => None,
+        (names, 0) => Some(format!("{label}: {names}")),
+        (_, more) if shown.is_empty() => Some(format!("{label}: {}", counted(more as u64, "item"))),
+        (names, more) => Some(format!("{label}: {names}, and {more} more in the JSON result")),
     }
-    notes
 }

@@ -4,15 +4,12 @@
 use std::borrow::Cow;
 
 use crate::base::{Collect, VecMap};
-use crate::observe::laws::ETCD_QUORUM;
+use crate::import::RENDERED_SUFFIX;
 use crate::prove::catalog::RootCause;
-use crate::report::figures::{counted, format_count, format_duration, listed};
-use crate::report::finding::violated_invariants;
+use crate::report::figures::{counted, format_count, listed};
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::columns;
-use crate::scenario::MINOR_DOWNTIME;
 use crate::scenario::guesses::Guess;
-use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::findings::{Finding, ObjectName, Severity};
 use crate::sim::outcome::DURATION;
@@ -37,8 +34,7 @@ pub(crate) struct FindingListOptions {
 
 impl FindingListOptions {
     pub(crate) fn new(kind: ListKind, caveats: &Caveats) -> FindingListOptions {
-        let is_rate_assumed = caveats.assumptions.iter().any(|it| it.id == Guess::RequestRate.id());
-        FindingListOptions { shows_lost_requests: !is_rate_assumed, lists_all: false, kind }
+        FindingListOptions { shows_lost_requests: !caveats.assumes(Guess::RequestRate), lists_all: false, kind }
     }
 }
 
@@ -54,59 +50,6 @@ pub(crate) enum ListKind {
     Remaining,
     /// The problems that the cluster has without the advice, and that it does not address.
     Other,
-}
-
-/// Counts the workloads by their most severe finding, as in `1 workload blocks the upgrade, 2 have up to 40 s of
-/// downtime, 9 are safe`. `None` if no workload has a finding that refutes the upgrade.
-pub(crate) fn workload_summary(outcome: &Outcome) -> Option<String> {
-    let mut worst: VecMap<&str, Severity> = VecMap::new();
-    let open = outcome.findings.iter().filter(|finding| !finding.accepted && finding.breach.is_none());
-    let killed = open.clone().filter(|finding| finding.is_of_tasks()).count();
-    for finding in open.clone().filter(|finding| !finding.is_of_tasks()) {
-        let Some(workload) = &finding.workload else { continue };
-        let severity = worst.entry(workload).or_insert(finding.severity);
-        *severity = finding.severity.min(*severity);
-    }
-    if worst.is_empty() && killed == 0 {
-        return None;
-    }
-    let is_losing = |name: &str| matches!(worst.get(name), Some(Severity::Outage | Severity::Errors));
-    let losing = open.filter(|finding| finding.workload.as_deref().is_some_and(is_losing));
-    let (loses, lose) = loss_phrases(outcome, losing.collect_vec());
-    let count_with = |severities: &[Severity]| worst.values().filter(|severity| severities.contains(severity)).count();
-    let parts = [
-        (count_with(&[Severity::Blocks]), "blocks the upgrade", "block the upgrade"),
-        (count_with(&[Severity::Outage, Severity::Errors]), &*loses, &*lose),
-        (killed, "has tasks killed", "have tasks killed"),
-        (count_with(&[Severity::Violation]), "has its PDB violated", "have their PDBs violated"),
-        (outcome.safe_workloads.len(), "is safe", "are safe"),
-    ];
-    let part = |(index, (number, one, many)): (usize, (usize, &str, &str))| {
-        let subject = if index == 0 { counted(number as u64, "workload") } else { format_count(number as u64) };
-        format!("{subject} {}", if number == 1 { one } else { many })
-    };
-    let counts = parts.into_iter().filter(|(number, ..)| *number > 0).enumerate().map(part).collect_vec().join(", ");
-    let counts = [counts].into_iter().chain(violated_invariants(outcome)).collect_vec().join("; ");
-    let loses_quorum = outcome.reasons.iter().any(|reason| reason.law == ETCD_QUORUM);
-    Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
-}
-
-/// What one workload with these findings does, and what several do.
-fn loss_phrases(outcome: &Outcome, findings: Vec<&Finding>) -> (String, String) {
-    // The downtime of a few requests would play down a lost quorum, an interrupted stream or a late upgrade.
-    let is_sized = findings.iter().all(|finding| finding.severity > Severity::Errors || finding.is_sized());
-    let mut open = outcome.findings.iter().filter(|finding| !finding.accepted);
-    let is_measured = is_sized && open.all(|finding| finding.workload.is_some() && finding.breach.is_none());
-    let most = findings.iter().filter_map(|finding| finding.downtime_s).reduce(f64::max);
-    let most = most.filter(|_| findings.iter().all(|finding| !finding.magnitude.is_endless));
-    match most.filter(|most| *most > 0.0 && (is_measured || *most > MINOR_DOWNTIME.as_secs_f64())) {
-        _ if outcome.minor => ("drops a few requests".to_owned(), "drop a few requests".to_owned()),
-        Some(most) => {
-            let size = format!("up to {} of downtime", format_duration(most));
-            (format!("has {size}"), format!("have {size}"))
-        }
-        None => ("loses traffic".to_owned(), "lose traffic".to_owned()),
-    }
 }
 
 /// The name under which a report lists `count` equal workloads, of which `first` is one.
@@ -154,7 +97,7 @@ pub(crate) fn print_findings_section(page: &mut Page, findings: &[&Finding], lis
         let is_separate = is_separate && !(finding.is_preflight() && finding.accepted);
         let (kind, run) = (
             (finding.accepted, finding.is_tolerated, finding.severity, finding.cause),
-            (finding.seen(None), finding.replay_options()),
+            (finding.after_unblocking, finding.needs.phrase(), finding.replay_options()),
         );
         let key = (is_separate.then_some(index), kind, (&finding.fix, finding.fix_status), run);
         let group_index = group_index_by_key.entry(key).or_insert(groups.len());
@@ -208,31 +151,55 @@ fn lost_suffix(finding: &Finding, listing: FindingListOptions) -> String {
 pub(super) fn print_finding(page: &mut Page, finding: &Finding, listing: FindingListOptions) {
     let (tone, label) = severity_label(finding);
     let is_brief = !page.is_full() && listing.kind == ListKind::Fixed;
-    let title = if is_brief && finding.workload.is_some() { brief_title(finding) } else { finding.title() };
-    let title = title + &lost_suffix(finding, listing);
-    page.title(tone, label, &title, finding.cause_location.as_deref());
+    let headline = headline(page, finding) + &lost_suffix(finding, listing);
+    let title = match is_brief && finding.workload.is_some() {
+        true => format!("{}: {headline}", subject(finding)),
+        false => finding.titled(&headline),
+    };
+    page.title(tone, label, &title, location(page, finding));
     if finding.accepted && !finding.is_tolerated {
         let note = format!("Accepted as {}, so it does not affect the verdict.", finding.key());
         let note = finding.affected().into_iter().fold(note, |note, affected| format!("{note} {affected}"));
         page.paragraph(INDENT, &note);
-        return print_occurrence(page, &[finding], finding.share());
+        return print_occurrence(page, finding, finding.share());
     }
-    if !is_brief {
-        let example = finding.example().filter(|_| page.is_full());
-        page.paragraph(INDENT, &[finding.diagnosis()].into_iter().chain(example).collect_vec().join(" "));
+    if page.is_full() {
+        page.paragraph(INDENT, &[finding.diagnosis()].into_iter().chain(finding.example()).collect_vec().join(" "));
+    } else if is_brief {
+        worst_sentence(finding).iter().for_each(|worst| page.paragraph(INDENT, worst));
+    } else {
+        print_causes(page, finding, &finding.diagnosis());
     }
     page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(&[finding], listing)));
-    print_occurrence(page, &[finding], finding.share());
-    print_other_runs(page, finding);
+    print_occurrence(page, finding, finding.share());
 }
 
-/// Prints the cause of the workload's other finding, which a short report does not list.
-fn print_other_runs(page: &mut Page, finding: &Finding) {
-    if let Some((runs, explanation)) = finding.magnitude.other.filter(|_| !page.is_full()) {
-        let cause =
-            if explanation == finding.explanation { "Less downtime, from the same cause." } else { explanation };
-        page.paragraph(INDENT, &format!("In {}: {cause}", counted(runs, "other run")));
-    }
+/// Prints the cause of the usual harm, and then what makes it worse. `cause` is the finding's own.
+pub(super) fn print_causes(page: &mut Page, finding: &Finding, cause: &str) {
+    let worst = worst_sentence(finding);
+    let Some(usual) = finding.magnitude.usual_cause else {
+        page.paragraph(INDENT, cause);
+        return worst.iter().for_each(|worst| page.paragraph(INDENT, worst));
+    };
+    page.paragraph(INDENT, usual);
+    let worse = worst.or_else(|| Some(format!("It is worse {}.", finding.trigger?.phrase())));
+    page.paragraph(INDENT, &worse.into_iter().chain([cause.to_owned()]).collect_vec().join(" "));
+}
+
+fn worst_sentence(finding: &Finding) -> Option<String> {
+    Some(format!("At worst {}.", finding.worst_harm()?))
+}
+
+/// A short report gives the worst downtime a line of its own.
+fn headline(page: &Page, finding: &Finding) -> String {
+    if page.is_full() { finding.headline() } else { finding.usual_headline() }
+}
+
+/// Where to fix the finding. A short report omits the line of rendered text, which is in no file.
+pub(super) fn location<'f>(page: &Page, finding: &'f Finding) -> Option<&'f str> {
+    let location = finding.cause_location.as_deref()?;
+    let rendered = location.rsplit_once(':').map(|(file, _)| file).filter(|file| file.ends_with(RENDERED_SUFFIX));
+    Some(rendered.filter(|_| !page.is_full()).unwrap_or(location))
 }
 
 /// The name of a finding's object, without the kind if it is a workload.
@@ -240,21 +207,12 @@ pub(super) fn subject(finding: &Finding) -> String {
     if finding.workload.is_some() { finding.object.qualified() } else { finding.object.to_string() }
 }
 
-fn brief_title(finding: &Finding) -> String {
-    format!("{}: {}", subject(finding), finding.headline())
-}
-
-/// Whether a finding needs a particular seed or condition, so that an arbitrary run may not show it.
-fn is_occasional(finding: &Finding) -> bool {
-    finding.runs_affected.is_some_and(|affected| affected < finding.runs) || finding.needs.phrase().is_some()
-}
-
-/// Prints when a finding occurs and how to replay it. The options stay on one line if they fit, so they can be copied.
-pub(super) fn print_occurrence(page: &mut Page, findings: &[&Finding], share: Option<String>) {
-    if !page.is_full() && !findings.iter().any(|finding| is_occasional(finding)) {
+/// Prints, in a full report, when a finding occurs and how to replay it. The options stay on one line if they fit, so
+/// they can be copied.
+fn print_occurrence(page: &mut Page, finding: &Finding, share: Option<String>) {
+    if !page.is_full() {
         return;
     }
-    let finding = findings[0];
     let options = finding.replay_options();
     let text = finding.seen(share).into_iter().chain(options.as_ref().map(|_| "Replay:".to_owned())).collect_vec();
     let lines = [text.join(" ")].into_iter().chain(options).filter(|line| !line.is_empty()).collect_vec();
@@ -291,7 +249,7 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
     if is_open {
         page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(group, listing)));
     }
-    print_occurrence(page, group, None);
+    print_occurrence(page, first, None);
     let lists_callers = first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE;
     for finding in group.iter().take(shown) {
         print_member(page, finding, listing);
@@ -307,8 +265,8 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
 /// Prints the line of a finding in its group.
 pub(super) fn print_member(page: &mut Page, finding: &Finding, listing: FindingListOptions) {
     let lost = lost_suffix(finding, listing);
-    let share = finding.share().filter(|_| page.is_full() || is_occasional(finding));
+    let share = finding.share().filter(|_| page.is_full());
     let share = share.map(|share| format!(", {share}")).unwrap_or_default();
-    let title = format!("{}{lost}{share}", brief_title(finding));
-    page.title(ColorRole::Dim, MEMBER_PREFIX, &title, finding.cause_location.as_deref());
+    let title = format!("{}: {}{lost}{share}", subject(finding), headline(page, finding));
+    page.title(ColorRole::Dim, MEMBER_PREFIX, &title, location(page, finding));
 }

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use super::finding_list::INDENT;
 use super::summary::abbreviated;
 use crate::base::{Collect, DynSort};
+use crate::import::SUPPLY_CHART;
 use crate::report::figures::counted;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};
@@ -55,8 +56,7 @@ fn print_kinds(page: &mut Page, gaps: &[&Gap], described: usize, is_refuted: boo
     for (_, kind) in first {
         let more = if kind.len() > 1 { format!(", and {} more like it", kind.len() - 1) } else { String::new() };
         if is_refuted {
-            let message = page.clip(&kind[0].message, LABEL, 3);
-            page.styled_paragraph(ColorRole::Warning, LABEL, &format!("{message} ({}{more})", kind[0].id));
+            page.styled_paragraph(ColorRole::Warning, LABEL, &brief(page, kind));
         } else {
             page.styled_paragraph(ColorRole::Warning, LABEL, &page.clip(&kind[0].located_message(), LABEL, 3));
             page.paragraph(INDENT, &page.clip(&format!("Fix: {}", kind[0].fix), INDENT, 3));
@@ -74,6 +74,14 @@ fn print_kinds(page: &mut Page, gaps: &[&Gap], described: usize, is_refuted: boo
     if !ids.is_empty() {
         page.paragraph(INDENT, &format!("May concern the upgrade itself: {}", abbreviated(&ids, MAX_NAMED)));
     }
+}
+
+/// The first gap of a kind, for a result that findings decide.
+fn brief(page: &Page, kind: &[&Gap]) -> String {
+    let message = page.clip(&kind[0].message, LABEL, 3);
+    let more = if kind.len() > 1 { format!(" (and {} more like it)", kind.len() - 1) } else { String::new() };
+    let help = if kind[0].fix == SUPPLY_CHART { "; see --charts" } else { "" };
+    format!("{message}{more}{help}")
 }
 
 /// The gaps of each kind. Those of the procedure or the control plane come first, and then the most frequent.

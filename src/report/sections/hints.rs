@@ -56,12 +56,10 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
              occurs in this upgrade, and check that its target exists then."
         }
         Verdict::Holds if outcome.requests.sent == 0 && !assumptions.is_empty() => {
-            "No workload has clients, so this run cannot detect request loss. State a workload's `rps` in the facts \
-             file; see `rollproof guide facts`."
+            "To test for lost requests, state a workload's `rps` in the facts file; see `rollproof guide facts`."
         }
         Verdict::Holds if outcome.requests.sent == 0 => {
-            "The scenario sends no requests, so this run cannot detect request loss. Add traffic under \
-             [app.NAME.traffic.users] with `from` and `rps`."
+            "To test for lost requests, add traffic under [app.NAME.traffic.users] with `from` and `rps`."
         }
         Verdict::Holds if outcome.upgrade.calculated => {
             "Check the TTL and the age of connections against your real clients; see `rollproof show second-cluster`."

@@ -1,7 +1,7 @@
 //! What a verdict has measured, and the result of each workload.
 
 use super::finding_list::{group_object, severity_label};
-use super::pool_times;
+use super::{pool_times, runs};
 use crate::base::{Collect, DynSort, VecMap};
 use crate::report::figures::{counted, format_count, format_duration, rough_duration};
 use crate::report::layout::page::{ColorRole, Page};
@@ -15,18 +15,65 @@ use crate::sim::result::measured::Measured;
 use crate::sim::result::status::{Workload, WorkloadStatus};
 use crate::strategy::descriptor::StrategyEvidence;
 
-/// Prints the figures of the run that the report describes, and those in which another run is worse.
+/// Prints the upgrade and the figures of the run that the report describes, and those in which another run is worse.
 /// `condition` comes first.
 pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Caveats, condition: &str) {
-    let is_assumed = |kind: Guess| caveats.assumptions.iter().any(|it| it.id == kind.id());
-    let upgrade = upgrade(measured, is_assumed(Guess::NodeCount));
-    let rates = if is_assumed(Guess::RequestRate) { " at assumed rates" } else { "" };
+    let upgrade = upgrade(measured, caveats.assumes(Guess::NodeCount));
+    let figures = figures(measured, caveats, page.is_full());
+    let text = match figures.is_empty() {
+        true => format!("{condition}{upgrade}"),
+        false => format!("{condition}seed {}: {upgrade}; {}", measured.seed, figures.join("; ")),
+    };
+    page.paragraph("  ", &text);
+    print_notes(page, measured);
+}
+
+/// Prints what a short report of `run` says under its verdict: the upgrade, and the figures that the input determines.
+/// `versions` is empty, or begins with a comma.
+pub(crate) fn print_upgrade(page: &mut Page, outcome: &Outcome, versions: &str) {
+    let measured = Measured::of(outcome);
+    let caveats = &outcome.caveats;
+    let versions = versions.strip_prefix(", ").map_or_else(|| "strategy".to_owned(), |it| format!("{it} with"));
+    let assumed = if caveats.assumes(Guess::Strategy) { " (assumed; see --strategy)" } else { "" };
+    let mut parts = vec![format!("{}: {versions} {}{assumed}", outcome.title(), outcome.strategy)];
+    let nodes = measured.upgraded_nodes + outcome.upgrade.outdated_nodes;
+    if nodes > 0 {
+        let noun = if caveats.assumes(Guess::NodeCount) { "assumed node" } else { "node" };
+        parts.push(format!("on {}", counted(nodes, noun)));
+    }
+    parts.extend(duration(&measured));
+    let text = match outcome.runs {
+        1 => format!("{}, {}", parts.join(", "), runs::scope(outcome)),
+        _ => format!("{} ({})", parts.join(", "), runs::scope(outcome)),
+    };
+    page.paragraph("  ", &text);
+    let figures = figures(&measured, caveats, false);
+    if !figures.is_empty() {
+        page.paragraph("  ", &format!("seed {}: {}", measured.seed, figures.join("; ")));
+    }
+    print_notes(page, &measured);
+    print_closest_trigger(page, &measured, outcome.verdict);
+}
+
+/// The lost requests and the control plane. Unless `is_full`, this omits the requests of an assumed rate and a
+/// provider's control plane, whose harm is a finding if it matters.
+fn figures(measured: &Measured, caveats: &Caveats, is_full: bool) -> Vec<String> {
+    let is_assumed = caveats.assumes(Guess::RequestRate);
+    let rates = if is_assumed { " at assumed rates" } else { "" };
     // Findings can come from a rerun without the blocker.
     let is_blocked = matches!(measured.result, UpgradeResult::Failed | UpgradeResult::Stalled);
-    let until = if is_blocked && measured.lost == 0 { " until then" } else { "" };
-    let requests = traffic(measured, &format!("{rates}{until}"));
-    let plane = if measured.is_calculated { String::new() } else { format!("; {}", control_plane(measured)) };
-    page.paragraph("  ", &format!("{condition}seed {}: {upgrade}; {requests}{plane}", measured.seed));
+    let until = if is_blocked && measured.lost == 0 { " until the upgrade stopped" } else { "" };
+    let mut figures = Vec::new();
+    if is_full || !is_assumed && measured.sent > 0 {
+        figures.push(traffic(measured, &format!("{rates}{until}")));
+    }
+    if !measured.is_calculated && (is_full || measured.etcd_margin.is_some()) {
+        figures.push(control_plane(measured));
+    }
+    figures
+}
+
+fn print_notes(page: &mut Page, measured: &Measured) {
     if measured.is_calculated {
         page.paragraph("  second cluster: ", "its losses are calculated, and faults are not tested");
     }
@@ -44,8 +91,8 @@ pub(crate) fn print_figures(page: &mut Page, measured: &Measured, caveats: &Cave
             }
         });
     }
-    for line in worse_figures(measured) {
-        page.paragraph("  ", &line);
+    if page.is_full() || measured.etcd_margin.is_some() {
+        worse_figures(measured).iter().for_each(|line| page.paragraph("  ", line));
     }
 }
 
@@ -71,6 +118,16 @@ fn traffic(measured: &Measured, qualifier: &str) -> String {
 pub(crate) fn print_margin(page: &mut Page, measured: &Measured, verdict: Verdict) {
     if let Some(usage) = measured.worst.closest.as_ref().filter(|_| verdict == Verdict::Holds) {
         page.paragraph("  ", &usage.describe_margin());
+    }
+    print_closest_trigger(page, measured, verdict);
+}
+
+/// Prints what it takes to come close to the downtime of that margin.
+fn print_closest_trigger(page: &mut Page, measured: &Measured, verdict: Verdict) {
+    let worst = &measured.worst;
+    let Some((usage, trigger)) = worst.closest.as_ref().zip(worst.closest_trigger) else { return };
+    if verdict == Verdict::Holds && !trigger.is_certain() {
+        page.paragraph("  worst case: ", &trigger.explain(&format_duration(usage.downtime.as_secs_f64())));
     }
 }
 
@@ -105,6 +162,19 @@ fn upgrade(measured: &Measured, is_count_assumed: bool) -> String {
         UpgradeResult::Failed => format!("failed after {time}, {nodes} upgraded"),
         UpgradeResult::Stalled => format!("stalled after {time}, {nodes} upgraded"),
         UpgradeResult::Horizon => format!("unfinished after {time}, {nodes} upgraded"),
+    }
+}
+
+/// How long the upgrade takes. `None` if it fails, which a finding says.
+fn duration(measured: &Measured) -> Option<String> {
+    let time = rough_duration(measured.seconds);
+    match measured.result {
+        UpgradeResult::Completed if measured.rollback.is_some() => Some(upgrade(measured, false)),
+        UpgradeResult::Failed if measured.rollback_s.is_some() => Some(upgrade(measured, false)),
+        UpgradeResult::Completed if measured.is_estimate => Some(format!("in about {time}")),
+        UpgradeResult::Completed => Some(format!("in {time}")),
+        UpgradeResult::Horizon => Some(format!("unfinished after {time}")),
+        UpgradeResult::Failed | UpgradeResult::Stalled => None,
     }
 }
 

@@ -9,6 +9,7 @@ mod compare_times;
 pub(super) mod end_state;
 pub(super) mod finding_list;
 mod gaps;
+pub(crate) mod headline;
 pub(crate) mod hints;
 pub(super) mod invariants;
 pub(super) mod losses;

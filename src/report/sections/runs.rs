@@ -3,13 +3,19 @@
 use crate::report::figures::{counted, format_count};
 use crate::sim::Outcome;
 
-/// The runs behind the verdict, such as `3 of 40 runs failed`.
+/// The runs behind the verdict, such as `40 runs`.
 pub(crate) fn scope(outcome: &Outcome) -> String {
-    let runs = counted(outcome.runs, "run");
-    match (outcome.runs, outcome.runs_refuted) {
-        (1, _) => format!("seed {} (one sample)", outcome.seed),
-        (_, 0) => runs,
-        (_, refuted) => format!("{} of {runs} failed", format_count(refuted)),
+    match outcome.runs {
+        1 => format!("seed {} (one sample)", outcome.seed),
+        runs => counted(runs, "run"),
+    }
+}
+
+/// Like [`scope`], with the number that failed. That includes forced conditions, so it is no probability.
+pub(crate) fn failures(outcome: &Outcome) -> String {
+    match outcome.runs_refuted {
+        refuted @ 1.. if outcome.runs > 1 => format!("{} of {} failed", format_count(refuted), scope(outcome)),
+        _ => scope(outcome),
     }
 }
 

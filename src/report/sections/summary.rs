@@ -1,8 +1,8 @@
 //! The findings of a short report: each workload once, worst first, and grouped by root cause.
 
 use super::finding_list::{
-    FindingListOptions, INDENT, ListKind, MEMBER_PREFIX, fix_sentence, print_finding, print_member, print_occurrence,
-    severity_label, subject,
+    FindingListOptions, INDENT, ListKind, MEMBER_PREFIX, fix_sentence, location, print_causes, print_finding,
+    print_member, severity_label, subject,
 };
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, VecMap, VecSet};
@@ -11,7 +11,7 @@ use crate::report::figures::counted;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};
 use crate::report::safe::columns;
-use crate::scenario::MINOR_DOWNTIME;
+use crate::scenario::guesses::Guess;
 use crate::sim::findings::{Finding, ObjectName, Severity};
 
 /// The most members of a group that each get a line, and their own fix.
@@ -101,10 +101,7 @@ impl<'a> Group<'a> {
         if groups.len() + neighbors.clone().count() <= MAX_ORDERED_GROUPS {
             groups.extend(neighbors.map(|members| Group(members.to_vec())));
         } else {
-            let is_large = |it: &&Finding| it.downtime_s > Some(MINOR_DOWNTIME.as_secs_f64());
-            let (large, small) = sized.split_at(sized.partition_point(is_large));
-            groups.extend(Group::by_cause(large));
-            groups.extend(Group::by_cause(small));
+            groups.extend(sized.chunk_by(|one, next| one.tier() == next.tier()).flat_map(Group::by_cause));
         }
         groups
     }
@@ -143,8 +140,8 @@ impl<'a> Group<'a> {
         let noun = if self.0.iter().all(|it| it.workload.is_some()) { "workload" } else { "object" };
         let count = counted(self.0.len() as u64, noun);
         let text = match Kind::of(first) {
-            Kind::Scalable => format!("{count} have one replica, and may be able to have a second."),
-            Kind::Unscalable => format!("{count} have one replica, and cannot safely have a second."),
+            Kind::Scalable => format!("{count} have only one replica."),
+            Kind::Unscalable => format!("{count} have only one replica, and more would not be safe."),
             Kind::Blocker | Kind::Other => format!("{count}. {}", first.explanation),
         };
         let (tone, label) = severity_label(first);
@@ -156,10 +153,8 @@ impl<'a> Group<'a> {
         self.print_heading(page, usize::MAX);
         for alike in self.0.chunk_by(|one, next| have_same_fix(one, next)) {
             alike.iter().for_each(|finding| print_member(page, finding, listing));
+            print_worst_of(page, alike);
             page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(alike, listing)));
-        }
-        if self.0.iter().all(|it| it.needs == self.first().needs && it.replay == self.first().replay) {
-            print_occurrence(page, &self.0, None);
         }
     }
 
@@ -170,7 +165,7 @@ impl<'a> Group<'a> {
         if form == Form::Long || Kind::of(first) == Kind::Blocker {
             print_member(page, first, listing);
         } else {
-            let title = format!("{}: {}", subject(first), first.headline());
+            let title = format!("{}: {}", subject(first), first.usual_headline());
             page.styled_paragraph(ColorRole::Dim, MEMBER_PREFIX, &page.clip(&title, MEMBER_PREFIX, 2));
         }
         let others = self.0[1..].iter().map(|it| subject(it)).collect_vec();
@@ -179,6 +174,7 @@ impl<'a> Group<'a> {
             Form::Short | Form::Line => within_line(&others, page.columns() - MEMBER_PREFIX.len()),
         };
         page.styled_paragraph(ColorRole::Dim, MEMBER_PREFIX, &names);
+        print_worst_of(page, &self.0);
         if let Some(guesses) = self.count_guesses() {
             page.paragraph(INDENT, &guesses);
         }
@@ -189,23 +185,36 @@ impl<'a> Group<'a> {
         let first = self.first();
         if self.0.iter().all(|it| have_same_fix(it, first)) {
             format!("Fix: {}", fix_sentence(&self.0, listing))
-        } else if self.0.iter().all(|it| it.suggests_accepting()) {
-            format!("Fix: no safe manifest change; --full says why. Accept an outage as in --accept {}.", first.id)
         } else {
-            format!("Fix for the first: {}", fix_sentence(&[first], listing))
+            format!("Fix for {}: {}", subject(first), fix_sentence(&[first], listing))
         }
     }
 
     /// Says how many of the members depend on each guess, unless only the first does.
     fn count_guesses(&self) -> Option<String> {
+        // Only the fix depends on the role, and one replica is the default of Kubernetes.
+        let is_news = |guess: &&Guess| ![Guess::Role, Guess::Replicas].contains(guess);
         let mut counts: VecMap<(u8, &str), usize> = VecMap::new();
-        for label in self.0.iter().flat_map(|it| &it.guesses).filter_map(|guess| guess.row().label) {
+        for label in self.0.iter().flat_map(|it| &it.guesses).filter(is_news).filter_map(|guess| guess.row().label) {
             *counts.entry(label).or_default() += 1;
         }
-        let phrases = counts.iter().map(|((_, phrase), count)| format!("{phrase} ({count})")).collect_vec();
-        let goes_beyond_first = self.0[1..].iter().any(|it| !it.guesses.is_empty());
+        let phrases = counts.iter().map(|((_, phrase), count)| format!("{phrase} (for {count} of them)")).collect_vec();
+        let goes_beyond_first = self.0[1..].iter().flat_map(|it| &it.guesses).any(|guess| is_news(&guess));
         goes_beyond_first.then(|| format!("Assumed: {}.", phrases.join(", ")))
     }
+}
+
+/// Prints the largest of the members' worst downtimes.
+fn print_worst_of(page: &mut Page, members: &[&Finding]) {
+    let notable = members.iter().rev().filter_map(|finding| Some((finding, finding.worst_harm()?)));
+    let Some((finding, worst)) = notable.max_by_key(|(finding, _)| finding.downtime_s.map(f64::to_bits)) else {
+        return;
+    };
+    let text = match members {
+        [_] => format!("At worst {worst}."),
+        _ => format!("At worst, {} has {worst}.", subject(finding)),
+    };
+    page.paragraph(INDENT, &text);
 }
 
 /// What the members of a group have in common.
@@ -224,14 +233,14 @@ fn have_same_fix(one: &Finding, other: &Finding) -> bool {
 
 fn print_briefly(page: &mut Page, finding: &Finding, form: Form, listing: FindingListOptions) {
     let (tone, label) = severity_label(finding);
-    let title = finding.title();
+    let title = finding.titled(&finding.usual_headline());
     if form == Form::Line {
         return page.styled_paragraph(tone, label, &page.clip(&title, label, 2));
     }
-    let location = finding.cause_location.as_deref().filter(|it| columns(it) <= page.columns());
+    let location = location(page, finding).filter(|it| columns(it) <= page.columns());
     page.title(tone, label, &page.clip(&title, label, MAX_PARAGRAPH_LINES), location);
     if listing.kind != ListKind::Fixed {
-        page.paragraph(INDENT, finding.explanation);
+        print_causes(page, finding, finding.explanation);
     }
     let fix = format!("Fix: {}", fix_sentence(&[finding], listing));
     page.paragraph(INDENT, &page.clip(&fix, INDENT, MAX_PARAGRAPH_LINES));

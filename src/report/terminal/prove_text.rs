@@ -14,7 +14,7 @@ use crate::report::layout::page::{ColorRole, Page, minor_suffix, verdict_tone_an
 use crate::report::layout::parts::Weight;
 use crate::report::rows::Rows;
 use crate::report::sections::finding_list::{self, FindingListOptions};
-use crate::report::sections::{caveats, hints, invariants, measured, risk_text};
+use crate::report::sections::{caveats, headline, hints, invariants, measured, risk_text};
 use crate::sim::outcome::PREFLIGHT;
 use crate::sim::outcome::Verdict;
 
@@ -47,6 +47,7 @@ fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
     let rows = Rows::of_proof(proof);
     let gaps = rows.listed_gaps(page.is_full());
     caveats::print_window_doubt(page, &proof.caveats);
+    caveats::print_premises(page, &proof.caveats);
     caveats::print_with_gaps(page, &proof.caveats, &gaps, &proof.existing_problems, proof.verdict);
     measured::print_workloads(page, proof.strategy_evidence, &proof.workloads, &proof.findings);
     let findings = rows.listed_findings(page.is_full());
@@ -120,11 +121,15 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
 
 fn print_proof_verdict(page: &mut Page, proof: &Proof) {
     let (tone, label) = verdict_tone_and_label(proof.verdict);
-    page.verdict(
-        tone,
-        &format!("{label}{}: ", minor_suffix(proof.minor)),
-        &format!("{}, {}", proof.title(), proof.strategy),
-    );
+    let head = format!("{label}{}: ", minor_suffix(proof.minor));
+    let plan = format!("{}, {}", proof.title(), proof.strategy);
+    match headline::of_proof(proof) {
+        Some(headline) => {
+            page.verdict(tone, &head, &headline);
+            page.paragraph("  ", &plan);
+        }
+        None => page.verdict(tone, &head, &plan),
+    }
     // Print the proof's one-sentence summary only if it is undecided or has no results per number of faults (`levels`).
     // Otherwise the sections below explain the verdict.
     if proof.verdict == Verdict::Undecided || proof.levels.is_empty() {

@@ -13,7 +13,7 @@ use crate::report::rows::Rows;
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
 use crate::report::sections::{
-    caveats, end_state, hints, invariants, losses, measured, phase_timeline, pool_times, reasons, runs,
+    caveats, end_state, headline, hints, invariants, losses, measured, phase_timeline, pool_times, reasons, runs,
     synthetic_probes, versions,
 };
 use crate::sim::Outcome;
@@ -132,15 +132,20 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
 
 fn print_run_verdict(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>) {
     let (tone, label) = verdict_tone_and_label(outcome.verdict);
-    let tally = finding_list::workload_summary(outcome);
+    let tally = headline::of_run(outcome);
     page.verdict(
         tone,
         &format!("{label}{}: ", minor_suffix(outcome.minor)),
         &tally.unwrap_or_else(|| finding(outcome)),
     );
-    let (name, versions) = (outcome.title(), version_change_suffix(outcome, trace));
-    page.paragraph("  ", &format!("{name}: strategy {}{versions}, {}", outcome.strategy, runs::scope(outcome)));
-    measured::print_figures(page, &Measured::of(outcome), &outcome.caveats, "");
+    let versions = version_change_suffix(outcome, trace);
+    if page.is_full() {
+        let scope = runs::failures(outcome);
+        page.paragraph("  ", &format!("{}: strategy {}{versions}, {scope}", outcome.title(), outcome.strategy));
+        measured::print_figures(page, &Measured::of(outcome), &outcome.caveats, "");
+    } else {
+        measured::print_upgrade(page, outcome, &versions);
+    }
     invariants::print(page, &outcome.invariants);
     // A limit on all requests can hide the outage of a quiet workload.
     let share = |it: &Share| it.lost as f64 / it.sent.max(1) as f64;
@@ -192,6 +197,12 @@ fn print_run_caveats(page: &mut Page, outcome: &Outcome, rows: &Rows<'_>) {
         }
     });
     let gaps = rows.listed_gaps(page.is_full());
+    // The heading of a short report names an assumed strategy, and its verdict says if a pass lacks clients.
+    if page.is_full() {
+        caveats::print_premises(page, &outcome.caveats);
+    } else if outcome.verdict != Verdict::Holds {
+        caveats::print_coverage(page, &outcome.caveats);
+    }
     caveats::print_with_gaps(page, &outcome.caveats, &gaps, &outcome.existing_problems, outcome.verdict);
 }
 

@@ -108,7 +108,7 @@ guesses! {
         }),
         explains: explain_balancer,
         label: Some((6, "the load balancer")),
-        premise: Some((3, "a quick load balancer")),
+        premise: Some((3, "the default type of load balancer")),
         about: "the type of a workload's load balancer",
         claim: "Load balancers remove targets safely",
         statement: |it| format!("The load balancer of {} is simulated with the `{}` preset", it.names, it.value),

@@ -55,6 +55,14 @@ pub struct Coverage {
     pub with_clients: usize,
 }
 
+impl Coverage {
+    /// Whether there are workloads, but none has clients.
+    #[cfg(feature = "cli")]
+    pub(crate) const fn lacks_clients(&self) -> bool {
+        self.workloads > 0 && self.with_clients == 0
+    }
+}
+
 /// A value that was assumed because the imported manifests do not specify it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
@@ -123,6 +131,11 @@ impl Assumption {
 }
 
 impl Caveats {
+    #[cfg(feature = "cli")]
+    pub(crate) fn assumes(&self, guess: crate::scenario::guesses::Guess) -> bool {
+        self.assumptions.iter().any(|assumption| assumption.id == guess.id())
+    }
+
     /// The gaps (input that could not be simulated) that the user has not accepted.
     pub fn open_gaps(&self) -> impl Iterator<Item = &Gap> {
         self.gaps.iter().filter(|gap| !gap.accepted)

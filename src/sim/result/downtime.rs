@@ -24,21 +24,6 @@ pub struct Downtime {
 // Both figures come from integers, so neither is NaN.
 impl Eq for Downtime {}
 
-impl Downtime {
-    /// Such as `0.3 s of downtime, at worst 1.3 s`.
-    pub(crate) fn describe(self) -> String {
-        let worst = format_duration(self.worst.max(f64::MIN_POSITIVE));
-        let usual = format_duration(self.usual);
-        if self.usual >= self.worst || usual == worst {
-            format!("{worst} of downtime")
-        } else if self.usual == 0.0 {
-            format!("up to {worst} of downtime")
-        } else {
-            format!("{usual} of downtime, at worst {worst}")
-        }
-    }
-}
-
 /// The downtimes of one run. The maps omit workloads that have none.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RunDowntime {

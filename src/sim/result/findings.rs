@@ -3,16 +3,16 @@
 use serde::Serialize;
 
 use super::commands::RunbookLine;
-use super::downtime::{Downtime, Excess};
 use super::invariants::Breach;
+pub(crate) use super::magnitude::Magnitude;
 use super::outcome::PREFLIGHT;
 pub use super::replay::Replay;
 use super::scene::Scene;
+use super::trigger::Trigger;
 use crate::base::Collect;
-use crate::base::words::{counted, format_duration, listed, mentions};
-use crate::observe::laws::{NO_EXPOSURE, NO_LOSS, TASKS};
+use crate::base::words::{counted, listed, mentions};
+use crate::observe::laws::TASKS;
 use crate::observe::own::Target;
-use crate::scenario::MINOR_DOWNTIME;
 use crate::scenario::guesses::{self, Guess};
 use crate::scenario::stress::Stress;
 pub use crate::scenario::{ObjectName, Severity};
@@ -127,6 +127,9 @@ pub struct Finding {
     /// The conditions without which no run showed the problem.
     #[serde(skip)]
     pub(crate) needs: Stress,
+    /// What it takes for a run of the search to show the problem.
+    #[serde(skip)]
+    pub(crate) trigger: Option<Trigger>,
     /// The values that the finding or its fix depends on, and that the input does not give.
     #[serde(skip)]
     pub(crate) guesses: Vec<Guess>,
@@ -140,35 +143,6 @@ pub struct Finding {
     /// Set if the finding is about an invariant that the user states.
     #[serde(skip)]
     pub(crate) breach: Option<Breach>,
-}
-
-/// A downtime of this many times the longest outage has other parts worth knowing. rollproof's choice.
-const SEVERAL_OUTAGES: f64 = 1.5;
-
-/// What a report says about the size of a finding, besides its worst downtime.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Magnitude {
-    /// The downtime that the workload usually causes, through any of its findings, in seconds.
-    pub(crate) usual_s: f64,
-    /// The longest time in which the workload had no Ready pod, in seconds.
-    pub(crate) unready_s: f64,
-    pub(crate) cuts_streams: bool,
-    /// Whether the downtime stops growing only because the simulation ends.
-    pub(crate) is_endless: bool,
-    /// The most by which a run exceeded a limit on requests.
-    pub(crate) excess: Option<Excess>,
-    /// The workload's other finding about requests: the number of runs that showed it, and its explanation.
-    pub(crate) other: Option<(u64, &'static str)>,
-}
-
-impl Magnitude {
-    /// Keeps the worse of each figure that a single run has.
-    pub(crate) fn raise(&mut self, other: Magnitude) {
-        self.is_endless |= other.is_endless;
-        self.unready_s = self.unready_s.max(other.unready_s);
-        self.cuts_streams |= other.cuts_streams;
-        self.excess = Excess::larger(self.excess.take(), other.excess);
-    }
 }
 
 /// Whether the fix of a [`Finding`] was simulated, and with what result.
@@ -199,7 +173,7 @@ impl PartialEq for Finding {
             id severity invariant object workload group runbook problem cause explanation details fix fix_status
             fix_assumes fix_overrides affects downtime_s magnitude seconds size_s at_risk_s causes lost at_s chain
             after_unblocking accepted is_tolerated runs_affected violates_pdb replay runs needs is_testable guesses
-            can_scale breach
+            can_scale breach trigger
         )
     }
 }
@@ -215,9 +189,13 @@ impl Finding {
 
     /// The object and its problem in one line.
     pub fn title(&self) -> String {
+        self.titled(&self.headline())
+    }
+
+    pub(crate) fn titled(&self, headline: &str) -> String {
         match self.has_object() {
-            true => format!("{}: {}", self.object, self.headline()),
-            false => format!("Cluster: {}", self.headline()),
+            true => format!("{}: {headline}", self.object),
+            false => format!("Cluster: {headline}"),
         }
     }
 
@@ -227,41 +205,6 @@ impl Finding {
         self.workload.is_some() || self.is_preflight() || has_target
     }
 
-    /// The harm in all runs, and the limit that it exceeds. A problem that fails no requests is that of one run.
-    pub(crate) fn harm(&self) -> String {
-        if self.magnitude.is_endless {
-            return "downtime that does not end".to_owned();
-        }
-        let downtime = self.downtime_s.map(|worst| Downtime { usual: self.magnitude.usual_s, worst }.describe());
-        let streams = self.magnitude.cuts_streams.then(|| "interrupts long-lived streams".to_owned());
-        let excess = self.magnitude.excess.as_ref().filter(|_| !self.accepted);
-        let excess = excess.and_then(|excess| excess.describe(&self.object, self.downtime_s.unwrap_or_default()));
-        let problem = self.shows_problem().then(|| self.problem.clone());
-        [problem, streams, downtime, excess, self.longest_outage()].into_iter().flatten().collect_vec().join("; ")
-    }
-
-    /// The longest outage, if it is too short to explain the downtime, as when a pod is moved several times.
-    fn longest_outage(&self) -> Option<String> {
-        let longest = self.magnitude.unready_s;
-        let is_long = longest > MINOR_DOWNTIME.as_secs_f64();
-        let is_part = self.downtime_s? > longest * SEVERAL_OUTAGES;
-        let is_news = is_long && is_part && !self.shows_problem();
-        is_news.then(|| format!("no ready pod for up to {} at a time", format_duration(longest)))
-    }
-
-    /// Whether `problem` says more than how long requests fail.
-    fn shows_problem(&self) -> bool {
-        let is_of_requests = self.invariant == NO_LOSS || self.invariant == NO_EXPOSURE;
-        let is_sized = self.downtime_s.is_some() || self.magnitude.cuts_streams && self.severity == Severity::Errors;
-        !(is_of_requests && is_sized)
-    }
-
-    /// Whether the downtime is the whole harm.
-    #[cfg(feature = "cli")]
-    pub(crate) fn is_sized(&self) -> bool {
-        !self.shows_problem() && !self.magnitude.cuts_streams
-    }
-
     /// A sentence with the problem of one run, unless the headline has it.
     pub(crate) fn example(&self) -> Option<String> {
         (!self.shows_problem()).then(|| format!("In one run: {}.", self.problem))
@@ -269,12 +212,26 @@ impl Finding {
 
     /// The harm, and the guesses and estimates that it depends on.
     pub(crate) fn headline(&self) -> String {
+        self.with_guesses(&self.harm())
+    }
+
+    /// Like [`Finding::headline`], without the worst downtime. Says what it takes for a problem that has no usual size.
+    #[cfg(feature = "cli")]
+    pub(crate) fn usual_headline(&self) -> String {
+        let is_sized = self.usual_s() > 0.0 || self.worst_harm().is_some();
+        match self.condition().filter(|_| !is_sized) {
+            Some(condition) => self.with_guesses(&format!("{}, {condition}", self.usual_harm())),
+            None => self.with_guesses(&self.usual_harm()),
+        }
+    }
+
+    fn with_guesses(&self, harm: &str) -> String {
         // Only the fix depends on the role.
         let guesses = self.guesses.iter().filter(|guess| **guess != Guess::Role);
         let phrases = guesses.filter_map(|guess| Some(guess.row().label?.1)).collect_vec();
         let assumed = (!phrases.is_empty()).then(|| format!(" (assumed: {})", phrases.join(", ")));
         let estimate = self.estimate.as_ref().map(|clause| format!("; {clause}"));
-        format!("{}{}{}", self.harm(), assumed.unwrap_or_default(), estimate.unwrap_or_default())
+        format!("{harm}{}{}", assumed.unwrap_or_default(), estimate.unwrap_or_default())
     }
 
     /// Whether the finding is about killed tasks, which a workload can have beside any other.
@@ -299,8 +256,8 @@ impl Finding {
         let premises = premises.filter(|(row, _)| self.fix_assumes.contains(&row.guess.id()));
         let premises = premises.map(|(_, phrase)| phrase).collect_vec();
         match self.fix_status {
-            FixStatus::Tested if premises.is_empty() => Some("Tested.".to_owned()),
-            FixStatus::Tested => Some(format!("Tested. It assumes {}.", listed(&premises))),
+            FixStatus::Tested if premises.is_empty() => Some("Tested by simulation.".to_owned()),
+            FixStatus::Tested => Some(format!("Tested by simulation, assuming {}.", listed(&premises))),
             FixStatus::Untested => (!self.suggests_accepting()).then(|| "Not tested.".to_owned()),
             FixStatus::Failed => Some("The usual changes failed in a test.".to_owned()),
         }
@@ -321,11 +278,20 @@ impl Finding {
         [self.diagnosis()].into_iter().chain(self.example()).chain(self.occurrence()).collect_vec().join(" ")
     }
 
-    /// The runs of a search that showed the problem, such as `in 3 of 40 runs`. `None` for a single run.
+    /// When the problem occurs, such as `in 3 of 40 runs` or `if replicas share a node`. `None` if it always does.
+    pub(crate) fn condition(&self) -> Option<String> {
+        let trigger = self.trigger.filter(|trigger| !trigger.is_certain() && !self.is_preflight())?;
+        Some(match (trigger, self.needs.phrase()) {
+            (Trigger::Chance { .. }, Some(order)) => format!("{}, only {order}", trigger.phrase()),
+            (Trigger::Forced { .. }, Some(_)) => format!("only {}", trigger.phrase()),
+            (Trigger::Chance { .. } | Trigger::Forced { .. }, None) => trigger.phrase(),
+        })
+    }
+
+    /// Like [`Finding::condition`], but also says that all runs of a search showed the problem.
     pub(crate) fn share(&self) -> Option<String> {
-        let (affected, runs) =
-            (self.runs_affected.filter(|_| self.runs > 1 && !self.is_preflight())?, counted(self.runs, "run"));
-        Some(if affected == self.runs { format!("in all {runs}") } else { format!("in {affected} of {runs}") })
+        let is_universal = self.runs > 1 && self.runs_affected == Some(self.runs) && !self.is_preflight();
+        self.condition().or(is_universal.then(|| format!("in all {}", counted(self.runs, "run"))))
     }
 
     /// When the problem occurs, and how to replay the run that its figures belong to.
@@ -334,11 +300,10 @@ impl Finding {
         self.seen(self.share()).into_iter().chain(replay).reduce(|seen, replay| format!("{seen} {replay}"))
     }
 
-    /// A sentence with `share` and the conditions under which the problem occurs. `None` if there is neither.
+    /// A sentence with `share`, and with whether a blocker hides the problem. `None` if there is neither.
     pub(crate) fn seen(&self, share: Option<String>) -> Option<String> {
         let unblocked = self.after_unblocking.then(|| "once nothing blocks the drains".to_owned());
-        let needs = self.needs.phrase().map(|phrase| format!("only {phrase}"));
-        let parts = share.into_iter().chain(unblocked).chain(needs).collect_vec();
+        let parts = share.into_iter().chain(unblocked).collect_vec();
         let fact = if self.needs.slow_start { " If they are faster, state their `start_up` time." } else { "" };
         (!parts.is_empty() && !self.is_preflight()).then(|| format!("Seen {}.{fact}", parts.join(", ")))
     }

@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::downtime::Downtime;
+use super::replay::Replay;
 use crate::scenario::ObjectName;
 
 /// What a result establishes about one workload.
@@ -22,8 +23,23 @@ pub struct Workload {
     /// Its downtime without faults. Null if no client sends it requests, or if no run measured it.
     #[serde(default)]
     pub downtime_s: Option<Downtime>,
+    /// The run with its worst downtime. Absent if it has none, and from the results of `advise` and `compare`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worst_run: Option<WorstRun>,
     /// The ids of its findings, warnings and flaws, accepted ones included, worst first.
     pub findings: Vec<String>,
+}
+
+/// The run in which a workload had the most downtime.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct WorstRun {
+    /// What the search forced in that run: any of `packed`, `slow_start`, `busy_proxy` and `reverse_order`.
+    pub conditions: Vec<&'static str>,
+    /// The command that repeats the run.
+    #[cfg_attr(feature = "cli", schemars(with = "String"))]
+    pub replay: Replay,
 }
 
 /// Whether an upgrade harms a workload.

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::downtime::Usage;
 use super::replay::Replay;
+use super::trigger::Trigger;
 
 /// The worst figures of all runs, each with the first run that had it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -22,6 +23,9 @@ pub struct Worst {
     /// The downtime that came closest to its allowance without exceeding it.
     #[serde(skip)]
     pub(crate) closest: Option<Usage>,
+    /// What it takes to come close to that downtime.
+    #[serde(skip)]
+    pub(crate) closest_trigger: Option<Trigger>,
     /// The longest API outage, in seconds.
     pub api_gap_s: f64,
     /// The lowest etcd failure tolerance. Null if a managed control plane hides etcd.

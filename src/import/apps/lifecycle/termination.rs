@@ -138,8 +138,7 @@ fn ineffective_hook_warning(
     let PreStopEffect::NoDelay { reason } = pre_stop.effect else { return None };
     let workload = app.qualified_name();
     let text = format!("the preStop hook of {workload} does not keep the pod serving: it {reason}");
-    let help = "sleep first: use `sleep: {seconds: 10}` on Kubernetes 1.30 or later, or `exec: {command: [sleep, \
-        \"10\"]}` if the image contains `sleep`";
+    let help = "sleep first, with the `sleep` action on Kubernetes 1.30 or later, or with the image's `sleep` command";
     // The warning is only about requests.
     let is_harmful = app.has_clients() && !app.table.has_key("lameduck");
     is_harmful.then(|| Message::warning(code::DOUBTFUL, (context.format_location)(pre_stop.yaml), text).with_help(help))

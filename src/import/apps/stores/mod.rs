@@ -20,7 +20,8 @@ pub(super) const IN_SYNC: &str = "in-sync";
 /// Gives quorum software a majority, and names what is assumed of any other store with several pods. Call this once
 /// the facts have been applied, for a workload that no profile recognizes.
 pub(crate) fn import_replication<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>) {
-    let has_members = matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet) && app.replicas.value > 1;
+    let has_members =
+        matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet) && app.replicas.value > 1;
     let Some(role) = app.table.find_line_by_key("role").filter(|_| has_members).cloned() else { return };
     let has_role = |wanted: WorkloadRole| role.value == LineValue::from(wanted.name());
     if !has_role(WorkloadRole::QuorumMember) && !has_role(WorkloadRole::DataStore) {

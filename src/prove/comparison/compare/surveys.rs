@@ -110,7 +110,7 @@ impl VariantSurvey {
         row.findings = table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec();
         drop_namesakes(&mut row.findings);
         row.minor = table.is_minor();
-        row.workloads = table.workloads();
+        row.workloads = table.workloads_without_replays();
         row.invariants.clone_from(&self.invariants);
         row.assumptions.clone_from(&self.caveats.assumptions);
         row.search_runs = self.runs;

@@ -1,0 +1,90 @@
+//! The findings that a report quotes, each with its size in all runs and with what it takes.
+
+use super::series::{Exposure, Series};
+use super::{Case, Column, Harm, Key, Table};
+use crate::base::{DynSort, Span, VecMap};
+use crate::prove::diagnosis::finding_sort_key;
+use crate::sim::findings::{Finding, Magnitude};
+use crate::sim::result::trigger::Trigger;
+use crate::world::ids::AppId;
+
+impl Table {
+    /// Keeps a finding for the report, with its size in all runs. One that no case has shown counts as harm on a
+    /// further seed.
+    pub(in crate::prove) fn quote(&mut self, mut finding: Finding) {
+        let key = Key::of_finding(&finding);
+        if !self.has_harm(&key) {
+            self.add_harm(Harm::of_finding(&finding, Column::Seeds, Case::default()));
+        }
+        let harm = &self.harms[&key];
+        let app = finding.workload.as_ref().and_then(|name| self.apps.get(name)).copied();
+        finding.downtime_s = harm.worst_downtime_s;
+        finding.magnitude = self.magnitude(harm, app);
+        finding.trigger = self.trigger(harm, app, Span::ZERO);
+        finding.needs = match app {
+            Some(_) => harm.known_needs().and(self.exposure(app).conditions),
+            None => harm.known_needs(),
+        };
+        if let Some(harm) = self.harms.get_mut(&key) {
+            harm.summary = finding.harm();
+        }
+        self.examples.push(finding);
+    }
+
+    fn magnitude(&self, harm: &Harm, app: Option<AppId>) -> Magnitude {
+        let usual = app.map_or(Span::ZERO, |app| self.downtimes.usually_caused(app));
+        let mut magnitude = Magnitude { usual_s: usual.as_secs_f64(), usual_cause: None, ..harm.magnitude.clone() };
+        magnitude.allowance = app.and_then(|app| self.allowances.get(&app)).copied();
+        magnitude.onset = self.trigger(harm, app, magnitude.threshold() + Span::nanos(1));
+        magnitude.worst = self.trigger(harm, app, harm.series.near_worst(usual));
+        magnitude
+    }
+
+    fn trigger(&self, harm: &Harm, app: Option<AppId>, target: Span) -> Option<Trigger> {
+        let further = harm.hits.get(&Column::Seeds).copied().unwrap_or(0);
+        harm.series.trigger(target, self.downtimes.unforced_runs + further, self.exposure(app))
+    }
+
+    /// What it takes to come close to the worst value of a workload's series.
+    pub(super) fn worst_trigger(&self, series: &Series, app: AppId) -> Option<Trigger> {
+        let target = series.near_worst(self.downtimes.usual(series));
+        series.trigger(target, self.downtimes.unforced_runs, self.exposure(Some(app)))
+    }
+
+    fn exposure(&self, app: Option<AppId>) -> Exposure {
+        let own = app.and_then(|app| self.exposures.get(&app));
+        own.copied().unwrap_or_default()
+    }
+
+    /// The quoted findings, worst first, each with the number of runs that showed it.
+    pub(in crate::prove) fn findings(&self) -> Vec<Finding> {
+        let mut findings = self.examples.clone();
+        for finding in &mut findings {
+            let harm = &self.harms[&Key::of_finding(finding)];
+            finding.runs = self.runs_for(harm);
+            finding.runs_affected = Some(harm.total_hits());
+            if let Some(replay) = &mut finding.replay {
+                self.pin(replay);
+            }
+        }
+        findings.dyn_sort_by_key(finding_sort_key);
+        add_usual_causes(&mut findings);
+        findings
+    }
+}
+
+/// Tells a workload's largest finding about a smaller one that is more common. A short report shows only the former.
+fn add_usual_causes(findings: &mut [Finding]) {
+    let mut largest = VecMap::new();
+    for index in 0..findings.len() {
+        let finding = &findings[index];
+        if finding.accepted || finding.downtime_s.is_none() {
+            continue;
+        }
+        let first = *largest.entry(finding.object.clone()).or_insert(index);
+        let is_usual = finding.trigger.map(Trigger::hits) > findings[first].trigger.map(Trigger::hits);
+        if is_usual && finding.cause != findings[first].cause {
+            findings[first].magnitude.usual_cause = Some(finding.explanation);
+        }
+    }
+}

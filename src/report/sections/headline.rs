@@ -1,0 +1,112 @@
+//! The first line of a refuted result: what breaks, and how bad it usually is.
+
+use crate::base::{Collect, VecMap};
+use crate::observe::laws::ETCD_QUORUM;
+use crate::prove::Proof;
+use crate::report::figures::{counted, format_count, format_duration};
+use crate::report::finding::violated_invariants;
+use crate::sim::Outcome;
+use crate::sim::findings::{Finding, Severity};
+use crate::sim::result::magnitude::Tier;
+use crate::sim::result::status::WorkloadStatus;
+
+/// A number of workloads, with what one does and what several do.
+type Clause = (usize, String, String);
+
+/// Counts the workloads by their most severe finding, as in `1 workload blocks the upgrade, 2 have up to 40 s of
+/// downtime, 9 are safe`. `None` if no workload has a finding that refutes the upgrade.
+pub(crate) fn of_run(outcome: &Outcome) -> Option<String> {
+    let counts = count_workloads(&outcome.findings, outcome.minor, outcome.safe_workloads.len())?;
+    let loses_quorum = outcome.reasons.iter().any(|reason| reason.law == ETCD_QUORUM);
+    Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
+}
+
+/// Like [`of_run`], for the findings that a proof has without faults.
+pub(crate) fn of_proof(proof: &Proof) -> Option<String> {
+    let safe = proof.workloads.iter().filter(|workload| workload.status == WorkloadStatus::Safe);
+    let counts = count_workloads(&proof.findings, proof.minor, safe.count())?;
+    let loses_quorum = proof.findings.iter().any(|finding| !finding.accepted && finding.invariant == ETCD_QUORUM);
+    Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
+}
+
+/// `findings` must be in order.
+fn count_workloads(findings: &[Finding], is_minor: bool, safe: usize) -> Option<String> {
+    let mut worst: VecMap<&str, Severity> = VecMap::new();
+    let open = findings.iter().filter(|finding| !finding.accepted && finding.breach.is_none());
+    let killed = open.clone().filter(|finding| finding.is_of_tasks()).count();
+    for finding in open.clone().filter(|finding| !finding.is_of_tasks()) {
+        let Some(workload) = &finding.workload else { continue };
+        let severity = worst.entry(workload).or_insert(finding.severity);
+        *severity = finding.severity.min(*severity);
+    }
+    if worst.is_empty() && killed == 0 {
+        return None;
+    }
+    let is_losing = |name: &str| matches!(worst.get(name), Some(Severity::Outage | Severity::Errors));
+    let losing = open.filter(|finding| finding.workload.as_deref().is_some_and(is_losing)).collect_vec();
+    let count_with = |wanted: Severity| worst.values().filter(|severity| **severity == wanted).count();
+    let mut clauses = vec![clause(count_with(Severity::Blocks), "blocks the upgrade", "block the upgrade")];
+    clauses.extend(losses(&losing, findings, is_minor));
+    clauses.push(clause(killed, "has tasks killed", "have tasks killed"));
+    clauses.push(clause(count_with(Severity::Violation), "has its PDB violated", "have their PDBs violated"));
+    clauses.push(clause(safe, "is safe", "are safe"));
+    clauses.retain(|(count, ..)| *count > 0);
+    let counts = clauses.iter().enumerate().map(|(index, clause)| word(clause, index == 0)).collect_vec().join(", ");
+    Some([counts].into_iter().chain(violated_invariants(findings)).collect_vec().join("; "))
+}
+
+fn clause(count: usize, one: &str, many: &str) -> Clause {
+    (count, one.to_owned(), many.to_owned())
+}
+
+fn word((count, one, many): &Clause, is_first: bool) -> String {
+    let subject = if is_first { counted(*count as u64, "workload") } else { format_count(*count as u64) };
+    format!("{subject} {}", if *count == 1 { one } else { many })
+}
+
+/// What the workloads with the findings `losing` do. `all` are all findings of the result.
+fn losses(losing: &[&Finding], all: &[Finding], is_minor: bool) -> Vec<Clause> {
+    let count = losing.iter().map(|finding| &finding.workload).collect_set().len();
+    let unsized_loss = clause(count, "loses traffic", "lose traffic");
+    let few = |count| clause(count, "drops a few requests", "drop a few requests");
+    let Some(first) = losing.iter().find(|finding| finding.tier() != Tier::Unmeasured) else {
+        return vec![unsized_loss];
+    };
+    // The downtime of a few requests would play down a lost quorum, an interrupted stream or a late upgrade.
+    let is_sized = losing.iter().all(|finding| finding.severity > Severity::Errors || finding.is_sized());
+    let mut open = all.iter().filter(|finding| !finding.accepted);
+    let is_measured = is_sized && open.all(|finding| finding.workload.is_some() && finding.breach.is_none());
+    let most = losing.iter().map(|finding| finding.usual_s()).fold(0.0, f64::max);
+    let size = format!("up to {} of downtime", format_duration(most));
+    let sized = (count, format!("has {size}"), format!("have {size}"));
+    match first.tier() {
+        _ if is_minor => vec![few(count)],
+        _ if losing.iter().any(|finding| finding.magnitude.is_endless) => vec![unsized_loss],
+        Tier::UsuallyAbove => vec![sized],
+        Tier::SometimesAbove if is_sized => {
+            let risk = conditional_loss(first, losing);
+            let others = clause(count - risk.0, "loses less traffic", "lose less traffic");
+            vec![risk, others]
+        }
+        Tier::Within if is_measured && most > 0.0 => vec![sized],
+        Tier::Within if is_measured => vec![few(count)],
+        Tier::Unmeasured | Tier::SometimesAbove | Tier::Within => vec![unsized_loss],
+    }
+}
+
+/// The workloads that exceed their threshold only in some runs, with what that takes for `first`, the worst of them.
+fn conditional_loss(first: &Finding, losing: &[&Finding]) -> Clause {
+    let alike = losing.iter().filter(|finding| finding.tier() == Tier::SometimesAbove);
+    let count = alike.clone().map(|finding| &finding.workload).collect_set().len();
+    let is_common = first.trigger.is_some_and(|trigger| trigger.is_certain());
+    let harm = match first.severity {
+        _ if first.magnitude.allowance.is_some() => "can exceed max_downtime",
+        Severity::Outage if is_common => "can have a longer outage",
+        Severity::Outage => "can have an outage",
+        Severity::Blocks | Severity::Errors | Severity::Violation | Severity::Warning => "can lose traffic",
+    };
+    let onset = first.magnitude.onset.map(|trigger| trigger.phrase()).unwrap_or_default();
+    let is_shared = alike.filter_map(|finding| finding.magnitude.onset).all(|trigger| trigger.phrase() == onset);
+    let text = if is_shared || count == 1 { format!("{harm} {onset}") } else { format!("{harm} (the worst {onset})") };
+    (count, text.clone(), text)
+}
