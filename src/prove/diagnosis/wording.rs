@@ -344,7 +344,10 @@ fn sentences(parts: impl IntoIterator<Item = Option<String>>) -> Option<String> 
 
 /// What the pod that ended an outage was waiting for during most of that outage.
 fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &UnreadyPeriod) -> Option<String> {
-    let (stage, span) = downtime.slowest_startup_stage().filter(|_| !downtime.was_readiness_failure_only())?;
+    /// A wait up to this long is part of any start, and explains nothing. An estimate.
+    const ORDINARY_WAIT: Span = Span::secs(15);
+    let longest = downtime.slowest_startup_stage().filter(|(_, span)| *span > ORDINARY_WAIT);
+    let (stage, span) = longest.filter(|_| !downtime.was_readiness_failure_only())?;
     let (spec, time) = (index.app(app), format_duration(span.as_secs_f64()));
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);
     let what = match stage {

@@ -1,5 +1,7 @@
 //! Inputs that Kubernetes treats alike get the same answer. `THOROUGH=1` tests each law on 200 generated sets.
 
+mod figures;
+mod kinds;
 mod passes;
 mod pods;
 mod providers;

@@ -1,0 +1,122 @@
+//! Each figure of a default report has its reason, can be repeated, and decides the order.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::{pdb, service, sets, workload};
+use crate::common::{TestDir, assert_contains, is_sample, scaled};
+use crate::sets::ManifestSet;
+
+/// The downtime above which a report gives the worst case of a workload without an allowance, in seconds.
+const THRESHOLD_S: f64 = 5.0;
+const SERVER: &str = "containers: [{name: main, image: example.com/web:1, readinessProbe: {httpGet: {port: 8080}}}]";
+
+/// The output of a command whose arguments contain no spaces, with its lines joined.
+fn output(dir: &TestDir, command: &str) -> String {
+    let arguments = command.split(' ').map(|word| word.trim_matches('\''));
+    let mut program = Command::new(env!("CARGO_BIN_EXE_rollproof"));
+    let output = program.args(arguments).arg("--no-out").current_dir(dir.path()).output().unwrap();
+    String::from_utf8(output.stdout).unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn json(dir: &TestDir, command: &str) -> Value {
+    serde_json::from_str(&output(dir, &format!("{command} -o json"))).unwrap()
+}
+
+fn report(yaml: &str, options: &str) -> String {
+    output(&TestDir::with_files(&[("apps.yaml", yaml)]), &format!("run apps.yaml --to 1.35 --seeds 5{options}"))
+}
+
+fn assert_reasons(report: &str) {
+    for (at, _) in report.to_lowercase().match_indices("at worst") {
+        let sentence = report[at..].split(". ").next().unwrap();
+        let has_share = sentence.contains(" of ") && sentence.contains(" run");
+        assert!(sentence.contains(", if ") || has_share, "{sentence}\n{report}");
+    }
+    assert!(!report.contains("runs failed") && !report.contains("Seen in"), "{report}");
+}
+
+/// Returns the number of replays.
+fn assert_replays(dir: &TestDir, result: &Value) -> usize {
+    let mut count = 0;
+    for (index, workload) in result["workloads"].as_array().unwrap().iter().enumerate() {
+        let worst = workload["downtime_s"]["worst"].as_f64().unwrap_or_default();
+        assert_eq!(worst > 0.0, workload["worst_run"].is_object(), "{workload}");
+        let Some(replay) = workload["worst_run"]["replay"].as_str() else { continue };
+        let again = json(dir, replay.strip_prefix("rollproof ").unwrap());
+        let repeated = again["workloads"][index]["downtime_s"]["worst"].as_f64().unwrap();
+        assert!((repeated / worst - 1.0).abs() <= 0.01, "{repeated} s for {workload}");
+        count += 1;
+    }
+    count
+}
+
+/// The place of a finding in the order of a report, and the size that orders its equals.
+fn rank(finding: &Value, result: &Value) -> (u8, f64) {
+    let mut workloads = result["workloads"].as_array().unwrap().iter();
+    let workload = workloads.find(|it| it["object"] == finding["object"]);
+    let usual = workload.and_then(|it| it["downtime_s"]["usual"].as_f64()).unwrap_or_default();
+    match finding["downtime_s"].as_f64() {
+        _ if finding["accepted"] == true => (5, 0.0),
+        _ if finding["severity"] == "blocks" => (0, 0.0),
+        None => (1, 0.0),
+        Some(worst) if usual.min(worst) > THRESHOLD_S => (2, -usual.min(worst)),
+        Some(worst) if worst > THRESHOLD_S => (3, -worst),
+        Some(_) => (4, 0.0),
+    }
+}
+
+#[test]
+fn each_worst_downtime_has_its_reason_its_replay_and_its_place() {
+    let mut replays = 0;
+    for index in sets(2) {
+        // Every third set has several flaws.
+        let set = ManifestSet::generate(index * 3 + 2);
+        let dir = TestDir::with_files(&[("set.yaml", &set.yaml())]);
+        let command = format!("run set.yaml --to 1.35 --strategy {} --seeds {}", set.strategy, scaled(4, 20));
+        assert_reasons(&output(&dir, &command));
+        let result = json(&dir, &command);
+        replays += assert_replays(&dir, &result);
+        let ranks: Vec<_> = result["findings"].as_array().unwrap().iter().map(|it| rank(it, &result)).collect();
+        assert!(ranks.is_sorted(), "set {index}: {ranks:?}");
+    }
+    assert!(replays > 0 || is_sample());
+}
+
+#[test]
+fn a_single_replica_has_its_usual_downtime_first_and_its_worst_with_the_slow_start() {
+    let report = report(&(workload("Deployment", "web", 1, SERVER) + &service("web")), "");
+    assert!(!report.split(" apps: ").next().unwrap().contains("min"), "{report}");
+    assert_contains(&report, ", if pods take 60 s to start.");
+    assert!(!report.contains("assumed rates") && !report.contains("API outage"), "{report}");
+}
+
+#[test]
+fn the_headline_names_the_condition_if_the_usual_downtime_is_small() {
+    let report = report(&(workload("Deployment", "web", 2, SERVER) + &service("web")), "");
+    assert_contains(&report, "REFUTED: 1 workload can have an outage if replicas share a node");
+    assert_contains(&report, "s of downtime apps.yaml:2 Pods exit before kube-proxy");
+    assert_contains(&report, "if replicas share a node and take 60 s to start. Drains can evict all pods at once.");
+}
+
+#[test]
+fn a_pdb_that_counts_other_pods_is_named_as_the_cause() {
+    let wide = pdb("web", "minAvailable: 1").replace("matchLabels: {app: web}", "");
+    let yaml = workload("Deployment", "web", 2, SERVER) + &workload("Deployment", "jobs", 2, SERVER);
+    assert_contains(&report(&(yaml + &service("web") + &wide), ""), "PDB web also counts the pods of shop/jobs");
+}
+
+#[test]
+fn a_margin_names_the_condition_of_its_worst_case() {
+    let report = report(&(workload("Deployment", "web", 1, SERVER) + &service("web")), " --max-downtime 1h");
+    assert_contains(&report, ", if pods take 60 s to start");
+    assert_contains(&report, "below max_downtime");
+}
+
+#[test]
+fn a_pass_says_once_that_there_are_no_clients() {
+    let report = report(&workload("Deployment", "jobs", 2, "containers: [{name: main}]"), "");
+    assert_contains(&report, "HOLDS: no requests were sent, because no workload has clients");
+    assert_eq!(report.matches("clients").count(), 1, "{report}");
+}

@@ -1,0 +1,82 @@
+//! A problem that prevents a pass does so for every kind of workload, and in a dump as in manifests.
+
+use rollproof::Verdict;
+
+use super::{import, workload};
+use crate::common::flow_style_manifest;
+
+const MAIN: &str = "containers: [{name: main}]";
+
+fn gaps(yaml: &str) -> Vec<String> {
+    let outcome = import(yaml, "", "kubeadm", &[]).run(1).unwrap();
+    outcome.caveats.gaps.iter().map(|gap| gap.message.clone()).collect()
+}
+
+#[track_caller]
+fn assert_gap(yaml: &str, message: &str) {
+    let gaps = gaps(yaml);
+    assert!(gaps.iter().any(|gap| gap.contains(message)), "{gaps:?}");
+}
+
+/// A live pod of the workload `web`.
+fn pod(kind: &str, spec: &str, ready: &str) -> String {
+    let owner = format!("ownerReferences: [{{apiVersion: apps/v1, kind: {kind}, name: web, controller: true}}]");
+    let metadata = format!("name: web-0, namespace: shop, labels: {{app: web}}, uid: a1, {owner}");
+    let status = format!("status: {{phase: Running, conditions: [{{type: Ready, status: '{ready}'}}]}}");
+    flow_style_manifest("v1", "Pod", &metadata, &format!("spec: {{{spec}}}, {status}"))
+}
+
+#[test]
+fn one_disk_for_several_pods_is_a_gap_unless_it_is_simulated() {
+    let spec = format!("volumes: [{{name: files, persistentVolumeClaim: {{claimName: files}}}}], {MAIN}");
+    let modes = "spec: {accessModes: [ReadWriteOnce]}";
+    let claim = flow_style_manifest("v1", "PersistentVolumeClaim", "name: files, namespace: shop", modes);
+    for kind in ["StatefulSet", "DaemonSet"] {
+        assert_gap(&(workload(kind, "web", 2, &spec) + &claim), "shares the claim `files` among its pods");
+    }
+    assert_eq!(gaps(&(workload("StatefulSet", "web", 1, &spec) + &claim)), [""; 0]);
+}
+
+#[test]
+fn a_critical_daemon_that_is_not_ready_is_a_gap() {
+    let spec = format!("priorityClassName: system-node-critical, {MAIN}");
+    let dump = |ready| workload("DaemonSet", "web", 1, &spec) + &pod("DaemonSet", &spec, ready);
+    assert_gap(&dump("False"), "the critical pod web-0");
+    assert!(gaps(&dump("True")).iter().all(|gap| !gap.contains("critical")));
+}
+
+#[test]
+fn ready_pods_of_an_older_template_do_not_excuse_an_undefined_port() {
+    let spec = "containers: [{name: main, readinessProbe: {httpGet: {port: http}}}]";
+    assert_gap(&(workload("StatefulSet", "web", 1, spec) + &pod("StatefulSet", MAIN, "True")), "port name `http`");
+}
+
+#[test]
+fn a_webhook_without_a_backend_is_a_gap_in_a_dump() {
+    let rules = "rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [pods]}]";
+    let hooks = format!(
+        "webhooks: [{{name: a.example.com, clientConfig: {{service: {{name: gone, namespace: shop}}}}, {rules}, \
+         sideEffects: None, admissionReviewVersions: [v1]}}]"
+    );
+    let metadata = "name: policy, uid: b2, resourceVersion: '1', creationTimestamp: '2026-01-01T00:00:00Z'";
+    let config =
+        flow_style_manifest("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", metadata, &hooks);
+    let dump = workload("StatefulSet", "web", 1, MAIN) + &pod("StatefulSet", MAIN, "True") + &config;
+    assert_gap(&dump, "its Service shop/gone reaches no workload");
+}
+
+#[test]
+fn the_required_affinity_of_a_daemon_set_is_read() {
+    let term = "{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: gone}}}";
+    let spec = format!("affinity: {{podAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: [{term}]}}}}, {MAIN}");
+    assert_gap(&workload("DaemonSet", "web", 1, &spec), "matches no pod in the input");
+}
+
+#[test]
+fn quorum_software_needs_its_majority_in_a_deployment_too() {
+    let spec = "containers: [{name: main, image: 'hashicorp/consul:1.20', args: [agent, -server]}]";
+    for kind in ["StatefulSet", "Deployment"] {
+        let scenario = import(&workload(kind, "consul", 3, spec), "", "kubeadm", &["cluster.placement='packed'"]);
+        assert_eq!(scenario.run(1).unwrap().verdict, Verdict::Refuted, "{kind}");
+    }
+}
