@@ -166,7 +166,7 @@ pub(super) fn print_finding(page: &mut Page, finding: &Finding, listing: Finding
     if page.is_full() {
         page.paragraph(INDENT, &[finding.diagnosis()].into_iter().chain(finding.example()).collect_vec().join(" "));
     } else if is_brief {
-        worst_sentence(finding).iter().for_each(|worst| page.paragraph(INDENT, worst));
+        print_worse(page, finding, None, finding.explanation);
     } else {
         print_causes(page, finding, &finding.diagnosis());
     }
@@ -176,18 +176,22 @@ pub(super) fn print_finding(page: &mut Page, finding: &Finding, listing: Finding
 
 /// Prints the cause of the usual harm, and then what makes it worse. `cause` is the finding's own.
 pub(super) fn print_causes(page: &mut Page, finding: &Finding, cause: &str) {
-    let worst = worst_sentence(finding);
-    let Some(usual) = finding.magnitude.usual_cause else {
-        page.paragraph(INDENT, cause);
-        return worst.iter().for_each(|worst| page.paragraph(INDENT, worst));
-    };
-    page.paragraph(INDENT, usual);
-    let worse = worst.or_else(|| Some(format!("It is worse {}.", finding.trigger?.phrase())));
-    page.paragraph(INDENT, &worse.into_iter().chain([cause.to_owned()]).collect_vec().join(" "));
+    page.paragraph(INDENT, finding.magnitude.usual_cause.unwrap_or(cause));
+    print_worse(page, finding, None, cause);
 }
 
-fn worst_sentence(finding: &Finding) -> Option<String> {
-    Some(format!("At worst {}.", finding.worst_harm()?))
+/// Prints what makes a finding worse than usual, with its `cause` unless that is the usual one. `name` is given if
+/// the line follows several workloads.
+pub(super) fn print_worse(page: &mut Page, finding: &Finding, name: Option<&str>, cause: &str) {
+    let has_own_cause = finding.magnitude.usual_cause.is_some();
+    let trigger = finding.trigger.filter(|_| has_own_cause);
+    let sentence = match (finding.worst_harm(), trigger, name) {
+        (Some(worst), _, None) => format!("At worst {worst}."),
+        (Some(worst), _, Some(name)) => format!("At worst, {name} has {worst}."),
+        (None, Some(trigger), _) => format!("It is worse {}.", trigger.phrase()),
+        (None, None, _) => return,
+    };
+    page.paragraph(INDENT, &if has_own_cause { format!("{sentence} {cause}") } else { sentence });
 }
 
 /// A short report gives the worst downtime a line of its own.

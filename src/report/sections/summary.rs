@@ -142,7 +142,7 @@ impl<'a> Group<'a> {
         let text = match Kind::of(first) {
             Kind::Scalable => format!("{count} have only one replica."),
             Kind::Unscalable => format!("{count} have only one replica, and more would not be safe."),
-            Kind::Blocker | Kind::Other => format!("{count}. {}", first.explanation),
+            Kind::Blocker | Kind::Other => format!("{count}. {}", first.magnitude.usual_cause.unwrap_or(first.explanation)),
         };
         let (tone, label) = severity_label(first);
         page.styled_paragraph(tone, label, &page.clip(&text, label, lines));
@@ -204,27 +204,24 @@ impl<'a> Group<'a> {
     }
 }
 
-/// Prints the largest of the members' worst downtimes.
+/// Prints what makes it worse for the member with the largest worst downtime.
 fn print_worst_of(page: &mut Page, members: &[&Finding]) {
-    let notable = members.iter().rev().filter_map(|finding| Some((finding, finding.worst_harm()?)));
-    let Some((finding, worst)) = notable.max_by_key(|(finding, _)| finding.downtime_s.map(f64::to_bits)) else {
-        return;
-    };
-    let text = match members {
-        [_] => format!("At worst {worst}."),
-        _ => format!("At worst, {} has {worst}.", subject(finding)),
-    };
-    page.paragraph(INDENT, &text);
+    let has_more = |finding: &&&Finding| finding.worst_harm().is_some() || finding.magnitude.usual_cause.is_some();
+    let worst = members.iter().rev().filter(has_more).max_by_key(|finding| finding.downtime_s.map(f64::to_bits));
+    let Some(finding) = worst else { return };
+    let name = (members.len() > 1).then(|| subject(finding));
+    print_worse(page, finding, name.as_deref(), &finding.diagnosis());
 }
 
 /// What the members of a group have in common.
-fn likeness(finding: &Finding) -> (&str, Kind, Option<Severity>, Option<&String>) {
+fn likeness(finding: &Finding) -> ([Option<&str>; 2], Kind, Option<Severity>, Option<&String>) {
     let kind = Kind::of(finding);
     let severity = match kind {
         Kind::Blocker | Kind::Other => Some(finding.severity),
         Kind::Scalable | Kind::Unscalable => None,
     };
-    (finding.cause, kind, severity, finding.breach.as_ref().map(|breach| &breach.claim.name))
+    let causes = [Some(finding.cause), finding.magnitude.usual_cause];
+    (causes, kind, severity, finding.breach.as_ref().map(|breach| &breach.claim.name))
 }
 
 fn have_same_fix(one: &Finding, other: &Finding) -> bool {

@@ -10,6 +10,7 @@ use crate::sets::ManifestSet;
 
 /// The downtime above which a report gives the worst case of a workload without an allowance, in seconds.
 const THRESHOLD_S: f64 = 5.0;
+const IDLE: &str = "containers: [{name: main}]";
 const SERVER: &str = "containers: [{name: main, image: example.com/web:1, readinessProbe: {httpGet: {port: 8080}}}]";
 
 /// The output of a command whose arguments contain no spaces, with its lines joined.
@@ -71,8 +72,9 @@ fn rank(finding: &Value, result: &Value) -> (u8, f64) {
 fn each_worst_downtime_has_its_reason_its_replay_and_its_place() {
     let mut replays = 0;
     for index in sets(2) {
-        // Every third set has several flaws.
-        let set = ManifestSet::generate(index * 3 + 2);
+        let set = ManifestSet::generate(index);
+        // Every other set loses requests for certain.
+        let set = if index % 2 == 0 { set.without_sleeps() } else { set };
         let dir = TestDir::with_files(&[("set.yaml", &set.yaml())]);
         let command = format!("run set.yaml --to 1.35 --strategy {} --seeds {}", set.strategy, scaled(4, 20));
         assert_reasons(&output(&dir, &command));
@@ -103,7 +105,7 @@ fn the_headline_names_the_condition_if_the_usual_downtime_is_small() {
 #[test]
 fn a_pdb_that_counts_other_pods_is_named_as_the_cause() {
     let wide = pdb("web", "minAvailable: 1").replace("matchLabels: {app: web}", "");
-    let yaml = workload("Deployment", "web", 2, SERVER) + &workload("Deployment", "jobs", 2, SERVER);
+    let yaml = workload("Deployment", "web", 2, SERVER) + &workload("Deployment", "jobs", 2, IDLE);
     assert_contains(&report(&(yaml + &service("web") + &wide), ""), "PDB web also counts the pods of shop/jobs");
 }
 
@@ -116,7 +118,7 @@ fn a_margin_names_the_condition_of_its_worst_case() {
 
 #[test]
 fn a_pass_says_once_that_there_are_no_clients() {
-    let report = report(&workload("Deployment", "jobs", 2, "containers: [{name: main}]"), "");
+    let report = report(&workload("Deployment", "jobs", 2, IDLE), "");
     assert_contains(&report, "HOLDS: no requests were sent, because no workload has clients");
     assert_eq!(report.matches("clients").count(), 1, "{report}");
 }

@@ -68,7 +68,8 @@ fn a_webhook_without_a_backend_is_a_gap_in_a_dump() {
 #[test]
 fn the_required_affinity_of_a_daemon_set_is_read() {
     let term = "{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: gone}}}";
-    let spec = format!("affinity: {{podAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: [{term}]}}}}, {MAIN}");
+    let spec =
+        format!("affinity: {{podAffinity: {{requiredDuringSchedulingIgnoredDuringExecution: [{term}]}}}}, {MAIN}");
     assert_gap(&workload("DaemonSet", "web", 1, &spec), "matches no pod in the input");
 }
 
