@@ -30,6 +30,10 @@ use super::upgrade_plan::{self, UpgradeRequest, start_version};
 use super::workload::{self, Workload};
 use crate::base::{Collect, Version};
 
+/// The warning for an input without clients, which a report says by itself.
+pub(crate) const NO_CLIENTS: &str = "no workload receives traffic from a load balancer, an Ingress or another \
+    workload, so the simulation cannot detect dropped requests";
+
 /// The tables of a scenario, with the warnings and counts that were collected while building them.
 pub(super) struct ScenarioDraft {
     pub(super) tables: Vec<ScenarioTable>,
@@ -256,10 +260,8 @@ fn no_traffic_warning(apps: &[App<'_>]) -> Option<Message> {
         let help = "set the replica counts that you deploy in the manifests";
         return Some(Message::warning(code::DOUBTFUL, "", text).with_help(help));
     }
-    let text = "no workload receives traffic from a load balancer, an Ingress or another workload, so the simulation \
-        cannot detect dropped requests";
     let help = "include your Service and Ingress manifests, or add `traffic` to an `[app.NAME]` table in the scenario";
-    (!apps.is_empty() && !has_traffic).then(|| Message::warning(code::DOUBTFUL, "", text).with_help(help))
+    (!apps.is_empty() && !has_traffic).then(|| Message::warning(code::DOUBTFUL, "", NO_CLIENTS).with_help(help))
 }
 
 /// Appends the workloads that stand for operators' custom resources, and gives each a unique name.

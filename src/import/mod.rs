@@ -52,6 +52,8 @@ mod validation;
 mod workload;
 pub(crate) mod workspace;
 
+#[cfg(feature = "cli")]
+pub(crate) use compose::NO_CLIENTS;
 pub use facts::FACTS_FILE;
 pub use message::{Message, UnusableInput, code};
 pub use objects::ObjectFilter;

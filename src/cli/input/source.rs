@@ -25,6 +25,7 @@ use crate::cli::args::ScenarioArgs;
 use crate::cli::exit::{Failure, unknown_name_help};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::OutputDir;
+use crate::import::NO_CLIENTS;
 
 const MAX_PRINTED_IMPORT_WARNINGS: usize = 5;
 /// The rows of the terminal that they may take before a short report, which needs the others.
@@ -87,6 +88,7 @@ fn reject_manifest_options(scenario_args: &ScenarioArgs) -> Result<(), Failure> 
 /// warnings besides a note about environments.
 fn print_import_warnings(imported: &Imported, has_note: bool, terminal: &Terminal) -> usize {
     let warnings = imported.warnings().filter(|warning| warning.code != rollproof::import::code::NOT_LISTED);
+    let warnings = warnings.filter(|warning| terminal.detail() == Detail::Full || warning.text != NO_CLIENTS);
     let texts = warnings.map(ToString::to_string).collect_vec();
     if has_note && terminal.detail() != Detail::Full {
         return texts.len();

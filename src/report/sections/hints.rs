@@ -56,7 +56,7 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
              occurs in this upgrade, and check that its target exists then."
         }
         Verdict::Holds if outcome.requests.sent == 0 && !assumptions.is_empty() => {
-            "To test for lost requests, state a workload's `rps` in the facts file; see `rollproof guide facts`."
+            "To test for lost requests, include your Services, or state a workload's `rps`; see `rollproof guide facts`."
         }
         Verdict::Holds if outcome.requests.sent == 0 => {
             "To test for lost requests, add traffic under [app.NAME.traffic.users] with `from` and `rps`."

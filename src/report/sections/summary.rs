@@ -2,7 +2,7 @@
 
 use super::finding_list::{
     FindingListOptions, INDENT, ListKind, MEMBER_PREFIX, fix_sentence, location, print_causes, print_finding,
-    print_member, severity_label, subject,
+    print_member, print_worse, severity_label, subject,
 };
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, VecMap, VecSet};
@@ -142,7 +142,9 @@ impl<'a> Group<'a> {
         let text = match Kind::of(first) {
             Kind::Scalable => format!("{count} have only one replica."),
             Kind::Unscalable => format!("{count} have only one replica, and more would not be safe."),
-            Kind::Blocker | Kind::Other => format!("{count}. {}", first.magnitude.usual_cause.unwrap_or(first.explanation)),
+            Kind::Blocker | Kind::Other => {
+                format!("{count}. {}", first.magnitude.usual_cause.unwrap_or(first.explanation))
+            }
         };
         let (tone, label) = severity_label(first);
         page.styled_paragraph(tone, label, &page.clip(&text, label, lines));
