@@ -58,7 +58,7 @@ use crate::config::table::value_of;
 #[cfg(feature = "cli")]
 use crate::import::patch::diff::{DIFF_FILE, SourceDiff};
 #[cfg(feature = "cli")]
-use crate::import::patch::helm::{HelmPatch, Limits, margins::Margin};
+use crate::import::patch::helm::{HelmPatch, Limits};
 use crate::import::patch::{
     APPLY_SCRIPT_FILE_NAME, PatchOutcome, PlannedPatches, Remarks, SettingChangeRequest, patch_folder_files,
     plan_patches,
@@ -271,20 +271,6 @@ impl Patch {
     #[cfg(feature = "cli")]
     pub(crate) const fn remarks(&self) -> &Remarks {
         &self.draft.remarks
-    }
-
-    /// The margins of `advice` that are all that keeps a chart's values from making a fix.
-    #[cfg(feature = "cli")]
-    pub(crate) fn unsettable_margins(&self, advice: &Advice) -> Vec<Margin> {
-        self.draft.unsettable_margins(&advice.margins)
-    }
-
-    /// Notes those of `margins` that this patch omits. Returns whether that saves the user a step.
-    #[cfg(feature = "cli")]
-    pub(crate) fn note_omitted(&mut self, margins: Vec<Margin>) -> bool {
-        let is_of_use = self.draft.note_omitted(margins);
-        self.notes = review_notes(&self.draft);
-        is_of_use
     }
 
     #[cfg(feature = "cli")]

@@ -770,7 +770,7 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
     }
 
     #[test]
-    fn a_parameter_is_edited_and_a_startup_probe_without_a_value_becomes_a_note() {
+    fn a_parameter_is_edited_and_a_guessed_start_up_needs_no_startup_probe() {
         let dir = checkout();
         dir.write("chart/values.yaml", "replicas: 3\n");
         dir.write("app.yaml", application("shop", "path: chart, helm: {parameters: [{name: replicas, value: '1'}]}"));
@@ -783,7 +783,7 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         );
         let diff = advised_diff(&dir, "app.yaml");
         assert!(diff.contains(r#"helm: {parameters: [{name: replicas, value: "2"}]}"#), "{diff}");
-        assert!(diff.replace("\n#", "").contains("the chart has no value for a startup probe"), "{diff}");
+        assert!(!diff.contains("startup") && !diff.contains("By hand"), "{diff}");
     }
 
     #[test]

@@ -7,6 +7,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 
+mod advice;
 mod bad_inputs;
 mod changes;
 mod cli;

@@ -61,7 +61,8 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
     }
     let adviser = Adviser { scenario: &scenario, manifests, writes_patch: options.patch.is_some() };
-    let Proposal { advice, patch } = adviser.best_proposal(advise_options, &mut exec_options)?;
+    let advice = scenario.advise_with(&advise_options, &mut exec_options)?;
+    let patch = adviser.propose(&advice, &exec_options)?;
     // Only the patched manifests show whether a runbook undoes the changes.
     let must_verify = options.patch.is_some() || scenario.runbook().is_some();
     let to_verify = manifests.filter(|it| must_verify || it.imported.apps <= AUTO_TEST_WORKLOAD_LIMIT);
@@ -92,40 +93,16 @@ struct Adviser<'a> {
     writes_patch: bool,
 }
 
-struct Proposal {
-    advice: Advice,
-    patch: Option<Patch>,
-}
-
 impl Adviser<'_> {
-    /// Searches a second time if only a margin keeps a chart's values from making a fix.
-    fn best_proposal(&self, mut options: AdviseOptions, exec: &mut ExecOptions<'_>) -> Result<Proposal, Failure> {
-        let advice = self.scenario.advise_with(&options, exec)?;
-        let full = self.propose(advice, exec)?;
-        let margins = full.patch.as_ref().map(|patch| patch.unsettable_margins(&full.advice)).unwrap_or_default();
-        if margins.is_empty() || (exec.over)() {
-            return Ok(full);
-        }
-        options.keep.extend(margins.iter().map(|margin| margin.key.clone()));
-        let mut advice = self.scenario.advise_with(&options, exec)?;
-        // The user has not forbidden the margins, so the patch may still add one that a hook needs.
-        advice.kept.clone_from(&full.advice.kept);
-        let mut lean = self.propose(advice, exec)?;
-        let is_of_use = lean.patch.as_mut().is_some_and(|patch| patch.note_omitted(margins));
-        Ok(if is_of_use && is_as_safe(&lean.advice, &full.advice) { lean } else { full })
-    }
-
-    fn propose(&self, advice: Advice, exec: &ExecOptions<'_>) -> Result<Proposal, Failure> {
+    fn propose(&self, advice: &Advice, exec: &ExecOptions<'_>) -> Result<Option<Patch>, Failure> {
         let needs_patch = self.writes_patch || !advice.changes.is_empty();
-        let Some(manifests) = self.manifests.filter(|_| needs_patch) else {
-            return Ok(Proposal { advice, patch: None });
-        };
-        let mut patch = self.plan(&advice, manifests, &Remarks::new(), exec)?;
+        let Some(manifests) = self.manifests.filter(|_| needs_patch) else { return Ok(None) };
+        let mut patch = self.plan(advice, manifests, &Remarks::new(), exec)?;
         // The comments behind a chart or an overlay come to light only as the patch is delivered.
         if !patch.remarks().is_empty() {
-            patch = self.plan(&advice, manifests, patch.remarks(), exec)?;
+            patch = self.plan(advice, manifests, patch.remarks(), exec)?;
         }
-        Ok(Proposal { advice, patch: Some(patch) })
+        Ok(Some(patch))
     }
 
     fn plan(
@@ -141,15 +118,6 @@ impl Adviser<'_> {
         }
         Ok(patch)
     }
-}
-
-/// Whether `lean` lacks only margins of `full`, and did as well in its tests.
-fn is_as_safe(lean: &Advice, full: &Advice) -> bool {
-    let mut needed = full.changes.iter().filter(|change| !full.margins.contains(&change.path));
-    let has_needed = needed.all(|it| lean.changes.iter().any(|own| own.path == it.path && own.value == it.value));
-    let adds_finding = lean.findings.iter().any(|own| full.findings.iter().all(|it| it.id != own.id));
-    let fails_more = lean.after.failing > full.after.failing || lean.slow_start.failing > full.slow_start.failing;
-    lean.verdict == full.verdict && has_needed && !adds_finding && !fails_more && !lean.out_of_time
 }
 
 #[derive(Serialize)]

@@ -74,8 +74,6 @@ pub(crate) struct PlannedPatches {
     pub(crate) source_files: Vec<String>,
     pub(crate) helm: Option<helm::HelmPatch>,
     fixes: Vec<helm::Fix>,
-    /// The fixes that no value makes, in groups that each force one post-renderer or one edit by hand.
-    missing_values: Vec<Vec<helm::Fix>>,
     /// The new replica count of each workload that had one replica, by title.
     pub(crate) scaled_from_one: VecMap<String, u64>,
     #[cfg(feature = "cli")]
@@ -120,7 +118,6 @@ pub(crate) fn plan_patches(
             outcomes,
             helm: None,
             fixes: helm::fixes(&planner, files),
-            missing_values: Vec::new(),
             #[cfg(feature = "cli")]
             diff: None,
             #[cfg(feature = "cli")]

@@ -116,9 +116,6 @@ pub struct Advice {
     pub(crate) under_faults: Evidence,
     /// The advised changes, starting with the changes for the worst problem.
     pub changes: Vec<AdvisedChange>,
-    /// The paths of the changes that only add a safety margin.
-    #[serde(skip)]
-    pub(crate) margins: Vec<String>,
     /// The paths that a patch must not change either (`--keep`).
     #[serde(skip)]
     pub(crate) kept: Vec<String>,
@@ -246,7 +243,6 @@ impl FixSearch<'_, '_> {
         let why = "a simulation limit is reached before the upgrade ends; raise it in [limits]";
         let at_limit = hit_limit.then(|| RemainingProblem { of: LIMIT.to_owned(), why: why.to_owned() });
         let (fixes, changes) = self.advised_changes(original_scenario, unchanged, state);
-        let margins = last_change_per_setting(&state.steps).into_iter().filter(|change| change.is_margin);
         let out_of_time = self.is_out_of_time();
         Ok(Advice {
             schema: 1,
@@ -270,7 +266,6 @@ impl FixSearch<'_, '_> {
             with_faults: None,
             under_faults: Evidence::default(),
             changes,
-            margins: margins.map(SettingChange::path).collect_vec(),
             kept: self.protected_keys.to_vec(),
             fixes,
             ranges: Vec::new(),

@@ -401,7 +401,6 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         use change::{
             GRACE_PERIOD_SETTING, HPA_MAX_SETTING, HPA_MIN_SETTING, PDB_SETTING, PRE_STOP_SETTING, REPLICAS_SETTING,
         };
-        changes.retain(|it| !(it.is_margin && self.changes_protected_key(it)));
         let lacks = |setting| changes.iter().any(|it| it.setting == setting && self.changes_protected_key(it));
         let lacks_replica = lacks(REPLICAS_SETTING) || lacks(HPA_MIN_SETTING);
         let lacks_sleep = lacks(GRACE_PERIOD_SETTING) || lacks(PRE_STOP_SETTING);

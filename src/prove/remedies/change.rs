@@ -21,8 +21,6 @@ pub(crate) struct SettingChange {
     pub(crate) value: String,
     /// The change as a noun phrase: `a 10 s preStop sleep`.
     pub(crate) summary: String,
-    /// Whether it only adds a safety margin, so that the rest of its fix works without it.
-    pub(crate) is_margin: bool,
 }
 
 impl SettingChange {
@@ -53,13 +51,7 @@ impl SettingChange {
 
 impl TunableSetting {
     pub(crate) fn change_to(self, table: &str, value: impl ToString, summary: impl Into<String>) -> SettingChange {
-        SettingChange {
-            table: table.to_owned(),
-            setting: self,
-            value: value.to_string(),
-            summary: summary.into(),
-            is_margin: false,
-        }
+        SettingChange { table: table.to_owned(), setting: self, value: value.to_string(), summary: summary.into() }
     }
 }
 

@@ -110,12 +110,14 @@ impl<'p> ScenarioIndex<'p> {
                 false => set(change::SIDECAR_PRE_STOP_SETTING, mesh_sleep, "preStop sleep in the sidecar"),
             });
         }
-        let ((least, most), grace) = (SHUTDOWN_RANGE_S.into_inner(), seconds_rounded_up(pod.app.grace));
-        let needed = (new + lameduck + grace.saturating_sub(old + lameduck).clamp(least, most)).max(longest + least);
+        let (least, most) = SHUTDOWN_RANGE_S.into_inner();
+        let grace = seconds_rounded_up(pod.app.grace);
         let sleeps_longer = changes.iter().any(|change| change.setting == change::PRE_STOP_SETTING);
-        if grace < needed && (sleeps_longer || longest >= grace) {
-            let change = set(change::GRACE_PERIOD_SETTING, needed, "grace period");
-            changes.push(SettingChange { is_margin: grace >= longest + least, ..change });
+        let is_too_short = if sleeps_longer { grace < longest + least } else { grace <= longest };
+        if is_too_short {
+            let shutdown = grace.saturating_sub(old + lameduck).clamp(least, most);
+            let needed = (new + lameduck + shutdown).max(longest + least);
+            changes.push(set(change::GRACE_PERIOD_SETTING, needed, "grace period"));
         }
         changes
     }

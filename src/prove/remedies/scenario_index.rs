@@ -1,12 +1,12 @@
 //! Per-workload lookup tables for a scenario, so that diagnosing one workload does not scan all workloads.
 
 use crate::base::{Collect, IdVec, Span, VecMap, VecSet};
-use crate::config::matches_wildcard;
+use crate::config::{Table, matches_wildcard};
 use crate::prove::policy::Policy;
 use crate::scenario::guesses::{Assumed, Guess};
 use crate::scenario::{Gap, Scenario, WorkloadRole};
 use crate::world::ids::AppId;
-use crate::world::spec::{AppSpec, OnSigterm, PdbSpec, PodController, PodSpec, SLOW_START_UP};
+use crate::world::spec::{AppSpec, OnSigterm, PdbSpec, PodController, PodSpec};
 
 /// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
 pub(crate) struct ScenarioIndex<'p> {
@@ -90,12 +90,21 @@ impl<'p> ScenarioIndex<'p> {
 
     /// The preset that the scenario names for the workload's load balancer.
     pub(crate) fn balancer_preset(&self, app: AppId) -> Option<&'p str> {
-        let table = self.scenario.table.child_table("app")?.child_table(self.scenario.table_name(app))?;
-        table.child_table("load_balancer")?.get("preset")?.as_str()
+        self.table(app)?.child_table("load_balancer")?.get("preset")?.as_str()
+    }
+
+    fn table(&self, app: AppId) -> Option<&'p Table> {
+        self.scenario.table.child_table("app")?.child_table(self.scenario.table_name(app))
     }
 
     pub(crate) fn is_start_up_time_assumed(&self, app: AppId) -> bool {
         self.unknown_start_up.contains(self.app(app).name.as_str())
+    }
+
+    /// Whether the workload's start-up time is stated or measured, and so is neither a guess nor the default.
+    pub(super) fn states_start_up(&self, app: AppId) -> bool {
+        let has_key = self.table(app).is_some_and(|table| table.get("start_up").is_some());
+        has_key && !self.is_start_up_time_assumed(app)
     }
 
     /// Whether the scenario only assumes that the workload ignores SIGTERM. The real process may exit on it.
@@ -155,10 +164,5 @@ impl<'p> ScenarioIndex<'p> {
     /// does not change that.
     pub(super) fn restricting_gap(&self, workload: &str) -> Option<&'p Gap> {
         self.scenario.gaps.iter().find(|gap| gap.restricts.iter().any(|name| matches_wildcard(name, workload)))
-    }
-
-    /// Whether the liveness probe would kill a container that takes [`SLOW_START_UP`] to start.
-    pub(super) fn needs_startup_probe(&self, app: AppId) -> bool {
-        self.app(app).startup.is_none() && self.app(app).slow_start_up() < SLOW_START_UP
     }
 }

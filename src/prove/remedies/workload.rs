@@ -23,8 +23,8 @@ const PRE_STOP_SLEEP_STEP_S: u64 = 5;
 /// The upper limit, in seconds, on the longer preStop sleep that is tried if the first suggested sleep still drops
 /// requests. An estimate.
 const MAX_TRIED_PRE_STOP_SLEEP_S: u64 = 60;
-/// The startup probe to suggest. It allows 2 minutes, twice the slow pod start-up that fixes are tested with.
-const STARTUP_PROBE_TOML: &str = "{ period = \"5s\", failure_threshold = 24 }";
+/// The period of a suggested startup probe, in seconds. An estimate.
+const STARTUP_PROBE_PERIOD_S: u64 = 5;
 /// The connection draining timeout to suggest, in seconds. An estimate that covers ordinary requests.
 const LB_DRAINING_TIMEOUT_S: u64 = 60;
 /// The fewest members with which a consensus group survives the loss of one member.
@@ -133,12 +133,22 @@ impl ScenarioIndex<'_> {
             });
         }
         changes.extend(self.readiness_probe_changes(app));
-        if self.is_start_up_time_assumed(app) && self.needs_startup_probe(app) && !spec.is_daemon() {
-            let summary = "a startup probe";
-            let probe = self.workload_setting_change(app, change::STARTUP_PROBE_SETTING, STARTUP_PROBE_TOML, summary);
-            changes.push(SettingChange { is_margin: true, ..probe });
-        }
+        changes.extend(self.startup_probe_change(app));
         changes
+    }
+
+    /// Suggests a startup probe if the liveness probe would kill a container within its stated or measured start-up
+    /// time. The probe allows twice that time.
+    fn startup_probe_change(&self, app: AppId) -> Option<SettingChange> {
+        let spec = self.app(app);
+        let start_up = slowest(&spec.start_up);
+        let is_killed = spec.startup.is_none() && spec.within_probe_limit(start_up) < start_up;
+        if !is_killed || !self.states_start_up(app) {
+            return None;
+        }
+        let failures = (2 * seconds_rounded_up(start_up)).div_ceil(STARTUP_PROBE_PERIOD_S) + 1;
+        let probe = format!("{{ period = \"{STARTUP_PROBE_PERIOD_S}s\", failure_threshold = {failures} }}");
+        Some(self.workload_setting_change(app, change::STARTUP_PROBE_SETTING, probe, "a startup probe"))
     }
 
     /// Whether the scenario defines this PodDisruptionBudget in the workload's own table (`app.NAME.pdb`), rather than

@@ -193,7 +193,6 @@ fn a_longer_grace_period_forces_a_post_renderer_only_if_the_sleep_needs_it() {
         assert!(dir.read("fixes/values.yaml").contains("preStop"));
         assert_eq!(dir.join("fixes/post-renderer").exists(), is_needed, "{result}");
         assert_eq!(result["changes"].to_string().contains("app.web.grace"), is_needed);
-        assert_eq!(result["patch"]["notes"].to_string().contains("less time to shut down"), !is_needed);
     }
 }
 

@@ -96,7 +96,6 @@ impl PlannedPatches {
     /// Plans the diff of `files`, from which the patches were made, unless no patched object comes from a file.
     pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, limits: Limits<'_>) {
         let missing = releases::move_into_values(&mut self.changes, &self.fixes, files, limits, &mut self.remarks);
-        self.missing_values.extend(missing);
         let Some(workspace) = Workspace::open(files, &self.changes, limits.stop) else { return };
         let mut refused = VecMap::new();
         let mut edits = Vec::new();
@@ -121,8 +120,9 @@ impl PlannedPatches {
         self.remarks.extend(remarks(&self.changes, &refused));
         let in_bases = edits.iter().filter(|edit| edit.is_in_base).map(|edit| self.changes[edit.change].title.clone());
         let in_bases = Vec::from_iter(in_bases.collect_set());
-        let manual =
-            refused.iter().filter_map(|(index, obstacle)| self.manual_edit(*index, workspace.explain(obstacle), files));
+        let manual = refused
+            .iter()
+            .filter_map(|(index, obstacle)| self.manual_edit(*index, workspace.explain(obstacle), &missing, files));
         let diff = SourceDiff { complete: refused.is_empty(), manual: manual.collect_vec(), ..workspace.diff(&texts) };
         let added = edits.iter().filter_map(|edit| Some(self.changes[edit.change].pdb.as_ref()?.0.clone()));
         let notes = [(BASE_NOTE, in_bases), (NEW_OBJECT_NOTE, Vec::from_iter(added.collect_set()))];
@@ -135,10 +135,10 @@ impl PlannedPatches {
         self.diff = Some(diff);
     }
 
-    /// `None` if the change is delivered through helm.
-    fn manual_edit(&self, index: usize, reason: String, files: &InputFiles) -> Option<ManualEdit> {
+    /// `None` if the change is delivered through helm. `missing` are the fixes that no value of a release makes.
+    fn manual_edit(&self, index: usize, reason: String, missing: &[Fix], files: &InputFiles) -> Option<ManualEdit> {
         let change = &self.changes[index];
-        let missing = self.missing_values.iter().flatten().filter(|fix| fix.title == change.title);
+        let missing = missing.iter().filter(|fix| fix.title == change.title);
         let reason = match &missing.map(Fix::field).collect_vec()[..] {
             [] => reason,
             fields => format!("No edit of its release's values sets {}.", listed(fields)),

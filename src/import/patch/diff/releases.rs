@@ -2,7 +2,7 @@
 
 use super::changes::ObjectChange;
 use super::editor::{Rewrite, Source};
-use crate::base::{Collect, VecMap, VecSet};
+use crate::base::{Collect, VecSet};
 use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::patch::Remarks;
 use crate::import::patch::helm::releases::{ValuesEdit, find_values};
@@ -12,14 +12,14 @@ use crate::import::sources::files::InputFiles;
 use crate::import::sources::values;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 
-/// Replaces those of `changes` that the values of a release can make. Returns the fixes without a value, by object.
+/// Replaces those of `changes` that the values of a release can make. Returns the fixes without a value.
 pub(super) fn move_into_values(
     changes: &mut Vec<ObjectChange>,
     fixes: &[Fix],
     files: &InputFiles,
     limits: Limits<'_>,
     remarks: &mut Remarks,
-) -> Vec<Vec<Fix>> {
+) -> Vec<Fix> {
     let objects = FlattenedObjects::from_documents(&files.documents).objects;
     let mut missing = Vec::new();
     for chart in &files.charts {
@@ -34,11 +34,7 @@ pub(super) fn move_into_values(
         let subjects = made.into_iter().flat_map(|change| change.subjects).collect_set();
         add_change(changes, &edit, subjects, &objects);
     }
-    let mut by_object: VecMap<String, Vec<Fix>> = VecMap::new();
-    for fix in missing {
-        by_object.entry(fix.title.clone()).or_default().push(fix);
-    }
-    by_object.into_values().collect_vec()
+    missing
 }
 
 /// These objects, and all whose changes are for the sake of the same workloads.

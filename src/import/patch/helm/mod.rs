@@ -2,8 +2,6 @@
 
 mod counts;
 mod keys;
-#[cfg(feature = "cli")]
-pub(crate) mod margins;
 mod output;
 #[cfg(feature = "cli")]
 pub(super) mod releases;
@@ -165,7 +163,6 @@ impl PlannedPatches {
         let names = &self.patched_input.file_names;
         let patches = self.files.iter().filter(|it| names.origin(it.location).is_some()).cloned().collect_vec();
         if chart.is_some() {
-            self.missing_values.push(self.fixes.iter().filter(|it| it.template.is_some()).cloned().collect_vec());
             self.files.retain(|file| names.origin(file.location).is_none());
         }
         self.objects_by_review_note.remove(super::planner::HELM_NOTE);

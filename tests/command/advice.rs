@@ -1,0 +1,54 @@
+//! `advise` changes only what the input calls for, and makes nothing worse.
+
+use serde_json::Value;
+
+use crate::common::TestDir;
+use crate::common::servers::Server;
+
+const ADVISE: &str = "advise app.yaml --to 1.36 --seeds 2 --keep strategy";
+
+/// A scenario with one workload, `web`, that has these keys.
+fn scenario(strategy: &str, keys: &str) -> TestDir {
+    let text = format!(
+        "schema = 1\ncluster.version = {{ from = '1.34.1', to = '1.35.0' }}\nstrategy.name = '{strategy}'\n\
+         node_pool = [{{ name = 'workers', count = 3 }}, \
+         {{ name = 'clients', count = 1, upgrade = false, runs_apps = false }}]\n\
+         [app.web]\ntraffic.users = {{ from = 'pool:clients', rps = 20 }}\n{keys}\n"
+    );
+    TestDir::with_files(&[("plan.toml", &text)])
+}
+
+fn changed_paths(advice: &Value) -> Vec<&str> {
+    let changes = advice["changes"].as_array().expect("a list of changes");
+    changes.iter().filter_map(|change| change["path"].as_str()).collect()
+}
+
+#[test]
+fn a_guessed_start_up_gets_no_startup_probe() {
+    let server = Server { sleep: 0, ..Server::sound("web") }.yaml();
+    let server = server.replace("readinessProbe", "livenessProbe: {httpGet: {port: 8080}}, readinessProbe");
+    let dir = TestDir::with_files(&[("app.yaml", &server)]);
+    let advice = dir.run(&format!("{ADVISE} -o json")).assert_code(0).json();
+    assert_eq!(changed_paths(&advice), ["app.web.pre_stop"]);
+    let result = dir.run("run app.yaml --to 1.36 --seeds 2 --no-out -o json").assert_code(1).json();
+    assert_eq!(result["findings"][0]["fix"], "a 10 s preStop sleep");
+}
+
+#[test]
+fn a_stated_start_up_gets_a_startup_probe_if_the_liveness_probe_cuts_it_short() {
+    for (slowest, is_needed) in [(15, false), (25, true)] {
+        let keys = format!("readiness = {{}}\nliveness = {{}}\nstart_up.uniform = ['2s', '{slowest}s']");
+        let advice = scenario("gke-surge", &keys).run("advise plan.toml --seeds 2 --keep strategy -o json").json();
+        assert_eq!(changed_paths(&advice).contains(&"app.web.startup"), is_needed, "{advice}");
+    }
+}
+
+#[test]
+fn the_grace_period_grows_only_if_the_sleep_leaves_too_little_of_it() {
+    for (grace, is_needed) in [(20, false), (19, true)] {
+        let keys = format!("replicas = 2\nreadiness = {{}}\npdb.max_unavailable = 1\ngrace = '{grace}s'");
+        let dir = scenario("gke-surge", &keys);
+        let advice = dir.run("advise plan.toml --seeds 2 --keep strategy -o json").assert_code(0).json();
+        assert_eq!(changed_paths(&advice).contains(&"app.web.grace"), is_needed, "{advice}");
+    }
+}
