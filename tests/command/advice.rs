@@ -52,3 +52,19 @@ fn the_grace_period_grows_only_if_the_sleep_leaves_too_little_of_it() {
         assert_eq!(changed_paths(&advice).contains(&"app.web.grace"), is_needed, "{advice}");
     }
 }
+
+#[test]
+fn a_single_pod_that_clients_reach_only_without_tcp_gets_no_second_replica() {
+    for (ports, is_scaled) in [
+        ("{port: 51820, protocol: UDP}", false),
+        ("{name: a, port: 3868, protocol: SCTP}, {name: metrics, port: 9090}", false),
+        ("{name: a, port: 443, protocol: UDP}, {name: b, port: 443}", true),
+    ] {
+        let server = Server::single("web").yaml();
+        let (head, tail) = server.split_once("ports: [{port:").expect("a Service");
+        let (_, rest) = tail.split_once(']').expect("the end of its ports");
+        let dir = TestDir::with_files(&[("app.yaml", &format!("{head}ports: [{ports}]{rest}"))]);
+        let advice = dir.run(&format!("{ADVISE} -o json")).assert_code(i32::from(!is_scaled)).json();
+        assert_eq!(changed_paths(&advice).contains(&"app.web.replicas"), is_scaled, "{ports}");
+    }
+}

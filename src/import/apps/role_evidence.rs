@@ -49,12 +49,12 @@ impl InferredWorkloadRole {
 /// Sets the inferred `role`, such as data store or webhook, of each workload that may not be stateless. Call this after
 /// autoscalers and simulated clients have been added.
 pub(crate) fn add_inferred_roles(apps: &mut [App<'_>], services: &[Service<'_>], lookup: &ObjectIndex<'_>) {
-    let mut purposes: Vec<Vec<PortPurpose>> = vec![Vec::new(); apps.len()];
-    for service in services {
-        service.apps.iter().for_each(|index| purposes[*index].push(service.purpose));
+    let mut selecting: Vec<Vec<&Service<'_>>> = vec![Vec::new(); apps.len()];
+    for service in services.iter().filter(|service| service.purpose != PortPurpose::Monitoring) {
+        service.apps.iter().for_each(|index| selecting[*index].push(service));
     }
-    for (app, purposes) in apps.iter_mut().zip(purposes) {
-        if let Some(InferredWorkloadRole { role, reason }) = infer_role(app, &purposes, lookup) {
+    for (app, services) in apps.iter_mut().zip(selecting) {
+        if let Some(InferredWorkloadRole { role, reason }) = infer_role(app, &services, lookup) {
             app.table.add_assumed("role", role.name(), reason);
         }
     }
@@ -74,21 +74,20 @@ pub(crate) fn database<'a>(app: &App<'a>) -> Option<(YamlRef<'a>, &'a str)> {
     app.containers().map(|it| (it, software_name_from_image(it))).find(is_database).filter(|_| is_exposed)
 }
 
-/// Infers a workload's role, such as data store or webhook, or returns `None` if it appears stateless. `purposes` says
-/// which kinds of client call the workload's Services.
-fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>) -> Option<InferredWorkloadRole> {
+/// Infers a workload's role, such as data store or webhook, or returns `None` if it appears stateless. `services` are
+/// those that select it, apart from any for monitoring.
+fn infer_role(app: &App<'_>, services: &[&Service<'_>], lookup: &ObjectIndex<'_>) -> Option<InferredWorkloadRole> {
     if app.workload_kind == WorkloadKind::DaemonSet {
         return Some(InferredWorkloadRole::new(WorkloadRole::AddOn, "a DaemonSet runs one pod on each node"));
     }
     if let Some(command) = queue_workers::command(app) {
         return Some(InferredWorkloadRole::new(WorkloadRole::Stateless, format!("`{command}` is a queue worker")));
     }
-    let serves_unexposed = app.unexposed_port.is_some() && app.has_clients();
-    let is_served = serves_unexposed || purposes.iter().any(|purpose| *purpose != PortPurpose::Monitoring);
+    let serves = |purpose| services.iter().any(|service| service.purpose == purpose);
     let infrastructure = || {
-        if purposes.contains(&PortPurpose::Webhook) {
+        if serves(PortPurpose::Webhook) {
             Some(InferredWorkloadRole::new(WorkloadRole::Webhook, "the API server calls its Service as a webhook"))
-        } else if purposes.contains(&PortPurpose::AggregatedApi) {
+        } else if serves(PortPurpose::AggregatedApi) {
             Some(InferredWorkloadRole::new(WorkloadRole::AddOn, "it serves an aggregated API"))
         } else {
             (app.object.namespace == "kube-system")
@@ -98,7 +97,7 @@ fn infer_role(app: &App<'_>, purposes: &[PortPurpose], lookup: &ObjectIndex<'_>)
     let singleton = |reason| InferredWorkloadRole::new(WorkloadRole::Singleton, reason);
     role_from_software(app)
         .or_else(|| role_from_pod_storage(app, lookup))
-        .or_else(|| singleton_reason(app, is_served, lookup).map(singleton))
+        .or_else(|| singleton_reason(app, services, lookup).map(singleton))
         .or_else(infrastructure)
 }
 
@@ -206,9 +205,8 @@ fn role_from_pod_storage(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<Infe
     has_disk.then(|| InferredWorkloadRole::new(role, "it mounts a ReadWriteOnce volume"))
 }
 
-/// Explains why a workload with one replica may be unable to run two replicas. `is_behind_service` is true if a Service
-/// sends it requests.
-fn singleton_reason(app: &App<'_>, is_behind_service: bool, lookup: &ObjectIndex<'_>) -> Option<String> {
+/// Explains why a workload with one replica may be unable to run two replicas.
+fn singleton_reason(app: &App<'_>, services: &[&Service<'_>], lookup: &ObjectIndex<'_>) -> Option<String> {
     if app.replicas.value == 1 && scaling::is_capped_at_one(app, lookup) {
         return Some("its autoscaler allows only one replica".to_owned());
     }
@@ -219,6 +217,7 @@ fn singleton_reason(app: &App<'_>, is_behind_service: bool, lookup: &ObjectIndex
     let mut names = app.containers().map(software_name_from_image).chain([app.object.name]);
     let single_instance = names.find(|name| Trait::SingleReplica.is_in_name(name) && !is_companion(name));
     let election = leader_election_enabled(app);
+    let is_served = !services.is_empty() || app.unexposed_port.is_some() && app.has_clients();
     let reason = if strategy("type") == Some("Recreate") {
         "the Recreate strategy, which never runs two pods".to_owned()
     } else if matches!(strategy("rollingUpdate.maxSurge"), Some("0" | "0%")) && election != Some(true) {
@@ -231,9 +230,11 @@ fn singleton_reason(app: &App<'_>, is_behind_service: bool, lookup: &ObjectIndex
         "runs in development mode".to_owned()
     } else if let Some(name) = single_instance {
         format!("runs `{name}`, whose replicas share no state by default")
+    } else if !services.is_empty() && services.iter().all(|service| service.lacks_tcp) {
+        "serves only UDP or SCTP, so it may keep the state of each client".to_owned()
     } else if election == Some(false) || election.is_none() && is_controller(app) {
         "appears to be a controller without leader election".to_owned()
-    } else if election.is_none() && !is_behind_service && !client_exemptions::is_system_add_on(app) {
+    } else if election.is_none() && !is_served && !client_exemptions::is_system_add_on(app) {
         "no Service or leader election to show that a second one is safe".to_owned()
     } else {
         return None;

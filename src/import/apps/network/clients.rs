@@ -266,8 +266,13 @@ fn add_clients_for_route(
             RouteFrontend::Nlb => LoadBalancer::gateway_nlb(object, backend, &chooser.aws),
             RouteFrontend::TargetGroup => LoadBalancer::for_target_group_binding(object, backend),
             RouteFrontend::PerNodeProxy(object) => {
-                let service =
-                    Service { object, apps: Vec::new(), purpose: PortPurpose::Clients, client_ports: Vec::new() };
+                let service = Service {
+                    object,
+                    apps: Vec::new(),
+                    purpose: PortPurpose::Clients,
+                    client_ports: Vec::new(),
+                    lacks_tcp: false,
+                };
                 chooser.load_balancer_for(&service).with_proxy_on_every_node()
             }
             RouteFrontend::Proxy(_) | RouteFrontend::Unknown => {

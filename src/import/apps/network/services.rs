@@ -41,6 +41,8 @@ pub(crate) struct Service<'a> {
     pub(crate) purpose: PortPurpose,
     /// The target ports that clients use, as numbers or names.
     pub(crate) client_ports: Vec<&'a str>,
+    /// Whether it has ports for its `purpose`, and all of them are UDP or SCTP.
+    pub(crate) lacks_tcp: bool,
 }
 
 impl<'a> Service<'a> {
@@ -78,6 +80,9 @@ pub(crate) fn resolve_services<'a>(
         let ports = object.yaml.items_at("spec.ports").map(|port| (classify_service_port(object, port, calls), port));
         let for_clients = ports.clone().filter(|(purpose, _)| *purpose == PortPurpose::Clients);
         let purpose = ports.clone().map(|(purpose, _)| purpose).min().unwrap_or(PortPurpose::Clients);
+        let main_ports = ports.filter(|(other, _)| *other == purpose).map(|(_, port)| port).collect_vec();
+        let lacks_tcp =
+            !main_ports.is_empty() && main_ports.iter().all(|port| matches!(protocol(*port), "UDP" | "SCTP"));
         let mut selected = by_role.get(&object.identity()).into_iter().flatten().copied().collect_vec();
         for index in &selected {
             apps[*index].has_service = true;
@@ -96,7 +101,6 @@ pub(crate) fn resolve_services<'a>(
             for (index, _) in &matched {
                 apps[*index].has_service = true;
             }
-            let main_ports = ports.filter(|(other, _)| *other == purpose).map(|(_, port)| port).collect_vec();
             retain_endpoints(&mut matched, &main_ports, apps);
             for (index, pods) in matched {
                 if let (SelectedPodCount::Some(count), PortPurpose::Clients) = (pods, purpose) {
@@ -107,7 +111,7 @@ pub(crate) fn resolve_services<'a>(
         }
         let client_ports =
             for_clients.filter_map(|(_, it)| it.text_at("targetPort").or(it.text_at("port"))).collect_vec();
-        services.push(Service { object: *object, apps: selected, purpose, client_ports });
+        services.push(Service { object: *object, apps: selected, purpose, client_ports, lacks_tcp });
     }
     services
 }
@@ -145,12 +149,13 @@ fn retain_endpoints(selected: &mut Vec<(usize, SelectedPodCount)>, ports: &[Yaml
     selected.retain(|(index, _)| serves(*index) || !has_endpoint && container_ports(&apps[*index]).next().is_none());
 }
 
+fn protocol(port: YamlRef<'_>) -> &str {
+    port.text_at("protocol").unwrap_or("TCP")
+}
+
 /// Whether the workload's pods are endpoints for a Service port. A `targetPort` that is a name needs a container port
 /// with that name and protocol. Source: kubernetes `staging/src/k8s.io/endpointslice/utils.go`, `FindPort`.
 pub(crate) fn is_endpoint(app: &App<'_>, service_port: YamlRef<'_>) -> bool {
-    fn protocol(port: YamlRef<'_>) -> &str {
-        port.text_at("protocol").unwrap_or("TCP")
-    }
     target_port_name(service_port).is_none_or(|name| {
         container_ports(app).any(|port| port.text_at("name") == Some(name) && protocol(port) == protocol(service_port))
     })
