@@ -41,7 +41,7 @@ impl Merge<'_> {
         let name = format!("{}{suffix}", self.source.text_at("metadata.name")?);
         let namespace = self.source.text_at("metadata.namespace").map(|it| ("namespace", it.into()));
         let metadata = Yaml::map([("name", name.into())].into_iter().chain(namespace));
-        let mut pdb = self.adopt(planned)?;
+        let mut pdb = self.adopt(planned);
         let YamlValue::Map(fields) = &mut pdb.value else { return None };
         fields.iter_mut().find(|(key, _)| &**key == "metadata")?.1 = metadata.to_node(planned.line);
         Some(pdb)
@@ -57,7 +57,7 @@ impl Merge<'_> {
             (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), ..) => {
                 // kustomize changes the quoting of scalars, and the spelling of null.
                 let is_start = Yaml::from_parsed(old.root()) == Yaml::from_parsed(target.root());
-                *target = self.adopt(new).filter(|_| is_start)?;
+                *target = is_start.then(|| self.adopt(new))?;
             }
         }
         Some(())
@@ -78,7 +78,7 @@ impl Merge<'_> {
                     self.carry(before, value.node, &mut created)?;
                     target.push((key.into(), created));
                 }
-                (None, None) => target.push((key.into(), self.adopt(value.node)?)),
+                (None, None) => target.push((key.into(), self.adopt(value.node))),
                 (None, Some(_)) => return None,
             }
         }
@@ -94,34 +94,32 @@ impl Merge<'_> {
             self.carry(before, after, &mut target[own])?;
         }
         for item in &new[old.len()..] {
-            target.push(self.adopt(item)?);
+            target.push(self.adopt(item));
         }
         Some(())
     }
 
-    /// Copies a new value. Its selectors lose the labels that kustomize adds, since they must also select the pods of
-    /// the base. `None` if a selector would then match all pods.
-    fn adopt(&self, new: &YamlNode) -> Option<YamlNode> {
+    /// Copies a new value, with its selectors as the source needs them.
+    fn adopt(&self, new: &YamlNode) -> YamlNode {
         let value = match &new.value {
             YamlValue::Scalar { .. } => new.value.clone(),
-            YamlValue::List(items) => YamlValue::List(items.iter().map(|it| self.adopt(it)).collect::<Option<_>>()?),
+            YamlValue::List(items) => YamlValue::List(items.iter().map(|it| self.adopt(it)).collect()),
             YamlValue::Map(entries) => {
                 let adopt = |(key, value): &(Box<str>, YamlNode)| match &**key {
-                    "matchLabels" => Some((key.clone(), self.source_labels(value)?)),
-                    _ => Some((key.clone(), self.adopt(value)?)),
+                    "matchLabels" => (key.clone(), self.source_labels(value)),
+                    _ => (key.clone(), self.adopt(value)),
                 };
-                YamlValue::Map(entries.iter().map(adopt).collect::<Option<_>>()?)
+                YamlValue::Map(entries.iter().map(adopt).collect())
             }
         };
-        Some(YamlNode { line: new.line, value })
+        YamlNode { line: new.line, value }
     }
 
-    fn source_labels(&self, labels: &YamlNode) -> Option<YamlNode> {
-        let Some(own) = self.source.get(POD_LABELS) else {
-            return self.imported.get(POD_LABELS).is_none().then(|| labels.clone());
-        };
-        let label = |(key, _)| Some((key, own.field(key)?.text()?.into()));
+    /// Drops the labels that kustomize adds, so that a selector also selects the pods of the base. If kustomize adds
+    /// all of them, they stay, because an empty selector would match every pod.
+    fn source_labels(&self, labels: &YamlNode) -> YamlNode {
+        let label = |(key, _)| Some((key, self.source.get(POD_LABELS)?.field(key)?.text()?.into()));
         let kept = labels.root().map_entries().filter_map(label).collect_vec();
-        (!kept.is_empty()).then(|| Yaml::map(kept).to_node(labels.line))
+        if kept.is_empty() { labels.clone() } else { Yaml::map(kept).to_node(labels.line) }
     }
 }
