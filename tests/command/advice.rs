@@ -68,3 +68,14 @@ fn a_single_pod_that_clients_reach_only_without_tcp_gets_no_second_replica() {
         assert_eq!(changed_paths(&advice).contains(&"app.web.replicas"), is_scaled, "{ports}");
     }
 }
+
+#[test]
+fn a_pdb_that_blocks_a_whole_batch_comes_with_a_smaller_batch() {
+    let dir = scenario("kubespray", "replicas = 3\nreadiness = {}\npre_stop = '10s'");
+    let advise = "advise plan.toml --seeds 2 --set strategy.serial=3 --accept violation:version-skew -o json";
+    let advice = dir.run(advise).assert_code(0).json();
+    assert_eq!(changed_paths(&advice), ["app.web.pdb", "strategy.serial"]);
+
+    let kept = dir.run(&format!("{advise} --keep strategy")).assert_code(1).json();
+    assert_eq!(kept["findings"][0]["fix"], "no safe change, because the usual fix would block the drain");
+}

@@ -91,6 +91,15 @@ fn remedy_to_try(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Remed
     remedy
 }
 
+/// Why a fix that led to this severe problem is withdrawn.
+fn withdrawal_reason(problem: &DiagnosedProblem) -> String {
+    let harm = if problem.severity == Severity::Blocks { "block the drain" } else { "cause an outage" };
+    match &problem.evidence.pending_reason {
+        Some(why) => format!("the usual fix would {harm}: {why}"),
+        None => format!("the usual fix would {harm}"),
+    }
+}
+
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct CandidateFixCacheKey {
     changed_settings: VecMap<String, String>,
@@ -301,7 +310,12 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         let mut stuck = Vec::new();
         for (subject, problem) in &state.problems {
             self.original_problems.entry(subject.clone()).or_insert_with(|| problem.clone());
-            match self.next_untried_fix_step(subject, remedy_to_try(&index, problem)) {
+            let mut remedy = remedy_to_try(&index, problem);
+            // A batch that cordons too many nodes leaves no room for the pod that a new PDB waits for.
+            if problem.severity == Severity::Blocks && self.became_severe(problem) {
+                remedy = remedy.merge(index.fewer_nodes_remedy());
+            }
+            match self.next_untried_fix_step(subject, remedy) {
                 Some(step) => added.push(step),
                 None => stuck.push(problem),
             }
@@ -313,10 +327,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         for problem in stuck {
             if self.became_severe(problem) && kept.iter().any(|step| step.subject == problem.subject) {
                 kept.retain(|step| step.subject != problem.subject);
-                let why =
-                    problem.evidence.pending_reason.as_deref().unwrap_or("a replacement pod does not become Ready");
-                self.withdrawal_reasons
-                    .insert(problem.subject.clone(), format!("the usual fix would block the drain: {why}"));
+                self.withdrawal_reasons.insert(problem.subject.clone(), withdrawal_reason(problem));
                 is_changed = true;
             } else if let Some(app) = problem.workload_blocking_upgrade() {
                 blockers.insert(app, problem.clone());
