@@ -79,3 +79,12 @@ fn a_pdb_that_blocks_a_whole_batch_comes_with_a_smaller_batch() {
     let kept = dir.run(&format!("{advise} --keep strategy")).assert_code(1).json();
     assert_eq!(kept["findings"][0]["fix"], "no safe change, because the usual fix would block the drain");
 }
+
+#[test]
+fn a_pod_that_must_stay_alone_gets_a_readiness_probe_only_if_that_helps() {
+    for (sleep, is_helped) in [(15, false), (90, true)] {
+        let keys = format!("role = 'data-store'\nreadiness = 'none'\npre_stop = '{sleep}s'\ngrace = '2m'");
+        let advice = scenario("gke-surge", &keys).run("advise plan.toml --seeds 4 --keep strategy -o json").json();
+        assert_eq!(changed_paths(&advice).contains(&"app.web.readiness"), is_helped, "{advice}");
+    }
+}

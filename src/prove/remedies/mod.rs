@@ -162,8 +162,15 @@ impl ScenarioIndex<'_> {
         }
     }
 
+    /// If no other pod can serve meanwhile, a probe may only turn the errors of a starting pod into a longer outage.
+    /// It is then advised only if a test shows that it helps.
     pub(super) fn readiness_remedy(&self, app: AppId) -> Remedy {
-        self.protections(app).with_best_practice_changes(self.readiness_probe_changes(app))
+        let probes = self.readiness_probe_changes(app);
+        if self.can_have_two_pods(app) {
+            return self.protections(app).with_best_practice_changes(probes);
+        }
+        let words = "add a readiness probe, with a preStop sleep that outlasts the start of the new pod";
+        self.cannot_scale_remedy(app, ACCEPT_OUTAGE_ADVICE).in_words(words).with_alternative(probes)
     }
 
     pub(super) fn overload_remedy(&self, app: AppId) -> Remedy {

@@ -74,6 +74,11 @@ impl ScenarioIndex<'_> {
         self.app(app).replicas < replicas && !self.can_add_replica(app)
     }
 
+    /// Whether the workload's Service has several pods, or can be given a second one.
+    pub(super) fn can_have_two_pods(&self, app: AppId) -> bool {
+        self.service_replicas(app) > 1 || self.can_add_replica(app)
+    }
+
     /// Whether the workload needs all of its pods and cannot be given more.
     pub(crate) fn cannot_spare_a_pod(&self, app: AppId) -> bool {
         let votes = self.scenario.workload_role(app) == WorkloadRole::QuorumMember;
@@ -121,8 +126,7 @@ impl ScenarioIndex<'_> {
     pub(super) fn missing_best_practices(&self, app: AppId) -> Vec<SettingChange> {
         let spec = self.app(app);
         let has_peers = self.has_protected_peers(app);
-        let is_evicted_safely = self.service_replicas(app) > 1 || self.can_add_replica(app);
-        if !self.has_clients(app) || !is_evicted_safely || spec.keeper != PodController::Controller {
+        if !self.has_clients(app) || !self.can_have_two_pods(app) || spec.keeper != PodController::Controller {
             return Vec::new();
         }
         let mut changes = if has_peers { Vec::new() } else { self.redundancy_changes(app) };
