@@ -88,3 +88,50 @@ fn a_pod_that_must_stay_alone_gets_a_readiness_probe_only_if_that_helps() {
         assert_eq!(changed_paths(&advice).contains(&"app.web.readiness"), is_helped, "{advice}");
     }
 }
+
+/// The stand-in for kustomize adds the labels and selectors by removing each `#+`.
+#[cfg(unix)]
+#[test]
+fn a_pdb_gets_the_labels_that_kustomize_supplies_unless_another_overlay_has_one() {
+    use std::os::unix::fs::PermissionsExt;
+    const APP: &str = "\
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web
+spec:
+  replicas: 1
+  #+selector: {matchLabels: {app: web}}
+  template:
+    #+metadata: {labels: {app: web}}
+    spec:
+      containers:
+      - name: web
+        image: shop:1
+        readinessProbe: {httpGet: {port: 80}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: web
+spec:
+  #+selector: {app: web}
+  ports: [{port: 80}]
+";
+    let dir = TestDir::with_files(&[("base/app.yaml", APP), ("base/kustomization.yaml", "resources: [app.yaml]")]);
+    let program = dir.write("bin/kustomize", "#!/bin/sh\nsed 's/#+//' \"$2/app.yaml\"\n");
+    std::fs::set_permissions(program, PermissionsExt::from_mode(0o755)).expect("the script exists");
+    let is_complete = |folder: &str| {
+        let mut command = dir.command(&format!("advise base --render --to 1.36 --seeds 1 -o json --patch {folder}"));
+        command.env("PATH", format!("{}:/usr/bin:/bin", dir.join("bin").display()));
+        crate::harness::output_of(&mut command).json()["patch"]["diff"]["complete"] == true
+    };
+    assert!(is_complete("alone"));
+    assert!(dir.read("alone/fixes.diff").contains("+    matchLabels:\n+      app: web\n"));
+
+    let pdb = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: budget}\n\
+        spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}\n";
+    dir.write("prod/pdb.yaml", pdb);
+    dir.write("prod/kustomization.yaml", "resources: [../base, pdb.yaml]");
+    assert!(!is_complete("shared"));
+}

@@ -82,12 +82,14 @@ impl Overlay {
     /// Whether a resource has a PDB that may be for `workload`. Files for which `is_known` holds are not read.
     pub(super) fn may_have_pdb(&self, workload: &Object<'_>, is_known: &dyn Fn(&Path) -> bool) -> bool {
         let labels = labels_at(workload.yaml, POD_LABELS);
+        // If kustomize supplies the selector, the source does not show which pods are the workload's.
+        let lacks_selector = workload.yaml.get("spec.selector").is_none();
         let may_select = |pdb: &Object<'_>| {
             let wanted = labels_at(pdb.yaml, "spec.selector.matchLabels");
             // The overlay may add the labels that the source lacks.
             let known = wanted.iter().filter(|(key, _)| labels.iter().any(|(own, _)| own == key)).collect_vec();
             let fits = !known.is_empty() && known.iter().all(|label| labels.contains(label));
-            pdb.kind == Kind::Pdb && (fits || wanted.is_empty() || pdb.name == workload.name)
+            pdb.kind == Kind::Pdb && (lacks_selector || fits || wanted.is_empty() || pdb.name == workload.name)
         };
         let has_pdb = |path: &PathBuf| {
             let files = read_text(path).and_then(|text| InputFiles::of_text("", &text).ok()).unwrap_or_default();
