@@ -135,3 +135,13 @@ spec:
     dir.write("prod/kustomization.yaml", "resources: [../base, pdb.yaml]");
     assert!(!is_complete("shared"));
 }
+
+#[test]
+fn seeds_that_pass_despite_lost_requests_say_why() {
+    const WHY: &str = "Requests are still lost, but you have accepted or allowed that.";
+    let dir = scenario("gke-surge", "role = 'data-store'\nreadiness = {}");
+    for allowance in ["--accept outage:web", "--max-downtime 10m"] {
+        let output = dir.run(&format!("advise plan.toml --seeds 4 --keep strategy {allowance}"));
+        output.assert_code(0).assert_says("0 of 4 seeds failed").assert_says(WHY);
+    }
+}

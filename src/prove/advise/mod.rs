@@ -161,6 +161,13 @@ fn conclude(
     runner: &BatchRunner<'_, '_>,
 ) -> Result<Advice, SearchFailure> {
     let evidence = Evidence::from(advice.verdict).and(advice.under_faults);
+    // The report quotes a failing run of the survey if there is one, so the count of seeds must include it.
+    if advice.after.failing == 0 && survey.failures.figures.failing > 0 {
+        advice.after = survey.failures.figures;
+        if advice.changes.is_empty() {
+            advice.before = advice.after;
+        }
+    }
     if advice.findings.is_empty() {
         advice.findings = survey.findings_without_replays();
         advice.findings.retain(|finding| !finding.accepted);

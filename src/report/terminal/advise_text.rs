@@ -164,6 +164,9 @@ fn print_seeds(page: &mut Page, advice: &Advice) {
     } else {
         page.paragraph("  ", &format!("before: {before}; after: {}", describe(&advice.after)));
     }
+    if advice.after.failing == 0 && advice.after.lost > 0 {
+        page.paragraph("  ", "Requests are still lost, but you have accepted or allowed that.");
+    }
     if page.is_full() && !advice.changes.is_empty() && !advice.findings.is_empty() {
         page.paragraph("          ", "nothing fails except what is listed under REMAINS");
     }
