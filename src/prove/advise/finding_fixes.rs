@@ -3,12 +3,12 @@
 use super::search::{CandidateFixWithResults, FixSearch};
 use super::trials::last_change_per_setting;
 use crate::base::{Collect, VecMap, VecSet};
-use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem};
+use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem, withdraw_values};
 use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::remedies::{ScenarioIndex, SettingChange, summarize_changes};
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
 use crate::prove::runs::cases::{self, none_if_unhealthy};
-use crate::prove::{catalog, sensitivity};
+use crate::prove::sensitivity;
 use crate::scenario::guesses::{self, Guess};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::findings::{Finding, FixStatus};
@@ -128,7 +128,7 @@ impl Trial<'_, '_> {
             if problem.severity == finding.severity || !self.known.contains(&(subject.clone(), problem.severity)) {
                 self.fail(finding, problem, &self.index);
             } else {
-                self.withdraw_values(subject, finding);
+                withdraw_values(&self.search.index, subject.target(), finding);
             }
             return;
         }
@@ -140,7 +140,7 @@ impl Trial<'_, '_> {
             finding.fix_overrides = changes.into_iter().map(SettingChange::to_cli_override).collect_vec();
             finding.fix_status = FixStatus::Tested;
         } else if !steps.is_empty() {
-            self.withdraw_values(subject, finding);
+            withdraw_values(&self.search.index, subject.target(), finding);
         }
     }
 
@@ -153,15 +153,6 @@ impl Trial<'_, '_> {
         let tried = none_if_unhealthy(self.search.trial_runner.run_seeds(&worse, &[ENUMERATED_SEED]))?;
         let subjects = tried.unwrap_or_default().problems.into_keys();
         Ok(subjects.filter(|subject| !self.left.contains_key(subject)).collect_set())
-    }
-
-    /// Replaces values that the test could not confirm with the words of the finding's rule.
-    fn withdraw_values(&self, subject: &AffectedObject, finding: &mut Finding) {
-        let rule = catalog::all().find(|rule| rule.id() == finding.cause);
-        if let Some(rule) = rule.filter(|_| !finding.fix_overrides.is_empty()) {
-            finding.fix = self.search.index.remedy_for_causes(subject.target(), &[rule.cause]).words;
-            finding.fix_overrides.clear();
-        }
     }
 
     /// Replaces the fix with words for the finding, and for the `problem` that remains in the scenario of `index`.

@@ -18,7 +18,7 @@ use std::cmp::Reverse;
 pub(super) use problems::{AffectedObject, DiagnosedProblem, diagnose_problems};
 pub(super) use wording::describe_problem;
 
-use super::catalog::RootCause;
+use super::catalog::{self, RootCause};
 use super::remedies::ScenarioIndex;
 use crate::base::{Collect, DynSort, Span, VecSet};
 use crate::observe::laws;
@@ -173,6 +173,15 @@ fn is_comparable(one: &Finding, other: &Finding) -> bool {
     is_simulated && (one.severity == other.severity || drops_requests(one) && drops_requests(other))
 }
 
+/// Replaces the values of an untested fix with the words of the finding's rule.
+pub(super) fn withdraw_values(index: &ScenarioIndex<'_>, app: Option<AppId>, finding: &mut Finding) {
+    let rule = catalog::all().find(|rule| rule.id() == finding.cause);
+    if let Some(rule) = rule.filter(|_| !finding.fix_overrides.is_empty()) {
+        finding.fix = index.remedy_for_causes(app, &[rule.cause]).words;
+        finding.fix_overrides.clear();
+    }
+}
+
 /// The workloads that have blocked a drain.
 #[derive(Default)]
 struct Blockers {
@@ -270,6 +279,11 @@ impl FindingCollector<'_> {
         if later.downtime_s.is_some() && later.severity == earlier.severity {
             earlier.downtime_s = later.downtime_s;
             earlier.magnitude = later.magnitude;
+        }
+        let has_new_cause = later.causes.iter().any(|cause| !earlier.causes.contains(cause));
+        // The values of the fix were chosen without the causes that only the rerun shows.
+        if has_new_cause && earlier.severity != Severity::Blocks {
+            withdraw_values(self.index, problem.subject.target(), earlier);
         }
         earlier.at_risk_s = earlier.at_risk_s.max(later.at_risk_s);
         earlier.causes = Vec::from_iter(earlier.causes.iter().chain(&later.causes).copied().collect_set());

@@ -151,6 +151,14 @@ fn a_probe_needs_a_test_if_the_present_sleep_must_outlast_other_evictions() {
     assert_eq!(finding.fix_overrides, [""; 0]);
 }
 
+/// In this set, a drain is blocked before any node stops.
+#[test]
+fn a_probe_is_not_named_without_a_test_if_the_unblocked_run_has_another_cause() {
+    let finding = finding_of_one_run(922_930_262, "aks-auto-upgrade", "errors:shop/orders");
+    assert_eq!(finding.cause, "no-readiness");
+    assert_eq!(finding.fix_overrides, [""; 0]);
+}
+
 mod slow {
     use super::*;
 
