@@ -205,3 +205,20 @@ pub(super) fn maintenance_windows_used(figures: &RunStatistics, window: Window) 
     let opened = |step: &StepSpan| step.start.last_tick(Time::ZERO + window.opens, window.every);
     (window.lasts < window.every).then(|| upgrade_tool_phase_spans(figures).map(opened).collect_set().len() as u64)
 }
+
+/// The longest time for which the upgrade tool went on after a maintenance window had closed. `None` if that is less
+/// than a second. A phase that never ended lasts until `end`.
+pub(super) fn window_overrun(figures: &RunStatistics, window: Window, end: Time) -> Option<Span> {
+    if window.lasts >= window.every {
+        return None;
+    }
+    let mut longest = Span::ZERO;
+    for step in upgrade_tool_phase_spans(figures) {
+        let opened = step.start.last_tick(Time::ZERO + window.opens, window.every);
+        let closes = opened.map(|opened| opened + window.lasts);
+        let Some(closes) = closes.or(window.closing_time_if_open(Time::ZERO)) else { continue };
+        let ends = step.end.unwrap_or(end);
+        longest = longest.max(ends.max(closes).since(closes));
+    }
+    (longest >= Span::secs(1)).then_some(longest)
+}

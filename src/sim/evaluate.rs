@@ -460,6 +460,9 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
     let causes = if blocker.is_some() { run.actors.stop_causes(&run.world) } else { StopCauses::default() };
     let rollback = run.actors.upgrade_ended_at().and_then(|end| end_state::rollback_duration(&run.statistics, end));
     let window = run.actors.maintenance_window();
+    let duration = upgrade_duration(scenario, run, ending);
+    let end = Time::ZERO + scenario.strategy.start() + duration;
+    let overrun = window.and_then(|window| end_state::window_overrun(&run.statistics, window, end));
     let runbook = run.actors.runbook().filter(|_| !run.totals_only);
     let is_behind = result != UpgradeResult::Completed && end_state::must_reach_target(scenario);
     // A run that `prove` stops early counts as completed while its tool is still running.
@@ -469,7 +472,7 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
         && !end_state::has_touched_a_node(&run.statistics, &run.world);
     Upgrade {
         result,
-        seconds: upgrade_duration(scenario, run, ending).as_secs_f64(),
+        seconds: duration.as_secs_f64(),
         blocker,
         outdated_nodes: if is_behind { end_state::outdated_node_count(&run.world) } else { 0 },
         upgraded_nodes: end_state::upgraded_node_count(scenario, &run.world),
@@ -478,6 +481,7 @@ fn summarize_upgrade(scenario: &Scenario, run: &Simulation, ending: &UpgradeEndi
         maintenance_windows: window.and_then(|window| end_state::maintenance_windows_used(&run.statistics, window)),
         pools: Vec::new(),
         window_wait_s: None,
+        window_overrun_s: overrun.map(Span::as_secs_f64),
         steps: Vec::new(),
         remarks: remarks.collect_vec(),
         commands: runbook.map(command_results).unwrap_or_default(),

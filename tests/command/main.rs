@@ -13,6 +13,7 @@ mod changes;
 mod cli;
 mod cluster_facts;
 mod commands;
+mod comparison;
 mod consistency;
 mod counts;
 mod estimates;

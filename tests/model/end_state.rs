@@ -92,6 +92,7 @@ fn an_upgrade_continues_in_later_maintenance_windows_and_names_a_closed_one() {
     let upgrade = outcome("gke-surge", &[window]).upgrade;
     assert_eq!((upgrade.result, upgrade.maintenance_windows), (UpgradeResult::Completed, Some(2)));
     assert!((86_400.0..87_600.0).contains(&upgrade.seconds), "{}", upgrade.seconds);
+    assert!(upgrade.window_overrun_s.is_none_or(|seconds| seconds < 600.0), "the wait is no overrun");
     let waiting = outcome("gke-surge", &[window, "limits.horizon=12h"]).upgrade;
     assert_eq!(waiting.blocker.as_deref(), Some("the maintenance window is closed until 24h into the run"));
     assert_eq!(waiting.maintenance_windows, Some(1));

@@ -111,6 +111,8 @@ pub struct RunMetrics {
     expected_lost_bits: Option<u64>,
     #[serde(default, skip_serializing_if = "Disruption::is_none")]
     pub(crate) disruption: Disruption,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(in crate::prove) window_overrun: Option<u64>,
 }
 
 /// [`RollbackFigures`] in integers.
@@ -172,6 +174,7 @@ impl RunMetrics {
             rollback: outcome.rollback.and_then(WayBack::of),
             expected_lost_bits: Some(outcome.requests.expected_lost.to_bits()),
             disruption: outcome.disruption,
+            window_overrun: outcome.upgrade.window_overrun_s.map(to_nanos),
         }
     }
 

@@ -45,10 +45,11 @@ fn duration(outcome: &Outcome) -> Tile {
         UpgradeResult::Horizon => "and still unfinished",
     };
     let limit = measured.max_duration_s.map(|seconds| format!("; the limit is {}", rough_duration(seconds)));
+    let overrun = measured.window_overrun_s.map(|seconds| format!("; {}", pool_times::overrun_phrase(seconds)));
     Tile {
         label: "Duration",
         value: rough_duration(measured.seconds),
-        note: format!("{state}{}", limit.unwrap_or_default()),
+        note: format!("{state}{}{}", limit.unwrap_or_default(), overrun.unwrap_or_default()),
     }
 }
 

@@ -103,8 +103,12 @@ pub(super) const DOWNTIME: Metric = Metric {
     cell: |row| row.usual_downtime().filter(|seconds| *seconds > 0.0).map(short_length),
 };
 pub(super) const WINDOWS: Metric = Metric {
-    labels: Labels::new("windows", "Windows", "is the number of maintenance windows that suffice in 95% of the runs"),
-    cell: |row| row.used_windows().map(format_count),
+    labels: Labels::new(
+        "windows",
+        "Windows",
+        "is the number of maintenance windows that suffice in 95% of the runs, and the longest overrun of one",
+    ),
+    cell: windows_cell,
 };
 pub(super) const API_GAP: Metric = Metric {
     labels: Labels::new("API gap", "API gap", "is the longest API server outage").or(BRIEF),
@@ -175,6 +179,13 @@ pub(super) const HARM: &[Metric] = &[
         cell: |row| nonzero(row.disruption.failovers),
     },
 ];
+
+/// Such as `2`, `1h58m over` or `2, 7m10s over`.
+fn windows_cell(row: &VariantResult) -> Option<String> {
+    let count = row.used_windows().map(format_count);
+    let overrun = row.window_overrun_s.map(|seconds| format!("{} over", short_length(seconds)));
+    count.into_iter().chain(overrun).reduce(|count, overrun| format!("{count}, {overrun}"))
+}
 
 fn nonzero(count: u64) -> Option<String> {
     (count > 0).then(|| format_count(count))

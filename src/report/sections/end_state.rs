@@ -37,7 +37,8 @@ pub(crate) const fn upgrade_result_label(result: UpgradeResult) -> &'static str 
 /// Prints the maintenance windows and extra capacity used.
 pub(crate) fn print_capacity(page: &mut Page, outcome: &Outcome) {
     if let Some(windows) = outcome.upgrade.maintenance_windows {
-        page.line(&format!("  maintenance windows used: {}", format_count(windows)));
+        let overrun = outcome.upgrade.window_overrun_s.map(|_| ", with an overrun");
+        page.line(&format!("  maintenance windows used: {}{}", format_count(windows), overrun.unwrap_or_default()));
     }
     if outcome.peak_extra_nodes > 0 || outcome.cost.extra_node_hours > 0.0 {
         let cost = outcome.extra_cost.map_or(String::new(), |cost| format!(", costing {cost:.2}"));

@@ -80,6 +80,9 @@ fn print_notes(page: &mut Page, measured: &Measured) {
     if measured.result == UpgradeResult::Completed && measured.disruption.refused_launches > 0 {
         page.paragraph("  capacity: ", "some new nodes did not fit into the quota, a subnet or a zone");
     }
+    if let Some(seconds) = measured.window_overrun_s {
+        page.paragraph("  overrun: ", &format!("the upgrade {}", pool_times::overrun_phrase(seconds)));
+    }
     if measured.skips_rollback {
         page.paragraph("  rollback: ", "not tested");
     } else if let Some(rollback) = &measured.rollback {

@@ -36,6 +36,11 @@ pub(crate) fn wait_phrase(time: &PoolTime) -> Option<String> {
     Some(format!("{} {activity}", rough_duration(seconds)))
 }
 
+/// Such as `runs 1 h 58 min past its maintenance window`.
+pub(crate) fn overrun_phrase(seconds: f64) -> String {
+    format!("runs {} past its maintenance window", rough_duration(seconds))
+}
+
 /// Draws a bar for each node group, in the order of the upgrade.
 pub(crate) fn print_chart(page: &mut Page, upgrade: &Upgrade) {
     let pools = &upgrade.pools;

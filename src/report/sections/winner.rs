@@ -27,7 +27,7 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
     let (all, first) = (comparison.rows.len(), comparison.rows.first().map_or("", |row| row.name.as_str()));
     let reason = match comparison.no_winner {
         None => {
-            let clauses = [risk_clause(comparison), upset_clause(comparison), pending_clause(comparison)];
+            let clauses = [risk_clause(comparison), upset_clause(comparison), drawback_clause(comparison)];
             let clauses = clauses.map(Option::unwrap_or_default).concat();
             return format!("{first} is the best of {all} variants{clauses}");
         }
@@ -76,17 +76,24 @@ fn roomier<'c>(comparison: &'c Comparison, row: &VariantResult) -> Option<&'c Va
     (row.disruption.pending_pods > 2 * rival.disruption.pending_pods).then_some(rival)
 }
 
-fn pending_clause(comparison: &Comparison) -> Option<String> {
+/// What speaks against the winner, although the ranking does not count it.
+fn drawback_clause(comparison: &Comparison) -> Option<String> {
     let first = comparison.rows.first()?;
+    let overrun = first.window_overrun_s.map(pool_times::overrun_phrase);
+    let drawbacks = overrun.into_iter().chain(pending_phrase(comparison, first)).collect_vec();
+    let names_rival = !comparison.upsets.is_empty() || risk_clause(comparison).is_some();
+    let joint = if names_rival { "; the winner" } else { ", but" };
+    (!drawbacks.is_empty()).then(|| format!("{joint} {}", listed(&drawbacks)))
+}
+
+fn pending_phrase(comparison: &Comparison, first: &VariantResult) -> Option<String> {
     let rival = roomier(comparison, first)?;
     let own = counted(first.disruption.pending_pods, "pod");
     let theirs = match rival.disruption.pending_pods {
         0 => "none".to_owned(),
         pods => format!("only {}", format_count(pods)),
     };
-    let joint =
-        if comparison.upsets.is_empty() && risk_clause(comparison).is_none() { ", but" } else { "; the winner" };
-    Some(format!("{joint} leaves {own} Pending; {} is the best that leaves {theirs}", rival.label))
+    Some(format!("leaves {own} Pending; {} is the best that leaves {theirs}", rival.label))
 }
 
 /// Says how to rule out Pending pods, if a variant that may be recommended has some.
@@ -144,6 +151,9 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
     let subject =
         if comparison.winner.is_some() { first.label.clone() } else { format!("{} ranks first. It", first.label) };
     let mut sentences = vec![format!("{subject} {}.", variant_result_phrase(first, comparison.seeds))];
+    // The headline has the overrun of a winner.
+    let overrun = first.window_overrun_s.filter(|_| comparison.winner.is_none());
+    sentences.extend(overrun.map(|seconds| format!("It {}.", pool_times::overrun_phrase(seconds))));
     sentences.extend(
         first.rollback.map(|way| format!("Its way back takes {}.", compare_times::length(first, way.seconds.median))),
     );

@@ -100,6 +100,7 @@ fn empty_upgrade() -> Upgrade {
         max_duration_s: None,
         has_hit_limit: false,
         window_wait_s: None,
+        window_overrun_s: None,
         skips_rollback: false,
         causes: Default::default(),
         runbook_stop: None,

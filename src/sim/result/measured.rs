@@ -14,6 +14,7 @@ pub(crate) struct Measured {
     pub(crate) result: UpgradeResult,
     pub(crate) seconds: f64,
     pub(crate) max_duration_s: Option<f64>,
+    pub(crate) window_overrun_s: Option<f64>,
     /// Whether the strategy was never timed on a real cluster.
     pub(crate) is_estimate: bool,
     /// Whether the strategy builds a second cluster.
@@ -44,6 +45,7 @@ impl Measured {
             result: outcome.upgrade.result,
             seconds: outcome.upgrade.seconds,
             max_duration_s: outcome.upgrade.max_duration_s,
+            window_overrun_s: outcome.upgrade.window_overrun_s,
             is_estimate: outcome.strategy_evidence == StrategyEvidence::Documentation && !outcome.upgrade.is_idle,
             is_calculated: outcome.upgrade.calculated,
             upgraded_nodes: outcome.upgrade.upgraded_nodes,

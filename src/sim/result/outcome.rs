@@ -337,6 +337,10 @@ pub struct Upgrade {
     /// Time in which the tool only waited for a maintenance window, in seconds. Omitted if there was none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window_wait_s: Option<f64>,
+    /// The longest time for which the tool went on after a maintenance window had closed, in seconds. Omitted if it
+    /// never did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub window_overrun_s: Option<f64>,
     /// The phases of every node and node group, in order of start time.
     pub steps: Vec<Step>,
     /// Messages that the upgrade tool would have printed, such as retries and non-fatal errors.

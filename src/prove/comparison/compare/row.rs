@@ -139,6 +139,9 @@ pub struct VariantResult {
     /// The number of maintenance windows that the upgrade needs at the 95th percentile. The window is the strategy's,
     /// or else `objective.max_duration`. `None` if there is neither, or if no upgrade completed.
     pub maintenance_windows: Option<u64>,
+    /// The longest time for which any run went on after the strategy's window had closed, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub window_overrun_s: Option<f64>,
     /// The lowest etcd failure tolerance in any run. `None` if etcd is not observable.
     pub quorum_margin: Option<i64>,
     /// The longest API outage in any run, in seconds. `None` if there is no run.
@@ -241,10 +244,11 @@ impl VariantResult {
         self.median(|run| run.lost.saturating_sub(run.disruption.cut_sessions)) as u64
     }
 
-    /// `maintenance_windows`, if the strategy has such a window.
+    /// `maintenance_windows`, if the strategy has such a window. `None` if the upgrade overruns its only one.
     #[cfg(feature = "cli")]
     pub(crate) fn used_windows(&self) -> Option<u64> {
-        self.maintenance_windows.filter(|_| self.runs.iter().any(|run| run.windows.is_some()))
+        let windows = self.maintenance_windows.filter(|windows| *windows > 1 || self.window_overrun_s.is_none());
+        windows.filter(|_| self.runs.iter().any(|run| run.windows.is_some()))
     }
 
     /// `mechanism` without the line on the longest phases, which only a variant without a failing seed has.
@@ -359,6 +363,7 @@ impl VariantRuns<'_> {
             estimated_s: DurationRange::find(scenario, runs, stop)?,
             disruption: usual_disruption(runs),
             maintenance_windows: self.maintenance_windows_needed(),
+            window_overrun_s: runs.iter().filter_map(|run| run.window_overrun).max().map(nanos_to_seconds),
             quorum_margin: runs.iter().map(|run| run.margin).min().flatten(),
             api_gap_s: runs.iter().map(|run| run.api_gap).max().map(nanos_to_seconds),
             moves_per_pod: mean(runs.iter().map(|run| run.moves).sum::<u64>() as f64) / pods.max(1) as f64,

@@ -1,0 +1,50 @@
+//! Tests that `compare` shows what decided, in every format.
+
+use std::fs;
+
+use crate::common::{TestDir, assert_contains};
+use crate::harness::{collapse_whitespace, first_subdirectory};
+
+const PLAN: &str = "schema = 1
+cluster.version = { from = '1.35.4', to = '1.36.2' }
+strategy.name = 'gke-surge'
+node_pool = [
+  { name = 'workers', count = 3 },
+  { name = 'clients', count = 1, upgrade = false, runs_apps = false },
+]
+[app.web]
+replicas = 2
+pre_stop = '10s'
+readiness.period = '5s'
+";
+const PDB: &str = "pdb.max_unavailable = 1\n";
+
+fn plan(more: &str) -> TestDir {
+    TestDir::with_files(&[("plan.toml", &format!("{PLAN}{more}"))])
+}
+
+/// The terminal report, the Markdown summary and the HTML page.
+fn reports(dir: &TestDir, options: &str) -> [String; 3] {
+    let screen = dir.run(&format!("compare plan.toml --out out --write html,markdown {options}")).stdout;
+    let folder = first_subdirectory(&first_subdirectory(&dir.join("out")));
+    let read = |name: &str| fs::read_to_string(folder.join(name)).expect("the report was written");
+    [screen, read("summary.md"), read("report.html")].map(|report| collapse_whitespace(&report))
+}
+
+#[test]
+fn work_after_the_window_closes_is_an_overrun_and_not_one_window() {
+    let dir = plan(PDB);
+    let input = "--strategy gke-blue-green --set strategy.maintenance_window_duration=4h";
+    let run = format!("run plan.toml --seed 1 --no-out {input}");
+    assert!(!dir.run(&run).stdout.contains("overrun"));
+    let late = format!("{run} --set strategy.node_pool_soak_duration=6h");
+    dir.run(&late).assert_code(0).assert_says("overrun: the upgrade runs 2 h");
+    let upgrade = &dir.run(&format!("{late} -o json")).json()["upgrade"];
+    let beyond = 60.0 + upgrade["seconds"].as_f64().unwrap() - 4.0 * 3600.0;
+    assert!((upgrade["window_overrun_s"].as_f64().unwrap() - beyond).abs() < 1.0, "{upgrade}");
+    for report in reports(&dir, &format!("--seeds 1 {input} --vary strategy.node_pool_soak_duration=6h,7h")) {
+        assert_contains(&report, "past its maintenance window");
+        assert_contains(&report, "m over");
+        assert!(!report.contains("1 maintenance window") && !report.contains("indows 1"), "{report}");
+    }
+}
