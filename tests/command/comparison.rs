@@ -48,3 +48,15 @@ fn work_after_the_window_closes_is_an_overrun_and_not_one_window() {
         assert!(!report.contains("1 maintenance window") && !report.contains("indows 1"), "{report}");
     }
 }
+
+#[test]
+fn a_row_that_only_its_worst_downtime_refutes_shows_both_figures() {
+    let dir = plan("start_up = '30s'\ntraffic.users = { from = 'pool:clients', rps = 10 }\n");
+    let options = "--seeds 1 --vary app.web.pdb.max_unavailable=1,2 --max-downtime 5s";
+    for report in reports(&dir, options) {
+        assert_contains(&report, "0s, worst ");
+    }
+    let single =
+        dir.run("compare plan.toml --seeds 1 --out out --set app.web.replicas=1 --vary strategy.max_surge=1,2");
+    assert!(!single.stdout.contains("s, worst "), "the usual downtime refutes: {}", single.stdout);
+}

@@ -8,6 +8,8 @@ use crate::base::{Collect, VecSet};
 use crate::prove::compare::VariantResult;
 use crate::report::figures::{format_count, short_length};
 use crate::report::safe;
+use crate::sim::findings::Finding;
+use crate::sim::result::downtime::Excess;
 
 /// A shorter API outage or degradation counts as none. An estimate.
 const NOTABLE_API_S: f64 = 1.0;
@@ -99,8 +101,13 @@ pub(super) const RANGE: Metric = Metric {
 pub(super) const LOST: Metric =
     Metric { labels: Labels::new("lost", "Requests lost", "").or("0"), cell: |row| nonzero(row.usual_lost_requests()) };
 pub(super) const DOWNTIME: Metric = Metric {
-    labels: Labels::new("downtime", "Downtime", "is the usual downtime of the workload that has the most").or("0s"),
-    cell: |row| row.usual_downtime().filter(|seconds| *seconds > 0.0).map(short_length),
+    labels: Labels::new(
+        "downtime",
+        "Downtime",
+        "is the usual downtime of the workload that has the most, and the worst if that refutes the variant",
+    )
+    .or("0s"),
+    cell: downtime_cell,
 };
 pub(super) const WINDOWS: Metric = Metric {
     labels: Labels::new(
@@ -179,6 +186,31 @@ pub(super) const HARM: &[Metric] = &[
         cell: |row| nonzero(row.disruption.failovers),
     },
 ];
+
+/// Such as `1m16s`, or `1m16s, worst 7m31s`.
+fn downtime_cell(row: &VariantResult) -> Option<String> {
+    let usual = row.usual_downtime()?;
+    let worst = row.findings.iter().filter_map(refuting_worst).reduce(f64::max);
+    match worst.filter(|worst| *worst > usual) {
+        Some(worst) => Some(format!("{}, worst {}", short_length(usual), short_length(worst))),
+        None => (usual > 0.0).then(|| short_length(usual)),
+    }
+}
+
+/// A finding's worst downtime in seconds, if that refutes its variant and the usual one would not.
+fn refuting_worst(finding: &Finding) -> Option<f64> {
+    let (worst, allowed) = match finding.magnitude.excess.as_ref()? {
+        Excess::Any => (finding.downtime_s?, 0.0),
+        Excess::Downtime(usage) => (usage.downtime.as_secs_f64(), usage.allowed.as_secs_f64()),
+        Excess::Lost { .. }
+        | Excess::TotalRisk { .. }
+        | Excess::OwnRisk { .. }
+        | Excess::Quorum
+        | Excess::Streams
+        | Excess::Gap => return None,
+    };
+    (!finding.accepted && finding.magnitude.usual_s <= allowed).then_some(worst)
+}
 
 /// Such as `2`, `1h58m over` or `2, 7m10s over`.
 fn windows_cell(row: &VariantResult) -> Option<String> {
