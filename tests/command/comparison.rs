@@ -60,3 +60,12 @@ fn a_row_that_only_its_worst_downtime_refutes_shows_both_figures() {
         dir.run("compare plan.toml --seeds 1 --out out --set app.web.replicas=1 --vary strategy.max_surge=1,2");
     assert!(!single.stdout.contains("s, worst "), "the usual downtime refutes: {}", single.stdout);
 }
+
+#[test]
+fn an_undecided_variant_gives_its_reason_and_is_not_called_failed() {
+    for report in reports(&plan(PDB), "--seeds 1 --set rollback.at=1s --vary strategy.max_surge=1,2") {
+        assert_contains(&report, "no winner among 2 variants: 2 are undecided");
+        assert_contains(&report, "are undecided: the rollback began before any worker had the new image");
+        assert!(!report.contains("meets the objectives"), "{report}");
+    }
+}

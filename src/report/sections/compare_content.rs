@@ -25,9 +25,9 @@ const MAX_FLAWS_LISTED_PER_VARIANT: usize = 4;
 
 /// Why the ranking of an undecided comparison could change.
 pub(crate) fn why_undecided(comparison: &Comparison) -> &'static str {
-    match comparison.is_cut_short() {
+    match comparison.is_cut_short() || comparison.contenders().any(|row| row.why_undecided.is_some()) {
         true if comparison.rows.iter().any(|row| row.ignores_rollback) => "a variant's tool cannot make the rollback",
-        true => "a variant reached a simulation limit, or cannot test the scenario; `rollproof run` says which",
+        true => "a variant was not fully tested, so the ranking could change",
         false => "the unsimulated input or assumed values below could change the ranking",
     }
 }
@@ -416,6 +416,7 @@ pub(crate) fn assumptions_section_notes(comparison: &Comparison) -> Vec<(&'stati
 pub(crate) fn variant_detail_lines(row: &VariantResult, mechanism: &[String], seeds: u64) -> Vec<String> {
     let mut lines = mechanism.iter().map(|line| reformat_timestamp(line)).collect_vec();
     lines.extend(row.findings.iter().map(|finding| format!("{}: {}", finding.label(), finding.title())));
+    lines.extend(row.why_undecided.iter().map(|why| format!("undecided: {why}")));
     lines.extend(row.replay.iter().map(|replay| format!("replay, in the result directory: {replay}")));
     lines.extend(row.assumptions.iter().filter_map(|it| Some(format!("assumed: {}", it.consequence.as_ref()?))));
     lines.extend(pool_times::sentence(&row.pools).map(|times| format!("time by pool: {times}")));

@@ -1,7 +1,7 @@
 //! The recommendation of a comparison: the winner and why it wins, or why there is none.
 
-use crate::base::Collect;
 use crate::base::words::abbreviated_list;
+use crate::base::{Collect, VecMap};
 use crate::observe::own::Measure;
 use crate::observe::pending::SCHEDULING_TIME;
 use crate::prove::compare::{Comparison, DifferenceKind, PairedComparison, VariantResult, VariantRisk};
@@ -36,7 +36,11 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
             "no variant completes the upgrade".to_owned()
         }
         Some(NoWinner::NotCompleted) => "the top-ranked variant does not complete the upgrade".to_owned(),
-        Some(NoWinner::ObjectivesNotMet) => "no variant meets the objectives on every seed".to_owned(),
+        Some(NoWinner::ObjectivesNotMet) => match comparison.rows.iter().filter(|row| row.is_cut_short()).count() {
+            0 => "no variant meets the objectives on every seed".to_owned(),
+            1 => "1 is undecided".to_owned(),
+            undecided => format!("{undecided} are undecided"),
+        },
         Some(NoWinner::RiskNotMeasured) => "the risk of a variant could not be measured".to_owned(),
         Some(NoWinner::LessAvailable) => "no variant is the most available in every respect".to_owned(),
         Some(NoWinner::RollbackIgnored) => "the top-ranked variant does not roll back".to_owned(),
@@ -239,17 +243,41 @@ fn rival_assumptions(comparison: &Comparison) -> Vec<String> {
     sentences
 }
 
+fn name_variants(labels: &[&str]) -> String {
+    if labels.len() > MAX_VARIANTS_LISTED_BY_NAME {
+        format!("{} variants", labels.len())
+    } else if labels.iter().any(|label| label.contains(',')) {
+        labels.join("; ")
+    } else {
+        listed(labels)
+    }
+}
+
+/// One sentence for each reason why variants are undecided. An ignored rollback has its own warning.
+fn undecided_warnings(comparison: &Comparison, place: &str) -> Vec<String> {
+    let mut variants: VecMap<&str, Vec<&str>> = VecMap::new();
+    for row in comparison.rows.iter().filter(|row| !row.ignores_rollback) {
+        if let Some(why) = &row.why_undecided {
+            variants.entry(why).or_default().push(&row.label);
+        }
+    }
+    let mut sentences = Vec::new();
+    for (why, labels) in variants.iter().take(MAX_VARIANTS_LISTED_BY_NAME) {
+        let verb = if labels.len() == 1 { "is" } else { "are" };
+        sentences.push(format!("{} {verb} undecided: {why}.", name_variants(labels)));
+    }
+    if variants.len() > MAX_VARIANTS_LISTED_BY_NAME {
+        sentences.push(format!("More variants are undecided, for the reasons listed {place}."));
+    }
+    sentences
+}
+
 /// Warnings about anything that could make the ranking of the variants misleading.
 /// `place` says where the differences between the variants are listed.
 pub(crate) fn ranking_warnings(comparison: &Comparison, place: &str) -> Vec<String> {
     let names = |keep: fn(&VariantResult) -> bool| {
         let labels = comparison.rows.iter().filter(|row| keep(row)).map(|row| row.label.as_str()).collect_vec();
-        match labels.len() {
-            0 => None,
-            1..=MAX_VARIANTS_LISTED_BY_NAME if labels.iter().all(|label| !label.contains(',')) => Some(listed(&labels)),
-            1..=MAX_VARIANTS_LISTED_BY_NAME => Some(labels.join("; ")),
-            many => Some(format!("{many} variants")),
-        }
+        (!labels.is_empty()).then(|| name_variants(&labels))
     };
     let missed = names(|row| !row.faults_missed.is_empty()).map(|names| {
         format!(
@@ -296,7 +324,10 @@ pub(crate) fn ranking_warnings(comparison: &Comparison, place: &str) -> Vec<Stri
         .into_iter()
         .flatten();
     let leading = [estimate_warning(comparison), unready_warning(comparison), pending_warning(comparison)];
-    leading.into_iter().flatten().chain(warnings).chain(rival_assumptions(comparison)).collect_vec()
+    let mut all = undecided_warnings(comparison, place);
+    all.extend(leading.into_iter().flatten().chain(warnings));
+    all.extend(rival_assumptions(comparison));
+    all
 }
 
 fn format_on_n_of_m_seeds(matching_seeds: u64, total_seeds: u64) -> String {
@@ -310,6 +341,7 @@ fn format_on_n_of_m_seeds(matching_seeds: u64, total_seeds: u64) -> String {
 /// Describes one compared scenario's results as a phrase to follow its name, such as `meets the objectives ...`.
 fn variant_result_phrase(row: &VariantResult, seeds: u64) -> String {
     let objectives = match row.refuted {
+        0 if row.is_cut_short() => format!("is undecided {}", format_on_n_of_m_seeds(seeds - row.holds, seeds)),
         0 => format!("meets the objectives {}", format_on_n_of_m_seeds(row.holds, seeds)),
         refuted => format!("violates {} {}", violated_objectives(row), format_on_n_of_m_seeds(refuted, seeds)),
     };
@@ -347,7 +379,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
         Refuted if row.refuted > 0 => Some(format!("violates {} {}", violated_objectives(row), on_seeds(row.refuted))),
         Refuted if row.holds == seeds && row.verdict != Verdict::Refuted => Some("has a gap of its own".to_owned()),
         Refuted if row.holds == seeds => Some("is refuted by `rollproof run`".to_owned()),
-        Refuted => Some(format!("reaches no verdict {}", on_seeds(seeds - row.holds))),
+        Refuted => Some(format!("is undecided {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),
         KilledTasks | Loss | Exposure | Length | ExtraNodeHours | RollbackTime => describe_significant(row, lead),
         ApiOutage | FaultDowntime => describe_shortfall(row, lead.figure),

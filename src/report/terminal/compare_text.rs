@@ -3,7 +3,7 @@
 use super::gate_text;
 use crate::base::Collect;
 use crate::base::words::abbreviated_list;
-use crate::prove::compare::Comparison;
+use crate::prove::compare::{Comparison, VariantResult};
 use crate::prove::ranking::NoWinner;
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, TerminalStyle};
 use crate::report::layout::page::{ColorRole, Page};
@@ -25,6 +25,8 @@ const MIN_FULL_COLUMNS: usize = 6;
 const SPACES_BETWEEN_COLUMNS: usize = 2;
 /// The most findings that the short report lists, and the most warnings and accepted findings.
 const MAX_LISTED_FINDINGS: usize = 5;
+const UNDECIDED_ROWS: &str = "  undecided:";
+const REFUTED_ROWS: &str = "  refuted:";
 
 /// Renders the report of a comparison in lines of at most 80 columns.
 pub fn render(comparison: &Comparison, color: bool) -> String {
@@ -211,16 +213,22 @@ fn print_rows(page: &mut Page, comparison: &Comparison, table: &MetricTable, nam
     };
     let headings = table.columns.iter().map(|column| column.short_heading.as_str()).collect_vec();
     page.styled_line(ColorRole::Dim, &line("", &headings), "");
-    let (refuted, others): (Vec<_>, Vec<_>) =
-        table.rows().partition(|(index, _)| comparison.rows[*index].verdict == Verdict::Refuted);
-    for (index, cells) in others {
-        page.line(&line(&names[index], &cells));
+    for group in [None, Some(UNDECIDED_ROWS), Some(REFUTED_ROWS)] {
+        let rows = table.rows().filter(|(index, _)| group_of(&comparison.rows[*index]) == group).collect_vec();
+        if let Some(heading) = group.filter(|_| !rows.is_empty()) {
+            page.styled_line(ColorRole::Dim, heading, "");
+        }
+        for (index, cells) in rows {
+            page.line(&line(&names[index], &cells));
+        }
     }
-    if !refuted.is_empty() {
-        page.styled_line(ColorRole::Dim, "  refuted:", "");
-    }
-    for (index, cells) in refuted {
-        page.line(&line(&names[index], &cells));
+}
+
+/// The line above the variant's row and others like it.
+fn group_of(row: &VariantResult) -> Option<&'static str> {
+    match row.verdict {
+        Verdict::Refuted => Some(REFUTED_ROWS),
+        Verdict::Undecided | Verdict::Holds => row.why_undecided.as_ref().map(|_| UNDECIDED_ROWS),
     }
 }
 

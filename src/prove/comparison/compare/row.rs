@@ -77,7 +77,10 @@ pub struct VariantResult {
     pub warnings: Vec<String>,
     /// The verdict of `rollproof run` on the variant, or a worse one if a further seed does not hold.
     pub verdict: Verdict,
-    /// Whether that verdict is `refuted` only by a few requests, which `--max-downtime 5s` would allow.
+    /// Why the runs do not decide the variant. Omitted if they do, or if only a gap or an assumption is in the way.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub why_undecided: Option<String>,
+    /// Whether the verdict is `refuted` only by a few requests, which `--max-downtime 5s` would allow.
     pub minor: bool,
     /// The first seed that refutes the variant, or else the first that is undecided.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -379,6 +382,7 @@ impl VariantRuns<'_> {
             lost_share: scenario.max_lost_share.get(),
             policy: Policy::of(scenario),
             verdict: Verdict::Undecided,
+            why_undecided: None,
             minor: false,
             replay: None,
             gate: None,

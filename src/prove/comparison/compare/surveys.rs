@@ -107,6 +107,9 @@ impl VariantSurvey {
             }
         }
         row.verdict = decision::verdict(&table, &policy);
+        if row.verdict == Verdict::Undecided || row.is_cut_short() {
+            row.why_undecided = open_question(&table);
+        }
         row.findings = table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec();
         drop_namesakes(&mut row.findings);
         row.minor = table.is_minor();
@@ -128,6 +131,13 @@ impl VariantSurvey {
             }
         }
     }
+}
+
+/// The first reason why the runs in `table` could hide harm.
+fn open_question(table: &Table) -> Option<String> {
+    let untested = table.untested().map(str::to_owned);
+    let unproven = table.margins.unproven().map(|(_, why)| why);
+    untested.chain(unproven).next()
 }
 
 /// Keeps one finding for the conditions of each name. A scenario and its variant may both state the same one.
