@@ -69,3 +69,12 @@ fn an_undecided_variant_gives_its_reason_and_is_not_called_failed() {
         assert!(!report.contains("meets the objectives"), "{report}");
     }
 }
+
+#[test]
+fn a_comparison_of_rollbacks_states_their_premise() {
+    let dir = plan(&format!("{PDB}traffic.users = {{ from = 'pool:clients', rps = 10 }}\n"));
+    let rollback = "--set rollback.after=2m --set rollback.error_rate=5% --set objective.max_lost=any";
+    for report in reports(&dir, &format!("--seeds 1 {rollback} --vary strategy.max_surge=1,2")) {
+        assert_contains(&report, "pods on new nodes fail 5% of requests, and the rollback begins 2 min after");
+    }
+}

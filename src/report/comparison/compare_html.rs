@@ -113,10 +113,11 @@ fn recommendation_html(comparison: &Comparison) -> String {
     let is_undecided = comparison.verdict() == Verdict::Undecided;
     let undecided = is_undecided.then(|| format!("Undecided: {}.", content::why_undecided(comparison)));
     format!(
-        "<section id=\"recommendation\" class=\"{}\">\n{}<h2>{}</h2>\n{}<p>{}</p>\n</section>\n",
+        "<section id=\"recommendation\" class=\"{}\">\n{}<h2>{}</h2>\n{}{}<p>{}</p>\n</section>\n",
         if comparison.winner.is_some() && !is_undecided { "has-winner" } else { "no-winner" },
         wrap_each_in_tags(undecided.as_slice(), "<p><strong>", "</strong></p>"),
         escape_html(&winner::comparison_headline(comparison)),
+        wrap_each_in_tags(content::rollback_premise(comparison).as_slice(), "<p>", "</p>"),
         wrap_each_in_tags(&content::cautions(comparison), "<p class=\"caution\">", "</p>"),
         escape_html(&winner::ranking_reason_sentences(comparison).join(" ")),
     )

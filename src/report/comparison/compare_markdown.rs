@@ -15,6 +15,7 @@ pub(crate) fn render_comparison_markdown(comparison: &Comparison) -> String {
     if comparison.verdict() == Verdict::Undecided {
         blocks.push(format!("**Undecided:** {}.", content::why_undecided(comparison)));
     }
+    blocks.extend(content::rollback_premise(comparison).map(|premise| escape_md(&premise)));
     let cautions = content::cautions(comparison);
     blocks.extend(cautions.iter().map(|caution| format!("> **Caution:** {}", escape_md(caution))));
     blocks.push(bullet_list(winner::ranking_reason_sentences(comparison).iter().map(|it| escape_md(it))));

@@ -14,6 +14,7 @@ use crate::report::figures::{counted, format_count, format_duration, reformat_ti
 use crate::report::sections::{caveats, finding_list, pool_times, risk_text};
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{NodeCount, Verdict};
+use crate::strategy::rollback::RollbackTrigger;
 
 /// The most variants that are named for one finding.
 const MAX_NAMED_VARIANTS: usize = 3;
@@ -29,6 +30,30 @@ pub(crate) fn why_undecided(comparison: &Comparison) -> &'static str {
         true if comparison.rows.iter().any(|row| row.ignores_rollback) => "a variant's tool cannot make the rollback",
         true => "a variant was not fully tested, so the ranking could change",
         false => "the unsimulated input or assumed values below could change the ranking",
+    }
+}
+
+/// When the variants roll back, and what is wrong with their new nodes. It leaves out a value in which they differ.
+pub(crate) fn rollback_premise(comparison: &Comparison) -> Option<String> {
+    let all = &comparison.rollbacks;
+    let first = all.first().filter(|_| all.len() == comparison.rows.len())?;
+    let mut parts = Vec::new();
+    if all.iter().all(|other| other.error_rate == first.error_rate) {
+        parts.push(format!("pods on new nodes fail {} of requests", first.error_rate));
+    }
+    if all.iter().all(|other| other.at == first.at) {
+        parts.push(format!("the rollback begins {}", describe_trigger(first.at)));
+    }
+    (!parts.is_empty()).then(|| format!("Premise: {}.", parts.join(", and ")))
+}
+
+fn describe_trigger(trigger: RollbackTrigger) -> String {
+    match trigger {
+        RollbackTrigger::Share(share) => format!("once {share} of the workers are upgraded"),
+        RollbackTrigger::SinceStart(delay) => format!("{} into the upgrade", format_duration(delay.as_secs_f64())),
+        RollbackTrigger::SinceServing(delay) => {
+            format!("{} after the first new node can receive requests", format_duration(delay.as_secs_f64()))
+        }
     }
 }
 

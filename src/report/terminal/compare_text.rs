@@ -153,6 +153,7 @@ fn print_recommendation(page: &mut Page, comparison: &Comparison) {
     }
     let headline = winner::comparison_headline(comparison);
     page.verdict(ColorRole::Heading, &format!("{}: ", comparison.title()), &headline);
+    content::rollback_premise(comparison).iter().for_each(|premise| page.paragraph("  ", premise));
     winner::ranking_reason_sentences(comparison).iter().for_each(|sentence| page.paragraph("  ", sentence));
     if let Some((from, to)) = comparison.versions.filter(|(from, to)| from != to) {
         page.paragraph("  ", &format!("The upgrade is from Kubernetes {from} to {to}."));

@@ -25,8 +25,8 @@ use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_e
 use crate::prove::runs::cases::Cases;
 use crate::prove::runs::drawn::RunMetrics;
 use crate::prove::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial};
-use crate::scenario::Scenario;
 use crate::scenario::grid::{Cell, Factor, Grid};
+use crate::scenario::{RollbackSpec, Scenario};
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::{ScenarioId, Verdict};
 use crate::sim::result::gate::Gate;
@@ -132,6 +132,9 @@ pub struct Comparison {
     /// The Kubernetes versions before and after the upgrade, if all variants have the same.
     #[serde(skip)]
     pub(crate) versions: Option<(Version, Version)>,
+    /// The `[rollback]` of each variant that has one.
+    #[serde(skip)]
+    pub(crate) rollbacks: Vec<RollbackSpec>,
 }
 
 impl Comparison {
@@ -263,6 +266,7 @@ pub fn compare_risks(
     let smallest_fit = ranking::smallest_fit(&rows).map(|row| row.name.clone());
     Ok(Comparison {
         versions: common_versions(scenario, variants),
+        rollbacks: variants.iter().filter_map(|variant| variant.plan.rollback).collect_vec(),
         caveats: caveats.unwrap_or_default(),
         digest: digest_of_runs(&rows),
         fit_upset: upsets::find_miss(&ranked, smallest_fit.as_deref(), &runner)?,
