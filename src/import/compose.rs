@@ -156,6 +156,7 @@ fn convert_workloads<'p, 'a>(
     let (mut apps, mut messages) = workloads::find_workloads(objects, &has_task, format_location);
     let mut general = ScenarioTable::new(Header::Cluster);
     general.unsupported_fields = std::mem::take(&mut cluster.unsupported_fields);
+    general.unused = std::mem::take(&mut cluster.unused);
     general.unsimulated_inputs = custom_resources::operator_pod_gaps(objects, &apps);
     let operated = operator_workloads::find_operator_workloads(objects, &apps);
     add_operator_workloads(&mut apps, operated);

@@ -208,3 +208,28 @@ mod slow {
         }
     }
 }
+
+#[test]
+fn a_maintenance_window_in_terraform_is_listed_with_the_key_to_set() {
+    let gke = r#""node_pool": [{"name": "main", "node_count": 3}], "master_version": "1.35.4",
+        "maintenance_policy": [{"recurring_window": [], "daily_maintenance_window": [WINDOW]}]"#;
+    let aks = r#""default_node_pool": [{"name": "main", "node_count": 3}], "kubernetes_version": "1.35.4",
+        "maintenance_window_auto_upgrade": [WINDOW]"#;
+    for (kind, values, key) in [
+        ("google_container_cluster", gke, "strategy.maintenance_window_duration"),
+        ("azurerm_kubernetes_cluster", aks, "strategy.window_lasts"),
+    ] {
+        let state = format!(
+            r#"{{"format_version": "1.0", "values": {{"root_module": {{"resources": [{{"address": "{kind}.prod",
+            "mode": "managed", "type": "{kind}", "name": "prod", "values": {{"name": "prod", {values}}}}}]}}}}}}"#
+        );
+        let dir = web_with(&[("app/state.json", &state.replace("WINDOW", ""))]);
+        let without = dir.run(&format!("{RUN} app -o json")).json();
+        assert!(without["unused"].is_null(), "{}", without["unused"]);
+        dir.write("app/state.json", state.replace("WINDOW", r#"{"start_time": "03:00"}"#));
+        let listed = format!("not used: the maintenance window of {kind}.prod");
+        dir.run(&format!("{RUN} app")).assert_says(&listed).assert_says(key);
+        let with = dir.run(&format!("{RUN} app -o json")).json();
+        assert_eq!((&with["verdict"], &with["digest"]), (&without["verdict"], &without["digest"]));
+    }
+}

@@ -68,6 +68,8 @@ pub(super) struct Cluster {
     pub(super) settings: Vec<TomlLine>,
     pub(super) unsupported_fields: Vec<UnsupportedField>,
     pub(super) unsimulated_inputs: Vec<UnsimulatedInput>,
+    /// Settings of the input that the simulation does not use. One phrase each.
+    pub(super) unused: Vec<String>,
     /// The scenario's `[[actor]]` tables: automation that runs during the upgrade, such as the cluster autoscaler.
     pub(super) actor_tables: Vec<ScenarioTable>,
 }
@@ -316,6 +318,7 @@ impl Cluster {
         }
         self.unsupported_fields.extend(other.unsupported_fields);
         self.unsimulated_inputs.extend(other.unsimulated_inputs);
+        self.unused.extend(other.unused);
         self.actor_tables.extend(other.actor_tables);
         self
     }

@@ -43,6 +43,8 @@ pub(super) fn read_terraform_aks_cluster(
             cluster.unsimulated_inputs.push(gap);
         }
     }
+    let keys = "use --strategy aks-auto-upgrade, and set strategy.window_opens and strategy.window_lasts";
+    resource.report_window(cluster, keys);
     if resource.text_at("node_provisioning_profile.mode") == Some("Auto") {
         karpenter::report_unseen_nodes(cluster, &resource.0, "node auto-provisioning", objects);
     }

@@ -19,6 +19,7 @@ const BLUE_GREEN_SETTINGS_PATH: &str = "upgrade_settings.blue_green_settings";
 pub(super) fn read_terraform_gke_cluster(cluster: &mut Cluster, resource: TerraformClusterOrPool<'_>) {
     let name = if resource.is_true_at("enable_autopilot") { "gke-autopilot" } else { "gke-surge" };
     cluster.strategy.get_or_insert(resource.upgrade_tool(name));
+    resource.report_window(cluster, "set strategy.maintenance_window_start and strategy.maintenance_window_duration");
     // Source: GKE API reference, RollbackSafeUpgrade.
     if resource.text_at("rollback_safe_upgrade.control_plane_soak_duration").is_some_and(|soak| !soak.is_empty()) {
         let message = format!("{} upgrades its control plane in two steps, but one is simulated", resource.0.name);

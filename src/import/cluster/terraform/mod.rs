@@ -104,6 +104,13 @@ impl<'a> TerraformClusterOrPool<'a> {
         UnsupportedField::new(field, reason, self.0.yaml.location())
     }
 
+    /// Lists a cluster's maintenance window as not used. `keys` says how to state it.
+    fn report_window(self, cluster: &mut Cluster, keys: &str) {
+        if self.0.yaml.field("has_window").is_some() {
+            cluster.unused.push(format!("the maintenance window of {} (to simulate it, {keys})", self.0.name));
+        }
+    }
+
     fn unsupported_spot_field(self) -> UnsupportedField {
         let reason = "Spot instances can be interrupted at any time; to add such a fault, see `rollproof list faults`";
         self.unsupported_field("spot", reason)

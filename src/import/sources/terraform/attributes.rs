@@ -12,6 +12,8 @@ use crate::import::objects::kinds::{
 pub(super) struct ManagedKubernetesTerraformSchema {
     pub(super) cluster_type: &'static str,
     pub(super) cluster_attributes: &'static str,
+    /// The blocks of a cluster that hold a maintenance window. Only their presence is read.
+    pub(super) window_blocks: &'static str,
     pub(super) pool_type: &'static str,
     pub(super) pool_attributes: &'static str,
     /// The attributes of a node pool, besides its version, whose change starts a rolling update of its nodes.
@@ -31,6 +33,7 @@ pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedKubernetesTerraformSchema
     ManagedKubernetesTerraformSchema {
         cluster_type: EKS_CLUSTER_TF_TYPE,
         cluster_attributes: "name compute_config.enabled compute_config.node_pools",
+        window_blocks: "",
         pool_type: EKS_NODE_GROUP_TF_TYPE,
         pool_attributes: "node_group_name instance_types capacity_type subnet_ids labels taint force_update_version \
              ami_type scaling_config.desired_size scaling_config.min_size scaling_config.max_size \
@@ -48,6 +51,7 @@ pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedKubernetesTerraformSchema
              ip_allocation_policy.cluster_ipv4_cidr_block ip_allocation_policy.auto_ipam_config.enabled \
              ip_allocation_policy.pod_cidr_overprovision_config.disabled \
              rollback_safe_upgrade.control_plane_soak_duration",
+        window_blocks: "maintenance_policy.daily_maintenance_window maintenance_policy.recurring_window",
         pool_type: GKE_NODE_POOL_TF_TYPE,
         pool_attributes: "name location node_locations node_count initial_node_count max_pods_per_node \
              autoscaling.min_node_count autoscaling.max_node_count autoscaling.total_min_node_count \
@@ -71,6 +75,7 @@ pub(super) static MANAGED_KUBERNETES_SERVICES: [ManagedKubernetesTerraformSchema
         cluster_attributes: "name upgrade_override.force_upgrade_enabled upgrade_override.effective_until \
              node_provisioning_profile.mode network_profile.network_plugin network_profile.network_plugin_mode \
              network_profile.pod_cidr automatic_upgrade_channel automatic_channel_upgrade",
+        window_blocks: "maintenance_window_auto_upgrade maintenance_window_node_os maintenance_window",
         pool_type: AKS_NODE_POOL_TF_TYPE,
         pool_attributes: "name vm_size node_count min_count max_count max_pods zones node_labels node_taints priority \
              mode only_critical_addons_enabled vnet_subnet_id pod_subnet_id upgrade_settings.max_surge \

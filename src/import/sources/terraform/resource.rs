@@ -25,6 +25,12 @@ impl<'j> TerraformResource<'j> {
         self.attribute(path)?.raw.as_str().filter(|text| !text.is_empty())
     }
 
+    /// Whether one of the nested blocks at the space-separated `paths` is set.
+    pub(super) fn has_any_block(&self, paths: &str) -> bool {
+        let mut blocks = paths.split_whitespace().filter_map(|path| self.attribute(path));
+        blocks.any(|block| block.items().next().is_some())
+    }
+
     /// The resource as it is before the plan.
     pub(super) fn before(&self) -> Option<TerraformResource<'j>> {
         Some(TerraformResource { values: self.values_before_apply.clone()?, values_before_apply: None, ..self.clone() })

@@ -259,6 +259,7 @@ impl<'r, 'j> TerraformShowReader<'r, 'j> {
             let mut entries = self.document_entries(cluster, service.cluster_attributes, line);
             entries.extend(self.before_entry(cluster, service.cluster_attributes, line));
             entries.extend(self.version_entries(cluster, line));
+            entries.extend(flag("has_window", cluster.has_any_block(service.window_blocks), line));
             entries.extend(flag("delegates_prefixes", related::delegates_prefixes(self.resources), line));
             entries.extend(self.root["timestamp"].as_str().map(|time| text_entry("planned_at", time, line)));
             self.output.documents.push(map(entries, line));
