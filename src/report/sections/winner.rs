@@ -36,17 +36,16 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
             "no variant completes the upgrade".to_owned()
         }
         Some(NoWinner::NotCompleted) => "the top-ranked variant does not complete the upgrade".to_owned(),
-        Some(NoWinner::ObjectivesNotMet) => match comparison.rows.iter().filter(|row| row.is_cut_short()).count() {
-            0 => "no variant meets the objectives on every seed".to_owned(),
-            1 => "1 is undecided".to_owned(),
-            undecided => format!("{undecided} are undecided"),
-        },
+        Some(NoWinner::ObjectivesNotMet) => {
+            let undecided = count_undecided(comparison.rows.iter());
+            undecided.unwrap_or_else(|| "no variant meets the objectives on every seed".to_owned())
+        }
         Some(NoWinner::RiskNotMeasured) => "the risk of a variant could not be measured".to_owned(),
         Some(NoWinner::LessAvailable) => "no variant is the most available in every respect".to_owned(),
         Some(NoWinner::RollbackIgnored) => "the top-ranked variant does not roll back".to_owned(),
         Some(NoWinner::DilutedLoss) => "the top-ranked variant meets max_lost only by taking longer".to_owned(),
         Some(NoWinner::OwnGap) => "the top-ranked variant has a gap that others do not".to_owned(),
-        Some(NoWinner::Tie) => tie_reason(comparison),
+        Some(NoWinner::Tie) => count_undecided(comparison.contenders()).unwrap_or_else(|| tie_reason(comparison)),
         Some(NoWinner::NoEffect) => {
             format!("{} have the same runs, so the change has no effect", comparison.no_effect.len() + 1)
         }
@@ -55,6 +54,21 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
         Some(fit) => format!("{fit} fits with the fewest extra nodes; {reason}"),
         None => format!("no winner among {all} variants: {reason}"),
     }
+}
+
+/// Such as `2 are undecided`. `None` if none is.
+fn count_undecided<'c>(rows: impl Iterator<Item = &'c VariantResult>) -> Option<String> {
+    match rows.filter(|row| row.is_cut_short()).count() {
+        0 => None,
+        1 => Some("1 is undecided".to_owned()),
+        count => Some(format!("{count} are undecided")),
+    }
+}
+
+/// The ties that the runs have measured. An undecided variant ties only because nothing is known against it.
+fn measured_ties(comparison: &Comparison) -> Vec<&Tie> {
+    let is_undecided = |tie: &Tie| comparison.rows.iter().any(|row| row.name == tie.name && row.is_cut_short());
+    comparison.ties.iter().filter(|tie| !tie.lacks_seeds() && !is_undecided(tie)).collect_vec()
 }
 
 /// Whether a variant ties with the first only because there are too few seeds for any test.
@@ -180,14 +194,13 @@ pub(crate) fn ranking_reason_sentences(comparison: &Comparison) -> Vec<String> {
         sentences.extend(reason.map(|reason| format!("Next is {}: it {reason}.", second.label)));
     }
     sentences.extend(no_effect_note(comparison));
-    let ties = comparison.ties.iter().filter(|tie| !tie.lacks_seeds()).collect_vec();
+    let ties = measured_ties(comparison);
     let named_ties = ties.iter().take(MAX_VARIANTS_LISTED_BY_NAME - 1);
     sentences.extend(named_ties.filter_map(|tie| describe_variant_tie(comparison, tie)));
     if let more @ 1.. = ties.len().saturating_sub(MAX_VARIANTS_LISTED_BY_NAME - 1) {
         sentences.push(format!("Also tied with it: {}.", counted(more as u64, "more variant")));
     }
-    let mut leads =
-        comparison.ties.iter().filter_map(|tie| tie.ranked_by).filter(|_| comparison.no_winner == Some(NoWinner::Tie));
+    let mut leads = ties.iter().filter_map(|tie| tie.ranked_by).filter(|_| comparison.no_winner == Some(NoWinner::Tie));
     if let Some(lead) = leads.next().filter(|_| !lacks_seeds(comparison)) {
         let remedy = if lead.chance_interval.is_some() { "A lower --bound" } else { "More seeds" };
         sentences.push(format!("{remedy} may separate them."));
