@@ -5,7 +5,10 @@ use std::fmt;
 use crate::base::Collect;
 use crate::base::debug_as_display;
 use crate::config::escaped;
+use crate::observe::tell::reformat_timestamp;
+use crate::prove::catalog::RootCause;
 use crate::scenario::MINOR_DOWNTIME;
+use crate::sim::outcome::Reason;
 use crate::sim::result::invariants::InvariantResult;
 use crate::sim::result::status::Workload;
 use crate::{Finding, Outcome, Proof, Verdict};
@@ -60,8 +63,7 @@ impl Outcome {
     /// # Errors
     /// Fails if the verdict is `Refuted` or `Undecided`.
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
-        let has_finding = |name: &String| self.findings.iter().any(|it| it.breach.is_some() && it.invariant == *name);
-        let reasons = self.reasons.iter().filter(|reason| !has_finding(&reason.law));
+        let reasons = self.reasons.iter().filter(|reason| !self.findings.iter().any(|it| restates(it, reason)));
         let reasons = reasons.map(|reason| format!("{}: {}", reason.law, reason.message));
         let reasons = reasons.chain(warnings(&self.invariants));
         let sets = self.overrides.iter().map(|set| format!(" and {set}")).collect::<String>();
@@ -87,16 +89,27 @@ impl Proof {
     /// Fails if the verdict is `Refuted` or `Undecided`.
     pub fn ensure_holds(&self) -> Result<(), VerdictError> {
         let failure = self.counterexample.iter().filter(|found| found.faults > 0).map(|found| &found.plans_own);
-        let causes = failure.flat_map(|it| it.faults.iter().chain(&it.chain)).map(|line| format!("  {}", line.trim()));
+        let causes = failure
+            .flat_map(|it| it.faults.iter().chain(&it.chain))
+            .map(|line| format!("  {}", reformat_timestamp(line.trim())));
         let open = self.open_questions().map(|(kind, why)| format!("{kind}: {why}"));
-        let reasons = [self.finding.clone()]
-            .into_iter()
-            .chain(causes)
-            .chain(open)
-            .chain(warnings(&self.invariants))
-            .collect_vec();
+        let has_finding = |law: &String| self.findings.iter().any(|it| !it.accepted && it.invariant == *law);
+        let summary = match &self.counterexample {
+            Some(found) if found.faults == 0 && has_finding(&found.law) => {
+                "it fails before the search injects any fault"
+            }
+            Some(_) | None => &self.finding,
+        };
+        let reasons =
+            [summary.to_owned()].into_iter().chain(causes).chain(open).chain(warnings(&self.invariants)).collect_vec();
         error_unless_verdict_holds(self.verdict, self.minor, "the upgrade", reasons, &self.findings)
     }
+}
+
+/// Whether the finding says all that the reason does.
+fn restates(finding: &Finding, reason: &Reason) -> bool {
+    let is_quoted = !finding.accepted && finding.problem == reason.message;
+    finding.invariant == reason.law && (finding.breach.is_some() || is_quoted)
 }
 
 fn warnings(results: &[InvariantResult]) -> impl Iterator<Item = String> {
@@ -126,10 +139,16 @@ fn error_unless_verdict_holds(
     for finding in findings.iter().filter(|finding| !finding.accepted) {
         let location = finding.location.as_ref().map(|location| format!("{location}: ")).unwrap_or_default();
         report += &format!("\n{}", escaped(&(location + &finding.title())));
-        for event in finding.chain.iter().filter(|_| finding.breach.is_some()) {
-            report += &format!("\n    {}", escaped(event));
+        if let Some(breach) = &finding.breach {
+            for event in &finding.chain {
+                report += &format!("\n    {}", escaped(&reformat_timestamp(event)));
+            }
+            report.extend(breach.delay.iter().map(|delay| format!("\n  {}", escaped(delay))));
         }
-        report += &format!("\n  fix: {}", escaped(&finding.advice()));
+        // No rule knows what would satisfy such an invariant.
+        if finding.cause != RootCause::OtherInvariant.rule().id() {
+            report += &format!("\n  fix: {}", escaped(&finding.advice()));
+        }
         report.extend(finding.occurrence().map(|text| format!("\n  {}", escaped(&text))));
     }
     Err(VerdictError { verdict, report })

@@ -72,6 +72,11 @@ pub fn clock_with_hours(seconds: f64) -> String {
     format!("{}:{:02}:{:02}", whole / 3600, whole / 60 % 60, whole % 60)
 }
 
+/// Formats a time with milliseconds: `3:07.310`.
+pub fn instant(seconds: f64) -> String {
+    format!("{}.{:03}", clock(seconds), seconds_to_rounded_millis(seconds) % 1000)
+}
+
 /// Rounds to whole milliseconds. Negative values and NaN become 0.
 pub(crate) fn seconds_to_rounded_millis(seconds: f64) -> u64 {
     /// Cap on a duration in milliseconds (about 30,000 years), so that rounding cannot overflow.

@@ -394,7 +394,7 @@ fn culprit(group: GroupId, owner: Option<AppId>, loss: LossCause, state: RunStat
     })
 }
 
-fn completed_startup_stage(fact: Fact) -> Option<(PodId, PodStartupStage)> {
+pub(crate) fn completed_startup_stage(fact: Fact) -> Option<(PodId, PodStartupStage)> {
     match fact {
         Fact::PodCreated { pod } => Some((pod, PodStartupStage::Creation)),
         Fact::PodBound { pod, .. } => Some((pod, PodStartupStage::Scheduling)),

@@ -2,6 +2,7 @@
 
 pub use super::causes::causal_chain_indices;
 use super::trace::{DisplayNames, Record, Trace};
+use crate::base::words::instant;
 use crate::base::{Collect, Id, Span};
 use crate::world::ids::{AppId, FaultId, MasterId, NodeId, PodId};
 use crate::world::messages::{Fact, RolloutStage, StepPhase, UpgradeUnit};
@@ -336,6 +337,12 @@ pub(crate) fn split_time(line: &str) -> Option<(f64, &str)> {
     let (at, text) = line.trim_start().split_once(" s ")?;
     let seconds = at.parse().ok()?;
     at.bytes().all(|b| b.is_ascii_digit() || b == b'.').then_some((seconds, text))
+}
+
+/// Reformats the timestamp of a causal chain line: `600.011 s web-1 is evicted` becomes `10:00.011 web-1 is evicted`.
+pub fn reformat_timestamp(line: &str) -> String {
+    let indent = &line[..line.len() - line.trim_start().len()];
+    split_time(line).map_or_else(|| line.to_owned(), |(at, text)| format!("{indent}{} {text}", instant(at)))
 }
 
 /// Returns the causal chain of the first trace event that matches `wanted`, one line per event, root cause first.

@@ -1,19 +1,8 @@
 //! Formats times and numbers for reports.
 
 use crate::base::words::seconds_to_rounded_millis;
-pub use crate::base::words::{clock, clock_with_hours, counted, format_count, format_duration, listed};
-use crate::observe::tell::split_time;
-
-/// Formats a time with milliseconds: `3:07.310`.
-pub fn instant(seconds: f64) -> String {
-    format!("{}.{:03}", clock(seconds), seconds_to_rounded_millis(seconds) % 1000)
-}
-
-/// Reformats the timestamp of a causal chain line: `600.011 s web-1 is evicted` becomes `10:00.011 web-1 is evicted`.
-pub fn reformat_timestamp(line: &str) -> String {
-    let indent = &line[..line.len() - line.trim_start().len()];
-    split_time(line).map_or_else(|| line.to_owned(), |(at, text)| format!("{indent}{} {text}", instant(at)))
-}
+pub use crate::base::words::{clock, clock_with_hours, counted, format_count, format_duration, instant, listed};
+pub use crate::observe::tell::reformat_timestamp;
 
 /// Formats a duration in at most seven characters: `0.4s`, `12s`, `4m07s`, `2h05m`.
 pub fn short_length(seconds: f64) -> String {

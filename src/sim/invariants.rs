@@ -3,7 +3,7 @@
 use super::monitors::Monitors;
 use super::result::invariants::{Breach, Claim, Extreme, Longest, Margin, Series, Standing, Stated};
 use super::result::outcome::{LIMIT, Reason};
-use crate::base::words::clock;
+use crate::base::words::{clock, format_duration};
 use crate::base::{Collect, Span, Time, VecMap, VecSet};
 use crate::observe::own::{
     Excursion, InvariantFailure, Limit, Reading, Side, Stretch, Target, Tracked, View, When, affected_node, changed_pod,
@@ -264,6 +264,7 @@ impl Judge<'_> {
             cause: culprit.cause,
             node: self.origin(culprit.cause),
             problem: self.describe(violation),
+            delay: None,
         }
     }
 
@@ -280,6 +281,7 @@ impl Judge<'_> {
         let now = clock(at.secs_f64());
         if let Some(grace) = limit.grace {
             let beyond = limit.side.beyond();
+            let grace = format_duration(grace.as_secs_f64());
             return format!(
                 "{value}{host} at {now}; {name} allows {beyond} {allowed} for {grace}, but that lasted {}",
                 first.stretch.describe()
@@ -339,6 +341,7 @@ impl Judge<'_> {
                     cause: tracked.cause,
                     node: self.origin(tracked.cause),
                     problem: violation.message,
+                    delay: None,
                 });
                 Standing::Violated
             }

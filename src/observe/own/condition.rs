@@ -9,7 +9,7 @@ use super::lookups::{Lookups, Reads, Watch};
 use super::measure::{Measure, Subject};
 use super::state::ClusterState;
 use super::stretch::Stretch;
-use crate::base::words::clock;
+use crate::base::words::{clock, format_duration};
 use crate::base::{Collect, Span, Time, VecSet};
 use crate::observe::ObservedEvent;
 use crate::observe::figures::Occurrence;
@@ -281,6 +281,7 @@ impl Tracked {
     fn first_overdue(&self, grace: Span, end: Time) -> Option<(Occurrence, String)> {
         let (stretch, at) = self.stretches(end).find_map(|it| Some((it, it.overdue_at(grace)?)))?;
         let event = self.cause.map_or(u64::MAX, |cause| cause.event);
+        let grace = format_duration(grace.as_secs_f64());
         let what = format!("was false {}, and exceeded its {grace} at {}", stretch.describe(), clock(at.secs_f64()));
         Some((Occurrence { at, event }, what))
     }

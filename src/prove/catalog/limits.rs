@@ -60,6 +60,11 @@ rules! {
         fix: "cordon all old nodes before the first drain, upgrade the leader's node last, or raise the limit",
         source: GUIDE,
     }
+    EtcdLimit "etcd-limit" Violation {
+        explanation: "An etcd member is down while its node is upgraded, and after a fault.",
+        fix: "run more etcd members, or upgrade fewer control-plane nodes at a time",
+        source: GUIDE,
+    }
     TaskLimit "task-limit" Violation {
         explanation: "The upgrade kills more tasks than an invariant allows.",
         fix: "apply the fix of the workload's own finding for killed tasks",
@@ -108,6 +113,6 @@ pub(in crate::prove) fn cause_of_breach(breach: &Breach, limit: Option<&Limit>) 
             RootCause::ChangeLimit
         }
         Measure::KilledTasks => RootCause::TaskLimit,
-        Measure::EtcdMembersUp => RootCause::OtherInvariant,
+        Measure::EtcdMembersUp => RootCause::EtcdLimit,
     }
 }

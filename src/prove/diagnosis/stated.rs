@@ -1,14 +1,22 @@
 //! Turns the violations of the invariants that a user states into findings.
 
+use super::wording::sentences;
 use crate::observe::own::Target;
 use crate::observe::trace::Trace;
 use crate::observe::{ObservedEvent, tell};
+use crate::prove::remedies::ScenarioIndex;
 use crate::scenario::{ObjectName, Scenario};
 use crate::sim::findings::Finding;
 use crate::sim::result::invariants::Breach;
 
 /// Completes the finding of a breach, which so far is about the cluster. `original` has the invariant's location.
-pub(super) fn describe(finding: Finding, breach: &Breach, original: &Scenario, trace: Option<&Trace>) -> Finding {
+pub(super) fn describe(
+    index: &ScenarioIndex<'_>,
+    finding: Finding,
+    breach: &Breach,
+    original: &Scenario,
+    trace: Option<&Trace>,
+) -> Finding {
     let claim = &breach.claim;
     let object = match claim.target {
         Target::Cluster => finding.object,
@@ -17,6 +25,8 @@ pub(super) fn describe(finding: Finding, breach: &Breach, original: &Scenario, t
     };
     let traced = trace.zip(breach.cause);
     let trigger = traced.map(|(trace, cause)| trigger(trace, &cause));
+    let delay = trace.and_then(|trace| super::delays::describe(index, breach, trace));
+    let details = [trigger, delay.clone(), finding.details];
     let location = original.invariant_location(&claim.name).or(finding.location);
     Finding {
         object,
@@ -24,9 +34,9 @@ pub(super) fn describe(finding: Finding, breach: &Breach, original: &Scenario, t
         cause_location: location.clone(),
         location,
         problem: breach.problem.clone(),
-        details: trigger.into_iter().chain(finding.details).reduce(|text, next| format!("{text} {next}")),
+        details: sentences(details),
         chain: traced.map(|(trace, cause)| tell::causal_chain_to(trace, &cause)).unwrap_or_default(),
-        breach: Some(breach.clone()),
+        breach: Some(Breach { delay, ..breach.clone() }),
         ..finding
     }
 }

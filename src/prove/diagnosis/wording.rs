@@ -35,7 +35,7 @@ pub(crate) fn describe_problem(
         return Finding { problem: super::tasks::headline(index, app, kills), details, ..finding };
     }
     match &problem.breach {
-        Some(breach) => super::stated::describe(finding, breach, original_scenario, trace),
+        Some(breach) => super::stated::describe(index, finding, breach, original_scenario, trace),
         None => finding,
     }
 }
@@ -338,7 +338,7 @@ fn describe_peers(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     (!names.is_empty()).then(|| format!("Its Service also selects {}, which had no Ready pod either.", listed(&names)))
 }
 
-fn sentences(parts: impl IntoIterator<Item = Option<String>>) -> Option<String> {
+pub(super) fn sentences(parts: impl IntoIterator<Item = Option<String>>) -> Option<String> {
     parts.into_iter().flatten().reduce(|text, next| format!("{text} {next}"))
 }
 
@@ -348,7 +348,13 @@ fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &Unrea
     const ORDINARY_WAIT: Span = Span::secs(15);
     let longest = downtime.slowest_startup_stage().filter(|(_, span)| *span > ORDINARY_WAIT);
     let (stage, span) = longest.filter(|_| !downtime.was_readiness_failure_only())?;
-    let (spec, time) = (index.app(app), format_duration(span.as_secs_f64()));
+    Some(describe_wait(index, app, stage, span))
+}
+
+/// A sentence on a replacement pod that has spent `span` in one stage.
+pub(super) fn describe_wait(index: &ScenarioIndex<'_>, app: AppId, stage: PodStartupStage, span: Span) -> String {
+    let spec = index.app(app);
+    let time = format_duration(span.as_secs_f64());
     let attaches = spec.volume.is_some_and(|volume| !volume.on_node);
     let what = match stage {
         PodStartupStage::Creation if spec.is_stateful() => "for the old pod to be removed",
@@ -365,7 +371,7 @@ fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &Unrea
         PodStartupStage::ProcessStartup => "for its process to start listening",
         PodStartupStage::Readiness => "for its readiness probe",
     };
-    Some(format!("The replacement pod waited {time} {what}."))
+    format!("The replacement pod waited {time} {what}.")
 }
 
 /// The callers whose requests failed, the backends that were reached through the workload, and its webhook's victims.

@@ -6,11 +6,13 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::shrink::{FailingRun, Minimizer};
+use crate::base::words::instant;
 use crate::base::{Collect, Span};
 use crate::config::printed::document;
 use crate::config::{Table, Value};
 use crate::observe::laws::{self, Completion};
 use crate::observe::tell;
+use crate::observe::tell::reformat_timestamp;
 use crate::observe::trace::Record;
 use crate::prove::fault_harm::classify::HarmClassifier;
 use crate::prove::fault_harm::risk::format_fault_as_toml;
@@ -71,8 +73,9 @@ impl Counterexample {
 impl fmt::Display for Counterexample {
     /// Writes the violation, its causal chain and the scenario that replays it.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "invariant {} violated at {:.3} s with seed {}: {}", self.law, self.at_s, self.seed, self.message)?;
-        self.chain.iter().try_for_each(|line| writeln!(f, "  {line}"))?;
+        let at = instant(self.at_s);
+        writeln!(f, "invariant {} violated at {at} with seed {}: {}", self.law, self.seed, self.message)?;
+        self.chain.iter().try_for_each(|line| writeln!(f, "  {}", reformat_timestamp(line)))?;
         write!(f, "\n{}", self.scenario)
     }
 }

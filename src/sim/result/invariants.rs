@@ -148,6 +148,7 @@ impl Margin {
         let Some(limit) = limit else { return length.map(|length| format!("false for {length}")) };
         if let Some((peak, grace)) = self.peak().zip(limit.grace) {
             let bound = peak.describe(limit.measure, peak.limit?);
+            let grace = format_duration(grace.as_secs_f64());
             return Some(format!("{} with {} {bound} ({grace} allowed)", length?, limit.side.beyond()));
         }
         let extreme = self.extreme.as_ref()?;
@@ -298,6 +299,8 @@ pub(crate) struct Breach {
     pub(crate) node: Option<String>,
     /// The values and the time, without the object.
     pub(crate) problem: String,
+    /// Sentences on why it lasted. Only the breach of a finding has them, because they need a trace.
+    pub(crate) delay: Option<String>,
     pub(crate) is_accepted: bool,
 }
 

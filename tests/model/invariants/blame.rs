@@ -61,7 +61,8 @@ fn a_closure_for_the_end_names_the_node_and_no_innocent_line() {
     ];
     for condition in conditions {
         let scenario = with_runbook(FORGETFUL, &[]).with_invariant(Invariant::at_end("x", condition));
-        assert_contains(&failure(&scenario), "it read node workers-2 (1.35.4, Ready, cordoned, in zone-2)\n");
+        let text = failure(&scenario);
+        assert!(text.ends_with("it read node workers-2 (1.35.4, Ready, cordoned, in zone-2)"), "{text}");
         assert_eq!(blamed_line(&scenario), None);
     }
 }

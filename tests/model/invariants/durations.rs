@@ -95,3 +95,36 @@ mod slow {
         assert_eq!(lenient.prove(&one_fault("pod-delete")).unwrap().invariants[0].longest_s, Some(0.0));
     }
 }
+
+#[test]
+fn a_failure_says_why_it_lasted_with_one_notation_for_times() {
+    let pool = "node_pool=[{ name = 'workers', count = 3, node_time = '5m' }]";
+    let full = [pool, "strategy={ name = 'gke-surge', max_surge = 0, max_unavailable = 1 }"];
+    let limit = "invariant.back={ measure = 'unavailable-pods', of = 'data/db', max = 0, for = '3m' }";
+    let closure =
+        Invariant::recovers_within("back", Duration::from_secs(180), |it| it.workload("data/db").unavailable() == 0);
+    for scenario in [platform(&[&full[..], &[limit]].concat()), platform(&full).with_invariant(closure)] {
+        let outcome = scenario.run(1).unwrap();
+        let message = outcome.ensure_holds().unwrap_err().to_string();
+        for text in [&message, &outcome.findings[0].description()] {
+            assert_contains(text, "for a node. It was Pending until node workers-");
+        }
+        assert_contains(&message, " 3 min");
+        assert!(!message.contains(" s drain") && !message.contains("relax the invariant"), "{message}");
+    }
+}
+
+#[test]
+fn a_node_that_stays_cordoned_names_its_longest_phase() {
+    let limit = "invariant.back={ measure = 'cordoned-nodes', max = 0, for = '5m' }";
+    let outcome = platform(&[limit, "app.web.pre_stop=8m", "app.web.grace=9m"]).run(1).unwrap();
+    assert_contains(&outcome.ensure_holds().unwrap_err().to_string(), "in the draining phase");
+}
+
+#[test]
+fn a_lost_quorum_is_stated_once() {
+    let outcome = platform(&["cluster.control_plane.replicas=2"]).run(1).unwrap();
+    let message = outcome.ensure_holds().unwrap_err().to_string();
+    let reason = outcome.reasons.iter().find(|reason| reason.law == "etcd-quorum").unwrap();
+    assert_eq!(message.matches(&reason.message).count(), 1, "{message}");
+}
