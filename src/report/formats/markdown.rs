@@ -9,7 +9,7 @@ use crate::report::rows::{Row, Rows, Standing};
 use crate::report::safe::escaped;
 use crate::report::sections::end_state::upgrade_result_label;
 use crate::report::sections::hints::suggested_next_steps;
-use crate::report::sections::{caveats, headline, reasons, risk_text, runs};
+use crate::report::sections::{caveats, headline, pool_times, reasons, risk_text, runs};
 use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::Verdict;
@@ -205,6 +205,9 @@ fn run_detail_lines(outcome: &Outcome) -> Vec<String> {
     row("Figures below", escape_md(&runs::name(outcome)));
     let result = upgrade_result_label(outcome.upgrade.result);
     row("Upgrade", format!("{result} after {}", format_duration(outcome.upgrade.seconds)));
+    if let Some(seconds) = outcome.upgrade.window_overrun_s {
+        row("Overrun", format!("the upgrade {}", pool_times::overrun_phrase(seconds)));
+    }
     row("Requests", format!("{} sent, {} lost", format_count(requests.sent), format_count(requests.lost)));
     if let Some(seconds) = requests.most_downtime_s() {
         row("Downtime", format_duration(seconds));

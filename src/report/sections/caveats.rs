@@ -17,6 +17,8 @@ const FAILED: &str = "failed, but the runbook went on";
 const MAX_LISTED_PROBLEMS: usize = 5;
 /// The number of unused inputs, or of failed commands, that a note names.
 const MAX_LISTED_ITEMS: usize = 8;
+/// The number of unused inputs that a short report names beside findings, which matter more.
+const MAX_ASIDE_ITEMS: usize = 2;
 /// A report's note about manifest fields that are not simulated lists at most this many of their ids.
 const MAX_LISTED_IDS: usize = 5;
 /// The most phrases of the coverage line in a short report. An estimate of what fits.
@@ -88,10 +90,8 @@ pub(crate) fn print_with_gaps(
 fn print_scope(page: &mut Page, caveats: &Caveats, verdict: Verdict, form: Form) {
     let mut notes = Vec::from_iter(left_out_note(caveats, page.is_full()));
     let most = if form == Form::Long { MAX_LISTED_ITEMS } else { 0 };
-    // Unused input limits a pass, but takes nothing from a finding.
-    if page.is_full() || verdict != Verdict::Refuted {
-        notes.extend(item_note(UNUSED, &caveats.unused, most));
-    }
+    let is_aside = verdict == Verdict::Refuted && !page.is_full();
+    notes.extend(item_note(UNUSED, &caveats.unused, if is_aside { most.min(MAX_ASIDE_ITEMS) } else { most }));
     notes.extend(item_note(FAILED, &caveats.failed_commands, most));
     if form == Form::Line {
         notes.truncate(1);

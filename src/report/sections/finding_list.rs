@@ -170,7 +170,10 @@ pub(super) fn print_finding(page: &mut Page, finding: &Finding, listing: Finding
     } else {
         print_causes(page, finding, &finding.diagnosis());
     }
-    page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(&[finding], listing)));
+    // No rule knows what would satisfy such an invariant.
+    if finding.cause != RootCause::OtherInvariant.rule().id() {
+        page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(&[finding], listing)));
+    }
     print_occurrence(page, finding, finding.share());
 }
 

@@ -91,8 +91,8 @@ fn larger_harm_comes_first_and_single_replicas_fold_into_two_groups() {
     let report = run(&manifests(&servers), slow_stores).assert_code(1).stdout;
     let headings = [
         "BLOCKS  Deployment shop/stuck",
-        "OUTAGE  2 workloads have one replica, and cannot safely have a second.",
-        "OUTAGE  6 workloads have one replica, and may be able to have a second.",
+        "OUTAGE  2 workloads have only one replica, and more would not be safe.",
+        "OUTAGE  6 workloads have only one replica.",
         "ERRORS  Deployment shop/hasty",
     ];
     let places = headings.map(|heading| report.find(heading).unwrap_or_else(|| panic!("{heading}\n{report}")));
