@@ -59,7 +59,7 @@ fn window(minutes: f64) -> String {
 #[test]
 fn only_an_unmeasured_strategys_duration_is_called_an_estimate() {
     run(CLUSTER, "--seed 1").assert_says("on 6 nodes, in about");
-    assert!(!run(CLUSTER, "--seed 1 --strategy kubeadm").text().contains("estimated"));
+    assert!(!run(CLUSTER, "--seed 1 --strategy kubeadm").text().contains("in about"));
 }
 
 #[test]

@@ -188,7 +188,7 @@ impl<'a> Group<'a> {
         if self.0.iter().all(|it| have_same_fix(it, first)) {
             format!("Fix: {}", fix_sentence(&self.0, listing))
         } else {
-            format!("Fix for {}: {}", subject(first), fix_sentence(&[first], listing))
+            format!("Fix for {} (--full has the others): {}", subject(first), fix_sentence(&[first], listing))
         }
     }
 
@@ -266,7 +266,8 @@ fn print_warnings(
         kind.print(page, if form == Form::Long { form } else { Form::Line }, listing);
     }
     if let Some((first, others)) = repeated.split_first() {
-        let more = (!others.is_empty()).then(|| format!(" (and {})", counted(others.len() as u64, "more warning")));
+        let more =
+            (!others.is_empty()).then(|| format!(" ({} with --full)", counted(others.len() as u64, "more warning")));
         let text = format!("{}{}: {}", subject(first), more.unwrap_or_default(), first.problem);
         page.styled_paragraph(tone, label, &page.clip(&text, label, 2));
     }

@@ -141,14 +141,15 @@ fn state_size(words: &Words<'_>, factor: &str) -> String {
 
 fn explain_nodes(harm: &Harm<'_>) -> Option<String> {
     let lacks_node = harm.has_cause(OF_CAPACITY) || harm.has_cause(OF_ONE_REPLICA) && harm.has_pending_pod;
-    let text = "The input has no Nodes, so their number, size and zones are assumed; state them in the facts file.";
+    let text =
+        "The input has no Nodes, so their number, size and zones are assumed; state them in rollproof-facts.toml.";
     (lacks_node && harm.scenario.assumes(Guess::NodeCount)).then(|| text.to_owned())
 }
 
 fn explain_zones(harm: &Harm<'_>) -> Option<String> {
     let scenario = harm.scenario;
     let is_bound = harm.awaits_node && scenario.ext.has_zonal_volume(&scenario.spec, harm.app);
-    let text = "Its volume binds it to one zone; state the real zones and nodes in the facts file.";
+    let text = "Its volume binds it to one zone; state the real zones and nodes in rollproof-facts.toml.";
     let has_zones = scenario.spec.pools.iter().any(|pool| pool.zones > 1 && pool.upgrade);
     let is_guessed = scenario.assumes(Guess::ZoneCount) || scenario.assumes(Guess::NodeCount);
     (is_bound && has_zones && is_guessed).then(|| text.to_owned())
@@ -182,7 +183,7 @@ fn describe_worst_balancer(scenario: &Scenario, assumed: &Assumed) -> String {
 
 fn explain_balancer(harm: &Harm<'_>) -> Option<String> {
     let checks_nodes = harm.spec().balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
-    let text = "A load balancer that notices within 20 s is assumed; state the real `load_balancer` in the facts file.";
+    let text = "A load balancer that notices within 20 s is assumed; state `load_balancer` in rollproof-facts.toml.";
     harm.explain(&["no-pre-stop", "short-pre-stop", "no-targets", "node-in-path", "daemon-set"], text)
         .filter(|_| checks_nodes && harm.balancer_preset == Some(GENERIC_PRESET))
 }

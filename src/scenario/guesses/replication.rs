@@ -23,7 +23,7 @@ guesses! {
         // An estimate for a member of an unknown quorum system.
         worse: Worse::Text("10m"),
         explains: |harm| {
-            let text = "If its pods do not vote, state `replication.quorum = \"none\"` in the facts file.";
+            let text = "If its pods do not vote, state `replication.quorum = \"none\"` in rollproof-facts.toml.";
             harm.explain(&["quorum-too-small", "quorum-unprotected"], text)
         },
         label: Some((8, "a quorum")),
@@ -74,7 +74,7 @@ guesses! {
         subject: REPLICATION,
         keys: &["switchover_time"],
         worse: Worse::Edited(|edit| delay(edit, "switchover_time", |it| Some(it.leader.as_ref()?.switchover_time))),
-        premise: Some((8, "a quick switchover")),
+        premise: Some((8, "the default switchover time")),
         about: "the time to hand over the leadership",
         claim: "Leadership is handed over quickly",
         statement: state,

@@ -42,7 +42,7 @@ guesses! {
     ServingPort "serving-port" {
         keys: &["port"],
         explains: explain_port,
-        label: Some((9, "clients without a Service")),
+        label: Some((9, "that it has clients")),
         about: "that a workload without a Service serves requests on a port that it declares",
         claim: "Declared ports receive requests",
         statement: |it| format!("Clients call {} on port {}, although no Service selects it", it.names, it.value),
@@ -84,7 +84,7 @@ guesses! {
     SigtermHandler "sigterm-handler" {
         keys: &["on_sigterm"],
         explains: |harm| {
-            let text = "If it has no SIGTERM handler, state `on_sigterm = \"ignore\"` in the facts file.";
+            let text = "If it has no SIGTERM handler, state `on_sigterm = \"ignore\"` in rollproof-facts.toml.";
             harm.explain(&["no-pre-stop"], text)
         },
         label: Some((7, "a SIGTERM handler")),
@@ -110,7 +110,7 @@ fn explain_port(harm: &Harm<'_>) -> Option<String> {
     let port = harm.assumed.filter(|_| harm.drops_requests)?.value(0);
     Some(format!(
         "No Service selects it, so it is assumed to serve on port {port}; if it has no clients, state `rps = 0` in \
-         the facts file."
+         rollproof-facts.toml."
     ))
 }
 

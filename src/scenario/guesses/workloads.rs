@@ -171,6 +171,7 @@ fn explain_claim(harm: &Harm<'_>) -> Option<String> {
 
 /// Names the role that rules out another replica, if no volume shows that the import has guessed it right.
 fn explain_role(harm: &Harm<'_>) -> Option<String> {
+    const STATELESS: &str = "`role = \"stateless\"` in rollproof-facts.toml";
     let role = harm.scenario.workload_role(harm.app);
     let needs_replica = matches!(*harm.causes.first()?, "single-replica" | "pdb-allows-none");
     let is_guess = matches!(role, WorkloadRole::Singleton | WorkloadRole::DataStore)
@@ -178,5 +179,5 @@ fn explain_role(harm: &Harm<'_>) -> Option<String> {
         && harm.spec().keeper == PodController::Controller
         && !harm.scenario.assumed.is_empty();
     (needs_replica && is_guess && harm.cannot_spare_a_pod)
-        .then(|| format!("The role {} is assumed; if it is wrong, state `role` in the facts file.", role.name()))
+        .then(|| format!("The role {} is assumed; if it can have replicas, state {STATELESS}.", role.name()))
 }

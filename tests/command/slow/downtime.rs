@@ -69,7 +69,7 @@ fn findings_are_listed_by_their_downtime_after_the_blockers() {
 fn an_occasional_outage_does_not_hide_the_usual_harm() {
     let home = home(&[Server { replicas: 2, pdb: None, ..without_hook("web") }]);
     let output = run(&home, "").assert_code(1).assert_says("OUTAGE Deployment shop/web:");
-    output.assert_says("of downtime, at worst").assert_says("other runs: Pods exit before kube-proxy");
+    output.assert_says("routing to them. At worst").assert_says("to start. Drains can evict all pods at once.");
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn manifests_load_from_file_folder_or_stdin_and_fail_without_a_prestop_hook() {
         files.run_with_stdin(&format!("prove {what} --to 1.34 --faults 0 --bound 0.2"), stdin)
     };
     for (what, stdin) in [("good/web.yaml", ""), ("good", ""), ("-", SAFE_WEB_MANIFESTS)] {
-        prove(what, stdin).assert_code(0).assert_stderr_has("imported: 3 objects as 1 workload on 3 nodes");
+        prove(what, stdin).assert_code(0).assert_stderr_has("imported: 3 objects as 1 workload");
     }
     prove("bad", "").assert_code(1).assert_stdout_has("REFUTED");
 }

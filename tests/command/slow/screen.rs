@@ -73,8 +73,8 @@ fn a_refuted_run_fits_one_screen_and_saves_the_rest() {
     let short = dir.run(&format!("run {SHOP} --seeds 3")).assert_code(1);
     assert_one_screen(&short, "✗ REFUTED");
     assert_eq!(short.stdout.matches("Fix: ").count(), 3, "{}", short.stdout);
-    assert_contains(&short.stdout, "\n  shop: strategy eks-managed");
-    assert_contains(&short.stderr, "3 workloads on 3 nodes (assumed)\n");
+    assert_contains(&short.stdout, "\n  shop: 1.35.0 to 1.36.0 with eks-managed, on 3 assumed nodes");
+    assert_contains(&short.stderr, "3 workloads\n");
     let full = dir.run(&format!("run {SHOP} --seeds 3 --full --no-out")).assert_code(1);
     assert_ends_with_verdict(&full);
     let saved = dir.read(first_subdirectory(&dir.join("output/imported")).join("report.txt"));
@@ -107,10 +107,10 @@ fn a_pass_has_one_line_per_assumption_and_no_warning_about_assumed_values() {
 fn the_title_names_the_input_but_the_scenario_keeps_its_name() {
     let dir = workspace();
     let run = |input: &str| format!("run {input} --seed 1 --no-out");
-    dir.run(&run("storefront/")).assert_stdout_has("\n  storefront: strategy");
-    dir.run(&run("storefront/web.yaml")).assert_stdout_has("\n  web: strategy");
-    dir.run(&run("storefront --set name=prod")).assert_stdout_has("\n  prod: strategy");
-    dir.run_with_stdin(&run("-"), SAFE).assert_stdout_has("\n  imported: strategy");
+    dir.run(&run("storefront/")).assert_stdout_has("\n  storefront: 1.");
+    dir.run(&run("storefront/web.yaml")).assert_stdout_has("\n  web: 1.");
+    dir.run(&run("storefront --set name=prod")).assert_stdout_has("\n  prod: 1.");
+    dir.run_with_stdin(&run("-"), SAFE).assert_stdout_has("\n  imported: 1.");
     assert_eq!(dir.run(&run("storefront -o json")).json()["scenario"]["name"], "imported");
 }
 

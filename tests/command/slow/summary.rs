@@ -120,11 +120,10 @@ fn a_verdict_states_what_was_measured() {
     let yaml = Server::sound("web").yaml();
     let managed = run(&yaml, "--strategy gke --set node_pool.workers.count=12").assert_code(0);
     assert!(!managed.text().contains("etcd") && !managed.text().contains("3 nodes"), "{}", managed.text());
-    managed
-        .assert_says("seed 1: 12 nodes upgraded in")
-        .assert_says("requests lost at assumed rates; longest API outage");
-    run(&yaml, "--strategy kubeadm").assert_says("6 assumed nodes upgraded").assert_says("etcd failure tolerance 0");
-    run(&blocker("web").yaml(), "--strategy eks").assert_says("min, 0 nodes upgraded");
+    assert!(!managed.assert_says("on 12 nodes, in about").text().contains("assumed rates"));
+    run(&yaml, "--strategy gke --full").assert_says("requests lost at assumed rates; longest API outage");
+    run(&yaml, "--strategy kubeadm").assert_says("on 6 assumed nodes").assert_says("etcd failure tolerance 0");
+    run(&blocker("web").yaml(), "--strategy eks --full").assert_says("min, 0 nodes upgraded");
 }
 
 #[test]
