@@ -6,7 +6,6 @@ use crate::base::Collect;
 use crate::base::debug_as_display;
 use crate::config::escaped;
 use crate::observe::tell::reformat_timestamp;
-use crate::prove::catalog::RootCause;
 use crate::scenario::MINOR_DOWNTIME;
 use crate::sim::outcome::Reason;
 use crate::sim::result::invariants::InvariantResult;
@@ -145,8 +144,7 @@ fn error_unless_verdict_holds(
             }
             report.extend(breach.delay.iter().map(|delay| format!("\n  {}", escaped(delay))));
         }
-        // No rule knows what would satisfy such an invariant.
-        if finding.cause != RootCause::OtherInvariant.rule().id() {
+        if finding.has_fix() {
             report += &format!("\n  fix: {}", escaped(&finding.advice()));
         }
         report.extend(finding.occurrence().map(|text| format!("\n  {}", escaped(&text))));

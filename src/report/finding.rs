@@ -74,6 +74,9 @@ fn summary(outcome: &Outcome) -> String {
         parts.push("version skew policy violated".to_owned());
     }
     parts.extend(violated_invariants(&outcome.findings));
+    if !parts.is_empty() && outcome.verdict == Verdict::Holds && outcome.caveats.coverage.lacks_clients() {
+        parts.push("no workload has clients".to_owned());
+    }
     let notes_suffix = notes_suffix(outcome);
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
         (Some(_), ..) => parts.join("; "),
@@ -101,7 +104,10 @@ fn accepted_losses(outcome: &Outcome) -> Option<String> {
     let (delays, accepted): (Vec<_>, Vec<_>) = listed.partition(|finding| finding.is_tolerated);
     let losing = accepted.iter().filter(|finding| finding.downtime_s.is_some()).collect_vec();
     let lost: u64 = losing.iter().map(|finding| finding.lost).sum();
-    if outcome.verdict != Verdict::Holds || lost < outcome.requests.lost {
+    // Each finding's count is that of its own run, so the sum alone could hide the losses of another workload.
+    let is_covered = |app: &String| losing.iter().any(|finding| finding.concerns(app));
+    let has_other_losses = outcome.requests.by_app.iter().any(|(app, counts)| counts.lost > 0 && !is_covered(app));
+    if outcome.verdict != Verdict::Holds || lost < outcome.requests.lost || has_other_losses {
         None
     } else if !losing.is_empty() {
         Some(format!("no requests lost, except through {}", counted(losing.len() as u64, "accepted finding")))

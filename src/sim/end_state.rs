@@ -209,6 +209,8 @@ pub(super) fn maintenance_windows_used(figures: &RunStatistics, window: Window) 
 /// The longest time for which the upgrade tool went on after a maintenance window had closed. `None` if that is less
 /// than a second. A phase that never ended lasts until `end`.
 pub(super) fn window_overrun(figures: &RunStatistics, window: Window, end: Time) -> Option<Span> {
+    /// The least overrun that matters to a window. An estimate.
+    const MIN_OVERRUN: Span = Span::secs(1);
     if window.lasts >= window.every {
         return None;
     }
@@ -220,5 +222,5 @@ pub(super) fn window_overrun(figures: &RunStatistics, window: Window, end: Time)
         let ends = step.end.unwrap_or(end);
         longest = longest.max(ends.max(closes).since(closes));
     }
-    (longest >= Span::secs(1)).then_some(longest)
+    (longest >= MIN_OVERRUN).then_some(longest)
 }

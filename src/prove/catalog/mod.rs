@@ -24,6 +24,7 @@ use crate::base::Collect;
 use crate::observe::harm::RequestFailureSymptom;
 use crate::observe::laws;
 use crate::scenario::Severity;
+use crate::sim::findings::Finding;
 use crate::sim::outcome::{Reason, StopCauses};
 use crate::world::behaviour::preflight::{PreflightRule, Trigger};
 use crate::world::ids::AppId;
@@ -63,6 +64,13 @@ pub(super) fn for_violation(index: &ScenarioIndex<'_>, reason: &Reason, causes: 
         Signal::Diagnosed | Signal::Failure(_) => false,
     });
     found.unwrap_or_else(|| RootCause::OtherInvariant.rule())
+}
+
+impl Finding {
+    /// False for an invariant of which no rule knows what would satisfy it.
+    pub(crate) fn has_fix(&self) -> bool {
+        self.cause != RootCause::OtherInvariant.rule().id()
+    }
 }
 
 pub(super) fn for_preflight(rule: PreflightRule) -> &'static Rule {

@@ -18,7 +18,7 @@ use crate::prove::report::{Proof, ProofStage, SearchMethod};
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailure, catch_enumerated_failure};
 use crate::prove::sensitivity::ProgressAndCancellation;
 use crate::prove::survey::{Extent, Request, Survey};
-use crate::prove::table::{Key, MEASURED_CASES};
+use crate::prove::table::{Case, Key, MEASURED_CASES};
 use crate::scenario::Scenario;
 use crate::scenario::stress::Stress;
 use crate::sim::findings::{Finding, Replay};
@@ -189,7 +189,10 @@ impl<'a> Prover<'a> {
         table.has_unexplained_failure |= run.outcome.findings.iter().all(|finding| finding.accepted);
         for finding in run.outcome.findings {
             if !finding.accepted && !table.has_harm(&Key::of_finding(&finding)) {
-                table.quote(Finding { replay: Some(replay.clone()), ..finding });
+                table.quote_seed(
+                    Finding { replay: Some(replay.clone()), ..finding },
+                    Case { stress, seed: failing.seed },
+                );
             }
         }
         Ok(true)

@@ -86,7 +86,7 @@ impl ScenarioIndex<'_> {
     }
 
     pub(crate) fn stopped_upgrade_remedy(&self) -> Remedy {
-        Remedy::with_only_manual_steps("resolve the error above, then run the upgrade again")
+        Remedy::with_only_manual_steps("resolve this error, then run the upgrade again")
             .with_each_as_alternative(self.tool_setting_changes_for(ToolAdjustment::IgnoreDaemonSets))
     }
 

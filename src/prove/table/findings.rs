@@ -4,11 +4,22 @@ use super::series::{Exposure, Series};
 use super::{Case, Column, Harm, Key, Table};
 use crate::base::{DynSort, Span, VecMap};
 use crate::prove::diagnosis::finding_sort_key;
+use crate::scenario::stress::Stress;
 use crate::sim::findings::{Finding, Magnitude};
+use crate::sim::result::magnitude::UsualCause;
 use crate::sim::result::trigger::Trigger;
 use crate::world::ids::AppId;
 
 impl Table {
+    /// Quotes a finding that only a further seed has shown.
+    pub(in crate::prove) fn quote_seed(&mut self, finding: Finding, case: Case) {
+        let mut harm = Harm::of_finding(&finding, Column::Seeds, case);
+        // One run does not show that its conditions are needed.
+        harm.needs = Stress::NONE;
+        self.add_harm(harm);
+        self.quote(finding);
+    }
+
     /// Keeps a finding for the report, with its size in all runs. One that no case has shown counts as harm on a
     /// further seed.
     pub(in crate::prove) fn quote(&mut self, mut finding: Finding) {
@@ -84,7 +95,8 @@ fn add_usual_causes(findings: &mut [Finding]) {
         let first = *largest.entry(finding.object.clone()).or_insert(index);
         let is_usual = finding.trigger.map(Trigger::hits) > findings[first].trigger.map(Trigger::hits);
         if is_usual && finding.cause != findings[first].cause {
-            findings[first].magnitude.usual_cause = Some(finding.explanation);
+            findings[first].magnitude.usual_cause =
+                Some(UsualCause { id: finding.cause, explanation: finding.explanation });
         }
     }
 }

@@ -38,7 +38,7 @@ pub(crate) fn undecided_advice(caveats: &Caveats) -> Option<&'static str> {
 /// do not give them, and problems that the cluster had before the upgrade.
 pub(crate) fn print_caveats_section(page: &mut Page, caveats: &Caveats, problems: &[String], verdict: Verdict) {
     print_window_doubt(page, caveats);
-    print_premises(page, caveats);
+    print_premises(page, caveats, verdict);
     print_with_gaps(page, caveats, &caveats.gaps.iter().collect_vec(), problems, verdict);
 }
 
@@ -50,16 +50,17 @@ pub(crate) fn print_window_doubt(page: &mut Page, caveats: &Caveats) {
 }
 
 /// Prints the assumptions that did not change the verdict, and whether requests are judged.
-pub(crate) fn print_premises(page: &mut Page, caveats: &Caveats) {
+pub(crate) fn print_premises(page: &mut Page, caveats: &Caveats, verdict: Verdict) {
     if let Some(note) = harmless_assumptions_note(caveats, page.is_full()) {
         page.paragraph("  ", &note);
     }
-    print_coverage(page, caveats);
+    print_coverage(page, caveats, verdict);
 }
 
-/// Says if no workload has clients. A full report also says if only some have.
-pub(crate) fn print_coverage(page: &mut Page, caveats: &Caveats) {
-    if let Some(note) = coverage_note(caveats).filter(|_| page.is_full() || caveats.coverage.lacks_clients()) {
+/// Says if no workload has clients. A pass and a full report also say if only some have.
+pub(crate) fn print_coverage(page: &mut Page, caveats: &Caveats, verdict: Verdict) {
+    let is_relevant = page.is_full() || verdict == Verdict::Holds || caveats.coverage.lacks_clients();
+    if let Some(note) = coverage_note(caveats).filter(|_| is_relevant) {
         page.paragraph("  ", &note);
     }
 }

@@ -170,16 +170,20 @@ pub(super) fn print_finding(page: &mut Page, finding: &Finding, listing: Finding
     } else {
         print_causes(page, finding, &finding.diagnosis());
     }
-    // No rule knows what would satisfy such an invariant.
-    if finding.cause != RootCause::OtherInvariant.rule().id() {
-        page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(&[finding], listing)));
-    }
+    print_fix(page, &[finding], listing);
     print_occurrence(page, finding, finding.share());
+}
+
+/// Prints the fix that `findings` share.
+pub(super) fn print_fix(page: &mut Page, findings: &[&Finding], listing: FindingListOptions) {
+    if findings.iter().any(|finding| finding.has_fix()) {
+        page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(findings, listing)));
+    }
 }
 
 /// Prints the cause of the usual harm, and then what makes it worse. `cause` is the finding's own.
 pub(super) fn print_causes(page: &mut Page, finding: &Finding, cause: &str) {
-    page.paragraph(INDENT, finding.magnitude.usual_cause.unwrap_or(cause));
+    page.paragraph(INDENT, finding.usual_explanation().unwrap_or(cause));
     print_worse(page, finding, None, cause);
 }
 
@@ -191,7 +195,8 @@ pub(super) fn print_worse(page: &mut Page, finding: &Finding, name: Option<&str>
     let sentence = match (finding.worst_harm(), trigger, name) {
         (Some(worst), _, None) => format!("At worst {worst}."),
         (Some(worst), _, Some(name)) => format!("At worst, {name} has {worst}."),
-        (None, Some(trigger), _) => format!("It is worse {}.", trigger.phrase()),
+        (None, Some(trigger), None) => format!("It is worse {}.", trigger.phrase()),
+        (None, Some(trigger), Some(name)) => format!("It is worse for {name} {}.", trigger.phrase()),
         (None, None, _) => return,
     };
     page.paragraph(INDENT, &if has_own_cause { format!("{sentence} {cause}") } else { sentence });
@@ -254,7 +259,7 @@ fn print_finding_group(page: &mut Page, group: &[&Finding], shown: usize, listin
     let noun = if group.iter().all(|finding| finding.workload.is_some()) { "workload" } else { "object" };
     page.styled_paragraph(tone, label, &format!("{}. {what}", counted(group.len() as u64, noun)));
     if is_open {
-        page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(group, listing)));
+        print_fix(page, group, listing);
     }
     print_occurrence(page, first, None);
     let lists_callers = first.severity == Severity::Outage && shown > MAX_FINDINGS_LISTED_PER_CAUSE;

@@ -3,6 +3,7 @@
 use crate::base::{Collect, VecMap};
 use crate::observe::laws::ETCD_QUORUM;
 use crate::prove::Proof;
+use crate::prove::catalog::RootCause;
 use crate::report::figures::{counted, format_count, format_duration};
 use crate::report::finding::violated_invariants;
 use crate::sim::Outcome;
@@ -13,12 +14,12 @@ use crate::sim::result::status::WorkloadStatus;
 /// A number of workloads, with what one does and what several do.
 type Clause = (usize, String, String);
 
-/// Counts the workloads by their most severe finding, as in `1 workload blocks the upgrade, 2 have up to 40 s of
-/// downtime, 9 are safe`. `None` if no workload has a finding that refutes the upgrade.
+/// Counts the workloads by their most severe finding, as in `1 workload blocks the upgrade, 2 usually have up to
+/// 40 s of downtime, 9 are safe`. `None` if no workload has a finding that refutes the upgrade.
 pub(crate) fn of_run(outcome: &Outcome) -> Option<String> {
     let counts = count_workloads(&outcome.findings, outcome.minor, outcome.safe_workloads.len())?;
     let loses_quorum = outcome.reasons.iter().any(|reason| reason.law == ETCD_QUORUM);
-    Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
+    Some(after_cluster(counts, &outcome.findings, loses_quorum))
 }
 
 /// Like [`of_run`], for the findings that a proof has without faults.
@@ -26,7 +27,17 @@ pub(crate) fn of_proof(proof: &Proof) -> Option<String> {
     let safe = proof.workloads.iter().filter(|workload| workload.status == WorkloadStatus::Safe);
     let counts = count_workloads(&proof.findings, proof.minor, safe.count())?;
     let loses_quorum = proof.findings.iter().any(|finding| !finding.accepted && finding.invariant == ETCD_QUORUM);
-    Some(if loses_quorum { format!("etcd loses quorum, and {counts}") } else { counts })
+    Some(after_cluster(counts, &proof.findings, loses_quorum))
+}
+
+/// Puts the harm to the cluster itself before the `counts` of workloads.
+fn after_cluster(counts: String, findings: &[Finding], loses_quorum: bool) -> String {
+    let open = findings.iter().filter(|finding| !finding.accepted && finding.workload.is_none());
+    match open.filter(|finding| finding.severity == Severity::Blocks).count() {
+        _ if loses_quorum => format!("etcd loses quorum, and {counts}"),
+        0 => counts,
+        blockers => format!("the cluster has {}, and {counts}", counted(blockers as u64, "blocker")),
+    }
 }
 
 /// `findings` must be in order.
@@ -34,18 +45,20 @@ fn count_workloads(findings: &[Finding], is_minor: bool, safe: usize) -> Option<
     let mut worst: VecMap<&str, Severity> = VecMap::new();
     let open = findings.iter().filter(|finding| !finding.accepted && finding.breach.is_none());
     let killed = open.clone().filter(|finding| finding.is_of_tasks()).count();
-    for finding in open.clone().filter(|finding| !finding.is_of_tasks()) {
+    let (erased, open): (Vec<_>, Vec<_>) = open.filter(|finding| !finding.is_of_tasks()).partition(|it| erases(it));
+    for finding in &open {
         let Some(workload) = &finding.workload else { continue };
         let severity = worst.entry(workload).or_insert(finding.severity);
         *severity = finding.severity.min(*severity);
     }
-    if worst.is_empty() && killed == 0 {
+    if worst.is_empty() && erased.is_empty() && killed == 0 {
         return None;
     }
     let is_losing = |name: &str| matches!(worst.get(name), Some(Severity::Outage | Severity::Errors));
-    let losing = open.filter(|finding| finding.workload.as_deref().is_some_and(is_losing)).collect_vec();
+    let losing = open.into_iter().filter(|finding| finding.workload.as_deref().is_some_and(is_losing)).collect_vec();
     let count_with = |wanted: Severity| worst.values().filter(|severity| **severity == wanted).count();
     let mut clauses = vec![clause(count_with(Severity::Blocks), "blocks the upgrade", "block the upgrade")];
+    clauses.push(clause(erased.len(), "loses data", "lose data"));
     clauses.extend(losses(&losing, findings, is_minor));
     clauses.push(clause(killed, "has tasks killed", "have tasks killed"));
     clauses.push(clause(count_with(Severity::Violation), "has its PDB violated", "have their PDBs violated"));
@@ -53,6 +66,10 @@ fn count_workloads(findings: &[Finding], is_minor: bool, safe: usize) -> Option<
     clauses.retain(|(count, ..)| *count > 0);
     let counts = clauses.iter().enumerate().map(|(index, clause)| word(clause, index == 0)).collect_vec().join(", ");
     Some([counts].into_iter().chain(violated_invariants(findings)).collect_vec().join("; "))
+}
+
+fn erases(finding: &Finding) -> bool {
+    finding.workload.is_some() && finding.cause == RootCause::DataLoss.rule().id()
 }
 
 fn clause(count: usize, one: &str, many: &str) -> Clause {
@@ -77,8 +94,9 @@ fn losses(losing: &[&Finding], all: &[Finding], is_minor: bool) -> Vec<Clause> {
     let mut open = all.iter().filter(|finding| !finding.accepted);
     let is_measured = is_sized && open.all(|finding| finding.workload.is_some() && finding.breach.is_none());
     let most = losing.iter().map(|finding| finding.usual_s()).fold(0.0, f64::max);
-    let size = format!("up to {} of downtime", format_duration(most));
-    let sized = (count, format!("has {size}"), format!("have {size}"));
+    let size = format!("{} of downtime", format_duration(most));
+    let usually = if first.runs > 1 { "usually " } else { "" };
+    let sized = (count, format!("{usually}has {size}"), format!("{usually}have up to {size}"));
     match first.tier() {
         _ if is_minor => vec![few(count)],
         _ if losing.iter().any(|finding| finding.magnitude.is_endless) => vec![unsized_loss],

@@ -37,8 +37,10 @@ pub(crate) fn print_upgrade(page: &mut Page, outcome: &Outcome, versions: &str) 
     let assumed = if caveats.assumes(Guess::Strategy) { " (assumed; see --strategy)" } else { "" };
     let mut parts = vec![format!("{}: {versions} {}{assumed}", outcome.title(), outcome.strategy)];
     let nodes = measured.upgraded_nodes + outcome.upgrade.outdated_nodes;
-    if nodes > 0 {
-        let noun = if caveats.assumes(Guess::NodeCount) { "assumed node" } else { "node" };
+    let is_assumed = caveats.assumes(Guess::NodeCount);
+    // An upgrade that stopped early has not met all of a real cluster's nodes.
+    if nodes > 0 && (is_assumed || measured.result == UpgradeResult::Completed) {
+        let noun = if is_assumed { "assumed node" } else { "node" };
         parts.push(format!("on {}", counted(nodes, noun)));
     }
     parts.extend(duration(&measured));

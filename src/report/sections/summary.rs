@@ -2,7 +2,7 @@
 
 use super::finding_list::{
     FindingListOptions, INDENT, ListKind, MEMBER_PREFIX, fix_sentence, location, print_causes, print_finding,
-    print_member, print_worse, severity_label, subject,
+    print_fix, print_member, print_worse, severity_label, subject,
 };
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, VecMap, VecSet};
@@ -143,7 +143,7 @@ impl<'a> Group<'a> {
             Kind::Scalable => format!("{count} have only one replica."),
             Kind::Unscalable => format!("{count} have only one replica, and more would not be safe."),
             Kind::Blocker | Kind::Other => {
-                format!("{count}. {}", first.magnitude.usual_cause.unwrap_or(first.explanation))
+                format!("{count}. {}", first.usual_explanation().unwrap_or(first.explanation))
             }
         };
         let (tone, label) = severity_label(first);
@@ -156,7 +156,7 @@ impl<'a> Group<'a> {
         for alike in self.0.chunk_by(|one, next| have_same_fix(one, next)) {
             alike.iter().for_each(|finding| print_member(page, finding, listing));
             print_worst_of(page, alike);
-            page.paragraph(INDENT, &format!("Fix: {}", fix_sentence(alike, listing)));
+            print_fix(page, alike, listing);
         }
     }
 
@@ -180,7 +180,9 @@ impl<'a> Group<'a> {
         if let Some(guesses) = self.count_guesses() {
             page.paragraph(INDENT, &guesses);
         }
-        page.paragraph(INDENT, &page.clip(&self.fix(listing), INDENT, MAX_PARAGRAPH_LINES));
+        if first.has_fix() {
+            page.paragraph(INDENT, &page.clip(&self.fix(listing), INDENT, MAX_PARAGRAPH_LINES));
+        }
     }
 
     fn fix(&self, listing: FindingListOptions) -> String {
@@ -222,7 +224,7 @@ fn likeness(finding: &Finding) -> ([Option<&str>; 2], Kind, Option<Severity>, Op
         Kind::Blocker | Kind::Other => Some(finding.severity),
         Kind::Scalable | Kind::Unscalable => None,
     };
-    let causes = [Some(finding.cause), finding.magnitude.usual_cause];
+    let causes = [Some(finding.cause), finding.magnitude.usual_cause.map(|cause| cause.id)];
     (causes, kind, severity, finding.breach.as_ref().map(|breach| &breach.claim.name))
 }
 
@@ -241,8 +243,10 @@ fn print_briefly(page: &mut Page, finding: &Finding, form: Form, listing: Findin
     if listing.kind != ListKind::Fixed {
         print_causes(page, finding, finding.explanation);
     }
-    let fix = format!("Fix: {}", fix_sentence(&[finding], listing));
-    page.paragraph(INDENT, &page.clip(&fix, INDENT, MAX_PARAGRAPH_LINES));
+    if finding.has_fix() {
+        let fix = format!("Fix: {}", fix_sentence(&[finding], listing));
+        page.paragraph(INDENT, &page.clip(&fix, INDENT, MAX_PARAGRAPH_LINES));
+    }
 }
 
 /// `listed` are the workloads that the report has already named.

@@ -58,7 +58,7 @@ pub(crate) fn comparison_headline(comparison: &Comparison) -> String {
 
 /// Such as `2 are undecided`. `None` if none is.
 fn count_undecided<'c>(rows: impl Iterator<Item = &'c VariantResult>) -> Option<String> {
-    match rows.filter(|row| row.is_cut_short()).count() {
+    match rows.filter(|row| row.is_left_open()).count() {
         0 => None,
         1 => Some("1 is undecided".to_owned()),
         count => Some(format!("{count} are undecided")),

@@ -47,7 +47,7 @@ fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
     let rows = Rows::of_proof(proof);
     let gaps = rows.listed_gaps(page.is_full());
     caveats::print_window_doubt(page, &proof.caveats);
-    caveats::print_premises(page, &proof.caveats);
+    caveats::print_premises(page, &proof.caveats, proof.verdict);
     caveats::print_with_gaps(page, &proof.caveats, &gaps, &proof.existing_problems, proof.verdict);
     measured::print_workloads(page, proof.strategy_evidence, &proof.workloads, &proof.findings);
     let findings = rows.listed_findings(page.is_full());

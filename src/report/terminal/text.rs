@@ -199,9 +199,9 @@ fn print_run_caveats(page: &mut Page, outcome: &Outcome, rows: &Rows<'_>) {
     let gaps = rows.listed_gaps(page.is_full());
     // The heading of a short report names an assumed strategy, and its verdict says if a pass lacks clients.
     if page.is_full() {
-        caveats::print_premises(page, &outcome.caveats);
-    } else if outcome.verdict != Verdict::Holds {
-        caveats::print_coverage(page, &outcome.caveats);
+        caveats::print_premises(page, &outcome.caveats, outcome.verdict);
+    } else if outcome.verdict != Verdict::Holds || !outcome.caveats.coverage.lacks_clients() {
+        caveats::print_coverage(page, &outcome.caveats, outcome.verdict);
     }
     caveats::print_with_gaps(page, &outcome.caveats, &gaps, &outcome.existing_problems, outcome.verdict);
 }

@@ -178,6 +178,9 @@ fn explain_role(harm: &Harm<'_>) -> Option<String> {
         && harm.spec().volume.is_none()
         && harm.spec().keeper == PodController::Controller
         && !harm.scenario.assumed.is_empty();
-    (needs_replica && is_guess && harm.cannot_spare_a_pod)
-        .then(|| format!("The role {} is assumed; if it can have replicas, state {STATELESS}.", role.name()))
+    let doubt = match role == WorkloadRole::DataStore {
+        true => "It is assumed to be a data store; if it holds no data",
+        false => "It is assumed that only one copy may run; if several may",
+    };
+    (needs_replica && is_guess && harm.cannot_spare_a_pod).then(|| format!("{doubt}, state {STATELESS}."))
 }

@@ -57,7 +57,6 @@ pub struct Coverage {
 
 impl Coverage {
     /// Whether there are workloads, but none has clients.
-    #[cfg(feature = "cli")]
     pub(crate) const fn lacks_clients(&self) -> bool {
         self.workloads > 0 && self.with_clients == 0
     }

@@ -283,8 +283,8 @@ impl Finding {
         let trigger = self.trigger.filter(|trigger| !trigger.is_certain() && !self.is_preflight())?;
         Some(match (trigger, self.needs.phrase()) {
             (Trigger::Chance { .. }, Some(order)) => format!("{}, only {order}", trigger.phrase()),
-            (Trigger::Forced { .. }, Some(_)) => format!("only {}", trigger.phrase()),
-            (Trigger::Chance { .. } | Trigger::Forced { .. }, None) => trigger.phrase(),
+            (Trigger::Forced { conditions, .. }, _) if conditions == self.needs => format!("only {}", trigger.phrase()),
+            (Trigger::Chance { .. }, None) | (Trigger::Forced { .. }, _) => trigger.phrase(),
         })
     }
 
@@ -319,6 +319,11 @@ impl Finding {
         const MAX_NAMES: usize = 5;
         let names = crate::base::words::abbreviated_list(&self.affects, MAX_NAMES, "more workload");
         (!self.affects.is_empty()).then(|| format!("Also affects {names}."))
+    }
+
+    /// Whether `app` has the problem, or is affected by it.
+    pub(crate) fn concerns(&self, app: &String) -> bool {
+        self.workload.as_ref() == Some(app) || self.affects.contains(app)
     }
 
     /// The explanation, the details and the affected workloads in one paragraph.

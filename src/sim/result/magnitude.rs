@@ -8,6 +8,9 @@ use crate::base::{Collect, Span};
 use crate::observe::laws::{NO_EXPOSURE, NO_LOSS};
 use crate::scenario::MINOR_DOWNTIME;
 
+/// A worst downtime is worth a line if it is more than this many times the usual one. An estimate.
+const NOTABLE_RATIO: f64 = 2.0;
+
 /// What a report says about the size of a finding, besides its worst downtime.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Magnitude {
@@ -24,8 +27,14 @@ pub(crate) struct Magnitude {
     pub(crate) is_endless: bool,
     /// The most by which a run exceeded a limit on requests.
     pub(crate) excess: Option<Excess>,
-    /// The explanation of the workload's smaller finding, if that one is the more common.
-    pub(crate) usual_cause: Option<&'static str>,
+    pub(crate) usual_cause: Option<UsualCause>,
+}
+
+/// The root cause of a workload's smaller finding, if that one is the more common.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct UsualCause {
+    pub(crate) id: &'static str,
+    pub(crate) explanation: &'static str,
 }
 
 impl Magnitude {
@@ -56,6 +65,11 @@ impl Finding {
     /// The usual downtime in seconds. Zero if the finding fails no requests.
     pub(crate) fn usual_s(&self) -> f64 {
         self.magnitude.usual_s.min(self.downtime_s.unwrap_or_default())
+    }
+
+    /// Why the usual harm occurs, if the finding's own cause does not explain that.
+    pub(crate) fn usual_explanation(&self) -> Option<&'static str> {
+        self.magnitude.usual_cause.map(|cause| cause.explanation)
     }
 
     pub(crate) fn tier(&self) -> Tier {
@@ -108,7 +122,7 @@ impl Finding {
         let worst = self.downtime_s.filter(|_| self.tier() != Tier::Within && !self.magnitude.is_endless)?;
         let trigger = self.magnitude.worst?;
         let text = format_duration(worst);
-        let is_far = worst > 2.0 * self.usual_s() || self.magnitude.allowance.is_some();
+        let is_far = worst > NOTABLE_RATIO * self.usual_s() || self.magnitude.allowance.is_some();
         (is_far && text != format_duration(self.usual_s())).then(|| trigger.explain(&text))
     }
 

@@ -54,7 +54,7 @@ impl Trigger {
             Trigger::Chance { least, .. } => Some(format_duration(least.as_secs_f64())),
         };
         match least.filter(|least| least != worst) {
-            Some(least) => format!("{worst}, and {least} or more {}", self.phrase()),
+            Some(least) => format!("{worst}, by chance ({least} or more {})", self.phrase()),
             None => format!("{worst}, {}", self.phrase()),
         }
     }

@@ -154,10 +154,10 @@ fn a_lost_quorum_says_that_the_allowance_does_not_cover_it() {
 }
 
 #[test]
-fn a_pod_that_moves_several_times_has_the_length_of_its_longest_outage() {
+fn a_pod_that_moves_several_times_names_the_wait_of_one_move() {
     let home = home(&[Server::single("cart")]);
     let slow = run(&home, "--set app.cart.start_up=2m").assert_code(1);
-    slow.assert_says("no ready pod for up to 2 min");
+    slow.assert_says("The replacement pod waited 2 min");
 }
 
 #[test]

@@ -224,9 +224,7 @@ fn resource_quantities_are_parsed_as_in_kubernetes() {
 fn scenario_without_traffic_warns_that_request_loss_is_untested() {
     let (apps, _) = SINGLE_REPLICA.split_once("[[node_pool]]\nname = \"clients\"").expect("the item exists");
     let home = TestDir::with_files(&[("plan.toml", &format!("{apps}[strategy]\nname = \"kops-1.15\"\n"))]);
-    home.run("run plan.toml --no-out")
-        .assert_code(0)
-        .assert_says("NEXT The scenario sends no requests, so this run cannot detect request loss.");
+    home.run("run plan.toml --no-out").assert_code(0).assert_says("NEXT To test for lost requests, add traffic under");
     let asked = ["prove", "plan.toml", "--faults", "0", "--bound", "0.1", "--out", "out", "--full"];
     home.run_args(&asked)
         .assert_code(0)

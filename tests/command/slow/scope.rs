@@ -300,7 +300,7 @@ fn every_command_notes_the_lack_of_traffic_and_lists_preexisting_problems() {
     for command in FAST_PROVE_ADVISE_COMPARE_ARGS.into_iter().chain([&["run"][..]]) {
         input
             .run(command, &[])
-            .assert_says("no requests are judged")
+            .assert_says("no workload has clients")
             .assert_says("before the upgrade: node c is cordoned");
     }
 }

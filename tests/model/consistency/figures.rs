@@ -122,3 +122,16 @@ fn a_pass_says_once_that_there_are_no_clients() {
     assert_contains(&report, "HOLDS: no requests were sent, because no workload has clients");
     assert_eq!(report.matches("clients").count(), 1, "{report}");
 }
+
+#[test]
+fn the_headline_names_lost_data_and_calls_its_size_the_usual_one() {
+    let store = SERVER.replace("example.com/web:1", "postgres:16");
+    let report = report(&(workload("Deployment", "db", 1, &store) + &service("db")), "");
+    assert_contains(&report, "REFUTED: 1 workload loses data, 1 usually has ");
+}
+
+#[test]
+fn a_pass_says_that_only_some_workloads_have_clients() {
+    let yaml = workload("Deployment", "web", 1, SERVER) + &workload("Deployment", "jobs", 2, IDLE) + &service("web");
+    assert_contains(&report(&yaml, " --max-downtime 1h"), "requests are judged for 1 of 2 workloads");
+}

@@ -106,7 +106,7 @@ fn an_injected_fault_is_the_cause_of_its_own_harm() {
 fn a_worker_that_also_schedules_or_serves_keeps_its_clients_and_its_role_is_named_as_assumed() {
     for command in ["[celery, worker, --beat]", "[celery, -A, worker, flower]", "[sh, -c, 'sidekiq & puma']"] {
         let found = findings(&imported(&manifests("StatefulSet", 1, &format!("image: shop, command: {command}"))));
-        assert_contains(&found[0].description(), "The role data-store is assumed");
+        assert_contains(&found[0].description(), "It is assumed to be a data store");
     }
 }
 

@@ -277,6 +277,11 @@ impl VariantResult {
         self.refuted == 0 && !self.passes_on_every_seed()
     }
 
+    /// Whether a seed hit a limit, and the search does not refute the variant either.
+    pub(crate) fn is_left_open(&self) -> bool {
+        self.is_cut_short() && self.verdict != Verdict::Refuted
+    }
+
     /// Whether the variant did what the comparison asks for, and nothing refutes it.
     pub(crate) fn could_win(&self) -> bool {
         self.is_comparable() && self.passes_on_every_seed() && self.verdict != Verdict::Refuted

@@ -8,7 +8,7 @@ use crate::prove::policy::Policy;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
 use crate::prove::sensitivity::{AssumptionReview, ProgressAndCancellation};
 use crate::prove::survey::{Request, Survey, without_replays};
-use crate::prove::table::{Column, Key, Table};
+use crate::prove::table::{Case, Column, Key, Table};
 use crate::scenario::Scenario;
 use crate::scenario::guesses::Guess;
 use crate::sim::RunOptions;
@@ -103,11 +103,11 @@ impl VariantSurvey {
             let stress = row.runs[index].stress;
             row.replay = Some(Replay::new(seed, &stress.overrides()));
             if !decision::is_refuted(&table, &policy) {
-                add_seed(&mut table, &scenario.stressed(stress), seed, runner)?;
+                add_seed(&mut table, scenario, Case { stress, seed }, runner)?;
             }
         }
         row.verdict = decision::verdict(&table, &policy);
-        if row.verdict == Verdict::Undecided || row.is_cut_short() {
+        if row.verdict == Verdict::Undecided || row.is_left_open() {
             row.why_undecided = open_question(&table);
         }
         row.findings = table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec();
@@ -153,11 +153,12 @@ fn drop_namesakes(findings: &mut Vec<Finding>) {
 fn add_seed(
     table: &mut Table,
     scenario: &Scenario,
-    seed: u64,
+    case: Case,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
+    let scenario = scenario.stressed(case.stress);
     let options = RunOptions::cancellable(runner.stop_flag());
-    let (run, _) = catch_run_failure(seed, Vec::new, || examine(scenario, scenario, seed, options))?;
+    let (run, _) = catch_run_failure(case.seed, Vec::new, || examine(&scenario, &scenario, case.seed, options))?;
     let outcome = run.outcome;
     if outcome.verdict == Verdict::Refuted {
         table.is_mild &= outcome.minor;
@@ -167,7 +168,7 @@ fn add_seed(
     }
     for finding in outcome.findings {
         if !table.has_harm(&Key::of_finding(&finding)) {
-            table.quote(finding);
+            table.quote_seed(finding, case);
         }
     }
     Ok(())
