@@ -2,13 +2,13 @@
 
 use rollproof::Verdict;
 
-use super::{import, workload};
+use super::{import, service, workload};
 use crate::common::flow_style_manifest;
 
 const MAIN: &str = "containers: [{name: main}]";
 
 fn gaps(yaml: &str) -> Vec<String> {
-    let outcome = import(yaml, "", "kubeadm", &[]).run(1).unwrap();
+    let outcome = import(yaml, "", "kubeadm", &[]).run(1).expect("the scenario runs");
     outcome.caveats.gaps.iter().map(|gap| gap.message.clone()).collect()
 }
 
@@ -80,4 +80,15 @@ fn quorum_software_needs_its_majority_in_a_deployment_too() {
         let scenario = import(&workload(kind, "consul", 3, spec), "", "kubeadm", &["cluster.placement='packed'"]);
         assert_eq!(scenario.run(1).unwrap().verdict, Verdict::Refuted, "{kind}");
     }
+}
+
+#[test]
+fn a_servers_probe_that_always_succeeds_is_a_gap() {
+    let server = |kind, command: &str| {
+        let spec = format!("containers: [{{name: main, readinessProbe: {{exec: {{command: [{command}]}}}}}}]");
+        workload(kind, "web", 2, &spec) + &service("web")
+    };
+    assert_gap(&server("Deployment", "'true'"), "always succeeds");
+    assert_gap(&server("StatefulSet", "/bin/sh, -c, exit 0"), "always succeeds");
+    assert_eq!(gaps(&server("Deployment", "sh, -c, 'echo ping | nc localhost 80'")), [""; 0]);
 }

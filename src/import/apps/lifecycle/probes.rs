@@ -1,5 +1,6 @@
 //! Imports a workload's probes, and measures its start-up time from its live pods.
 
+use super::hooks::{is_shell_script_flag, path_base_name};
 use super::start::init_seconds;
 use crate::base::{Collect, DynSort};
 use crate::import::apps::{App, parse_unix_seconds, running_containers};
@@ -91,6 +92,7 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
         ["readinessProbe", "livenessProbe", "startupProbe"].map(|field| Probe::slowest_among_containers(app, field));
     app.table.unsimulated_inputs.extend(undefined_port_gap(app));
     app.table.unsimulated_inputs.extend(other_host_gap(app));
+    app.table.unsimulated_inputs.extend(vacuous_probe_gap(app));
     let measured = estimate_start_up(&app.pods, readiness, startup);
     // A startup probe suspends the liveness probe until the container has started.
     let killing_probe = if startup.is_some() { "startup" } else { "liveness" };
@@ -179,6 +181,34 @@ fn other_host_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
     let fix = "remove `host`, which then defaults to the pod's address";
     let gap = UnsimulatedInput::for_unsupported_field("host", &app.object, message, fix);
     Some(gap.with_location(location).restricting(&app.name))
+}
+
+/// Reports a server's probe that succeeds whether or not it listens, so that a new pod gets requests too early.
+fn vacuous_probe_gap(app: &App<'_>) -> Option<UnsimulatedInput> {
+    let is_server = app.has_service || app.unexposed_port.is_some();
+    let probe = app.application()?.probe.filter(|_| is_server && app.replicas.value > 0)?;
+    let command = probe.items_at("exec.command").filter_map(YamlRef::text).collect_vec();
+    if !always_succeeds(&command) {
+        return None;
+    }
+    let message = format!(
+        "a probe of {} always succeeds, so a pod can be Ready before it serves; it is simulated as a real check",
+        app.object.display_name()
+    );
+    let fix = "probe the server itself, with `httpGet`, `tcpSocket` or `grpc`";
+    Some(UnsimulatedInput::for_unsupported_field("exec", &app.object, message, fix).with_location(probe.location()))
+}
+
+fn always_succeeds(command: &[&str]) -> bool {
+    match command {
+        [shell, flag, script, ..] if is_shell_script_flag(shell, flag) => {
+            let is_simple = !script.trim().contains(['|', '&', ';', '<', '>', '$', '`', '\n']);
+            is_simple && always_succeeds(&script.split_whitespace().collect_vec())
+        }
+        ["exit", "0"] => true,
+        [program, ..] => matches!(path_base_name(program), "true" | ":" | "echo"),
+        [] => false,
+    }
 }
 
 /// Estimates the start-up time from the median live pod. `None` without a readiness or startup probe, because the pod
