@@ -44,6 +44,15 @@ fn a_stated_start_up_gets_a_startup_probe_if_the_liveness_probe_cuts_it_short() 
 }
 
 #[test]
+fn pods_that_the_liveness_probe_keeps_from_starting_get_a_startup_probe() {
+    let keys =
+        "replicas = 2\nreadiness = {}\nliveness = {}\npre_stop = '10s'\npdb.max_unavailable = 1\nstart_up = '45s'";
+    let dir = scenario("eks-managed", keys);
+    let report = dir.run("run plan.toml --seed 1 --no-out").assert_code(1);
+    report.assert_says("The liveness probe can restart a container").assert_says("Fix: a startup probe");
+}
+
+#[test]
 fn the_grace_period_grows_only_if_the_sleep_leaves_too_little_of_it() {
     for (grace, is_needed) in [(20, false), (19, true)] {
         let keys = format!("replicas = 2\nreadiness = {{}}\npdb.max_unavailable = 1\ngrace = '{grace}s'");

@@ -168,6 +168,8 @@ rules! {
         explanation: "Replacement pods do not become Ready.",
         fix: "check the pods' image, probes and API versions; a new pod must become Ready on a new node",
         source: "kubernetes pkg/kubelet/prober/worker.go",
+        remedy: Fix::Workload(|index, app| index.unready_remedy(app)),
+        details: |index, app| index.describe_early_restart(app),
         inherent: |_, _| true,
     }
     NoSpareReplica "no-spare-replica" Outage {

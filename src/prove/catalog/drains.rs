@@ -58,6 +58,8 @@ rules! {
         fix: "make the pods Ready before the upgrade, or set unhealthyPodEvictionPolicy: AlwaysAllow in the \
               PodDisruptionBudget",
         source: DISRUPTION,
+        remedy: Fix::Workload(|index, app| index.unready_remedy(app)),
+        details: |index, app| index.describe_early_restart(app),
     }
     DrainTimeout "drain-timeout" Blocks {
         explanation: "The drain times out while the PodDisruptionBudget paces the evictions.",

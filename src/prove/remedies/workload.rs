@@ -105,8 +105,7 @@ impl ScenarioIndex<'_> {
             _ if spec.is_daemon() => "this DaemonSet runs on one node. Add a second node that it can run on",
             WorkloadRole::QuorumMember => "a consensus group needs three configured members to lose one. Add members",
             WorkloadRole::Singleton => {
-                "this workload must not run twice. Before you add a replica, move any local data to a shared database \
-                 and add leader election for any background work"
+                "this workload must not run twice. Move its state to a shared database and add leader election"
             }
             WorkloadRole::DataStore if spec.volume.is_some() => {
                 "a second pod cannot share this data store's volume. Set up replication with failover"
@@ -153,6 +152,18 @@ impl ScenarioIndex<'_> {
         let failures = (2 * seconds_rounded_up(start_up)).div_ceil(STARTUP_PROBE_PERIOD_S) + 1;
         let probe = format!("{{ period = \"{STARTUP_PROBE_PERIOD_S}s\", failure_threshold = {failures} }}");
         Some(self.workload_setting_change(app, change::STARTUP_PROBE_SETTING, probe, "a startup probe"))
+    }
+
+    /// For new pods that do not become Ready. Empty unless the liveness probe is the reason.
+    pub(crate) fn unready_remedy(&self, app: AppId) -> Remedy {
+        let Some(probe) = self.startup_probe_change(app) else { return Remedy::default() };
+        Remedy::default().with_best_practice_changes([probe]).in_words("a startup probe")
+    }
+
+    pub(crate) fn describe_early_restart(&self, app: AppId) -> Option<String> {
+        self.startup_probe_change(app)?;
+        let start_up = seconds_rounded_up(slowest(&self.app(app).start_up));
+        Some(format!("The liveness probe can restart a container within its start-up time of {start_up} s."))
     }
 
     /// Whether the scenario defines this PodDisruptionBudget in the workload's own table (`app.NAME.pdb`), rather than
