@@ -95,19 +95,18 @@ impl Proof {
         let has_finding = |law: &String| self.findings.iter().any(|it| !it.accepted && it.invariant == *law);
         let summary = match &self.counterexample {
             Some(found) if found.faults == 0 && has_finding(&found.law) => {
-                "it fails before the search injects any fault"
+                format!("`{}` is violated before the search injects any fault", found.law)
             }
-            Some(_) | None => &self.finding,
+            Some(_) | None => self.finding.clone(),
         };
-        let reasons =
-            [summary.to_owned()].into_iter().chain(causes).chain(open).chain(warnings(&self.invariants)).collect_vec();
+        let reasons = [summary].into_iter().chain(causes).chain(open).chain(warnings(&self.invariants)).collect_vec();
         error_unless_verdict_holds(self.verdict, self.minor, "the upgrade", reasons, &self.findings)
     }
 }
 
 /// Whether the finding says all that the reason does.
 fn restates(finding: &Finding, reason: &Reason) -> bool {
-    let is_quoted = !finding.accepted && finding.problem == reason.message;
+    let is_quoted = !finding.accepted && finding.workload.is_none() && finding.problem == reason.message;
     finding.invariant == reason.law && (finding.breach.is_some() || is_quoted)
 }
 
@@ -143,6 +142,8 @@ fn error_unless_verdict_holds(
                 report += &format!("\n    {}", escaped(&reformat_timestamp(event)));
             }
             report.extend(breach.delay.iter().map(|delay| format!("\n  {}", escaped(delay))));
+        } else if finding.workload.is_none() {
+            report += &format!(" ({})", escaped(&finding.invariant));
         }
         if finding.has_fix() {
             report += &format!("\n  fix: {}", escaped(&finding.advice()));
