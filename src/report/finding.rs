@@ -38,14 +38,7 @@ fn summary(outcome: &Outcome) -> String {
         0 => {}
         count => parts.push(format!("{} failed", counted(count as u64, "pre-flight check"))),
     }
-    match outcome.upgrade.result {
-        UpgradeResult::Completed if outcome.upgrade.is_idle => parts.push("no node was upgraded".to_owned()),
-        UpgradeResult::Completed => {}
-        UpgradeResult::Failed if outcome.upgrade.rolled_back => parts.push("the upgrade was rolled back".to_owned()),
-        UpgradeResult::Failed => parts.push("the upgrade failed".to_owned()),
-        UpgradeResult::Stalled => parts.push("the upgrade stalled".to_owned()),
-        UpgradeResult::Horizon => parts.push("the upgrade did not finish within the simulation limits".to_owned()),
-    }
+    parts.extend(ending(outcome).map(str::to_owned));
     parts.extend(missed_window(outcome));
     if let Some(etcd) = outcome.etcd.as_ref().filter(|etcd| etcd.quorum_breaks > 0) {
         let allowed = if outcome.verdict == Verdict::Holds { ", which the objective allows" } else { "" };
@@ -58,11 +51,7 @@ fn summary(outcome: &Outcome) -> String {
         parts.push(format!("{name} lost quorum for {}", format_duration(figures.quorum_lost_s)));
     }
     if requests.lost == 0 && requests.exposed_s > 0.0 && !is_explained {
-        let harm = match requests.most_downtime_s().filter(|downtime| *downtime > 0.0) {
-            Some(downtime) => format!("{} of downtime", format_duration(downtime)),
-            None => format!("at risk of dropping requests for {}", format_duration(requests.exposed_s)),
-        };
-        parts.push(format!("no requests lost with this seed, but {harm}"));
+        parts.push(format!("no requests lost with this seed, but {}", exposure(outcome)));
     }
     if outcome.pdb_violations > 0 && outcome.verdict == Verdict::Refuted {
         parts.push(counted(outcome.pdb_violations, "PodDisruptionBudget violation"));
@@ -95,6 +84,26 @@ fn summary(outcome: &Outcome) -> String {
             format!("no requests were sent{of_clients}{reason}{notes_suffix}")
         }
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{notes_suffix}"),
+    }
+}
+
+/// How the upgrade ended, unless it did what was asked.
+const fn ending(outcome: &Outcome) -> Option<&'static str> {
+    match outcome.upgrade.result {
+        UpgradeResult::Completed if outcome.upgrade.is_idle => Some("no node was upgraded"),
+        UpgradeResult::Completed => None,
+        UpgradeResult::Failed if outcome.upgrade.rolled_back => Some("the upgrade was rolled back"),
+        UpgradeResult::Failed => Some("the upgrade failed"),
+        UpgradeResult::Stalled => Some("the upgrade stalled"),
+        UpgradeResult::Horizon => Some("the upgrade did not finish within the simulation limits"),
+    }
+}
+
+/// The harm of a run in which requests could have failed.
+fn exposure(outcome: &Outcome) -> String {
+    match outcome.requests.most_downtime_s().filter(|downtime| *downtime > 0.0) {
+        Some(downtime) => format!("{} of downtime", format_duration(downtime)),
+        None => format!("at risk of dropping requests for {}", format_duration(outcome.requests.exposed_s)),
     }
 }
 

@@ -234,7 +234,8 @@ mod slow {
         let again = reproduce_arguments(&page);
         let words: Vec<&str> = again.split_whitespace().collect();
         assert!(words[1].ends_with("scenario.toml"), "{again}");
-        let second = folder.run_args(&words).assert_code(0).assert_stdout_has("stdin: strategy kops-1.15").stdout;
+        let second =
+            folder.run_args(&words).assert_code(0).assert_stdout_has("stdin: 1.14.10 to 1.15.7 with kops-1.15").stdout;
         assert_eq!(page.lines().next(), second.lines().next());
         for arguments in [
             "check -",

@@ -220,7 +220,7 @@ fn a_finding_names_the_assumed_port_until_the_facts_state_the_clients() {
         ("busy.toml", "[workload.\"shop/hello\"]\nrps = 5\n"),
     ]);
     let assumed = dir.run("run hello.yaml --seed 1 --no-out").assert_code(1);
-    assumed.assert_says("No Service selects it, so it is assumed to serve on port 8080");
+    assumed.assert_says("No Service selects it; if port 8080 has no clients");
     dir.run("run hello.yaml --seed 1 --no-out --facts idle.toml").assert_code(0);
     let stated = dir.run("run hello.yaml --seed 1 --no-out --facts busy.toml").assert_code(1);
     assert!(!stated.text().contains("No Service"), "{}", stated.text());

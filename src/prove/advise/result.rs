@@ -176,6 +176,9 @@ pub(super) fn copy_sizes<'a>(findings: impl Iterator<Item = &'a mut Finding>, su
     for finding in findings.filter(|finding| finding.downtime_s.is_some()) {
         if let Some(largest) = largest.get(&finding.object) {
             finding.downtime_s = largest.downtime_s;
+            if finding.cause == largest.cause {
+                finding.details.clone_from(&largest.details);
+            }
             finding.magnitude = Magnitude { usual_cause: None, ..largest.magnitude.clone() };
         }
     }

@@ -16,7 +16,7 @@ const ETCD_FAQ: &str = "etcd documentation, FAQ: \"What is failure tolerance?\""
 rules! {
     SingleControlPlane "single-control-plane" Outage {
         explanation: "The cluster has only one control-plane node, so the API stops while that node is upgraded.",
-        fix: "run three control-plane nodes, or plan for the outage and accept the finding",
+        fix: "run three control-plane nodes, or accept the outage",
         source: ETCD_FAQ,
         signal: Violation(stops_only_plane_node),
         remedy: Fix::Cluster(|index| index.single_plane_remedy()),

@@ -10,7 +10,7 @@ use crate::world::behaviour::preflight::PreflightRule::{
 
 rules! {
     DataLoss "data-loss" Outage {
-        explanation: "A pod's emptyDir volumes and container files are deleted with it, so a drain loses the data.",
+        explanation: "A pod's emptyDir volumes and container files are deleted with it.",
         fix: "keep the data in a PersistentVolumeClaim",
         source: "Kubernetes documentation, \"Volumes\"",
         checks: &[("data-loss", Preflight(DataLoss))],

@@ -364,9 +364,7 @@ pub(super) fn describe_wait(index: &ScenarioIndex<'_>, app: AppId, stage: PodSta
             "for its volume: the old node stopped before unmounting it, and Kubernetes forces the detach only after \
              6 min"
         }
-        PodStartupStage::VolumesAndImage if attaches => {
-            "for its volume to detach from the old node and attach to the new one"
-        }
+        PodStartupStage::VolumesAndImage if attaches => "for its volume to move to the new node",
         PodStartupStage::VolumesAndImage => "for its image and container",
         PodStartupStage::ProcessStartup => "for its process to start listening",
         PodStartupStage::Readiness => "for its readiness probe",

@@ -29,7 +29,7 @@ const MAX_LEFT_OUT: usize = 2;
 pub(crate) fn undecided_advice(caveats: &Caveats) -> Option<&'static str> {
     caveats.objection()?;
     Some(match caveats.open_gaps().next() {
-        Some(_) => "Supply the input that each gap asks for, or ignore it with --accept ID, and run the command again.",
+        Some(_) => "Supply the input that each gap asks for, or ignore it with --accept ID.",
         None => "Set the real value of each assumption listed above, or run the command without --strict.",
     })
 }

@@ -28,7 +28,7 @@ pub(super) fn print(page: &mut Page, gaps: &[&Gap], verdict: Verdict) {
     page.part(Weight::Gap, |page, form| match form {
         _ if open.is_empty() => {}
         Form::Long if lists_all || !is_refuted && open.len() <= MAX_IN_FULL => {
-            open.iter().for_each(|gap| print_gap(page, gap));
+            open.chunk_by(|one, next| one.fix == next.fix).for_each(|alike| print_alike(page, alike));
         }
         Form::Long => print_kinds(page, &open, MAX_KINDS, is_refuted),
         Form::Short => print_kinds(page, &open, usize::from(!is_refuted || is_urgent), is_refuted),
@@ -43,10 +43,17 @@ pub(super) fn print(page: &mut Page, gaps: &[&Gap], verdict: Verdict) {
     });
 }
 
-fn print_gap(page: &mut Page, gap: &Gap) {
-    page.styled_paragraph(ColorRole::Warning, LABEL, &gap.located_message());
-    page.paragraph(&format!("{INDENT}Fix: "), &gap.fix);
-    page.paragraph(INDENT, &format!("Or accept it with {}", gap.accept_flag()));
+/// Prints gaps that have the same fix.
+fn print_alike(page: &mut Page, gaps: &[&Gap]) {
+    for (index, gap) in gaps.iter().enumerate() {
+        page.styled_paragraph(ColorRole::Warning, LABEL, &gap.located_message());
+        if index == 0 {
+            page.paragraph(&format!("{INDENT}Fix: "), &gap.fix);
+            page.paragraph(INDENT, &format!("Or accept it with {}", gap.accept_flag()));
+        } else {
+            page.paragraph(INDENT, &format!("Same fix, or {}", gap.accept_flag()));
+        }
+    }
 }
 
 /// Describes the first gap of each of the first `described` kinds, and counts the rest.
@@ -79,9 +86,9 @@ fn print_kinds(page: &mut Page, gaps: &[&Gap], described: usize, is_refuted: boo
 /// The first gap of a kind, for a result that findings decide.
 fn brief(page: &Page, kind: &[&Gap]) -> String {
     let message = page.clip(&kind[0].message, LABEL, 3);
-    let more = if kind.len() > 1 { format!(" (and {} more like it)", kind.len() - 1) } else { String::new() };
-    let help = if kind[0].fix == SUPPLY_CHART { "; see --charts" } else { "" };
-    format!("{message}{more}{help}")
+    let more = if kind.len() > 1 { format!(", and {} more like it", kind.len() - 1) } else { String::new() };
+    let help = if kind[0].fix == SUPPLY_CHART { "see --charts; " } else { "" };
+    format!("{message}{more} ({help}to ignore it: --accept {})", kind[0].id)
 }
 
 /// The gaps of each kind. Those of the procedure or the control plane come first, and then the most frequent.

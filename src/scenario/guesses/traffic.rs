@@ -42,7 +42,7 @@ guesses! {
     ServingPort "serving-port" {
         keys: &["port"],
         explains: explain_port,
-        label: Some((9, "that it has clients")),
+        label: Some((9, "incoming traffic")),
         about: "that a workload without a Service serves requests on a port that it declares",
         claim: "Declared ports receive requests",
         statement: |it| format!("Clients call {} on port {}, although no Service selects it", it.names, it.value),
@@ -108,10 +108,7 @@ guesses! {
 
 fn explain_port(harm: &Harm<'_>) -> Option<String> {
     let port = harm.assumed.filter(|_| harm.drops_requests)?.value(0);
-    Some(format!(
-        "No Service selects it, so it is assumed to serve on port {port}; if it has no clients, state `rps = 0` in \
-         rollproof-facts.toml."
-    ))
+    Some(format!("No Service selects it; if port {port} has no clients, state `rps = 0` in rollproof-facts.toml."))
 }
 
 /// Holds an autoscaled workload at its minimum. Only a stated request rate scales a workload.

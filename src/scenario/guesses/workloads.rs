@@ -15,7 +15,7 @@ const DEFAULT_START_UP_MAX: Span = Span::secs(2);
 guesses! {
     Replicas "replicas" {
         keys: &["replicas"],
-        explains: |harm| harm.explain(OF_ONE_REPLICA, "The manifest does not give a replica count, so 1 is assumed."),
+        explains: |harm| harm.explain(OF_ONE_REPLICA, "The manifest has no `replicas`."),
         label: Some((1, "1 replica")),
         about: "the number of a workload's replicas",
         claim: "A workload without a count has 1 pod",
@@ -165,7 +165,7 @@ fn word_slow_start(scenario: &Scenario, assumed: &Assumed) -> String {
 fn explain_claim(harm: &Harm<'_>) -> Option<String> {
     let stays_single = harm.has_cause(OF_ONE_REPLICA) && harm.cannot_spare_a_pod;
     let needs_volume = stays_single || harm.has_cause(&["shared-volume"]) || harm.has_cause(OF_CAPACITY);
-    let text = "Its PersistentVolumeClaim is not in the input, so ReadWriteOnce is assumed.";
+    let text = "Its PersistentVolumeClaim is not in the input.";
     (needs_volume && harm.assumed.is_some()).then(|| text.to_owned())
 }
 

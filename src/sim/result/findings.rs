@@ -18,7 +18,7 @@ use crate::scenario::stress::Stress;
 pub use crate::scenario::{ObjectName, Severity};
 
 /// The closing words of a finding's suggested fix when the advice is to accept the outage.
-pub(crate) const ACCEPT_OUTAGE_ADVICE: &str = "plan for the outage and accept the finding";
+pub(crate) const ACCEPT_OUTAGE_ADVICE: &str = "accept the outage";
 
 /// A problem of one workload, or of the cluster as a whole, with its cause and its fix.
 ///
@@ -268,7 +268,7 @@ impl Finding {
         format!("{}.{}", self.fix, self.fix_note().map(|note| format!(" {note}")).unwrap_or_default())
     }
 
-    /// Whether the suggested fix ends by telling the user to plan for the outage and accept it.
+    /// Whether the suggested fix ends by telling the user to accept the outage.
     pub fn suggests_accepting(&self) -> bool {
         self.fix.ends_with(ACCEPT_OUTAGE_ADVICE)
     }

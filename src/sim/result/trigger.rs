@@ -49,13 +49,11 @@ impl Trigger {
 
     /// Words the worst downtime, of which this is the reason.
     pub(crate) fn explain(self, worst: &str) -> String {
-        let least = match self {
-            Trigger::Forced { .. } => None,
-            Trigger::Chance { least, .. } => Some(format_duration(least.as_secs_f64())),
-        };
-        match least.filter(|least| least != worst) {
-            Some(least) => format!("{worst}, by chance ({least} or more {})", self.phrase()),
-            None => format!("{worst}, {}", self.phrase()),
+        let Trigger::Chance { hits, runs, least } = self else { return format!("{worst}, {}", self.phrase()) };
+        let least = format_duration(least.as_secs_f64());
+        if least == worst {
+            return format!("{worst}, {}", self.phrase());
         }
+        format!("{worst}; {} of {} had {least} or more", format_count(hits), counted(runs, "run"))
     }
 }

@@ -320,7 +320,7 @@ fn the_answers_of_the_labs_about_invariants_and_rollbacks_match_their_reports() 
     let stated = StudentDir::with_solution("19", "invariant");
     let stated = stated.with_text_replaced("plan.toml", "max_unavailable = 1", "max_unavailable = 2");
     stated.0.run("run lab/plan.toml --seed 1").assert_code(0);
-    stated.0.run("run lab/plan.toml").assert_code(1).assert_says("--set cluster.placement=packed");
+    stated.0.run("run lab/plan.toml --full").assert_code(1).assert_says("--set cluster.placement=packed");
     let compare = "compare lab/plan.toml --seeds 6 --strategies gke-surge,gke-blue-green,second-cluster -o json";
     let comparison = StudentDir::start_lab("20").0.run(compare).json();
     let lowest = |pointer: &str| {

@@ -75,7 +75,7 @@ fn with_volume(server: &Server, image: &str) -> String {
 
 #[test]
 fn an_unknown_balancer_takes_time_to_notice_that_a_node_has_lost_its_pod() {
-    run(&local(5), "", "--strategy kubeadm").assert_code(REFUTED).assert_says("state the real `load_balancer`");
+    run(&local(5), "", "--strategy kubeadm").assert_code(REFUTED).assert_says("state `load_balancer` in");
     run(&local(30), "", "--strategy kubeadm").assert_code(HOLDS);
 }
 

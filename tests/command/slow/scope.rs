@@ -144,7 +144,7 @@ fn unsimulated_input_is_kept_in_the_resolved_scenario_and_affects_library_verdic
 fn unsimulated_input_hides_no_violation_and_is_not_hidden_by_a_baseline() {
     let input = InputDir::new("plan.toml", &format!("{PASSING_SCENARIO_TOML}{UNSIMULATED_INPUT_TOML}"));
     let blocked = ["--set", "app.web.pdb.min_available=2"];
-    input.run(&["run"], &blocked).assert_code(1).assert_stdout_has("\nGAP ").assert_says("(unrendered)");
+    input.run(&["run"], &blocked).assert_code(1).assert_stdout_has("\nGAP ").assert_says("--accept unrendered");
     let prove = [FAST_PROVE_ADVISE_COMPARE_ARGS[0], &blocked, &["--fail-fast", "--baseline", "baseline.json"]].concat();
     input.run(&prove, &["--update-baseline"]).assert_code(0);
     input.run(&prove, &[]).assert_code(3);

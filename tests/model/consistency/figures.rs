@@ -17,12 +17,12 @@ const SERVER: &str = "containers: [{name: main, image: example.com/web:1, readin
 fn output(dir: &TestDir, command: &str) -> String {
     let arguments = command.split(' ').map(|word| word.trim_matches('\''));
     let mut program = Command::new(env!("CARGO_BIN_EXE_rollproof"));
-    let output = program.args(arguments).arg("--no-out").current_dir(dir.path()).output().unwrap();
-    String::from_utf8(output.stdout).unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
+    let output = program.args(arguments).arg("--no-out").current_dir(dir.path()).output().expect("the program runs");
+    String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn json(dir: &TestDir, command: &str) -> Value {
-    serde_json::from_str(&output(dir, &format!("{command} -o json"))).unwrap()
+    serde_json::from_str(&output(dir, &format!("{command} -o json"))).expect("a JSON result")
 }
 
 fn report(yaml: &str, options: &str) -> String {
@@ -31,7 +31,7 @@ fn report(yaml: &str, options: &str) -> String {
 
 fn assert_reasons(report: &str) {
     for (at, _) in report.to_lowercase().match_indices("at worst") {
-        let sentence = report[at..].split(". ").next().unwrap();
+        let sentence = report[at..].split(". ").next().unwrap_or_default();
         let has_share = sentence.contains(" of ") && sentence.contains(" run");
         assert!(sentence.contains(", if ") || has_share, "{sentence}\n{report}");
     }
@@ -41,12 +41,12 @@ fn assert_reasons(report: &str) {
 /// Returns the number of replays.
 fn assert_replays(dir: &TestDir, result: &Value) -> usize {
     let mut count = 0;
-    for (index, workload) in result["workloads"].as_array().unwrap().iter().enumerate() {
+    for (index, workload) in result["workloads"].as_array().expect("a list").iter().enumerate() {
         let worst = workload["downtime_s"]["worst"].as_f64().unwrap_or_default();
         assert_eq!(worst > 0.0, workload["worst_run"].is_object(), "{workload}");
         let Some(replay) = workload["worst_run"]["replay"].as_str() else { continue };
-        let again = json(dir, replay.strip_prefix("rollproof ").unwrap());
-        let repeated = again["workloads"][index]["downtime_s"]["worst"].as_f64().unwrap();
+        let again = json(dir, replay.strip_prefix("rollproof ").expect("a command"));
+        let repeated = again["workloads"][index]["downtime_s"]["worst"].as_f64().expect("a downtime");
         assert!((repeated / worst - 1.0).abs() <= 0.01, "{repeated} s for {workload}");
         count += 1;
     }
@@ -55,7 +55,7 @@ fn assert_replays(dir: &TestDir, result: &Value) -> usize {
 
 /// The place of a finding in the order of a report, and the size that orders its equals.
 fn rank(finding: &Value, result: &Value) -> (u8, f64) {
-    let mut workloads = result["workloads"].as_array().unwrap().iter();
+    let mut workloads = result["workloads"].as_array().expect("a list").iter();
     let workload = workloads.find(|it| it["object"] == finding["object"]);
     let usual = workload.and_then(|it| it["downtime_s"]["usual"].as_f64()).unwrap_or_default();
     match finding["downtime_s"].as_f64() {
@@ -89,7 +89,7 @@ fn each_worst_downtime_has_its_reason_its_replay_and_its_place() {
 #[test]
 fn a_single_replica_has_its_usual_downtime_first_and_its_worst_with_the_slow_start() {
     let report = report(&(workload("Deployment", "web", 1, SERVER) + &service("web")), "");
-    assert!(!report.split(" apps: ").next().unwrap().contains("min"), "{report}");
+    assert!(!report.split(" apps: ").next().unwrap_or_default().contains("min"), "{report}");
     assert_contains(&report, ", if pods take 60 s to start.");
     assert!(!report.contains("assumed rates") && !report.contains("API outage"), "{report}");
 }

@@ -344,7 +344,6 @@ impl VariantRuns<'_> {
         let (Variant { name, plan: scenario }, runs) = (self.variant, self.runs);
         let mean = |sum: f64| sum / runs.len().max(1) as f64;
         let count = |keep: fn(&RunMetrics) -> bool| runs.iter().filter(|run| keep(run)).count() as u64;
-        let pods: u64 = scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
         let by_cause = sum_by_key(runs.iter().flat_map(|run| &run.causes).map(|(cause, lost)| (cause.clone(), *lost)));
         let refuted = self.first_seed_where(|run| run.refuted);
         let described = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
@@ -374,7 +373,7 @@ impl VariantRuns<'_> {
             window_overrun_s: runs.iter().filter_map(|run| run.window_overrun).max().map(nanos_to_seconds),
             quorum_margin: runs.iter().map(|run| run.margin).min().flatten(),
             api_gap_s: runs.iter().map(|run| run.api_gap).max().map(nanos_to_seconds),
-            moves_per_pod: mean(runs.iter().map(|run| run.moves).sum::<u64>() as f64) / pods.max(1) as f64,
+            moves_per_pod: self.moves_per_pod(),
             min_ready: self.least_ready_workload(),
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
             extra_node_hours: mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
@@ -410,6 +409,12 @@ impl VariantRuns<'_> {
             own_gaps: Vec::new(),
             runs: runs.to_vec(),
         })
+    }
+
+    fn moves_per_pod(&self) -> f64 {
+        let pods: u64 = self.variant.plan.spec.apps.iter().map(|app| u64::from(app.replicas)).sum();
+        let moves: u64 = self.runs.iter().map(|run| run.moves).sum();
+        moves as f64 / self.runs.len().max(1) as f64 / pods.max(1) as f64
     }
 
     fn no_return_s(&self) -> Option<f64> {
