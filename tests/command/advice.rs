@@ -24,17 +24,6 @@ fn changed_paths(advice: &Value) -> Vec<&str> {
 }
 
 #[test]
-fn a_guessed_start_up_gets_no_startup_probe() {
-    let server = Server { sleep: 0, ..Server::sound("web") }.yaml();
-    let server = server.replace("readinessProbe", "livenessProbe: {httpGet: {port: 8080}}, readinessProbe");
-    let dir = TestDir::with_files(&[("app.yaml", &server)]);
-    let advice = dir.run(&format!("{ADVISE} -o json")).assert_code(0).json();
-    assert_eq!(changed_paths(&advice), ["app.web.pre_stop"]);
-    let result = dir.run("run app.yaml --to 1.36 --seeds 2 --no-out -o json").assert_code(1).json();
-    assert_eq!(result["findings"][0]["fix"], "a 10 s preStop sleep");
-}
-
-#[test]
 fn a_stated_start_up_gets_a_startup_probe_if_the_liveness_probe_cuts_it_short() {
     for (slowest, is_needed) in [(15, false), (25, true)] {
         let keys = format!("readiness = {{}}\nliveness = {{}}\nstart_up.uniform = ['2s', '{slowest}s']");
@@ -53,43 +42,6 @@ fn pods_that_the_liveness_probe_keeps_from_starting_get_a_startup_probe() {
 }
 
 #[test]
-fn the_grace_period_grows_only_if_the_sleep_leaves_too_little_of_it() {
-    for (grace, is_needed) in [(20, false), (19, true)] {
-        let keys = format!("replicas = 2\nreadiness = {{}}\npdb.max_unavailable = 1\ngrace = '{grace}s'");
-        let dir = scenario("gke-surge", &keys);
-        let advice = dir.run("advise plan.toml --seeds 2 --keep strategy -o json").assert_code(0).json();
-        assert_eq!(changed_paths(&advice).contains(&"app.web.grace"), is_needed, "{advice}");
-    }
-}
-
-#[test]
-fn a_single_pod_that_clients_reach_only_without_tcp_gets_no_second_replica() {
-    for (ports, is_scaled) in [
-        ("{port: 51820, protocol: UDP}", false),
-        ("{name: a, port: 3868, protocol: SCTP}, {name: metrics, port: 9090}", false),
-        ("{name: a, port: 443, protocol: UDP}, {name: b, port: 443}", true),
-    ] {
-        let server = Server::single("web").yaml();
-        let (head, tail) = server.split_once("ports: [{port:").expect("a Service");
-        let (_, rest) = tail.split_once(']').expect("the end of its ports");
-        let dir = TestDir::with_files(&[("app.yaml", &format!("{head}ports: [{ports}]{rest}"))]);
-        let advice = dir.run(&format!("{ADVISE} -o json")).assert_code(i32::from(!is_scaled)).json();
-        assert_eq!(changed_paths(&advice).contains(&"app.web.replicas"), is_scaled, "{ports}");
-    }
-}
-
-#[test]
-fn a_pdb_that_blocks_a_whole_batch_comes_with_a_smaller_batch() {
-    let dir = scenario("kubespray", "replicas = 3\nreadiness = {}\npre_stop = '10s'");
-    let advise = "advise plan.toml --seeds 2 --set strategy.serial=3 --accept violation:version-skew -o json";
-    let advice = dir.run(advise).assert_code(0).json();
-    assert_eq!(changed_paths(&advice), ["app.web.pdb", "strategy.serial"]);
-
-    let kept = dir.run(&format!("{advise} --keep strategy")).assert_code(1).json();
-    assert_eq!(kept["findings"][0]["fix"], "no safe change, because the usual fix would block the drain");
-}
-
-#[test]
 fn a_pod_that_must_stay_alone_gets_a_readiness_probe_only_if_that_helps() {
     for (sleep, is_helped) in [(15, false), (90, true)] {
         let keys = format!("role = 'data-store'\nreadiness = 'none'\npre_stop = '{sleep}s'\ngrace = '2m'");
@@ -98,12 +50,73 @@ fn a_pod_that_must_stay_alone_gets_a_readiness_probe_only_if_that_helps() {
     }
 }
 
-/// The stand-in for kustomize adds the labels and selectors by removing each `#+`.
-#[cfg(unix)]
 #[test]
-fn a_pdb_gets_the_labels_that_kustomize_supplies_unless_another_overlay_has_one() {
-    use std::os::unix::fs::PermissionsExt;
-    const APP: &str = "\
+fn seeds_that_pass_despite_lost_requests_say_why() {
+    const WHY: &str = "Requests are still lost, but you have accepted or allowed that.";
+    let dir = scenario("gke-surge", "role = 'data-store'\nreadiness = {}");
+    for allowance in ["--accept outage:web", "--max-downtime 10m"] {
+        let output = dir.run(&format!("advise plan.toml --seeds 4 --keep strategy {allowance}"));
+        output.assert_code(0).assert_says("0 of 4 seeds failed").assert_says(WHY);
+    }
+}
+
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_guessed_start_up_gets_no_startup_probe() {
+        let server = Server { sleep: 0, ..Server::sound("web") }.yaml();
+        let server = server.replace("readinessProbe", "livenessProbe: {httpGet: {port: 8080}}, readinessProbe");
+        let dir = TestDir::with_files(&[("app.yaml", &server)]);
+        let advice = dir.run(&format!("{ADVISE} -o json")).assert_code(0).json();
+        assert_eq!(changed_paths(&advice), ["app.web.pre_stop"]);
+        let result = dir.run("run app.yaml --to 1.36 --seeds 2 --no-out -o json").assert_code(1).json();
+        assert_eq!(result["findings"][0]["fix"], "a 10 s preStop sleep");
+    }
+
+    #[test]
+    fn the_grace_period_grows_only_if_the_sleep_leaves_too_little_of_it() {
+        for (grace, is_needed) in [(20, false), (19, true)] {
+            let keys = format!("replicas = 2\nreadiness = {{}}\npdb.max_unavailable = 1\ngrace = '{grace}s'");
+            let dir = scenario("gke-surge", &keys);
+            let advice = dir.run("advise plan.toml --seeds 2 --keep strategy -o json").assert_code(0).json();
+            assert_eq!(changed_paths(&advice).contains(&"app.web.grace"), is_needed, "{advice}");
+        }
+    }
+
+    #[test]
+    fn a_single_pod_that_clients_reach_only_without_tcp_gets_no_second_replica() {
+        for (ports, is_scaled) in [
+            ("{port: 51820, protocol: UDP}", false),
+            ("{name: a, port: 3868, protocol: SCTP}, {name: metrics, port: 9090}", false),
+            ("{name: a, port: 443, protocol: UDP}, {name: b, port: 443}", true),
+        ] {
+            let server = Server::single("web").yaml();
+            let (head, tail) = server.split_once("ports: [{port:").expect("a Service");
+            let (_, rest) = tail.split_once(']').expect("the end of its ports");
+            let dir = TestDir::with_files(&[("app.yaml", &format!("{head}ports: [{ports}]{rest}"))]);
+            let advice = dir.run(&format!("{ADVISE} -o json")).assert_code(i32::from(!is_scaled)).json();
+            assert_eq!(changed_paths(&advice).contains(&"app.web.replicas"), is_scaled, "{ports}");
+        }
+    }
+
+    #[test]
+    fn a_pdb_that_blocks_a_whole_batch_comes_with_a_smaller_batch() {
+        let dir = scenario("kubespray", "replicas = 3\nreadiness = {}\npre_stop = '10s'");
+        let advise = "advise plan.toml --seeds 2 --set strategy.serial=3 --accept violation:version-skew -o json";
+        let advice = dir.run(advise).assert_code(0).json();
+        assert_eq!(changed_paths(&advice), ["app.web.pdb", "strategy.serial"]);
+
+        let kept = dir.run(&format!("{advise} --keep strategy")).assert_code(1).json();
+        assert_eq!(kept["findings"][0]["fix"], "no safe change, because the usual fix would block the drain");
+    }
+
+    /// The stand-in for kustomize adds the labels and selectors by removing each `#+`.
+    #[cfg(unix)]
+    #[test]
+    fn a_pdb_gets_the_labels_that_kustomize_supplies_unless_another_overlay_has_one() {
+        use std::os::unix::fs::PermissionsExt;
+        const APP: &str = "\
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -127,30 +140,22 @@ spec:
   #+selector: {app: web}
   ports: [{port: 80}]
 ";
-    let dir = TestDir::with_files(&[("base/app.yaml", APP), ("base/kustomization.yaml", "resources: [app.yaml]")]);
-    let program = dir.write("bin/kustomize", "#!/bin/sh\nsed 's/#+//' \"$2/app.yaml\"\n");
-    std::fs::set_permissions(program, PermissionsExt::from_mode(0o755)).expect("the script exists");
-    let is_complete = |folder: &str| {
-        let mut command = dir.command(&format!("advise base --render --to 1.36 --seeds 1 -o json --patch {folder}"));
-        command.env("PATH", format!("{}:/usr/bin:/bin", dir.join("bin").display()));
-        crate::harness::output_of(&mut command).json()["patch"]["diff"]["complete"] == true
-    };
-    assert!(is_complete("alone"));
-    assert!(dir.read("alone/fixes.diff").contains("+    matchLabels:\n+      app: web\n"));
+        let dir = TestDir::with_files(&[("base/app.yaml", APP), ("base/kustomization.yaml", "resources: [app.yaml]")]);
+        let program = dir.write("bin/kustomize", "#!/bin/sh\nsed 's/#+//' \"$2/app.yaml\"\n");
+        std::fs::set_permissions(program, PermissionsExt::from_mode(0o755)).expect("the script exists");
+        let is_complete = |folder: &str| {
+            let mut command =
+                dir.command(&format!("advise base --render --to 1.36 --seeds 1 -o json --patch {folder}"));
+            command.env("PATH", format!("{}:/usr/bin:/bin", dir.join("bin").display()));
+            crate::harness::output_of(&mut command).json()["patch"]["diff"]["complete"] == true
+        };
+        assert!(is_complete("alone"));
+        assert!(dir.read("alone/fixes.diff").contains("+    matchLabels:\n+      app: web\n"));
 
-    let pdb = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: budget}\n\
+        let pdb = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: budget}\n\
         spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}\n";
-    dir.write("prod/pdb.yaml", pdb);
-    dir.write("prod/kustomization.yaml", "resources: [../base, pdb.yaml]");
-    assert!(!is_complete("shared"));
-}
-
-#[test]
-fn seeds_that_pass_despite_lost_requests_say_why() {
-    const WHY: &str = "Requests are still lost, but you have accepted or allowed that.";
-    let dir = scenario("gke-surge", "role = 'data-store'\nreadiness = {}");
-    for allowance in ["--accept outage:web", "--max-downtime 10m"] {
-        let output = dir.run(&format!("advise plan.toml --seeds 4 --keep strategy {allowance}"));
-        output.assert_code(0).assert_says("0 of 4 seeds failed").assert_says(WHY);
+        dir.write("prod/pdb.yaml", pdb);
+        dir.write("prod/kustomization.yaml", "resources: [../base, pdb.yaml]");
+        assert!(!is_complete("shared"));
     }
 }
