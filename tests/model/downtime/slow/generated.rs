@@ -1,7 +1,5 @@
 //! Minor results and allowances on generated manifests. `FIRST_SET` and `MANIFEST_SETS` select other sets.
 
-use std::cmp::Reverse;
-
 use rollproof::results::Severity;
 use rollproof::{Finding, Outcome, Verdict};
 
@@ -31,13 +29,14 @@ fn is_refuted_or_assumed(outcome: &Outcome) -> bool {
     outcome.verdict == Verdict::Refuted || outcome.caveats.assumptions.iter().any(|it| it.flips_verdict == Some(true))
 }
 
-/// Blockers, other findings without a downtime, those with one by its size, and the accepted ones.
-fn place(finding: &Finding) -> (u8, Reverse<u64>) {
+/// Blockers, other findings without a downtime, those with one, and the accepted ones. `consistency::figures` tests
+/// the order by size.
+fn place(finding: &Finding) -> u8 {
     match finding.downtime_s {
-        _ if finding.accepted => (3, Reverse(0)),
-        _ if finding.severity == Severity::Blocks => (0, Reverse(0)),
-        None => (1, Reverse(0)),
-        Some(seconds) => (2, Reverse(seconds.to_bits())),
+        _ if finding.accepted => 3,
+        _ if finding.severity == Severity::Blocks => 0,
+        None => 1,
+        Some(_) => 2,
     }
 }
 
