@@ -102,6 +102,12 @@ impl<'a> LabGrader<'a> {
         if let Some(problem) = checks::check_containers(lab, submission)? {
             return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..problem.into() }));
         }
+        // The lab's own conditions tell a student more than a gap does.
+        if scenario.gaps.iter().any(|gap| !gap.accepted)
+            && let Some(problem) = checks::check_submission(lab, submission, self.stop)?
+        {
+            return Ok(LabGrade::GoalMissed(MissedLabGoal { warnings, ..problem.into() }));
+        }
         let missed = match self.why_goal_is_missed(lab, &scenario).map_err(LabGradingError::Simulation)? {
             Some(missed) => Some(missed),
             None => checks::check_submission(lab, submission, self.stop)?.map(MissedLabGoal::from),
