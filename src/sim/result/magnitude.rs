@@ -68,6 +68,7 @@ impl Finding {
     }
 
     /// Why the usual harm occurs, if the finding's own cause does not explain that.
+    #[cfg(feature = "cli")]
     pub(crate) fn usual_explanation(&self) -> Option<&'static str> {
         self.magnitude.usual_cause.map(|cause| cause.explanation)
     }
