@@ -461,13 +461,9 @@ impl RandomScenario {
     ///
     /// It has no virtual IP for the API either. After a failover, the first client to reconnect delays an API server's
     /// shutdown, and that can be a kube-proxy, which is simulated only if there is client traffic. Nor does it
-    /// have kubeadm's default HAProxy, whose round robin counts those kube-proxies' connections. With two control-plane
-    /// nodes, each restart breaks the quorum and acts like a failover, so it has three instead.
+    /// have kubeadm's default HAProxy, whose round robin counts those kube-proxies' connections.
     pub fn without_feedback(&self) -> RandomScenario {
         let mut plan = RandomScenario { has_load_dependent_settings: false, horizon_s: 6 * 3600, ..self.clone() };
-        if plan.control_plane_replicas == 2 {
-            plan.control_plane_replicas = 3;
-        }
         plan.control_plane_settings.retain(|line| !VIRTUAL_IP_BALANCER_SETTINGS.contains(line));
         if !plan.control_plane_settings.iter().any(|line| line.starts_with("load_balancer")) {
             plan.control_plane_settings.push("load_balancer = \"elb-classic\"");
