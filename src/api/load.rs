@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use crate::base::{Collect, debug_as_display};
 use crate::config::{Diagnostic, InputLocation};
-use crate::import::changes::Source;
+use crate::import::runbook::changes::Source;
 use crate::import::{self, Imported, Input, Message};
 use crate::scenario::Extensions;
 use crate::{ImportOptions, Scenario, ScenarioError, scenario};

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use crate::base::{Collect, Span, debug_as_display};
-use crate::import::changes::Planner;
+use crate::import::runbook::changes::Planner;
 use crate::scenario::{Scenario, ScenarioError};
 use crate::sim::runbook::{Checkpoint, ClusterStatus, CommandResult, simulate_runbook_commands};
 use crate::sim::{RunError, RunOptions};

@@ -23,10 +23,8 @@
 //! # Ok::<(), rollproof::import::UnusableInput>(())
 //! ```
 
-pub(crate) mod apiserver;
 mod apps;
 mod assumed;
-pub(crate) mod changes;
 mod checks;
 mod cluster;
 mod compose;
@@ -43,6 +41,7 @@ pub(crate) mod patch;
 mod preflight;
 mod products;
 mod profiles;
+pub(crate) mod runbook;
 mod sources;
 mod stated;
 mod summary;
@@ -50,7 +49,6 @@ mod syntax;
 mod upgrade_plan;
 mod validation;
 mod workload;
-pub(crate) mod workspace;
 
 #[cfg(feature = "cli")]
 pub(crate) use compose::NO_CLIENTS;

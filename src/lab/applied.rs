@@ -8,8 +8,8 @@ use serde_json::Value as Json;
 use super::definition::{LabDefinition, RUNBOOK_FILE, StudentEditableKeys, is_yaml_file_name};
 use super::submission::LabSubmission;
 use crate::base::Collect;
-use crate::import::apiserver::parse_objects;
-use crate::import::changes::Planner;
+use crate::import::runbook::apiserver::parse_objects;
+use crate::import::runbook::changes::Planner;
 use crate::scenario::Scenario;
 use crate::strategy::runbook::{ObjectKey, ObjectUse, Objects, print};
 

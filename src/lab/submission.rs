@@ -12,7 +12,7 @@ use super::fields::{self, FileValuesByKeyPath};
 use super::format::{LAB_SOLUTION_FOLDER, LAB_STARTER_FILES_FOLDER};
 use super::revision::OutdatedFile;
 use crate::base::Collect;
-use crate::import::changes::Source;
+use crate::import::runbook::changes::Source;
 use crate::import::{self, FACTS_FILE, InputFiles, Message, Options};
 use crate::scenario::{self, Scenario};
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::api::idle_acceptances;
 use crate::api::load::readable_folders;
 use crate::base::{Collect, Version};
-use crate::import::changes::Source;
+use crate::import::runbook::changes::Source;
 use rollproof::import::{self, Imported, InputFiles, ObjectFilter, Options, import, is_manifests};
 use rollproof::report::figures::counted;
 use rollproof::report::formats::reproduce;

@@ -27,7 +27,7 @@ use super::sources::files::InputFiles;
 use super::syntax::tree::{Document, YamlNode, YamlValue};
 use super::{Options, import_with};
 use crate::base::{Collect, VecMap, Version};
-use crate::import::apiserver::key_of;
+use crate::import::runbook::apiserver::key_of;
 pub(crate) use change::SettingChangeRequest;
 use edit::{Edit, EditedObject, FieldPath};
 pub(crate) use folder::{APPLY_SCRIPT_FILE_NAME, PatchFile, patch_folder_files};

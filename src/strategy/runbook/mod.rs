@@ -22,7 +22,7 @@ pub use run::RunbookRun;
 pub(crate) use side_effects::WorkloadCommand;
 pub(crate) use syntax::{FaultCommand, Runbook, RunbookStep, plain, statement_ranges, without_unused_values};
 pub(crate) use syntax::{MAX_RUNBOOK_BYTES, typed};
-pub(crate) use tools::{PodOverrides, UsageError, edit, files};
+pub(crate) use tools::{PodOverrides, ResourceKind, UsageError, edit, files};
 
 use super::descriptor::{Descriptor, Role};
 use super::entry::{StrategyEntry, TargetVersionUse};

@@ -4,8 +4,8 @@ use std::fs;
 use std::io::{self, Read};
 use std::process::{Command, Stdio};
 
-use rollproof::import::apiserver::{merge_patch_between, parse_objects};
-use rollproof::strategy::runbook::edit::ApiKind;
+use rollproof::import::runbook::apiserver::{merge_patch_between, parse_objects};
+use rollproof::strategy::runbook::ResourceKind;
 use rollproof::strategy::runbook::{ObjectKey, files, print};
 
 use super::{Shell, format_error};
@@ -40,8 +40,8 @@ impl EditRequest<'_> {
 
     fn key(&self, namespace: &str) -> Option<ObjectKey> {
         let [_, kind, name] = self.operands[..] else { return None };
-        let kind = ApiKind::find(kind).filter(|kind| kind.is_writable && kind.name != "Namespace")?;
-        Some(ObjectKey::new(kind.name, self.namespace.unwrap_or(namespace), name))
+        let kind = ResourceKind::find(kind).filter(|kind| kind.is_writable() && *kind != ResourceKind::Namespace)?;
+        Some(ObjectKey::new(kind.kind(), self.namespace.unwrap_or(namespace), name))
     }
 }
 

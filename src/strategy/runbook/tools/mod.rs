@@ -2,7 +2,6 @@
 
 mod apt;
 mod arguments;
-pub(crate) mod edit;
 mod etcd_data;
 pub(super) mod etcdctl;
 pub(crate) mod files;
@@ -20,7 +19,7 @@ mod unavailable;
 
 pub(crate) use arguments::UsageError;
 pub(super) use kops::missing_kops_step;
-pub(crate) use kubectl::PodOverrides;
+pub(crate) use kubectl::{PodOverrides, ResourceKind, edit};
 
 use super::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,

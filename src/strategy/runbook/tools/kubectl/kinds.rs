@@ -1,10 +1,11 @@
 //! The resource types that kubectl can name.
 
 use crate::strategy::runbook::context::CommandError;
+use crate::strategy::runbook::tools::arguments::UsageError;
 use crate::world::spec::{AppSpec, PodController, WorkloadKind};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ResourceKind {
+pub(crate) enum ResourceKind {
     Node,
     Pod,
     Deployment,
@@ -22,7 +23,6 @@ struct ResourceNames {
     kind: &'static str,
     singular: &'static str,
     short: &'static str,
-    /// The API group with a leading dot, or nothing for the core group.
     group: &'static str,
 }
 
@@ -62,8 +62,42 @@ impl ResourceKind {
         ResourceNames { kind, singular, short, group }
     }
 
+    /// Accepts any spelling that kubectl does, such as `Deployment`, `deploy` or `deployments.v1.apps`.
+    pub(crate) fn find(word: &str) -> Option<Self> {
+        let word = word.to_lowercase().replace(".v1.", ".");
+        Self::ALL.into_iter().find(|kind| kind.is_called(&word))
+    }
+
+    fn is_called(self, word: &str) -> bool {
+        let ResourceNames { singular, short, group, .. } = self.names();
+        let word = word.strip_suffix(group).unwrap_or(word);
+        word == singular || word == short || word.strip_suffix('s') == Some(singular)
+    }
+
+    /// Whether a command can create, change or delete the object.
+    pub(crate) const fn is_writable(self) -> bool {
+        matches!(self, Self::Deployment | Self::Pdb | Self::Service | Self::Namespace)
+    }
+
+    /// Whether the manifests of this kind are kept. Objects of other kinds exist only in the simulation.
+    pub(crate) const fn is_stored(self) -> bool {
+        self.is_writable() || matches!(self, Self::StatefulSet | Self::DaemonSet)
+    }
+
+    /// The error for a change to `what`, which has no writable kind.
+    pub(crate) fn refusal(what: &str) -> UsageError {
+        let help = "kubectl changes only a deployment, pdb or service here; for other kinds, edit the input and \
+                    start again (in a lab's shell, type `reload`)";
+        UsageError::new(format!("changing {what} is not supported"), help)
+    }
+
+    /// The API group with a leading dot, or nothing for the core group.
+    pub(crate) const fn group(self) -> &'static str {
+        self.names().group
+    }
+
     /// As in a manifest.
-    pub(super) const fn kind(self) -> &'static str {
+    pub(crate) const fn kind(self) -> &'static str {
         self.names().kind
     }
 
@@ -82,12 +116,6 @@ impl ResourceKind {
 
     pub(super) const fn singular(self) -> &'static str {
         self.names().singular
-    }
-
-    pub(super) fn matches_name(self, word: &str) -> bool {
-        let (ResourceNames { singular, short, group, .. }, word) = (self.names(), word.to_lowercase());
-        let word = word.strip_suffix(group).unwrap_or(&word);
-        word == singular || word == short || word.strip_suffix('s') == Some(singular)
     }
 
     /// An object as kubectl prints it, such as `deployment.apps/web`.

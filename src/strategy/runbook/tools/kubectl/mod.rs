@@ -4,6 +4,7 @@ mod delete;
 mod describe;
 mod documents;
 mod drain;
+pub(crate) mod edit;
 mod events;
 mod fields;
 mod get;
@@ -12,6 +13,7 @@ mod items;
 mod jsonpath;
 mod kinds;
 pub(crate) mod nodes;
+mod operands;
 mod partial;
 mod rollout;
 mod scale;
@@ -23,8 +25,9 @@ mod watch;
 
 use std::sync::Arc;
 
+use self::edit::Edit;
+pub(crate) use self::kinds::ResourceKind;
 use super::arguments::{CommandArguments, UsageError};
-use super::edit::Edit;
 use crate::base::Collect;
 use crate::config::labels::is_label_value;
 use crate::config::selector::Selector;
@@ -129,7 +132,7 @@ impl KubectlCommand {
     /// Whether the import must keep every label of the nodes.
     #[cfg(feature = "cli")]
     pub(crate) fn shows_node_labels(&self) -> bool {
-        let is_nodes = |selection: &selection::ObjectSelection| selection.resource == kinds::ResourceKind::Node;
+        let is_nodes = |selection: &selection::ObjectSelection| selection.resource == ResourceKind::Node;
         match self {
             Self::Get(command) => command.reads_labels() && command.selections.iter().any(is_nodes),
             Self::Describe(command) => is_nodes(&command.0),

@@ -4,6 +4,7 @@
 
 use std::collections::VecDeque;
 
+use super::edit::{Action, Edit};
 use super::scale::mirror;
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::base::Span;
@@ -17,7 +18,6 @@ use crate::strategy::runbook::context::{
 };
 use crate::strategy::runbook::side_effects::WorkloadCommand;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
-use crate::strategy::runbook::tools::edit::{Action, Edit};
 use crate::strategy::wait::WaitReason;
 use crate::world::ids::AppId;
 use crate::world::messages::Command;

@@ -2,13 +2,13 @@
 
 use std::collections::VecDeque;
 
+use super::edit::{Action, Edit, Target};
 use super::selection::{ObjectSelection, ResourceKind};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
 use crate::strategy::runbook::side_effects::WorkloadCommand;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
-use crate::strategy::runbook::tools::edit::{Action, Edit, Target};
 use crate::world::ids::AppId;
 use crate::world::messages::Command;
 use crate::world::spec::ClientPlacement;
@@ -34,7 +34,7 @@ pub(super) fn parse_scale(arguments: &mut CommandArguments, namespace: String) -
 
 /// The edit that records on the stored objects what a command does to the selected workloads.
 pub(super) fn mirror(action: Action, selection: &ObjectSelection) -> Edit {
-    let kind = selection.resource.kind();
+    let kind = selection.resource;
     let target = Target {
         namespace: selection.namespace.clone(),
         context_namespace: None,

@@ -5,6 +5,7 @@ use serde_json::Value as Json;
 use super::fields::FieldSelector;
 use super::items::{self, Item, Source};
 pub(super) use super::kinds::ResourceKind;
+use super::operands::{NAME_IN_ALL_NAMESPACES, Operands, Stop};
 use super::partial::{GAP, knows, pairs};
 use crate::base::{Collect, Id};
 use crate::config::selector::{LabelRequirement, Selector, SelectorOperator};
@@ -62,36 +63,23 @@ impl ObjectSelection {
     ) -> Result<Vec<Self>, UsageError> {
         let namespace = (!arguments.take_bool_flag(&["--all-namespaces", "-A"])?).then_some(namespace);
         let selector = node_list::take_selector(arguments)?.filter(|selector| !selector.is_empty());
-        let operands = arguments.take_operands(1.., "a resource type")?;
-        let workload = selector.as_ref().and_then(workload_name);
-        let blank = Self { resource: ResourceKind::Pod, names: Vec::new(), namespace, workload, selector };
-        let mut selections: Vec<Self> = Vec::new();
-        let mut kinds = Vec::new();
-        for word in &operands {
-            let (types, name) = match word.split_once('/') {
-                Some((kind, name)) => (Some(kind), Some(name)),
-                None if kinds.is_empty() => (Some(word.as_str()), None),
-                None => (None, Some(word.as_str())),
-            };
-            if let Some(types) = types {
-                kinds = parse_kinds(types, &arguments.command_name, supported)?;
-            }
-            for &resource in &kinds {
-                let names = name.map(str::to_owned).into_iter().collect_vec();
-                match selections.iter_mut().find(|selection| selection.resource == resource) {
-                    Some(selection) => selection.names.extend(names),
-                    None => selections.push(Self { resource, names, ..blank.clone() }),
-                }
-            }
-        }
-        let named = selections.iter().filter(|selection| !selection.names.is_empty()).count();
-        if named > 0 && named < selections.len() {
-            return Err(UsageError::new("a resource type lacks a name", "write each object as TYPE/NAME"));
-        }
-        if blank.selector.is_some() && (named > 0 || kinds.contains(&ResourceKind::Event)) {
+        let words = arguments.take_operands(1.., "a resource type")?;
+        let resolve = |word: &str| resolve_kind(word, &arguments.command_name, supported);
+        let operands = Operands::parse(&words, &resolve).map_err(|stop| match stop {
+            Stop::Refused(error) => error,
+            Stop::Failed(message) => UsageError::new(message, "write each object as TYPE/NAME"),
+        })?;
+        if selector.is_some() && (!operands.names.is_empty() || operands.kinds.contains(&ResourceKind::Event)) {
             return Err(UsageError::new("a selector works for labelled objects, and without names", "remove -l"));
         }
-        Ok(selections)
+        let select = |&resource: &ResourceKind| Self {
+            resource,
+            names: operands.names_of(resource),
+            namespace: namespace.clone(),
+            workload: selector.as_ref().and_then(workload_name),
+            selector: selector.clone(),
+        };
+        Ok(operands.kinds.iter().map(select).collect_vec())
     }
 
     /// Checks that the command has an object name, a label selector or the flag `--all`.
@@ -144,6 +132,9 @@ impl ObjectSelection {
 
     /// The selected objects, with named ones in the order of the command line.
     pub(super) fn find(&self, context: &CommandContext<'_, '_, '_>) -> Result<Found, CommandError> {
+        if self.namespace.is_none() && self.resource.is_namespaced() && !self.names.is_empty() {
+            return Err(CommandError::new(format!("error: {NAME_IN_ALL_NAMESPACES}")));
+        }
         let mut found = Found { items: Vec::new(), missing: None };
         let is_node = self.resource == ResourceKind::Node;
         let namespace = self.namespace.as_deref().filter(|_| self.resource.is_namespaced());
@@ -327,23 +318,13 @@ fn find_node(name: &str, context: &CommandContext<'_, '_, '_>) -> Result<NodeId,
     })
 }
 
-fn parse_kinds(list: &str, command: &str, supported: &[ResourceKind]) -> Result<Vec<ResourceKind>, UsageError> {
-    let mut kinds = Vec::new();
-    for word in list.split(',') {
-        match supported.iter().find(|kind| kind.matches_name(word)) {
-            Some(kind) if kinds.contains(kind) => {}
-            Some(kind) => kinds.push(*kind),
-            None if word == "all" && ResourceKind::IN_ALL.iter().all(|kind| supported.contains(kind)) => {
-                kinds.retain(|kind| !ResourceKind::IN_ALL.contains(kind));
-                kinds.extend(ResourceKind::IN_ALL);
-            }
-            None => {
-                let supported = supported.iter().map(|kind| kind.singular()).collect_vec();
-                return Err(UsageError::unsupported_argument(&format!("{command} {word}"), word, &supported));
-            }
-        }
+fn resolve_kind(word: &str, command: &str, supported: &[ResourceKind]) -> Result<Vec<ResourceKind>, UsageError> {
+    let kinds = if word == "all" { ResourceKind::IN_ALL.to_vec() } else { Vec::from_iter(ResourceKind::find(word)) };
+    if !kinds.is_empty() && kinds.iter().all(|kind| supported.contains(kind)) {
+        return Ok(kinds);
     }
-    Ok(kinds)
+    let supported = supported.iter().map(|kind| kind.singular()).collect_vec();
+    Err(UsageError::unsupported_argument(&format!("{command} {word}"), word, &supported))
 }
 
 fn workload_name(selector: &Selector) -> Option<String> {

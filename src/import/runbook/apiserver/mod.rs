@@ -18,7 +18,7 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use self::command::Command;
-pub(super) use self::input::key_of;
+pub(in crate::import) use self::input::key_of;
 pub(crate) use self::input::{objects_of, patched_files, with_objects};
 pub(crate) use self::json::parse_objects;
 #[cfg(feature = "cli")]

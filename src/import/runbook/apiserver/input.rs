@@ -17,7 +17,7 @@ use crate::import::sources::read::filtered_sorted_objects;
 use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 use crate::import::syntax::yaml::LAST_APPLIED;
 use crate::scenario::Background;
-use crate::strategy::runbook::edit::ApiKind;
+use crate::strategy::runbook::ResourceKind;
 use crate::strategy::runbook::{ObjectKey, Objects, print};
 
 /// The file name in the location of an object that a command has created.
@@ -92,12 +92,12 @@ fn digest(mut manifest: Json) -> blake3::Hash {
 }
 
 /// `None` for a kind that is not stored. A custom resource may reuse the name of one, but its group has a dot.
-pub(super) fn stored_kind(api_version: &str, kind: &str) -> Option<&'static ApiKind> {
-    ApiKind::find(kind).filter(|_| !api_version.contains('.'))
+pub(super) fn stored_kind(api_version: &str, kind: &str) -> Option<ResourceKind> {
+    ResourceKind::find(kind).filter(|kind| kind.is_stored() && !api_version.contains('.'))
 }
 
 fn is_writable(object: &Object<'_>) -> bool {
-    stored_kind(object.api_version, object.kind_name).is_some_and(|kind| kind.is_writable)
+    stored_kind(object.api_version, object.kind_name).is_some_and(ResourceKind::is_writable)
 }
 
 pub(in crate::import) fn key_of(object: &Object<'_>) -> ObjectKey {

@@ -17,7 +17,8 @@ use crate::base::Collect;
 use crate::base::json::{at, entries, entry, fill, items, place, set, text};
 use crate::import::syntax::yaml::LAST_APPLIED;
 use crate::scenario::Background;
-use crate::strategy::runbook::edit::{Action, ApiKind, Assignment, DryRun, Edit, Output, PatchSource, PatchType};
+use crate::strategy::runbook::ResourceKind;
+use crate::strategy::runbook::edit::{Action, Assignment, DryRun, Edit, Output, PatchSource, PatchType};
 use crate::strategy::runbook::{ObjectKey, Reply, UsageError, print};
 
 /// An error quotes the user's values, so its length is limited (estimate).
@@ -116,14 +117,14 @@ impl Command<'_> {
     fn visit_manifest(&mut self, subject: Subject) -> Outcome {
         let Subject { key, manifest, file, digest } = &subject;
         let version = text(manifest, "apiVersion");
-        if !stored_kind(version, &key.kind).is_some_and(|kind| kind.is_writable) {
+        if !stored_kind(version, &key.kind).is_some_and(ResourceKind::is_writable) {
             let is_same = digest.is_some_and(|digest| self.background.has_same(manifest, digest));
             if key.kind == "Pod" && !is_same {
                 let help = "use `kubectl create deployment NAME --image=IMAGE`, or add the Pod to the input";
                 return Err(Failure::refused(&format!("changing Pod {:.253} in {file}", key.name), help));
             }
             if self.edit.action != Action::Apply || !is_same || self.was_scaled(key, manifest) {
-                return Err(Failure::Refused(ApiKind::refusal(&format!(
+                return Err(Failure::Refused(ResourceKind::refusal(&format!(
                     "{:.63} {:.253} in {file}",
                     key.kind, key.name
                 ))));

@@ -2,10 +2,11 @@
 
 use serde_json::Value as Json;
 
-use super::target::{ApiKind, Target};
+use super::target::Target;
 use super::{Action, Assignment, DryRun, Edit, Output, PatchSource, PatchType, Stop, create};
 use crate::base::Collect;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
+use crate::strategy::runbook::tools::kubectl::kinds::ResourceKind;
 
 const VERBS: [&str; 11] =
     ["apply", "create", "replace", "expose", "patch", "delete", "set", "label", "annotate", "rollout", "run"];
@@ -31,10 +32,13 @@ pub(crate) fn parse(words: &[String]) -> Option<Result<(String, Edit), UsageErro
     let operands = operands(words);
     let verb = *operands.first().filter(|verb| VERBS.contains(verb))?;
     let subject = operands.get(1).and_then(|word| word.split('/').next()).unwrap_or_default();
-    match (verb, subject.to_lowercase().as_str()) {
-        ("rollout", "restart" | "status") | ("delete", "po" | "pod" | "pods") => return None,
-        ("delete" | "label" | "patch", "no" | "node" | "nodes") => return None,
-        _ => {}
+    let is_simulated = match ResourceKind::find(subject) {
+        Some(ResourceKind::Pod) => verb == "delete",
+        Some(ResourceKind::Node) => matches!(verb, "delete" | "label" | "patch"),
+        Some(_) | None => verb == "rollout" && matches!(subject, "restart" | "status"),
+    };
+    if is_simulated {
+        return None;
     }
     if let Some(refusal) = refusal(verb, subject, words) {
         return Some(Err(refusal));
@@ -325,7 +329,7 @@ impl Parser {
         let revision = u64::try_from(revision.unwrap_or(0)).or(Err("revision must be a positive integer"))?;
         self.selector()?;
         let operands = self.arguments.take_operands(0.., "objects")?;
-        let is_kind = matches!(&operands[..], [word] if ApiKind::find(word).is_some());
+        let is_kind = matches!(&operands[..], [word] if ResourceKind::find(word).is_some());
         self.edit.target.add_operands(&operands, is_kind && self.edit.target.selector.is_none())?;
         if !is_undo && self.edit.output.is_some_and(|output| (revision > 0) == (output == Output::Name)) {
             let help = "write `--revision=2 -o yaml`, or remove -o";

@@ -1,5 +1,5 @@
 //! The kubectl commands that write Deployments, PDBs and Services. They are parsed here, and run by
-//! `import::apiserver`.
+//! `import::runbook::apiserver`.
 
 mod create;
 mod target;
@@ -7,9 +7,9 @@ mod verbs;
 
 use serde_json::Value as Json;
 
-pub(crate) use self::target::{ApiKind, Target};
+pub(crate) use self::target::Target;
 pub(crate) use self::verbs::{parse, parse_export};
-use super::arguments::UsageError;
+use super::operands::Stop;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Edit {
@@ -104,25 +104,6 @@ pub(crate) enum Output {
     Yaml,
     Json,
     Name,
-}
-
-/// Why parsing ends early.
-enum Stop {
-    Refused(UsageError),
-    /// The real kubectl fails too.
-    Failed(String),
-}
-
-impl From<UsageError> for Stop {
-    fn from(error: UsageError) -> Stop {
-        Stop::Refused(error)
-    }
-}
-
-impl From<&str> for Stop {
-    fn from(message: &str) -> Stop {
-        Stop::Failed(message.to_owned())
-    }
 }
 
 impl Edit {

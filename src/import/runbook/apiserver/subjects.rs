@@ -39,10 +39,10 @@ fn is_selected(target: &Target, object: &Json) -> bool {
 
 /// The objects that the arguments name or select.
 pub(super) fn keys(target: &Target, store: &Store) -> Vec<ObjectKey> {
-    let mut keys = target.names.iter().map(|(kind, name)| key(target, kind, name)).collect_vec();
-    for kind in &target.kinds {
+    let mut keys = target.names.iter().map(|(kind, name)| key(target, kind.kind(), name)).collect_vec();
+    for kind in target.kinds.iter().map(|kind| kind.kind()) {
         let namespace = key(target, kind, "").namespace;
-        let of_kind = store.objects.keys().filter(|key| key.kind == *kind);
+        let of_kind = store.objects.keys().filter(|key| key.kind == kind);
         let candidates = of_kind.filter(|key| target.all_namespaces || key.namespace == namespace);
         keys.extend(candidates.clone().filter(|key| is_selected(target, &store.objects[*key])).cloned());
         if keys.is_empty() {

@@ -1,6 +1,6 @@
 //! Why a change is not made. Source of the messages: the answers of kubectl 1.34.
 
-use crate::strategy::runbook::edit::ApiKind;
+use crate::strategy::runbook::ResourceKind;
 use crate::strategy::runbook::{ObjectKey, UsageError};
 
 #[derive(Debug)]
@@ -24,7 +24,7 @@ impl From<String> for Failure {
 
 /// The API group with a leading dot, or nothing for the core group.
 pub(super) fn group(key: &ObjectKey) -> &'static str {
-    ApiKind::find(&key.kind).map_or("", |kind| kind.group)
+    ResourceKind::find(&key.kind).map_or("", ResourceKind::group)
 }
 
 /// An object as the API server names it, such as `deployments.apps "web"`.

@@ -13,7 +13,7 @@ use crate::base::json::{at, entry, fill, items, place, remove, set, text};
 use crate::base::{Collect, Version};
 use crate::import::checks::lints::POLICY_V1_SINCE_K8S_MINOR;
 use crate::import::validation::field_errors;
-use crate::strategy::runbook::edit::ApiKind;
+use crate::strategy::runbook::ResourceKind;
 use crate::strategy::runbook::{ObjectKey, Objects, UsageError};
 use crate::world::behaviour::removed_apis::removed_api;
 
@@ -173,7 +173,7 @@ impl Store {
             services::carry_over(&old["spec"], entry(&mut object, "spec"));
         }
         if key.kind == "Namespace" && at(&old, "metadata.labels") != at(&object, "metadata.labels") {
-            return Err(Failure::Refused(ApiKind::refusal("the labels of a Namespace")));
+            return Err(Failure::Refused(ResourceKind::refusal("the labels of a Namespace")));
         }
         if at(&old, "spec.paused") == true && old["spec"] != object["spec"] {
             return Err(Failure::refused("changing a paused Deployment", "remove `spec.paused` from the input"));
