@@ -396,7 +396,7 @@ impl Session {
     pub(crate) fn objects(&mut self) -> Result<&Objects, SessionError> {
         self.status(&AtomicBool::new(false))?;
         let steps = &self.kept.runbook.steps;
-        // The planner passes over `scale` and `rollout restart` unless another command needs the API server.
+        // The planner passes over `rollout restart` unless another command needs the API server.
         if steps.iter().any(|it| it.action.as_edit().is_some()) && !steps.iter().any(|it| it.needs_preparing()) {
             let scenario = self.extended("")?;
             self.kept.planner.prepare_with(scenario, ObjectUse::Outline)?;
@@ -489,7 +489,7 @@ impl SimulatedRunbook {
 
     /// How many of the new commands changed something, or waited.
     fn count_actions(&self) -> usize {
-        let simulated = self.new_commands().filter(|command| !command.is_unsimulated && !self.is_rejected(command));
+        let simulated = self.new_commands().filter(|command| !command.is_fatal && !self.is_rejected(command));
         simulated.filter(|command| !self.steps()[command.step].only_looks()).count()
     }
 
@@ -514,7 +514,7 @@ impl SimulatedRunbook {
     fn failed_or_hung_command(&self) -> Option<&CommandResult> {
         let last = self.commands.last()?;
         let is_tolerated =
-            last.exit_code.is_some() && !last.is_unsimulated && self.steps()[last.step].next_step_on_failure.is_some();
+            last.exit_code.is_some() && !last.is_fatal && self.steps()[last.step].next_step_on_failure.is_some();
         (last.exit_code != Some(0) && !is_tolerated).then_some(last)
     }
 

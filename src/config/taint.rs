@@ -8,6 +8,10 @@ const TAINT_EFFECTS: [&str; 3] = ["NoSchedule", "NoExecute", "PreferNoSchedule"]
 
 /// The key of the taint that kubeadm and kOps put on control-plane nodes.
 pub(crate) const CONTROL_PLANE_TAINT_KEY: &str = "node-role.kubernetes.io/control-plane";
+/// The key of that taint, and of the role label, in a kOps cluster before [`CONTROL_PLANE_ROLE_MINOR`].
+pub(crate) const MASTER_TAINT_KEY: &str = "node-role.kubernetes.io/master";
+/// The minor version from which the nodes of a kOps cluster are shown with the role `control-plane`. An estimate.
+pub(crate) const CONTROL_PLANE_ROLE_MINOR: u16 = 20;
 /// Karpenter sets this taint in place of a cordon. Source: karpenter `pkg/utils/pod/scheduling.go`.
 pub(crate) const KARPENTER_TAINT_KEY: &str = "karpenter.sh/disrupted";
 
@@ -30,6 +34,11 @@ pub(crate) struct Toleration {
 impl Taint {
     pub(crate) fn new(key: &str, effect: &str) -> Taint {
         Taint { key: key.to_owned(), value: String::new(), effect: effect.to_owned() }
+    }
+
+    /// The taint that keeps pods off the control plane.
+    pub(crate) fn of_control_plane(has_old_roles: bool) -> Taint {
+        Taint::new(if has_old_roles { MASTER_TAINT_KEY } else { CONTROL_PLANE_TAINT_KEY }, "NoSchedule")
     }
 
     /// Whether the scheduler rejects the node for pods that do not tolerate this taint.

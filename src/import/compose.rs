@@ -174,7 +174,8 @@ fn convert_workloads<'p, 'a>(
     let budgets = pdbs::import_pdbs(&mut apps, &unmanaged, &jobs, profiles, &mut general, &mut warn);
     general.unsimulated_inputs.extend(shrinking.iter().filter_map(|it| it.gap(&apps)));
     let cloud = clouds::detect_cloud(lookup, platform_strategy(cluster, request));
-    let context = ClientImportContext { objects, object_index: lookup, profiles, cloud };
+    let context =
+        ClientImportContext { objects, object_index: lookup, profiles, cloud, runbook_file: request.marks.own_file };
     let mut needs_pool = clients::import_traffic(&mut apps, &services, &context, &mut general);
     let facts = request.facts.map(|facts| UserOverridesByWorkload::new(facts, &apps, &mut general, &mut messages));
     needs_pool |= facts.as_ref().is_some_and(|facts| facts.apply_client_overrides(&mut apps, &mut messages));

@@ -9,7 +9,7 @@ use super::output::tables::{Header, Origin, ScenarioTable, TomlLine, ValueWithOr
 use super::sources::files::ServerVersion;
 use super::syntax::versions::{DEFAULT_START_VERSION, next_minor, parse_partial_version};
 use crate::base::{Collect, Version};
-use crate::scenario::NodeMarks;
+use crate::scenario::RunbookMarks;
 use crate::strategy::catalog;
 
 /// The upgrade that the user asked for, and the other inputs that do not come from Kubernetes objects.
@@ -26,7 +26,7 @@ pub(super) struct UpgradeRequest<'o> {
     pub(super) facts: Option<&'o FactsFile>,
     /// The node labels that a runbook selects by.
     pub(super) runbook_labels: &'o [String],
-    pub(super) marks: &'o NodeMarks,
+    pub(super) marks: &'o RunbookMarks,
     /// The namespaces to which unread releases deploy. `None` stands for any.
     pub(super) unread_namespaces: &'o [Option<String>],
     pub(super) task_apps: &'o [String],
@@ -69,7 +69,7 @@ pub(super) fn parse_upgrade_options<'o>(
         server_version: None,
         facts: None,
         runbook_labels: &[],
-        marks: NodeMarks::NONE,
+        marks: RunbookMarks::NONE,
         task_apps: &[],
         unread_namespaces: &[],
     })

@@ -148,7 +148,7 @@ fn condition(finding: &Finding) -> Option<String> {
 /// Whether the lab's fault interrupted a command, whose failure kept the runbook from running the later ones.
 fn stopped_early(scenario: &Scenario, outcome: &Outcome) -> bool {
     let Some((runbook, last)) = scenario.runbook().zip(outcome.upgrade.commands.last()) else { return false };
-    let has_failed = last.exit_code == Some(1) && !last.is_unsimulated;
+    let has_failed = last.exit_code == Some(1) && !last.is_fatal;
     let running = last.start_s..=last.end_s.unwrap_or(f64::INFINITY);
     let is_interrupted = outcome.faults_fired.iter().any(|fault| running.contains(&fault.at_s));
     has_failed && is_interrupted && last.step + 1 < runbook.steps.len()

@@ -88,10 +88,11 @@ fn summary(outcome: &Outcome) -> String {
 }
 
 /// How the upgrade ended, unless it did what was asked.
-const fn ending(outcome: &Outcome) -> Option<&'static str> {
+fn ending(outcome: &Outcome) -> Option<&'static str> {
     match outcome.upgrade.result {
         UpgradeResult::Completed if outcome.upgrade.is_idle => Some("no node was upgraded"),
         UpgradeResult::Completed => None,
+        UpgradeResult::Failed if outcome.upgrade.is_halted() => Some("a command of the runbook cannot be simulated"),
         UpgradeResult::Failed if outcome.upgrade.rolled_back => Some("the upgrade was rolled back"),
         UpgradeResult::Failed => Some("the upgrade failed"),
         UpgradeResult::Stalled => Some("the upgrade stalled"),

@@ -8,17 +8,19 @@ use serde_json::Value as Json;
 
 use crate::strategy::runbook::{ObjectKey, Objects};
 
-/// What a runbook does to nodes.
+/// What the import must know of a runbook, besides its objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct NodeMarks {
-    /// The label keys that it has set.
+pub(crate) struct RunbookMarks {
+    /// The label keys that it has set on nodes.
     pub(crate) labels: Vec<String>,
     /// Whether it may add any taint, so that every toleration matters.
     pub(crate) may_taint: bool,
+    /// The index of the file that stands for the objects which it has created.
+    pub(crate) own_file: Option<u32>,
 }
 
-impl NodeMarks {
-    pub(crate) const NONE: &NodeMarks = &NodeMarks { labels: Vec::new(), may_taint: false };
+impl RunbookMarks {
+    pub(crate) const NONE: &RunbookMarks = &RunbookMarks { labels: Vec::new(), may_taint: false, own_file: None };
 }
 
 /// What is known of the input beyond the objects that kubectl can change.
@@ -47,5 +49,5 @@ pub(crate) trait Manifests: Debug + Send + Sync + RefUnwindSafe + UnwindSafe {
     }
 
     /// The TOML of the scenario with `objects` in place of those, or why they cannot be imported.
-    fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String>;
+    fn import(&self, objects: &Objects, marks: &RunbookMarks) -> Result<String, String>;
 }

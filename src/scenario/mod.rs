@@ -60,7 +60,7 @@ pub use load::{
     Scenario, ScenarioError, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved,
 };
 pub(crate) use load::{parse_from, parse_imported};
-pub(crate) use manifests::{Background, Manifests, NodeMarks};
+pub(crate) use manifests::{Background, Manifests, RunbookMarks};
 pub(crate) use runbook::RunbookFile;
 pub use scale_traffic::scaled_load_overrides;
 pub use schema::schema;

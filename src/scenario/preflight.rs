@@ -95,6 +95,24 @@ fn read_object(item: &Item<'_>) -> Option<ObjectName> {
     Some(ObjectName { kind: kind.to_owned(), namespace: namespace.map(str::to_owned), name: name.to_owned() })
 }
 
+/// The warning for a run whose runbook empties the node pool for good.
+pub(super) fn retired_pool(name: &str) -> PreflightProblem {
+    let rule = PreflightRule::RetiredPool;
+    PreflightProblem {
+        id: format!("{}:{name}", rule.id()),
+        rule,
+        object: ObjectName { kind: "NodePool".to_owned(), namespace: None, name: name.to_owned() },
+        app: None,
+        problem: "the runbook leaves all its nodes cordoned or deleted".to_owned(),
+        fix: "delete the pool's machines; or, if the pool is to stay, uncordon its nodes".to_owned(),
+        location: None,
+        certain: false,
+        accepted: false,
+        since: None,
+        before: None,
+    }
+}
+
 /// Finds the workload of each problem.
 pub(super) fn link_workloads(problems: &mut [PreflightProblem], objects: &IdVec<AppId, ObjectName>) {
     if problems.is_empty() {

@@ -31,6 +31,7 @@ use super::workload::{app, count, network, operators, pdb, rollout, services, tr
 use super::{Extensions, Limits, ObjectName, checks};
 use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
 use crate::config::quantity::{is_label, label_of};
+use crate::config::taint::CONTROL_PLANE_ROLE_MINOR;
 use crate::config::{Diagnostic, Diagnostics, Item, Reader, Table, Value, code, matches_wildcard};
 use crate::observe::own::LimitSet;
 use crate::strategy::checks::skew::SkewPolicy;
@@ -46,8 +47,6 @@ use crate::world::spec::{ClusterLayout, PlaneExtension, Spec, SpecExtension};
 /// The minor version from which kubeadm points a control-plane node's kubelet at the local API server. Source:
 /// kubeadm's feature gate ControlPlaneKubeletLocalMode.
 const LOCAL_KUBELET_MINOR: u16 = 33;
-/// The minor version from which the nodes of a kOps cluster are shown with the role `control-plane`. An estimate.
-const CONTROL_PLANE_ROLE_MINOR: u16 = 20;
 
 /// Everything that is read from a scenario's TOML to build a `Scenario`. Valid only if no error was reported.
 pub(super) struct ParsedScenarioTables {
@@ -179,8 +178,10 @@ impl InputGapsAndAssumptions {
         }
     }
 
-    fn add_warnings(&mut self, settings: &Settings<'_>, accept: &Item<'_>) {
-        for mut problem in settings.warnings() {
+    fn add_warnings(&mut self, settings: &Settings<'_>, has_runbook: bool, accept: &Item<'_>) {
+        let pools = settings.spec.pools.iter().filter(|_| has_runbook);
+        let retirements = pools.map(|pool| preflight::retired_pool(&pool.name));
+        for mut problem in settings.warnings().into_iter().chain(retirements) {
             problem.accepted = is_accepted(&problem, accept);
             self.preflight.push(problem);
         }
@@ -332,7 +333,8 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let runbook = strategy.parse_runbook(prior, (!problems.has_errors()).then_some((&spec, &ext.layout)));
     verdict_settings.add_etcd_problems(problems, &cluster, &strategy, runbook.as_deref(), &accept);
     let platform = Platform::of(strategy.name());
-    verdict_settings.add_warnings(&Settings { spec: &spec, ext: &ext, objects: &objects, platform }, &accept);
+    let settings = Settings { spec: &spec, ext: &ext, objects: &objects, platform };
+    verdict_settings.add_warnings(&settings, runbook.is_some(), &accept);
     let accept_list = verdict_settings.accept(&ctx, &accept, &strategy, &objects, &mut spec, &mut ext);
     reader.finish();
     count::finish(&mut ctx);
@@ -401,12 +403,12 @@ impl<'a> ReadContext<'a> {
             apps: apps.iter().map(|app| &app.pods).collect_vec(),
             quotas: layout::read_quotas(self, &reader.get(keys::RESOURCE_QUOTA), spec),
             allows_pending_pods: cluster.allows_pending_pods,
+            has_old_roles: self.is_kops && !spec.control_plane.from.at_least(1, CONTROL_PLANE_ROLE_MINOR),
             owners,
         };
         let mut layout = layout::compile_cluster_layout(parsed, spec, self.problems);
         layout.etcd_pool = cluster.etcd.external.map(|_| PoolId::from_index(pools.len() - 1));
         layout.paces = pools.iter().map(|pool| pool.pace).collect();
-        layout.has_old_roles = self.is_kops && !spec.control_plane.from.at_least(1, CONTROL_PLANE_ROLE_MINOR);
         layout.awaits_empty_nodes = pool::awaits_empty_nodes(self, pools);
         layout
     }

@@ -19,7 +19,7 @@ use crate::strategy::runbook::RunbookRun;
 use crate::strategy::setback::Setback;
 use crate::strategy::{Actor, Orders, WaitReason, Wakeups};
 use crate::world::cluster::World;
-use crate::world::ids::{ActorId, ClientId};
+use crate::world::ids::{ActorId, ClientId, PoolId};
 use crate::world::messages::{
     ApiResult, CommandResponse, Disturbance, Event, Fact, StaticPod, StepPhase, UpgradeUnit, VisibleChanges,
 };
@@ -152,6 +152,10 @@ impl ToolAndControllerRunners {
     /// The runbook that the upgrade tool is executing, if the strategy is a runbook.
     pub(super) fn runbook(&self) -> Option<&RunbookRun> {
         self.runners.first()?.actor.as_runbook()
+    }
+
+    pub(super) fn retired_pools(&self) -> &[PoolId] {
+        self.runbook().map_or(&[], RunbookRun::retired_pools)
     }
 
     /// See [`RunbookRun::with_runbook`].
@@ -375,8 +379,11 @@ impl ToolAndControllerRunners {
             // Check that all nodes reached the target version only now, after the upgrade tool's last commands above,
             // because those commands may remove outdated nodes.
             let is_checked = actor_index == 0 && self.must_reach_target_version;
-            let ended =
-                ended.and_then(|()| if is_checked { end_state::check_all_nodes_upgraded(world) } else { Ok(()) });
+            let retired = runner.actor.as_runbook().map_or(&[][..], RunbookRun::retired_pools);
+            let ended = match ended {
+                Ok(()) if is_checked => end_state::check_all_nodes_upgraded(world, retired),
+                unchecked => unchecked,
+            };
             world.effects().facts.insert(end_of_facts, Fact::PlanEnded { actor, completed: ended.is_ok() });
             if actor_index == 0 && ended.is_err() {
                 self.failure = Some(find_causes(&self.setbacks, world));

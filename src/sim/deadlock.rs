@@ -2,7 +2,7 @@
 
 use super::blocker::pdb_names;
 use super::simulation::Simulation;
-use crate::base::VecMap;
+use crate::base::{Span, VecMap};
 use crate::observe::figures::Occurrence;
 use crate::observe::laws::{self, Completion, InvariantViolation, UpgradeEnding};
 use crate::scenario::Scenario;
@@ -24,7 +24,7 @@ pub(super) fn violation(scenario: &Scenario, run: &Simulation, ending: &UpgradeE
     }
     let why = match blocked_pod(scenario, run) {
         Some(pod) => describe_blocked_pod(pod, run),
-        None => describe_endless_drain(run)?,
+        None => describe_endless_drain(run).or_else(|| describe_endless_loop(scenario, run))?,
     };
     let first = Occurrence { at: run.statistics.last_progress, event: u64::MAX };
     Some(InvariantViolation { first, message: format!("the upgrade is blocked: {why}") })
@@ -38,12 +38,24 @@ fn blocked_pod(scenario: &Scenario, run: &Simulation) -> Option<PodId> {
         let is_scaled_up = store.pods_of(app).len() > scenario.spec.apps[app].replicas as usize;
         scenario.is_held_by_pdbs(app) && !is_scaled_up
     };
-    let quiet_since = run.statistics.last_progress.max(run.faults.last_activity_at());
-    let is_stalled = run.world.now().since(quiet_since) > run.stall_timeout && !run.faults.has_pending();
+    let is_stalled = quiet_time(run) > run.stall_timeout;
     let is_stuck = |pod: &PodId| is_stalled && !scenario.accepts_pdb_violation(store.pods().app(*pod));
     let awaited = run.actors.wait_reasons().filter_map(awaited_pod).find(|pod| is_held(pod) || is_stuck(pod));
     let mut refused = run.statistics.pod_removals.refused().filter(|pod| store.pods().now(*pod).is_live());
     awaited.or_else(|| refused.find(is_held))
+}
+
+/// How long neither the upgrade nor a fault has changed anything. Zero while a fault is still to come.
+fn quiet_time(run: &Simulation) -> Span {
+    let since = run.statistics.last_progress.max(run.faults.last_activity_at());
+    if run.faults.has_pending() { Span::ZERO } else { run.world.now().since(since) }
+}
+
+/// A runbook's loop that has waited in vain for as long as a stall takes, or for most of a shorter run.
+fn describe_endless_loop(scenario: &Scenario, run: &Simulation) -> Option<String> {
+    run.actors.runbook().filter(|runbook| runbook.is_looping())?;
+    let patience = run.stall_timeout.min(Span::nanos(scenario.spec.horizon.as_nanos() / 2));
+    (quiet_time(run) > patience).then(|| run.actors.describe_upgrade_blocker(&run.world))
 }
 
 fn awaited_pod(reason: &WaitReason) -> Option<PodId> {

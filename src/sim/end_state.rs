@@ -121,12 +121,15 @@ pub(super) fn upgraded_node_count(scenario: &Scenario, world: &World) -> u64 {
     total
 }
 
-/// Checks that an upgrade tool which reported success brought all nodes to the target version.
+/// Checks that an upgrade tool which reported success brought all nodes to the target version, except those of
+/// `retired` pools.
 ///
 /// # Errors
 /// A message with the number of outdated nodes in each node group.
-pub(super) fn check_all_nodes_upgraded(world: &World) -> Result<(), String> {
-    let (spec, groups) = (world.spec(), outdated_node_groups(world));
+pub(super) fn check_all_nodes_upgraded(world: &World, retired: &[PoolId]) -> Result<(), String> {
+    let spec = world.spec();
+    let mut groups = outdated_node_groups(world);
+    groups.retain(|pool, _| pool.is_none_or(|pool| !retired.contains(&pool)));
     let total: u64 = groups.values().map(|tally| tally.outdated).sum();
     let Some(first) = groups.values().find_map(|tally| tally.first_outdated) else { return Ok(()) };
     let describe = |(pool, tally): (&Option<PoolId>, &TotalAndOutdatedNodeCounts)| {

@@ -83,7 +83,7 @@ pub(super) fn build_outcome(
     if outcome.minor {
         outcome.downtime.overdrawn = downtimes.overdrawn_if_minor(scenario, &outcome.problems);
     }
-    outcome.upgrade.has_hit_limit = limit != SimulationLimitReached::None;
+    outcome.upgrade.has_hit_limit = limit.cuts_run_short() && !outcome.upgrade.is_halted();
     if let Some(losses) = &run.cutover {
         losses.add_figures(scenario, &mut outcome);
     }
@@ -194,9 +194,14 @@ fn conclude(reasons: &mut Vec<Reason>, open: Vec<Reason>) -> Verdict {
     evidence.simulated()
 }
 
-/// Availability is judged once the cluster has settled, which a run that was cut short does not reach.
+/// Availability is judged once the cluster has settled, which a run that was cut short does not reach. A real runbook
+/// would go on after a command that cannot be simulated.
 fn can_judge(invariant: &str, limit: SimulationLimitReached) -> bool {
-    invariant != laws::AVAILABILITY || !limit.cuts_run_short()
+    match limit {
+        SimulationLimitReached::None => true,
+        SimulationLimitReached::SimulatedTime | SimulationLimitReached::EventCount => invariant != laws::AVAILABILITY,
+        SimulationLimitReached::Command => invariant != laws::AVAILABILITY && invariant != laws::COMPLETION,
+    }
 }
 
 /// Moves the violations that the scenario accepts out of `reasons`.

@@ -56,7 +56,7 @@ pub(crate) use state::RecoveryCheckGranularity;
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "46";
+pub const MODEL_VERSION: &str = "47";
 
 // Names from earlier releases.
 pub use self::{

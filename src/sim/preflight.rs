@@ -42,6 +42,9 @@ fn problems_met(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -
         Trigger::KeepsNodes => keeps_nodes() || scenario.has_default_strategy(),
         Trigger::ReplacesNodes => !keeps_nodes(),
         Trigger::CopiesCluster => false,
+        Trigger::RetiresPool => {
+            run.actors.retired_pools().iter().any(|pool| scenario.spec.pools[*pool].name == problem.object.name)
+        }
     };
     scenario.preflight_at_target().filter(|(_, problem)| is_met(problem)).map(|(index, _)| index).collect_vec()
 }

@@ -34,6 +34,11 @@ impl Upgrade {
         command.filter(|_| self.result != UpgradeResult::Completed).map(CommandResult::runbook_line)
     }
 
+    /// Whether the runbook stopped at a command that cannot be simulated.
+    pub(crate) fn is_halted(&self) -> bool {
+        self.runbook_stop.as_ref().is_some_and(|stop| stop.is_unsimulated)
+    }
+
     /// Describes each command that failed without stopping the runbook.
     pub(crate) fn tolerated_failures(&self) -> Vec<String> {
         let stop = self.runbook_stop.as_ref().map(|stop| stop.command_index);

@@ -23,6 +23,7 @@ use crate::observe::invariants::{SelfCheckFailure, SelfChecks};
 use crate::observe::laws::UpgradeEnding;
 use crate::scenario::Scenario;
 use crate::strategy::none::NONE;
+use crate::strategy::runbook::RunbookRun;
 use crate::world::cluster::begin::UnschedulableAtStart;
 use crate::world::cluster::{ExternalEvent, World};
 use crate::world::components::api::ApiDisturbance;
@@ -114,6 +115,8 @@ pub(super) enum SimulationLimitReached {
     None,
     SimulatedTime,
     EventCount,
+    /// The runbook has reached a command that cannot be simulated.
+    Command,
 }
 
 impl SimulationLimitReached {
@@ -137,6 +140,8 @@ pub(super) struct Stop {
 pub struct Simulation {
     pub(super) world: World,
     pub(super) existing_problems: Arc<[String]>,
+    /// When the latest trace event occurred.
+    pub(super) last_traced_at: Time,
     pub(super) actors: ToolAndControllerRunners,
     pub(super) faults: FaultInjector,
     pub(super) statistics: RunStatistics,
@@ -231,6 +236,7 @@ impl Simulation {
         let mut simulation = Simulation {
             pdb_requirements: pdb_demands(&spec, scenario.runbook().is_some()),
             revisions_seen: 0,
+            last_traced_at: Time::ZERO,
             existing_problems: pre_upgrade_problems::describe_problems(&world).into(),
             stall_timeout: settles_within(&spec)
                 + scenario.ext.longest_task()
@@ -291,6 +297,10 @@ impl Simulation {
             if ending.is_none()
                 && let Some((at, found)) = self.ending_before(next)
             {
+                // What happens later depends on commands that have not run.
+                if self.actors.runbook().is_some_and(RunbookRun::is_halted) {
+                    return Ok(self.stop(at, Some((at, found)), SimulationLimitReached::Command));
+                }
                 end = at + scenario.spec.tail;
                 self.faults.closes_at = end;
                 ending = Some((at, found));
@@ -450,6 +460,7 @@ impl Simulation {
     fn dispatch_trace_events(&mut self, event: u64) -> Result<(), RunError> {
         let now = self.world.now();
         let mut facts = std::mem::take(&mut self.world.effects().facts);
+        self.last_traced_at = now;
         let revisions = self.world.store().revision_log().len();
         if std::mem::replace(&mut self.revisions_seen, revisions) != revisions {
             self.pdb_requirements = pdb_demands(self.world.spec(), true);

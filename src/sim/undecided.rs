@@ -40,6 +40,7 @@ fn simulation_limit_reason(
     };
     let message = match limit {
         SimulationLimitReached::None => return None,
+        SimulationLimitReached::Command => return halt_reason(run),
         SimulationLimitReached::SimulatedTime => format!(
             "the simulated time limit of {} (limits.horizon) was reached before {unfinished}",
             scenario.spec.horizon
@@ -55,6 +56,14 @@ fn simulation_limit_reason(
         }
     };
     Some(open_question(run, format!("{message}{waits}")))
+}
+
+/// Names the command that cannot be simulated. No `accept` covers it, because the rest of the runbook is untested.
+fn halt_reason(run: &Simulation) -> Option<Reason> {
+    let why = run.actors.upgrade_result()?.as_ref().err()?;
+    let fix = run.actors.runbook()?.recorded_failure()?.failure.fix.as_ref();
+    let fix = fix.map(|fix| format!("; {fix}")).unwrap_or_default();
+    Some(open_question(run, format!("{why}{fix}")))
 }
 
 /// Harm that goes on when the run ends, so that its figures are only lower bounds.

@@ -13,7 +13,7 @@ use crate::import::message::Message;
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::file_names::FileNames;
 use crate::import::syntax::tree::{Document, Location, YamlRef};
-use crate::scenario::NodeMarks;
+use crate::scenario::RunbookMarks;
 use crate::strategy::runbook::ObjectKey;
 
 /// The most text that one kubectl command reads (estimate).
@@ -33,7 +33,7 @@ pub struct InputFiles {
     pub(in crate::import) start_version: Option<String>,
     /// The node labels that a runbook selects by. The scenario keeps them, like those that workloads refer to.
     pub(crate) runbook_labels: Vec<String>,
-    pub(crate) marks: NodeMarks,
+    pub(crate) marks: RunbookMarks,
     /// The objects with advised changes that the files on disk lack.
     pub(in crate::import) edited: VecSet<ObjectKey>,
     /// The names, perhaps with a wildcard, of the workloads to which the command line gives a `task_time`.

@@ -85,6 +85,7 @@ fn preflight_hits(index: &ScenarioIndex<'_>, rule: PreflightRule) -> Vec<Option<
         Trigger::KeepsNodes => !replaces_nodes || index.scenario.has_default_strategy(),
         Trigger::ReplacesNodes => replaces_nodes,
         Trigger::CopiesCluster => index.scenario.strategy.is_calculated(),
+        Trigger::RetiresPool => false,
     };
     let problems = index.scenario.preflight_at_target().filter(|(_, it)| applies && it.rule == rule && !it.accepted);
     let hits = problems.map(|(_, it)| {

@@ -4,7 +4,7 @@ use super::rule::Check::Preflight;
 use super::rule::rules;
 use crate::world::behaviour::preflight::PreflightRule::{
     AddonRollout, AddonVersion, BackendPort, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew, PendingRevision,
-    PinnedNodeImage, PodSecurity, PodStart, ProxyController, RemovedApi, RemovedFeature, RetiredNodeImage,
+    PinnedNodeImage, PodSecurity, PodStart, ProxyController, RemovedApi, RemovedFeature, RetiredNodeImage, RetiredPool,
     RetiredRegistry, SharedClaim, ShortSleep, SystemWebhook, VolumeZone,
 };
 
@@ -20,6 +20,12 @@ rules! {
         fix: "bind the second cluster's claim to the same storage, or copy the data",
         source: "rollproof guide strategies, \"A second cluster\"",
         checks: &[("shared-claim", Preflight(SharedClaim))],
+    }
+    RetiredPool "retired-pool" Warning {
+        explanation: "The nodes of a drained pool keep running, and take no pods.",
+        fix: "delete the pool's machines; or, if the pool is to stay, uncordon its nodes",
+        source: "rollproof guide runbooks",
+        checks: &[("retired-pool", Preflight(RetiredPool))],
     }
     PodSecurity "pod-security" Outage {
         explanation: "Pod Security admission checks only new pods, so an evicted pod is not replaced.",

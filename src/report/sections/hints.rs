@@ -40,6 +40,9 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
         Verdict::Undecided if outcome.upgrade.is_idle => {
             "Change the upgrade as described above, so that it has work to do."
         }
+        Verdict::Undecided if outcome.upgrade.is_halted() => {
+            "Change or remove the command named above. The rest of the runbook is not tested."
+        }
         Verdict::Undecided if outcome.upgrade.has_hit_limit => {
             "Raise the simulation limit named above in [limits], or make the scenario smaller."
         }

@@ -32,10 +32,10 @@ pub struct CommandResult {
     /// The index of the command among the runbook's steps.
     #[serde(skip)]
     pub(crate) step: usize,
-    /// Whether the command failed because its effect cannot be simulated. `|| true` does not skip such a command.
+    /// Whether the command failed in a way that `|| true` does not excuse.
     #[serde(skip)]
-    pub(crate) is_unsimulated: bool,
-    /// Whether a change that was worked out before the run took place.
+    pub(crate) is_fatal: bool,
+    /// Whether the command changed an object, even if it then failed.
     #[serde(skip)]
     pub(crate) has_effect: bool,
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
@@ -73,13 +73,18 @@ pub(crate) struct RunbookFailureCause {
     pub(crate) fix: Option<String>,
     /// The options of the runbook's `kubectl drain` command that failed. `None` if the failed command was not a drain.
     pub(crate) drain: Option<DrainSettings>,
+    pub(crate) is_unsimulated: bool,
 }
 
 impl RunbookFailureCause {
     pub(in crate::sim) fn from_runbook(run: &RunbookRun) -> Option<RunbookFailureCause> {
         let stop = run.recorded_failure()?;
-        let (fix, drain) = (stop.failure.fix.clone(), stop.failure.drain.as_deref().copied());
-        Some(RunbookFailureCause { command_index: stop.command_index, fix, drain })
+        Some(RunbookFailureCause {
+            command_index: stop.command_index,
+            fix: stop.failure.fix.clone(),
+            drain: stop.failure.drain.as_deref().copied(),
+            is_unsimulated: stop.failure.is_unsimulated,
+        })
     }
 }
 
@@ -98,7 +103,7 @@ pub(in crate::sim) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
             exit_code: entry.exit_time_and_code.map(|(_, code)| code),
             output: entry.output.to_string(),
             step: entry.runbook_step_index,
-            is_unsimulated: entry.is_unsimulated,
+            is_fatal: entry.is_fatal,
             has_effect: entry.has_effect,
             is_disruptive: step.action.is_disruptive(),
             is_local: step.action.is_local(),

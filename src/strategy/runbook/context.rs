@@ -20,6 +20,8 @@ use crate::world::store::ApiError;
 
 /// The most output that is kept of one runbook command, in bytes: about a thousand lines.
 const MAX_COMMAND_OUTPUT_BYTES: usize = 64 << 10;
+/// Starts a message that the real tool would not print.
+const OWN_PREFIX: &str = "rollproof: ";
 const TABLE_COLUMN_GAP_SPACES: usize = 3;
 
 #[derive(Clone, Debug)]
@@ -53,8 +55,10 @@ pub(crate) struct CommandError {
     pub(crate) fix: Option<String>,
     /// The settings of the drain that failed.
     pub(crate) drain: Option<Box<DrainSettings>>,
-    /// Whether the command failed only because it cannot be simulated. `|| true` does not ignore such a failure.
-    pub(super) is_unsimulated: bool,
+    /// Whether the failure stops the runbook even after `|| true`.
+    pub(super) is_fatal: bool,
+    /// Whether the command failed only because it cannot be simulated. The run then ends undecided.
+    pub(crate) is_unsimulated: bool,
     /// Whether the command names a node or workload that the simulated cluster never had. The real cluster may have it,
     /// so the command's effect is untested.
     pub(super) names_unknown_object: bool,
@@ -69,14 +73,29 @@ impl CommandError {
             summary: None,
             fix: None,
             drain: None,
+            is_fatal: false,
             is_unsimulated: false,
             names_unknown_object: false,
         }
     }
 
+    /// A mistake that `|| true` does not excuse.
+    pub(super) fn fatal(reason: &str) -> Self {
+        Self { is_fatal: true, ..Self::new(format!("{OWN_PREFIX}{reason}")) }
+    }
+
     /// The failure of a command whose effect cannot be simulated.
     pub(super) fn not_simulated(reason: &str) -> Self {
-        Self { is_unsimulated: true, ..Self::new(format!("rollproof: {reason}")) }
+        Self { is_unsimulated: true, ..Self::fatal(reason) }
+    }
+
+    /// What a report says after the command.
+    pub(super) fn describe(&self) -> String {
+        let summary = self.summary.as_ref().unwrap_or(&self.message);
+        match self.is_unsimulated {
+            true => format!("cannot be simulated: {}", summary.trim_start_matches(OWN_PREFIX)),
+            false => format!("exited {}: {summary}", self.exit_code),
+        }
     }
 
     pub(super) fn with_suggested_fix(self, fix: impl Into<String>) -> Self {

@@ -2,6 +2,7 @@
 
 mod leftovers;
 mod repeat;
+mod retirement;
 
 use std::sync::Arc;
 
@@ -21,7 +22,7 @@ use crate::strategy::self_hosted::kubeadm::{IMAGE_PULL_TIME_SETTING, PACKAGE_INS
 use crate::strategy::shell::{COMMAND_TIME_SETTING, CommandStartupDelay};
 use crate::strategy::start::{START, waits_for_start};
 use crate::strategy::turn::{ActorTurn, CommandIds};
-use crate::world::ids::NodeId;
+use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::{CommandResponse, ReportedState, StepPhase, UpgradeUnit};
 
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
@@ -37,6 +38,7 @@ pub struct RunbookRun {
     state: RunbookCommandSideEffects,
     log: Vec<RunbookCommandLogEntry>,
     failure: Option<RunbookFailure>,
+    retired_pools: Vec<PoolId>,
 }
 
 /// The progress of the operator's shell, or of a background job.
@@ -78,8 +80,8 @@ pub(crate) struct RunbookCommandLogEntry {
     /// When the command returned, and its exit code.
     pub(crate) exit_time_and_code: Option<(Time, u8)>,
     pub(crate) output: Arc<String>,
-    pub(crate) is_unsimulated: bool,
-    /// Whether a change that was worked out before the run took place.
+    pub(crate) is_fatal: bool,
+    /// Whether the command changed an object, even if it then failed.
     pub(crate) has_effect: bool,
 }
 
@@ -155,6 +157,7 @@ impl RunbookRun {
             state,
             log: Vec::new(),
             failure: None,
+            retired_pools: Vec::new(),
         }
     }
 
@@ -179,6 +182,21 @@ impl RunbookRun {
 
     pub(crate) fn recorded_failure(&self) -> Option<&RunbookFailure> {
         self.failure.as_ref()
+    }
+
+    /// Whether the runbook has stopped at a command that cannot be simulated.
+    pub(crate) fn is_halted(&self) -> bool {
+        self.failure.as_ref().is_some_and(|stop| stop.failure.is_unsimulated)
+    }
+
+    /// Whether the command that has not returned yet is an `until` or `while` loop.
+    pub(crate) fn is_looping(&self) -> bool {
+        self.jobs.first().unwrap_or(&self.main).rounds.is_some()
+    }
+
+    /// Empty until the runbook has reached its end.
+    pub(crate) fn retired_pools(&self) -> &[PoolId] {
+        &self.retired_pools
     }
 
     pub(crate) fn runbook_step_for_log_entry(&self, entry: &RunbookCommandLogEntry) -> &RunbookStep {
@@ -215,9 +233,10 @@ impl RunbookRun {
         let mut main = std::mem::take(&mut self.main);
         let exit = self.advance_main(&mut main, turn);
         self.main = main;
-        if let Err(stop) = exit? {
-            let summary = stop.failure.summary.as_ref().unwrap_or(&stop.failure.message);
-            let what = format!("exited {}: {summary}", stop.failure.exit_code);
+        // What the other commands do depends on the rest of a job that cannot be simulated.
+        let halted = self.failed_job.take_if(|stop| stop.failure.is_unsimulated);
+        if let Err(stop) = halted.map(Err).or(exit)? {
+            let what = stop.failure.describe();
             return Some(Err(self.record_failure(stop, &what)));
         }
         // The cluster shows a new label, taint or toleration only in the next turn.
@@ -226,6 +245,7 @@ impl RunbookRun {
             turn.until(turn.now() + Span::nanos(1));
             return None;
         }
+        self.retired_pools = self.find_retired_pools(turn.seen);
         let unfinished = self.leftover_problem(turn.seen);
         Some(unfinished.map_or(Ok(()), |stop| Err(self.record_failure(stop.clone(), &stop.failure.message))))
     }
@@ -277,7 +297,7 @@ impl RunbookRun {
         thread.rounds = None;
         match (exit, step.next_step_on_failure) {
             (Ok(()), _) => thread.step = step.repeat.as_ref().map_or(thread.step + 1, |repeat| repeat.end),
-            (Err(failure), Some(next)) if !failure.is_unsimulated => thread.step = next,
+            (Err(failure), Some(next)) if !failure.is_fatal => thread.step = next,
             (Err(failure), _) => return Some(Err(RunbookFailure { command_index: thread.log_index, failure })),
         }
         Some(Ok(()))
@@ -304,7 +324,7 @@ impl RunbookRun {
                 started_at: turn.now(),
                 exit_time_and_code: None,
                 output: Arc::default(),
-                is_unsimulated: false,
+                is_fatal: false,
                 has_effect: false,
             });
             thread.progress = RunbookStepState::Starting(CommandStartupDelay::default());
@@ -313,7 +333,7 @@ impl RunbookRun {
             Arc::make_mut(&mut self.state.node_name_index).update(turn.seen);
         }
         let log_index = thread.log_index;
-        let effects = self.state.effects;
+        let changes = self.state.changes();
         let entry = &mut self.log[log_index];
         let mut context = CommandContext {
             turn,
@@ -332,12 +352,12 @@ impl RunbookRun {
             let exit = exit.and_then(|()| prepared::commit(step, thread.step, &mut context));
             exit.and_then(|()| context.filter_output(&step.filters))
         };
-        entry.has_effect = context.state.effects > effects;
+        entry.has_effect = context.state.changes() > changes;
         context.leave_phase();
         if let Err(failure) = &exit {
             context.print(&failure.message);
-            failure.fix.iter().filter(|_| failure.is_unsimulated).for_each(|fix| context.print(format!("help: {fix}")));
-            if let Some(text) = step.failure_text.as_ref().filter(|_| !failure.is_unsimulated) {
+            failure.fix.iter().filter(|_| failure.is_fatal).for_each(|fix| context.print(format!("help: {fix}")));
+            if let Some(text) = step.failure_text.as_ref().filter(|_| !failure.is_fatal) {
                 context.print_raw(text);
             }
         }
@@ -345,7 +365,7 @@ impl RunbookRun {
         if let Some(failure) = untested {
             self.state.unknown_object.get_or_insert_with(|| (log_index, failure.clone()));
         }
-        entry.is_unsimulated = untested.is_some() || exit.as_ref().is_err_and(|failure| failure.is_unsimulated);
+        entry.is_fatal = untested.is_some() || exit.as_ref().is_err_and(|failure| failure.is_fatal);
         entry.exit_time_and_code = Some((turn.now(), exit.as_ref().map_or_else(|failure| failure.exit_code, |()| 0)));
         Some(exit)
     }

@@ -19,8 +19,8 @@ const EXIT_TIME: Span = Span::millis(200);
 #[derive(Clone, Debug, Default)]
 pub(super) struct RunbookCommandSideEffects {
     pub(super) node_name_index: Arc<NodeNameIndex>,
-    /// For each node that the runbook has cordoned, the log index of the last command that did so.
-    pub(super) cordon_log_index_by_node: BTreeMap<NodeId, usize>,
+    /// For each node that the runbook has cordoned or deleted, the log index of the last command that did so.
+    pub(super) vacated_nodes: BTreeMap<NodeId, usize>,
     /// For each labeled or tainted node, the log index of the command that most likely keeps pods away from it.
     pub(super) restricted_nodes: BTreeMap<NodeId, usize>,
     pub(super) workload_commands: Vec<WorkloadCommand>,
@@ -43,11 +43,18 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) objects: Option<Arc<Objects>>,
     /// How many prepared steps have had their effect.
     pub(super) effects: usize,
+    /// How many times a command has labeled or tainted a node.
+    pub(super) node_edits: usize,
     /// No command starts before this time, because kubectl is still finishing a change.
     pub(super) busy_until: Time,
 }
 
 impl RunbookCommandSideEffects {
+    /// The number of changes that a command may have made although it failed.
+    pub(super) const fn changes(&self) -> usize {
+        self.effects + self.node_edits
+    }
+
     /// Delays the next command until kubectl has exited.
     pub(super) fn finish_change(&mut self, now: Time) {
         self.busy_until = now + EXIT_TIME;

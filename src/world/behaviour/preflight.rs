@@ -24,11 +24,12 @@ pub(crate) enum PreflightRule {
     AddonRollout,
     ShortSleep,
     ProxyController,
+    RetiredPool,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 21] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 22] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -50,6 +51,7 @@ impl PreflightRule {
         ("addon-rollout", Self::AddonRollout),
         ("short-sleep", Self::ShortSleep),
         ("proxy-controller", Self::ProxyController),
+        ("retired-pool", Self::RetiredPool),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -66,6 +68,7 @@ impl PreflightRule {
             | Self::PodStart
             | Self::ShortSleep
             | Self::ProxyController => Trigger::RecreatesPods,
+            Self::RetiredPool => Trigger::RetiresPool,
             Self::SharedClaim => Trigger::CopiesCluster,
             Self::NodeRequirements => Trigger::KeepsNodes,
             Self::RetiredNodeImage | Self::PinnedNodeImage | Self::VolumeZone => Trigger::ReplacesNodes,
@@ -92,6 +95,8 @@ pub(crate) enum Trigger {
     ReplacesNodes,
     /// It builds a second cluster. The scenario then has a gap for the problem, so it is no finding of a run.
     CopiesCluster,
+    /// Its runbook empties the node pool for good.
+    RetiresPool,
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::{ClusterLayout, EditedNode, NodeEligibility, NodeLocation, NodeSchedulingProfile, Spec};
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY};
-use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
+use crate::config::taint::{Taint, Toleration};
 use crate::world::ids::AppId;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,7 +38,7 @@ impl ClusterLayout {
         match self.scheduling_profile(at) {
             Some(profile) => profile.taints.clone(),
             None if at.pool.is_some() || spec.control_plane.schedulable => Vec::new(),
-            None => vec![Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule")],
+            None => vec![Taint::of_control_plane(self.has_old_roles)],
         }
     }
 

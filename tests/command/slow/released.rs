@@ -71,6 +71,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("unseen-pods.json", 43, "no-pre-stop-repaired holds"),
         ("early-step-down.json", 44, "no-pre-stop-repaired holds"),
         ("packed-apart.json", 45, "no-pre-stop-repaired holds"),
+        ("mixed-revisions.json", 46, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)

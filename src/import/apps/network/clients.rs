@@ -36,6 +36,8 @@ pub(crate) struct ClientImportContext<'c, 'a> {
     pub(crate) object_index: &'c ObjectIndex<'a>,
     pub(crate) profiles: &'c ProductProfiles,
     pub(crate) cloud: Option<ValueWithOrigin<Cloud>>,
+    /// The index of the file that has the objects which a runbook has created.
+    pub(crate) runbook_file: Option<u32>,
 }
 
 struct LoadBalancerResolver<'c, 'a> {
@@ -152,7 +154,7 @@ pub(crate) fn import_traffic<'a>(
             own.backends.narrow(service, &service.apps);
         }
     }
-    add_unexposed_clients(apps, &mut entries);
+    add_unexposed_clients(apps, context, &mut entries);
     cluster.unsimulated_inputs.extend(services.iter().filter_map(|it| client_exemptions::idle_endpoints_gap(it, apps)));
     cluster.unsimulated_inputs.extend(static_upstreams::gaps(context.objects, services));
     cluster.unsimulated_inputs.extend(pod_addresses::gaps(context.objects, apps, lookup));
@@ -202,9 +204,13 @@ fn add_standalone_negs(
     }
 }
 
-/// Adds simulated clients to each server that has neither clients nor a Service.
-fn add_unexposed_clients(apps: &mut [App<'_>], entries: &mut [TrafficSources]) {
+/// Adds simulated clients to each server that has neither clients nor a Service. A runbook creates all the
+/// Services of its own workloads, so those get none.
+fn add_unexposed_clients(apps: &mut [App<'_>], context: &ClientImportContext<'_, '_>, entries: &mut [TrafficSources]) {
     for (app, sources) in apps.iter_mut().zip(entries).filter(|(_, sources)| !sources.has_clients()) {
+        if Some(app.object.yaml.file_index) == context.runbook_file {
+            continue;
+        }
         app.unexposed_port = unexposed_ports::serving_port(app);
         if let Some(port) = app.unexposed_port {
             app.table.assumed_port = port.as_u32().map(LineValue::from).or(port.text().map(LineValue::from));

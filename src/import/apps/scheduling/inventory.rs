@@ -3,11 +3,11 @@
 use super::constraints::{node_terms, topology_keys};
 use crate::base::{Collect, VecMap, VecSet, Version};
 use crate::config::selector::{ALL_LABELS, HOSTNAME_LABEL, LabelRequirement, Selector, ZONE_LABEL};
-use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, Taint, Toleration};
+use crate::config::taint::{CONTROL_PLANE_ROLE_MINOR, Taint, Toleration};
 use crate::import::apps::App;
 use crate::import::cluster::{Cluster, LabelChoices, LiveNode, NodePool};
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, toml_array, toml_table};
-use crate::scenario::NodeMarks;
+use crate::scenario::RunbookMarks;
 
 /// The most control-plane nodes that a scenario can have.
 const MAX_CONTROL_PLANE_NODES: usize = 9;
@@ -51,7 +51,7 @@ impl NodeInventory {
         apps: &[App<'_>],
         version: Version,
         kept_keys: &[String],
-        marks: &NodeMarks,
+        marks: &RunbookMarks,
     ) -> NodeInventory {
         let control_plane = || cluster.control_plane_nodes.iter().take(MAX_CONTROL_PLANE_NODES);
         let nodes = || control_plane().chain(cluster.pools.iter().flat_map(|pool| &pool.nodes));
@@ -59,7 +59,9 @@ impl NodeInventory {
         taints.extend(cluster.pools.iter().flat_map(|pool| &pool.taints).cloned());
         let is_dedicated = cluster.control_plane.as_ref().is_some_and(|it| it.allocatable.is_none());
         if is_dedicated && cluster.control_plane_nodes.is_empty() {
-            taints.insert(Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
+            // The import does not know whether kOps will run an old cluster, so it keeps the tolerations of both keys.
+            let may_be_old = !version.at_least(1, CONTROL_PLANE_ROLE_MINOR);
+            taints.extend([false, may_be_old].map(Taint::of_control_plane));
         }
         taints.retain(Taint::blocks_scheduling);
         let mut used_keys = kept_keys.iter().cloned().collect_set();

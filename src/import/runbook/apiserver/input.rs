@@ -16,7 +16,7 @@ use crate::import::sources::files::InputFiles;
 use crate::import::sources::read::filtered_sorted_objects;
 use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 use crate::import::syntax::yaml::LAST_APPLIED;
-use crate::scenario::Background;
+use crate::scenario::{Background, RunbookMarks};
 use crate::strategy::runbook::ResourceKind;
 use crate::strategy::runbook::{ObjectKey, Objects, print};
 
@@ -172,7 +172,7 @@ pub(crate) fn patched_files(files: &InputFiles) -> BTreeMap<String, String> {
 }
 
 /// A copy of the input in which `objects` replace all Deployments, PDBs and Services. Other kinds are added if absent.
-pub(crate) fn with_objects(files: &InputFiles, objects: &Objects) -> InputFiles {
+pub(crate) fn with_objects(files: &InputFiles, objects: &Objects, marks: &RunbookMarks) -> InputFiles {
     let mut copy = files.clone();
     let given = FlattenedObjects::from_documents(&copy.documents).objects;
     let mut sources = BTreeMap::new();
@@ -191,6 +191,7 @@ pub(crate) fn with_objects(files: &InputFiles, objects: &Objects) -> InputFiles 
     let is_deleted = |owner: ObjectKey| sources.contains_key(&owner) && !objects.contains_key(&owner);
     dropped.extend(given.iter().filter(|it| deployment_of(it).is_some_and(is_deleted)).map(Object::definition));
     let created = copy.file_names.len() as u32;
+    copy.marks = RunbookMarks { own_file: Some(created), ..marks.clone() };
     let mut added = Vec::new();
     for (key, object) in objects.iter().filter(|(key, object)| !kept.contains(*key) && !is_bare_namespace(object)) {
         let source = sources.get(key);

@@ -62,12 +62,13 @@ impl ApiServer {
     /// # Errors
     /// If the command is not simulated. Nothing has changed then.
     pub(crate) fn execute(&mut self, edit: &Edit, read: Read<'_>) -> Result<Reply, UsageError> {
-        if matches!(edit.action, Action::Scale(_) | Action::Restart) {
-            self.mirror(edit);
-            return Ok(Reply::default());
-        }
         let mut store = self.store.clone();
-        let reply = Command::run(edit, &mut store, &self.background, read)?;
+        let reply = if matches!(edit.action, Action::Scale(_) | Action::Restart) {
+            self.mirror(edit, &mut store);
+            Reply::default()
+        } else {
+            Command::run(edit, &mut store, &self.background, read)?
+        };
         if !edit.only_prints() {
             store.check_limits(&self.store)?;
             self.store = store;
@@ -76,9 +77,9 @@ impl ApiServer {
     }
 
     /// Records what the simulation does, which also prints the reply. It changes nothing if a name is unknown.
-    fn mirror(&mut self, edit: &Edit) {
-        let keys = subjects::keys(&edit.target, &self.store);
-        let objects: Result<Vec<_>, _> = keys.iter().map(|key| self.store.get(key)).collect();
+    fn mirror(&mut self, edit: &Edit, store: &mut Store) {
+        let keys = subjects::keys(&edit.target, store);
+        let objects: Result<Vec<_>, _> = keys.iter().map(|key| store.get(key)).collect();
         for (key, mut object) in keys.iter().zip(objects.unwrap_or_default()) {
             if let Action::Scale(replicas) = edit.action {
                 *place(&mut object, "spec.replicas") = replicas.into();
@@ -87,7 +88,7 @@ impl ApiServer {
                 let time = format!("<time of restart {}>", self.restarts);
                 json::annotate(place(&mut object, "spec.template"), RESTARTED_AT, time);
             }
-            self.store.put(key, object);
+            store.put(key, object);
         }
     }
 }

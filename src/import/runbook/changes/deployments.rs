@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use super::draft::{Delta, Draft, Effect, with_keys};
-use super::json::{DEPLOYMENT, is_stub, pod_labels};
+use super::json::{DEPLOYMENT, STATEFUL_SET, is_stub, pod_labels};
 use super::services::SERVICE_KEYS;
 use super::snapshot::{Snapshot, changed_keys, is_same, without};
 use crate::base::Collect;
@@ -13,6 +13,7 @@ use crate::config::Table;
 use crate::scenario::guesses::{Row, Subject};
 use crate::scenario::prepared::{EXISTS, REPLICAS, REVISION, ROLLOUT, TEMPLATE};
 use crate::strategy::runbook::ObjectKey;
+use crate::world::spec::ClientPlacement;
 
 /// The keys of a workload that the model reads for each pod, so that they can differ between templates.
 const POD_KEYS: &[&str] = &[
@@ -93,6 +94,11 @@ impl Draft {
                 (Some(_), Some((old, _))) => self.update(key, old, delta, effect),
             }
         }
+        for (key, object) in delta.new.iter().filter(|(key, _)| key.kind == STATEFUL_SET) {
+            if delta.old.get(key).is_some_and(|old| replicas(old) != replicas(object)) {
+                self.scale(key, replicas(object), effect);
+            }
+        }
         for key in delta.after.apps.keys().filter(|key| delta.before.apps.contains_key(key)) {
             self.refine(key, delta, effect);
         }
@@ -138,7 +144,7 @@ impl Draft {
         let before = &delta.before.apps[key];
         let after = &delta.after.apps[key];
         if replicas(old) != replicas(new) {
-            self.set_replicas(key, replicas(new), effect);
+            self.scale(key, replicas(new), effect);
         }
         if before.get("rollout") != after.get("rollout") {
             effect.set(&name, ROLLOUT.name, after.child_table("rollout").cloned().unwrap_or(Table::EMPTY));
@@ -153,6 +159,16 @@ impl Draft {
         self.roll_out(key, with_keys(&settings, after, &keys), delta, effect);
         if pod_labels(old) != pod_labels(new) && delta.before.budgets != delta.after.budgets {
             effect.gap(key, "labels", "changes which PDB selects its pods, which is simulated for the old pods too");
+        }
+    }
+
+    fn scale(&mut self, key: &ObjectKey, count: u64, effect: &mut Effect) {
+        self.set_replicas(key, count, effect);
+        let name = self.name_of(key);
+        let spec = &self.cluster.spec;
+        let is_own = |place| matches!(place, ClientPlacement::App(app) if spec.apps[app].name == name);
+        if count == 0 && spec.groups.iter().any(|group| is_own(group.place)) {
+            effect.gap(key, "replicas", "is scaled to zero, so the requests that its pods send are not tested");
         }
     }
 

@@ -8,6 +8,7 @@ use crate::config::taint::{Taint, Toleration};
 use crate::strategy::runbook::{ObjectKey, ObjectUse, Objects};
 
 pub(super) const DEPLOYMENT: &str = "Deployment";
+pub(super) const STATEFUL_SET: &str = "StatefulSet";
 pub(super) const PDB: &str = "PodDisruptionBudget";
 pub(super) const SERVICE: &str = "Service";
 

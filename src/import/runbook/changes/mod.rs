@@ -21,6 +21,7 @@ use super::workspace::Workspace;
 use crate::base::Collect;
 use crate::scenario::prepared::PREPARED_KEY;
 use crate::scenario::{Scenario, ScenarioError};
+use crate::strategy::runbook::edit::Action;
 use crate::strategy::runbook::{ObjectUse, Objects, RunbookStep, UsageError, without_unused_values};
 use state::State;
 
@@ -71,7 +72,7 @@ impl Scenario {
     pub(crate) fn prepare(self) -> Result<Scenario, ScenarioError> {
         let is_prepared = self.runbook().is_none_or(|runbook| match self.table.get(PREPARED_KEY) {
             Some(_) => self.prepared.covers(runbook),
-            None => object_use(&runbook.steps) == ObjectUse::Nothing,
+            None => object_use(&runbook.steps) == ObjectUse::Nothing && !runbook.steps.iter().any(scales),
         });
         if is_prepared { Ok(self) } else { Planner::new(&self).prepare(self) }
     }
@@ -79,6 +80,10 @@ impl Scenario {
 
 fn changes_objects(step: &Arc<RunbookStep>) -> bool {
     step.needs_preparing() || step.action.node_edit().is_some()
+}
+
+fn scales(step: &Arc<RunbookStep>) -> bool {
+    step.action.as_edit().is_some_and(|edit| matches!(edit.action, Action::Scale(_)))
 }
 
 fn object_use(steps: &[Arc<RunbookStep>]) -> ObjectUse {
@@ -117,12 +122,15 @@ impl Planner {
     /// Like [`Planner::prepare`], but stores at `least` this much of the objects.
     pub(crate) fn prepare_with(&mut self, scenario: Scenario, least: ObjectUse) -> Result<Scenario, ScenarioError> {
         let runbook = scenario.runbook().cloned().unwrap_or_default();
-        let is_needed = least > ObjectUse::Nothing || runbook.steps.iter().any(changes_objects);
+        let is_needed = least > ObjectUse::Nothing || runbook.steps.iter().any(|it| changes_objects(it) || scales(it));
         let steps = if is_needed { &runbook.steps[..] } else { &[] };
         let refusals = self.run(steps);
         if !refusals.is_empty() {
             return Err(scenario.refuse_commands(refusals));
         }
+        // The simulation scales by itself, so such a runbook needs `[prepared]` only for its gaps.
+        let has_problems = self.done.last().is_some_and(|done| done.state.has_problems());
+        let least = if has_problems { least.max(ObjectUse::Outline) } else { least };
         match object_use(&runbook.steps).max(least) {
             ObjectUse::Nothing => Ok(scenario),
             detail @ (ObjectUse::Outline | ObjectUse::Whole) => self.state().add_to(&scenario, detail),

@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
-use super::json::{DEPLOYMENT, PDB, SERVICE, is_stub};
+use super::json::{DEPLOYMENT, PDB, SERVICE, STATEFUL_SET, is_stub};
 use crate::base::Collect;
 use crate::base::json::amount;
 use crate::import::runbook::apiserver;
 use crate::import::{InputFiles, Options, import};
-use crate::scenario::{Background, Manifests, NodeMarks, Scenario};
+use crate::scenario::{Background, Manifests, RunbookMarks, Scenario};
 use crate::strategy::runbook::{ObjectKey, Objects};
 use crate::world::ids::AppId;
 use crate::world::spec::{PdbRule, PdbSpec, UnhealthyEviction};
 
 /// The workloads that kubectl shows.
-const WORKLOAD_KINDS: [&str; 3] = [DEPLOYMENT, "StatefulSet", "DaemonSet"];
+const WORKLOAD_KINDS: [&str; 3] = [DEPLOYMENT, STATEFUL_SET, "DaemonSet"];
 
 #[derive(Debug)]
 pub(crate) struct Source {
@@ -33,9 +33,8 @@ impl Manifests for Source {
         apiserver::patched_files(&self.files)
     }
 
-    fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String> {
-        let mut files = apiserver::with_objects(&self.files, objects);
-        files.marks.clone_from(marks);
+    fn import(&self, objects: &Objects, marks: &RunbookMarks) -> Result<String, String> {
+        let files = apiserver::with_objects(&self.files, objects, marks);
         match import(&files, &self.options) {
             Ok(imported) => Ok(imported.scenario),
             Err(unusable) if unusable.messages.iter().any(|it| it.code == crate::import::code::NO_OBJECT) => {
@@ -141,7 +140,7 @@ impl Manifests for Stubs {
         (self.objects.clone(), Background::default())
     }
 
-    fn import(&self, objects: &Objects, marks: &NodeMarks) -> Result<String, String> {
+    fn import(&self, objects: &Objects, marks: &RunbookMarks) -> Result<String, String> {
         let mut objects = objects.clone();
         objects.extend(self.unlisted.iter().map(|object| (ObjectKey::of(object), Arc::new(object.clone()))));
         for (key, object) in &mut objects {

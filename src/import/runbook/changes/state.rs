@@ -15,7 +15,7 @@ use crate::import::runbook::apiserver::ApiServer;
 use crate::import::runbook::workspace::Workspace;
 use crate::scenario::gaps::LEFT_OUT_KEY;
 use crate::scenario::prepared::{self as keys, PREPARED_KEY};
-use crate::scenario::{Manifests, NodeMarks, Scenario, ScenarioError};
+use crate::scenario::{Manifests, RunbookMarks, Scenario, ScenarioError};
 use crate::strategy::runbook::{
     Backup, ObjectKey, ObjectUse, Objects, PreparedStep, RUNBOOK_FILE_SETTING_KEY, Reply, RunbookStep, UsageError,
 };
@@ -32,7 +32,7 @@ pub(super) struct State {
     pub(super) workspace: Workspace,
     /// The objects in each etcd snapshot, by its path.
     backups: Vec<(String, ApiServer)>,
-    marks: NodeMarks,
+    marks: RunbookMarks,
     /// The import of the current objects, once one was needed.
     import: Option<Arc<Snapshot>>,
     draft: Draft,
@@ -68,7 +68,7 @@ impl State {
             server,
             workspace,
             backups: Vec::new(),
-            marks: NodeMarks { labels: Vec::new(), may_taint: true },
+            marks: RunbookMarks { may_taint: true, ..RunbookMarks::default() },
             import: None,
             draft: Draft::new(cluster),
             rows: Vec::new(),
@@ -79,6 +79,10 @@ impl State {
 
     pub(super) fn last_has_effect(&self) -> bool {
         self.rows.last().is_some_and(|row| row.step.has_effect)
+    }
+
+    pub(super) fn has_problems(&self) -> bool {
+        self.rows.iter().any(|row| !row.problems.is_empty())
     }
 
     pub(super) fn last_has_failed(&self) -> bool {
@@ -106,7 +110,6 @@ impl State {
         if step.action.as_edit().is_some() {
             // The simulation makes this change itself.
             row.revision = Table::EMPTY;
-            row.problems.clear();
         }
         for gap in row.problems.iter().filter(|(table, _)| *table == "gap").filter_map(|(_, gap)| gap.get("message")) {
             row.step.reply.output += &format!("(gap: {})\n", gap.as_str().unwrap_or_default());
@@ -120,8 +123,7 @@ impl State {
             return self.workspace.run(step, &mut self.server);
         }
         if let Some(edit) = step.action.as_edit() {
-            // The simulated command reports its own errors.
-            let _ = self.server.execute(&edit, &mut |_| Ok(Vec::new()));
+            self.server.execute(&edit, &mut |_| Ok(Vec::new()))?;
         }
         if let Some(edit) = step.action.node_edit() {
             let delays = |workload: &Json| edit.taints.iter().any(|taint| delays_eviction(workload, taint));
@@ -149,7 +151,7 @@ impl State {
         Ok(Reply::default())
     }
 
-    fn import(&mut self, objects: &Objects, marks: &NodeMarks) -> Result<Arc<Snapshot>, UsageError> {
+    fn import(&mut self, objects: &Objects, marks: &RunbookMarks) -> Result<Arc<Snapshot>, UsageError> {
         let help = "correct the object, or put it in the input and run `rollproof import`";
         let toml = self.manifests.import(objects, marks).map_err(|why| UsageError::new(why, help))?;
         Ok(Arc::new(Snapshot::read(&toml, &mut |key| self.draft.name_of(key))))

@@ -6,7 +6,7 @@ use super::nodes::{Labels, ParsedNode, ParsedNodeGroup};
 use super::pods::{ParsedPodPlacement, ParsedTopologyTerm};
 use crate::base::{Collect, DynSort, Id, VecMap, VecSet};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY, POOL_NAME_LABELS, Selector, ZONE_LABEL};
-use crate::config::taint::{CONTROL_PLANE_TAINT_KEY, KARPENTER_TAINT_KEY, Taint, Toleration};
+use crate::config::taint::{KARPENTER_TAINT_KEY, Taint, Toleration};
 use crate::config::{Diagnostic, Diagnostics, code};
 use crate::world::ids::{AppId, NodeId, PoolId, ZoneId};
 use crate::world::messages::ControlPlaneProcess;
@@ -24,6 +24,7 @@ pub(in crate::scenario) struct ParsedSchedulingConfig<'k> {
     pub(in crate::scenario) apps: Vec<&'k ParsedPodPlacement>,
     pub(in crate::scenario) quotas: Vec<QuotaLimit>,
     pub(in crate::scenario) allows_pending_pods: bool,
+    pub(in crate::scenario) has_old_roles: bool,
     /// See [`ClusterLayout::owners`].
     pub(in crate::scenario) owners: BTreeMap<AppId, AppId>,
 }
@@ -43,7 +44,7 @@ pub(in crate::scenario) fn compile_cluster_layout(
     spec: &mut Spec,
     problems: &Diagnostics,
 ) -> ClusterLayout {
-    let mut layout = ClusterLayout::default();
+    let mut layout = ClusterLayout { has_old_roles: parsed_layout.has_old_roles, ..ClusterLayout::default() };
     let is_given = parsed_layout.node_groups().any(|(_, group)| !group.toml_lines.is_empty())
         || parsed_layout.apps.iter().any(|app| !app.toml_lines.is_empty());
     if is_given {
@@ -103,6 +104,7 @@ struct LayoutCompiler<'k> {
     classes: Vec<SelectorsAndTolerations<'k>>,
     nodes: VecMap<&'k str, NodeId>,
     next_node: u32,
+    has_old_roles: bool,
 }
 
 impl<'k> LayoutCompiler<'k> {
@@ -120,6 +122,7 @@ impl<'k> LayoutCompiler<'k> {
             classes: classes.into_iter().collect_vec(),
             nodes: VecMap::new(),
             next_node: 0,
+            has_old_roles: keys.has_old_roles,
         }
     }
 
@@ -132,7 +135,7 @@ impl<'k> LayoutCompiler<'k> {
             let help = "raise the group's node count, or remove entries from `nodes` and the pods that run on them";
             self.problems.report(Diagnostic::error(code::VALUE, message, extra.name.place).help(help));
         }
-        let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
+        let implied = (pool.is_none() && !plane.schedulable).then(|| Taint::of_control_plane(self.has_old_roles));
         let taints = group.taints.clone().unwrap_or_else(|| implied.into_iter().collect_vec());
         let (capacity, first_node) = (NodeCapacity::of_node_group(self.spec, pool), self.next_node);
         self.next_node = first_node.saturating_add(count);

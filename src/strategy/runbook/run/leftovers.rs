@@ -16,7 +16,7 @@ impl RunbookRun {
     pub(super) fn leftover_problem(&self, seen: &ReportedState<'_>) -> Option<RunbookFailure> {
         self.unsound_command(seen)
             .or_else(|| self.moved_file())
-            .or_else(|| self.cordoned_node(seen))
+            .or_else(|| self.vacated_node(seen))
             .or_else(|| self.stranded_pod(seen))
             .or_else(|| self.unrestarted_kubelet(seen))
             .or_else(|| self.outdated_plane(seen))
@@ -45,17 +45,22 @@ impl RunbookRun {
         Some(failure(*command, what, "run `etcdutl snapshot restore` after it"))
     }
 
-    fn cordoned_node(&self, seen: &ReportedState<'_>) -> Option<RunbookFailure> {
-        let running = self.state.cordon_log_index_by_node.iter().filter(|(node, _)| seen.instance(**node).running);
-        let cordoned = running.filter(|(node, _)| is_cordoned(**node, seen));
-        let (node, command) = cordoned.clone().min_by_key(|(_, command)| **command)?;
-        let name = seen.node_name(*node);
-        let others = match cordoned.count() - 1 {
+    fn vacated_node(&self, seen: &ReportedState<'_>) -> Option<RunbookFailure> {
+        let is_retired = |node| seen.instance(node).pool.is_some_and(|pool| self.retired_pools.contains(&pool));
+        let nodes = self.vacated_nodes(seen).filter(|(node, _)| !is_retired(*node)).collect_vec();
+        let &(node, command) = nodes.iter().min_by_key(|(_, command)| *command)?;
+        let name = seen.node_name(node);
+        if seen.node(node).is_none() {
+            let what = format!("deleted node {name}, which never registers again, and its pool is not retired");
+            let fix = "restart its kubelet; or drain all nodes of its pool, with room for their pods elsewhere";
+            return Some(failure(command, &what, fix));
+        }
+        let others = match nodes.iter().filter(|(node, _)| is_cordoned(*node, seen)).count() - 1 {
             0 => String::new(),
             more => format!(" (nor {})", counted(more as u64, "other node")),
         };
         let what = format!("cordoned node {name}, and the runbook never uncordons it{others}");
-        Some(failure(*command, &what, &format!("add `kubectl uncordon {name}` after the work on that node")))
+        Some(failure(command, &what, &format!("add `kubectl uncordon {name}` after the work on that node")))
     }
 
     /// A taint or a label may be meant to stay. It is a problem only if a pod could not be replaced because of it.
@@ -105,7 +110,7 @@ fn failure(command_index: usize, what: &str, fix: &str) -> RunbookFailure {
     RunbookFailure { command_index, failure: CommandError::new(what).with_suggested_fix(fix) }
 }
 
-fn is_cordoned(node: NodeId, seen: &ReportedState<'_>) -> bool {
+pub(super) fn is_cordoned(node: NodeId, seen: &ReportedState<'_>) -> bool {
     seen.node(node).is_some_and(|node| node.unschedulable)
 }
 
@@ -135,7 +140,7 @@ fn try_replace(pod: PodId, cluster: &mut SchedulingSnapshot, seen: &ReportedStat
 }
 
 /// Whether an autoscaler could launch a node for the pod.
-fn fits_new_node(pod: PodId, cluster: &SchedulingSnapshot, seen: &ReportedState<'_>) -> bool {
+pub(super) fn fits_new_node(pod: PodId, cluster: &SchedulingSnapshot, seen: &ReportedState<'_>) -> bool {
     let mut growing = seen.spec.pools.entries().filter(|(_, pool)| pool.size.is_some_and(|(_, max)| max > pool.count));
     growing.any(|(pool, _)| {
         let mut zones = seen.store().layout().launch_zones(seen.spec, Some(pool));

@@ -119,8 +119,7 @@ impl Rounds {
             });
         }
         if self.count == MAX_ROUNDS {
-            let error =
-                CommandError::not_simulated(&format!("stopped the loop after {}", counted(MAX_ROUNDS, "round")));
+            let error = CommandError::fatal(&format!("stopped the loop after {}", counted(MAX_ROUNDS, "round")));
             return Err(error.with_suggested_fix("check its condition, and put `sleep 5` into its body"));
         }
         Ok(())
@@ -165,7 +164,7 @@ impl Rounds {
         }
         let may_fail = step.repeat.is_some() || step.next_step_on_failure.is_some();
         let failure = exit.as_ref().and(filtered.as_ref()).err();
-        if let Some(failure) = failure.filter(|it| !may_fail || it.is_unsimulated || is_untested(step, it)) {
+        if let Some(failure) = failure.filter(|it| !may_fail || it.is_fatal || is_untested(step, it)) {
             return Some(Err(failure.clone()));
         }
         let has_succeeded = test.map_or(failure.is_none(), |test| test.passes(&output));

@@ -14,7 +14,7 @@ pub(super) fn check_data_dir(path: &str) -> CommandExitResult {
         return Ok(());
     }
     let message = format!("etcd reads {DATA_DIR}, so it would not use a restore into `{path}`");
-    Err(CommandError::not_simulated(&message).with_suggested_fix(HOW_TO_RESTORE))
+    Err(CommandError::fatal(&message).with_suggested_fix(HOW_TO_RESTORE))
 }
 
 /// An `mv` that takes a member's data out of [`DATA_DIR`].

@@ -291,8 +291,9 @@ fn set_cluster_spec_version(
             }
             VersionSkewError::Downgrade { .. } | VersionSkewError::OtherMajor { .. } => refusal.help(),
         };
-        return Err(CommandError::not_simulated(&format!("{refusal} (kOps itself does not check this)"))
-            .with_suggested_fix(fix));
+        return Err(
+            CommandError::fatal(&format!("{refusal} (kOps itself does not check this)")).with_suggested_fix(fix)
+        );
     }
     context.state.kops = Some(KopsSpecAndTemplateVersions { cluster_spec_version: version, ..state });
     Ok(())
@@ -461,7 +462,7 @@ impl RunningCommand for RunningRollingUpdate {
                 context
                     .print(format!("Stopping instance, node \"{}\" (this may take a while).", context.node_name(node)));
             } else if let Command::Cordon(node) = command {
-                context.state.cordon_log_index_by_node.insert(node, context.log_index);
+                context.state.vacated_nodes.insert(node, context.log_index);
             }
         }
         let result = context.turn.orders.ended.take()?;

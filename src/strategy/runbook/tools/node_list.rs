@@ -9,7 +9,7 @@ use super::arguments::{CommandArguments, UsageError};
 use super::filters::{self, Filter};
 use crate::base::{Collect, DynSort, Version};
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
-use crate::config::taint::CONTROL_PLANE_TAINT_KEY as CONTROL_PLANE_LABEL;
+use crate::config::taint::{CONTROL_PLANE_TAINT_KEY as CONTROL_PLANE_LABEL, MASTER_TAINT_KEY};
 use crate::strategy::runbook::cluster::{is_listed_group, kubectl_visible_nodes};
 use crate::strategy::runbook::context::{CommandContext, CommandError, CommandExitResult, format_table};
 use crate::world::ids::{NodeId, PoolId};
@@ -53,7 +53,7 @@ impl ListedNode<'_> {
     /// The role labels that kubectl shows. [`CONTROL_PLANE_LABEL`] selects the control plane of any version.
     const fn roles(&self) -> &'static [(&'static str, &'static str)] {
         match (self.has_old_roles, self.pool) {
-            (true, None) => &[("kubernetes.io/role", "master"), ("node-role.kubernetes.io/master", "")],
+            (true, None) => &[("kubernetes.io/role", "master"), (MASTER_TAINT_KEY, "")],
             (true, Some(_)) => &[("kubernetes.io/role", "node"), ("node-role.kubernetes.io/node", "")],
             (false, None) => &[(CONTROL_PLANE_LABEL, "")],
             (false, Some(_)) => &[],
@@ -318,7 +318,7 @@ impl NodeList {
 
     /// Every failure stops the runbook, because the later commands were expanded with the expected list.
     pub(super) fn check(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandExitResult {
-        context.require_api_available().map_err(|error| CommandError { is_unsimulated: true, ..error })?;
+        context.require_api_available().map_err(|error| CommandError { is_fatal: true, ..error })?;
         let output = self.output(current_nodes(context.turn.seen)).ok();
         let output = output.filter(|output| Some(output) == self.expected.as_ref()).ok_or_else(|| {
             CommandError::not_simulated("the list has changed since the start, which cannot be simulated")

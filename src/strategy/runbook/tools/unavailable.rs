@@ -12,6 +12,8 @@ const REASONS: &[(&[&str], &str)] = &[
         "`kubectl apply -f -` reads only from `cat`, `echo`, `kubectl --dry-run` and `kubectl get deploy|pdb|svc \
          -o yaml`; or use `kubectl patch`",
     ),
+    (&["rollproof"], "it is a command of your own shell; in `rollproof shell`, type `exit` first"),
+    (&["cd"], "the directory stays the same; in `rollproof shell`, type `exit` to leave it"),
     (&["kubectl autoscale"], "use `kubectl scale deployment NAME --replicas=N`"),
     (&["kubectl config"], "there is no kubeconfig; use `kubectl config set-context --current --namespace=NAME`"),
     (&["kubectl get endpointslices", "kubectl get endpointslice"], "use `kubectl get endpoints`"),
@@ -88,7 +90,7 @@ const REASONS: &[(&[&str], &str)] = &[
     (&["kubectl version --client", "kubectl version --short"], "only the server has a version; use `kubectl version`"),
     (&["kubectl get cs", "kubectl get componentstatuses"], "use `kubectl get pods -n kube-system`"),
     (
-        &["kubectl delete node", "kubectl delete nodes", "kops delete"],
+        &["kops delete"],
         "use `kubectl drain NODE`, or replace nodes with `kops rolling-update cluster --instance-group NAME --force`",
     ),
     (&["kops get instances", "kops toolbox"], "use `kubectl get nodes`, or `kops validate cluster`"),

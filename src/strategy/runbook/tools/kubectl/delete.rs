@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::delete_node;
 use super::drain::duration_from_seconds_flag;
 use super::fields::FieldSelector;
 use super::selection::{ObjectSelection, ResourceKind};
@@ -47,7 +48,10 @@ pub(super) fn parse_delete(arguments: &mut CommandArguments, namespace: String) 
         (arguments.take_bool_flag(&["--ignore-not-found"])?, arguments.take_bool_flag(&["--all"])?);
     let fields = arguments.take_flag_value(&["--field-selector"])?.unwrap_or_default();
     let fields = FieldSelector::parse(&fields, &[ResourceKind::Pod])?;
-    let selection = ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod])?;
+    let selection = ObjectSelection::parse(arguments, namespace, &[ResourceKind::Pod, ResourceKind::Node])?;
+    if !fields.is_empty() && selection.resource == ResourceKind::Node {
+        return Err(UsageError::new("--field-selector is not supported for nodes", "use their names, or -l"));
+    }
     if !fields.is_empty() && (has_all || !selection.names.is_empty()) {
         return Err(UsageError::new("--field-selector cannot be combined with names or --all", "remove one of them"));
     }
@@ -63,7 +67,14 @@ fn has_random_pod_name_suffix(pod_name: &str) -> bool {
 }
 
 impl DeleteCommand {
+    pub(super) fn awaits_pods(&self) -> bool {
+        self.waits && self.selection.resource == ResourceKind::Pod
+    }
+
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
+        if self.selection.resource == ResourceKind::Node {
+            return delete_node::start(&self.selection, self.ignores_missing, context);
+        }
         self.selection.refuse_static_pods(context)?;
         let pods = self.selection.existing_pods(&self.fields, context)?;
         if pods.is_empty() && !self.fields.is_empty() {

@@ -6,10 +6,10 @@ use serde_json::Value as Json;
 
 use super::documents::{self, document, pdb_status, truth};
 use super::events::{self, Event, Subject};
-use super::items::{Item, NONE, Source, format_age, phase_name};
+use super::items::{Item, NONE, Source, UNKNOWN, format_age, phase_name};
 use super::jsonpath::plain;
 use super::selection::{ObjectSelection, ResourceKind};
-use super::static_pods::MirrorPod;
+use super::static_pods::{MirrorPod, SYSTEM_NAMESPACE};
 use super::table::{self, cell};
 use crate::base::json;
 use crate::base::{Collect, DynSort, Span};
@@ -156,7 +156,9 @@ fn node(id: NodeId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
     ]);
     let pods = seen.pods_on(id).iter().map(|pod| (*pod, seen.store().pods().now(*pod)));
     let pods = pods.filter(|(_, pod)| !matches!(pod.phase, Phase::Succeeded | Phase::Failed)).collect_vec();
-    let title = format!("Non-terminated Pods:  ({} in total)", pods.len());
+    let mut mirrors = MirrorPod::all(seen);
+    mirrors.retain(|pod| pod.node == id);
+    let title = format!("Non-terminated Pods:  ({} in total)", pods.len() + mirrors.len());
     lines.extend(table_head(&title, &["Namespace", "Name", "CPU Requests", "Memory Requests", "Age"]));
     let share = |used: u64, unit: &str, of: u32| format!("{used}{unit} ({}%)", used * 100 / u64::from(of.max(1)));
     let (mut all_cpu, mut all_memory) = (0, 0);
@@ -167,6 +169,10 @@ fn node(id: NodeId, context: &CommandContext<'_, '_, '_>) -> Vec<String> {
         let (cpu, memory) = (share(cpu, "m", capacity.cpu), share(memory, "Mi", capacity.memory));
         let (namespace, age) = (context.namespace_of(object.app), format_age(object.created, context));
         lines.push(format!("  {namespace}\t{}\t{cpu}\t{memory}\t{age}", context.pod_name(pod)));
+    }
+    for pod in mirrors {
+        let age = format_age(seen.store().nodes().now(id).registered, context);
+        lines.push(format!("  {SYSTEM_NAMESPACE}\t{}\t{UNKNOWN}\t{UNKNOWN}\t{age}", pod.name(seen)));
     }
     lines.extend(table_head("Allocated resources:", &["Resource", "Requests"]));
     lines.push(format!("  cpu\t{}", share(all_cpu, "m", capacity.cpu)));

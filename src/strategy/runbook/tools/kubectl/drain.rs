@@ -210,7 +210,7 @@ impl RunningCommand for Running {
                 Progress::Patching(node) if cordons => {
                     context.enter_phase(UpgradeUnit::Node(node), StepPhase::Cordoned);
                     // Record the cordon now, because the API server may apply it even if the request times out.
-                    context.state.cordon_log_index_by_node.insert(node, context.log_index);
+                    context.state.vacated_nodes.insert(node, context.log_index);
                 }
                 Progress::Patching(_) => {}
                 Progress::Patched(node, Ok(())) => context.print(format!("node/{} {verb}ed", context.node_name(node))),

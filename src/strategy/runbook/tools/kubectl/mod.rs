@@ -1,6 +1,7 @@
 //! Simulates the `kubectl` commands of a runbook. Source: the commands of the same names in kubectl `pkg/cmd`.
 
 mod delete;
+mod delete_node;
 mod describe;
 mod documents;
 mod drain;
@@ -144,7 +145,8 @@ impl KubectlCommand {
 
     pub(super) fn node_selector(&self) -> Option<&Selector> {
         match self {
-            Self::Version | Self::Scale(_) | Self::Delete(_) | Self::Rollout(_) => None,
+            Self::Version | Self::Scale(_) | Self::Rollout(_) => None,
+            Self::Delete(command) => command.selection.node_selector(),
             Self::CordonOrDrain(command) => command.selector.as_ref(),
             Self::Get(command) => command.selections.iter().find_map(|selection| selection.node_selector()),
             Self::Nodes(command) => command.selection.node_selector(),

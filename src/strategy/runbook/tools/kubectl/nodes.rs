@@ -130,6 +130,7 @@ impl NodeCommand {
                     if self.restricts(node, seen) || !context.state.restricted_nodes.contains_key(&node) {
                         context.state.restricted_nodes.insert(node, context.log_index);
                     }
+                    context.state.node_edits += 1;
                     context.turn.give(Command::EditNode { node, edit });
                     context.print(format!("node/{} {result}", seen.node_name(node)));
                 }

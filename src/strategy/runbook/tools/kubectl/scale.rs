@@ -7,11 +7,11 @@ use super::selection::{ObjectSelection, ResourceKind};
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
+use crate::strategy::runbook::objects::ObjectKey;
 use crate::strategy::runbook::side_effects::WorkloadCommand;
 use crate::strategy::runbook::tools::arguments::{CommandArguments, UsageError};
 use crate::world::ids::AppId;
 use crate::world::messages::Command;
-use crate::world::spec::ClientPlacement;
 
 /// The most replicas that a workload can be given, unless it began with more. It keeps a typo from exhausting memory.
 const MAX_REPLICAS: u32 = 10_000;
@@ -78,25 +78,31 @@ impl ScaleCommand {
         context: &CommandContext<'_, '_, '_>,
     ) -> Option<(&'static str, &'static str)> {
         const EDIT_INPUT: &str = "set the replica count in the manifests or the scenario instead";
-        let (spec, operators) = (context.turn.seen.spec, &context.turn.seen.store().ext().operators);
-        let workload = &spec.apps[app];
+        let seen = context.turn.seen;
+        let workload = &seen.spec.apps[app];
+        let operators = &seen.store().ext().operators;
         let is_operated = operators.application_index.contains_key(&app) || operators.resources.contains_key(&app);
-        let sends_requests = || spec.groups.iter().any(|group| group.place == ClientPlacement::App(app));
+        let is_managed = is_operated || workload.hpa.is_some() || workload.delivered;
         Some(match () {
-            () if workload.hpa.is_some() => {
-                ("a HorizontalPodAutoscaler sets its replicas", "change the autoscaler's minReplicas in the input")
+            () if is_operated && workload.is_stateful() => {
+                ("its members would have to join or leave the application", EDIT_INPUT)
             }
-            () if workload.delivered => ("a progressive delivery controller owns its pods", EDIT_INPUT),
-            () if is_operated => ("its members would have to join or leave the application", EDIT_INPUT),
+            () if is_managed && !self.is_planned(app, context) => ("a controller sets its replicas", EDIT_INPUT),
             () if workload.is_stateful() && workload.volume.is_some() && self.replicas > workload.replicas => {
                 ("its new pods would need new volumes", EDIT_INPUT)
-            }
-            () if self.replicas == 0 && sends_requests() => {
-                ("its pods are clients, whose requests would no longer be tested", "keep at least one replica")
             }
             () if self.replicas > MAX_REPLICAS.max(workload.replicas) => ("that is too many pods", EDIT_INPUT),
             () => return None,
         })
+    }
+
+    /// Whether the planner has seen this change, and so has added its gaps to the scenario.
+    fn is_planned(&self, app: AppId, context: &CommandContext<'_, '_, '_>) -> bool {
+        let key =
+            ObjectKey::new(self.selection.resource.kind(), context.namespace_of(app), &context.workload_name(app));
+        let mut written = context.config.prepared.steps.iter().flat_map(|step| &step.written);
+        self.replicas == context.turn.seen.store().deployments().now(app).replicas
+            || written.any(|object| ObjectKey::of(object) == key && object["spec"]["replicas"] == self.replicas)
     }
 }
 
