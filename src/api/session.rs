@@ -4,10 +4,13 @@
 //! previous command. So a saved session gives the same figures, and can be proved like any other runbook.
 
 mod lookup;
+mod settle;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use self::settle::PAUSE_COMMENT;
+pub(crate) use self::settle::Pause;
 use crate::base::{Collect, Span, debug_as_display};
 use crate::import::runbook::changes::Planner;
 use crate::scenario::{Scenario, ScenarioError};
@@ -53,8 +56,8 @@ pub struct Session {
     runbook_entries: Vec<String>,
     kept: Kept,
     checkpoint: Checkpoint,
-    /// The `sleep` that is appended to a lone command that creates a Deployment.
-    pub(crate) pause: Option<Span>,
+    /// Whether the cluster gets time to react to a change before the next command.
+    pub(crate) settles: bool,
 }
 
 /// What is known about the session's runbook, so that only new commands are parsed and planned.
@@ -76,12 +79,10 @@ pub struct SessionReply {
     pub timed_out: bool,
     /// The state of the simulated cluster after the last command.
     pub status: ClusterStatus,
-    /// Whether the command only looked at the cluster, as the same one did just before.
-    pub(crate) is_repeat: bool,
     /// Whether some of `commands` were taken back, because a change in the same statement did not run.
     pub(crate) is_taken_back: bool,
-    /// The pause that followed the command.
-    pub(crate) pause: Option<Span>,
+    /// The pause before the commands.
+    pub(crate) pause: Option<Pause>,
 }
 
 /// The reason that a simulated shell session rejected the entered commands. The session is left unchanged.
@@ -135,7 +136,7 @@ impl Session {
             runbook_header: SAVED_RUNBOOK_HEADER.to_owned(),
             runbook_entries: Vec::new(),
             checkpoint: Checkpoint::default(),
-            pause: None,
+            settles: false,
         }
     }
 
@@ -160,7 +161,8 @@ impl Session {
         let (mut entry_starts, mut statement_end) = (Vec::new(), 0);
         for statement in statement_ranges(&text).unwrap_or_default() {
             let line = text[..statement.start].rfind('\n').map_or(0, |newline| newline + 1);
-            entry_starts.extend((line >= statement_end).then_some(line));
+            let is_pause = !entry_starts.is_empty() && text[statement.end..].starts_with(PAUSE_COMMENT);
+            entry_starts.extend((line >= statement_end && !is_pause).then_some(line));
             statement_end = statement.end;
         }
         entry_starts.push(text.len());
@@ -193,28 +195,27 @@ impl Session {
         if statements.len() > 1 && statements.iter().all(|statement| statement.lookups().is_empty()) {
             self.extended(&input)?;
         }
-        let mut reply = SessionReply {
-            commands: Vec::new(),
-            timed_out: false,
-            status: self.status(stop)?,
-            is_repeat: false,
-            is_taken_back: false,
-            pause: None,
-        };
-        let before = (self.kept.clone(), self.checkpoint.clone());
+        self.status(stop)?;
+        let before = (self.kept.clone(), self.checkpoint.clone(), self.runbook_entries.clone());
+        let reply = self.enter_statements(statements, stop);
+        if reply.is_err() {
+            (self.kept, self.checkpoint, self.runbook_entries) = before;
+        }
+        reply
+    }
+
+    /// Adds the statements to the runbook as one entry.
+    fn enter_statements(&mut self, statements: Vec<Typed>, stop: &AtomicBool) -> Result<SessionReply, SessionError> {
+        let pause = if self.settles && self.is_impatient(&statements) { self.settle(stop)? } else { None };
+        let status = self.status(stop)?;
+        let mut reply = SessionReply { commands: Vec::new(), timed_out: false, status, is_taken_back: false, pause };
         let entries = self.runbook_entries.len();
-        let pause = self.pause.filter(|_| statements.len() == 1);
-        let mut goes_on = Ok(true);
         for statement in statements {
-            if matches!(goes_on, Ok(true)) {
-                goes_on = self.enter_statement(statement, pause, &mut reply, stop);
+            if !self.enter_statement(statement, &mut reply, stop)? {
+                break;
             }
         }
         let entry = self.runbook_entries.split_off(entries).concat();
-        if let Err(error) = goes_on {
-            (self.kept, self.checkpoint) = before;
-            return Err(error);
-        }
         self.runbook_entries.extend((!entry.is_empty()).then_some(entry));
         Ok(reply)
     }
@@ -233,7 +234,6 @@ impl Session {
     fn enter_statement(
         &mut self,
         mut typed: Typed,
-        pause: Option<Span>,
         reply: &mut SessionReply,
         stop: &AtomicBool,
     ) -> Result<bool, SessionError> {
@@ -246,13 +246,7 @@ impl Session {
         let acted = trial.count_actions();
         let goes_on = trial.failed_or_hung_command().is_none();
         reply.timed_out |= trial.timed_out;
-        reply.is_repeat = trial.is_repeat();
         reply.commands.extend(shown);
-        if let Some(pause) = pause.filter(|_| text.is_some() && trial.only_creates()) {
-            typed.head += &format!(" && sleep {pause}");
-            (text, trial) = self.attempt(&typed, stop)?;
-            reply.pause = Some(pause);
-        }
         // In `drain && patch`, a drain that fails has still cordoned its node.
         while text.is_none()
             && goes_on
@@ -466,19 +460,6 @@ impl SimulatedRunbook {
 
     fn new_commands(&self) -> impl Iterator<Item = &CommandResult> {
         self.commands.iter().filter(|command| command.step >= self.first)
-    }
-
-    fn is_repeat(&self) -> bool {
-        let latest = self.first.checked_sub(1).and_then(|previous| self.steps().get(previous..));
-        matches!(latest, Some([previous, step]) if step.polls() && previous.text == step.text)
-    }
-
-    /// Whether the only new command, which has no `||`, has created a Deployment.
-    fn only_creates(&self) -> bool {
-        let [step] = &self.steps()[self.first..] else { return false };
-        let is_plain = step.needs_preparing() && step.is_unhandled();
-        let mut changes = self.scenario.ext.revisions.steps.last().into_iter().flat_map(|revision| &revision.apps);
-        is_plain && changes.any(|change| change.exists == Some(true))
     }
 
     /// Whether a change failed without an effect.

@@ -8,7 +8,7 @@ pub use super::result::commands::{CommandResult, RunbookLine};
 use super::result::invariants::Breach;
 use super::result::outcome::{Outcome, Reason, Upgrade, UpgradeResult};
 use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
-use crate::base::{Collect, Time};
+use crate::base::{Collect, Span, Time};
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
 use crate::strategy::runbook::{Runbook, RunbookRun};
@@ -159,6 +159,40 @@ impl Checkpoint {
     }
 }
 
+/// The run at the moment when the runbook's last command returns, or can never return.
+fn run_commands(
+    scenario: &Scenario,
+    seed: u64,
+    checkpoint: &mut Checkpoint,
+    options: RunOptions<'_>,
+) -> Result<Simulation, RunError> {
+    let mut run = checkpoint.resume(scenario, seed, options)?;
+    while run.advance(scenario, Time::NEVER)? != PauseReason::Ended {
+        run.report_progress(options)?;
+    }
+    Ok(run)
+}
+
+/// For how many whole seconds the cluster goes on changing after the runbook's last command, up to `most`.
+pub(crate) fn settling_time(
+    scenario: &Scenario,
+    seed: u64,
+    checkpoint: &mut Checkpoint,
+    most: Span,
+    options: RunOptions<'_>,
+) -> Result<Span, RunError> {
+    let mut run = run_commands(scenario, seed, checkpoint, options)?;
+    let start = run.now();
+    while run.event_count < scenario.limits.events
+        && run.world.effects().queue.next_time().is_some_and(|next| next <= start + most)
+    {
+        run.process_next_event()?;
+        run.report_progress(options)?;
+    }
+    let active = run.last_traced_at.max(start).since(start);
+    Ok(Span::secs(active.as_nanos().div_ceil(Span::secs(1).as_nanos())))
+}
+
 /// Simulates a runbook until its last command returns or can never return, without waiting for the cluster to settle.
 pub(crate) fn simulate_runbook_commands(
     scenario: &Scenario,
@@ -166,10 +200,7 @@ pub(crate) fn simulate_runbook_commands(
     checkpoint: &mut Checkpoint,
     options: RunOptions<'_>,
 ) -> Result<(Upgrade, ClusterStatus), RunError> {
-    let mut run = checkpoint.resume(scenario, seed, options)?;
-    while run.advance(scenario, Time::NEVER)? != PauseReason::Ended {
-        run.report_progress(options)?;
-    }
+    let mut run = run_commands(scenario, seed, checkpoint, options)?;
     let members = run.world.etcd().member_list().voters.count_ones();
     let up = u32::try_from(run.statistics.quorum.margin + i64::from(members / 2 + 1)).unwrap_or(0);
     let etcd = (!scenario.spec.control_plane.managed).then_some(EtcdStatus { members, up });

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use crate::base::Collect;
-use rollproof::api::session::SAVED_RUNBOOK_HEADER;
+use rollproof::api::session::{Pause, SAVED_RUNBOOK_HEADER};
 use rollproof::api::{Session, SessionError, SessionReply};
 use rollproof::prove::review;
 use rollproof::report::figures::{clock, counted};
@@ -28,7 +28,6 @@ use rollproof::sim::{FinishedRun, RunError, RunOptions};
 use rollproof::strategy::runbook::typed::Closing;
 use rollproof::strategy::runbook::{MAX_RUNBOOK_BYTES, RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_STRATEGY};
 
-use crate::base::Span;
 use crate::cli::args::{self, Args, OutputFormat, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure, run_failure};
 use crate::cli::input::{runbook, source};
@@ -38,9 +37,6 @@ use edit::EditRequest;
 use input::{CommandReader, ReadLineOutcome};
 use lab::OpenLab;
 use saving::SessionFiles;
-
-/// Walkthroughs rely on new pods starting while the reader types the next command. An estimate of that time.
-const TYPING_TIME: Span = Span::secs(20);
 
 const SHELL_HELP_TEXT: &str = include_str!("help.txt");
 /// The HTML file that the shell's `replay` command writes by default.
@@ -339,7 +335,14 @@ impl Shell<'_> {
         Failure::Input(format_error(&message, Some(help)))
     }
 
+    fn print_pause(&mut self, pause: Option<Pause>) -> Result<(), Failure> {
+        let Some(Pause { length, status }) = pause else { return Ok(()) };
+        self.print(&format!("(the shell first waited {length}, while the last change took effect)"))?;
+        self.print_status(status)
+    }
+
     fn print_reply(&mut self, reply: &SessionReply) -> Result<(), Failure> {
+        self.print_pause(reply.pause)?;
         for command in &reply.commands {
             if reply.commands.len() > 1 {
                 self.print(&format!("+ {}", command.command))?;
@@ -355,12 +358,6 @@ impl Shell<'_> {
         if reply.is_taken_back {
             self.print("(not all of this could run, so the shell took it back; see `history`, and type")?;
             self.print(" each change on a line of its own)")?;
-        }
-        if let Some(pause) = reply.pause {
-            self.print(&format!("(the shell added `sleep {pause}`, so that the new pods can start)"))?;
-        }
-        if reply.is_repeat {
-            self.print("(time passes only while a command runs: try `sleep 30`, or `kubectl get ... -w`)")?;
         }
         if reply.commands.is_empty() { Ok(()) } else { self.print_status(reply.status) }
     }
@@ -407,6 +404,9 @@ impl Shell<'_> {
 
     fn save_runbook(&mut self, arguments: &str) -> Result<(), Failure> {
         let path = self.runbooks.choose("save", arguments, self.file.as_deref())?;
+        let pause = self.session.settle(self.terminal.ctrl_c_flag().flag());
+        let pause = pause.map_err(|error| self.session_error_to_failure(error))?;
+        self.print_pause(pause)?;
         let runbook = self.session.runbook();
         self.runbooks.write(&path, &runbook)?;
         self.last_saved_runbook = runbook;
@@ -434,7 +434,7 @@ impl Shell<'_> {
 
 fn new_session(cluster: &Scenario, seed: u64) -> Session {
     let mut session = Session::new(cluster.clone(), seed);
-    session.pause = Some(TYPING_TIME);
+    session.settles = true;
     session
 }
 

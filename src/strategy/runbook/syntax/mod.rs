@@ -102,16 +102,15 @@ impl RunbookStep {
         self.pipe.as_ref().is_some_and(|pipe| pipe.written().next().is_some())
     }
 
-    /// Whether this is a loop or a watch.
-    fn waits(&self) -> bool {
-        self.repeat.is_some() || self.action.is_watch()
+    /// Whether the command exists to let time pass, as a loop, a watch or `sleep` does.
+    pub(crate) fn waits(&self) -> bool {
+        self.repeat.is_some() || self.action.waits()
     }
 
-    /// Whether the command only looks, and its answer can change with time.
-    pub(crate) fn polls(&self) -> bool {
-        self.only_looks()
-            && self.pipe.is_none()
-            && (self.host.is_some() && self.name == "true" || !self.action.only_prints())
+    /// Whether the command reads or changes more than the operator's own terminal and files.
+    pub(crate) fn concerns_cluster(&self) -> bool {
+        let is_local = self.host.is_none() && (self.action.only_prints() || self.action.file_command().is_some());
+        self.repeat.is_some() || !is_local
     }
 
     /// Whether the command neither changes the cluster nor waits for it.

@@ -106,6 +106,27 @@ impl RunbookCommandKind {
         matches!(self, Kubectl(command) if command.is_watch())
     }
 
+    pub(super) fn waits(&self) -> bool {
+        match self {
+            Sleep(_) | Wait => true,
+            Kubectl(command) => command.waits(),
+            Kops(command) => matches!(command, kops::KopsCommand::Validate { wait, .. } if !wait.is_zero()),
+            Nothing | Echo(_) | Fault(_) | Edit(_) | File(_) | NodeList(_) | OnNode(_) => false,
+        }
+    }
+
+    /// Whether the command changes the cluster, and does not wait for the effect. A fault is timed by its author.
+    pub(crate) fn returns_early(&self) -> bool {
+        match self {
+            Kubectl(command) => command.returns_early(),
+            Edit(_) | OnNode(NodeAction::Systemd(_) | NodeAction::StaticPod(_) | NodeAction::Etcdctl(_)) => {
+                self.is_disruptive()
+            }
+            OnNode(NodeAction::Kubeadm(_) | NodeAction::Apt(_)) | Kops(_) => false,
+            Nothing | Echo(_) | Sleep(_) | Wait | Fault(_) | File(_) | NodeList(_) => false,
+        }
+    }
+
     /// Whether this is a `kubeadm upgrade` that installs kubeadm's version of etcd.
     pub(crate) const fn upgrades_etcd(&self) -> bool {
         matches!(self, Self::OnNode(NodeAction::Kubeadm(kubeadm::KubeadmCommand::Upgrade(it))) if it.upgrades_etcd)

@@ -119,6 +119,10 @@ impl CordonOrDrainCommand {
         if let (Verb::Drain(settings), Mode::Plain) = (&self.verb, self.mode) { Some(settings) } else { None }
     }
 
+    pub(super) const fn uncordons(&self) -> bool {
+        matches!(self.verb, Verb::Uncordon)
+    }
+
     pub(super) fn drains(&self) -> bool {
         self.settings().is_some()
     }

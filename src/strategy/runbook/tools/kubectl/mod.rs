@@ -130,6 +130,26 @@ impl KubectlCommand {
         matches!(self, Self::Get(command) if command.watches)
     }
 
+    pub(super) fn waits(&self) -> bool {
+        match self {
+            Self::Wait(_) => true,
+            Self::Get(command) => command.watches,
+            Self::Rollout(command) => !command.is_restart,
+            Self::Version | Self::Describe(_) | Self::Nodes(_) => false,
+            Self::Scale(_) | Self::CordonOrDrain(_) | Self::Delete(_) => false,
+        }
+    }
+
+    pub(super) fn returns_early(&self) -> bool {
+        match self {
+            Self::Nodes(_) | Self::Scale(_) => true,
+            Self::Rollout(command) => command.is_restart,
+            Self::CordonOrDrain(command) => command.uncordons(),
+            Self::Delete(command) => !command.awaits_pods(),
+            Self::Version | Self::Get(_) | Self::Describe(_) | Self::Wait(_) => false,
+        }
+    }
+
     /// Whether the import must keep every label of the nodes.
     #[cfg(feature = "cli")]
     pub(crate) fn shows_node_labels(&self) -> bool {
