@@ -58,6 +58,7 @@ impl World {
             Ok(_) => {
                 self.trace_commit(change, before);
                 self.record_status_heartbeat(change);
+                self.changes.any |= matches!(change, Change::RolloutStalls { .. });
                 self.notify_watchers_of_write();
                 if self.operators.is_some() {
                     self.reconcile_affected_apps();
@@ -118,9 +119,8 @@ impl World {
                 }
                 ModifiedObject::Budget(_) => self.changes.any = true,
                 ModifiedObject::Endpoint(pod) => endpoints = Some(self.store.pods().app(pod)),
-                ModifiedObject::Deployment(app) => self.changes.any |= self.store.deployments().now(app).stalls,
                 ModifiedObject::Volume(volume) => self.changes.any |= self.store.volume(volume).attached.is_none(),
-                ModifiedObject::Set(_) | ModifiedObject::Lease(_) => {}
+                ModifiedObject::Deployment(_) | ModifiedObject::Set(_) | ModifiedObject::Lease(_) => {}
             }
         }
         for node in nodes {

@@ -210,7 +210,9 @@ impl ControllerManager {
             WorkloadKind::Deployment => {
                 let rolling = deployment::is_rolling_out(app, manager, ctx);
                 let has_deadline = rolling && !deployment::has_only_new_set(app, manager, ctx);
-                self.progress.record_progress(app, has_deadline, &self.cache, manager, ctx);
+                if let Some(change) = self.progress.record_progress(app, has_deadline, &self.cache, manager, ctx) {
+                    self.queue.send_write(ReconcileKey::Deployment(app), change, manager, ctx);
+                }
                 if rolling {
                     self.queue.add(ReconcileKey::Deployment(app), manager, ctx);
                 }

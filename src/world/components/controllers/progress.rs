@@ -1,4 +1,4 @@
-//! `progressDeadlineSeconds` of Deployments. Exceeding it only sets a condition; there is no rollback.
+//! `progressDeadlineSeconds` of Deployments. Exceeding it only sets a condition, which any progress clears.
 //!
 //! Source: `pkg/controller/deployment/progress.go`, `util/deployment_util.go` `DeploymentProgressing`,
 //! `DeploymentTimedOut`. Progress means one more updated pod, one fewer old pod, or one more Ready pod. Simplification:
@@ -26,17 +26,21 @@ struct TrackedRollout {
     template_revision: u32,
     counts: RolloutPodCounts,
     last_progress_at: Time,
+    /// Whether the deadline has passed, so that no check is scheduled.
+    is_overdue: bool,
 }
 
 impl TrackedRollout {
-    /// A new template counts as progress.
-    fn observe(&mut self, revision: u32, counts: RolloutPodCounts, now: Time) {
+    /// Returns whether the rollout has made progress. A new template counts as that.
+    fn observe(&mut self, revision: u32, counts: RolloutPodCounts, now: Time) -> bool {
         let before = self.counts;
         let progressed = counts.updated > before.updated || counts.old < before.old || counts.ready > before.ready;
-        if progressed || revision != self.template_revision {
+        let progressed = progressed || revision != self.template_revision;
+        if progressed {
             self.last_progress_at = now;
         }
         (self.template_revision, self.counts) = (revision, counts);
+        progressed
     }
 }
 
@@ -47,7 +51,7 @@ pub(super) struct RolloutProgressTracker {
 
 impl RolloutProgressTracker {
     /// Records any progress of the workload's rollout. If `start_tracking` is set, starts tracking a rollout that is
-    /// not tracked yet.
+    /// not tracked yet. Returns the write that clears a missed deadline.
     pub(super) fn record_progress(
         &mut self,
         app: AppId,
@@ -55,25 +59,45 @@ impl RolloutProgressTracker {
         cache: &PodCache,
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
-    ) {
+    ) -> Option<Change> {
         let tracked = self.rollouts.iter().position(|rollout| rollout.app == app);
-        if tracked.is_none() && !start_tracking {
-            return;
+        let stalls = ctx.store.deployments().at(app, manager.watch_revision)?.stalls;
+        if tracked.is_none() && !start_tracking && !stalls {
+            return None;
         }
-        let Some((template_revision, counts, complete)) = observe_rollout(app, cache, manager, ctx) else {
-            return;
-        };
-        match tracked {
+        let (template_revision, counts, complete) = observe_rollout(app, cache, manager, ctx)?;
+        let deadline = ctx.now + ctx.spec.apps[app].rollout.progress_deadline;
+        let progressed = match tracked {
             // A finished rollout has no deadline, even if its pods become unready later.
             Some(index) if complete => {
                 self.rollouts.swap_remove(index);
+                true
             }
-            Some(index) => self.rollouts[index].observe(template_revision, counts, ctx.now),
+            Some(index) => {
+                let rollout = &mut self.rollouts[index];
+                let progressed = rollout.observe(template_revision, counts, ctx.now);
+                if progressed && std::mem::take(&mut rollout.is_overdue) {
+                    schedule_deadline_check(app, deadline, manager, ctx);
+                }
+                progressed
+            }
+            None if complete && stalls => true,
             None => {
-                self.rollouts.push(TrackedRollout { app, template_revision, counts, last_progress_at: ctx.now });
-                schedule_deadline_check(app, ctx.now + ctx.spec.apps[app].rollout.progress_deadline, manager, ctx);
+                let last_progress_at = ctx.now;
+                self.rollouts.push(TrackedRollout {
+                    app,
+                    template_revision,
+                    counts,
+                    last_progress_at,
+                    is_overdue: stalls,
+                });
+                if !stalls {
+                    schedule_deadline_check(app, deadline, manager, ctx);
+                }
+                false
             }
-        }
+        };
+        (stalls && progressed).then_some(Change::RolloutStalls { app, stalls: false })
     }
 
     /// Checks a rollout's progress deadline. Returns the write that marks the rollout as stalled if it is incomplete
@@ -85,15 +109,19 @@ impl RolloutProgressTracker {
         manager: &ControllerContext<'_>,
         ctx: &mut Ctx<'_>,
     ) -> Option<Change> {
-        let index = self.rollouts.iter().position(|rollout| rollout.app == app)?;
+        let index = self.rollouts.iter().position(|rollout| rollout.app == app && !rollout.is_overdue)?;
         let due = self.rollouts[index].last_progress_at + ctx.spec.apps[app].rollout.progress_deadline;
         let (_, _, complete) = observe_rollout(app, cache, manager, ctx)?;
-        if !complete && due > ctx.now {
+        if complete {
+            self.rollouts.swap_remove(index);
+            return None;
+        }
+        if due > ctx.now {
             schedule_deadline_check(app, due, manager, ctx);
             return None;
         }
-        self.rollouts.swap_remove(index);
-        (!complete).then_some(Change::RolloutStalls { app, stalls: true })
+        self.rollouts[index].is_overdue = true;
+        Some(Change::RolloutStalls { app, stalls: true })
     }
 }
 
@@ -132,8 +160,13 @@ mod tests {
     fn the_first_pod_of_a_new_template_is_progress() {
         let at = |secs| Time::ZERO + Span::secs(secs);
         let counts = |updated, old| RolloutPodCounts { updated, old, ready: 3 };
-        let mut rollout =
-            TrackedRollout { app: AppId(0), template_revision: 1, counts: counts(2, 2), last_progress_at: at(0) };
+        let mut rollout = TrackedRollout {
+            app: AppId(0),
+            template_revision: 1,
+            counts: counts(2, 2),
+            last_progress_at: at(0),
+            is_overdue: false,
+        };
         rollout.observe(2, counts(0, 4), at(100));
         rollout.observe(2, counts(1, 4), at(200));
         rollout.observe(2, counts(1, 4), at(300));
