@@ -56,6 +56,7 @@ keys! { pub(crate) static APP_KEYS = [
     ROLLOUT = optional("rollout", Shape::Table(&DEPLOYMENT_ROLLOUT_TABLE)),
     CLIENTS = optional("clients", Shape::Bool).about("Starts or stops the workload's clients."),
     SELECTED = optional("selected", Shape::Bool).about("Whether the clients' Service selects the pods."),
+    PDB_JOBS = optional("pdb_jobs", NAMES).about("The workload's new `pdb_jobs`."),
 ]}
 
 #[derive(Default)]
@@ -147,6 +148,7 @@ fn read_app(
 ) -> Option<AppRevision> {
     let [name, exists, replicas, revision, template, rollout, clients, selected] =
         [NAME, EXISTS, REPLICAS, REVISION, TEMPLATE, ROLLOUT, CLIENTS, SELECTED].map(|key| reader.get(key));
+    let pdb_jobs = reader.get(PDB_JOBS);
     reader.finish();
     let app = find(ctx, &name, spec)?;
     let settings = find(ctx, &template, spec).unwrap_or(app);
@@ -163,5 +165,6 @@ fn read_app(
         rollout: rollout.is_given().then(read_rollout),
         has_clients: clients.bool(),
         is_selected: selected.bool(),
+        pdb_jobs: pdb_jobs.is_given().then(|| pdb_jobs.owned_strings()),
     })
 }

@@ -87,10 +87,13 @@ impl Scenario {
             let steps = state.revisions.iter().map(|index| &self.ext.revisions.steps[*index]).collect_vec();
             let Scenario { spec, ext, .. } = harmed.to_mut();
             let spec = Arc::make_mut(spec);
-            adopt_template(app, state, spec, Arc::make_mut(ext));
-            let changes = steps.iter().flat_map(|step| &step.apps).filter(|change| change.app == app);
-            if let Some(rollout) = changes.filter_map(|change| change.rollout).next_back() {
-                spec.apps[app].rollout = rollout;
+            let ext = Arc::make_mut(ext);
+            adopt_template(app, state, spec, ext);
+            for change in steps.iter().flat_map(|step| &step.apps).filter(|change| change.app == app) {
+                spec.apps[app].rollout = change.rollout.unwrap_or(spec.apps[app].rollout);
+                if let Some(jobs) = &change.pdb_jobs {
+                    ext.apps[app].pdb_jobs.clone_from(jobs);
+                }
             }
             for budget in steps.iter().flat_map(|step| &step.budgets) {
                 let selects = budget.apps.contains(&app);

@@ -37,6 +37,8 @@ pub(crate) struct AppRevision {
     pub(crate) has_clients: Option<bool>,
     /// Whether the Service that the clients use selects the pods.
     pub(crate) is_selected: Option<bool>,
+    /// The Jobs whose pods its PDB selects too.
+    pub(crate) pdb_jobs: Option<Vec<String>>,
 }
 
 #[derive(Clone, Copy, Debug)]

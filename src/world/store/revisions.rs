@@ -82,6 +82,12 @@ impl Store {
         let app = change.app;
         self.revised.exists.extend(change.exists.map(|exists| (app, exists)));
         self.revised.is_selected.extend(change.is_selected.map(|is_selected| (app, is_selected)));
+        if let Some(jobs) = &change.pdb_jobs {
+            Arc::make_mut(&mut self.ext).apps[app].pdb_jobs.clone_from(jobs);
+            for pdb in self.budgets_of(app).to_vec() {
+                self.record_change(ModifiedObject::Budget(pdb));
+            }
+        }
         if let Some((number, template)) = change.template {
             let current = self.deployments.now(app).template;
             self.revised.templates.insert((app, current), self.newest_template(app));

@@ -7,11 +7,11 @@ use serde_json::Value as Json;
 use super::draft::{Delta, Draft, Effect, with_keys};
 use super::json::{DEPLOYMENT, STATEFUL_SET, is_stub, pod_labels};
 use super::services::SERVICE_KEYS;
-use super::snapshot::{Snapshot, changed_keys, is_same, without};
+use super::snapshot::{Snapshot, changed_keys, is_same, strings, without};
 use crate::base::Collect;
-use crate::config::Table;
+use crate::config::{Table, Value};
 use crate::scenario::guesses::{Row, Subject};
-use crate::scenario::prepared::{EXISTS, REPLICAS, REVISION, ROLLOUT, TEMPLATE};
+use crate::scenario::prepared::{EXISTS, PDB_JOBS, REPLICAS, REVISION, ROLLOUT, TEMPLATE};
 use crate::strategy::runbook::ObjectKey;
 use crate::world::spec::ClientPlacement;
 
@@ -50,6 +50,7 @@ const POD_KEYS: &[&str] = &[
     "shutdown_timeout",
     "sidecar",
     "spread",
+    "spreads_revisions",
     "start_up",
     "startup",
     "task_time",
@@ -235,7 +236,11 @@ impl Draft {
         if keys.is_empty() || self.cluster.manifests.is_none() && object.is_none_or(|object| is_stub(object)) {
             return;
         }
-        let known = [POD_KEYS, SEPARATE_KEYS, SERVICE_KEYS].concat();
+        if keys.contains(&PDB_JOBS.name) {
+            let jobs = Value::array(strings(after.get(PDB_JOBS.name)));
+            effect.set(&self.name_of(key), PDB_JOBS.name, jobs);
+        }
+        let known = [POD_KEYS, SEPARATE_KEYS, SERVICE_KEYS, &[PDB_JOBS.name]].concat();
         for field in keys.iter().filter(|key| !known.contains(key)) {
             effect.gap(key, field, &format!("keeps its old `{field}`, which cannot change during a run"));
         }
