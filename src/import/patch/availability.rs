@@ -6,7 +6,7 @@ use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlanResult, Plann
 use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
-use crate::import::apps::scheduling::affinity::AFFINITY_LABEL_KEYS_MINOR;
+use crate::import::apps::scheduling::affinity::{AFFINITY_LABEL_KEYS_MINOR, SPREAD_LABEL_KEYS_MINOR};
 use crate::import::apps::scheduling::constraints::{REQUIRED_ANTI_AFFINITY_PATH, is_hard_spread_constraint};
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::checks::lints::POLICY_V1_SINCE_K8S_MINOR;
@@ -20,9 +20,6 @@ use crate::world::behaviour::NODE_TAINTS_POLICY_MINOR;
 const UNHEALTHY_EVICTION_MINOR: u16 = 27;
 /// The first minor version that enables `topologySpreadConstraints` by default. Source: KEP-895.
 const TOPOLOGY_SPREAD_MINOR: u16 = 18;
-/// The first minor version that enables `matchLabelKeys` in topology spread constraints by default. Source:
-/// kubernetes.io, Pod Topology Spread Constraints.
-const SPREAD_LABEL_KEYS_MINOR: u16 = 27;
 
 const PDB_PATCH_COMMENT: &str = "Limits how many pods a node drain may evict before their replacements are Ready.";
 const TAINTS_POLICY_PATCH_COMMENT: &str = "Does not count cordoned nodes, which would keep replacement pods Pending.";

@@ -185,6 +185,8 @@ pub(crate) struct WorkloadSchedulingProfile {
     pub(crate) never_preempts: bool,
     /// Whether anti-affinity among its own pods also applies to those of other revisions.
     pub(crate) repels_revisions: bool,
+    /// Whether `spread` and the preferences count the pods of other revisions.
+    pub(crate) spreads_revisions: bool,
     pub(crate) do_not_disrupt: Option<DoNotDisrupt>,
     /// The annotation `cluster-autoscaler.kubernetes.io/safe-to-evict`.
     pub(crate) safe_to_evict: Option<bool>,
@@ -256,6 +258,7 @@ static UNCONSTRAINED_WORKLOAD: WorkloadSchedulingProfile = WorkloadSchedulingPro
     tolerates_karpenter: false,
     never_preempts: false,
     repels_revisions: true,
+    spreads_revisions: true,
     do_not_disrupt: None,
     safe_to_evict: None,
     backoff_limit: None,

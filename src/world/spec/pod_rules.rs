@@ -8,7 +8,7 @@
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
 
-use super::{ClusterLayout, NodeLocation, Spec, Spread};
+use super::{ClusterLayout, NodeLocation, Spec, Spread, WorkloadKind};
 use crate::world::ids::AppId;
 
 /// A `topologyKey`: the node property that divides nodes into topology domains.
@@ -71,6 +71,8 @@ pub(crate) struct SpreadConstraint {
     pub(crate) honors_taints: bool,
     /// `nodeAffinityPolicy: Honor`.
     pub(crate) honors_affinity: bool,
+    /// False if `matchLabelKeys` limits it to the revision of the pod that is being placed.
+    pub(crate) spans_revisions: bool,
 }
 
 /// A preferred anti-affinity term or `ScheduleAnyway` constraint that keeps a workload's own pods apart.
@@ -118,6 +120,7 @@ impl ClusterLayout {
             spec.apps[template].spread == Spread::OnePerHost && self.workload_layout(template).repels_revisions
         };
         let may_share_host = !needs_own_host(app);
+        let spans_revisions = self.workload_layout(app).spreads_revisions;
         let app = self.owner(app);
         let same_host = || AffinityTerm::new(vec![app], TopologyKey::Host);
         let spread = |key, max_skew| SpreadConstraint {
@@ -127,6 +130,7 @@ impl ClusterLayout {
             min_domains: 1,
             honors_taints: workload.spread_honours_taints,
             honors_affinity: true,
+            spans_revisions,
         };
         match workload.spread {
             Spread::Default | Spread::None => {}
@@ -146,6 +150,14 @@ impl ClusterLayout {
         rules
     }
 
+    /// Whether the default spreading counts only the pods of one ReplicaSet. It also stands for the workload's
+    /// preferences, whose selectors may match all revisions. Source: kubernetes
+    /// `pkg/scheduler/framework/plugins/helper/spread.go`, `DefaultSelector`.
+    pub(crate) fn spreads_by_revision(&self, spec: &Spec, app: AppId) -> bool {
+        let pods = self.workload_layout(app);
+        spec.apps[app].kind == WorkloadKind::Deployment && (pods.preferences.is_empty() || !pods.spreads_revisions)
+    }
+
     /// A workload's scheduling rules with its preferences required, which is how Karpenter first tries to place a pod.
     /// It can always add a host, so the emptiest one has no pod. Source: karpenter
     /// `pkg/controllers/provisioning/scheduling/topology.go`.
@@ -162,6 +174,7 @@ impl ClusterLayout {
                     min_domains: if key == TopologyKey::Host { u32::MAX } else { 1 },
                     honors_taints: false,
                     honors_affinity: true,
+                    spans_revisions: self.workload_layout(app).spreads_revisions,
                 }),
             }
         }
@@ -204,9 +217,9 @@ pub(crate) trait ClusterView {
     fn state_taints(&self, host: Self::Host) -> StateTaints;
     /// The count of a workload includes those of its later templates.
     fn pod_count(&self, app: AppId, host: Self::Host) -> WorkloadPodsOnNode;
-    /// How many pods belong to the workload of the pod that is being placed, and are known to be of another revision.
-    fn pods_of_other_revisions(&self, _: Self::Host) -> u32 {
-        0
+    /// The pods of the same revision as the one that is being placed. `None` if revisions are not told apart.
+    fn revision_count(&self, _: Self::Host) -> Option<WorkloadPodsOnNode> {
+        None
     }
 }
 
@@ -344,8 +357,8 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
         };
         let all = check.apps.iter().map(|app| counted(self.cluster_view.pod_count(*app, host))).sum();
         match check.scope {
-            Scope::Revision if all > 0 => all - self.cluster_view.pods_of_other_revisions(host),
-            Scope::Workload | Scope::Revision => all,
+            Scope::Workload => all,
+            Scope::Revision => self.cluster_view.revision_count(host).map_or(all, counted),
             Scope::Template => {
                 let later = check.apps.iter().flat_map(|app| self.layout.templates(*app).skip(1));
                 all - later.map(|template| counted(self.cluster_view.pod_count(template, host))).sum::<u32>()
@@ -399,8 +412,9 @@ impl<'r, C: ClusterView> SchedulingRuleFilter<'r, C> {
                 && (!constraint.honors_taints || access.tolerated && self.tolerates_state(app, host))
                 && all_constraints.iter().all(has_label)
         };
-        let (apps, key) = (&constraint.apps, constraint.key);
-        let check = self.exclusion_rule(SchedulingConflict::Spread, apps, Scope::Workload, key, is_eligible);
+        let scope = if constraint.spans_revisions { Scope::Workload } else { Scope::Revision };
+        let check =
+            self.exclusion_rule(SchedulingConflict::Spread, &constraint.apps, scope, constraint.key, is_eligible);
         let least = if constraint.key == TopologyKey::Host {
             let hosts = self.cluster_view.hosts().filter(|host| is_eligible(*host));
             global_minimum(hosts.map(|host| self.matching_pods_on_node(&check, host)), constraint.min_domains)

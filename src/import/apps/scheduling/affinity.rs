@@ -24,6 +24,8 @@ const KARPENTER_IGNORES_PREFERENCES: (&str, &str) = ("PREFERENCE_POLICY", "Ignor
 
 /// The first minor version that enables `matchLabelKeys` in pod affinity terms by default. Source: KEP-3633.
 pub(crate) const AFFINITY_LABEL_KEYS_MINOR: u16 = 31;
+/// The same for topology spread constraints. Source: kubernetes.io, Pod Topology Spread Constraints.
+pub(crate) const SPREAD_LABEL_KEYS_MINOR: u16 = 27;
 
 /// The label that the API server puts on every Namespace.
 const NAMESPACE_NAME_LABEL: &str = "kubernetes.io/metadata.name";
@@ -113,7 +115,11 @@ impl<'a> AffinityResolver<'_, 'a> {
         if let Some(at) = anti.iter().position(on_own_host) {
             table.add_from_input("spread", "one-per-host", anti.remove(at).yaml.location());
         } else if let Some(at) = spreads.iter().position(|it| is_own(it) && self.is_simple_spread(it)) {
-            add_spread(&mut table, &spreads.remove(at));
+            let term = spreads.remove(at);
+            add_spread(&mut table, &term);
+            if self.is_per_revision(app, &term) {
+                table.add_from_input("spreads_revisions", false, term.yaml.location());
+            }
         } else if affinity.len() == 1 && on_own_host(&affinity[0]) {
             table.add_from_input("spread", "together", affinity.remove(0).yaml.location());
         } else if let Some(at) = first_item(PREFERRED_ANTI_AFFINITY_PATH).or(first_item("topologySpreadConstraints"))
@@ -121,9 +127,9 @@ impl<'a> AffinityResolver<'_, 'a> {
         {
             table.add_from_input("spread", "default", at.location());
         }
-        self.add_affinity_terms(&mut table, "pod_affinity", &affinity);
-        self.add_affinity_terms(&mut table, "pod_anti_affinity", &anti);
-        self.add_affinity_terms(&mut table, "topology_spread", &spreads);
+        self.add_affinity_terms(&mut table, app, "pod_affinity", &affinity);
+        self.add_affinity_terms(&mut table, app, "pod_anti_affinity", &anti);
+        self.add_affinity_terms(&mut table, app, "topology_spread", &spreads);
         self.add_preferences(&mut table, workload_index);
         table
     }
@@ -131,12 +137,19 @@ impl<'a> AffinityResolver<'_, 'a> {
     /// Clears `repels_revisions` if each anti-affinity term for the Deployment's own pods is limited to one revision.
     fn add_revision_scope(&self, table: &mut ScenarioTable, index: usize, terms: &[PodAffinityOrSpreadTerm<'_>]) {
         let own = terms.iter().filter(|term| term.matched_workloads == [index]).collect_vec();
-        let Some(first) = own.first().filter(|_| self.apps[index].object.kind == Kind::Deployment) else { return };
-        let is_hash = |key: YamlRef<'_>| key.text() == Some("pod-template-hash");
-        let is_limited = own.iter().all(|term| term.yaml.items_at("matchLabelKeys").any(is_hash));
-        if is_limited && self.inventory.version.at_least(1, AFFINITY_LABEL_KEYS_MINOR) {
+        if let Some(first) = own.first()
+            && own.iter().all(|term| self.is_per_revision(&self.apps[index], term))
+        {
             table.add_from_input("repels_revisions", false, first.yaml.location());
         }
+    }
+
+    /// Whether `matchLabelKeys` limits the term to the pods of one of the Deployment's revisions.
+    fn is_per_revision(&self, app: &App<'_>, term: &PodAffinityOrSpreadTerm<'_>) -> bool {
+        let since = if term.is_spread() { SPREAD_LABEL_KEYS_MINOR } else { AFFINITY_LABEL_KEYS_MINOR };
+        let selects_itself = term.matched_workloads.iter().any(|index| self.apps[*index].name == app.name);
+        let has_hash = term.yaml.items_at("matchLabelKeys").any(|key| key.text() == Some("pod-template-hash"));
+        has_hash && selects_itself && app.object.kind == Kind::Deployment && self.inventory.version.at_least(1, since)
     }
 
     /// Sets `preferred_spread` to the preferred rules that keep the workload's own pods on different hosts or zones.
@@ -157,6 +170,10 @@ impl<'a> AffinityResolver<'_, 'a> {
             toml_table(keys)
         };
         table.add_from_input("preferred_spread", toml_array(terms.iter().map(row)), first.yaml.location());
+        // A constraint in `spread` has decided this already.
+        if !table.has_key("max_skew") && terms.iter().all(|term| self.is_per_revision(app, term)) {
+            table.add_from_input("spreads_revisions", false, first.yaml.location());
+        }
     }
 
     /// Unlike an affinity term, a spread constraint with an empty selector counts no pod, unless `matchLabelKeys` adds
@@ -245,7 +262,13 @@ impl<'a> AffinityResolver<'_, 'a> {
         candidates.filter(matches).collect_vec()
     }
 
-    fn add_affinity_terms(&self, table: &mut ScenarioTable, key: &str, terms: &[PodAffinityOrSpreadTerm<'_>]) {
+    fn add_affinity_terms(
+        &self,
+        table: &mut ScenarioTable,
+        app: &App<'_>,
+        key: &str,
+        terms: &[PodAffinityOrSpreadTerm<'_>],
+    ) {
         let Some(first) = terms.first() else { return };
         let inline = |term: &PodAffinityOrSpreadTerm<'_>| {
             let apps = toml_array(term.matched_workloads.iter().map(|index| &self.apps[*index].name));
@@ -257,6 +280,9 @@ impl<'a> AffinityResolver<'_, 'a> {
             for (field, key) in policies {
                 keys.extend(term.yaml.text_at(field).map(|policy| (key, policy.into())));
             }
+            if term.is_spread() && self.is_per_revision(app, term) {
+                keys.push(("spans_revisions", false.into()));
+            }
             toml_table(keys)
         };
         let origin = match terms.iter().find_map(|term| term.replaced_topology_key) {
@@ -264,6 +290,12 @@ impl<'a> AffinityResolver<'_, 'a> {
             None => Origin::Taken(first.yaml.location()),
         };
         table.add_line(key, toml_array(terms.iter().map(inline)), origin);
+    }
+}
+
+impl PodAffinityOrSpreadTerm<'_> {
+    fn is_spread(&self) -> bool {
+        self.yaml.field("maxSkew").is_some()
     }
 }
 

@@ -285,9 +285,15 @@ impl<'k> LayoutCompiler<'k> {
         };
         let spreads = placement.spreads.iter().map(|spread| {
             let AffinityTerm { apps, key, .. } = term(&spread.term);
-            let (honors_taints, honors_affinity) = (spread.honors_taints, spread.honors_affinity);
-            let (max_skew, min_domains) = (spread.max_skew, spread.min_domains);
-            SpreadConstraint { apps, key, max_skew, min_domains, honors_taints, honors_affinity }
+            SpreadConstraint {
+                spans_revisions: spread.spans_revisions,
+                apps,
+                key,
+                max_skew: spread.max_skew,
+                min_domains: spread.min_domains,
+                honors_taints: spread.honors_taints,
+                honors_affinity: spread.honors_affinity,
+            }
         });
         let terms = placement.affinity.iter().map(term).collect_vec();
         let mut matching_all = terms.first().map_or_else(Vec::new, |term| term.apps.clone());
@@ -314,6 +320,7 @@ impl<'k> LayoutCompiler<'k> {
             tolerates_karpenter: tolerates(KARPENTER_TAINT_KEY, "NoSchedule"),
             never_preempts: !placement.preempts,
             repels_revisions: placement.repels_revisions,
+            spreads_revisions: placement.spreads_revisions,
             do_not_disrupt: placement.do_not_disrupt,
             safe_to_evict: placement.safe_to_evict,
             backoff_limit: placement.backoff_limit.map(|(limit, _)| limit),

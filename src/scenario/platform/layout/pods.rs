@@ -61,6 +61,10 @@ keys! { pub(in crate::scenario) static PLACEMENT_KEYS = [
         "Whether anti-affinity among the workload's own pods also applies between old and new pods of a rollout. False \
          is matchLabelKeys with the revision's hash.",
     ),
+    SPREADS_REVISIONS: bool = flag("spreads_revisions", true).about(
+        "Whether `max_skew` and `preferred_spread` count the old and new pods of a rollout together. False is \
+         matchLabelKeys with the revision's hash.",
+    ),
     TOPOLOGY_SPREAD = optional("topology_spread", Shape::List(&Shape::Schema(spread_schema)))
         .about("Topology spread constraints with DoNotSchedule."),
     PREFERRED_SPREAD = optional("preferred_spread", Shape::Rows(PREFERENCE_KEYS)).about(
@@ -91,6 +95,9 @@ keys! { static SPREAD_KEYS = [
     ),
     NODE_AFFINITY_POLICY = optional("node_affinity_policy", POLICY).default("\"Honor\"").about(
         "With Honor, the topology spread constraint ignores nodes that node_selector excludes (nodeAffinityPolicy).",
+    ),
+    SPANS_REVISIONS: bool = flag("spans_revisions", true).about(
+        "If false, the constraint counts only the pods of the same revision, whatever `apps` is (matchLabelKeys).",
     ),
 ]}
 keys! { static INITIAL_POD_KEYS = [
@@ -127,6 +134,7 @@ pub(in crate::scenario) struct ParsedPodPlacement {
     pub(super) affinity: Vec<ParsedTopologyTerm>,
     pub(super) anti_affinity: Vec<ParsedTopologyTerm>,
     pub(super) repels_revisions: bool,
+    pub(super) spreads_revisions: bool,
     pub(super) spreads: Vec<ParsedSpreadConstraint>,
     pub(super) preferences: Vec<SpreadPreference>,
     pub(super) pods: Vec<ParsedInitialPod>,
@@ -149,6 +157,7 @@ pub(super) struct ParsedSpreadConstraint {
     pub(super) min_domains: u32,
     pub(super) honors_taints: bool,
     pub(super) honors_affinity: bool,
+    pub(super) spans_revisions: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -176,6 +185,7 @@ impl ParsedPodPlacement {
             affinity: terms(keys.read_and_record(POD_AFFINITY)),
             anti_affinity: terms(keys.read_and_record(POD_ANTI_AFFINITY)),
             repels_revisions: keys.read_and_record(REPELS_REVISIONS).bool().unwrap_or(REPELS_REVISIONS.of),
+            spreads_revisions: keys.read_and_record(SPREADS_REVISIONS).bool().unwrap_or(SPREADS_REVISIONS.of),
             spreads: spreads(keys.read_and_record(TOPOLOGY_SPREAD)),
             preferences: read_preferences(&keys.read_and_record(PREFERRED_SPREAD)),
             pods: pods.items().iter().filter_map(read_initial_pod).collect_vec(),
@@ -223,6 +233,7 @@ fn read_spread_constraint(mut reader: Reader<'_>) -> ParsedSpreadConstraint {
         min_domains: reader.get(MIN_DOMAINS).u32(1..=u32::MAX).unwrap_or(1),
         honors_taints: reader.get(NODE_TAINTS_POLICY).choice(&NODE_INCLUSION_POLICIES).unwrap_or(false),
         honors_affinity: reader.get(NODE_AFFINITY_POLICY).choice(&NODE_INCLUSION_POLICIES).unwrap_or(true),
+        spans_revisions: reader.flag(SPANS_REVISIONS),
     };
     reader.finish();
     spread

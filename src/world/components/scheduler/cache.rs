@@ -7,8 +7,8 @@ use super::cached_node::{CachedNode, NodeInfos};
 use super::classes::{NodeScoreCache, NodeScoresForEquivalentPods};
 use super::pod_counts::WorkloadPodCounts;
 use super::search_order::NodeSearchOrder;
-use crate::base::{Id, IdVec};
-use crate::world::ids::{AppId, NodeId, PodId};
+use crate::base::{Id, IdVec, VecMap};
+use crate::world::ids::{AppId, NodeId, PodId, SetId};
 use crate::world::messages::Ctx;
 use crate::world::spec::AppSpec;
 use crate::world::store::{NodeObject, Phase, PodObject};
@@ -53,6 +53,8 @@ pub(super) struct SchedulerCache {
     pub(super) nodes: Vec<CachedNode>,
     pods: IdVec<PodId, PackedCachedPod>,
     pod_counts: IdVec<AppId, WorkloadPodCounts>,
+    /// The counts of single ReplicaSets, from the first decision that needed them.
+    revision_counts: VecMap<SetId, WorkloadPodCounts>,
     pub(super) search_order: NodeSearchOrder,
     classes: NodeScoreCache,
 }
@@ -63,6 +65,7 @@ impl SchedulerCache {
             nodes: Vec::new(),
             pods: IdVec::new(),
             pod_counts: ctx.spec.apps.iter().map(|_| WorkloadPodCounts::default()).collect(),
+            revision_counts: VecMap::new(),
             search_order: NodeSearchOrder::default(),
             classes: NodeScoreCache::new(ctx, taint_weight),
         }
@@ -72,6 +75,27 @@ impl SchedulerCache {
     }
     pub(super) fn node_of(&self, pod: PodId) -> Option<NodeId> {
         self.pods.get(pod).and_then(|packed| packed.unpack().node)
+    }
+    /// `None` unless [`SchedulerCache::track_revision`] has found other revisions beside this one.
+    pub(super) fn revision_counts(&self, set: SetId) -> Option<&WorkloadPodCounts> {
+        self.revision_counts.get(&set)
+    }
+
+    /// Starts to count the pods of the revision of `pod`, if its workload has several.
+    pub(super) fn track_revision(&mut self, pod: PodId, ctx: &Ctx<'_>) {
+        let pods = ctx.store.pods();
+        let PodObject { app, set, .. } = pods.now(pod);
+        if ctx.store.deployments().now(app).sets.len() < 2 || self.revision_counts.contains_key(&set) {
+            return;
+        }
+        let mut counts = WorkloadPodCounts::default();
+        for (other, packed) in self.pods.entries() {
+            let cached = packed.unpack();
+            if cached.node.is_some() && pods.now(other).set == set {
+                recount(&mut counts, &self.nodes, CachedPod::default(), cached);
+            }
+        }
+        self.revision_counts.insert(set, counts);
     }
 
     /// Adds an empty node record for each instance that the scheduler's cache does not have yet.
@@ -172,11 +196,16 @@ impl SchedulerCache {
         if (old.node, old.non_terminating) == (new.node, new.non_terminating) {
             return;
         }
-        self.recount(app, old, new);
+        recount(&mut self.pod_counts[app], &self.nodes, old, new);
+        if !self.revision_counts.is_empty()
+            && let Some(counts) = self.revision_counts.get_mut(&ctx.store.pods().now(pod).set)
+        {
+            recount(counts, &self.nodes, old, new);
+        }
         // Rules select a Deployment's pods whatever their template, but only a template's own pods repel others.
         let owner = ctx.store.layout().owner(app);
         if owner != app {
-            self.recount(owner, old, new);
+            recount(&mut self.pod_counts[owner], &self.nodes, old, new);
         }
         if old.node == new.node {
             return;
@@ -190,18 +219,17 @@ impl SchedulerCache {
             self.classes.invalidate_node(node);
         }
     }
+}
 
-    #[inline]
-    fn recount(&mut self, app: AppId, old: CachedPod, new: CachedPod) {
-        let counts = &mut self.pod_counts[app];
-        if let Some(node) = old.node.filter(|node| new.node == Some(*node)) {
-            return counts.set_pod_non_terminating(node, self.nodes[node.index()].zone, new.non_terminating);
-        }
-        if let Some(node) = old.node {
-            counts.remove_pod(node, self.nodes[node.index()].zone, old.non_terminating);
-        }
-        if let Some(node) = new.node {
-            counts.add_pod(node, self.nodes[node.index()].zone, new.non_terminating);
-        }
+#[inline]
+fn recount(counts: &mut WorkloadPodCounts, nodes: &[CachedNode], old: CachedPod, new: CachedPod) {
+    if let Some(node) = old.node.filter(|node| new.node == Some(*node)) {
+        return counts.set_pod_non_terminating(node, nodes[node.index()].zone, new.non_terminating);
+    }
+    if let Some(node) = old.node {
+        counts.remove_pod(node, nodes[node.index()].zone, old.non_terminating);
+    }
+    if let Some(node) = new.node {
+        counts.add_pod(node, nodes[node.index()].zone, new.non_terminating);
     }
 }

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 
 use super::cache::SchedulerCache;
 use super::cached_node::{CachedNode, NodeInfos, failed_node_filter, insufficient_resource};
+use super::pod_counts::WorkloadPodCounts;
 use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::Id;
@@ -30,6 +31,10 @@ impl<'a> CacheSnapshot<'a> {
     pub(super) fn pod_rules(self, spec: &Spec) -> Cow<'a, PodSchedulingRules> {
         self.store.layout().pod_rules(spec, self.store.pods().template(self.pod))
     }
+
+    pub(super) fn revision_counts(self) -> Option<&'a WorkloadPodCounts> {
+        self.cache.revision_counts(self.store.pods().now(self.pod).set)
+    }
 }
 
 impl ClusterView for CacheSnapshot<'_> {
@@ -50,11 +55,9 @@ impl ClusterView for CacheSnapshot<'_> {
         let (all, live) = self.cache.pod_counts(app).counts_on(node);
         WorkloadPodsOnNode { total: all, non_terminating: live }
     }
-    fn pods_of_other_revisions(&self, node: NodeId) -> u32 {
-        let pods = self.store.pods();
-        let own = pods.now(self.pod);
-        let peers = self.store.pods_on(node).iter().copied().filter(|pod| pods.app(*pod) == own.app);
-        peers.filter(|pod| pods.now(*pod).set != own.set && self.cache.node_of(*pod) == Some(node)).count() as u32
+    fn revision_count(&self, node: NodeId) -> Option<WorkloadPodsOnNode> {
+        let (total, non_terminating) = self.revision_counts()?.counts_on(node);
+        Some(WorkloadPodsOnNode { total, non_terminating })
     }
 }
 

@@ -190,6 +190,7 @@ impl Scheduler {
         ctx: &Ctx<'_>,
     ) -> Result<NodeId, Unschedulable> {
         let app = ctx.store.pods().template(pod);
+        self.cache.track_revision(pod, ctx);
         let snapshot = CacheSnapshot { cache: &self.cache, node_infos, store: ctx.store, pod };
         if let Some(node) = self.nominated_node(pod)
             && fits_node(node, snapshot, ctx)

@@ -100,7 +100,10 @@ impl NodePicker {
         let snapshot = CacheSnapshot { cache, node_infos, store: ctx.store, pod };
         let rules = snapshot.pod_rules(ctx.spec);
         let filters = PodSchedulingFilters::new(&rules, snapshot, ctx);
-        let (class, pod_counts) = (cache.node_scores_for_workload(app), cache.pod_counts(app));
+        let class = cache.node_scores_for_workload(app);
+        let layout = ctx.store.layout();
+        let of_revision = snapshot.revision_counts().filter(|_| layout.spreads_by_revision(ctx.spec, app));
+        let pod_counts = of_revision.unwrap_or_else(|| cache.pod_counts(layout.owner(app)));
         let (start, cache_suffices) =
             (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node_state());
         let fits = |node: &NodeId| filters.passes_uncached(*node);
