@@ -24,6 +24,8 @@ pub(super) struct FileValuesByKeyPath {
     values: VecMap<KeyPath, Vec<Value>>,
     /// For each list whose elements have a `name` field, those names in file order.
     table_name_order: VecMap<KeyPath, Vec<String>>,
+    /// How many keys name something at the top of the file: one in TOML, and the kind and the name in manifests.
+    root_depth: usize,
 }
 
 pub(super) fn is_toml_or_yaml(file_name: &str) -> bool {
@@ -46,7 +48,8 @@ impl FileValuesByKeyPath {
             true => InputFiles::of_text(name, text).map_err(|error| error.to_string())?.objects_as_toml_table(),
             false => parse_toml(name, text)?,
         };
-        let mut fields = FileValuesByKeyPath::default();
+        let root_depth = if is_yaml_file_name(name) { 2 } else { 1 };
+        let mut fields = FileValuesByKeyPath { root_depth, ..FileValuesByKeyPath::default() };
         fields.add_table(&table, &mut Vec::new());
         Ok(fields)
     }
@@ -86,6 +89,7 @@ impl FileValuesByKeyPath {
     }
 
     /// Returns the sorted dotted paths at which `edited` differs from `self`, except those at or under `editable`.
+    /// A table that was added or removed as a whole is named once.
     pub(super) fn changed_locked_keys(&self, edited: &FileValuesByKeyPath, editable: &[String]) -> Vec<String> {
         let is_related = |path: &KeyPath, wanted: KeyPathRelation| {
             editable.iter().any(|key| path_relation_to_key(path, key) == wanted)
@@ -110,7 +114,19 @@ impl FileValuesByKeyPath {
             edited_names.is_some_and(|other| other != *names && sorted_names(other) == sorted_names(names))
         });
         let changed = revalued.chain(reordered.map(|(path, _)| path)).filter(|path| is_locked(path));
-        changed.map(|path| path.join(".")).collect_set().into_iter().collect_vec()
+        let is_whole = |start: &[String]| {
+            let holds_editable = is_related(&start.to_vec(), KeyPathRelation::Ancestor);
+            !edited.has_path(start) || !self.has_path(start) && !holds_editable
+        };
+        let shorten = |path: &KeyPath| {
+            let start = (self.root_depth..path.len()).map(|length| &path[..length]).find(|start| is_whole(start));
+            start.unwrap_or(path).join(".")
+        };
+        changed.map(shorten).collect_set().into_iter().collect_vec()
+    }
+
+    fn has_path(&self, start: &[String]) -> bool {
+        self.values.keys().any(|path| path.starts_with(start))
     }
 }
 

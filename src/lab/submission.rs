@@ -97,6 +97,8 @@ impl LabSubmission {
             }
             let start = FileValuesByKeyPath::parse(name, start);
             match start.and_then(|start| Ok(start.changed_locked_keys(&self.parse_file_fields(name)?, editable))) {
+                // A change with kubectl is in no file that the student has edited.
+                Ok(keys) if self.applied.contains(name) => changed.extend(keys),
                 Ok(keys) => changed.extend(keys.iter().map(|key| key_with_file_prefix(name, key))),
                 Err(error) => errors.push(error),
             }

@@ -7,6 +7,7 @@ use super::placement;
 use crate::base::words::mentions;
 use crate::base::{Collect, VecSet};
 use crate::import::Message;
+use crate::observe::laws::ETCD_QUORUM;
 use crate::prove::{ExecOptions, NoJournal, Proof, ProveOptions, SearchFailure, search, worst_case};
 use crate::scenario::Scenario;
 use crate::sim::findings::Finding;
@@ -113,6 +114,7 @@ pub(super) fn explain(lab: &LabDefinition, scenario: &Scenario, outcome: &Outcom
     // The error of a tool says all that its finding does.
     let described = finding.filter(|finding| finding.has_object() || outcome.upgrade.result != UpgradeResult::Failed);
     let mut paragraphs = Vec::from_iter(described.map(|finding| describe(lab, scenario, finding, hides_cause)));
+    let message = message.filter(|message| !paragraphs.iter().any(|paragraph| mentions(paragraph, message)));
     paragraphs
         .extend(message.map(|message| if described.is_some() { format!("In one run: {message}") } else { message }));
     paragraphs.extend(finding.and_then(condition));
@@ -156,6 +158,10 @@ fn stopped_early(scenario: &Scenario, outcome: &Outcome) -> bool {
 
 /// The chain of causes, without the steps that only repeat why the upgrade stopped.
 fn chain(outcome: &Outcome, reason: Option<&Reason>, finding: Option<&Finding>) -> Vec<String> {
+    // Without a fault, the events behind a lost quorum only say that members were stopped.
+    if outcome.faults_fired.is_empty() && finding.is_some_and(|finding| finding.invariant == ETCD_QUORUM) {
+        return Vec::new();
+    }
     let of_finding = finding.map(|finding| &finding.chain).filter(|chain| !chain.is_empty());
     let steps = of_finding.or(reason.map(|reason| &reason.cause)).cloned().unwrap_or_default();
     let blocker = outcome.upgrade.blocker.as_deref();

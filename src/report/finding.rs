@@ -83,8 +83,17 @@ fn summary(outcome: &Outcome) -> String {
                 if outcome.caveats.coverage.lacks_clients() { ", because no workload has clients" } else { "" };
             format!("no requests were sent{of_clients}{reason}{notes_suffix}")
         }
-        (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => format!("no requests lost{notes_suffix}"),
+        (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => {
+            let quorum = if has_kept_quorum(outcome) { ", and etcd kept its quorum" } else { "" };
+            format!("no requests lost{quorum}{notes_suffix}")
+        }
     }
+}
+
+/// Whether the upgrade took etcd's leader away, and no run lost the quorum.
+fn has_kept_quorum(outcome: &Outcome) -> bool {
+    let is_tested = outcome.etcd.as_ref().is_some_and(|etcd| etcd.leader_changes > 0);
+    is_tested && outcome.worst.etcd_margin.is_none_or(|margin| margin >= 0)
 }
 
 /// How the upgrade ended, unless it did what was asked.

@@ -57,8 +57,12 @@ pub(super) fn set_up_student_dirs(
             if one.is_resumed {
                 terminal.print_line("This lab was already started, and your files are unchanged.")?;
             }
-            terminal.print_line(&format!("These instructions are in {README_FILE}. To begin, run:"))?;
-            terminal.print_line(&format!("    cd {}", reproduce(&[one.dir.to_string_lossy().into_owned()])))
+            terminal.print_line(&format!("{README_FILE} has this task, and how to check your work. To begin, run:"))?;
+            terminal.print_line(&format!("    cd {}", reproduce(&[one.dir.to_string_lossy().into_owned()])))?;
+            if one.lab.has_runbook() || one.lab.is_diagnosed_in_shell() {
+                terminal.print_line("    rollproof shell")?;
+            }
+            Ok(())
         }
         (OutputFormat::Text, all) => {
             let resumed = all.iter().filter(|one| one.is_resumed).count();

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use super::lab_readme::render_lab_readme;
 use crate::base::Collect;
 use crate::lab::{
     LAB_SCENARIO_FILE_NAME, Lab, LabCheck, LabDefinition, LabGrade, LabHint, LabWithDefects, RUNBOOK_FILE, builtin,
@@ -13,8 +12,11 @@ use crate::report::layout::command::shell_quoted_line;
 use crate::report::layout::look::TerminalStyle;
 use crate::report::layout::page::{ColorRole, Page};
 
-/// The maximum number of changed keys that `lab check` lists. Deleting one object changes dozens of keys.
+/// The maximum number of changed keys that `lab check` lists.
 const MAX_LISTED_CHANGED_KEYS: usize = 10;
+
+/// The longest task that fits on a screen of 24 lines, with how to begin and the next prompt.
+const MAX_TASK_LINES: usize = 19;
 
 /// Lists all training labs for a terminal.
 pub fn list(style: impl Into<TerminalStyle>) -> String {
@@ -36,14 +38,23 @@ pub fn begin((number, lab): (usize, &Lab), folder: &str, file: &str, style: impl
     render_lab_instructions(&lab.to_numbered_definition(number), style) + &page.finish()
 }
 
-/// The lab's README, followed by an empty line.
+/// The lab's task, followed by an empty line. A task that fills more than a screen ends with a list of its steps.
 pub(crate) fn render_lab_instructions(lab: &LabDefinition, style: TerminalStyle) -> String {
     let mut page = Page::new(style);
-    for line in render_lab_readme(lab).lines() {
-        match line.strip_prefix("# ").or_else(|| line.strip_prefix("## ")) {
+    page.styled_line(ColorRole::Heading, &format!("Lab {}: {}", lab.id(), lab.title), "");
+    page.blank_line();
+    let lines = lab.instructions.trim_end().lines().collect_vec();
+    for line in &lines {
+        match line.strip_prefix("## ") {
             Some(heading) => page.styled_line(ColorRole::Heading, heading, ""),
             None => page.line(line),
         }
+    }
+    let steps = lines.iter().filter_map(|line| line.strip_prefix("## ")).collect_vec();
+    if lines.len() > MAX_TASK_LINES && !steps.is_empty() {
+        page.blank_line();
+        page.styled_line(ColorRole::Heading, "The steps above:", "");
+        steps.iter().for_each(|step| page.line(&format!("  {step}")));
     }
     page.blank_line();
     page.finish()

@@ -157,9 +157,13 @@ impl Shell<'_> {
         let stop = self.terminal.ctrl_c_flag().flag();
         let grade = LabGrader::new(stop).grade(&lab.definition, &submission)?;
         lab.failed_last_check = !grade.passed();
+        let has_next = lab.definition.next_lab.is_some();
         if !self.options.is_json {
             let style = self.terminal.color_and_width();
             self.terminal.print(&lab_text::render_grade(&lab.definition, &grade, dir(), "hint", style))?;
+        }
+        if grade.passed() && has_next && !self.options.is_step() {
+            self.print("Type `exit` before that command.")?;
         }
         if grade.passed() && is_unsaved {
             self.print(&format!("\nType `save` to write your commands to {RUNBOOK_FILE}, or they will not count."))?;

@@ -60,6 +60,16 @@ pub(crate) struct InteractiveShellOptions {
     pub(crate) step: Option<PathBuf>,
 }
 
+impl InteractiveShellOptions {
+    /// Whether the shell runs in the playground.
+    const fn is_step(&self) -> bool {
+        #[cfg(feature = "playground")]
+        return self.step.is_some();
+        #[cfg(not(feature = "playground"))]
+        false
+    }
+}
+
 /// Runs the shell on the cluster of a scenario or, without one, of the lab in the current directory.
 pub(crate) fn run(args: &Args, flags: &args::ShellArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     if flags.input.scenario.iter().chain(&flags.input.more).any(|path| path == Path::new("-")) {
