@@ -63,7 +63,7 @@ fn patch_container(key: &str, value: &Value) -> String {
 }
 
 /// The count in the last status line.
-fn lost(transcript: &str) -> u64 {
+pub(super) fn lost(transcript: &str) -> u64 {
     let status = transcript.lines().rfind(|line| line.starts_with("[time")).expect("a status line");
     status.split(' ').nth(3).and_then(|count| count.parse().ok()).expect("a count")
 }

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { cpSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
-import { file, frame, longShot, native, open, paste, result, shot, tempDir, unzip } from "./harness.mjs";
+import { file, frame, longShot, native, open, paste, result, shot, tempDir, test, unzip } from "./harness.mjs";
 
 const WEB = readFileSync("scenarios/shop/web.yaml", "utf8");
 const SHOP = ["shop", "--to", "1.36", "--strategy", "eks-managed"];

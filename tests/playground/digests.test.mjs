@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
-import { test } from "node:test";
-import { native, open } from "./harness.mjs";
+import { native, open, test } from "./harness.mjs";
 
 test("every shipped scenario outside perf/ gives the native result", async (t) => {
   const page = await open(t);

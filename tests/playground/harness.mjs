@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { test as untimedTest } from "node:test";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -11,6 +12,9 @@ const require = createRequire(join(process.env.PLAYWRIGHT, "x.js"));
 const QUIET = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-sync"];
 /** Ends a test that hangs, in milliseconds. It is no limit on speed. */
 const PATIENCE = Number(process.env.PATIENCE ?? 600_000);
+
+/** Not every call of Playwright has a timeout, so each test has one too. */
+export const test = (name, body) => untimedTest(name, { timeout: PATIENCE }, body);
 
 export const LAPTOP = { width: 1366, height: 768 };
 export const DESKTOP = { width: 1920, height: 1080 };

@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { test } from "node:test";
 import { deflateRawSync } from "node:zlib";
-import { file, open, paste, result, url } from "./harness.mjs";
+import { file, open, paste, result, test, url } from "./harness.mjs";
 
 const WEB = readFileSync("scenarios/shop/web.yaml", "utf8");
 const MINE = `# mine\n${WEB}`;

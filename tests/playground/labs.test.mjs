@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readdirSync } from "node:fs";
-import { test } from "node:test";
-import { chooseLab as choose, frame, idle, native, open, paste, shot, tempDir, unzip } from "./harness.mjs";
+import { chooseLab as choose, frame, idle, native, open, paste, shot, tempDir, test, unzip } from "./harness.mjs";
 
 const solution = (lab, name) => readFileSync(`src/lab/builtin/${lab}/solution/${name}`, "utf8");
 

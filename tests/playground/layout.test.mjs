@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { DESKTOP, LAPTOP, PHONE, assertAccessible, assertInView, assertNothingCutOff } from "./harness.mjs";
-import { chooseLab, frame, idle, longShot, native, open, result, shot, tabTo } from "./harness.mjs";
+import { DESKTOP, LAPTOP, PHONE, assertAccessible, assertInView, assertNothingCutOff, test } from "./harness.mjs";
+import { chooseLab, frame, idle, longShot, native, open, result, shot, tabTo, test } from "./harness.mjs";
 
 const MIN_TERMINAL_LINES = 12;
 const LABS = JSON.parse(native(["lab", "-o", "json"]).stdout).map(({ lab }) => lab);

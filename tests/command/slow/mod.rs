@@ -50,4 +50,5 @@ mod standalone_pages;
 mod summary;
 mod validation;
 mod variant_verdicts;
+mod verbs;
 mod worst_case;
