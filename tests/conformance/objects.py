@@ -111,10 +111,10 @@ def has_failed_sync(budget: Json) -> bool:
 
 
 def covers(budget: Json, pod: Json) -> bool:
-    """Whether a generated PDB selects the pod. `In` is the only operator that the generator uses."""
+    """Whether a generated PDB selects the pod. The generators use only `In` and `DoesNotExist`."""
     selector, labels = budget["spec"]["selector"], labels_of(pod)
     return (
         namespace_of(budget) == namespace_of(pod)
         and selector.get("matchLabels", {}).items() <= labels.items()
-        and all(labels.get(e["key"]) in e["values"] for e in selector.get("matchExpressions", []))
+        and all(labels.get(e["key"]) in e.get("values", [None]) for e in selector.get("matchExpressions", []))
     )

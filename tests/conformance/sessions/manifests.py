@@ -70,6 +70,12 @@ def budget(app: str, fields: Json) -> Json:
     return new(PDB, f"{app}-pdb", fields | {"selector": {"matchLabels": {LABEL: app}}})
 
 
+def job(app: str) -> Json:
+    """Return a Job whose pod has the label of the Deployment `app`."""
+    pod = {"restartPolicy": "Never", "containers": [{"name": "migrate", "image": "busybox:1.36"}]}
+    return new("Job", f"{app}-migrate", {"template": {"metadata": {"labels": {LABEL: app}}, "spec": pod}})
+
+
 def plain_service(app: str) -> Json:
     return new("Service", app, {"selector": {LABEL: app}, "ports": [{"port": PORT}]})
 

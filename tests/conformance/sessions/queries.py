@@ -5,6 +5,11 @@ from ..objects import PDB
 _POD = ".spec.template.spec"
 _CONTAINER = f"{_POD}.containers[0]"
 
+ALLOWED = "{.status.disruptionsAllowed}"
+BUDGET_STATUS = "{.status.currentHealthy} {.status.desiredHealthy} {.status.expectedPods} " + ALLOWED
+PROGRESSING = '{.status.conditions[?(@.type=="Progressing")].status}'
+NAMES = "{.items[*].metadata.name}"
+
 OF_OBJECT = {
     "Deployment": (
         "{.spec.replicas}",
@@ -25,7 +30,7 @@ OF_OBJECT = {
     PDB: (
         "{.spec}",
         "{.spec.minAvailable}/{.spec.maxUnavailable}",
-        "{.status.disruptionsAllowed}",
+        ALLOWED,
         "{.status.currentHealthy} {.status.desiredHealthy} {.status.expectedPods}",
     ),
     "Service": (
@@ -44,10 +49,10 @@ OF_OBJECT = {
     ),
 }
 OF_LIST = (
-    ("deployments", "{.items[*].metadata.name}"),
+    ("deployments", NAMES),
     ("pdb", "{.items[*].status.disruptionsAllowed}"),
     ("nodes", "{.items[?(@.spec.unschedulable==true)].metadata.name}"),
-    ("nodes -l disk=ssd", "{.items[*].metadata.name}"),
+    ("nodes -l disk=ssd", NAMES),
 )
 #: The fields of each object that are compared at the end of a session.
 FINAL = {
@@ -62,5 +67,9 @@ def get(target: str, template: str) -> str:
     return f"get {target} -o jsonpath='{template}'"
 
 
+def get_each(kind: str, fields: str) -> str:
+    return get(kind, "{range .items[*]}{.metadata.name} " + fields + r'{"\n"}{end}')
+
+
 def final() -> list[str]:
-    return [get(kind, "{range .items[*]}{.metadata.name} " + fields + r'{"\n"}{end}') for kind, fields in FINAL.items()]
+    return [get_each(kind, fields) for kind, fields in FINAL.items()]

@@ -56,10 +56,10 @@ def _record(terminal: Terminal, seed: int) -> Json:
     setup = terminal.run(f"kubectl apply -f {','.join(student.inputs)}")
     if not setup["ok"]:
         raise ClusterError(setup["stderr"])
+    terminal.finish_jobs()
     student.observe(terminal.settle(), succeeded=True)
     results = []
-    for _ in range(student.length):
-        command = student.next_command()
+    for command in student.commands():
         terminal.write(student.files)
         result = terminal.run(command)
         results.append(result)

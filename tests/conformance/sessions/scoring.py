@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from ..control_plane import TIMEOUT_SECONDS, Json
 
-MIN_AGREEING_PERCENT = 95
+MIN_AGREEING_PERCENT = 97
 #: Outlasts any generated rollout. Its echo also separates the answers in the transcript.
 _SETTLE = "sleep 3m"
 #: The shell prints this line after each command that it simulates, and not after one that it refuses.

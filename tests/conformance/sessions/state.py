@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from ..control_plane import Json
-from ..objects import covers, is_ready, is_terminating, labels_of, name_of, node_of
+from ..objects import covers, has_failed_sync, is_ready, is_terminating, labels_of, name_of, namespace_of, node_of
 
 #: The label whose value is the name of a pod's Deployment.
 LABEL = "app"
@@ -15,13 +15,16 @@ class State:
     deployments: list[Json]
     budgets: list[Json]
     services: list[Json]
+    #: The pods of Deployments.
     pods: list[Json]
+    job_pods: list[Json]
 
     def pods_of(self, deployment: Json) -> list[Json]:
         return [pod for pod in self.pods if labels_of(pod)[LABEL] == name_of(deployment)]
 
     def budget_of(self, deployment: Json) -> Json | None:
-        return next((budget for budget in self.budgets if app_of(budget) == name_of(deployment)), None)
+        pod = {"metadata": deployment["spec"]["template"]["metadata"] | {"namespace": namespace_of(deployment)}}
+        return next((budget for budget in self.budgets if covers(budget, pod)), None)
 
     def eligible(self, pod: Json) -> set[str]:
         """Return the nodes that would take a pod or a template. Generated pods are small, and tolerate nothing."""
@@ -58,6 +61,8 @@ class State:
         )
 
     def _is_budget_settled(self, budget: Json) -> bool:
+        if any(covers(budget, pod) for pod in self.job_pods):
+            return has_failed_sync(budget)
         status = budget["status"]
         healthy = sum(covers(budget, pod) and is_ready(pod) for pod in self.pods)
         return _is_observed(budget) and not status.get("disruptedPods") and status["currentHealthy"] == healthy

@@ -1,7 +1,8 @@
 """Chooses each command of a session from its seed and the state of the real cluster."""
 
 import json
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from random import Random
 from string import Template
 from typing import TypeVar
@@ -18,10 +19,13 @@ from .state import LABEL, State, app_of, container_of, is_complete, is_cordoned,
 T = TypeVar("T")
 
 _APPS = ("web", "api", "cart")
-_LENGTHS = (7, 8, 9, 10, 10, 10)
+#: The number of single commands, besides those of exercises.
+_LENGTHS = (6, 7, 8, 9)
 _CORES = 8
 _NAMESPACE = "shop"
 _MISTAKE_CHANCE = 0.2
+_JOB_CHANCE = 0.08
+_DEADLINE_SECONDS = 3
 #: A drain that finishes needs much less than its timeout, both here and in the simulation.
 _DRAIN_TIMEOUTS = {Drain.FINISHES: "5m", Drain.BLOCKS: "20s"}
 _SPELLINGS = {
@@ -39,20 +43,26 @@ class _NoTargetError(Exception):
 
 
 class Student:
-    """An action, such as `_scale`, returns the arguments of kubectl or raises `_NoTargetError`."""
+    """An action, such as `_scale`, returns the arguments of kubectl or raises `_NoTargetError`.
+
+    An exercise, such as `_retire_node`, yields those of several commands, and ends early if it raises that error.
+    """
 
     def __init__(self, seed: int) -> None:
         self._rng = Random(seed)
         self._namespace = _NAMESPACE if self._chance(0.15) else ""
-        self._state = State([], [], [], [], [])
+        self._state = State([], [], [], [], [], [])
         self._placement = Placement()
         #: The node whose pods the latest command evicts.
         self._evicted = ""
         self._is_blocked = False
-        self.length = self._rng.choice(_LENGTHS)
         self.files = {"cluster.yaml": to_yaml(*self._cluster())}
-        for app in _APPS[: self._rng.choice((0, 1, 1, 1, 1, 2, 2))]:
-            self.files[f"{app}.yaml"] = self._yaml(*self._application(app))
+        self._has_job = self._chance(_JOB_CHANCE)
+        if self._has_job:
+            self.files["jobs.yaml"] = self._yaml(*self._application_with_job(_APPS[0]))
+        else:
+            for app in _APPS[: self._rng.choice((0, 1, 1, 1, 1, 2, 2))]:
+                self.files[f"{app}.yaml"] = self._yaml(*self._application(app))
         #: The files that are applied before the session.
         self.inputs = list(self.files)
 
@@ -65,18 +75,36 @@ class Student:
             self._placement.update(state)
         self._evicted = ""
 
-    def next_command(self) -> str:
-        """Return a command, and add any file that it needs to `files`."""
+    def commands(self) -> Iterator[str]:
+        """Yield each command, and add any file that it needs to `files`. Call `observe` after each change."""
+        return map(self._kubectl, self._exclude_job() if self._has_job else self._session())
+
+    def final_commands(self) -> list[str]:
+        return list(map(self._kubectl, queries.final()))
+
+    def _session(self) -> Iterator[str]:
+        length = self._pick(_LENGTHS)
+        before = self._rng.randint(1, length)
+        yield from (self._act() for _ in range(before))
+        yield from self._exercise({self._edit_nodes: 0.4, self._miss_deadline: 0.15})
+        yield from (self._act() for _ in range(length - before))
+        # These come last, because the actions assume that a PDB selects the Deployment that it is named after.
+        yield from self._exercise({self._change_selector: 0.35, self._retire_node: 0.08})
+
+    def _exercise(self, chances: dict[Callable[[], Iterator[str]], float]) -> Iterator[str]:
+        [exercise] = self._rng.choices([*chances, None], [*chances.values(), 1 - sum(chances.values())])
+        if exercise:
+            with suppress(_NoTargetError):
+                yield from exercise()
+
+    def _act(self) -> str:
         weights = self._mistakes() if self._chance(_MISTAKE_CHANCE) else self._actions()
         while True:
             [action] = self._rng.choices(list(weights), list(weights.values()))
             try:
-                return self._kubectl(action())
+                return action()
             except _NoTargetError:
                 del weights[action]
-
-    def final_commands(self) -> list[str]:
-        return list(map(self._kubectl, queries.final()))
 
     def _actions(self) -> dict[Callable[[], str], int]:
         return {
@@ -123,6 +151,91 @@ class Student:
         if self._chance(0.5):
             objects.append(manifests.budget(app, manifests.limit(self._rng)))
         return objects
+
+    def _application_with_job(self, app: str) -> list[Json]:
+        """Each of these limits needs the scale of the pods' owners, which a Job does not have."""
+        limits: tuple[Json, ...] = ({"maxUnavailable": 1}, {"maxUnavailable": "50%"}, {"minAvailable": "50%"})
+        return [manifests.plain_deployment(app, app), manifests.budget(app, self._pick(limits)), manifests.job(app)]
+
+    def _edit_nodes(self) -> Iterator[str]:
+        """Label or taint several nodes, of which one is missing or differs from the others."""
+        node, other = self._rng.sample(list(map(name_of, self._workers())), 2)
+        nodes = self._pick(("--all", "--all", f"{node} {other}", f"{other} {node}"))
+        with_missing = self._pick((f"{node} worker-9", f"worker-9 {node}"))
+        taint = self._pick(_TAINTS)
+        key = taint.partition(":")[0].partition("=")[0]
+        edits = [
+            [f"label node {node} team=web --overwrite", f"label nodes {nodes} team=api"],
+            ["label nodes --all disk=hdd"],
+            [f"label nodes {with_missing} {self._pick(_LABELS)}"],
+            [f"taint node {node} {taint} --overwrite", f"taint nodes {nodes} {key}-"],
+            [f"taint node {node} {taint} --overwrite", f"taint nodes {nodes} {taint}"],
+            [f"taint nodes {with_missing} {taint}"],
+        ]
+        if self._workers() != self._state.nodes:
+            edits += [[f"taint nodes --all {CONTROL_PLANE}-"]] * 2
+        edit = self._pick(edits)
+        yield from edit
+        is_label = edit[0].startswith("label")
+        fields = "{.metadata.labels.disk}/{.metadata.labels.team}" if is_label else "{.spec.taints[*].key}"
+        yield queries.get_each("nodes", fields)
+
+    def _miss_deadline(self) -> Iterator[str]:
+        obj = self._pick([it for it in self._state.deployments if is_complete(it) and it["spec"]["replicas"]])
+        nodes = self._state.eligible(obj["spec"]["template"])
+        if not nodes:
+            raise _NoTargetError
+        status = f"rollout status {self._target(obj)} --timeout=1m"
+        progressing = queries.get(self._target(obj), queries.PROGRESSING)
+        yield self._patch(obj, {"progressDeadlineSeconds": _DEADLINE_SECONDS})
+        yield f"cordon {' '.join(sorted(nodes))}"
+        yield f"rollout restart {self._target(obj)}"
+        yield from (status, progressing)
+        yield f"uncordon {' '.join(sorted(nodes))}"
+        yield from (status, progressing)
+
+    def _change_selector(self) -> Iterator[str]:
+        if not self._state.budgets:
+            yield self._create_budget()
+        obj = self._pick(self._state.budgets)
+        app = app_of(obj)
+        guarded = list(map(app_of, self._state.budgets))
+        unguarded = [name for name in map(name_of, self._state.deployments) if name not in guarded]
+        selectors: list[Json] = [{"matchLabels": {LABEL: "legacy"}}, {"matchLabels": {LABEL: app, "version": "v2"}}]
+        for other in unguarded:
+            selectors.append({"matchLabels": {LABEL: other}})
+            selectors.append({"matchExpressions": [{"key": LABEL, "operator": "In", "values": [app, other]}]})
+        selector = self._pick(selectors)
+        yield from self._select(obj, selector)
+        # `Placement` cannot predict a drain under a PDB over two Deployments.
+        if "matchLabels" in selector:
+            yield self._drain()
+
+    def _exclude_job(self) -> Iterator[str]:
+        """The drain comes last, because it may delete the Job's pod, which also frees the PDB."""
+        [obj] = self._state.budgets
+        yield queries.get(self._target(obj), queries.ALLOWED)
+        key = self._pick(("job-name", "batch.kubernetes.io/job-name"))
+        exclusion = {"matchExpressions": [{"key": key, "operator": "DoesNotExist"}]}
+        yield from self._select(obj, obj["spec"]["selector"] | exclusion)
+        yield self._drain()
+
+    def _select(self, budget: Json, selector: Json) -> Iterator[str]:
+        if self._chance(0.3):
+            yield self._submit("apply", manifests.new(PDB, name_of(budget), budget["spec"] | {"selector": selector}))
+        elif self._chance(0.3):
+            yield self._json_patch(budget, "replace", "/spec/selector", selector)
+        else:
+            yield self._patch(budget, {"selector": selector})
+        yield queries.get(self._target(budget), queries.BUDGET_STATUS)
+
+    def _retire_node(self) -> Iterator[str]:
+        workers = map(name_of, self._workers())
+        node = self._pick([name for name in workers if self._placement.predict(self._state, name) == Drain.FINISHES])
+        self._evicted = node
+        yield f"drain {node} --ignore-daemonsets --timeout={_DRAIN_TIMEOUTS[Drain.FINISHES]}"
+        yield f"delete node {node}"
+        yield queries.get("nodes", queries.NAMES)
 
     def _create_deployment(self) -> str:
         app = self._pick([app for app in _APPS if app not in map(name_of, self._state.deployments)])

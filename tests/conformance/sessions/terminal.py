@@ -11,7 +11,7 @@ from pathlib import Path
 
 from ..control_plane import GO_ENVIRONMENT, TIMEOUT_SECONDS, ClusterError, ControlPlane, Json
 from ..kubelets import CORDON_TAINT, running_status
-from ..objects import PDB, collection_path, is_terminating, name_of, node_of, path_of
+from ..objects import PDB, collection_path, is_of_job, is_terminating, name_of, namespace_of, node_of, path_of, uid_of
 from .state import State, is_complete, is_cordoned, taints_of
 
 _POLL_SECONDS = 0.15
@@ -64,6 +64,15 @@ class Terminal:
         for name, text in files.items():
             (self.folder / name).write_text(text)
 
+    def finish_jobs(self) -> None:
+        """Stand in for the Job controller: leave one finished pod of each Job."""
+        for job in self._list("Job"):
+            template = job["spec"]["template"]
+            owner = {"apiVersion": "batch/v1", "kind": "Job", "name": name_of(job), "uid": uid_of(job)}
+            metadata = {"name": name_of(job), "ownerReferences": [owner | {"controller": True}]}
+            pod = {"metadata": template["metadata"] | metadata, "spec": template["spec"]}
+            self._call("POST", collection_path("Pod", namespace_of(job)), pod)
+
     def settle(self) -> State:
         deadline = time.monotonic() + TIMEOUT_SECONDS
         previous = None
@@ -85,9 +94,10 @@ class Terminal:
 
     def reset(self) -> None:
         """Delete all files, and all objects except namespaces."""
-        for kind in (PDB, "Service", "Deployment"):
+        for kind in (PDB, "Service", "Deployment", "Job"):
             self._delete_all(kind)
         self.settle()
+        self._delete_all("Pod")
         self._delete_all("ReplicaSet")
         self._delete_all("Node")
         for path in self.folder.iterdir():
@@ -95,10 +105,12 @@ class Terminal:
 
     def _delete_all(self, kind: str) -> None:
         for obj in self._list(kind):
-            self._call("DELETE", path_of(obj))
+            self._call("DELETE", path_of(obj), {"propagationPolicy": "Background"})
 
     def _snapshot(self) -> State:
-        return State(*map(self._list, ("Node", "Deployment", PDB, "Service", "Pod")))
+        nodes, deployments, budgets, services, pods = map(self._list, ("Node", "Deployment", PDB, "Service", "Pod"))
+        others = [pod for pod in pods if not is_of_job(pod)]
+        return State(nodes, deployments, budgets, services, others, list(filter(is_of_job, pods)))
 
     def _list(self, kind: str) -> list[Json]:
         items = self._call("GET", collection_path(kind))["items"]
@@ -129,4 +141,5 @@ class Terminal:
                 if is_terminating(pod):
                     self._call("DELETE", path_of(pod), {"gracePeriodSeconds": 0})
                 elif node_of(pod) and pod["status"]["phase"] == "Pending":
-                    self._call("PATCH", path_of(pod) + "/status", {"status": running_status(pod, healthy=True)})
+                    status = {"phase": "Succeeded"} if is_of_job(pod) else running_status(pod, healthy=True)
+                    self._call("PATCH", path_of(pod) + "/status", {"status": status})
