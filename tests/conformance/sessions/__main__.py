@@ -1,5 +1,6 @@
 """Records shell sessions with the real kubectl and control plane, and compares `rollproof shell` with them.
 
+With --spreading, it compares where the real scheduler puts the pods of rollouts.
 Exits 0 if rollproof passes, 1 if it does not, and 2 if the suite could not run.
 """
 
@@ -10,11 +11,11 @@ from pathlib import Path
 
 from .. import sandbox
 from ..__main__ import build_binary, seed_list
-from ..control_plane import ClusterError
-from . import recording
-from .scoring import score
+from ..control_plane import ClusterError, Json
+from . import recording, scoring, spreading
+from .terminal import Terminal
 
-RECORDED = Path(__file__).resolve().parents[1] / "recorded" / "sessions" / "sessions.jsonl.gz"
+RECORDED = Path(__file__).resolve().parents[1] / "recorded" / "sessions"
 DEVELOPMENT_SEEDS = "1-40"
 
 
@@ -22,6 +23,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog=".ci/conformance --sessions", description=__doc__)
     parser.add_argument("--tools", type=Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--sessions", action="store_true", help=argparse.SUPPRESS)
+    parser.add_argument("--spreading", action="store_true", help="record or score rollouts instead of sessions")
     parser.add_argument("--seeds", type=seed_list, help=f"the sessions, such as 7,20-29 (default: {DEVELOPMENT_SEEDS})")
     parser.add_argument("--binary", type=Path, help="the rollproof binary (default: build it with cargo)")
     parser.add_argument("--recording", type=Path, metavar="FILE", help="the file to replace, or to score")
@@ -37,18 +39,27 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
+def record(arguments: argparse.Namespace) -> list[Json]:
+    seeds = arguments.seeds or seed_list(DEVELOPMENT_SEEDS)
+    if arguments.spreading:
+        return recording.record_all(lambda: spreading.start(arguments.tools), spreading.record, seeds)
+    return recording.record_all(lambda: Terminal.start(arguments.tools), recording.record_session, seeds)
+
+
 def run(arguments: argparse.Namespace) -> bool:
     if arguments.score_only:
-        sessions = recording.read(arguments.recording or RECORDED)
+        name = "spreading.jsonl.gz" if arguments.spreading else "sessions.jsonl.gz"
+        sessions = recording.read(arguments.recording or RECORDED / name)
         if arguments.seeds:
             sessions = [session for session in sessions if session["seed"] in arguments.seeds]
     else:
-        sessions = recording.record(arguments.tools, arguments.seeds or seed_list(DEVELOPMENT_SEEDS))
+        sessions = record(arguments)
         if arguments.recording:
             recording.write(arguments.recording, sessions)
     if arguments.record_only:
         return True
     binary = arguments.binary or build_binary()
+    score = spreading.score if arguments.spreading else scoring.score
     return score(binary.resolve(), sessions, details=not arguments.counts_only)
 
 

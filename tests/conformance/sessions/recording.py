@@ -2,14 +2,18 @@
 
 import gzip
 import json
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 from queue import Queue
+from typing import TypeVar
 
 from ..control_plane import ClusterError, Json
 from .student import Student
 from .terminal import Terminal
+
+Plane = TypeVar("Plane")
 
 #: Sessions mostly wait, so even two cores serve several control planes.
 _PLANES = 6
@@ -30,26 +34,29 @@ def write(path: Path, sessions: list[Json]) -> None:
     path.write_bytes(data)
 
 
-def record(tools: Path, seeds: list[int]) -> list[Json]:
-    idle: Queue[Terminal] = Queue()
+def record_all(
+    start: Callable[[], AbstractContextManager[Plane]], record: Callable[[Plane, int], Json], seeds: list[int]
+) -> list[Json]:
+    """Call `record` for each seed, on one of several control planes."""
+    idle: Queue[Plane] = Queue()
     # The control planes stop first, so that an error or a signal also ends the other sessions.
     with ThreadPoolExecutor(_PLANES) as pool, ExitStack() as planes:
         for _ in seeds[:_PLANES]:
-            idle.put(planes.enter_context(Terminal.start(tools)))
-        return list(pool.map(lambda seed: _record_on_idle(idle, seed), seeds))
+            idle.put(planes.enter_context(start()))
+        return list(pool.map(lambda seed: _record_on_idle(idle, record, seed), seeds))
 
 
-def _record_on_idle(idle: Queue[Terminal], seed: int) -> Json:
-    terminal = idle.get()
+def _record_on_idle(idle: Queue[Plane], record: Callable[[Plane, int], Json], seed: int) -> Json:
+    plane = idle.get()
     try:
-        return _record(terminal, seed)
+        return record(plane, seed)
     except ClusterError as error:
         raise ClusterError(f"seed {seed}: {error}") from error
     finally:
-        idle.put(terminal)
+        idle.put(plane)
 
 
-def _record(terminal: Terminal, seed: int) -> Json:
+def record_session(terminal: Terminal, seed: int) -> Json:
     student = Student(seed)
     terminal.reset()
     terminal.write(student.files)

@@ -33,7 +33,7 @@ class Difference(Enum):
     NOT_SIMULATED = "field refused as not simulated (not a disagreement)"
 
 
-class _Answer(NamedTuple):
+class Answer(NamedTuple):
     ok: bool
     output: str
 
@@ -43,7 +43,7 @@ class _Finding(NamedTuple):
     detail: str
 
 
-class _ShellError(Exception):
+class ShellError(Exception):
     """The transcript does not have an answer to each command."""
 
 
@@ -69,12 +69,17 @@ def score(binary: Path, sessions: list[Json], details: bool) -> bool:
     return agreeing * 100 >= MIN_AGREEING_PERCENT * len(sessions)
 
 
+def ask(binary: Path, session: Json, commands: list[str]) -> list[Answer]:
+    """Type the commands into a shell on the session's `files` and `inputs`, and let the cluster settle before each."""
+    return _parse(_run_shell(binary, session, commands), commands)
+
+
 def _compare(binary: Path, session: Json) -> list[_Finding]:
     recorded = session["commands"] + session["final"]
     commands = [real["command"] for real in recorded]
     try:
-        answers = _parse(_run_shell(binary, session, commands), commands)
-    except (_ShellError, subprocess.TimeoutExpired) as error:
+        answers = ask(binary, session, commands)
+    except (ShellError, subprocess.TimeoutExpired) as error:
         return [_Finding(Difference.BROKEN, str(error))]
     findings = []
     for number, (real, ours) in enumerate(zip(recorded, answers, strict=True), start=1):
@@ -89,7 +94,7 @@ def _compare(binary: Path, session: Json) -> list[_Finding]:
     return findings
 
 
-def _difference(real: Json, ours: _Answer) -> Difference | None:
+def _difference(real: Json, ours: Answer) -> Difference | None:
     if not real["ok"]:
         return Difference.ACCEPTED if ours.ok else None
     if not ours.ok:
@@ -121,21 +126,21 @@ def _run_shell(binary: Path, session: Json, commands: list[str]) -> str:
             check=False,
         )
     if result.returncode not in _NORMAL_EXIT_CODES:
-        raise _ShellError(f"exit code {result.returncode}:\n{result.stdout}")
+        raise ShellError(f"exit code {result.returncode}:\n{result.stdout}")
     return result.stdout
 
 
-def _parse(transcript: str, commands: list[str]) -> list[_Answer]:
+def _parse(transcript: str, commands: list[str]) -> list[Answer]:
     _banner, *parts = transcript.split(f"$ {_SETTLE}\n")
     if len(parts) != len(commands):
-        raise _ShellError(transcript)
+        raise ShellError(transcript)
     answers = []
     for command, part in zip(commands, parts, strict=True):
         pause, echo, rest = part.partition(f"$ {command.splitlines()[0]}\n")
         if not echo or not _STATUS.search(pause):
-            raise _ShellError(transcript)
+            raise ShellError(transcript)
         output, *after_status = _STATUS.split(rest)
         lines = [line for line in output.splitlines() if not line.startswith("> ")]
         ok = bool(after_status) and not _EXIT_CODE.search(output)
-        answers.append(_Answer(ok, "\n".join(lines).rstrip("\n")))
+        answers.append(Answer(ok, "\n".join(lines).rstrip("\n")))
     return answers

@@ -54,7 +54,7 @@ class State:
         status = deployment["status"]
         pods = self.pods_of(deployment)
         return (
-            _is_observed(deployment)
+            is_observed(deployment)
             and status.get("replicas", 0) == len(pods) >= deployment["spec"]["replicas"]
             and status.get("availableReplicas", 0) == sum(map(is_ready, pods))
             and (is_complete(deployment) or not all(map(node_of, pods)))
@@ -65,7 +65,7 @@ class State:
             return has_failed_sync(budget)
         status = budget["status"]
         healthy = sum(covers(budget, pod) and is_ready(pod) for pod in self.pods)
-        return _is_observed(budget) and not status.get("disruptedPods") and status["currentHealthy"] == healthy
+        return is_observed(budget) and not status.get("disruptedPods") and status["currentHealthy"] == healthy
 
 
 def app_of(budget: Json) -> str:
@@ -99,5 +99,5 @@ def _is_open(node: Json) -> bool:
     return not is_cordoned(node) and all(taint["effect"] == "PreferNoSchedule" for taint in taints_of(node))
 
 
-def _is_observed(obj: Json) -> bool:
+def is_observed(obj: Json) -> bool:
     return bool(obj["status"].get("observedGeneration") == obj["metadata"]["generation"])
