@@ -46,6 +46,7 @@ mod screen;
 mod session_recording;
 mod shards;
 mod shell_files;
+mod spreading_recording;
 mod standalone_pages;
 mod summary;
 mod validation;
