@@ -35,6 +35,8 @@ pub(crate) struct Background {
     pub(crate) digests: BTreeMap<ObjectKey, Vec<blake3::Hash>>,
     /// The keys in the `data` of each ConfigMap and Secret.
     pub(crate) data_keys: BTreeSet<(ObjectKey, String)>,
+    /// The targets of HPAs and ScaledObjects, also of those that are not simulated.
+    pub(crate) autoscaled: BTreeSet<ObjectKey>,
     /// Each network or mesh policy, with a pod label by which it selects.
     pub(crate) policy_labels: BTreeSet<(ObjectKey, String)>,
 }

@@ -64,7 +64,10 @@ fn services_and_endpoints_have_kubectls_columns_and_no_invented_values() {
     let services = "NAME TYPE CLUSTER-IP EXTERNAL-IP PORT(S) AGE web ClusterIP <unknown> <none> <unknown> <unknown>";
     assert_eq!(last_output("k get svc"), services);
     assert_eq!(last_output("k get ep web"), "NAME ENDPOINTS AGE web web-0,web-1,web-2 + 1 more... <unknown>");
-    assert_contains(&last_output("k delete pod web-0 --wait=false\nk get ep"), "web web-1,web-2,web-3 <unknown>");
+    assert_contains(
+        &last_output("k delete pod web-0 --wait=false\nsleep 1\nk get ep"),
+        "web web-1,web-2,web-3 <unknown>",
+    );
     let all = last_output("k get all");
     for row in ["pod/web-0 1/1", "service/web ClusterIP", "deployment.apps/web 4/4", "statefulset.apps/db 2/2"] {
         assert_contains(&all, row);
@@ -175,14 +178,16 @@ fn scaling_that_is_not_simulated_cannot_be_ignored() {
         (
             &["app.web.hpa={ min = 4, max = 8, target_cpu = \"80%\", cpu_time = \"5ms\" }"][..],
             "deploy web --replicas=5",
-            "Autoscaler",
+            "its autoscaler",
         ),
         (&["app.web.traffic.users.from=app:db"], "sts db --replicas=0", "its pods are clients"),
         (&["app.db.volume={ attach = \"1s\" }"], "sts db --replicas=3", "new volumes"),
         (&[], "deploy web --replicas=2000000000", "too many pods"),
         (&[], "deploy wbe --replicas=2", "was not tested"),
     ] {
-        let outcome = run(overrides, &format!("kubectl scale {scale} || true\n"));
+        let scenario = common::parse("c.toml", &cluster(), overrides);
+        let scenario = scenario.with_runbook("r.sh", &format!("kubectl scale {scale} || true\n")).unwrap();
+        let outcome = scenario.run(1).unwrap();
         assert_ne!(outcome.verdict, Verdict::Holds);
         assert_contains(&format!("{:?}", outcome.reasons), reason);
     }

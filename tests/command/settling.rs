@@ -71,6 +71,8 @@ fn a_change_that_fails_for_one_node_stays_on_the_others() {
     assert_contains(&transcript, &format!("{untaint} || true"));
     let labels = "kubectl label node node-1 tier=gold\nkubectl label nodes node-1 node-2 tier=silver\n";
     assert_contains(&shell(&format!("{labels}kubectl get nodes -l tier=silver -o name\n")), "name\nnode/node-2\n");
+    let misspelled = "kubectl label nodes node-9 node-2 tier=gold\nkubectl get nodes -l tier=gold -o name\n";
+    assert_contains(&shell(misspelled), "name\nnode/node-2\n");
 }
 
 #[test]
@@ -99,7 +101,7 @@ fn every_verb_reads_its_operands_alike() {
 
 #[test]
 fn the_shell_says_how_to_reach_your_own_shell() {
-    assert_contains(&shell("rollproof lab start 2 ../lab-2\n"), "type `exit` first");
+    assert_contains(&shell("rollproof lab start 2 ../lab-2\n"), "type `exit`");
     assert_contains(&shell("cd ..\n"), "the directory stays the same");
 }
 

@@ -135,7 +135,7 @@ fn new_pods_start_before_the_next_line_but_not_before_the_next_command() {
         $ kubectl get deployment one
         one 1/1
         $ history
-        --image=nginx && sleep 20s
+        # the cluster settles
         $ kubectl create pdb two --selector=app=two --min-available=3
         $ kubectl create deployment two --image=nginx --replicas=3; sleep 0.3
         $ kubectl drain workers-1 --delete-emptydir-data

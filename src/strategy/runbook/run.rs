@@ -365,7 +365,8 @@ impl RunbookRun {
         if let Some(failure) = untested {
             self.state.unknown_object.get_or_insert_with(|| (log_index, failure.clone()));
         }
-        entry.is_fatal = untested.is_some() || exit.as_ref().is_err_and(|failure| failure.is_fatal);
+        entry.is_fatal =
+            untested.is_some() && !entry.has_effect || exit.as_ref().is_err_and(|failure| failure.is_fatal);
         entry.exit_time_and_code = Some((turn.now(), exit.as_ref().map_or_else(|failure| failure.exit_code, |()| 0)));
         Some(exit)
     }

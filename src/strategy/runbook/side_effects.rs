@@ -43,7 +43,7 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) objects: Option<Arc<Objects>>,
     /// How many prepared steps have had their effect.
     pub(super) effects: usize,
-    /// How many times a command has labeled or tainted a node.
+    /// How many times a command has labeled, tainted or deleted a node.
     pub(super) node_edits: usize,
     /// No command starts before this time, because kubectl is still finishing a change.
     pub(super) busy_until: Time,

@@ -8,7 +8,10 @@ use super::{fixtures, stalled_outcome};
 #[test]
 fn title_gives_scenario_strategy_versions_duration_and_result() {
     let (outcome, trace) = (fixtures::passing_outcome(), fixtures::small_trace());
-    assert_eq!(title(&outcome, Some(&trace)), "book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min: no requests lost");
+    assert_eq!(
+        title(&outcome, Some(&trace)),
+        "book-ch18: kops-1.15, 1.14.10 to 1.15.7 in 31 min: no requests lost, and etcd kept its quorum"
+    );
     assert_eq!(finding(&fixtures::refuted_outcome()), "41 of 1,204,331 requests lost");
 }
 

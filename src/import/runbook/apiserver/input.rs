@@ -59,6 +59,7 @@ impl Background {
             residents,
             digests,
             data_keys,
+            autoscaled: objects.iter().filter_map(scale_target).collect_plain(),
             policy_labels,
         }
     }
@@ -72,6 +73,12 @@ impl Background {
         let Some(known) = self.digests.get(&ObjectKey::of(manifest)) else { return false };
         known.contains(&file) || known.contains(&digest(manifest.clone()))
     }
+}
+
+fn scale_target(scaler: &Object<'_>) -> Option<ObjectKey> {
+    let is_scaler = matches!(scaler.kind, Kind::Hpa | Kind::ScaledObject);
+    let target = scaler.yaml.get("spec.scaleTargetRef").filter(|_| is_scaler)?;
+    Some(ObjectKey::new(target.text_at("kind").unwrap_or("Deployment"), scaler.namespace, target.text_at("name")?))
 }
 
 fn selected_labels<'a>(policy: &Object<'a>) -> Vec<&'a str> {

@@ -80,9 +80,9 @@ impl Draft {
     }
 
     pub(super) fn revise_workloads(&mut self, delta: &Delta<'_>, effect: &mut Effect) {
-        for (key, object) in delta.old.iter().filter(|(key, _)| key.kind == DEPLOYMENT) {
+        for key in delta.old.keys().filter(|key| key.kind == DEPLOYMENT) {
             if !delta.new.contains_key(key) {
-                self.delete(key, object, effect);
+                self.delete(key, delta, effect);
             }
         }
         for (key, object) in delta.new.iter().filter(|(key, _)| key.kind == DEPLOYMENT) {
@@ -97,7 +97,7 @@ impl Draft {
         }
         for (key, object) in delta.new.iter().filter(|(key, _)| key.kind == STATEFUL_SET) {
             if delta.old.get(key).is_some_and(|old| replicas(old) != replicas(object)) {
-                self.scale(key, replicas(object), effect);
+                self.scale(key, delta, effect);
             }
         }
         for key in delta.after.apps.keys().filter(|key| delta.before.apps.contains_key(key)) {
@@ -105,12 +105,13 @@ impl Draft {
         }
     }
 
-    fn delete(&mut self, key: &ObjectKey, object: &Arc<Json>, effect: &mut Effect) {
+    fn delete(&mut self, key: &ObjectKey, delta: &Delta<'_>, effect: &mut Effect) {
+        let object = &delta.old[key];
         let name = self.name_of(key);
         if self.app(&name).is_none() {
             return effect.gap(key, "spec", "is deleted, but its pods are not simulated");
         }
-        self.set_replicas(key, 0, effect);
+        self.set_replicas(key, 0, delta, effect);
         effect.set(&name, EXISTS.name, false);
         self.history(key, object);
         self.deleted.insert(key.clone(), Arc::clone(object));
@@ -136,7 +137,7 @@ impl Draft {
         }
         effect.set(&name, EXISTS.name, true);
         effect.set(&name, ROLLOUT.name, imported.child_table("rollout").cloned().unwrap_or(Table::EMPTY));
-        self.set_replicas(key, replicas(object), effect);
+        self.set_replicas(key, replicas(object), delta, effect);
     }
 
     fn update(&mut self, key: &ObjectKey, old: &Json, delta: &Delta<'_>, effect: &mut Effect) {
@@ -145,7 +146,7 @@ impl Draft {
         let before = &delta.before.apps[key];
         let after = &delta.after.apps[key];
         if replicas(old) != replicas(new) {
-            self.scale(key, replicas(new), effect);
+            self.scale(key, delta, effect);
         }
         if before.get("rollout") != after.get("rollout") {
             effect.set(&name, ROLLOUT.name, after.child_table("rollout").cloned().unwrap_or(Table::EMPTY));
@@ -163,21 +164,27 @@ impl Draft {
         }
     }
 
-    fn scale(&mut self, key: &ObjectKey, count: u64, effect: &mut Effect) {
-        self.set_replicas(key, count, effect);
+    fn scale(&mut self, key: &ObjectKey, delta: &Delta<'_>, effect: &mut Effect) {
+        let count = replicas(&delta.new[key]);
         let name = self.name_of(key);
+        self.set_replicas(key, count, delta, effect);
         let spec = &self.cluster.spec;
         let is_own = |place| matches!(place, ClientPlacement::App(app) if spec.apps[app].name == name);
         if count == 0 && spec.groups.iter().any(|group| is_own(group.place)) {
-            effect.gap(key, "replicas", "is scaled to zero, so the requests that its pods send are not tested");
+            effect.gap(
+                key,
+                "replicas",
+                "is scaled to zero, but its pods are clients, whose requests are then not tested",
+            );
         }
     }
 
-    fn set_replicas(&mut self, key: &ObjectKey, count: u64, effect: &mut Effect) {
+    fn set_replicas(&mut self, key: &ObjectKey, count: u64, delta: &Delta<'_>, effect: &mut Effect) {
         let name = self.name_of(key);
         effect.set(&name, REPLICAS.name, count);
         let Some((id, app)) = self.cluster.spec.apps.entries().find(|(_, app)| app.name == name) else { return };
-        if app.hpa.is_some() || app.delivered || self.cluster.ext.operators.replicated_app_of(id).is_some() {
+        let is_autoscaled = app.hpa.is_some() || delta.autoscaled.contains(key);
+        if is_autoscaled || app.delivered || self.cluster.ext.operators.replicated_app_of(id).is_some() {
             effect.gap(key, "replicas", "is scaled by hand, and how its autoscaler or members react is not simulated");
         }
     }

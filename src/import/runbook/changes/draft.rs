@@ -18,6 +18,7 @@ use crate::strategy::runbook::{ObjectKey, Objects};
 /// The objects before and after a command, and their imports.
 pub(super) struct Delta<'a> {
     pub(super) initial: &'a Objects,
+    pub(super) autoscaled: &'a BTreeSet<ObjectKey>,
     pub(super) old: &'a Objects,
     pub(super) new: &'a Objects,
     pub(super) before: &'a Snapshot,

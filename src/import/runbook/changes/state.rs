@@ -123,7 +123,8 @@ impl State {
             return self.workspace.run(step, &mut self.server);
         }
         if let Some(edit) = step.action.as_edit() {
-            self.server.execute(&edit, &mut |_| Ok(Vec::new()))?;
+            // The simulated command reports its own errors.
+            let _ = self.server.execute(&edit, &mut |_| Ok(Vec::new()));
         }
         if let Some(edit) = step.action.node_edit() {
             let delays = |workload: &Json| edit.taints.iter().any(|taint| delays_eviction(workload, taint));
@@ -166,7 +167,8 @@ impl State {
             self.draft.add_tolerations(&before);
         }
         let after = self.import(new, &self.marks.clone())?;
-        let delta = Delta { initial: &previous.initial, old, new, before: &before, after: &after };
+        let autoscaled = &previous.server.background().autoscaled;
+        let delta = Delta { initial: &previous.initial, autoscaled, old, new, before: &before, after: &after };
         let mut effect = Effect::default();
         self.draft.revise_workloads(&delta, &mut effect);
         self.draft.revise_services(&delta, &mut effect);

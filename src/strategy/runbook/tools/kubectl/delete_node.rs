@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::selection::{ObjectSelection, find_nodes};
+use super::selection::ObjectSelection;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
@@ -16,9 +16,8 @@ pub(super) fn start(
     context: &mut CommandContext<'_, '_, '_>,
 ) -> CommandStartResult {
     let found = selection.find(context)?;
-    let names: Vec<String> = found.items.into_iter().map(|item| item.name).collect();
     still_running(RunningNodeDelete {
-        nodes: find_nodes(&names, context)?.into(),
+        nodes: found.nodes().into(),
         request_id: None,
         missing: found.missing.filter(|error| !ignores_missing || error.names_unknown_object),
     })
@@ -41,6 +40,7 @@ impl RunningCommand for RunningNodeDelete {
             if let Err(error) = context.turn.answer(order)? {
                 return Some(Err(CommandError::from_api_error(error)));
             }
+            context.state.node_edits += 1;
             context.print(format!("node \"{}\" deleted", context.node_name(node)));
             self.request_id = None;
             self.nodes.pop_front();

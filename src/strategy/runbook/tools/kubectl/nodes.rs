@@ -120,7 +120,8 @@ impl NodeCommand {
         let edit = self.position(seen)?;
         seen.admission("UPDATE", "nodes").map_err(CommandError::from_api_error)?;
         let mut errors = Vec::new();
-        let nodes = self.selection.nodes(context)?;
+        let found = self.selection.find(context)?;
+        let nodes = found.nodes();
         self.check_balancers(&nodes, seen)?;
         for node in nodes {
             let result =
@@ -137,7 +138,13 @@ impl NodeCommand {
                 Err(error) => errors.push(error),
             }
         }
-        if errors.is_empty() { Ok(None) } else { Err(fail(&errors.join("\n"))) }
+        let rejected = (!errors.is_empty()).then(|| fail(&errors.join("\n")));
+        match (rejected, found.missing) {
+            (Some(rejected), Some(missing)) => {
+                Err(CommandError { message: format!("{}\n{}", rejected.message, missing.message), ..missing })
+            }
+            (rejected, missing) => rejected.or(missing).map_or(Ok(None), Err),
+        }
     }
 
     /// A load balancer of unknown type is simulated as targeting pods, so it would not miss its last node.

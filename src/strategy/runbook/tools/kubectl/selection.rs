@@ -41,6 +41,11 @@ impl Found {
     pub(super) fn all(self) -> Result<Vec<Item>, CommandError> {
         self.missing.map_or(Ok(self.items), Err)
     }
+
+    pub(super) fn nodes(&self) -> Vec<NodeId> {
+        let node = |item: &Item| if let Source::Node(node) = item.source { Some(node) } else { None };
+        self.items.iter().filter_map(node).collect_vec()
+    }
 }
 
 impl ObjectSelection {
