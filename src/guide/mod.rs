@@ -45,27 +45,27 @@ pages! {
     facts, "docs/" "facts", "state or measure what manifests do not say";
     verdicts, "docs/" "verdicts", "a report line by line: findings, gaps, assumptions";
     advice, "docs/" "advice", "tested fixes, as patches or Helm values";
-    preflight, "docs/" "preflight", "failures that need no simulation";
+    preflight, "docs/reference/" "preflight", "failures that need no simulation";
     compare, "docs/" "comparing-strategies", "rank strategies or settings on the same seeds";
     proofs, "docs/" "proofs", "search seeds and faults; bounds and rare events";
-    scale, "docs/" "large-clusters", "run times, shortcuts and sharding";
+    scale, "docs/reference/" "large-clusters", "run times, shortcuts and sharding";
     ci, "docs/" "ci", "fail a CI job on a regression; the GitHub Action";
-    scenarios, "docs/" "scenarios", "the scenario file, objectives and faults";
+    scenarios, "docs/reference/" "scenarios", "the scenario file, objectives and faults";
     invariants, "docs/" "invariants", "state your own limits, in TOML or in Rust";
-    strategies, "docs/" "strategies", "upgrade tools and custom procedures";
-    runbooks, "docs/" "runbooks", "simulate your own commands, from a file or a shell";
-    kubectl, "docs/" "kubectl", "read and change objects; a drain and PDB tutorial";
+    strategies, "docs/reference/" "strategies", "upgrade tools and custom procedures";
+    runbooks, "docs/reference/" "runbooks", "simulate your own commands, from a file or a shell";
+    kubectl, "docs/reference/" "kubectl", "read and change objects; a drain and PDB tutorial";
     #[cfg(any(not(doctest), feature = "proptest"))]
     library, "docs/" "library", "the Rust API and property tests";
     labs, "docs/" "labs", "exercises, a syllabus, and how to write a lab";
-    model, "docs/" "model", "what is simulated, and what is not";
+    model, "docs/reference/" "model", "what is simulated, and what is not";
     fidelity, "docs/" "validation", "how the model compares with real Kubernetes";
-    commands, "docs/" "commands", "input, output files, exit codes and variables";
-    import_reference, "docs/" "import-reference", "what the import infers, gap ids, and product profiles";
+    commands, "docs/reference/" "commands", "input, output files, exit codes and variables";
+    import_reference, "docs/reference/" "import-reference", "what the import infers, gap ids, and product profiles";
     #[doc(hidden)]
     #[allow(rustdoc::all, reason = "the page names TOML tables in brackets")]
-    scenario_reference, "docs/" "scenario-reference", "every scenario key, with its default";
-    glossary, "docs/" "glossary", "terms, and their names in keys and JSON";
+    scenario_reference, "docs/reference/" "scenario-reference", "every scenario key, with its default";
+    glossary, "docs/reference/" "glossary", "terms, and their names in keys and JSON";
     architecture, "docs/" "architecture", "the layers, the folders, and how to trace a verdict";
     contributing, "" "CONTRIBUTING", "test a change; add a key, a rule or a strategy";
     releasing, "docs/" "releasing", "make a release, and install one";
@@ -121,7 +121,7 @@ pub fn find(name: &str) -> Option<&'static Page> {
 /// Resolves `PAGE`, `PAGE#ANCHOR` or a topic to the page and the anchor, which is empty for a whole page.
 pub(crate) fn locate(link: &str) -> Option<(&'static Page, &str)> {
     let (file, anchor) = split_link(link);
-    let file = file.trim_start_matches("../").trim_start_matches("docs/");
+    let file = file.trim_start_matches("../").trim_start_matches("docs/").trim_start_matches("reference/");
     let wanted = normalize(file.strip_suffix(".md").unwrap_or(file));
     let topic = TOPICS.iter().find(|(_, names)| names.iter().any(|name| normalize(name) == wanted));
     let (name, section) = topic.map(|(link, _)| split_link(link)).unzip();

@@ -7,7 +7,7 @@ mod reference;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use rayon::prelude::*;
@@ -52,10 +52,9 @@ fn read(path: &str) -> String {
     fs::read_to_string(repository_root().join(path)).expect("the page is readable")
 }
 
-/// The path and the text of the README and of each page in `docs/`.
+/// The path and the text of the README and of each page of the guide and the reference.
 fn readme_and_manual_pages() -> Vec<(String, String)> {
-    let name = |file: PathBuf| format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
-    let paths = docs_markdown_files().into_iter().map(name).chain(["README.md".to_owned()]);
+    let paths = manual_paths().into_iter().chain(["README.md".to_owned()]);
     paths.map(|path| (path.clone(), read(&path))).collect()
 }
 
@@ -204,10 +203,16 @@ fn a_wrong_example_in_the_manual_is_reported() {
     }
 }
 
-fn docs_markdown_files() -> Vec<PathBuf> {
-    let entries = fs::read_dir(repository_root().join("docs")).expect("docs is readable");
-    let paths = entries.map(|entry| entry.expect("the entry is readable").path());
-    paths.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
+/// The paths of the pages directly in `folder`, relative to the repository.
+fn pages_in(folder: &str) -> Vec<String> {
+    let entries = fs::read_dir(repository_root().join(folder)).expect("the folder is readable");
+    let names = entries.map(|entry| entry.expect("the entry is readable").file_name());
+    let paths = names.map(|name| format!("{folder}/{}", name.to_string_lossy()));
+    paths.filter(|path| path.ends_with(".md")).collect()
+}
+
+fn manual_paths() -> Vec<String> {
+    [pages_in("docs"), pages_in("docs/reference")].concat()
 }
 
 /// The fragment that links to a heading, as GitHub and GitLab derive it.
@@ -247,7 +252,8 @@ fn relative_links_resolve() {
         "src/world/README.md",
     ];
     let mut failures = Vec::new();
-    for file in docs_markdown_files().into_iter().chain(others.map(|name| repository_root().join(name))) {
+    for path in manual_paths().into_iter().chain(others.map(str::to_owned)) {
+        let file = repository_root().join(path);
         let text = fs::read_to_string(&file).expect("the page is readable");
         let prose = split_markdown(&text).1.join(" ");
         let links = prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());

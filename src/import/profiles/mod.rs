@@ -3,7 +3,7 @@
 //! The profiles in `shipped/` are embedded in the program, and users add their own with `--profile`. [`parse`] checks a
 //! file, and [`matcher`] finds the workloads that each of its `[[workload]]` rules applies to. [`creates`] adds the
 //! objects that an operator would create, and [`products`] applies the rules about replication. Each section of a rule
-//! is then turned into scenario keys by the module that owns those keys. `docs/import-reference.md` describes the
+//! is then turned into scenario keys by the module that owns those keys. `rollproof guide profiles` describes the
 //! format.
 
 mod claims;

@@ -5,12 +5,12 @@ use std::fs;
 
 use serde_json::Value;
 
-pub(super) const SCENARIO_REFERENCE_PATH: &str = "docs/scenario-reference.md";
+pub(super) const SCENARIO_REFERENCE_PATH: &str = "docs/reference/scenario-reference.md";
 
 const REFERENCE_INTRO_MARKDOWN: &str = "\
 # Scenario reference
 
-This page is generated from `rollproof schema`; see [CONTRIBUTING.md](../CONTRIBUTING.md#generated-files).
+This page is generated from `rollproof schema`; see [CONTRIBUTING.md](../../CONTRIBUTING.md#generated-files).
 [Writing scenarios](scenarios.md) explains the file format and the [value types](scenarios.md#values).
 In headings, `[]` marks an array of tables, such as `[[node_pool]]`, and `NAME` is a name that you choose.
 

@@ -98,7 +98,7 @@ fn a_stated_balancer_that_leads_nowhere_is_reported() {
 fn the_facts_file_knows_the_presets_and_keys_of_a_scenarios_balancer() {
     let yaml = Server { service_type: "LoadBalancer", ..Server::sound("web") }.yaml();
     let dir = TestDir::with_files(&[("web.yaml", &yaml)]);
-    let reference = std::fs::read_to_string(repository_root().join("docs/scenario-reference.md")).unwrap();
+    let reference = std::fs::read_to_string(repository_root().join("docs/reference/scenario-reference.md")).unwrap();
     let (_, section) = reference.split_once("## `app.NAME.load_balancer`\n").expect("the section");
     let section = section.split("\n#").next().unwrap();
     let rows = section.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`')).collect::<Vec<_>>();
