@@ -215,7 +215,8 @@ impl Scenario {
 
     /// Runs each variant of this scenario on the same seeds, and ranks the variants.
     ///
-    /// A variant must keep [the invariants of this scenario](crate::guide::library#compare-variants) and its own.
+    /// A variant must keep [the invariants of this scenario](crate::guide::library_reference#compare-variants) and its
+    /// own.
     ///
     /// ```
     /// use rollproof::{CompareOptions, Pool, Scenario, Variant};

@@ -8,7 +8,7 @@ pub(crate) mod sections;
 /// A page of the manual.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Page {
-    /// The page's name on the command line, which in `docs/` is its file name without `.md`.
+    /// The page's name on the command line, which below `docs/` is its file name without `.md`.
     pub name: &'static str,
     /// A summary of the manual page in a few words.
     pub about: &'static str,
@@ -38,40 +38,52 @@ macro_rules! pages {
 
 pages! {
     first, "docs/" "getting-started", "find and fix what an EKS upgrade breaks";
-    questions, "docs/" "questions", "capacity, cost, windows and outages: a recipe for each";
-    installation, "docs/" "installation", "install or upgrade rollproof; what stays compatible";
+    installation, "docs/" "installation", "build and install rollproof";
     playground, "docs/" "playground", "checks, comparisons and labs in a browser";
     import, "docs/" "your-cluster", "manifests, Helm, GitOps, Terraform or a live cluster";
     facts, "docs/" "facts", "state or measure what manifests do not say";
     verdicts, "docs/" "verdicts", "a report line by line: findings, gaps, assumptions";
     advice, "docs/" "advice", "tested fixes, as patches or Helm values";
-    preflight, "docs/reference/" "preflight", "failures that need no simulation";
-    compare, "docs/" "comparing-strategies", "rank strategies or settings on the same seeds";
-    proofs, "docs/" "proofs", "search seeds and faults; bounds and rare events";
-    scale, "docs/reference/" "large-clusters", "run times, shortcuts and sharding";
     ci, "docs/" "ci", "fail a CI job on a regression; the GitHub Action";
-    scenarios, "docs/reference/" "scenarios", "the scenario file, objectives and faults";
-    invariants, "docs/" "invariants", "state your own limits, in TOML or in Rust";
-    strategies, "docs/reference/" "strategies", "upgrade tools and custom procedures";
-    runbooks, "docs/reference/" "runbooks", "simulate your own commands, from a file or a shell";
-    kubectl, "docs/reference/" "kubectl", "read and change objects; a drain and PDB tutorial";
+    compare, "docs/" "comparing-strategies", "rank strategies or settings on the same seeds";
+    questions, "docs/" "questions", "capacity, cost, windows and outages: a recipe for each";
+    proofs, "docs/" "proofs", "search seeds and faults; flaws and their chances";
+    testing_a_runbook, "docs/" "testing-a-runbook", "simulate your own commands, from a file or a shell";
+    invariants, "docs/" "invariants", "state your own limits";
     #[cfg(any(not(doctest), feature = "proptest"))]
-    library, "docs/" "library", "the Rust API and property tests";
-    labs, "docs/" "labs", "exercises, a syllabus, and how to write a lab";
-    model, "docs/reference/" "model", "what is simulated, and what is not";
+    library, "docs/" "library", "tests, invariants and property tests in Rust";
+    labs, "docs/" "labs", "exercises, and a syllabus";
+    drain_tutorial, "docs/" "drain-tutorial", "drains and PodDisruptionBudgets with kubectl";
     fidelity, "docs/" "validation", "how the model compares with real Kubernetes";
     commands, "docs/reference/" "commands", "input, output files, exit codes and variables";
     import_reference, "docs/reference/" "import-reference", "what the import infers, gap ids, and product profiles";
+    facts_reference, "docs/reference/" "facts-reference", "every key of a facts file; how a server is measured";
+    scenarios, "docs/reference/" "scenarios", "the scenario file, objectives and faults";
     #[doc(hidden)]
     #[allow(rustdoc::all, reason = "the page names TOML tables in brackets")]
     scenario_reference, "docs/reference/" "scenario-reference", "every scenario key, with its default";
+    strategies, "docs/reference/" "strategies", "upgrade tools and custom procedures";
+    invariant_reference, "docs/reference/" "invariant-reference", "what each measure counts; results; closures";
+    runbooks, "docs/reference/" "runbooks", "the syntax and commands of runbooks and the shell";
+    kubectl, "docs/reference/" "kubectl", "the simulated commands, flags and fields";
+    lab_reference, "docs/reference/" "lab-reference", "grade a class, and write a lab";
+    library_reference, "docs/reference/" "library-reference", "comparisons, generators and custom strategies in Rust";
+    verdict_reference, "docs/reference/" "verdict-reference", "allowances, the search, assumptions and estimates";
+    preflight, "docs/reference/" "preflight", "failures that need no simulation";
+    advice_reference, "docs/reference/" "advice-reference", "how fixes are chosen, and what is patched";
+    gate_reference, "docs/reference/" "gate-reference", "what passes a CI job; the rules of baselines";
+    compare_reference, "docs/reference/" "compare-reference", "the columns and the ranking of a comparison";
+    proof_reference, "docs/reference/" "proof-reference", "stages, options, control runs and rare events";
+    scale, "docs/reference/" "large-clusters", "run times, shortcuts and sharding";
+    model, "docs/reference/" "model", "what is simulated, and what is not";
+    compatibility, "docs/reference/" "compatibility", "what a new release keeps, and how to upgrade";
     glossary, "docs/reference/" "glossary", "terms, and their names in keys and JSON";
     architecture, "docs/" "architecture", "the layers, the folders, and how to trace a verdict";
     contributing, "" "CONTRIBUTING", "test a change; add a key, a rule or a strategy";
     releasing, "docs/" "releasing", "make a release, and install one";
     =>
-    "src/import/README.md" as "import-rules", "special cases of the import, and of diffs";
-    "src/prove/README.md" as "search-rules", "exact rules of searches, baselines and advice";
+    "src/import/README.md" as "import-rules", "special cases of the import";
+    "src/prove/README.md" as "search-rules", "the decision, and the shortcuts of large searches";
     "src/world/README.md" as "model-details", "timings and special cases of the model";
     "src/strategy/differences.md" as "differences", "how the upgrade strategies differ, in one table";
     "tests/measured/RESULTS.md" as "measurements", "methods and figures of the validation";
@@ -82,13 +94,13 @@ pages! {
 const TOPICS: &[(&str, &[&str])] = &[
     ("getting-started", &["first", "quickstart", "tutorial"]),
     ("questions", &["common-tasks", "recipes", "faq"]),
-    ("installation#compatibility", &["compatibility", "stability"]),
+    ("compatibility", &["stability"]),
     ("your-cluster", &["import", "manifests", "kustomize"]),
     ("your-cluster#helm", &["helm"]),
     ("your-cluster#argo-cd-and-flux", &["gitops", "argo-cd", "flux", "HelmRelease"]),
     ("your-cluster#terraform", &["terraform"]),
     ("facts#measuring-a-server", &["measure", "measuring"]),
-    ("facts#containers", &["containers"]),
+    ("facts-reference#containers", &["containers"]),
     ("verdicts#findings", &["findings"]),
     ("advice#patches", &["patches"]),
     ("comparing-strategies", &["compare"]),
@@ -100,7 +112,7 @@ const TOPICS: &[(&str, &[&str])] = &[
     ("scenarios#faults", &["faults", "fault-injection", "chaos"]),
     ("import-reference#profiles", &["profiles", "operators"]),
     ("labs#syllabus", &["syllabus"]),
-    ("labs#writing-a-lab", &["writing-labs"]),
+    ("lab-reference#writing-a-lab", &["writing-labs"]),
     ("model", &["control-plane", "etcd", "hpa", "pdb", "PodDisruptionBudget", "preStop"]),
     ("model#networking", &["networking"]),
     ("validation", &["fidelity"]),
@@ -110,6 +122,54 @@ const TOPICS: &[(&str, &[&str])] = &[
     ("model-details", &["src/world/README"]),
     ("differences", &["src/strategy/differences"]),
     ("measurements", &["tests/measured/RESULTS"]),
+];
+
+/// Where the sections of earlier releases are now. A row has the start of `PAGE#ANCHOR`, and a page to look in, with
+/// the section's new anchor if that has changed.
+#[cfg(feature = "cli")]
+const MOVED_SECTIONS: &[(&str, &str)] = &[
+    ("scenario-reference#assumed", "scenario-reference#assumed"),
+    ("questions#what-changed-between-two-versions-of-my-manifests", "ci#running-in-ci"),
+    ("installation#installing-and-upgrading", "installation#installing-rollproof"),
+    ("installation#release-archive", "releasing#releasing"),
+    ("verdicts#what-a-verdict-does-not-know", "glossary#rollproofs-terms"),
+    ("advice#the-verdict-is-that-of-the-patch", "advice-reference#the-verdict-of-a-patch"),
+    ("runbooks#kubectl", "kubectl#kubectl"),
+    ("library#using-the-library", "library#testing-upgrades-in-rust"),
+    ("library#generated-cases", "library-reference#property-tests"),
+    ("import-rules#assumptions", "verdict-reference#tests-of-assumptions"),
+    ("import-rules#the-diff-of-advise", "advice-reference#the-diff"),
+    ("import-rules#helm-values-of-advise", "advice-reference#helm-charts"),
+    ("import-rules#gap-ids", "import-reference#gaps"),
+    ("import-rules#finding-the-facts-file", "facts-reference#where-the-file-is-found"),
+    ("import-rules#machine-types-and-roles", "facts-reference#roles"),
+    ("search-rules#stages-of-a-proof", "proof-reference#what-prove-searches"),
+    ("search-rules#allowances", "verdict-reference#an-allowance"),
+    ("search-rules#control-runs", "proof-reference#faults-are-compared-with-a-control-run"),
+    ("search-rules#windows-and-chances", "proof-reference#vulnerable-windows-and-chances"),
+    ("search-rules#ranking-of-variants", "compare-reference#the-ranking"),
+    ("search-rules#fixes-in-the-report-of-a-run", "verdict-reference#tested-fixes"),
+    ("search-rules#choice-of-advice", "advice-reference#how-advice-is-chosen"),
+    ("search-rules#where-advice-changes-a-strategy", "advice-reference#ranges-of-the-pace"),
+    ("model-details#components", "model#what-is-simulated"),
+    ("installation#", "compatibility"),
+    ("your-cluster#", "import-reference"),
+    ("facts#", "facts-reference"),
+    ("verdicts#", "verdict-reference"),
+    ("advice#", "advice-reference"),
+    ("comparing-strategies#", "compare-reference"),
+    ("proofs#", "proof-reference"),
+    ("ci#", "gate-reference"),
+    ("invariants#", "invariant-reference"),
+    ("kubectl#", "drain-tutorial"),
+    ("library#", "library-reference"),
+    ("labs#", "lab-reference"),
+    ("import-rules#", "advice-reference"),
+    ("import-rules#", "import-reference"),
+    ("search-rules#", "verdict-reference"),
+    ("search-rules#", "proof-reference"),
+    ("search-rules#", "gate-reference"),
+    ("search-rules#", "advice-reference"),
 ];
 
 /// Finds a page by its name (`getting-started`), its file (`docs/getting-started.md`) or a topic that it covers

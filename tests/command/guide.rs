@@ -3,6 +3,8 @@
 //! CONTRIBUTING.md describes how each kind of code block is treated.
 
 mod command;
+#[cfg(feature = "proptest")]
+mod library;
 mod reference;
 
 use std::fs;
@@ -271,6 +273,14 @@ fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
         let title = find(name).and_then(|page| page.text.lines().next());
         assert_eq!(title, text.lines().next(), "src/guide/mod.rs does not list {name}");
     }
+}
+
+#[test]
+fn the_guide_has_at_most_22000_words() {
+    let mut paths = pages_in("docs");
+    paths.retain(|path| !["docs/architecture.md", "docs/releasing.md"].contains(&path.as_str()));
+    let words: usize = paths.iter().map(|path| read(path).split_whitespace().count()).sum();
+    assert!(words <= 22_000, "{words} words; move special cases to docs/reference/");
 }
 
 #[test]

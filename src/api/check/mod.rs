@@ -244,7 +244,7 @@ impl PropertyTest {
 /// of the test [try saved failures first](crate::PropertyTest::replay_failures).
 ///
 /// As in `proptest!`, `#![proptest_config(...)]` applies to all tests of the block, and `PROPTEST_CASES` overrides its
-/// number of cases. The [guide](crate::guide::library#settings) lists the settings.
+/// number of cases. The [manual](crate::guide::library_reference#settings) lists the settings.
 ///
 /// ```
 /// use proptest::prelude::ProptestConfig;

@@ -32,7 +32,7 @@ pub(crate) enum When {
 ///
 /// The condition is evaluated at the start and after every change, and must depend only on the cluster state, because
 /// all runs share it. A violation that does not recur when its run is repeated is an error. See the
-/// [guide](crate::guide::invariants).
+/// [manual](crate::guide::invariant_reference#in-rust).
 ///
 /// ```
 /// use rollproof::{App, Invariant, Pool, Scenario, Verdict};

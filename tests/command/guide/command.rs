@@ -33,6 +33,20 @@ fn page_names_of_earlier_releases_still_resolve() {
 }
 
 #[test]
+fn a_section_that_has_moved_is_found_by_its_old_name() {
+    let dir = TestDir::new();
+    for (old, heading) in [
+        ("facts#roles", "### Roles\n"),
+        ("installation#compatibility", "# Compatibility\n"),
+        ("import-rules#gap-ids", "## Gaps\n"),
+    ] {
+        let section = dir.run(&format!("guide {old}")).assert_code(0).stdout;
+        assert!(section.starts_with(heading), "{old}: {section}");
+    }
+    dir.run("guide facts#rolse").assert_code(2);
+}
+
+#[test]
 fn search_lists_sections_with_matching_headings_first() {
     let dir = TestDir::new();
     let found = dir.run("guide --search ZONE outage").stdout;
@@ -56,7 +70,7 @@ fn no_link_to_another_page_leads_out_of_the_guide() {
 #[test]
 fn the_manual_states_the_current_model_version() {
     let sentence = format!("It is currently {}.", rollproof::sim::MODEL_VERSION);
-    TestDir::new().run("guide installation").assert_says(&sentence);
+    TestDir::new().run("guide compatibility").assert_says(&sentence);
 }
 
 mod slow {
@@ -74,6 +88,20 @@ mod slow {
         dir.run("guide scenario-reference").assert_stdout_has("pre_stop");
         dir.run("guide verdict").assert_error(2, "did you mean `verdicts`?");
         dir.run("guide facts#sigtrem").assert_error(2, "did you mean `facts#sigterm`?");
+    }
+
+    /// Each line of the file is a page or a topic of release 0.3.35, followed by the anchors of its sections.
+    #[test]
+    fn every_released_page_topic_and_section_is_printed() {
+        let dir = TestDir::new();
+        for line in include_str!("released_names.txt").lines() {
+            let mut words = line.split(' ');
+            let page = words.next().expect("a name");
+            dir.run(&format!("guide {page}")).assert_code(0);
+            for anchor in words {
+                dir.run(&format!("guide {page}#{anchor}")).assert_code(0);
+            }
+        }
     }
 
     #[test]
