@@ -149,7 +149,86 @@ fn long_option_lists_are_grouped_under_headings() {
     ] {
         assert!(help_section_lines(&help, heading).concat().contains(option), "{option} under {heading}\n{help}");
     }
-    assert!(help.contains("[env: ROLLPROOF_SET]"), "{help}");
+}
+
+#[test]
+fn long_help_states_the_rule_for_variables_and_lists_only_its_exception() {
+    let dir = WorkingDir::new();
+    for (command, exceptions) in [("", &[][..]), ("prove", &[]), ("run", &["[env: ROLLPROOF_RUNS]"])] {
+        let help = dir.stdout(&format!("{command} --help"), &[]);
+        let listed: Vec<&str> = help.lines().map(str::trim).filter(|line| line.contains("[env:")).collect();
+        assert_eq!(listed, exceptions, "{help}");
+        assert_eq!(help.matches("\nEnvironment:\n").count(), 1, "{help}");
+    }
+}
+
+#[test]
+fn short_help_of_run_offers_a_search_and_facts_but_no_single_seed() {
+    let help = WorkingDir::new().stdout("run -h", &[]);
+    assert!(help.contains("--seeds <N>") && help.contains("--facts <FILE>") && !help.contains("--seed <N>"), "{help}");
+}
+
+#[test]
+fn an_option_has_the_same_heading_in_each_command_that_searches() {
+    let dir = WorkingDir::new();
+    for command in ["run", "advise", "compare", "prove"] {
+        let help = dir.stdout(&format!("{command} --help"), &[]);
+        assert!(help_section_lines(&help, "Execution options:").concat().contains("--seeds <N>"), "{help}");
+        let charts = help_section_lines(&help, "Helm chart options:").concat();
+        for option in ["--charts <DIR>", "--pull-charts", "--values <FILE>", "--release-name <NAME>"] {
+            assert!(charts.contains(option), "{option} in {help}");
+        }
+    }
+}
+
+/// The long options in a command's help.
+fn options_in_help(dir: &WorkingDir, command: &str) -> Vec<String> {
+    let help = dir.stdout(&format!("{command} --help"), &[]);
+    // Descriptions are indented further than the options themselves.
+    let rows = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
+    let names = rows.filter_map(|line| line.split_once("--")?.1.split([' ', '.']).next());
+    names.filter(|name| !["help", "version"].contains(name)).map(str::to_owned).collect()
+}
+
+/// Those of the `variables` that a command reads. An invalid `ROLLPROOF_COLOR` makes it list them and stop.
+fn variables_read(dir: &WorkingDir, command: &str, variables: &[String]) -> Vec<String> {
+    let lines = ["", "x", "bash", "--port 1 -- x"].map(|operands| format!("{command} {operands}"));
+    let line = lines.iter().find(|line| is_valid_command_line(dir, line)).expect("one of the command lines is valid");
+    let values: Vec<_> = variables.iter().map(|name| (name.as_str(), "1")).chain([("COLOR", "invalid")]).collect();
+    let stderr = dir.run(line, &values).stderr;
+    let (_, listed) = stderr.split_once("check these environment variables:").expect("the variables are listed");
+    listed.split([',', ' ', '\n']).filter_map(|name| name.strip_prefix("ROLLPROOF_")).map(str::to_owned).collect()
+}
+
+#[test]
+fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
+    // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare --write` takes
+    // different formats from `run --write`. `ROLLPROOF_SEEDS` sizes proofs, and not `run`. `measure --facts` writes the
+    // file, so a variable must not select it. `init --from` names a scenario. `ROLLPROOF_FAIL_ON`, set for `run`, must
+    // not change the exit code of a job's `compare`.
+    let exempt = [
+        ("import", "strict"),
+        ("compare", "write"),
+        ("run", "seeds"),
+        ("measure", "facts"),
+        ("init", "from"),
+        ("compare", "fail-on"),
+    ];
+    let dir = WorkingDir::new();
+    let options = options_in_help(&dir, "run");
+    assert!(options.len() >= 13, "{options:?}");
+    // The completion script has a case label for every subcommand, wherever the help lists it.
+    let script = dir.stdout("completions bash", &[]);
+    let labels = script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')'));
+    let commands: Vec<&str> = labels.filter(|command| *command != "help").collect();
+    assert!(commands.len() >= 20, "{commands:?}");
+    for command in commands {
+        let mut shared = options_in_help(&dir, command);
+        shared.retain(|long| options.contains(long) && !exempt.contains(&(command, long)));
+        let variables: Vec<String> = shared.iter().map(|long| long.to_uppercase().replace('-', "_")).collect();
+        let read = variables_read(&dir, command, &variables);
+        assert!(variables.iter().all(|name| read.contains(name)), "{command} reads {read:?} of {variables:?}");
+    }
 }
 
 #[test]
@@ -421,60 +500,6 @@ mod slow {
         assert_eq!(Some(patch), workspace.read_first_file_named("from-file", "deployment-web.yaml"));
         let refused = workspace.run_with_stdin("advise - --patch refused", &[], SCENARIO_TOML);
         assert!(refused.code == Some(2) && refused.stderr.contains("the input is a scenario"), "{}", refused.stderr);
-    }
-
-    /// The long options in a command's help, each with its environment variable.
-    fn options_in_help(help: &str) -> Vec<(String, Option<String>)> {
-        let mut entries: Vec<(String, String)> = Vec::new();
-        for line in help.lines() {
-            // Descriptions are indented further than the options themselves.
-            let is_option = line.starts_with("  -") || line.starts_with("      --");
-            if let Some((_, rest)) = line.split_once("--").filter(|_| is_option) {
-                let long = rest.chars().take_while(|c| c.is_ascii_alphanumeric() || *c == '-').collect();
-                entries.push((long, String::new()));
-            }
-            if let Some((_, text)) = entries.last_mut() {
-                text.extend(line.split_whitespace());
-            }
-        }
-        let variable = |text: &str| Some(text.split_once("[env:")?.1.split_once(']')?.0.to_owned());
-        entries.retain(|(long, _)| long != "help" && long != "version");
-        entries.into_iter().map(|(long, text)| (long, variable(&text))).collect()
-    }
-
-    #[test]
-    fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
-        let dir = WorkingDir::new();
-        let help = |command: &str| dir.stdout(&format!("{command} --help"), &[]);
-        let options: Vec<String> = options_in_help(&help("run")).into_iter().map(|(long, _)| long).collect();
-        assert!(options.len() >= 13, "{options:?}");
-        // The completion script has a case label for every subcommand, wherever the help lists it.
-        let script = dir.stdout("completions bash", &[]);
-        let labels = script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')'));
-        let commands: Vec<&str> = labels.filter(|command| *command != "help").collect();
-        assert!(commands.len() >= 20, "{commands:?}");
-        for command in commands.into_iter().chain([""]) {
-            for (long, found) in options_in_help(&help(command)).into_iter().filter(|(long, _)| options.contains(long))
-            {
-                // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare
-                // --write` takes different formats from `run --write`. `ROLLPROOF_SEEDS` sizes proofs, and not `run`.
-                // `measure --facts` writes the file, so a variable must not select it. `init --from` names a scenario.
-                // `ROLLPROOF_FAIL_ON`, set for `run`, must not change the exit code of a job's `compare`.
-                let exempt = [
-                    ("import", "strict"),
-                    ("compare", "write"),
-                    ("run", "seeds"),
-                    ("measure", "facts"),
-                    ("init", "from"),
-                    ("compare", "fail-on"),
-                ];
-                if exempt.contains(&(command, &long)) {
-                    continue;
-                }
-                let variable = format!("ROLLPROOF_{}", long.to_uppercase().replace('-', "_"));
-                assert_eq!(found, Some(variable), "{command} --{long}");
-            }
-        }
     }
 
     #[test]

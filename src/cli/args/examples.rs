@@ -20,11 +20,6 @@ Examples:
   # Simulate an upgrade of a live cluster, read with kubectl
   rollproof run --context prod
 
-Environment:
-  Options marked [env: NAME] can also be set with that environment variable.
-  The command line takes precedence, and an empty variable counts as unset.
-  For on/off options such as ROLLPROOF_QUIET, use 1, true, 0 or false.
-
 Exit codes:
     0  success: the upgrade meets its objective, or the check passed
     1  refuted: the upgrade violates an invariant or misses its objective, or
@@ -34,6 +29,13 @@ Exit codes:
     5  output could not be written
    70  internal error
   130  interrupted";
+
+pub(super) const VARIABLES_HELP: &str = "\
+Environment:
+  Each option of `run` has a variable, such as ROLLPROOF_SEED for --seed, and
+  most other commands read it too (see `rollproof guide commands`). The command
+  line takes precedence, and an empty variable counts as unset. For on/off
+  options such as ROLLPROOF_NO_OUT, use 1, true, 0 or false.";
 
 pub(super) const INIT_HELP_EXAMPLES: &str = "\
 Examples:

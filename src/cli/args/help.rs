@@ -23,7 +23,7 @@ const USUAL_GLOBAL_OPTIONS: [&str; 2] = ["output", "full"];
 
 /// The other long options that `-h` lists, by command. A command without a row lists all of its own.
 const USUAL_OPTIONS_BY_COMMAND: [(&str, &[&str]); 9] = [
-    ("run", &["max-downtime", "accept", "baseline", "seed", "write"]),
+    ("run", &["max-downtime", "accept", "baseline", "facts", "seeds", "write"]),
     ("advise", &["max-downtime", "keep", "apply", "patch"]),
     ("compare", &["strategies", "vary", "seeds", "write"]),
     ("prove", &["faults", "kinds", "bound", "max-chance", "time-budget", "write"]),
@@ -36,10 +36,29 @@ const USUAL_OPTIONS_BY_COMMAND: [(&str, &[&str]); 9] = [
 
 /// The command as `--help` and `help` print it.
 pub(crate) fn long(root: Command) -> Command {
+    let root = with_variable_rule(root);
     let options = root.clone().help_template("{options}").render_long_help();
     let heading = root.get_styles().get_header();
-    let rest = format!("{heading}Global options:{heading:#}\n{}\n{}", options.ansi(), examples::ROOT_HELP_EXAMPLES);
+    let ending = root.get_after_help().cloned().unwrap_or_default();
+    let rest = format!("{heading}Global options:{heading:#}\n{}\n{ending}", options.ansi());
     with_grouped_commands(root, &COMMAND_GROUPS).after_help(rest)
+}
+
+/// States the rule for environment variables at the end of the help, in place of a line for each option.
+fn with_variable_rule(command: Command) -> Command {
+    let command = command.mut_args(hide_regular_variable).mut_subcommands(with_variable_rule);
+    if command.get_arguments().all(|arg| arg.get_env().is_none()) {
+        return command;
+    }
+    let examples = command.get_after_help().cloned().unwrap_or_default();
+    command.after_help(format!("{examples}\n\n{}", examples::VARIABLES_HELP))
+}
+
+fn hide_regular_variable(arg: Arg) -> Arg {
+    let option = arg.get_long().unwrap_or_default();
+    let regular_name = format!("ROLLPROOF_{}", option.to_uppercase().replace('-', "_"));
+    let is_regular = arg.get_env().is_some_and(|name| name == regular_name.as_str());
+    arg.hide_env(is_regular)
 }
 
 /// The command as `-h` prints it. It is good only for printing help.

@@ -8,6 +8,7 @@ use rollproof::import::GlobPattern;
 use super::{KUBE_CONTEXT_ENV_VAR, on_off_flag_parser};
 
 const INPUT_HELP_HEADING: &str = "Input options";
+const CHART_HELP_HEADING: &str = "Helm chart options";
 
 /// Checks that a namespace is a DNS label. Source: kubernetes/apimachinery `pkg/util/validation`, `IsDNS1123Label`.
 fn parse_namespace(name: &str) -> Result<String, &'static str> {
@@ -35,11 +36,11 @@ pub(crate) struct ManifestInputArgs {
     pub(crate) render: bool,
 
     /// Directory with the charts of HelmReleases and Argo CD Applications, as NAME-VERSION.tgz or unpacked as NAME/
-    #[arg(long, env = "ROLLPROOF_CHARTS", value_name = "DIR", help_heading = INPUT_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_CHARTS", value_name = "DIR", help_heading = CHART_HELP_HEADING)]
     pub(crate) charts: Option<PathBuf>,
 
     /// Let helm download the pinned charts that --charts lacks; nothing is downloaded without it
-    #[arg(long, env = "ROLLPROOF_PULL_CHARTS", value_parser = on_off_flag_parser(), help_heading = INPUT_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_PULL_CHARTS", value_parser = on_off_flag_parser(), help_heading = CHART_HELP_HEADING)]
     pub(crate) pull_charts: bool,
 
     /// Skip files, namespaces or NAMESPACE/NAME objects that match this pattern; `*` matches any text
@@ -47,15 +48,16 @@ pub(crate) struct ManifestInputArgs {
     pub(crate) exclude: Vec<GlobPattern>,
 
     /// Values file for the chart that --render renders, as in `helm template`; can be repeated
-    #[arg(long, env = "ROLLPROOF_VALUES", value_name = "FILE", help_heading = INPUT_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_VALUES", value_name = "FILE", help_heading = CHART_HELP_HEADING)]
     pub(crate) values: Vec<PathBuf>,
 
     /// Release name for the chart that --render renders [default: release-name]
-    #[arg(long, env = "ROLLPROOF_RELEASE_NAME", value_name = "NAME", help_heading = INPUT_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_RELEASE_NAME", value_name = "NAME", help_heading = CHART_HELP_HEADING)]
     pub(crate) release_name: Option<String>,
 
-    /// TOML file with request rates, start-up times and other facts that replace assumptions about the manifests (see
-    /// `rollproof guide facts`) [default: rollproof-facts.toml in or beside the input]
+    /// TOML file with what manifests do not say, such as request rates and start-up times
+    ///
+    /// The default is rollproof-facts.toml in or beside the input. See `rollproof guide facts`.
     #[arg(long, env = "ROLLPROOF_FACTS", value_name = "FILE", help_heading = INPUT_HELP_HEADING)]
     pub(crate) facts: Option<PathBuf>,
 

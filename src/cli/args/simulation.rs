@@ -247,7 +247,7 @@ pub(crate) struct ProveArgs {
 
     /// Maximum number of random seeds to run for each number of faults
     #[arg(long, default_value_t = 10_000, env = "ROLLPROOF_SEEDS", value_name = "N")]
-    #[arg(help_heading = VERDICT_HELP_HEADING)]
+    #[arg(help_heading = EXECUTION_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
     pub(crate) seeds: u64,
 
@@ -319,17 +319,17 @@ pub(crate) struct AdviseArgs {
     pub(crate) faults: u32,
 
     /// Number of random seeds to test the changes with [default: 200, or fewer if runs are long]
-    #[arg(long, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = SEARCH_HELP_HEADING)]
+    #[arg(long, env = "ROLLPROOF_SEEDS", value_name = "N", help_heading = EXECUTION_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) seeds: Option<u64>,
 
     /// Number of threads; does not affect the result
     #[arg(long, env = "ROLLPROOF_JOBS", value_name = "N", value_parser = values::job_count_parser())]
-    #[arg(help_heading = SEARCH_HELP_HEADING)]
+    #[arg(help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) jobs: Option<u32>,
 
     /// Stop searching after this much wall-clock time, such as 90s or 10m, and report the best tested result so far
-    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, help_heading = SEARCH_HELP_HEADING)]
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, help_heading = EXECUTION_HELP_HEADING)]
     pub(crate) time_budget: Option<std::time::Duration>,
 
     /// Write the scenario with the suggested changes to this new file
@@ -368,7 +368,7 @@ pub(crate) struct CompareArgs {
 
     /// Number of random seeds; every variant runs with the same seeds, after the search of a default `run`
     #[arg(long, default_value_t = 200, env = "ROLLPROOF_SEEDS", value_name = "N")]
-    #[arg(help_heading = COMPARISON_HELP_HEADING)]
+    #[arg(help_heading = EXECUTION_HELP_HEADING)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) seeds: u64,
 
