@@ -58,6 +58,17 @@ const FALLBACK_KEY_DESCRIPTIONS: &[(&str, &str)] = &[
 /// apply.
 const FAULT_OBJECTIVES_TABLE_PATH: &str = "objective.faults.NAME";
 
+/// The path of the table of assumptions, whose keys all have the same form.
+const ASSUMED_TABLE_PATH: &str = "assumed";
+
+const ASSUMED_INTRO_MARKDOWN: &str = "\
+Each key is a topic, and holds a list of tables. In each of them, `of` lists the workloads, client groups, containers
+(WORKLOAD/NAME) or node pools, and the topic's settings have the values that the import chose for them.
+
+| Topic | Settings | The import assumed |
+|---|---|---|
+";
+
 /// One row in a Markdown table of the scenario reference. It documents one scenario key.
 #[derive(Clone, PartialEq)]
 struct SettingRow {
@@ -207,6 +218,9 @@ impl<'a> ScenarioReferenceWriter<'a> {
         if !variants.is_empty() {
             return self.write_table_alternatives(path, &variants);
         }
+        if path == ASSUMED_TABLE_PATH {
+            return self.write_assumed_topics(table);
+        }
         let mut own = setting_rows(table);
         let mut inner = Vec::new();
         for row in &mut own {
@@ -230,6 +244,18 @@ impl<'a> ScenarioReferenceWriter<'a> {
             self.text += &format!("\n## `{path}`\n");
             self.write_paragraph(&setting_meaning_and_unit(schema).0);
             self.write_table(&path, schema);
+        }
+    }
+
+    fn write_assumed_topics(&mut self, table: &Value) {
+        self.text += &format!("\n{ASSUMED_INTRO_MARKDOWN}");
+        for (topic, schema) in sorted_entries(&table["properties"]) {
+            let keys = sorted_entries(&schema["items"]["properties"]).into_keys();
+            let settings: Vec<String> = keys.filter(|key| *key != "of").map(|key| format!("`{key}`")).collect();
+            let description = schema["description"].as_str().unwrap_or_default();
+            let subject = description.trim_start_matches("The import assumed ");
+            let subject = subject.trim_end_matches(", because the manifests do not specify it.");
+            self.text += &format!("| `{topic}` | {} | {subject} |\n", settings.join(", "));
         }
     }
 
