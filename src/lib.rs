@@ -1,35 +1,41 @@
 //! A deterministic simulator that tells you whether a Kubernetes upgrade will drop requests.
 //!
+//! A [`Scenario`] is a cluster, its workloads and an upgrade plan. A *run* simulates it with one *seed*, which fixes
+//! all random timings. One run can be lucky, so a *search* makes many, and gives some of them bad luck such as slow
+//! starts. Its [`Verdict`] is `Refuted` if any run loses requests or violates an invariant, `Undecided` if something
+//! could not be tested, and otherwise `Holds`.
+//!
 //! # Usage
 //!
-//! Import your manifests as a [`Scenario`], and look for the worst case of their upgrade:
+//! Import your manifests, and search for the worst case of their upgrade. Unless the plan holds,
+//! [`ensure_holds`](Outcome::ensure_holds) returns an error with each [`Finding`] and its fix:
 //!
 //! ```
-//! use rollproof::{ImportOptions, Scenario, Verdict};
+//! use rollproof::{ImportOptions, Scenario};
 //!
-//! let scenario = Scenario::from_manifests(&["scenarios/shop"], &ImportOptions::default())?;
-//! let outcome = scenario.search()?;
-//! assert_eq!(outcome.verdict, Verdict::Refuted);
-//! for finding in &outcome.findings {
-//!     println!("{}\n  fix: {}", finding.title(), finding.fix);
-//! }
+//! let scenario = Scenario::from_manifests(&["scenarios/shop-fixed"], &ImportOptions::default())?;
+//! scenario.search()?.ensure_holds()?;
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Or describe the cluster, its workloads and the upgrade tool in code:
+//! You can also describe the cluster in code, and add an [`Invariant`] of your own to the built-in ones:
 //!
 //! ```
-//! use rollproof::{App, Pool, Scenario, Traffic};
+//! use rollproof::{App, Invariant, Pool, Scenario};
 //!
-//! let clients = Traffic::new("users").from("pool:clients").rps(50);
-//! let scenario = Scenario::builder("shop")
-//!     .version("1.14.10", "1.15.7")
+//! let one_down = Invariant::always("at most one broker is down", |state| state.workload("kafka").unavailable() <= 1);
+//! let scenario = Scenario::builder("events")
+//!     .version("1.35.4", "1.36.2")
 //!     .pool(Pool::new("workers", 3))
-//!     .pool(Pool::new("clients", 1).for_clients())
-//!     .app(App::new("web").replicas(2).pre_stop("10s").max_unavailable(1).readiness("2s", 2).traffic(clients))
-//!     .strategy("kops-1.15")
+//!     .app(App::new("kafka").replicas(3).max_unavailable(1))
+//!     .strategy("gke-surge")
+//!     .invariant(one_down)
 //!     .build()?;
-//! scenario.run(1)?.ensure_holds()?;
+//! scenario.search_runs(20)?.ensure_holds()?;
+//!
+//! // A PodDisruptionBudget that lets two brokers go is refuted.
+//! let careless = scenario.to_builder().set("app.kafka.pdb.max_unavailable=2").build()?;
+//! assert!(careless.search_runs(20)?.ensure_holds().is_err());
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
@@ -39,12 +45,12 @@
 //! |---|---|
 //! | Get a scenario | [`Scenario::from_manifests`], [`Scenario::from_file`], [`Scenario::builder`] |
 //! | Check an upgrade | [`Scenario::search`], [`Outcome`], [`Finding`] |
-//! | Simulate one seed | [`Scenario::run`] |
+//! | Repeat one seed | [`Scenario::run`] |
 //! | Find and test fixes | [`Scenario::advise`] |
 //! | Search many seeds and faults | [`Scenario::prove`] |
 //! | Compare strategies | [`Scenario::compare_with`] |
 //! | Check a stored proof | [`CertificateFile::verify`] |
-//! | Detect regressions | [`BaselineFile::check`] |
+//! | Detect regressions | [`BaselineFile::check`], [`BaselineFile::accept`] |
 //! | Check your own invariant | [`Invariant`] |
 //! | Write a test or a property test | [`guide::library`] |
 //! | Add an upgrade tool or a fault | [`extend`] |
