@@ -192,12 +192,14 @@ fn score_downtime(input: fn(&Row) -> &Input) -> f64 {
     let mut rows = rows(true);
     rows.retain(|row| row.model_version >= FIRST_DOWNTIME_MODEL);
     assert!(rows.len() >= MIN_DOWNTIME_ROWS, "only {} rows", rows.len());
-    // The rows in between decide nothing, and only add to the last figure that is printed.
+    // The rows in between decide nothing, and only add to the last figures that are printed.
     let keeps_all = scaled(false, true);
     rows.retain(|row| keeps_all || row.lost == 0 || row.real_downtime_s() > SERIOUS_DOWNTIME_S);
     let mut passing = Vec::new();
     let mut alarms = 0;
     let mut bounded = 0;
+    // For each small real downtime, the usual simulated one divided by it.
+    let mut ratios = Vec::new();
     for row in &rows {
         let scenario = row.scenario(input(row), &manifests).to_builder();
         let scenario = scenario.set(&format!("objective.max_downtime='{ALLOWANCE_S}s'")).build().expect("a scenario");
@@ -209,12 +211,21 @@ fn score_downtime(input: fn(&Row) -> &Input) -> f64 {
         }
         alarms += usize::from(row.lost == 0 && worst > ALLOWANCE_S);
         bounded += usize::from(row.lost > 0 && row.real_downtime_s() <= 2.0 * worst);
+        if row.real_downtime_s() > 1.0 && row.real_downtime_s() <= ALLOWANCE_S {
+            ratios.push(workload.downtime_s.map_or(0.0, |downtime| downtime.usual) / row.real_downtime_s());
+        }
     }
     let clean = rows.iter().filter(|row| row.lost == 0).count();
     let serious = rows.iter().filter(|row| row.real_downtime_s() > SERIOUS_DOWNTIME_S).count();
     eprintln!("{} of {serious} rows with over {SERIOUS_DOWNTIME_S} s of downtime pass", passing.len());
     eprintln!("{alarms} of {clean} rows without losses exceed {ALLOWANCE_S} s");
     eprintln!("{bounded} of {} rows with losses have at most twice the worst downtime", rows.len() - clean);
+    let close = ratios.iter().filter(|ratio| (0.5..=2.0).contains(*ratio)).count();
+    let too_low = ratios.iter().filter(|ratio| **ratio < 0.5).count();
+    eprintln!(
+        "of {} rows with 1 to 5 s, `usual` is within a factor of 2 in {close}, and lower in {too_low}",
+        ratios.len()
+    );
     assert!(serious > 0 && passing.is_empty(), "{passing:#?}");
     alarms as f64 / clean as f64
 }
