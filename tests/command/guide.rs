@@ -3,11 +3,13 @@
 //! CONTRIBUTING.md describes how each kind of code block is treated.
 
 mod command;
+#[cfg(feature = "proptest")]
+mod library;
 mod reference;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use rayon::prelude::*;
@@ -52,10 +54,9 @@ fn read(path: &str) -> String {
     fs::read_to_string(repository_root().join(path)).expect("the page is readable")
 }
 
-/// The path and the text of the README and of each page in `docs/`.
+/// The path and the text of the README and of each page of the guide and the reference.
 fn readme_and_manual_pages() -> Vec<(String, String)> {
-    let name = |file: PathBuf| format!("docs/{}", file.file_name().expect("a file name").to_string_lossy());
-    let paths = docs_markdown_files().into_iter().map(name).chain(["README.md".to_owned()]);
+    let paths = manual_paths().into_iter().chain(["README.md".to_owned()]);
     paths.map(|path| (path.clone(), read(&path))).collect()
 }
 
@@ -204,10 +205,16 @@ fn a_wrong_example_in_the_manual_is_reported() {
     }
 }
 
-fn docs_markdown_files() -> Vec<PathBuf> {
-    let entries = fs::read_dir(repository_root().join("docs")).expect("docs is readable");
-    let paths = entries.map(|entry| entry.expect("the entry is readable").path());
-    paths.filter(|path| path.extension().is_some_and(|extension| extension == "md")).collect()
+/// The paths of the pages directly in `folder`, relative to the repository.
+fn pages_in(folder: &str) -> Vec<String> {
+    let entries = fs::read_dir(repository_root().join(folder)).expect("the folder is readable");
+    let names = entries.map(|entry| entry.expect("the entry is readable").file_name());
+    let paths = names.map(|name| format!("{folder}/{}", name.to_string_lossy()));
+    paths.filter(|path| path.ends_with(".md")).collect()
+}
+
+fn manual_paths() -> Vec<String> {
+    [pages_in("docs"), pages_in("docs/reference")].concat()
 }
 
 /// The fragment that links to a heading, as GitHub and GitLab derive it.
@@ -247,7 +254,8 @@ fn relative_links_resolve() {
         "src/world/README.md",
     ];
     let mut failures = Vec::new();
-    for file in docs_markdown_files().into_iter().chain(others.map(|name| repository_root().join(name))) {
+    for path in manual_paths().into_iter().chain(others.map(str::to_owned)) {
+        let file = repository_root().join(path);
         let text = fs::read_to_string(&file).expect("the page is readable");
         let prose = split_markdown(&text).1.join(" ");
         let links = prose.split("](").skip(1).filter_map(|rest| rest.split(')').next());
@@ -265,6 +273,14 @@ fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
         let title = find(name).and_then(|page| page.text.lines().next());
         assert_eq!(title, text.lines().next(), "src/guide/mod.rs does not list {name}");
     }
+}
+
+#[test]
+fn the_guide_has_at_most_22000_words() {
+    let mut paths = pages_in("docs");
+    paths.retain(|path| !["docs/architecture.md", "docs/releasing.md"].contains(&path.as_str()));
+    let words: usize = paths.iter().map(|path| read(path).split_whitespace().count()).sum();
+    assert!(words <= 22_000, "{words} words; move special cases to docs/reference/");
 }
 
 #[test]
