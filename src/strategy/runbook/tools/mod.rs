@@ -115,7 +115,8 @@ impl RunbookCommandKind {
         }
     }
 
-    /// Whether the command changes the cluster, and does not wait for the effect. A fault is timed by its author.
+    /// Whether the command changes the cluster, and does not wait for the whole effect. A drain and a fault do not
+    /// count, because what follows them at once is worth a look.
     pub(crate) fn returns_early(&self) -> bool {
         match self {
             Kubectl(command) => command.returns_early(),

@@ -67,10 +67,6 @@ fn has_random_pod_name_suffix(pod_name: &str) -> bool {
 }
 
 impl DeleteCommand {
-    pub(super) fn awaits_pods(&self) -> bool {
-        self.waits && self.selection.resource == ResourceKind::Pod
-    }
-
     pub(super) fn start(&self, context: &mut CommandContext<'_, '_, '_>) -> CommandStartResult {
         if self.selection.resource == ResourceKind::Node {
             return delete_node::start(&self.selection, self.ignores_missing, context);

@@ -142,10 +142,9 @@ impl KubectlCommand {
 
     pub(super) fn returns_early(&self) -> bool {
         match self {
-            Self::Nodes(_) | Self::Scale(_) => true,
+            Self::Nodes(_) | Self::Scale(_) | Self::Delete(_) => true,
             Self::Rollout(command) => command.is_restart,
             Self::CordonOrDrain(command) => command.uncordons(),
-            Self::Delete(command) => !command.awaits_pods(),
             Self::Version | Self::Get(_) | Self::Describe(_) | Self::Wait(_) => false,
         }
     }
