@@ -68,8 +68,9 @@ static RUNBOOK_CATALOG_ENTRY: CatalogEntry = CatalogEntry {
     about: "Your own kubectl, kubeadm and kops commands, from a file (--runbook). They are simulated, never executed.",
     details: "A runbook has one command per line. A command that fails stops the upgrade, unless it is followed by \
               `|| true`. The upgrade also fails if the runbook leaves a node cordoned, or a kubelet or control-plane \
-              component at its old version. `rollproof guide runbooks` lists the supported commands.\n\nThe scenario \
-              holds the runbook's text, so saved scenarios, counterexamples and certificates do not need the file.",
+              component at its old version, outside a retired pool. `rollproof guide runbooks` lists the supported \
+              commands.\n\nThe scenario holds the runbook's text, so saved scenarios, counterexamples and \
+              certificates do not need the file.",
     settings: &RUNBOOK_SETTINGS,
     sources: &[
         "kubectl pkg/cmd/drain, pkg/cmd/delete, pkg/cmd/wait, pkg/polymorphichelpers/rollout_status.go",
