@@ -4,12 +4,12 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::Scenario;
-use super::schema::INVARIANT;
 use super::upgrade::invariant::{self, ANY, FAULTS};
 use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::printed::printed_value;
 use crate::config::{Table, Value};
 use crate::observe::own::{Invariant, Limit, LimitSet, Watch, When, location_key};
+use crate::scenario::loading::schema::INVARIANT;
 
 impl Scenario {
     /// The names of the limits and of the program's conditions.

@@ -4,66 +4,43 @@
 //! declarations, from which the JSON Schema and [`resolved`] are derived. It converts the values into a
 //! [`Spec`](crate::world::spec::Spec) and rejects inconsistent settings.
 
-mod accepted;
-mod accepting;
-mod added_workloads;
-pub(crate) mod aliases;
-pub(crate) mod assumed;
-mod blockers;
+mod caveats;
 mod checks;
-mod cloud;
-mod context;
-mod custom_definitions;
-mod cutover;
-pub(crate) mod gaps;
+mod commands;
 pub mod grid;
 pub(crate) mod guesses;
-mod hash;
-pub(crate) mod ids;
-mod infrastructure;
-mod inherit;
 pub(crate) mod inputs;
 mod invariants;
-mod load;
-mod manifests;
+mod loading;
 mod platform;
-pub(crate) mod preflight;
-pub(crate) mod prepared;
 pub(crate) mod reach;
-mod read_tables;
-mod runbook;
-mod scale_traffic;
-mod schema;
 mod settings;
 pub mod shipped;
-mod spare_connections;
-pub(crate) mod stress;
 #[cfg(test)]
 mod tests;
-mod unknown_keys;
 mod upgrade;
-mod variant;
-mod warnings;
+mod variants;
 mod workload;
-mod wrong_file_type;
 
 pub(crate) use crate::world::spec::WorkloadRole;
-pub(crate) use accepted::AcceptList;
-pub use accepted::Severity;
-pub(crate) use added_workloads::WorkloadSource;
+pub(crate) use caveats::accepted::AcceptList;
+pub use caveats::accepted::Severity;
+pub use caveats::gaps::Gap;
+pub(crate) use caveats::{assumed, gaps, ids, preflight};
 pub use checks::{MAX_APPS, MAX_NODES, MAX_PODS};
-pub use context::SCHEMA;
-pub use custom_definitions::Extensions;
-pub use gaps::Gap;
-pub(crate) use hash::table_hash_hex;
-pub use load::{
+pub(crate) use commands::manifests::{Background, Manifests, RunbookMarks};
+pub(crate) use commands::prepared;
+pub(crate) use commands::runbook::RunbookFile;
+pub(crate) use loading::added_workloads::WorkloadSource;
+pub(crate) use loading::aliases;
+pub use loading::context::SCHEMA;
+pub use loading::custom_definitions::Extensions;
+pub(crate) use loading::hash::table_hash_hex;
+pub use loading::load::{
     Scenario, ScenarioError, Warnings, document, from_table, load, parse, parse_bytes, parse_with, resolved,
 };
-pub(crate) use load::{parse_from, parse_imported};
-pub(crate) use manifests::{Background, Manifests, RunbookMarks};
-pub(crate) use runbook::RunbookFile;
-pub use scale_traffic::scaled_load_overrides;
-pub use schema::schema;
+pub(crate) use loading::load::{parse_from, parse_imported};
+pub use loading::schema::schema;
 pub use upgrade::actors::BackgroundActor;
 pub(crate) use upgrade::allowance::{Allowances, MINOR_DOWNTIME};
 pub(crate) use upgrade::calls::{CallGraph, SharedAllowance};
@@ -72,6 +49,8 @@ pub use upgrade::objective::{Limits, default_with_faults};
 pub(crate) use upgrade::rollback::RollbackSpec;
 pub use upgrade::strategy::SelectedStrategy;
 pub(crate) use upgrade::tool_limit::ToolLimit;
+pub use variants::scale_traffic::scaled_load_overrides;
+pub(crate) use variants::stress;
 pub use workload::objects::ObjectName;
 pub(crate) use workload::objects::forget_workload;
 

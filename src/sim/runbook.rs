@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use super::fork::PauseReason;
 pub use super::result::commands::{CommandResult, RunbookLine};
 use super::result::invariants::Breach;
 use super::result::outcome::{Outcome, Reason, Upgrade, UpgradeResult};
@@ -11,6 +10,7 @@ use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached
 use crate::base::{Collect, Span, Time};
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
+use crate::sim::drivers::fork::PauseReason;
 use crate::strategy::runbook::{Runbook, RunbookRun};
 use crate::world::fact::Fact;
 

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use super::monitors::view;
-use super::node_positions::{current_replica, nodes_by_position};
 use super::simulation::Simulation;
 use crate::base::{DynSort, Id, IdVec, Span};
 use crate::fault::FaultTarget;
 use crate::observe::own::{Measure, Subject, Target, Watch};
+use crate::sim::parts::monitors::view;
+use crate::sim::parts::node_positions::{current_replica, nodes_by_position};
 use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, ZoneId};
 use crate::world::messages::{StepPhase, UpgradeUnit};
 use crate::world::store::{Component, NodeReady};

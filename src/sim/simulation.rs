@@ -4,13 +4,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use super::actors::ToolAndControllerRunners;
-use super::blocker::append_root_causes;
-use super::cutover::CutoverLosses;
-use super::faults::FaultInjector;
-use super::monitors::Monitors;
-use super::pre_upgrade_problems;
-use super::record::{self, TraceRecorder};
 use crate::base::debug_as_display;
 use crate::base::{IdVec, IntOrPercent, Name, Ratio, Span, Time};
 use crate::engine::Dist;
@@ -22,6 +15,13 @@ use crate::observe::identities::StatefulIdentities;
 use crate::observe::invariants::{SelfCheckFailure, SelfChecks};
 use crate::observe::laws::UpgradeEnding;
 use crate::scenario::Scenario;
+use crate::sim::ending::blocker::append_root_causes;
+use crate::sim::parts::actors::ToolAndControllerRunners;
+use crate::sim::parts::cutover::CutoverLosses;
+use crate::sim::parts::faults::FaultInjector;
+use crate::sim::parts::monitors::Monitors;
+use crate::sim::parts::pre_upgrade_problems;
+use crate::sim::parts::record::{self, TraceRecorder};
 use crate::strategy::none::NONE;
 use crate::strategy::runbook::RunbookRun;
 use crate::world::cluster::begin::UnschedulableAtStart;

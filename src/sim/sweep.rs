@@ -5,10 +5,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use rayon::prelude::*;
 
-use super::complete::run;
 use super::result::outcome::{Outcome, Verdict};
 use super::simulation::RunOptions;
 use crate::scenario::Scenario;
+use crate::sim::drivers::complete::run;
 
 /// Seeds per thread in one batch. Each batch is aggregated before the next starts, which bounds memory. The size is
 /// large enough that threads rarely idle at the end of a batch.

@@ -1,0 +1,600 @@
+//! Loads a scenario from TOML and applies overrides, returning either a valid scenario or all validation errors.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+use super::added_workloads::{self, WorkloadSource};
+use super::hash::table_hash_hex;
+use super::read_tables::{self, ParsedScenarioTables};
+use super::unknown_keys::UnknownKeys;
+use super::wrong_file_type;
+use crate::base::{Collect, IdVec, Ratio, Span, VecMap, debug_as_display};
+use crate::config::{
+    Diagnostic, DiagnosticRecord, Diagnostics, InputLocation, Key, Origin, Override, Severity, SourceId, Sources,
+    Table, Value, code, count_distinct_errors, parse as parse_text, records, render, render_wrapped,
+};
+use crate::fault::FaultSpec;
+use crate::observe::laws::Objective;
+use crate::observe::own::{LimitSet, location_key};
+use crate::scenario::commands::runbook;
+use crate::scenario::platform::managed::ControlPlaneHosting;
+use crate::scenario::settings::{key_hints, presets};
+use crate::scenario::upgrade::pool_strategy::{self, PoolStrategies};
+use crate::scenario::upgrade::{fault, strategy};
+use crate::scenario::{Extensions, Limits, assumed};
+use crate::strategy::delivery::Rollout;
+use crate::strategy::machinery::Reverting;
+use crate::strategy::managed::WorkerOnlyUpgradeWrapper;
+use crate::strategy::per_pool::PoolStrategy;
+use crate::strategy::rebalancing::ZoneRebalancer;
+use crate::strategy::runbook::Runbook;
+use crate::strategy::second_cluster;
+use crate::strategy::{Actor, TargetVersionUse};
+use crate::world::ids::{AppId, PoolId};
+use crate::world::spec::{Spec, SpecExtension};
+use std::sync::Arc;
+
+/// A validated scenario: the cluster, its workloads, the upgrade strategy, faults and the objective.
+///
+/// To change one, use [`Scenario::to_builder`].
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    /// The scenario's name, which defaults to the file's stem.
+    pub name: String,
+    /// A short description of the question that the scenario answers. May be empty.
+    pub about: String,
+    /// A hash (32 hex digits) of the parsed contents, including overrides. It does not depend on comments, line endings
+    /// or key order.
+    pub hash: String,
+    /// The cluster, its workloads and their clients.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub spec: Arc<Spec>,
+    /// The upgrade strategy and its settings.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub strategy: strategy::SelectedStrategy,
+    /// New workload versions to deploy during the run, each with the tool that deploys it, such as Argo Rollouts.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub rollouts: Vec<Rollout>,
+    /// Other automation that runs during the upgrade, from `[[actor]]`.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub beside: Vec<crate::scenario::BackgroundActor>,
+    /// The faults to inject.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub faults: Vec<FaultSpec>,
+    /// The limits and invariants that the upgrade is checked against.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub objective: Objective,
+    /// The pass criteria from `[objective.faults.N]`, sorted by the number of faults `N`, which is at least 1.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub objective_with_faults: Vec<(u32, Objective)>,
+    /// The strategies, fault kinds and invariants that a user of this library has added to the built-in ones.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub own: Extensions,
+    /// Limits on the length of a simulation run.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub limits: Limits,
+    /// Warnings about settings that are valid but probably unintended.
+    pub warnings: Warnings,
+    /// The parsed TOML, with overrides applied.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub table: Table,
+    /// Describes each preset, such as a load balancer type, that the scenario left unset and that was chosen to match
+    /// the cluster's cloud provider.
+    #[cfg_attr(not(rollproof_internals), doc(hidden))]
+    pub presets: Vec<String>,
+    pub(in crate::scenario) resolved_toml: String,
+    pool_strategies: Option<PoolStrategies>,
+    /// The runbook parsed from `strategy.commands`, if there is one.
+    pub(in crate::scenario) runbook: Option<Arc<Runbook>>,
+    pub(crate) prepared: Arc<crate::strategy::runbook::Prepared>,
+    pub(crate) source: WorkloadSource,
+    /// The input of the import, if a runbook may change its objects.
+    pub(crate) manifests: Option<Arc<dyn crate::scenario::Manifests>>,
+    /// The directories in which a runbook may read files.
+    pub(crate) folders: Vec<std::path::PathBuf>,
+    pub(in crate::scenario) control_plane_hosting: ControlPlaneHosting,
+    /// The simulated controller that drains and terminates nodes when a node group rebalances itself across zones.
+    pub(crate) rebalancing: ZoneRebalancer,
+    /// Read it through [`Scenario::obeyed_rollback`].
+    pub(crate) rollback: Option<crate::scenario::upgrade::rollback::RollbackSpec>,
+    fault_percent_triggers: Vec<(usize, Ratio)>,
+    /// The time limit for the upgrade without faults, from `objective.max_duration`.
+    pub(crate) max_duration: Option<Span>,
+    /// The entries of `[invariant]`.
+    pub(crate) invariants: Arc<LimitSet>,
+    /// The number of faults that a proof adds to each run, which selects the bounds of `invariants`.
+    pub(crate) injected_faults: u32,
+    pub(crate) risk_budget: crate::scenario::upgrade::objective::RiskBudget,
+    pub(crate) max_lost_share: crate::scenario::upgrade::objective::LostShares,
+    pub(crate) allowances: crate::scenario::upgrade::allowance::Allowances,
+    /// The node pools that set `price_per_hour`, each with that price.
+    pub(crate) prices: Vec<(PoolId, f64)>,
+    pub(crate) ext: Arc<SpecExtension>,
+    pub(in crate::scenario) stress: crate::scenario::stress::StatedStress,
+    /// The value of each workload's `app.NAME.role` key, such as `data-store`, or `None` if the key is unset.
+    pub(in crate::scenario) roles: IdVec<AppId, Option<crate::scenario::WorkloadRole>>,
+    pub(in crate::scenario) object_names: IdVec<AppId, crate::scenario::ObjectName>,
+    /// The `FILE:LINE` of each workload's Kubernetes manifest, by workload name. `None` unless `with_locations` has set
+    /// it.
+    pub(crate) manifest_locations: Option<Arc<BTreeMap<String, String>>>,
+    /// The images and ports of each imported workload, by its name. They tell a renamed workload from another one.
+    pub(crate) programs: Arc<crate::base::VecMap<String, String>>,
+    /// The name of the directory, chart or context of an import that names no cluster.
+    pub(crate) input_title: Option<String>,
+    pub(crate) accept_list: Arc<crate::scenario::AcceptList>,
+    pub(in crate::scenario) time_at_risk_limits: VecMap<AppId, crate::base::Span>,
+    /// The parts of the imported Kubernetes manifests that could not be simulated.
+    pub gaps: Vec<crate::scenario::Gap>,
+    /// The problems that the import found without a simulation, for any target version.
+    pub(crate) preflight: Arc<[crate::scenario::preflight::PreflightProblem]>,
+    /// Input that the import did not use, and that is unlikely to affect the verdict.
+    pub(crate) unused: Vec<String>,
+    /// What the imported input refers to but lacks.
+    pub(crate) left_out: Vec<String>,
+    /// The values that were guessed when Kubernetes manifests were imported, and that the user has not set since.
+    pub(crate) assumed: Vec<crate::scenario::guesses::Assumed>,
+    /// If true, a passing upgrade is reported as `undecided` when the pass depends on a value that rollproof had to
+    /// guess because the imported manifests do not give it.
+    pub(crate) strict: bool,
+}
+
+impl Scenario {
+    /// Returns the faults that fire at a percentage of the upgrade, as pairs of an index into `faults` and that
+    /// percentage, in index order. Skips a fault whose trigger was changed after loading.
+    pub(crate) fn percentage_faults(&self) -> impl Iterator<Item = (usize, Ratio)> {
+        let is_unchanged =
+            |index: usize| self.faults.get(index).is_some_and(|spec| fault::is_percentage_trigger(spec.trigger));
+        self.fault_percent_triggers.iter().copied().filter(move |(index, _)| is_unchanged(*index))
+    }
+
+    /// The objective for a run that sent this many requests, with a percentage in `max_lost` turned into a number.
+    pub(crate) fn objective_for(&self, sent: u64) -> Cow<'_, Objective> {
+        let Some(share) = self.max_lost_share.get() else { return Cow::Borrowed(&self.objective) };
+        let allowed = (u128::from(sent) * u128::from(share.ppm()) / u128::from(Ratio::ONE.ppm())) as u64;
+        let max_lost = Some(self.objective.max_lost.map_or(allowed, |most| most.min(allowed)));
+        Cow::Owned(Objective { max_lost, ..self.objective.clone() })
+    }
+
+    /// The strategies of the node pools that have their own `strategy` table.
+    pub(crate) fn pool_strategies(&self) -> &[PoolStrategy] {
+        self.pool_strategies.as_ref().map_or(&[], |pools| pools.under(&self.strategy))
+    }
+
+    /// Builds the simulation of the tool that upgrades the cluster, such as kOps. It honours each node pool's own
+    /// `strategy` table.
+    pub(crate) fn build_upgrade_tool(&self) -> Box<dyn Actor> {
+        if let Some(cutover) = self.cutover() {
+            return Box::new(second_cluster::Operator::new(&cutover));
+        }
+        let tool = self.build_forward_tool();
+        let Some(rollback) = self.obeyed_rollback() else { return tool };
+        let stops_late = self.rollback_rules().any(|(_, rule)| rule.stop.is_late());
+        Box::new(Reverting::new(tool, rollback.at, self.strategy.start(), stops_late))
+    }
+
+    fn build_forward_tool(&self) -> Box<dyn Actor> {
+        let pools = Some(self.pool_strategies()).filter(|pools| !pools.is_empty());
+        let per_pool = pools.and_then(|pools| self.strategy.descriptor().build(&self.strategy.values, pools));
+        let tool =
+            per_pool.or_else(|| self.build_runbook_executor()).unwrap_or_else(|| self.strategy.single_hop_actor());
+        self.strategy.repeat_for_each_version(match self.control_plane_hosting {
+            ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
+            ControlPlaneHosting::UpgradedBeforeStrategy(_)
+                if self.strategy.entry.target == TargetVersionUse::Ignored =>
+            {
+                Box::new(WorkerOnlyUpgradeWrapper::new(tool))
+            }
+            ControlPlaneHosting::UpgradedBeforeStrategy(provider) => {
+                Box::new(WorkerOnlyUpgradeWrapper::after_control_plane(provider, self.strategy.start(), tool))
+            }
+        })
+    }
+}
+
+pub(in crate::scenario) fn insert_or_replace_key(table: &mut Table, key: &str, value: Value) {
+    table.entries.retain(|(known, _)| known.name != key);
+    table.set(key, value);
+}
+
+/// Warnings about a scenario's settings that are valid but probably unintended.
+#[derive(Clone, Debug)]
+pub struct Warnings {
+    pub(in crate::scenario) sources: Sources,
+    pub(in crate::scenario) problems: Vec<Diagnostic>,
+}
+
+impl Warnings {
+    /// Whether there are no warnings.
+    pub fn is_empty(&self) -> bool {
+        self.problems.is_empty()
+    }
+    /// The warning messages, without their locations.
+    pub fn messages(&self) -> impl Iterator<Item = &str> {
+        self.problems.iter().map(|problem| problem.message.as_str())
+    }
+    /// The warnings with their locations, as structured records.
+    pub fn records(&self) -> Vec<DiagnosticRecord> {
+        records(&self.sources, &self.diagnostics())
+    }
+
+    /// The number of distinct warnings. The same warning at several locations counts once.
+    pub fn count(&self) -> usize {
+        count_distinct_errors(&self.diagnostics())
+    }
+
+    pub(crate) fn extend(&mut self, problems: impl IntoIterator<Item = Diagnostic>) {
+        self.problems.extend(problems);
+    }
+
+    /// Formats a location in the scenario's file as `FILE:LINE`.
+    pub(in crate::scenario) fn format_file_and_line(&self, place: InputLocation) -> Option<String> {
+        let InputLocation::At(id @ SourceId(0), span) = place else { return None };
+        let source = self.sources.get(id).filter(|source| !source.name.starts_with('<'))?;
+        Some(format!("{}:{}", source.name, source.line_column(span.start).0))
+    }
+
+    fn diagnostics(&self) -> Diagnostics {
+        let problems = Diagnostics::new();
+        self.problems.iter().for_each(|problem| problems.report(problem.clone()));
+        problems
+    }
+}
+
+impl fmt::Display for Warnings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&format_problems(&self.sources, &self.diagnostics(), f.alternate()))
+    }
+}
+
+/// All validation errors of a scenario. `Display` prints each error with its location, and `{:#}` wraps long messages
+/// for a terminal. The `rollproof` command exits with code 2 on these errors.
+#[derive(Clone)]
+pub struct ScenarioError {
+    sources: Sources,
+    /// Boxed to keep a `Result` small.
+    problems: Box<Diagnostics>,
+    /// Whether one of the problems is an unknown strategy or fault kind.
+    #[cfg_attr(not(feature = "proptest"), allow(dead_code))]
+    pub(crate) has_unknown_kind: bool,
+    #[cfg_attr(not(feature = "proptest"), allow(dead_code))]
+    pub(crate) unknown_keys: UnknownKeys,
+}
+
+debug_as_display!(ScenarioError);
+
+impl ScenarioError {
+    /// The source texts that the error locations refer to.
+    pub const fn sources(&self) -> &Sources {
+        &self.sources
+    }
+    /// All validation errors.
+    pub const fn problems(&self) -> &Diagnostics {
+        &self.problems
+    }
+    /// The errors with their locations, as structured records.
+    pub fn records(&self) -> Vec<DiagnosticRecord> {
+        records(&self.sources, &self.problems)
+    }
+
+    pub(in crate::scenario) fn new(sources: Sources, problems: Diagnostics) -> ScenarioError {
+        let problems = wrong_file_type::errors_if_not_a_scenario(&sources, &problems).unwrap_or(problems);
+        ScenarioError::verbatim(sources, problems)
+    }
+
+    pub(in crate::scenario) fn verbatim(sources: Sources, problems: Diagnostics) -> ScenarioError {
+        ScenarioError {
+            sources,
+            problems: problems.into(),
+            has_unknown_kind: false,
+            unknown_keys: UnknownKeys::default(),
+        }
+    }
+
+    /// Keeps only the original errors, dropping follow-on errors and warnings, and adds hints for Kubernetes field
+    /// names.
+    fn from_errors(sources: Sources, problems: Diagnostics, root: &Table) -> ScenarioError {
+        problems.drop_followers(root);
+        problems.retain(|problem| problem.severity == Severity::Error);
+        problems.reword(key_hints::add_kubernetes_key_hint);
+        let has_unknown_kind = has_unknown_kind(root, &problems);
+        let unknown_keys = UnknownKeys::find(root, &problems);
+        ScenarioError { has_unknown_kind, unknown_keys, ..ScenarioError::new(sources, problems) }
+    }
+}
+
+/// Whether a problem rejects the name of a strategy or the kind of a fault.
+fn has_unknown_kind(root: &Table, problems: &Diagnostics) -> bool {
+    let upgraded = root.tables_in_array("node_pool").chain([root]);
+    let strategies = upgraded.filter_map(|table| table.child_table("strategy")?.get("name"));
+    let faults = root.tables_in_array("fault").filter_map(|fault| fault.get("kind"));
+    let places = strategies.chain(faults).map(|name| name.place).collect_vec();
+    problems.sorted().iter().any(|problem| problem.code == code::UNKNOWN_CHOICE && places.contains(&problem.place))
+}
+
+impl fmt::Display for ScenarioError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&format_problems(&self.sources, &self.problems, f.alternate()))
+    }
+}
+
+impl std::error::Error for ScenarioError {}
+
+fn format_problems(sources: &Sources, problems: &Diagnostics, for_terminal: bool) -> String {
+    if for_terminal { render_wrapped(sources, problems) } else { render(sources, problems) }
+}
+
+/// Loads a scenario file. Each of `overrides` is `path=value`, and `strategy` replaces the file's strategy.
+///
+/// # Errors
+/// If the file cannot be read or is invalid. The error lists every problem.
+pub fn load(path: &Path, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, ScenarioError> {
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let Some(id) = sources.read(path, &problems) else { return Err(ScenarioError::new(sources, problems)) };
+    let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default().to_owned();
+    parse_scenario_source(sources, problems, id, &stem, overrides, strategy)
+}
+
+/// Parses a scenario from TOML text. `name` is the file name to show in messages.
+///
+/// # Errors
+/// If the scenario is invalid. The error lists every problem.
+pub fn parse(name: &str, text: &str, overrides: &[String], strategy: Option<&str>) -> Result<Scenario, ScenarioError> {
+    parse_with(name, text, (overrides, strategy), &Extensions::default())
+}
+
+/// Parses a scenario from bytes, such as standard input, checking size and encoding as for a file. `name` is the file
+/// name to show in messages. With any angle brackets removed, it is also the default scenario name: `<stdin>` gives
+/// `stdin`.
+///
+/// # Errors
+/// If the scenario is invalid. The error lists every problem.
+pub fn parse_bytes(
+    name: &str,
+    bytes: &[u8],
+    overrides: &[String],
+    strategy: Option<&str>,
+) -> Result<Scenario, ScenarioError> {
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let id = sources.add_bytes(name.to_owned(), bytes, &problems);
+    let Some(id) = id else { return Err(ScenarioError::new(sources, problems)) };
+    parse_scenario_source(sources, problems, id, name.trim_matches(['<', '>']), overrides, strategy)
+}
+
+/// Like [`parse`], with custom strategies, fault kinds and invariants. `changes` holds the overrides and the strategy.
+///
+/// # Errors
+/// If the scenario is invalid. The error lists every problem.
+pub fn parse_with(
+    name: &str,
+    text: &str,
+    changes: (&[String], Option<&str>),
+    own: &Extensions,
+) -> Result<Scenario, ScenarioError> {
+    parse_from(WorkloadSource::Scenario, name, text, changes, own)
+}
+
+/// Like [`parse_with`], for the text of a scenario that may come from manifests.
+pub(crate) fn parse_from(
+    source: WorkloadSource,
+    name: &str,
+    text: &str,
+    changes: (&[String], Option<&str>),
+    own: &Extensions,
+) -> Result<Scenario, ScenarioError> {
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let file = sources.add(name, text);
+    let stem = Path::new(name).file_stem().and_then(|stem| stem.to_str()).unwrap_or(name);
+    let root = parse_text(&sources, file, &problems);
+    override_and_build(root, ScenarioSources::new(sources, file, stem), problems, changes, source, own)
+}
+
+/// Parses the text that the import generated. `places` has the `FILE:LINE` of each workload's manifest. Findings,
+/// errors and warnings point there, because the user has no file with this text.
+pub(crate) fn parse_imported(
+    text: &str,
+    places: &[(String, String)],
+    changes: (&[String], Option<&str>),
+) -> Result<Scenario, ScenarioError> {
+    const NAME: &str = "<imported>";
+    let (mut sources, problems) = (Sources::new(), Diagnostics::new());
+    let file = sources.add(NAME, text);
+    let root = parse_text(&sources, file, &problems);
+    let places = places.iter().cloned().collect_map();
+    let origin = |name: &str, (key, value): &(Key, Value)| {
+        let (path, line) = places.get(name)?.rsplit_once(':')?;
+        let InputLocation::At(_, span) = key.place.to(last_place(value)) else { return None };
+        Some(Origin { span, file: path.to_owned(), line: line.parse().ok()? })
+    };
+    let entries = |table| root.child_table(table).into_iter().flat_map(|table| &table.entries);
+    let workloads = entries("app").filter_map(|entry| origin(&entry.0.name, entry));
+    let invariants = entries("invariant").filter_map(|entry| origin(&location_key(&entry.0.name), entry));
+    sources.mark_generated(file, workloads.chain(invariants).collect_vec());
+    let sources = ScenarioSources::new(sources, file, NAME);
+    Ok(override_and_build(root, sources, problems, changes, WorkloadSource::Manifests, &Extensions::default())?
+        .with_locations(places))
+}
+
+/// The location of the last value inside `value`, or of `value` itself.
+fn last_place(value: &Value) -> InputLocation {
+    let entries = value.as_table().into_iter().flat_map(|table| &table.entries);
+    entries.map(|(_, inner)| last_place(inner)).fold(value.place, InputLocation::max)
+}
+
+fn parse_scenario_source(
+    sources: Sources,
+    problems: Diagnostics,
+    file: SourceId,
+    default_name: &str,
+    overrides: &[String],
+    strategy: Option<&str>,
+) -> Result<Scenario, ScenarioError> {
+    let root = parse_text(&sources, file, &problems);
+    let sources = ScenarioSources::new(sources, file, default_name);
+    override_and_build(root, sources, problems, (overrides, strategy), WorkloadSource::Scenario, &Extensions::default())
+}
+
+fn override_and_build(
+    mut root: Table,
+    mut texts: ScenarioSources<'_>,
+    problems: Diagnostics,
+    (overrides, strategy): (&[String], Option<&str>),
+    workloads: WorkloadSource,
+    custom_catalog: &Extensions,
+) -> Result<Scenario, ScenarioError> {
+    presets::expand_preset_shorthands(&mut root);
+    for (index, argument) in overrides.iter().enumerate() {
+        let name = format!("--set #{}", index + 1);
+        if let Some(change) = Override::parse(argument, &name, &mut texts.sources, &problems) {
+            presets::apply_override(&change, &mut root, &problems);
+        }
+    }
+    added_workloads::report(&root, texts.file, workloads, &problems);
+    if let Some(name) = strategy {
+        strategy::replace_scenario_strategy(&mut root, name, custom_catalog, &mut texts.sources, &problems);
+    }
+    pool_strategy::apply_options(&mut root, workloads, &problems);
+    Ok(Scenario { source: workloads, ..build_validated(root, texts, problems, custom_catalog)? })
+}
+
+/// The TOML texts that a scenario was read from: its file and any overrides.
+pub(in crate::scenario) struct ScenarioSources<'a> {
+    pub(in crate::scenario) sources: Sources,
+    /// The id of the scenario file in `sources`. Every other TOML text there is an override.
+    pub(in crate::scenario) file: SourceId,
+    /// The name of a scenario that does not set `name`.
+    pub(in crate::scenario) default_name: &'a str,
+    /// A parsed runbook for the same cluster, which that of the scenario may continue.
+    pub(in crate::scenario) earlier_runbook: Option<&'a Runbook>,
+}
+
+impl<'a> ScenarioSources<'a> {
+    pub(in crate::scenario) const fn new(sources: Sources, file: SourceId, default_name: &'a str) -> Self {
+        ScenarioSources { sources, file, default_name, earlier_runbook: None }
+    }
+}
+
+/// Validates a table, with all overrides applied, and builds the scenario. `problems` holds the errors and warnings
+/// found so far.
+pub(in crate::scenario) fn build_validated(
+    mut root: Table,
+    ScenarioSources { mut sources, file, default_name: stem, earlier_runbook }: ScenarioSources<'_>,
+    problems: Diagnostics,
+    custom_catalog: &Extensions,
+) -> Result<Scenario, ScenarioError> {
+    if crate::scenario::checks::has_too_many_workloads(&root, &problems) {
+        return Err(ScenarioError::verbatim(sources, problems));
+    }
+    assumed::drop_overridden(&mut root, Some(file));
+    custom_catalog.check_definitions(&problems);
+    let mut parsed_parts = read_tables::read_scenario_tables(&root, stem, custom_catalog, earlier_runbook, &problems);
+    runbook::load_runbook(&mut parsed_parts, custom_catalog, Some(&mut sources), &problems);
+    if problems.has_errors() {
+        return Err(ScenarioError::from_errors(sources, problems, &root));
+    }
+    Ok(build_scenario(parsed_parts, root, custom_catalog, Warnings { sources, problems: problems.sorted() }))
+}
+
+/// Builds a scenario from a parsed table, such as a modified [`Scenario::table`]. `name` is the default scenario name,
+/// and `own` adds custom strategies, fault kinds and invariants.
+///
+/// # Errors
+/// If the scenario is invalid. The error lists every problem, without file locations.
+pub fn from_table(name: &str, mut root: Table, own: &Extensions) -> Result<Scenario, ScenarioError> {
+    let (sources, problems) = (Sources::new(), Diagnostics::new());
+    if crate::scenario::checks::has_too_many_workloads(&root, &problems) {
+        return Err(ScenarioError::verbatim(sources, problems));
+    }
+    presets::expand_preset_shorthands(&mut root);
+    assumed::drop_overridden(&mut root, None);
+    own.check_definitions(&problems);
+    let mut parsed_parts = read_tables::read_scenario_tables(&root, name, own, None, &problems);
+    runbook::load_runbook(&mut parsed_parts, own, None, &problems);
+    if problems.has_errors() {
+        return Err(ScenarioError::verbatim(sources, problems));
+    }
+    Ok(build_scenario(parsed_parts, root, own, Warnings { sources, problems: problems.sorted() }))
+}
+
+fn build_scenario(
+    parsed_parts: ParsedScenarioTables,
+    root: Table,
+    custom_catalog: &Extensions,
+    warnings: Warnings,
+) -> Scenario {
+    let hash = table_hash_hex(&root);
+    let mut scenario = Scenario {
+        name: parsed_parts.name,
+        about: parsed_parts.description,
+        hash,
+        spec: parsed_parts.spec,
+        ext: parsed_parts.ext,
+        stress: parsed_parts.stress,
+        roles: parsed_parts.roles,
+        object_names: parsed_parts.object_names,
+        manifest_locations: None,
+        programs: Arc::default(),
+        input_title: None,
+        accept_list: Arc::new(parsed_parts.accept_list),
+        time_at_risk_limits: parsed_parts.time_at_risk_limits,
+        strategy: parsed_parts.strategy,
+        pool_strategies: parsed_parts.pool_strategies,
+        runbook: parsed_parts.runbook,
+        prepared: Arc::new(parsed_parts.prepared),
+        source: WorkloadSource::Scenario,
+        manifests: None,
+        folders: Vec::new(),
+        rollback: parsed_parts.rollback,
+        rollouts: parsed_parts.rollouts,
+        beside: parsed_parts.concurrent_actors,
+        faults: parsed_parts.faults.specs,
+        control_plane_hosting: parsed_parts.control_plane_hosting,
+        rebalancing: parsed_parts.rebalancing,
+        fault_percent_triggers: parsed_parts.faults.progress_triggers,
+        max_duration: parsed_parts.objectives.max_duration,
+        invariants: parsed_parts.invariants,
+        injected_faults: 0,
+        risk_budget: parsed_parts.objectives.risk_budget,
+        max_lost_share: parsed_parts.objectives.max_lost_share,
+        allowances: parsed_parts.objectives.allowances,
+        prices: parsed_parts.prices,
+        objective: parsed_parts.objectives.without_faults,
+        objective_with_faults: parsed_parts.objectives.by_fault_count,
+        own: custom_catalog.clone(),
+        limits: parsed_parts.limits,
+        warnings,
+        table: root,
+        presets: parsed_parts.presets,
+        gaps: parsed_parts.verdict_settings.gaps,
+        preflight: parsed_parts.verdict_settings.preflight.into(),
+        unused: parsed_parts.verdict_settings.unused,
+        left_out: parsed_parts.verdict_settings.left_out,
+        assumed: parsed_parts.verdict_settings.assumed,
+        strict: parsed_parts.verdict_settings.assumptions_prevent_pass,
+        resolved_toml: parsed_parts.resolved_toml,
+    };
+    if let Some(rollback) = scenario.obeyed_rollback() {
+        Arc::make_mut(&mut scenario.ext).new_node_errors = rollback.error_rate;
+    }
+    Arc::make_mut(&mut scenario.ext).has_window = scenario.strategy.window().is_some();
+    scenario.link_revisions();
+    scenario.add_derived_gaps();
+    scenario.assumed.extend(scenario.open_shutdowns());
+    scenario.apply_stress();
+    scenario
+}
+
+/// The scenario as a standalone TOML file, with its name and all overrides included.
+pub fn document(scenario: &Scenario) -> String {
+    let mut table = scenario.table.clone();
+    if table.get("name").is_none() {
+        insert_or_replace_key(&mut table, "name", Value::from(&scenario.name));
+    }
+    crate::config::printed::document(&table)
+}
+
+/// The scenario as TOML with every default filled in and annotated with its source. Parsing it gives an equal scenario.
+pub fn resolved(scenario: &Scenario) -> &str {
+    &scenario.resolved_toml
+}

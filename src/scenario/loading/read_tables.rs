@@ -1,0 +1,532 @@
+//! Reads all tables of a scenario from parsed TOML, in one pass that reports every problem.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::cloud::{self, ManagedKubernetesCloud};
+use super::context::{ReadContext, SCHEMA};
+use super::schema::{self as keys};
+use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
+use crate::config::quantity::{is_label, label_of};
+use crate::config::taint::CONTROL_PLANE_ROLE_MINOR;
+use crate::config::{Diagnostic, Diagnostics, Item, Reader, Table, Value, code, matches_wildcard};
+use crate::observe::own::LimitSet;
+use crate::scenario::assumed;
+use crate::scenario::caveats::accepted::{self, AcceptList, Severity};
+use crate::scenario::caveats::blockers;
+use crate::scenario::caveats::warnings::Settings;
+use crate::scenario::gaps::{self, Gap};
+use crate::scenario::guesses::{Assumed, Guess};
+use crate::scenario::platform::layout::{self, ParsedSchedulingConfig};
+use crate::scenario::platform::managed::ControlPlaneHosting;
+use crate::scenario::platform::{cluster, etcd, pool};
+use crate::scenario::preflight::{self, PreflightProblem};
+use crate::scenario::prepared::{ParsedPrepared, read_prepared};
+use crate::scenario::settings::resolved_toml::ResolvedTomlWriter;
+use crate::scenario::stress::StatedStress;
+use crate::scenario::upgrade::actors::{self, BackgroundActor};
+use crate::scenario::upgrade::fault::Targets;
+use crate::scenario::upgrade::pool_strategy::PoolStrategies;
+use crate::scenario::upgrade::rollback::{RollbackSpec, read_rollback};
+use crate::scenario::upgrade::strategy::SelectedStrategy;
+use crate::scenario::upgrade::{etcd_versions, fault, intermediate_versions, invariant, objective, probe, strategy};
+use crate::scenario::workload::parsed::ParsedWorkload;
+use crate::scenario::workload::workload_limit::{collect_allowances, collect_risk_limits};
+use crate::scenario::workload::{app, count, network, operators, pdb, rollout, services, traffic, webhook};
+use crate::scenario::{Extensions, Limits, ObjectName, checks};
+use crate::strategy::checks::skew::SkewPolicy;
+use crate::strategy::delivery::Rollout;
+use crate::strategy::descriptor::Platform;
+use crate::strategy::hops::hop_targets;
+use crate::strategy::rebalancing::ZoneRebalancer;
+use crate::strategy::runbook::{Prepared, Runbook};
+use crate::world::behaviour::etcd::of_kubernetes;
+use crate::world::ids::{AppId, GroupId, PoolId};
+use crate::world::spec::{ClusterLayout, PlaneExtension, Spec, SpecExtension};
+
+/// The minor version from which kubeadm points a control-plane node's kubelet at the local API server. Source:
+/// kubeadm's feature gate ControlPlaneKubeletLocalMode.
+const LOCAL_KUBELET_MINOR: u16 = 33;
+
+/// Everything that is read from a scenario's TOML to build a `Scenario`. Valid only if no error was reported.
+pub(in crate::scenario) struct ParsedScenarioTables {
+    pub(in crate::scenario) name: String,
+    pub(in crate::scenario) description: String,
+    pub(in crate::scenario) spec: Arc<Spec>,
+    pub(in crate::scenario) ext: Arc<SpecExtension>,
+    pub(in crate::scenario) stress: StatedStress,
+    pub(in crate::scenario) roles: IdVec<AppId, Option<crate::scenario::WorkloadRole>>,
+    pub(in crate::scenario) object_names: IdVec<AppId, ObjectName>,
+    pub(in crate::scenario) accept_list: AcceptList,
+    pub(in crate::scenario) time_at_risk_limits: VecMap<AppId, Span>,
+    pub(in crate::scenario) strategy: SelectedStrategy,
+    /// The parsed runbook, if the scenario has one. Set by `runbook::load_runbook`.
+    pub(in crate::scenario) runbook: Option<Arc<Runbook>>,
+    pub(in crate::scenario) prepared: Prepared,
+    pub(in crate::scenario) pool_strategies: Option<PoolStrategies>,
+    pub(in crate::scenario) control_plane_hosting: ControlPlaneHosting,
+    pub(in crate::scenario) rebalancing: ZoneRebalancer,
+    pub(in crate::scenario) rollback: Option<RollbackSpec>,
+    pub(in crate::scenario) rollouts: Vec<Rollout>,
+    pub(in crate::scenario) concurrent_actors: Vec<BackgroundActor>,
+    pub(in crate::scenario) faults: fault::ParsedFaults,
+    pub(in crate::scenario) prices: Vec<(PoolId, f64)>,
+    pub(in crate::scenario) objectives: objective::PassCriteriaByFaultCount,
+    pub(in crate::scenario) invariants: Arc<LimitSet>,
+    pub(in crate::scenario) limits: Limits,
+    pub(in crate::scenario) presets: Vec<String>,
+    pub(in crate::scenario) verdict_settings: InputGapsAndAssumptions,
+    pub(in crate::scenario) resolved_toml: String,
+}
+
+/// The scenario keys that limit what a pass means: `gap` (input that cannot be simulated), `preflight`, `assumed`
+/// (guessed values) and `strict` (whether a pass may depend on a guess).
+pub(in crate::scenario) struct InputGapsAndAssumptions {
+    pub(in crate::scenario) assumptions_prevent_pass: bool,
+    pub(in crate::scenario) gaps: Vec<Gap>,
+    pub(in crate::scenario) preflight: Vec<PreflightProblem>,
+    pub(in crate::scenario) unused: Vec<String>,
+    pub(in crate::scenario) left_out: Vec<String>,
+    pub(in crate::scenario) assumed: Vec<Assumed>,
+}
+
+impl InputGapsAndAssumptions {
+    /// Finds the workloads of the pre-flight problems, reads the findings in `accept`, and unblocks accepted blockers.
+    fn accept(
+        &mut self,
+        ctx: &ReadContext<'_>,
+        accept: &Item<'_>,
+        strategy: &SelectedStrategy,
+        objects: &IdVec<AppId, ObjectName>,
+        spec: &mut Spec,
+        ext: &mut SpecExtension,
+    ) -> AcceptList {
+        preflight::link_workloads(&mut self.preflight, objects);
+        let drain = crate::strategy::kubectl_drain_settings(&strategy.values);
+        let is_blocker = &|app| blockers::always_blocks(spec, ext, drain.as_ref(), app);
+        let entries = accept.items();
+        if entries.is_empty() {
+            return AcceptList::default();
+        }
+        let other_ids = gaps::acceptable_ids(&self.gaps, &self.preflight);
+        let invariants = accepted::stated_invariants(&ctx.invariants, ctx.custom_catalog);
+        let resolver = accepted::resolver(spec, objects, &ext.counted, &other_ids, invariants);
+        let list = AcceptList::read(ctx, &entries, &resolver, is_blocker);
+        // Nobody has to move pods that the tool does not wait for, and their deletion is worse than a move.
+        if !strategy.descriptor().skips_blocked_pods {
+            blockers::unblock_accepted(&list.workloads(Severity::Blocks).collect_set(), drain.as_ref(), spec, ext);
+        }
+        list
+    }
+
+    /// A scenario without assumptions was written by hand, and means the defaults that it leaves.
+    fn add_open_settings(
+        &mut self,
+        strategy: &SelectedStrategy,
+        actors: &[BackgroundActor],
+        cluster: &cluster::ParsedCluster,
+        pools: &[pool::ParsedPool],
+        spec: &Spec,
+        ext: &SpecExtension,
+    ) {
+        if !self.assumed.is_empty() {
+            crate::scenario::platform::zone_counts::settle(&mut self.assumed, pools, strategy);
+            self.assumed.extend(assumed::open_strategy_settings(&strategy.values, spec));
+            self.assumed.extend(assumed::open_scale_up(actors, spec));
+            self.add_open_plane_settings(cluster, spec, ext);
+        }
+    }
+
+    /// Adds the defaults of a kubeadm control plane that favor the upgrade.
+    fn add_open_plane_settings(&mut self, cluster: &cluster::ParsedCluster, spec: &Spec, ext: &SpecExtension) {
+        let plane = &spec.control_plane;
+        if plane.managed || plane.replicas == 1 {
+            return;
+        }
+        if cluster.control_plane_options.assumes_balancer {
+            self.assumed.push(assumed::open_plane_setting(Guess::ApiBalancer, "{ preset = \"haproxy\" }"));
+        }
+        let is_before_local_mode = plane.from.minor != plane.to.minor && !plane.to.at_least(1, LOCAL_KUBELET_MINOR);
+        if ext.plane.kubelets_turn_local && is_before_local_mode {
+            self.assumed.push(assumed::open_plane_setting(Guess::KubeletTarget, "\"own\""));
+        }
+    }
+
+    /// Checks the versions of etcd if the scenario states one, or if kubeadm chooses them. A provider upgrades the etcd
+    /// of a managed control plane.
+    fn add_etcd_problems(
+        &mut self,
+        problems: &Diagnostics,
+        cluster: &cluster::ParsedCluster,
+        strategy: &SelectedStrategy,
+        runbook: Option<&Runbook>,
+        accept: &Item<'_>,
+    ) {
+        let is_known = cluster.etcd.states_to || strategy.upgrades_etcd_with_kubeadm(runbook);
+        let is_guessed = cluster.etcd.states_from && !strategy.descriptor().uses_kubeadm;
+        if cluster.control_plane.managed || !is_known && !is_guessed {
+            return;
+        }
+        for mut problem in etcd_versions::problems(&cluster.control_plane, is_known) {
+            problem.accepted = is_accepted(&problem, accept);
+            if !problem.accepted && (cluster.etcd.states_from || cluster.etcd.states_to) {
+                let warning =
+                    Diagnostic::warning(code::VALUE, &problem.problem, cluster.source_locations.target_version);
+                problems.report(warning.help(&problem.fix));
+            }
+            self.preflight.push(problem);
+        }
+    }
+
+    fn add_warnings(&mut self, settings: &Settings<'_>, has_runbook: bool, accept: &Item<'_>) {
+        let pools = settings.spec.pools.iter().filter(|_| has_runbook);
+        let retirements = pools.map(|pool| preflight::retired_pool(&pool.name));
+        for mut problem in settings.warnings().into_iter().chain(retirements) {
+            problem.accepted = is_accepted(&problem, accept);
+            self.preflight.push(problem);
+        }
+    }
+
+    /// An import writes `on_sigterm` even if it has only guessed it.
+    fn unstate_guessed_sigterm(&self, spec: &Spec, ext: &mut SpecExtension) {
+        let entries = self.assumed.iter().filter(|entry| entry.topic == Guess::Sigterm);
+        let names = entries.flat_map(|entry| &entry.applies_to).collect_set();
+        for (app, own) in spec.apps.iter().zip(ext.apps.iter_mut()) {
+            own.states_sigterm &= !names.contains(&app.name);
+        }
+    }
+
+    /// The client groups whose request rate is assumed.
+    fn assumed_rates(&self, spec: &Spec) -> BTreeSet<GroupId> {
+        let entries = self.assumed.iter().filter(|entry| entry.topic == Guess::RequestRate);
+        let names = entries.flat_map(|entry| &entry.applies_to).filter_map(|name| name.split_once('/')).collect_set();
+        let groups = spec.groups.entries();
+        let listed = groups.filter(|(_, it)| names.contains(&(spec.apps[it.app].name.as_str(), it.name.as_str())));
+        listed.map(|(id, _)| id).collect_plain()
+    }
+}
+
+fn is_accepted(problem: &PreflightProblem, accept: &Item<'_>) -> bool {
+    let patterns = accept.value().and_then(Value::as_array).into_iter().flatten();
+    patterns.filter_map(Value::as_str).any(|pattern| matches_wildcard(pattern, &problem.id))
+}
+
+/// Builds a `Spec` with the nodes, workloads and time limits. Its PDBs, clients, probes and webhooks are left empty.
+fn base_spec(
+    cluster: &cluster::ParsedCluster,
+    pools: &[pool::ParsedPool],
+    apps: &[ParsedWorkload<'_>],
+    limits: &Limits,
+) -> Spec {
+    Spec {
+        control_plane: cluster.control_plane.clone(),
+        pools: pools.iter().map(|read| read.spec.clone()).collect(),
+        apps: apps.iter().map(|read| read.spec.clone()).collect(),
+        budgets: Vec::new(),
+        groups: IdVec::new(),
+        probes: IdVec::new(),
+        webhooks: IdVec::new(),
+        quota: cluster.instance_quota,
+        timings: cluster.timings.clone(),
+        horizon: limits.horizon,
+        tail: limits.tail,
+    }
+}
+
+/// Builds the part of a `SpecExtension` that needs no other table.
+fn base_extension(
+    ctx: &ReadContext<'_>,
+    cluster: &cluster::ParsedCluster,
+    apps: &[ParsedWorkload<'_>],
+) -> SpecExtension {
+    SpecExtension {
+        controller_limits: cluster.control_plane_options.controller_limits,
+        counted: ctx.counted.clone(),
+        pdb_names: ctx.pdb_names.clone(),
+        apps: apps.iter().map(|app| app.ext.clone()).collect(),
+        ..SpecExtension::default()
+    }
+}
+
+/// Adds what refers to the finished workloads and nodes.
+fn resolve_extension(
+    mut ext: SpecExtension,
+    spec: &Spec,
+    cluster: &cluster::ParsedCluster,
+    apps: &[ParsedWorkload<'_>],
+    caveats: &InputGapsAndAssumptions,
+    problems: &Diagnostics,
+) -> SpecExtension {
+    services::resolve(apps, spec, &mut ext, problems);
+    caveats.unstate_guessed_sigterm(spec, &mut ext);
+    ext.plane.distant_zones = etcd::resolve_zones(&cluster.distant_zones, spec, &ext.layout, problems);
+    ext
+}
+
+fn check_across_tables(
+    (spec, ext): (&Spec, &SpecExtension),
+    cluster: &cluster::ParsedCluster,
+    pools: &[pool::ParsedPool],
+    apps: &[ParsedWorkload<'_>],
+    (strategy, control_plane_hosting): (&SelectedStrategy, ControlPlaneHosting),
+    problems: &Diagnostics,
+) {
+    let layout = &ext.layout;
+    let absent = ext.revisions.absent.iter().map(|app| spec.apps[*app].name.as_str()).collect_vec();
+    if let Some(place) = cluster.etcd.external {
+        checks::check_external_etcd(spec, layout, place, problems);
+    }
+    let cluster = &cluster.source_locations;
+    let input =
+        checks::CrossTableCheckInput { spec, layout, absent, cluster, pools, apps, strategy, control_plane_hosting };
+    checks::run_cross_table_checks(&input, problems);
+}
+
+/// Reads and validates all tables of a scenario. `name` is the name to use if it has no `name` key.
+pub(in crate::scenario) fn read_scenario_tables(
+    root: &Table,
+    name: &str,
+    own: &Extensions,
+    earlier_runbook: Option<&Runbook>,
+    problems: &Diagnostics,
+) -> ParsedScenarioTables {
+    let ctx = ReadContext::new(root, own, problems);
+    let expanded = count::expand(root, &ctx.counted, problems);
+    read_expanded(ctx, &cloud::use_cloud_balancers(&expanded), name, earlier_runbook)
+}
+
+/// Reads a scenario that has one table for each workload.
+fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Option<&Runbook>) -> ParsedScenarioTables {
+    let problems = ctx.problems;
+    let mut reader = Reader::new(root, problems);
+    let (name, description) = ctx.read_header(&mut reader, name);
+    let mut verdict_settings = ctx.read_caveats(&mut reader);
+    let mut cluster = cluster::read_cluster_table(&mut ctx, &reader.get(keys::CLUSTER));
+    let mut pools = pool::read_node_pools(&mut ctx, &reader.get(keys::NODE_POOL));
+    let mut apps = app::read_workloads(&mut ctx, &reader.get(keys::APP), &pools, &cluster.control_plane);
+    let budgets = pdb::read_all_pdbs(&mut ctx, &reader.get(keys::BUDGET), &apps);
+    let mut strategy = strategy::read_strategy_table(&mut ctx, &reader.get(keys::STRATEGY), &pools);
+    let rollback = read_rollback(&mut ctx, &reader.get(keys::ROLLBACK));
+    let rollouts = rollout::read_rollouts(&mut ctx, &reader.get(keys::ROLLOUT), &mut apps);
+    let objectives = objective::read_objectives(&mut ctx, &reader.get(keys::OBJECTIVE), collect_allowances(&apps));
+    let limits = ctx.read_limits(&mut reader, &strategy, objectives.max_duration, &apps);
+    let traffic::ClientGroups { specs: groups, addressing } = traffic::read_client_groups(&mut ctx, &apps, &pools);
+    let webhooks = webhook::read_webhooks(&mut ctx, &reader.get(keys::WEBHOOK), &apps);
+    let (hosting, plane) = ctx.resolve_plane(&mut cluster, &mut strategy, &mut pools);
+    let plane = PlaneExtension { system_guards: webhooks.system_guards, ..plane };
+    let mut spec = Spec { budgets, groups, webhooks: webhooks.specs, ..base_spec(&cluster, &pools, &apps, &limits) };
+    let ParsedPrepared { commands, revisions, owners } = read_prepared(&mut ctx, &reader.get(keys::PREPARED), &spec);
+    let mut layout = ctx.read_cluster_layout(&mut reader, &cluster, &pools, &apps, owners, &mut spec);
+    let network = network::build_network_spec(&apps, addressing, verdict_settings.assumed_rates(&spec), problems);
+    let operators = operators::resolve_operators(&apps, webhooks.eviction_hooks, &mut spec, &layout, problems);
+    layout.subnets = layout::read_subnets(&mut ctx, &reader.get(keys::SUBNET), &spec);
+    spec.probes = probe::read_synthetic_probes(&mut ctx, &reader.get(keys::PROBE), &spec);
+    let ext = SpecExtension { layout, plane, operators, network, revisions, ..base_extension(&ctx, &cluster, &apps) };
+    let mut ext = resolve_extension(ext, &spec, &cluster, &apps, &verdict_settings, problems);
+    check_across_tables((&spec, &ext), &cluster, &pools, &apps, (&strategy, hosting), problems);
+    let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });
+    let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
+    verdict_settings.add_open_settings(&strategy, &concurrent_actors, &cluster, &pools, &spec, &ext);
+    let objects = apps.iter().map(|app| app.object_name.clone()).collect();
+    ctx.invariants = invariant::read_invariants(&mut ctx, &reader.get(keys::INVARIANT), &spec, &ext, &objects);
+    let accept = reader.get(gaps::ACCEPT);
+    let runbook = strategy.parse_runbook(prior, (!problems.has_errors()).then_some((&spec, &ext.layout)));
+    verdict_settings.add_etcd_problems(problems, &cluster, &strategy, runbook.as_deref(), &accept);
+    let platform = Platform::of(strategy.name());
+    let settings = Settings { spec: &spec, ext: &ext, objects: &objects, platform };
+    verdict_settings.add_warnings(&settings, runbook.is_some(), &accept);
+    let accept_list = verdict_settings.accept(&ctx, &accept, &strategy, &objects, &mut spec, &mut ext);
+    reader.finish();
+    count::finish(&mut ctx);
+    ParsedScenarioTables {
+        pool_strategies: PoolStrategies::from_pools(&pools, &strategy),
+        prices: pool::collect_pool_prices(&pools, problems),
+        name,
+        description,
+        spec: Arc::new(spec),
+        control_plane_hosting: hosting,
+        rebalancing: pool::build_zone_rebalancer(&pools),
+        ext: Arc::new(ext),
+        stress: cluster.stress,
+        object_names: objects,
+        accept_list,
+        time_at_risk_limits: collect_risk_limits(&apps, &objectives, problems),
+        roles: apps.iter().map(|app| app.role).collect(),
+        strategy,
+        runbook,
+        prepared: commands,
+        rollback,
+        rollouts,
+        concurrent_actors,
+        faults,
+        objectives,
+        invariants: Arc::new(ctx.invariants),
+        limits,
+        verdict_settings,
+        resolved_toml: ctx.resolved_toml.text().to_owned(),
+        presets: ctx.presets.into_iter().collect_vec(),
+    }
+}
+
+impl<'a> ReadContext<'a> {
+    pub(in crate::scenario) fn new(
+        root: &Table,
+        custom_catalog: &'a Extensions,
+        problems: &'a Diagnostics,
+    ) -> ReadContext<'a> {
+        ReadContext {
+            problems,
+            custom_catalog,
+            resolved_toml: ResolvedTomlWriter::default(),
+            cloud: ManagedKubernetesCloud::from_scenario_toml(root),
+            strategy: cloud::strategy_name(root).map(str::to_owned),
+            is_kops: cloud::uses_kops_strategy(root),
+            slows_defaults: false,
+            shutdown_grace: Span::ZERO,
+            presets: VecSet::new(),
+            invariants: LimitSet::default(),
+            counted: count::find(root),
+            pdb_names: Default::default(),
+        }
+    }
+
+    /// Reads `[[resource_quota]]`, and resolves it together with all other keys that say where pods may run.
+    fn read_cluster_layout(
+        &mut self,
+        reader: &mut Reader<'_>,
+        cluster: &cluster::ParsedCluster,
+        pools: &[pool::ParsedPool],
+        apps: &[ParsedWorkload<'_>],
+        owners: BTreeMap<AppId, AppId>,
+        spec: &mut Spec,
+    ) -> ClusterLayout {
+        let parsed = ParsedSchedulingConfig {
+            control_plane: &cluster.control_plane_options.node_group,
+            hides_control_plane: cluster.control_plane_options.is_hidden,
+            pools: pools.iter().map(|pool| &pool.nodes).collect_vec(),
+            apps: apps.iter().map(|app| &app.pods).collect_vec(),
+            quotas: layout::read_quotas(self, &reader.get(keys::RESOURCE_QUOTA), spec),
+            allows_pending_pods: cluster.allows_pending_pods,
+            has_old_roles: self.is_kops && !spec.control_plane.from.at_least(1, CONTROL_PLANE_ROLE_MINOR),
+            owners,
+        };
+        let mut layout = layout::compile_cluster_layout(parsed, spec, self.problems);
+        layout.etcd_pool = cluster.etcd.external.map(|_| PoolId::from_index(pools.len() - 1));
+        layout.paces = pools.iter().map(|pool| pool.pace).collect();
+        layout.awaits_empty_nodes = pool::awaits_empty_nodes(self, pools);
+        layout
+    }
+
+    /// Settles who runs the control plane and how, and adds the pool of an external etcd.
+    fn resolve_plane(
+        &self,
+        cluster: &mut cluster::ParsedCluster,
+        strategy: &mut SelectedStrategy,
+        pools: &mut Vec<pool::ParsedPool>,
+    ) -> (ControlPlaneHosting, PlaneExtension) {
+        let hosting = self.resolve_hosting(cluster, strategy);
+        cluster.etcd.add_pool(self, &cluster.control_plane, pools);
+        (hosting, self.extend_plane(cluster, strategy))
+    }
+
+    /// Applies the defaults of the control plane that depend on the tool that set it up.
+    fn extend_plane(&self, cluster: &mut cluster::ParsedCluster, strategy: &SelectedStrategy) -> PlaneExtension {
+        let tool = strategy.descriptor();
+        let plane = &mut cluster.control_plane;
+        let is_kubeadm = tool.uses_kubeadm && !self.is_kops && !plane.managed;
+        let is_open = !cluster.control_plane_options.states_kubelet_to;
+        let kubelets_turn_local = is_kubeadm && is_open && !plane.from.at_least(1, LOCAL_KUBELET_MINOR);
+        plane.kubelets_balanced |= kubelets_turn_local;
+        let packaging = (tool.packaging)(&strategy.values);
+        let (leader, zone_network) = (cluster.control_plane_options.leader, cluster.zone_network);
+        PlaneExtension { packaging, kubelets_turn_local, leader, zone_network, ..PlaneExtension::default() }
+    }
+
+    /// Determines whether the control plane is managed, and the intermediate versions for the control plane and the
+    /// workers.
+    fn resolve_hosting(
+        &self,
+        cluster: &mut cluster::ParsedCluster,
+        strategy: &mut SelectedStrategy,
+    ) -> ControlPlaneHosting {
+        let plane = ControlPlaneHosting::resolve(cluster.control_plane_options.managed, strategy, self.problems);
+        cluster.control_plane.managed = plane.provider().is_some();
+        let skew = strategy.descriptor().skew.under(plane.provider());
+        self.resolve_upgrade_path(cluster, strategy, skew);
+        plane
+    }
+
+    /// Sets the intermediate Kubernetes versions that the upgrade passes through, in the cluster and the strategy.
+    fn resolve_upgrade_path(
+        &self,
+        cluster: &mut cluster::ParsedCluster,
+        strategy: &mut SelectedStrategy,
+        skew: SkewPolicy,
+    ) {
+        let (plane, target) = (&mut cluster.control_plane, cluster.source_locations.target_version);
+        if !cluster.source_locations.has_valid_versions {
+            return;
+        }
+        if strategy.is_calculated() {
+            return intermediate_versions::check_direction(self, plane.from, plane.to, target);
+        }
+        if strategy.is_runbook_strategy() {
+            strategy.hops.adapt_to_runbook(self, plane.managed);
+        }
+        let versions = strategy.hops.control_plane_versions(self, plane.from, plane.to, target);
+        plane.hops = intermediate_versions::pair_with_etcd_versions(plane, &versions, of_kubernetes);
+        if versions.len() > 1 && !strategy.is_runbook_strategy() {
+            strategy.goals = hop_targets(plane.from, &versions, strategy.hops.jump.then_some(skew));
+        }
+    }
+
+    fn read_limits(
+        &mut self,
+        reader: &mut Reader<'_>,
+        strategy: &SelectedStrategy,
+        max_duration: Option<Span>,
+        apps: &[ParsedWorkload<'_>],
+    ) -> Limits {
+        // At worst, the pods finish their tasks one after another.
+        let tasks = apps.iter().filter_map(|app| Some(app.ext.task_time? * u64::from(app.spec.replicas))).sum();
+        objective::read_limits(self, &reader.get(keys::LIMITS), strategy, max_duration, tasks)
+    }
+
+    fn read_caveats(&mut self, reader: &mut Reader<'_>) -> InputGapsAndAssumptions {
+        let strict = self.read_and_record(reader, keys::STRICT);
+        let unused = self.read_and_record(reader, keys::UNUSED).owned_strings();
+        let left_out = self.read_and_record(reader, keys::LEFT_OUT).owned_strings();
+        let (gaps, preflight) = gaps::read_gaps(self, reader);
+        let assumed = assumed::read_assumed_values_table(&mut self.resolved_toml, &reader.get(keys::ASSUMED));
+        InputGapsAndAssumptions {
+            assumptions_prevent_pass: strict.bool().unwrap_or(keys::STRICT.of),
+            gaps,
+            preflight,
+            unused,
+            left_out,
+            assumed,
+        }
+    }
+
+    /// Returns the scenario's name and description.
+    fn read_header(&mut self, reader: &mut Reader<'_>, file_stem: &str) -> (String, String) {
+        let schema = reader.get(keys::FORMAT);
+        let _ = schema.u32(SCHEMA..=SCHEMA);
+        let name = reader.get(keys::NAME).name().map_or_else(|| name_from_stem(file_stem), str::to_owned);
+        let about = reader.get(keys::ABOUT).string().unwrap_or_default().to_owned();
+        self.resolved_toml.write_line(&format!("schema = {SCHEMA}"));
+        self.resolved_toml.write_string(keys::NAME.name, &name);
+        self.resolved_toml.write_string(keys::ABOUT.name, &about);
+        crate::scenario::variants::variant::check_variant_tables(self, &reader.get(keys::VARIANT));
+        (name, about)
+    }
+}
+
+/// Derives a default scenario name from a file stem. It must be a DNS label, so that the saved scenario parses again.
+fn name_from_stem(file_stem: &str) -> String {
+    if is_label(file_stem) {
+        file_stem.to_owned()
+    } else {
+        label_of(file_stem).unwrap_or_else(|| "scenario".to_owned())
+    }
+}

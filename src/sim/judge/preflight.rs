@@ -1,0 +1,71 @@
+//! Selects the scenario's pre-flight problems that a run's upgrade would meet.
+
+use crate::base::Collect;
+use crate::observe::laws::UpgradeEnding;
+use crate::scenario::Scenario;
+use crate::scenario::preflight::PreflightProblem;
+use crate::sim::result::outcome::{PREFLIGHT, Reason};
+use crate::sim::simulation::Simulation;
+use crate::world::behaviour::preflight::{PreflightRule, Trigger};
+use crate::world::cluster::World;
+
+/// The problems of components that are upgraded from their old version, which a second cluster does not have.
+const NEED_THE_OLD_CLUSTER: [PreflightRule; 2] = [PreflightRule::EtcdVersion, PreflightRule::KubeProxySkew];
+
+/// Returns the problems that the upgrade meets, and adds the failures among them to `reasons`.
+pub(in crate::sim) fn judge(
+    scenario: &Scenario,
+    run: &Simulation,
+    ending: &UpgradeEnding,
+    reasons: &mut Vec<Reason>,
+) -> Vec<usize> {
+    let met = problems_met(scenario, run, ending);
+    reasons.extend(failures(scenario, &met));
+    met
+}
+
+/// Indices into `Scenario::preflight`. An upgrade that stopped early is judged by what it would go on to do.
+fn problems_met(scenario: &Scenario, run: &Simulation, ending: &UpgradeEnding) -> Vec<usize> {
+    let is_unfinished = !matches!(ending, UpgradeEnding::Completed);
+    let is_new_cluster = scenario.strategy.is_calculated();
+    let keeps_nodes =
+        || !scenario.strategy.entry.replaces_machines() && (is_unfinished || has_upgraded_in_place(&run.world));
+    // A drain leaves the pods of a DaemonSet alone.
+    let recreates_pods = |app| {
+        is_new_cluster
+            || run.statistics.apps[app].created > 0
+            || is_unfinished && !(scenario.spec.apps[app].is_daemon() && keeps_nodes())
+    };
+    let is_met = |problem: &PreflightProblem| match problem.rule.trigger() {
+        Trigger::Always => !(is_new_cluster && NEED_THE_OLD_CLUSTER.contains(&problem.rule)),
+        Trigger::RecreatesPods => problem.app.is_none_or(recreates_pods),
+        Trigger::KeepsNodes => keeps_nodes() || scenario.has_default_strategy(),
+        Trigger::ReplacesNodes => !keeps_nodes(),
+        Trigger::CopiesCluster => false,
+        Trigger::RetiresPool => {
+            run.actors.retired_pools().iter().any(|pool| scenario.spec.pools[*pool].name == problem.object.name)
+        }
+    };
+    scenario.preflight_at_target().filter(|(_, problem)| is_met(problem)).map(|(index, _)| index).collect_vec()
+}
+
+/// Whether a node that the cluster began with now runs the target version. Only a run shows this for a runbook.
+fn has_upgraded_in_place(world: &World) -> bool {
+    let (spec, plane) = (world.spec(), &world.spec().control_plane);
+    let initial = plane.replicas + spec.pools.iter().map(|pool| pool.count).sum::<u32>();
+    world.cloud().instances().entries().take(initial as usize).any(|(id, instance)| {
+        let node = world.store().nodes().now(id);
+        (instance.pool.is_some() || !plane.managed) && node.exists && node.version == plane.to
+    })
+}
+
+/// A reason for each of the problems that is certain and not accepted.
+fn failures(scenario: &Scenario, met: &[usize]) -> impl Iterator<Item = Reason> {
+    let problems = met.iter().map(|index| &scenario.preflight[*index]);
+    problems.filter(|it| it.certain && !it.accepted).map(|it| Reason {
+        law: PREFLIGHT.to_owned(),
+        at_s: 0.0,
+        message: format!("{}: {}", it.object, it.problem),
+        cause: Vec::new(),
+    })
+}

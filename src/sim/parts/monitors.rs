@@ -1,0 +1,130 @@
+//! Follows the invariants that a user states during a run.
+
+use crate::base::{Time, VecSet, Version};
+use crate::observe::ObservedEvent;
+use crate::observe::figures::RunStatistics;
+use crate::observe::own::{
+    BlindSpot, ClusterState, InvariantMonitor, LimitMonitor, Measure, Plane, Subject, View, When,
+};
+use crate::scenario::Scenario;
+use crate::world::cluster::World;
+use crate::world::fact::Fact;
+use crate::world::ids::{NodeId, PoolId};
+
+/// The monitors of a run whose scenario states invariants.
+#[derive(Clone, Debug)]
+pub(in crate::sim) struct Monitors {
+    pub(in crate::sim) limits: LimitMonitor,
+    pub(in crate::sim) conditions: InvariantMonitor,
+    /// Whether an invariant is about the end of the run.
+    pub(in crate::sim) awaits_end: bool,
+    /// Whether one limits the Ready nodes at that time.
+    pub(in crate::sim) awaits_nodes: bool,
+    /// The nodes that were off but still Ready while the control plane was down.
+    unmarked: VecSet<NodeId>,
+    karpenter_pools: Vec<PoolId>,
+    /// A buffer, to spare each evaluation an allocation.
+    api_versions: Vec<Version>,
+}
+
+/// A view in which Karpenter's taint counts as a cordon until the node is gone.
+pub(in crate::sim) fn view<'a>(world: &'a World, statistics: &'a RunStatistics) -> View<'a> {
+    View {
+        statistics,
+        store: world.store(),
+        spec: world.spec(),
+        instances: world.cloud().instances(),
+        pending: &[],
+        karpenter_pools: &[],
+    }
+}
+
+impl Monitors {
+    /// Starts with the state before the upgrade.
+    pub(in crate::sim) fn new(scenario: &Scenario, world: &World, statistics: &RunStatistics, trace: bool) -> Monitors {
+        let conditions = scenario.own.invariants();
+        let limits = &scenario.invariants.limits;
+        let mut monitors = Monitors {
+            limits: LimitMonitor::new(scenario.limit_set(), view(world, statistics), trace),
+            conditions: InvariantMonitor::new(conditions),
+            awaits_end: limits.iter().any(|limit| limit.is_at_end)
+                || conditions.iter().any(|condition| condition.when == When::AtEnd),
+            awaits_nodes: limits.iter().any(|limit| limit.is_at_end && limit.measure == Measure::ReadyNodes),
+            karpenter_pools: scenario.spec.pools.ids().filter(|pool| uses_karpenter(scenario, *pool)).collect(),
+            api_versions: Vec::new(),
+            unmarked: VecSet::new(),
+        };
+        monitors.evaluate(None, false, world, view(world, statistics));
+        monitors
+    }
+
+    #[inline(never)]
+    pub(in crate::sim) fn observe(
+        &mut self,
+        event: &ObservedEvent,
+        pending: &[Fact],
+        world: &World,
+        statistics: &RunStatistics,
+    ) {
+        let view = View { pending, ..view(world, statistics) };
+        self.limits.observe(event, View { karpenter_pools: &self.karpenter_pools, ..view });
+        if !self.conditions.is_empty() {
+            self.evaluate(Some(*event), false, world, view);
+        }
+        let is_relevant =
+            matches!(event.fact, Fact::MachineOff { .. } | Fact::ApiServes { .. } | Fact::QuorumIs { .. });
+        if is_relevant && is_plane_down(world, statistics) {
+            self.unmarked.extend(view.instances.ids().filter(|node| view.is_ready(*node) && !world.is_powered(*node)));
+        }
+    }
+
+    /// The blind spot of an invariant that has made these `reads`. At the end of a run, all nodes have been marked.
+    pub(in crate::sim) fn blind_spot(
+        &self,
+        reads: &[(Measure, Subject)],
+        is_at_end: bool,
+        view: View<'_>,
+    ) -> Option<BlindSpot> {
+        let none = VecSet::new();
+        BlindSpot::find(reads, if is_at_end { &none } else { &self.unmarked }, view)
+    }
+
+    pub(in crate::sim) fn observe_end(&mut self, world: &World, statistics: &RunStatistics) {
+        self.evaluate(None, true, world, view(world, statistics));
+    }
+
+    fn evaluate(&mut self, cause: Option<ObservedEvent>, is_end: bool, world: &World, view: View<'_>) {
+        let servers = world.api().installations().filter(|&(node, _, is_up)| is_up || view.instances[node].running);
+        self.api_versions.clear();
+        self.api_versions.extend(servers.map(|(_, version, _)| version));
+        let plane = Plane {
+            etcd_leader: world.etcd().leader().and_then(|(member, _)| world.etcd_host(member)),
+            api_versions: &self.api_versions,
+        };
+        let view = View { karpenter_pools: &self.karpenter_pools, ..view };
+        let state = ClusterState::of_run(world.now(), view, &self.limits.set().directory, plane);
+        self.conditions.evaluate(&state, cause.map_or(u64::MAX, |cause| cause.event), cause, is_end);
+    }
+
+    /// When the last of the open stretches runs out of time.
+    pub(in crate::sim) fn deadline(&self, scenario: &Scenario) -> Option<Time> {
+        self.limits.deadline(scenario.injected_faults).max(self.conditions.deadline())
+    }
+
+    /// Why a condition could not be evaluated.
+    pub(in crate::sim) fn error(&self) -> Option<&str> {
+        self.conditions.error.as_deref()
+    }
+}
+
+/// A leader election does not count, because it is over long before a node would be marked.
+fn is_plane_down(world: &World, statistics: &RunStatistics) -> bool {
+    statistics.quorum.margin < 0 || !world.api().installations().any(|(_, _, is_up)| is_up)
+}
+
+fn uses_karpenter(scenario: &Scenario, pool: PoolId) -> bool {
+    match scenario.pool_strategies().iter().find(|own| own.pool == pool) {
+        Some(own) => own.tool.is_karpenter,
+        None => scenario.strategy.descriptor().is_karpenter,
+    }
+}
