@@ -5,12 +5,11 @@ use std::sync::Arc;
 
 pub use super::result::commands::{CommandResult, RunbookLine};
 use super::result::invariants::Breach;
-use super::result::outcome::{Outcome, Reason, Upgrade, UpgradeResult};
+use super::result::outcome::{LIMIT, Outcome, Reason, Upgrade, UpgradeResult};
 use super::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
-use crate::base::{Collect, Span, Time};
+use crate::base::{Collect, Span};
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::Scenario;
-use crate::sim::drivers::fork::PauseReason;
 use crate::strategy::runbook::{Runbook, RunbookRun};
 use crate::world::fact::Fact;
 
@@ -81,6 +80,14 @@ impl Upgrade {
 }
 
 impl Outcome {
+    /// Names the command at which the runbook stopped or still waited, if that left the run undecided.
+    pub(crate) fn unfinished_command(&self) -> Option<&str> {
+        let upgrade = &self.upgrade;
+        let is_waiting = upgrade.result == UpgradeResult::Horizon && !upgrade.commands.is_empty();
+        let reason = self.reasons.iter().find(|reason| reason.law == LIMIT);
+        reason.filter(|_| is_waiting || upgrade.is_halted()).map(|reason| reason.message.as_str())
+    }
+
     /// The command that led to one of the run's violations.
     pub(crate) fn runbook_line_of(&self, reason: &Reason) -> Option<RunbookLine> {
         match self.stated.open(&reason.law).next() {
@@ -167,9 +174,9 @@ fn run_commands(
     options: RunOptions<'_>,
 ) -> Result<Simulation, RunError> {
     let mut run = checkpoint.resume(scenario, seed, options)?;
-    while run.advance(scenario, Time::NEVER)? != PauseReason::Ended {
-        run.report_progress(options)?;
-    }
+    let has_returned = |run: &Simulation| run.actors.runbook().is_some_and(RunbookRun::awaits_placement);
+    run.reach(scenario, |run| has_returned(run) || options.is_stop_requested())?;
+    run.report_progress(options)?;
     Ok(run)
 }
 

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::changes::{DRAIN, INPUT, WEB, cluster, patch};
-use crate::common::{TestDir, flow_style_manifest};
+use crate::common::{TestDir, fault_toml, flow_style_manifest};
 use crate::harness::CommandOutput;
 
 const UNSIMULATED: &str = "kubectl get pods -o jsonpath='{.items[*].status.podIP}'";
@@ -32,9 +32,24 @@ fn no_option_passes_a_runbook_that_stopped_at_such_a_command() {
 }
 
 #[test]
+fn no_other_command_passes_such_a_runbook() {
+    let dir = cluster();
+    dir.write("steps.sh", format!("{UNSIMULATED}\n{DRAIN}"));
+    dir.write("harm.sh", format!("kubectl delete pod -l app=web\n{UNSIMULATED}\n"));
+    let proof = dir.run(&format!("prove {INPUT} --runbook steps.sh")).assert_code(3).assert_has("steps.sh:1");
+    assert!(!proof.stdout.contains("--seeds"), "{}", proof.stdout);
+    dir.run(&format!("advise {INPUT} --runbook steps.sh --seeds 2")).assert_code(3);
+    dir.run(&format!("compare {INPUT} --runbook harm.sh --seeds 2 --vary app.web.replicas=2,3")).assert_code(3);
+    dir.write("rare.toml", format!("{POOLS}{}", fault_toml("node-power-off", "target = \"each\"\nevery = \"90d\"")));
+    dir.run("rare rare.toml --runbook steps.sh --of ready:web --bound 0.5").assert_code(3).assert_has("steps.sh:1");
+}
+
+#[test]
 fn only_harm_before_such_a_command_refutes() {
     let dir = cluster();
-    run(&dir, &format!("kubectl delete pod -l app=web\nsleep 10\n{UNSIMULATED}\n"), "").assert_code(1);
+    run(&dir, &format!("kubectl delete pod -l app=web\nsleep 10\n{UNSIMULATED}\n"), "")
+        .assert_code(1)
+        .assert_says("from steps.sh:3 on");
     let cordons = "kubectl cordon workers-{1..3}\nkubectl rollout restart deploy/web\n";
     run(&dir, &format!("{cordons}{UNSIMULATED}\nkubectl uncordon workers-{{1..3}}\n"), "").assert_code(3);
 }
@@ -91,8 +106,26 @@ fn an_emptied_pool_may_stay_cordoned_or_be_deleted() {
 fn a_pool_that_is_not_retired_gets_its_nodes_back() {
     retire("kubectl drain old-1\n", "").assert_code(1).assert_says("never uncordons it");
     retire("kubectl drain old-1\nkubectl delete node old-1\n", "").assert_code(1).assert_says("deleted node old-1");
+    retire("kubectl delete node old-1 old-2\nsleep 5m\n", "").assert_code(1).assert_says("while it had pods");
     let rebooted = format!("{EMPTY_OLD}ssh old-2 sudo reboot\nsleep 5m\n");
     retire(&rebooted, "").assert_code(1).assert_says("never uncordons it");
     let homeless = "kubectl cordon old-1 old-2\nkubectl drain old-1 old-2 --disable-eviction\nsleep 5\n";
     retire(homeless, "--set app.web.spread=one-per-host").assert_code(1).assert_says("uncordon");
+}
+
+#[test]
+fn a_deleted_node_registers_again_when_its_kubelet_restarts() {
+    let runbook =
+        "kubectl drain old-1\nkubectl delete node old-1\nssh old-1 sudo systemctl restart kubelet\nsleep 60\n";
+    retire(&format!("{runbook}kubectl wait --for=condition=Ready node/old-1\n"), "").assert_code(0);
+}
+
+#[test]
+fn a_pool_is_not_retired_while_an_autoscaler_refills_it() {
+    let dir = TestDir::with_files(&[("retire.sh", &format!("{EMPTY_OLD}kubectl delete node old-1 old-2\n"))]);
+    let pools = POOLS.replace("\"old\", count = 2", "\"old\", count = 2, min_size = 0, max_size = 4");
+    let apart = pools.replace("replicas = 4, pdb = { max_unavailable = 1 }", "replicas = 3, spread = \"one-per-host\"");
+    dir.write("pools.toml", format!("{apart}[[actor]]\nname = \"cluster-autoscaler\"\n"));
+    let output = dir.run("run pools.toml --runbook retire.sh --seed 1 --no-out").assert_code(1);
+    assert!(!output.stdout.contains("WARNING"), "{}", output.stdout);
 }

@@ -4,9 +4,11 @@ use rollproof::prove::NoJournal;
 use rollproof::prove::rare::{RareEvent, RareEventError, RareEventOptions, estimate, has_rates};
 use rollproof::report::safe::escaped;
 use rollproof::report::{json, rare_text};
+use rollproof::scenario::Scenario;
+use rollproof::sim::{self, RunOptions};
 
 use crate::cli::args::{Args, OutputFormat, RareFailureEstimationArgs};
-use crate::cli::exit::{Exit, Failure, search_error_to_failure};
+use crate::cli::exit::{Exit, Failure, run_failure, search_error_to_failure};
 use crate::cli::input::source::load_scenario;
 use crate::cli::output::progress::with_progress_bar;
 use crate::cli::output::terminal::Terminal;
@@ -25,6 +27,7 @@ pub(crate) fn estimate_rare_failure(
             gap.message, gap.id
         )));
     }
+    refuse_unfinished_runbook(&scenario)?;
     let distance = RareEvent::named(&options.of, &scenario).map_err(|none| {
         let help = match &none {
             RareEventError::Unknown { nearest: Some(meant), .. } => format!("did you mean `{}`?", escaped(meant)),
@@ -54,4 +57,16 @@ pub(crate) fn estimate_rare_failure(
         }
     }
     Ok(estimated.found.verdict.into())
+}
+
+/// The commands after one that cannot be simulated would go untested.
+fn refuse_unfinished_runbook(scenario: &Scenario) -> Result<(), Failure> {
+    if scenario.runbook().is_none() {
+        return Ok(());
+    }
+    let run = sim::run(scenario, 1, RunOptions::default()).map_err(|error| run_failure(&error, 1))?;
+    match run.outcome.unfinished_command().filter(|_| run.outcome.upgrade.is_halted()) {
+        Some(why) => Err(Failure::Inconclusive(why.to_owned())),
+        None => Ok(()),
+    }
 }

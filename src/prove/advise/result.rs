@@ -243,7 +243,10 @@ impl FixSearch<'_, '_> {
         };
         let findings = self.remaining_findings(original_scenario, state, &confirmed.normal_start);
         let hit_limit = confirmed.normal_start.failing_seeds.iter().any(|(_, subjects)| subjects.is_empty());
-        let why = "a simulation limit is reached before the upgrade ends; raise it in [limits]";
+        let why = match scenario.runbook() {
+            Some(_) => "the runbook is not simulated to its end; `rollproof run` names the command",
+            None => "a simulation limit is reached before the upgrade ends; raise it in [limits]",
+        };
         let at_limit = hit_limit.then(|| RemainingProblem { of: LIMIT.to_owned(), why: why.to_owned() });
         let (fixes, changes) = self.advised_changes(original_scenario, unchanged, state);
         let out_of_time = self.is_out_of_time();

@@ -22,7 +22,7 @@ rules! {
         checks: &[("shared-claim", Preflight(SharedClaim))],
     }
     RetiredPool "retired-pool" Warning {
-        explanation: "The nodes of a drained pool keep running, and take no pods.",
+        explanation: "The machines of a drained pool keep running, and take no pods.",
         fix: "delete the pool's machines; or, if the pool is to stay, uncordon its nodes",
         source: "rollproof guide runbooks",
         checks: &[("retired-pool", Preflight(RetiredPool))],

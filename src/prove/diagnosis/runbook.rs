@@ -59,6 +59,9 @@ impl ResponsibleRunbookLine {
             return Some(ResponsibleRunbookLine { line, is_cause: true, fix: Some(fix.to_owned()) });
         }
         let fix = match cause {
+            RootCause::UpgradeStopped if command.is_some_and(|it| it.is_loop && it.exit_code.is_none()) => {
+                Some("wait for something that the commands before the loop bring about".to_owned())
+            }
             RootCause::UpgradeStopped | RootCause::EmptyDir => {
                 upgrade.runbook_stop.as_ref().and_then(|stop| stop.fix.clone())
             }

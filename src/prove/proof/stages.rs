@@ -3,13 +3,14 @@
 
 mod standing_risks;
 
+mod undecided;
+
 use std::sync::atomic::AtomicBool;
 
 use super::config::{FaultAnalysisDepth, FaultSearchConfig};
 use super::summary::{summary_sentence, unfired_fault_hints};
 use crate::base::{Collect, Time};
 use crate::fault::{FaultEntry, FaultSet};
-use crate::observe::laws;
 use crate::prove::ask::ProveOptions;
 use crate::prove::checks::{self, Note};
 use crate::prove::explore::forks::{FaultSearchInputs, SingleFaultSearchContext};
@@ -29,9 +30,7 @@ use crate::prove::minimize::counterexample::{self, Counterexample};
 use crate::prove::options::SearchOptions;
 use crate::prove::placement::TargetedFault;
 use crate::prove::policy::Policy;
-use crate::prove::report::{
-    NoUpgradeComparison, PassCriteria, Proof, ProofStage, Scope, format_count_with_noun, rng_output_fingerprint,
-};
+use crate::prove::report::{NoUpgradeComparison, PassCriteria, Proof, ProofStage, Scope, rng_output_fingerprint};
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, none_if_timed_out};
 use crate::prove::runs::tally::RunTotals;
 use crate::prove::table::Table;
@@ -80,6 +79,8 @@ struct ProofSearch<'a, 'w> {
     /// The stage for the cases of a default `run`, if they do not pass. They are no random sample, so they are left out
     /// otherwise.
     failed_cases: Option<ProofStage>,
+    /// Why the runbook cannot be simulated to its end.
+    unfinished: Option<String>,
     /// The scenario and harm classifier for each number of faults per run. Index 0 is for one fault, index 1 for two.
     setups: &'a [ScenarioAndClassifierForFaultCount],
     targeted_faults: &'a [TargetedFault],
@@ -114,12 +115,15 @@ pub(in crate::prove) fn search_for_violation(
     let setups = (1..=options.faults).map(setup).collect_vec();
     let targeted_faults = TargetedFault::sparing_clients(&options.kinds, scenario);
     let (stop, is_out_of_time) = (exec.stop, exec.over);
+    let is_open = cases.map(ProofStage::cases).is_some_and(|stage| stage.tally.undecided > 0);
+    let unfinished = if is_open { undecided::unfinished_command(scenario, stop)? } else { None };
     let mut search = ProofSearch {
         scenario,
         options,
         mode,
         policy: Policy::of(scenario),
         failed_cases: cases.map(ProofStage::cases).filter(|stage| stage.evidence() != Evidence::default()),
+        unfinished,
         setups: &setups,
         targeted_faults: &targeted_faults,
         was_screened: false,
@@ -143,7 +147,9 @@ pub(in crate::prove) fn search_for_violation(
     }
     let counterexample =
         if needs_counterexample && !risks.are_accepted() { search.first_counterexample()? } else { None };
+    let hint = search.unfinished.as_ref().map(|_| "Change the command named above, or the limit that it reaches.");
     let mut proof = search.into_proof(notes, risks, counterexample);
+    proof.next.extend(hint.map(str::to_owned));
     if proof.verdict == Verdict::Holds && !scenario.faults.is_empty() {
         proof.next = match unfired_fault_hints(scenario, stop) {
             Err(SearchFailure::Stopped) if is_out_of_time() => Vec::new(),
@@ -157,7 +163,9 @@ impl<'a> ProofSearch<'a, '_> {
     fn run(&mut self) -> Result<(), SearchFailure> {
         let has_fault_rate = self.options.faults_per_hour.is_some();
         let mut fault_free = SeedSampler::default();
-        if self.options.faults > 0 && !has_fault_rate {
+        if self.unfinished.is_some() {
+            self.sample_seeds(&mut fault_free, 0, FIRST_SEEDS_IF_LARGE)?;
+        } else if self.options.faults > 0 && !has_fault_rate {
             self.interleave(&mut fault_free)?;
         } else {
             if self.options.faults > 0 && self.passes_seeds(&mut fault_free, FIRST_SEEDS)? {
@@ -170,7 +178,8 @@ impl<'a> ProofSearch<'a, '_> {
             self.stages.insert(1, cases);
         }
         let is_decided = self.is_refuted_without_faults() || self.is_cut_short();
-        if is_decided && !has_fault_rate || self.options.faults == 0 || self.runner.poll_is_out_of_time() {
+        let needs_no_faults = self.options.faults == 0 || self.unfinished.is_some();
+        if is_decided && !has_fault_rate || needs_no_faults || self.runner.poll_is_out_of_time() {
             return Ok(());
         }
         if has_fault_rate {
@@ -563,37 +572,5 @@ impl<'a> ProofSearch<'a, '_> {
             violations: violations.filter(|(_, found)| !found.is_empty()).collect_plain(),
             batches: self.runner.batches.into_iter().map(|(name, batch)| (name, batch.tally)).collect_vec(),
         }
-    }
-
-    /// The reasons why the search reached no verdict, one per line.
-    fn undecided_reasons(&self) -> Vec<String> {
-        let mut missing =
-            self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect_vec();
-        for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
-            let faults = format_count_with_noun(stage.faults, "fault");
-            let all = stage.tally.runs >= self.options.seeds;
-            missing.push(match (stage.tally.undecided, stage.decision, stage.rate) {
-                (0, None, Some(rate)) if all => format!(
-                    "{} runs with {faults} are too few to show a failure rate below {} (it may be up to {:.4}); \
-                     raise --seeds or --bound",
-                    stage.tally.runs, self.options.bound, rate[1]
-                ),
-                (0, ..) => format!("the time budget ran out after {} runs with {faults}", stage.tally.runs),
-                (limited, ..) => format!(
-                    "{limited} runs with {faults} hit a simulation limit (see [limits]) before reaching a verdict"
-                ),
-            });
-        }
-        let expected = self.options.faults as usize + 1;
-        if self.stages.iter().filter(|stage| stage.rate.is_some()).count() < expected && missing.is_empty() {
-            missing.push("the time budget ran out before all stages of the proof had run".to_owned());
-        }
-        let hidden = self.scenario.spec.control_plane.managed;
-        if hidden && self.options.laws.as_ref().is_some_and(|asked| asked.contains(&laws::ETCD_QUORUM)) {
-            let why =
-                "the etcd-quorum invariant cannot be checked: etcd is not observable in this managed control plane";
-            missing.push(why.to_owned());
-        }
-        missing
     }
 }

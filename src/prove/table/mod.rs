@@ -132,6 +132,8 @@ pub(crate) struct Table {
     completed: VecSet<Column>,
     /// Whether a run failed without a finding, flaw or risk that says why.
     pub(super) has_unexplained_failure: bool,
+    /// Whether a run stopped at a command that cannot be simulated.
+    pub(super) is_halted: bool,
     /// Whether only some of the objective's invariants were checked.
     pub(super) is_partial: bool,
 }
@@ -160,6 +162,7 @@ impl Table {
             input: None,
             completed: VecSet::new(),
             has_unexplained_failure: false,
+            is_halted: false,
             is_partial: false,
         };
         table.promise(Column::Cases(Condition::Plain));
@@ -214,6 +217,7 @@ impl Table {
         if let Some(reason) = &sample.cut_short {
             self.leave_untested(sample.column, reason);
         }
+        self.is_halted |= sample.is_halted;
         self.has_unexplained_failure |= sample.is_unexplained;
         if let Some(safe) = &sample.safe {
             self.completed.insert(sample.column);

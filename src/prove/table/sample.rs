@@ -28,6 +28,7 @@ pub(in crate::prove) struct Sample {
     /// Why the run could hide harm.
     pub(super) cut_short: Option<String>,
     pub(super) is_unexplained: bool,
+    pub(super) is_halted: bool,
     pub(super) etcd_tolerance: Option<i64>,
     pub(super) exposed_s: f64,
     pub(super) margins: Margins,
@@ -61,6 +62,7 @@ impl Sample {
             safe,
             cut_short: why_cut_short(outcome),
             is_unexplained: outcome.verdict == Verdict::Refuted && outcome.findings.iter().all(|it| it.accepted),
+            is_halted: outcome.upgrade.is_halted(),
             etcd_tolerance: outcome.etcd.as_ref().map(|etcd| etcd.min_margin),
             exposed_s: outcome.requests.exposed_s,
             margins: outcome.stated.margins.clone().under(case.stress),
@@ -79,7 +81,11 @@ fn why_cut_short(outcome: &Outcome) -> Option<String> {
         Verdict::Refuted | Verdict::Holds => return None,
     };
     Some(match outcome.upgrade.result {
-        UpgradeResult::Horizon => "a run reached a simulation limit (see [limits])".to_owned(),
-        UpgradeResult::Completed | UpgradeResult::Failed | UpgradeResult::Stalled => reason.message.clone(),
+        UpgradeResult::Horizon if outcome.upgrade.commands.is_empty() => {
+            "a run reached a simulation limit (see [limits])".to_owned()
+        }
+        UpgradeResult::Horizon | UpgradeResult::Completed | UpgradeResult::Failed | UpgradeResult::Stalled => {
+            reason.message.clone()
+        }
     })
 }

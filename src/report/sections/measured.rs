@@ -54,6 +54,10 @@ pub(crate) fn print_upgrade(page: &mut Page, outcome: &Outcome, versions: &str) 
         page.paragraph("  ", &format!("seed {}: {}", measured.seed, figures.join("; ")));
     }
     print_notes(page, &measured);
+    let halt = outcome.upgrade.blocking_runbook_line().filter(|_| outcome.upgrade.is_halted());
+    if let Some(line) = halt.filter(|_| outcome.verdict == Verdict::Refuted) {
+        page.paragraph("  not tested: ", &format!("the runbook from {} on, which cannot be simulated", line.location));
+    }
     print_closest_trigger(page, &measured, outcome.verdict);
 }
 

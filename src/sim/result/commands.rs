@@ -41,6 +41,9 @@ pub struct CommandResult {
     /// Whether the command can cause an outage, for example by evicting pods or replacing nodes.
     #[serde(skip)]
     pub(crate) is_disruptive: bool,
+    /// Whether it is an `until` or `while` loop.
+    #[serde(skip)]
+    pub(crate) is_loop: bool,
     /// Whether it changes only its `nodes`.
     #[serde(skip)]
     pub(in crate::sim) is_local: bool,
@@ -106,6 +109,7 @@ pub(in crate::sim) fn command_results(run: &RunbookRun) -> Vec<CommandResult> {
             is_fatal: entry.is_fatal,
             has_effect: entry.has_effect,
             is_disruptive: step.action.is_disruptive(),
+            is_loop: step.repeat.is_some(),
             is_local: step.action.is_local(),
             overrides: step.action.pod_overrides(),
         }

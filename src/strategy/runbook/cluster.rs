@@ -62,6 +62,12 @@ pub(super) fn kubectl_visible_nodes<'s>(cluster_view: &'s ReportedState<'_>) -> 
         .filter(|node| cluster_view.node(*node).is_some() && is_listed_by_kubectl(*node, cluster_view))
 }
 
+/// Whether the node has a pod that a drain would evict.
+pub(super) fn has_movable_pod(node: NodeId, seen: &ReportedState<'_>) -> bool {
+    let mut pods = seen.pods_on(node).iter().map(|pod| seen.store().pods().now(*pod));
+    pods.any(|pod| pod.is_live() && !seen.spec.apps[pod.app].is_daemon())
+}
+
 /// The running control-plane instances.
 pub(super) fn control_plane_nodes<'s>(
     cluster_view: &'s ReportedState<'_>,

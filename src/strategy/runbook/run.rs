@@ -39,6 +39,8 @@ pub struct RunbookRun {
     log: Vec<RunbookCommandLogEntry>,
     failure: Option<RunbookFailure>,
     retired_pools: Vec<PoolId>,
+    /// When the last command returned, if some pods had no node then.
+    placement_since: Option<Time>,
 }
 
 /// The progress of the operator's shell, or of a background job.
@@ -158,6 +160,7 @@ impl RunbookRun {
             log: Vec::new(),
             failure: None,
             retired_pools: Vec::new(),
+            placement_since: None,
         }
     }
 
@@ -245,7 +248,7 @@ impl RunbookRun {
             turn.until(turn.now() + Span::nanos(1));
             return None;
         }
-        self.retired_pools = self.find_retired_pools(turn.seen);
+        self.retired_pools = self.find_retired_pools(turn)?;
         let unfinished = self.leftover_problem(turn.seen);
         Some(unfinished.map_or(Ok(()), |stop| Err(self.record_failure(stop.clone(), &stop.failure.message))))
     }

@@ -1,6 +1,6 @@
 //! State that runbook commands change and later commands read, such as installed packages and etcd snapshots.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::cluster::NodeNameIndex;
@@ -21,6 +21,8 @@ pub(super) struct RunbookCommandSideEffects {
     pub(super) node_name_index: Arc<NodeNameIndex>,
     /// For each node that the runbook has cordoned or deleted, the log index of the last command that did so.
     pub(super) vacated_nodes: BTreeMap<NodeId, usize>,
+    /// The nodes that were deleted while they had pods.
+    pub(super) undrained_deletions: BTreeSet<NodeId>,
     /// For each labeled or tainted node, the log index of the command that most likely keeps pods away from it.
     pub(super) restricted_nodes: BTreeMap<NodeId, usize>,
     pub(super) workload_commands: Vec<WorkloadCommand>,

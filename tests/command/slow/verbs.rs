@@ -83,7 +83,7 @@ fn disagreement(index: u64) -> Option<String> {
     let web = server("web", rng);
     let autoscaler =
         flow_style_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web, namespace: shop", AUTOSCALER);
-    let autoscaler = if index % 2 == 0 { "" } else { &autoscaler };
+    let autoscaler = if index.is_multiple_of(2) { "" } else { &autoscaler };
     let (changed, mut verbs) = change(&web, rng);
     verbs.extend(["apply -f new.yaml", "replace -f new.yaml"].map(str::to_owned));
     let dir = TestDir::with_files(&[("app.yaml", &(web.yaml() + autoscaler)), ("new.yaml", &changed)]);

@@ -163,7 +163,7 @@ impl Comparison {
     }
 
     pub(crate) fn is_cut_short(&self) -> bool {
-        self.rows.iter().any(VariantResult::is_cut_short)
+        self.rows.iter().any(|row| row.is_cut_short() || row.table.is_halted)
     }
 
     /// The variants that the comparison may recommend: the first, those that equal it, and the smallest that fits.

@@ -50,6 +50,10 @@ impl RunbookRun {
         let nodes = self.vacated_nodes(seen).filter(|(node, _)| !is_retired(*node)).collect_vec();
         let &(node, command) = nodes.iter().min_by_key(|(_, command)| *command)?;
         let name = seen.node_name(node);
+        if self.state.undrained_deletions.contains(&node) {
+            let what = format!("deleted node {name} while it had pods, which ignores their PodDisruptionBudgets");
+            return Some(failure(command, &what, &format!("run `kubectl drain {name} --ignore-daemonsets` before it")));
+        }
         if seen.node(node).is_none() {
             let what = format!("deleted node {name}, which never registers again, and its pool is not retired");
             let fix = "restart its kubelet; or drain all nodes of its pool, with room for their pods elsewhere";
@@ -140,7 +144,7 @@ fn try_replace(pod: PodId, cluster: &mut SchedulingSnapshot, seen: &ReportedStat
 }
 
 /// Whether an autoscaler could launch a node for the pod.
-pub(super) fn fits_new_node(pod: PodId, cluster: &SchedulingSnapshot, seen: &ReportedState<'_>) -> bool {
+fn fits_new_node(pod: PodId, cluster: &SchedulingSnapshot, seen: &ReportedState<'_>) -> bool {
     let mut growing = seen.spec.pools.entries().filter(|(_, pool)| pool.size.is_some_and(|(_, max)| max > pool.count));
     growing.any(|(pool, _)| {
         let mut zones = seen.store().layout().launch_zones(seen.spec, Some(pool));

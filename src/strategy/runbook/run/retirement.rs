@@ -1,17 +1,39 @@
 //! Finds the node pools that a runbook has emptied for good. Their nodes may stay cordoned, deleted or outdated.
 
 use super::RunbookRun;
-use super::leftovers::{fits_new_node, is_cordoned};
-use crate::base::{Collect, Time};
-use crate::strategy::scheduling_snapshot::SchedulingSnapshot;
-use crate::world::ids::{NodeId, PodId, PoolId};
-use crate::world::messages::ReportedState;
+use super::leftovers::is_cordoned;
+use crate::base::{Collect, Span, Time};
+use crate::strategy::machinery::parts::WATCH_POLL;
+use crate::strategy::runbook::cluster::has_movable_pod;
+use crate::strategy::turn::ActorTurn;
+use crate::strategy::wait::Poll;
+use crate::world::ids::{NodeId, PoolId};
+use crate::world::messages::{ReportedState, WatchedState};
+
+/// How long the pods of an emptied pool may wait for a node. An estimate: an autoscaler adds one within that time.
+const PLACEMENT_TIME: Span = Span::mins(10);
 
 impl RunbookRun {
-    pub(super) fn find_retired_pools(&self, seen: &ReportedState<'_>) -> Vec<PoolId> {
+    /// Whether the last command has returned, and only the place of some pods is still open.
+    pub(crate) const fn awaits_placement(&self) -> bool {
+        self.placement_since.is_some()
+    }
+
+    /// `None` while it is open whether their pods find a place.
+    pub(super) fn find_retired_pools(&mut self, turn: &mut ActorTurn<'_, '_>) -> Option<Vec<PoolId>> {
+        let seen = turn.seen;
         let pools = self.vacated_nodes(seen).filter_map(|(node, _)| seen.instance(node).pool).collect_set();
-        let retired = pools.into_iter().filter(|pool| self.is_retired(*pool, seen)).collect_vec();
-        if retired.is_empty() || has_homeless_pod(seen) { Vec::new() } else { retired }
+        let emptied = pools.into_iter().filter(|pool| self.is_emptied(*pool, seen)).collect_vec();
+        if emptied.is_empty() || !has_unplaced_pod(seen) {
+            return Some(emptied);
+        }
+        let since = *self.placement_since.get_or_insert(turn.now());
+        if turn.now() >= since + PLACEMENT_TIME {
+            return Some(Vec::new());
+        }
+        turn.poll(Poll { phase: since, period: WATCH_POLL }, WatchedState::Anything);
+        turn.until(since + PLACEMENT_TIME);
+        None
     }
 
     /// The running nodes that the runbook has left cordoned or deleted, each with the log index of that command.
@@ -20,15 +42,18 @@ impl RunbookRun {
         nodes.filter(|(node, _)| seen.instance(*node).running && is_vacated(*node, seen))
     }
 
-    fn is_retired(&self, pool: PoolId, seen: &ReportedState<'_>) -> bool {
+    fn is_emptied(&self, pool: PoolId, seen: &ReportedState<'_>) -> bool {
+        let is_empty = |node| is_vacated(node, seen) && !has_movable_pod(node, seen);
         let mut nodes = seen.instances().filter(|(_, instance)| instance.pool == Some(pool));
-        nodes.all(|(node, instance)| !self.was_maintained(node, seen) && (!instance.running || is_empty(node, seen)))
+        nodes.all(|(node, instance)| self.may_retire(node, seen) && (!instance.running || is_empty(node)))
     }
 
-    /// Whether the node was upgraded or rebooted, which shows that it is meant to return.
-    fn was_maintained(&self, node: NodeId, seen: &ReportedState<'_>) -> bool {
-        let is_replacement = self.state.kops.is_some() && seen.store().nodes().now(node).registered > Time::ZERO;
-        is_replacement || self.state.packages.contains_key(&node) || self.state.reboot_requested_at.contains_key(&node)
+    /// A node that was upgraded or rebooted is meant to return, and one that is deleted must be drained first.
+    fn may_retire(&self, node: NodeId, seen: &ReportedState<'_>) -> bool {
+        let state = &self.state;
+        let is_replacement = state.kops.is_some() && seen.store().nodes().now(node).registered > Time::ZERO;
+        let is_maintained = state.packages.contains_key(&node) || state.reboot_requested_at.contains_key(&node);
+        !is_replacement && !is_maintained && !state.undrained_deletions.contains(&node)
     }
 }
 
@@ -36,20 +61,10 @@ fn is_vacated(node: NodeId, seen: &ReportedState<'_>) -> bool {
     is_cordoned(node, seen) || seen.node(node).is_none()
 }
 
-/// Whether the node has no pod that a drain would evict, and gets none.
-fn is_empty(node: NodeId, seen: &ReportedState<'_>) -> bool {
-    let needs_place = |pod: &PodId| {
-        let pod = seen.store().pods().now(*pod);
-        pod.is_live() && !seen.spec.apps[pod.app].is_daemon()
-    };
-    is_vacated(node, seen) && !seen.pods_on(node).iter().any(needs_place)
-}
-
-/// Whether a replacement pod fits no node, and none that an autoscaler could add.
-fn has_homeless_pod(seen: &ReportedState<'_>) -> bool {
+/// A pod that was Pending before the runbook does not count.
+fn has_unplaced_pod(seen: &ReportedState<'_>) -> bool {
     let store = seen.store();
-    let cluster = SchedulingSnapshot::without_pods(&Default::default(), seen);
-    let pods = seen.spec.apps.ids().flat_map(|app| store.pods_of(app)).copied();
-    let mut replacements = pods.filter(|pod| store.pods().now(*pod).created > Time::ZERO);
-    replacements.any(|pod| seen.why_unschedulable(pod).is_some() && !fits_new_node(pod, &cluster, seen))
+    let movable = seen.spec.apps.ids().filter(|app| !seen.spec.apps[*app].is_daemon());
+    let mut pods = movable.flat_map(|app| store.pods_of(app)).map(|pod| store.pods().now(*pod));
+    pods.any(|pod| pod.is_live() && pod.node.is_none() && pod.created > Time::ZERO)
 }

@@ -415,7 +415,8 @@ impl Kubelets {
         if registered && !joined {
             self.schedule_runtime_ready(node, ctx);
         }
-        if !registered || ctx.store.nodes().now(node).version != version {
+        let object = ctx.store.nodes().now(node);
+        if !registered || !object.exists || object.version != version {
             self.register_node(node, ctx);
         }
         self.initial_sync(node, ctx);

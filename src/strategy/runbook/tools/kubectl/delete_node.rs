@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use super::selection::ObjectSelection;
+use crate::strategy::runbook::cluster::has_movable_pod;
 use crate::strategy::runbook::context::{
     CommandContext, CommandError, CommandExitResult, CommandStartResult, RunningCommand, still_running,
 };
@@ -16,8 +17,11 @@ pub(super) fn start(
     context: &mut CommandContext<'_, '_, '_>,
 ) -> CommandStartResult {
     let found = selection.find(context)?;
+    let nodes = found.nodes();
+    let undrained = nodes.iter().filter(|node| has_movable_pod(**node, context.turn.seen));
+    context.state.undrained_deletions.extend(undrained);
     still_running(RunningNodeDelete {
-        nodes: found.nodes().into(),
+        nodes: nodes.into(),
         request_id: None,
         missing: found.missing.filter(|error| !ignores_missing || error.names_unknown_object),
     })

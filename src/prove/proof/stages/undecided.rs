@@ -1,0 +1,58 @@
+//! Why a search has reached no verdict.
+
+use std::sync::atomic::AtomicBool;
+
+use super::ProofSearch;
+use crate::base::Collect;
+use crate::observe::laws;
+use crate::prove::SearchFailure;
+use crate::prove::report::format_count_with_noun;
+use crate::prove::runs::batch::run_seed;
+use crate::scenario::Scenario;
+use crate::sim::outcome::Verdict;
+
+/// Names the command that keeps the scenario's runbook from being simulated to its end. No seed gets past that.
+pub(super) fn unfinished_command(scenario: &Scenario, stop: &AtomicBool) -> Result<Option<String>, SearchFailure> {
+    if scenario.runbook().is_none() {
+        return Ok(None);
+    }
+    let outcome = run_seed(scenario, 1, false, stop)?.outcome;
+    Ok(outcome.unfinished_command().filter(|_| outcome.verdict == Verdict::Undecided).map(str::to_owned))
+}
+
+impl ProofSearch<'_, '_> {
+    /// The reasons why the search reached no verdict, one per line.
+    pub(super) fn undecided_reasons(&self) -> Vec<String> {
+        if let Some(why) = &self.unfinished {
+            return vec![why.clone()];
+        }
+        let mut missing =
+            self.no_injection_reason.iter().map(|why| format!("no fault was injected: {why}")).collect_vec();
+        for stage in self.stages.iter().filter(|stage| !stage.complete || stage.tally.undecided > 0) {
+            let faults = format_count_with_noun(stage.faults, "fault");
+            let all = stage.tally.runs >= self.options.seeds;
+            missing.push(match (stage.tally.undecided, stage.decision, stage.rate) {
+                (0, None, Some(rate)) if all => format!(
+                    "{} runs with {faults} are too few to show a failure rate below {} (it may be up to {:.4}); \
+                     raise --seeds or --bound",
+                    stage.tally.runs, self.options.bound, rate[1]
+                ),
+                (0, ..) => format!("the time budget ran out after {} runs with {faults}", stage.tally.runs),
+                (limited, ..) => format!(
+                    "{limited} runs with {faults} hit a simulation limit (see [limits]) before reaching a verdict"
+                ),
+            });
+        }
+        let expected = self.options.faults as usize + 1;
+        if self.stages.iter().filter(|stage| stage.rate.is_some()).count() < expected && missing.is_empty() {
+            missing.push("the time budget ran out before all stages of the proof had run".to_owned());
+        }
+        let hidden = self.scenario.spec.control_plane.managed;
+        if hidden && self.options.laws.as_ref().is_some_and(|asked| asked.contains(&laws::ETCD_QUORUM)) {
+            let why =
+                "the etcd-quorum invariant cannot be checked: etcd is not observable in this managed control plane";
+            missing.push(why.to_owned());
+        }
+        missing
+    }
+}
