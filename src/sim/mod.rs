@@ -1,14 +1,14 @@
 //! A single simulation run: the event loop, its limits, its outcome and its digest.
 //!
-//! Each layer uses only those before it: the result types (`result`), the `parts` of a run, the event loop
-//! (`simulation`), the evaluation of a finished run (`ending`, `judge`), and the ways to run a simulation (`drivers`,
+//! Each layer uses only those before it: the result types (`result`), `readings` of the cluster, the `parts` of a run,
+//! the event loop (`simulation`), the evaluation of a run (`judge`), and the ways to run a simulation (`drivers`,
 //! `runbook`, `sweep`).
 
 mod drivers;
-mod ending;
 mod judge;
 pub(crate) mod likeness;
 mod parts;
+mod readings;
 pub(crate) mod result;
 pub mod runbook;
 pub mod scene;
@@ -22,8 +22,8 @@ pub(crate) use drivers::complete::{OutcomeDetailLevel, pre_upgrade_problems, run
 pub use drivers::early_stop::FaultFreeReference;
 pub use drivers::fork::{PauseReason, StartedPhase};
 pub(crate) use drivers::state::RecoveryCheckGranularity;
-pub(crate) use ending::end_state::SKIPPED_POOL_REMEDY;
 pub(crate) use parts::faults::{PredeterminedFaultInjectionTimes, ReplayedFailoverChange};
+pub(crate) use readings::end_state::SKIPPED_POOL_REMEDY;
 pub use result::outcome::Outcome;
 pub(crate) use result::verdict::Evidence;
 pub use result::{caveats, findings, outcome};

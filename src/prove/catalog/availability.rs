@@ -67,7 +67,7 @@ rules! {
     SharedNode "shared-node" Outage {
         explanation: "No required constraint spreads the replicas, so all can be on a node that stops without a drain.",
         fix: "spread the pods across nodes with a required constraint, or drain each node before it stops",
-        source: "rollproof guide verdicts, \"The search for the worst case\"",
+        source: "rollproof guide verdict-reference, \"The search for the worst case\"",
         remedy: Fix::Workload(|index, app| {
             index.undrained_node_remedy().with_best_practice_changes(index.node_spread_change(app))
         }),
@@ -181,7 +181,7 @@ rules! {
     SlowRecovery "slow-recovery" Errors {
         explanation: "The upgrade delays the detection of a fault, or the recovery from it.",
         fix: "keep the Kubernetes API available throughout the upgrade, and upgrade fewer nodes at a time",
-        source: "rollproof guide proofs, \"Faults are compared with a control run\"",
+        source: "rollproof guide proof-reference, \"Faults are compared with a control run\"",
         remedy: Fix::Workload(|index, app| index.slow_recovery_remedy(app)),
     }
 }

@@ -8,7 +8,7 @@ use crate::base::{Collect, Id, IdVec, VecMap, VecSet};
 use crate::config::{Diagnostic, InputLocation, Item, code};
 use crate::observe::laws;
 use crate::observe::own::LimitSet;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::{Extensions, ObjectName, Scenario};
 use crate::world::ids::AppId;
 use crate::world::spec::{CountedWorkloads, Spec};

@@ -3,12 +3,12 @@
 
 use serde::Serialize;
 
-use super::preflight::{self, PreflightProblem};
 use crate::base::{Collect, VecSet};
 use crate::config::{Item, Reader, Value, matches_wildcard};
 use crate::scenario::Scenario;
+use crate::scenario::context::ReadContext;
 use crate::scenario::guesses::Guess;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::preflight::{self, PreflightProblem};
 use crate::scenario::settings::key::{Shape, keys, optional, required};
 use crate::world::ids::AppId;
 

@@ -1,11 +1,11 @@
 //! Resolves the ids and patterns that a user accepts: on the command line, in a scenario and in a facts file.
 
-use super::{cutover, preflight, spare_connections};
+use super::{cutover, spare_connections};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::config::{matches_wildcard, nearest};
 use crate::observe::laws::{self, ACCEPTABLE_INVARIANTS};
 use crate::scenario::upgrade::etcd_versions;
-use crate::scenario::{ObjectName, Severity};
+use crate::scenario::{ObjectName, Severity, preflight};
 
 /// How the ids of gaps start, up to their first colon.
 const GAP_KINDS: &str = "connections cutover denied facts field gateway kind no-pods operator pool profile reference \

@@ -1,9 +1,9 @@
 //! The pre-flight warnings that follow from a scenario's own settings, for risks that its runs do not show.
 
-use super::preflight::PreflightProblem;
 use crate::base::words::{counted, format_duration};
 use crate::base::{Collect, IdVec, Span};
 use crate::scenario::ObjectName;
+use crate::scenario::preflight::PreflightProblem;
 use crate::scenario::stress::BUSY_PROXY_SYNC;
 use crate::strategy::descriptor::Platform;
 use crate::world::behaviour::preflight::PreflightRule;

@@ -10,7 +10,7 @@ use crate::config::{
     Value, ValueKind, code,
 };
 use crate::fault::FaultSpec;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::loading::load::{ScenarioSources, build_validated};
 use crate::scenario::loading::read_tables::ParsedScenarioTables;
 use crate::scenario::upgrade::fault::{self, Targets};

@@ -7,14 +7,13 @@ use serde::{Deserialize, Serialize};
 use self::factors::{ComparisonAxis, ComparisonAxisValue};
 use super::settings::presets;
 use super::upgrade::{pool_strategy, strategy};
-use super::{Scenario, ScenarioError, scaled_load_overrides};
+use super::{Scenario, ScenarioError, scaled_load_overrides, variant};
 use crate::base::{Collect, VecMap};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Override, SourceId, Sources, Table, Value, code};
+use crate::scenario::defaults::{cloud, infrastructure};
 use crate::scenario::loading::added_workloads;
-use crate::scenario::loading::cloud;
 use crate::scenario::loading::load::{ScenarioSources, build_validated};
-use crate::scenario::variants::{infrastructure, variant};
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 
 /// The maximum number of variants in one comparison.

@@ -1,10 +1,6 @@
 //! Reads TOML into a `Scenario`, and reports every problem.
 
 pub(super) mod added_workloads;
-pub(crate) mod aliases;
-pub(super) mod cloud;
-pub(super) mod context;
-pub(super) mod custom_definitions;
 pub(super) mod hash;
 pub(super) mod load;
 pub(super) mod read_tables;

@@ -3,8 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::cloud::{self, ManagedKubernetesCloud};
-use super::context::{ReadContext, SCHEMA};
 use super::schema::{self as keys};
 use crate::base::{Collect, Id, IdVec, Span, VecMap, VecSet};
 use crate::config::quantity::{is_label, label_of};
@@ -15,6 +13,8 @@ use crate::scenario::assumed;
 use crate::scenario::caveats::accepted::{self, AcceptList, Severity};
 use crate::scenario::caveats::blockers;
 use crate::scenario::caveats::warnings::Settings;
+use crate::scenario::context::{ReadContext, SCHEMA};
+use crate::scenario::defaults::cloud::{self, ManagedKubernetesCloud};
 use crate::scenario::gaps::{self, Gap};
 use crate::scenario::guesses::{Assumed, Guess};
 use crate::scenario::platform::layout::{self, ParsedSchedulingConfig};
@@ -332,8 +332,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let accept = reader.get(gaps::ACCEPT);
     let runbook = strategy.parse_runbook(prior, (!problems.has_errors()).then_some((&spec, &ext.layout)));
     verdict_settings.add_etcd_problems(problems, &cluster, &strategy, runbook.as_deref(), &accept);
-    let platform = Platform::of(strategy.name());
-    let settings = Settings { spec: &spec, ext: &ext, objects: &objects, platform };
+    let settings = Settings { spec: &spec, ext: &ext, objects: &objects, platform: Platform::of(strategy.name()) };
     verdict_settings.add_warnings(&settings, runbook.is_some(), &accept);
     let accept_list = verdict_settings.accept(&ctx, &accept, &strategy, &objects, &mut spec, &mut ext);
     reader.finish();
@@ -517,7 +516,7 @@ impl<'a> ReadContext<'a> {
         self.resolved_toml.write_line(&format!("schema = {SCHEMA}"));
         self.resolved_toml.write_string(keys::NAME.name, &name);
         self.resolved_toml.write_string(keys::ABOUT.name, &about);
-        crate::scenario::variants::variant::check_variant_tables(self, &reader.get(keys::VARIANT));
+        crate::scenario::variant::check_variant_tables(self, &reader.get(keys::VARIANT));
         (name, about)
     }
 }

@@ -2,10 +2,10 @@
 
 use serde_json::{Map, Value as Json, json};
 
-use super::context::SCHEMA;
 use crate::base::Collect;
 use crate::config::CatalogEntry;
 use crate::fault::CATALOG as FAULTS;
+use crate::scenario::context::SCHEMA;
 use crate::scenario::gaps::{self, ACCEPTANCE_KEYS};
 use crate::scenario::platform::cluster_keys::CLUSTER_KEYS;
 use crate::scenario::platform::layout::{QUOTA_KEYS, SUBNET_KEYS};
@@ -18,11 +18,10 @@ use crate::scenario::upgrade::invariant::INVARIANT_KEYS;
 use crate::scenario::upgrade::objective::{OBJECTIVE_TABLE, SIMULATION_LIMITS_TABLE};
 use crate::scenario::upgrade::probe::SYNTHETIC_PROBE_TABLE;
 use crate::scenario::upgrade::rollback::ROLLBACK_KEYS;
-use crate::scenario::variants::variant;
 use crate::scenario::workload::app_records::{self, WORKLOAD_TABLE};
 use crate::scenario::workload::pdb::BUDGET_TABLE;
 use crate::scenario::workload::webhook::WEBHOOK_TABLE;
-use crate::scenario::{assumed, stress};
+use crate::scenario::{assumed, stress, variant};
 use crate::strategy::catalog::ALL as STRATEGIES;
 use crate::strategy::delivery::CATALOG as DELIVERIES;
 

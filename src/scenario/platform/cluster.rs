@@ -10,7 +10,7 @@ use super::{cluster_keys, managed};
 use crate::base::{Collect, Span, Version};
 use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, Table, code};
 use crate::engine::Dist;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::PresetNameAndCitation;
 use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::scenario::stress::StatedStress;

@@ -7,7 +7,7 @@ use super::control_plane_records::{
     API_SERVER_TABLE, CLUSTER_TIMINGS_TABLE, CONTROL_PLANE_TABLE, CONTROLLER_MANAGER_TABLE, ETCD_TABLE,
 };
 use super::pool_records::CLOUD_SETTINGS_TABLE;
-use crate::scenario::loading::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
+use crate::scenario::defaults::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
 use crate::scenario::settings::key::{Nested, Presets, Shape, flag, keys, names, optional, preset, required, table};
 
 keys! { pub(in crate::scenario) static CLUSTER_KEYS = [

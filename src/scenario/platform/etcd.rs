@@ -8,7 +8,7 @@ use crate::base::{Collect, DynSort, Version};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Key, Reader, Table, Value, code};
 use crate::engine::Dist;
 use crate::observe::own::Directory;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::section::TableValues;
 use crate::world::behaviour::etcd::of_kubernetes;
 use crate::world::ids::ZoneId;

@@ -1,7 +1,7 @@
 //! `cluster.control_plane.managed`: whether a provider runs the control plane, and which provider.
 
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, ValueKind, code};
-use crate::scenario::loading::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
+use crate::scenario::defaults::cloud::{MANAGED_CONTROL_PLANE_KEY, MANAGED_PROVIDERS_BY_NAME};
 use crate::scenario::upgrade::strategy::SelectedStrategy;
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::machinery::{Groups, Stage, Step};

@@ -7,7 +7,7 @@ use crate::base::{Collect, Ratio, Span, Time};
 use crate::config::quantity::{MAX_DURATION, span};
 use crate::config::{Diagnostic, Item, Reader, code, resolved};
 use crate::fault::{FaultEntry, FaultSpec, FaultTarget, FaultTargetKind, Trigger, UnknownTarget, UpgradeUnitRef};
-use crate::scenario::loading::context::{ReadContext, unknown_name_help};
+use crate::scenario::context::{ReadContext, unknown_name_help};
 use crate::world::messages::StepPhase;
 use crate::world::spec::{ClusterLayout, Spec};
 

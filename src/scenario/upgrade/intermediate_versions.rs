@@ -2,7 +2,7 @@
 
 use crate::base::{Collect, Version};
 use crate::config::{Diagnostic, InputLocation, Reader, ValueKind, code};
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::strategy::{VersionSkewError, check_upgrade_path, each_minor};
 use crate::world::spec::ControlPlaneSpec;
 

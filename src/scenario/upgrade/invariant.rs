@@ -9,7 +9,7 @@ use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Key, Reader, c
 use crate::observe::laws;
 use crate::observe::own::{Bound, Directory, Limit, LimitSet, Measure, Scope, Side, Subject, Target, UnknownName};
 use crate::scenario::ObjectName;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, names, optional, required};
 use crate::world::ids::AppId;
 use crate::world::spec::{Spec, SpecExtension};

@@ -12,7 +12,7 @@ use crate::config::printed::printed_string;
 use crate::config::quantity::MAX_DURATION;
 use crate::config::{Diagnostic, Item, SettingKind, code, settings};
 use crate::observe::laws::{self, Completion, Objective};
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{Shape, keys, optional};
 use crate::scenario::settings::section::{Optional, TableValues, TomlTableDefinition, resolve_name};
 use crate::strategy::second_cluster;

@@ -10,8 +10,8 @@ use crate::config::{
     resolved,
 };
 use crate::scenario::WorkloadSource;
-use crate::scenario::loading::cloud::strategy_name;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
+use crate::scenario::defaults::cloud::strategy_name;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::scenario::settings::json_schema::{closed_object_schema, json_schema_properties};
 use crate::strategy::StrategyEntry;

@@ -9,10 +9,10 @@ use crate::config::{
     CatalogEntry, Diagnostic, Diagnostics, InputLocation, Item, Override, Reader, SettingValues, Severity, Sources,
     Table, code, resolved,
 };
-use crate::scenario::loading::context::{ReadContext, unknown_name_help};
-use crate::scenario::loading::custom_definitions::Extensions;
+use crate::scenario::context::{ReadContext, unknown_name_help};
+use crate::scenario::custom_definitions::Extensions;
+use crate::scenario::defaults::infrastructure::{keep_implied_provider, keep_managed_plane};
 use crate::scenario::platform::pool::ParsedPool;
-use crate::scenario::variants::infrastructure::{keep_implied_provider, keep_managed_plane};
 use crate::strategy::actor::Window;
 use crate::strategy::catalog::{CATALOG, StrategyEntry, check_settings};
 use crate::strategy::descriptor::Descriptor;
@@ -204,7 +204,7 @@ pub(crate) fn replace_scenario_strategy(
 ) {
     let argument = format!("strategy.name={}", printed_string(name));
     let Some(change) = Override::parse(&argument, "--strategy", sources, problems) else { return };
-    let old = crate::scenario::loading::cloud::strategy_name(root).map(str::to_owned);
+    let old = crate::scenario::defaults::cloud::strategy_name(root).map(str::to_owned);
     if let Some(old) = old.as_deref().filter(|_| name == RUNBOOK_STRATEGY.entry.name) {
         keep_implied_provider(root, old, custom_catalog);
     }

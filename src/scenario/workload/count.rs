@@ -8,7 +8,7 @@ use super::app_records::{COUNT, OBJECT};
 use crate::base::Collect;
 use crate::config::{Diagnostic, Diagnostics, Key, Override, Table, Value, ValueKind, code};
 use crate::scenario::Scenario;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::presets;
 use crate::world::spec::{CountedWorkloads, MAX_WORKLOADS_PER_SPEC};
 

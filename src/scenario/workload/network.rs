@@ -9,7 +9,7 @@ use super::parsed::{ParsedAnnouncement, ParsedWorkload};
 use super::traffic_records;
 use crate::base::Id;
 use crate::config::{Diagnostic, Diagnostics, InputLocation, Item, Reader, code};
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::settings::key::{NONE, Nested, TableKey, is_off};
 use crate::scenario::settings::section::{TableValues, resolve_name};
 use crate::world::ids::{AppId, GroupId};

@@ -10,7 +10,7 @@ use crate::base::{Collect, VecSet};
 use crate::config::{Diagnostic, Item, code};
 use crate::observe::own::location_key;
 use crate::scenario::Scenario;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::world::ids::AppId;
 use crate::world::spec::{AppSpec, PodController, WorkloadKind};
 

@@ -2,7 +2,7 @@
 
 use super::app_records as keys;
 use crate::config::Reader;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::{Scenario, WorkloadRole};
 use crate::world::ids::AppId;
 use crate::world::spec::{RolloutKind, Spec};

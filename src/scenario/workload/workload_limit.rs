@@ -5,7 +5,7 @@ use super::parsed::{MaxTimeAtRiskOfRequestLoss, ParsedWorkload, WorkloadLimits};
 use crate::base::{Collect, Id, Span, VecMap};
 use crate::config::{Diagnostic, Diagnostics, Reader, code};
 use crate::scenario::Scenario;
-use crate::scenario::loading::context::ReadContext;
+use crate::scenario::context::ReadContext;
 use crate::scenario::upgrade::objective::PassCriteriaByFaultCount;
 use crate::world::ids::AppId;
 

@@ -4,8 +4,9 @@ use crate::base::{Collect, Time};
 use crate::observe::laws::UpgradeEnding;
 use crate::observe::trace::Trace;
 use crate::scenario::Scenario;
-use crate::sim::judge::periods::Period;
-use crate::sim::judge::{evaluate, pool_times};
+use crate::sim::judge::evaluate;
+use crate::sim::readings::periods::Period;
+use crate::sim::readings::pool_times;
 use crate::sim::result::outcome::Outcome;
 use crate::sim::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached, Stop};
 

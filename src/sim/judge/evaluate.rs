@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::downtime::{self, Downtimes};
 use super::evidence::RequestLossesNotAcceptedByUser;
 use super::invariants::Judge;
-use super::{evidence, preflight, rollback};
+use super::undecided::{cutover_question, endless_harm_reason, has_unfinished_harm, unfinished_reasons};
+use super::{deadlock, evidence, preflight, rollback};
 use crate::base::{Collect, Id, Span, Time};
 use crate::observe::applications::QuorumAndLeaderHistory;
 use crate::observe::figures::StepSpan;
@@ -13,8 +14,7 @@ use crate::observe::laws::{self, InvariantViolation, Objective, RunEvidence, Upg
 use crate::observe::tell;
 use crate::observe::trace::{Record, Trace};
 use crate::scenario::{Scenario, Severity};
-use crate::sim::ending::undecided::{cutover_question, endless_harm_reason, has_unfinished_harm, unfinished_reasons};
-use crate::sim::ending::{blocker, deadlock, end_state};
+use crate::sim::readings::{blocker, end_state};
 use crate::sim::result::backdrop::Backdrop;
 use crate::sim::result::caveats::Caveats;
 use crate::sim::result::commands::{RunbookFailureCause, command_results};
@@ -174,7 +174,7 @@ fn outcome_with_figures(
         api: collect_api_statistics(run),
         probes: probe_figures(run),
         pods: collect_pod_statistics(run),
-        disruption: super::disruption::count(&run.world, figures),
+        disruption: crate::sim::readings::disruption::count(&run.world, figures),
         cost: Cost { extra_node_hours: end_state::span_in_hours(run.world.cloud().extra_machine_time(now)) },
         peak_extra_nodes: run.world.cloud().peak_extra_nodes().into(),
         extra_cost: end_state::extra_capacity_cost(scenario, &run.world),

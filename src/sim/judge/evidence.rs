@@ -9,7 +9,7 @@ use crate::observe::failovers::ControlPlaneFailoverKind;
 use crate::observe::harm::{RequestFailureSymptom, WorkloadImpact};
 use crate::observe::laws::{self, UpgradeEnding};
 use crate::scenario::{Scenario, Severity};
-use crate::sim::parts::pre_upgrade_problems::describe_exceeded_quota;
+use crate::sim::readings::pre_upgrade_problems::describe_exceeded_quota;
 use crate::sim::result::workloads::{
     ConntrackDnsDelayDuration, ObservedWorkloadProblems, ProblemsByWorkload, WorkloadStateAtRunEnd,
 };

@@ -1,13 +1,13 @@
-//! Turns a finished run into its figures, violations and verdict.
+//! Decides when a run ends, and turns it into its violations and verdict.
 
-pub(super) mod disruption;
+pub(super) mod aftermath;
+pub(super) mod deadlock;
 pub(super) mod downtime;
 pub(super) mod evaluate;
 pub(super) mod evidence;
 pub(super) mod impact;
 pub(super) mod invariants;
-pub(super) mod periods;
-pub(super) mod pool_times;
 pub(super) mod preflight;
 pub(super) mod revised;
 pub(super) mod rollback;
+pub(super) mod undecided;

@@ -8,9 +8,11 @@ use super::rollback_log::{RollbackLog, Signals};
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::figures::RunStatistics;
 use crate::scenario::Scenario;
-use crate::sim::ending::blocker::{append_root_causes, describe_wait_reason, describe_webhook_rejection, find_causes};
-use crate::sim::ending::end_state;
-use crate::sim::judge::pool_times::Waits;
+use crate::sim::readings::blocker::{
+    append_root_causes, describe_wait_reason, describe_webhook_rejection, find_causes,
+};
+use crate::sim::readings::end_state;
+use crate::sim::readings::pool_times::Waits;
 use crate::sim::result::outcome::StopCauses;
 use crate::strategy::machinery::Window;
 use crate::strategy::rebalancing::ZoneRebalancer;

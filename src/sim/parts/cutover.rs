@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::base::{Collect, Ratio, Span, Time, VecMap};
 use crate::observe::covered::IntervalUnion;
 use crate::scenario::Scenario;
-use crate::sim::ending::end_state::SECONDS_PER_HOUR;
+use crate::sim::readings::end_state::SECONDS_PER_HOUR;
 use crate::sim::result::outcome::{Outcome, UpgradeResult};
 use crate::strategy::cutover::{self, Cutover, connection_age, is_shifted, latency, retries};
 use crate::world::cluster::World;

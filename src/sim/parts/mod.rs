@@ -5,7 +5,6 @@ pub(super) mod cutover;
 pub(super) mod faults;
 pub(super) mod monitors;
 pub(super) mod node_positions;
-pub(super) mod pre_upgrade_problems;
 pub(super) mod progress;
 pub(super) mod record;
 pub(super) mod rollback_log;

@@ -1,10 +1,10 @@
 //! Tells an upgrade that is blocked when it reaches a simulation limit from one that only needs more time.
 
-use super::blocker::pdb_names;
 use crate::base::{Span, VecMap};
 use crate::observe::figures::Occurrence;
 use crate::observe::laws::{self, Completion, InvariantViolation, UpgradeEnding};
 use crate::scenario::Scenario;
+use crate::sim::readings::blocker::pdb_names;
 use crate::sim::simulation::Simulation;
 use crate::strategy::WaitReason;
 use crate::world::ids::{NodeId, PodId};

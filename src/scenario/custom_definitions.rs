@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use super::aliases;
+use super::reach::Reach;
 use crate::base::{Collect, DynSort};
 use crate::config::{CatalogEntry, Diagnostic, Diagnostics, InputLocation, code, nearest};
 use crate::fault::{self, FaultEntry, UnknownFault};
 use crate::observe::own::{Invariant, When};
-use crate::scenario::reach::Reach;
 use crate::strategy::StrategyEntry;
 use crate::strategy::catalog::{self as strategies, UnknownStrategy};
 
@@ -85,7 +85,7 @@ impl Extensions {
     }
 
     /// Lets any one run of a search satisfy the `sometimes` invariants.
-    pub(in crate::scenario) fn pool_sometimes(&mut self) {
+    pub(super) fn pool_sometimes(&mut self) {
         for invariant in self.invariants.iter_mut().filter(|invariant| invariant.when == When::Sometimes) {
             invariant.when = When::InSomeRun;
         }
@@ -118,7 +118,7 @@ impl Extensions {
         strategies.chain(self.faults.iter().map(|kind| kind.entry))
     }
 
-    pub(in crate::scenario) fn all_strategies(&self) -> impl Iterator<Item = &'static StrategyEntry> {
+    pub(super) fn all_strategies(&self) -> impl Iterator<Item = &'static StrategyEntry> {
         strategies::ALL.iter().chain(&self.strategies).copied()
     }
     pub(crate) fn all_faults(&self) -> impl Iterator<Item = &'static FaultEntry> {
@@ -136,20 +136,20 @@ impl Extensions {
         }
         aliases::resolve_key_path(change)
     }
-    pub(in crate::scenario) fn find_strategy(&self, name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
+    pub(super) fn find_strategy(&self, name: &str) -> Result<&'static StrategyEntry, UnknownStrategy> {
         let names = || self.all_strategies().map(|strategy| strategy.entry.name);
         let found = self.all_strategies().find(|strategy| strategy.entry.name == name);
         let meant = || crate::strategy::catalog::full_name(name).or_else(|| nearest(name, names()));
         found.ok_or_else(|| UnknownStrategy { name: name.to_owned(), nearest: meant() })
     }
-    pub(in crate::scenario) fn find_fault(&self, name: &str) -> Result<&'static FaultEntry, UnknownFault> {
+    pub(super) fn find_fault(&self, name: &str) -> Result<&'static FaultEntry, UnknownFault> {
         let names = || self.all_faults().map(|kind| kind.entry.name);
         let found = self.all_faults().find(|kind| kind.entry.name == name);
         found.ok_or_else(|| UnknownFault { name: name.to_owned(), nearest: nearest(name, names()) })
     }
 
     /// Reports invalid custom definitions, such as a duplicate name or a default value that does not parse.
-    pub(in crate::scenario) fn check_definitions(&self, problems: &Diagnostics) {
+    pub(super) fn check_definitions(&self, problems: &Diagnostics) {
         let report = |message: String, help: &str| {
             problems.report(Diagnostic::error(code::VALUE, message, InputLocation::Nowhere).help(help));
         };

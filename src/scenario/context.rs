@@ -1,43 +1,43 @@
 //! The state and the helpers that the parsers of a scenario's tables share.
 
-use super::cloud::ManagedKubernetesCloud;
+use super::Extensions;
+use super::settings::resolved_toml::ResolvedTomlWriter;
+use super::settings::section::PresetNameAndCitation;
+use super::settings::section::{SelectedPreset, TableValues};
 use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::config::{CatalogEntry, Diagnostics, Item, Reader};
 use crate::observe::own::LimitSet;
-use crate::scenario::Extensions;
+use crate::scenario::defaults::cloud::ManagedKubernetesCloud;
 use crate::scenario::settings::key::{Nested, Presets, TableKey};
-use crate::scenario::settings::resolved_toml::ResolvedTomlWriter;
-use crate::scenario::settings::section::PresetNameAndCitation;
-use crate::scenario::settings::section::{SelectedPreset, TableValues};
 use crate::world::spec::CountedWorkloads;
 
 /// The version of the scenario file format.
 pub const SCHEMA: u32 = 1;
 
 /// State shared by the functions that read a scenario's tables.
-pub(in crate::scenario) struct ReadContext<'a> {
-    pub(in crate::scenario) problems: &'a Diagnostics,
+pub(super) struct ReadContext<'a> {
+    pub(super) problems: &'a Diagnostics,
     /// The strategies, fault kinds and invariants that a user of this library has added to the built-in ones.
-    pub(in crate::scenario) custom_catalog: &'a Extensions,
-    pub(in crate::scenario) counted: CountedWorkloads,
+    pub(super) custom_catalog: &'a Extensions,
+    pub(super) counted: CountedWorkloads,
     /// See `SpecExtension::pdb_names`.
-    pub(in crate::scenario) pdb_names: VecMap<String, String>,
+    pub(super) pdb_names: VecMap<String, String>,
     /// Collects a TOML copy of the scenario with all defaults filled in. Each table is appended as it is read.
-    pub(in crate::scenario) resolved_toml: ResolvedTomlWriter,
+    pub(super) resolved_toml: ResolvedTomlWriter,
     /// The cloud that hosts the cluster, if the upgrade strategy or `cluster.control_plane.managed` names one.
-    pub(in crate::scenario) cloud: Option<ManagedKubernetesCloud>,
+    pub(super) cloud: Option<ManagedKubernetesCloud>,
     /// The strategy name from `[strategy]`, stored here because the node pools are read before that table.
-    pub(in crate::scenario) strategy: Option<String>,
-    pub(in crate::scenario) is_kops: bool,
+    pub(super) strategy: Option<String>,
+    pub(super) is_kops: bool,
     /// Whether `cluster.slow_start` applies to workloads that state no `start_up`.
-    pub(in crate::scenario) slows_defaults: bool,
+    pub(super) slows_defaults: bool,
     /// The default graceful node shutdown period, which depends on the tool that created the cluster.
-    pub(in crate::scenario) shutdown_grace: Span,
+    pub(super) shutdown_grace: Span,
     /// Descriptions of the defaults, such as the load balancer type, that were chosen to match the cluster's cloud
     /// provider because the scenario did not set them.
-    pub(in crate::scenario) presets: VecSet<String>,
+    pub(super) presets: VecSet<String>,
     /// The entries of `[invariant]`, which `accept` can name.
-    pub(in crate::scenario) invariants: LimitSet,
+    pub(super) invariants: LimitSet,
 }
 
 impl ReadContext<'_> {
@@ -79,7 +79,7 @@ impl ReadContext<'_> {
 }
 
 /// Returns the help text for an unknown name: the `nearest` known name if there is one, or else the names of `entries`.
-pub(in crate::scenario) fn unknown_name_help(
+pub(super) fn unknown_name_help(
     nearest: Option<&str>,
     plural_noun: &str,
     entries: impl Iterator<Item = &'static CatalogEntry>,

@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
+use super::assumed;
 use crate::base::Collect;
 use crate::config::{Key, Table, Value, ValueKind};
-use crate::scenario::assumed;
 use crate::scenario::guesses::Guess;
 use crate::scenario::settings::section::PresetNameAndCitation;
 use crate::strategy::descriptor::Platform;

@@ -1,8 +1,8 @@
 //! Why an upgrade has not completed: as values for the diagnosis, and in words for the reader.
 
+use super::pre_upgrade_problems;
 use crate::base::words::mentions;
 use crate::base::{Collect, Id, Time};
-use crate::sim::parts::pre_upgrade_problems;
 use crate::sim::result::outcome::StopCauses;
 use crate::strategy::WaitReason;
 use crate::strategy::setback::Setback;

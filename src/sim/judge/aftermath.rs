@@ -4,9 +4,9 @@ use crate::base::{Span, Time};
 use crate::observe::availability;
 use crate::observe::own::{Measure, Target};
 use crate::scenario::Scenario;
-use crate::sim::judge::periods::Period;
-use crate::sim::judge::pool_times::{self, Waits};
 use crate::sim::parts::monitors::view;
+use crate::sim::readings::periods::Period;
+use crate::sim::readings::pool_times::{self, Waits};
 use crate::sim::simulation::Simulation;
 use crate::world::ids::AppId;
 

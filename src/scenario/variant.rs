@@ -2,35 +2,35 @@
 
 use serde_json::{Value as Json, json};
 
+use super::context::ReadContext;
+use super::upgrade::strategy;
 use crate::base::{Collect, VecMap};
 use crate::config::printed::{printed_key, printed_value};
 use crate::config::{Diagnostic, InputLocation, Item, Override, Table, Value, ValueKind, code};
-use crate::scenario::loading::context::ReadContext;
-use crate::scenario::upgrade::strategy;
 
-pub(in crate::scenario) const VARIANT_TABLE_KEY: &str = "variant";
+pub(super) const VARIANT_TABLE_KEY: &str = "variant";
 const MAX_VARIANT_NAME_CHARS: usize = 80;
 /// The top-level keys that a variant cannot override, because all variants must have them in common.
 const KEYS_VARIANTS_CANNOT_OVERRIDE: [&str; 2] = ["schema", VARIANT_TABLE_KEY];
 
-pub(in crate::scenario) struct VariantTable {
-    pub(in crate::scenario) name: String,
+pub(super) struct VariantTable {
+    pub(super) name: String,
     /// The strategy that the variant selects, and the location of its name.
-    pub(in crate::scenario) strategy: Option<(String, InputLocation)>,
+    pub(super) strategy: Option<(String, InputLocation)>,
     /// The settings that the scenario variant overrides, other than its name and strategy.
-    pub(in crate::scenario) changes: Vec<VariantOverride>,
+    pub(super) changes: Vec<VariantOverride>,
 }
 
-pub(in crate::scenario) struct VariantOverride {
-    pub(in crate::scenario) parsed: Override,
+pub(super) struct VariantOverride {
+    pub(super) parsed: Override,
     /// The setting that the scenario variant overrides, as `path=value`.
-    pub(in crate::scenario) text: String,
+    pub(super) text: String,
     /// The location in the scenario file of the overridden key's last segment.
-    pub(in crate::scenario) place: InputLocation,
+    pub(super) place: InputLocation,
 }
 
 /// Validates the `[[variant]]` names and strategies. The other keys are validated when a variant is built.
-pub(in crate::scenario) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
+pub(super) fn check_variant_tables(ctx: &mut ReadContext<'_>, item: &Item<'_>) {
     ctx.resolved_toml.write_key_if_set(VARIANT_TABLE_KEY, item);
     let mut seen: VecMap<&str, InputLocation> = VecMap::new();
     for mut reader in item.tables() {
@@ -65,7 +65,7 @@ fn strategy_name(value: &Value) -> Option<(&str, InputLocation)> {
 }
 
 /// Removes the `[[variant]]` tables (named sets of overrides) from a valid scenario's TOML and returns them.
-pub(in crate::scenario) fn take_variant_tables(root: &mut Table) -> Vec<VariantTable> {
+pub(super) fn take_variant_tables(root: &mut Table) -> Vec<VariantTable> {
     let Some(at) = root.entries.iter().position(|(key, _)| key.name == VARIANT_TABLE_KEY) else { return Vec::new() };
     let ValueKind::Array(items) = root.entries.remove(at).1.kind else { return Vec::new() };
     items.iter().filter_map(parse_variant_table).collect_vec()
@@ -92,7 +92,7 @@ fn parse_variant_table(item: &Value) -> Option<VariantTable> {
     Some(VariantTable { name: name.to_owned(), strategy, changes })
 }
 
-pub(in crate::scenario) fn variant_json_schema() -> Json {
+pub(super) fn variant_json_schema() -> Json {
     let name = json!({
         "type": "string",
         "minLength": 1,

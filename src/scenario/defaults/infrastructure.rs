@@ -3,11 +3,11 @@
 //! Instances, node groups and load balancers default to those of the cloud provider that runs the control plane. A
 //! strategy that belongs to no provider would therefore run on different nodes than, say, an EKS strategy.
 
+use super::{assumed, cloud};
 use crate::base::{Collect, VecSet};
 use crate::config::printed::printed_value;
 use crate::config::{Diagnostics, Key, Override, Table, Value};
-use crate::scenario::loading::cloud;
-use crate::scenario::{Extensions, Scenario, assumed};
+use crate::scenario::{Extensions, Scenario};
 use crate::strategy::descriptor::Platform;
 use crate::strategy::entry::ManagedProvider;
 use crate::strategy::runbook::{KOPS_RELEASE_SETTING_KEY, KOPS_SPEC_SETTING_KEYS, RUNBOOK_STRATEGY};

@@ -2,17 +2,17 @@
 //!
 //! An entry states the target versions to which it applies, so that it stays right when the target is overridden.
 
+use super::context::ReadContext;
+use super::{ObjectName, Scenario};
 use crate::base::{Collect, IdVec, Version};
 use crate::config::{Item, Reader, code};
-use crate::scenario::loading::context::ReadContext;
 use crate::scenario::settings::key::{Shape, flag, keys, optional, required};
-use crate::scenario::{ObjectName, Scenario};
 use crate::strategy::TargetVersionUse;
 use crate::strategy::descriptor::Platform;
 use crate::world::behaviour::preflight::PreflightRule;
 use crate::world::ids::AppId;
 
-keys! { pub(in crate::scenario) static PREFLIGHT_KEYS = [
+keys! { pub(super) static PREFLIGHT_KEYS = [
     ID = required("id", Shape::Text)
         .about("RULE:NAME, such as \"pod-security:shop/web\". Pass it to `accept` or --accept."),
     OBJECT = required("object", Shape::Text).about("The object that has the problem, such as \"Deployment shop/web\"."),
@@ -41,14 +41,11 @@ pub(crate) struct PreflightProblem {
     /// Whether the failure is certain, and so refutes the plan. Otherwise it is a warning.
     pub(crate) certain: bool,
     pub(crate) accepted: bool,
-    pub(in crate::scenario) since: Option<Version>,
-    pub(in crate::scenario) before: Option<Version>,
+    pub(super) since: Option<Version>,
+    pub(super) before: Option<Version>,
 }
 
-pub(in crate::scenario) fn read_preflight_tables(
-    ctx: &mut ReadContext<'_>,
-    tables: &Item<'_>,
-) -> Vec<PreflightProblem> {
+pub(super) fn read_preflight_tables(ctx: &mut ReadContext<'_>, tables: &Item<'_>) -> Vec<PreflightProblem> {
     tables.tables().into_iter().filter_map(|table| read_table(ctx, table)).collect_vec()
 }
 
@@ -75,7 +72,7 @@ fn read_table(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Option<Prefl
 }
 
 /// The rule that an id such as `pod-security:shop/web` starts with.
-pub(in crate::scenario) fn rule_of_id(id: &str) -> Option<PreflightRule> {
+pub(super) fn rule_of_id(id: &str) -> Option<PreflightRule> {
     let (prefix, _) = id.split_once(':')?;
     PreflightRule::ALL.iter().find(|(name, _)| *name == prefix).map(|(_, rule)| *rule)
 }
@@ -99,7 +96,7 @@ fn read_object(item: &Item<'_>) -> Option<ObjectName> {
 }
 
 /// The warning for a run whose runbook empties the node pool for good.
-pub(in crate::scenario) fn retired_pool(name: &str) -> PreflightProblem {
+pub(super) fn retired_pool(name: &str) -> PreflightProblem {
     let rule = PreflightRule::RetiredPool;
     PreflightProblem {
         id: format!("{}:{name}", rule.id()),
@@ -117,7 +114,7 @@ pub(in crate::scenario) fn retired_pool(name: &str) -> PreflightProblem {
 }
 
 /// Finds the workload of each problem.
-pub(in crate::scenario) fn link_workloads(problems: &mut [PreflightProblem], objects: &IdVec<AppId, ObjectName>) {
+pub(super) fn link_workloads(problems: &mut [PreflightProblem], objects: &IdVec<AppId, ObjectName>) {
     if problems.is_empty() {
         return;
     }

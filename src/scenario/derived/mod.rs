@@ -1,0 +1,5 @@
+//! Derives other scenarios from one that is loaded.
+
+pub(super) mod accepting;
+pub(super) mod inherit;
+pub(super) mod scale_traffic;
