@@ -405,6 +405,8 @@ impl Kubelets {
         kubelet.relist_phase = ctx.now + kubelet.sample_timer_offset(kubelet.name, 0, PLEG_RELIST_PERIOD, ctx);
         (kubelet.status_sync_phase, kubelet.container_gc_phase) = (ctx.now, ctx.now);
         kubelet.register_backoff = NODE_REGISTER_BACKOFF.0;
+        // `kubectl delete node` may have removed the Node since the last start.
+        kubelet.registered &= ctx.store.nodes().now(node).exists;
         let (registered, joined, version) = (kubelet.registered, kubelet.startup_complete, kubelet.version);
         if std::mem::take(&mut kubelet.must_restart_static_pods) {
             ctx.notify(Notice::Kubelet(KubeletNotice::RestartsStaticPods(node)));
@@ -415,8 +417,7 @@ impl Kubelets {
         if registered && !joined {
             self.schedule_runtime_ready(node, ctx);
         }
-        let object = ctx.store.nodes().now(node);
-        if !registered || !object.exists || object.version != version {
+        if !registered || ctx.store.nodes().now(node).version != version {
             self.register_node(node, ctx);
         }
         self.initial_sync(node, ctx);
