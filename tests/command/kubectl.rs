@@ -189,7 +189,7 @@ fn scaling_that_is_not_simulated_cannot_be_ignored() {
         let scenario = scenario.with_runbook("r.sh", &format!("kubectl scale {scale} || true\n")).unwrap();
         let outcome = scenario.run(1).unwrap();
         assert_ne!(outcome.verdict, Verdict::Holds);
-        assert_contains(&format!("{:?}", outcome.reasons), reason);
+        assert_contains(&format!("{:?} {:?}", outcome.reasons, outcome.caveats.gaps), reason);
     }
     shell("k scale deploy web --replicas=-1").assert_error(2, "needs a replica count");
     shell("k scale ds web --replicas=1").assert_error(2, "is not supported");

@@ -109,7 +109,11 @@ fn harm_after_patch(index: u64) -> Option<Vec<String>> {
     if advice.code != Some(0) || !dir.join("fixes/apply.sh").exists() {
         return None;
     }
-    let script = dir.read("fixes/apply.sh").replace("$folder", "fixes").replace("\"$@\"", "");
+    let script = dir
+        .read("fixes/apply.sh")
+        .replace("- <\"$folder", "\"$folder")
+        .replace("$folder", "fixes")
+        .replace("\"$@\"", "");
     let commands: Vec<_> = script.lines().filter(|line| line.starts_with("kubectl")).collect();
     // `rollout status` returns while the last old pod is still terminating.
     let rollouts = "kubectl rollout status deploy/web deploy/api -n shop\nsleep 1m\n";

@@ -8,14 +8,15 @@ use super::draft::{Delta, Draft, Effect};
 use super::json::{PDB, containers, delays_eviction, pod_spec, stored};
 use super::needs;
 use super::snapshot::{Snapshot, changed_keys, id_of};
-use super::source::Stubs;
+use super::source::{Stubs, initial_apps, key_of};
 use crate::base::Collect;
+use crate::base::json::place;
 use crate::config::{Table, Value};
 use crate::import::runbook::apiserver::ApiServer;
 use crate::import::runbook::workspace::Workspace;
 use crate::scenario::gaps::LEFT_OUT_KEY;
 use crate::scenario::prepared::{self as keys, PREPARED_KEY};
-use crate::scenario::{Manifests, RunbookMarks, Scenario, ScenarioError};
+use crate::scenario::{Background, Manifests, RunbookMarks, Scenario, ScenarioError};
 use crate::strategy::runbook::{
     Backup, ObjectKey, ObjectUse, Objects, PreparedStep, RUNBOOK_FILE_SETTING_KEY, Reply, RunbookStep, UsageError,
 };
@@ -59,7 +60,8 @@ struct Row {
 impl State {
     pub(super) fn new(cluster: &Arc<Scenario>, workspace: Workspace) -> State {
         let manifests = cluster.manifests.clone().unwrap_or_else(|| Arc::new(Stubs::new(cluster)));
-        let (objects, background) = manifests.objects();
+        let (mut objects, background) = manifests.objects();
+        set_autoscaled_replicas(&mut objects, &background, cluster);
         let server = ApiServer::new(objects, background, cluster.spec.control_plane.from);
         let workspace = workspace.with_patched(manifests.patched_files());
         State {
@@ -253,6 +255,17 @@ impl State {
             Arc::make_mut(known).extend(locations);
         }
         Ok(scenario)
+    }
+}
+
+/// An autoscaler has replaced the replica count of its target's manifest, so setting that count again is a change.
+fn set_autoscaled_replicas(objects: &mut [Json], background: &Background, cluster: &Scenario) {
+    let counts = initial_apps(cluster).map(|app| (key_of(cluster, app), cluster.spec.apps[app].replicas)).collect_map();
+    for object in objects {
+        let key = ObjectKey::of(object);
+        if let Some(count) = counts.get(&key).filter(|_| background.autoscaled.contains(&key)) {
+            *place(object, "spec.replicas") = (*count).into();
+        }
     }
 }
 
