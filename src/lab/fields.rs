@@ -24,8 +24,6 @@ pub(super) struct FileValuesByKeyPath {
     values: VecMap<KeyPath, Vec<Value>>,
     /// For each list whose elements have a `name` field, those names in file order.
     table_name_order: VecMap<KeyPath, Vec<String>>,
-    /// How many keys name something at the top of the file: one in TOML, and the kind and the name in manifests.
-    root_depth: usize,
 }
 
 pub(super) fn is_toml_or_yaml(file_name: &str) -> bool {
@@ -48,8 +46,7 @@ impl FileValuesByKeyPath {
             true => InputFiles::of_text(name, text).map_err(|error| error.to_string())?.objects_as_toml_table(),
             false => parse_toml(name, text)?,
         };
-        let root_depth = if is_yaml_file_name(name) { 2 } else { 1 };
-        let mut fields = FileValuesByKeyPath { root_depth, ..FileValuesByKeyPath::default() };
+        let mut fields = FileValuesByKeyPath::default();
         fields.add_table(&table, &mut Vec::new());
         Ok(fields)
     }
@@ -114,20 +111,24 @@ impl FileValuesByKeyPath {
             edited_names.is_some_and(|other| other != *names && sorted_names(other) == sorted_names(names))
         });
         let changed = revalued.chain(reordered.map(|(path, _)| path)).filter(|path| is_locked(path));
-        let is_whole = |start: &[String]| {
-            let holds_editable = is_related(&start.to_vec(), KeyPathRelation::Ancestor);
-            !edited.has_path(start) || !self.has_path(start) && !holds_editable
-        };
-        let shorten = |path: &KeyPath| {
-            let start = (self.root_depth..path.len()).map(|length| &path[..length]).find(|start| is_whole(start));
-            start.unwrap_or(path).join(".")
-        };
-        changed.map(shorten).collect_set().into_iter().collect_vec()
+        let mut groups: VecMap<&[String], &[String]> = VecMap::new();
+        for path in changed {
+            let mut starts = (1..path.len()).map(|length| &path[..length]);
+            let table = starts.find(|start| !self.has_path(start) || !edited.has_path(start));
+            let shared = groups.entry(table.unwrap_or(path)).or_insert(path);
+            *shared = common_start(shared, path);
+        }
+        groups.values().map(|path| path.join(".")).collect_set().into_iter().collect_vec()
     }
 
     fn has_path(&self, start: &[String]) -> bool {
         self.values.keys().any(|path| path.starts_with(start))
     }
+}
+
+fn common_start<'p>(one: &'p [String], other: &[String]) -> &'p [String] {
+    let length = one.iter().zip(other).take_while(|(one, other)| one == other).count();
+    &one[..length]
 }
 
 /// The TOML file `start`, with the `editable` keys as `own` has them. `None` for YAML, or after a syntax error.

@@ -335,7 +335,7 @@ mod slow {
 
     #[test]
     fn the_tutorial_runs_as_written() {
-        let page = std::fs::read_to_string(repository_root().join("docs/reference/kubectl.md")).expect("the page");
+        let page = std::fs::read_to_string(repository_root().join("docs/drain-tutorial.md")).expect("the page");
         let blocks = |language: &str| page.split("```").filter_map(|it| it.strip_prefix(language)).collect::<Vec<_>>();
         let dir = TestDir::with_files(&[("cluster.toml", blocks("toml\n")[0])]);
         let typed = blocks("shell-script\n").join("echo next\n");

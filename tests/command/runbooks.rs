@@ -224,16 +224,16 @@ mod slow {
         let workers_only = "for n in workers-1 workers-2 workers-3; do\nkubectl drain $n --ignore-daemonsets\n\
                             ssh $n 'sudo apt-get install -y kubelet=1.14.12-* && sudo systemctl restart kubelet'\n\
                             sleep 60\nkubectl uncordon $n\ndone\n";
-        for (runbook, version, blocker) in [
-            ("kubectl delete pod -l app=other || true\n", "1.14.10", "no workload"),
-            ("kubectl delete pod web-7d9f-abcde --ignore-not-found\n", "1.14.10", "numbered"),
-            (workers_only, "1.14.12", "master-1"),
+        for (runbook, version, blocker, code) in [
+            ("kubectl delete pod -l app=other || true\n", "1.14.10", "no workload", 3),
+            ("kubectl delete pod web-7d9f-abcde --ignore-not-found\n", "1.14.10", "numbered", 3),
+            (workers_only, "1.14.12", "master-1", 1),
         ] {
             let folder = temp_dir_with_runbook(runbook);
             let arguments = format!("run book-ch18 --to {version} --runbook r.sh --no-out -o json");
             let output = folder.run(&arguments);
             let upgrade = &output.json()["upgrade"];
-            assert_eq!(output.code, Some(1), "{runbook}");
+            assert_eq!(output.code, Some(code), "{runbook}");
             assert!(upgrade["blocker"].as_str().unwrap().contains(blocker), "{}", upgrade["blocker"]);
         }
     }

@@ -37,7 +37,8 @@ fn shell(typed: &str) -> CommandOutput {
 fn answer(typed: &str) -> String {
     let stdout = shell(typed).stdout;
     let (_, last) = stdout.rsplit_once("\n$ ").expect("the shell echoes piped commands");
-    let lines: Vec<&str> = last.lines().skip(1).take_while(|line| !line.starts_with("[time")).collect();
+    let pause_lines = if last.contains("the shell first waited") { 2 } else { 0 };
+    let lines: Vec<&str> = last.lines().skip(1 + pause_lines).take_while(|line| !line.starts_with("[time")).collect();
     collapse_whitespace(&lines.join(" "))
 }
 
@@ -77,7 +78,10 @@ fn a_field_that_is_not_simulated_is_refused() {
         ("k get svc door -o jsonpath='{.spec.ports}'", "only a part"),
         ("k get no -o jsonpath='{.items[*].status.conditions[?(@.type==\"DiskPressure\")].status}'", "not simulated"),
         ("k wait svc/door --for=jsonpath='{.spec.clusterIP}'", "not simulated"),
-        ("k set image deploy/web nginx=nginx:2\nk get po web-0 -o jsonpath='{.spec.containers}'", "not simulated"),
+        (
+            "k set image deploy/web nginx=nginx:2\nsleep 1\nk get po web-0 -o jsonpath='{.spec.containers}'",
+            "not simulated",
+        ),
     ] {
         assert_contains(&answer(typed), expected);
     }

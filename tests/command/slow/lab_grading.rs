@@ -136,7 +136,7 @@ fn manifest_edits_that_evade_the_task_do_not_pass_a_lab() {
         .assert_lab_check_result(1, "still fails");
     budget()
         .with_text_replaced("web.yaml", "kind: Service\n", "kind: ConfigMap\n")
-        .assert_lab_check_result(1, "web.yaml: Service.web.kind");
+        .assert_lab_check_result(1, "web.yaml: Service.web You may");
     budget()
         .with_text_replaced("cluster.yaml", "1.32.9", "1.31.0")
         .assert_lab_check_result(1, "Cluster.workshop.spec.kubernetesVersion");

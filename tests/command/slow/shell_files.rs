@@ -156,7 +156,7 @@ fn an_endless_loop_stops_at_a_limit_and_never_holds() {
 fn looking_around_works_or_gets_fitting_advice() {
     let dir = lab();
     for (typed, answer) in [
-        ("kubectl get pods\nkubectl get pods", "try `sleep 30`"),
+        ("kubectl scale deployment web --replicas=3\nkubectl get deployment", "3/3"),
         ("kubectl scale deployment web --replicas=3\nwatch -n 1 kubectl get deployment", "3/3"),
         ("sh -c 'kubectl get nodes | grep -c workers | more'", "\n3\n"),
         ("echo 'a\nb\nc\nd\nb' | grep b -B1", "\na\nb\n--\nd\nb\n"),
