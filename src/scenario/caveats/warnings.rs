@@ -54,7 +54,7 @@ impl Settings<'_> {
     /// Like `busy_proxy`, this concerns only workloads from manifests.
     fn short_sleep(&self, app: AppId) -> Option<PreflightProblem> {
         self.objects[app].namespace.as_ref()?;
-        let delay = self.ext.pod(self.spec, app).shutdown_delay();
+        let delay = self.ext.pod(self.spec, app).delay_within_grace();
         if delay <= BUSY_PROXY_SYNC || delay >= BUSY_PROXY_SYNC + PROXY_TAIL {
             return None;
         }

@@ -385,7 +385,7 @@ impl Scenario {
     pub(crate) fn stops_soon(&self, app: AppId) -> bool {
         let is_short = |template| {
             let pod = self.ext.pod(&self.spec, template);
-            let delay = pod.shutdown_delay();
+            let delay = pod.delay_within_grace();
             !delay.is_zero() && delay < BUSY_PROXY_SYNC * 2 + pod.app.slow_request()
         };
         self.ext.layout.templates(app).any(is_short) && self.is_imported(app)

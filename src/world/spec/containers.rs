@@ -157,6 +157,11 @@ impl<'a> PodSpec<'a> {
         regular.map(|container| delay(self.process(container))).min().unwrap_or_else(|| delay(self.application()))
     }
 
+    /// The part of the [shutdown delay](Self::shutdown_delay) that passes before the grace period ends.
+    pub(crate) fn delay_within_grace(self) -> Span {
+        self.shutdown_delay().min(self.app.grace)
+    }
+
     /// Whether the pod ends after its `task_time`, as that of a Job does.
     pub(crate) fn completes(self) -> bool {
         self.ext.task_time.is_some() && (self.app.keeper == PodController::Job || self.ext.runs_once)

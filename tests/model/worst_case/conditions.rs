@@ -225,4 +225,14 @@ mod slow {
         assert_eq!(search(1, &["cluster.busy_proxy=false"]).verdict, Verdict::Holds);
         assert_eq!(search(3, &["cluster.busy_proxy=true"]).verdict, Verdict::Holds);
     }
+
+    #[test]
+    fn a_busy_kube_proxy_is_tried_if_the_grace_period_cuts_a_long_sleep_short() {
+        let pdb = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}";
+        let yaml = web(3, 10, "").replace("GracePeriodSeconds: 120", "GracePeriodSeconds: 1")
+            + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", pdb);
+        let outcome = imported(&yaml, "kubeadm", &[]).search_runs(4).expect("a search");
+        assert_eq!(outcome.verdict, Verdict::Refuted);
+        assert!(outcome.findings[0].fix.contains("grace period"), "{:?}", outcome.findings[0]);
+    }
 }
