@@ -54,17 +54,35 @@ fn only_harm_before_such_a_command_refutes() {
     run(&dir, &format!("{cordons}{UNSIMULATED}\nkubectl uncordon workers-{{1..3}}\n"), "").assert_code(3);
 }
 
-#[test]
-fn scaling_under_an_autoscaler_is_one_gap_for_every_verb() {
+/// The cluster with `web` under an autoscaler whose minimum is 2.
+fn autoscaled(web: &str) -> TestDir {
     let dir = cluster();
     let target = "spec: {minReplicas: 2, maxReplicas: 6, \
                   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}";
     let autoscaler = flow_style_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web", target);
-    dir.write("web.yaml", format!("{WEB}{autoscaler}"));
+    dir.write("web.yaml", format!("{web}{autoscaler}"));
+    dir
+}
+
+#[test]
+fn scaling_under_an_autoscaler_is_one_gap_for_every_verb() {
+    let dir = autoscaled(WEB);
     for runbook in ["kubectl scale deploy/web --replicas=4\n".to_owned(), patch("deploy/web", &json!({"replicas": 4}))]
     {
         run(&dir, &runbook, "").assert_code(3).assert_has("change:default/web:replicas");
         run(&dir, &runbook, "--accept change:default/web:replicas").assert_code(0);
+    }
+}
+
+#[test]
+fn a_manifest_under_an_autoscaler_is_a_gap_only_if_it_removes_pods() {
+    for (replicas, code) in [(1, 3), (2, 0), (4, 0)] {
+        let web = WEB.replace("replicas: 2", &format!("replicas: {replicas}"));
+        let web = format!("{web}        resources: {{requests: {{cpu: 500m}}}}\n");
+        let dir = autoscaled(&web);
+        dir.write("new.yaml", web.replace("nginx:1.27", "nginx:1.28"));
+        run(&dir, "kubectl apply -f new.yaml\nkubectl rollout status deploy/web\n", "").assert_code(code);
+        run(&dir, "kubectl scale deploy/web --replicas=4\n", "").assert_code(3);
     }
 }
 

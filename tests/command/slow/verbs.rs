@@ -14,8 +14,6 @@ use crate::common::{TestDir, flow_style_manifest, is_sample, scaled, set_indices
 const INPUT: &str = "app.yaml --from 1.34 --to 1.34 --jobs 1";
 const DRAINS: &str = "for n in $(kubectl get nodes -o name); do\n  kubectl drain $n --timeout=10m\n  \
                       kubectl uncordon $n\ndone\n";
-const AUTOSCALER: &str = "spec: {minReplicas: 2, maxReplicas: 6, \
-                          scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}}";
 
 fn pick<T: Copy>(rng: &mut ChaCha8Rng, values: &[T]) -> T {
     *values.choose(rng).expect("there are values")
@@ -29,6 +27,13 @@ fn server(name: &str, rng: &mut ChaCha8Rng) -> Server {
         placement: pick(rng, &["", "", "", SPREAD]),
         ..Server::sound(name)
     }
+}
+
+/// Its minimum is at most the manifest's replicas. Otherwise, applying the manifest would also scale the workload down.
+fn autoscaler(web: &Server) -> String {
+    let target = "scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}";
+    let spec = format!("spec: {{minReplicas: {}, maxReplicas: 6, {target}}}", web.replicas.min(2));
+    flow_style_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web, namespace: shop", &spec)
 }
 
 /// The manifests after a change, and the commands besides `apply` and `replace` that make it.
@@ -81,12 +86,10 @@ fn answer(result: &Json) -> BTreeSet<String> {
 fn disagreement(index: u64) -> Option<String> {
     let rng = &mut ChaCha8Rng::seed_from_u64(index);
     let web = server("web", rng);
-    let autoscaler =
-        flow_style_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web, namespace: shop", AUTOSCALER);
-    let autoscaler = if index.is_multiple_of(2) { "" } else { &autoscaler };
+    let autoscaler = if index.is_multiple_of(2) { String::new() } else { autoscaler(&web) };
     let (changed, mut verbs) = change(&web, rng);
     verbs.extend(["apply -f new.yaml", "replace -f new.yaml"].map(str::to_owned));
-    let dir = TestDir::with_files(&[("app.yaml", &(web.yaml() + autoscaler)), ("new.yaml", &changed)]);
+    let dir = TestDir::with_files(&[("app.yaml", &(web.yaml() + &autoscaler)), ("new.yaml", &changed)]);
     let rest = pick(rng, &["", DRAINS]);
     let answer_to = |verb: &String| answer(&run(&dir, &format!("kubectl {verb} -n shop\nsleep 3m\n{rest}")));
     let answers: Vec<_> = verbs.iter().map(|verb| (verb, answer_to(verb))).collect();
