@@ -229,7 +229,9 @@ mod slow {
     #[test]
     fn a_busy_kube_proxy_is_tried_if_the_grace_period_cuts_a_long_sleep_short() {
         let pdb = "spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}";
-        let yaml = web(3, 10, "").replace("GracePeriodSeconds: 120", "GracePeriodSeconds: 1")
+        // The API server rejects a `sleep` action that outlasts the grace period, but it cannot see into a command.
+        let web = web(3, 10, "").replace("sleep: {seconds: 10}", "exec: {command: [sleep, '10']}");
+        let yaml = web.replace("GracePeriodSeconds: 120", "GracePeriodSeconds: 1")
             + &flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: web", pdb);
         let outcome = imported(&yaml, "kubeadm", &[]).search_runs(4).expect("a search");
         assert_eq!(outcome.verdict, Verdict::Refuted);
