@@ -23,11 +23,13 @@ test("the page shows its licences", async (t) => {
   await page.getByText("==== @codemirror/view").waitFor();
 });
 
-/** The finding's title, with the words that the terminal prints between its object and its file. */
+/** The finding's title: the words that the terminal prints between its object and its file, and its worst harm. */
 function titleIn(report, { severity, object }) {
   const name = `shop/${object.name}`;
-  const [, harm] = report.replace(/\s+/g, " ").match(new RegExp(`${name}: (.+?) ${name}\\.yaml:`));
-  return `${severity} ${name}: ${harm}`;
+  const words = report.replace(/\s+/g, " ");
+  const [, harm, details] = words.match(new RegExp(`${name}: (.+?) ${name}\\.yaml:(.+?) Fix:`));
+  const worst = details.match(/At worst (.+?)\.(?: |$)/);
+  return `${severity} ${name}: ${harm}${worst ? `, at worst ${worst[1]}` : ""}`;
 }
 
 test("shop is refuted as by the command, and holds with the advice", async (t) => {

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { test as untimedTest } from "node:test";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { test as untimedTest } from "node:test";
 import { pathToFileURL } from "node:url";
 
 const require = createRequire(join(process.env.PLAYWRIGHT, "x.js"));

@@ -33,7 +33,7 @@ test("pasted files survive examples, further files and a reload", async (t) => {
   await page.reload();
   assert.deepEqual(await tabs(page), ["manifests.yaml", "rollproof-facts.toml", "cart.yaml"]);
   assert.equal(await firstLine(page), "# mine");
-  assert.match(await result(page), /to 1\.34.*on 5 nodes/s);
+  assert.match(await result(page), /to 1\.34.*on 5\s+nodes/s);
 
   await page.selectOption("#example", "shop");
   assert.equal(await firstLine(page), "# pasted into the example");

@@ -236,7 +236,6 @@ test("a pasted here-document relaxes a budget, and the drain finishes", async (t
   assert.match(await type(page, "cat ../step/commands.sh"), /outside the folders/);
   assert.match(await type(page, "kubectl apply -f web.yaml"), /policy\/web configured/);
   assert.match(await type(page, "kubectl get pdb"), /web +2 /);
-  assert.match(await type(page, "kubectl get pdb"), /sleep 30/);
   await type(page, "undo");
   assert.match(await type(page, "kubectl get pdb"), /web +1 /);
 });

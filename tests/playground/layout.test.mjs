@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { DESKTOP, LAPTOP, PHONE, assertAccessible, assertInView, assertNothingCutOff, test } from "./harness.mjs";
+import { DESKTOP, LAPTOP, PHONE, assertAccessible, assertInView, assertNothingCutOff } from "./harness.mjs";
 import { chooseLab, frame, idle, longShot, native, open, result, shot, tabTo, test } from "./harness.mjs";
 
 const MIN_TERMINAL_LINES = 12;
