@@ -487,6 +487,10 @@ impl RandomScenario {
         let mut plan = self.without_feedback().with_default_latency().without_settings(&["restart_at"]);
         (plan.strategy, plan.faults, plan.horizon_s) = (("none", Vec::new()), Vec::new(), 600);
         plan.apps.iter_mut().for_each(|app| app.replicas = app.replicas.max(1));
+        // A load balancer has no control-plane targets, so a `Local` Service is down if all its pods run there.
+        if plan.apps.iter().any(|app| app.has_load_balancer) {
+            plan.control_plane_settings.retain(|line| *line != "schedulable = true");
+        }
         plan
     }
 
