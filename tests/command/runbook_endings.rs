@@ -75,8 +75,8 @@ fn scaling_under_an_autoscaler_is_one_gap_for_every_verb() {
 }
 
 #[test]
-fn a_manifest_under_an_autoscaler_is_a_gap_only_if_it_removes_pods() {
-    for (replicas, code) in [(1, 3), (2, 0), (4, 0)] {
+fn a_manifest_under_an_autoscaler_is_a_gap_if_it_changes_the_running_count() {
+    for (replicas, code) in [(1, 3), (2, 0), (4, 3)] {
         let web = WEB.replace("replicas: 2", &format!("replicas: {replicas}"));
         let web = format!("{web}        resources: {{requests: {{cpu: 500m}}}}\n");
         let dir = autoscaled(&web);

@@ -37,8 +37,6 @@ pub(crate) struct Background {
     pub(crate) data_keys: BTreeSet<(ObjectKey, String)>,
     /// The targets of HPAs and ScaledObjects, also of those that are not simulated.
     pub(crate) autoscaled: BTreeSet<ObjectKey>,
-    /// For each workload that its autoscaler has scaled down, the replicas in its manifest and those that are left.
-    pub(crate) scaled_down: BTreeMap<ObjectKey, (u64, u64)>,
     /// Each network or mesh policy, with a pod label by which it selects.
     pub(crate) policy_labels: BTreeSet<(ObjectKey, String)>,
 }

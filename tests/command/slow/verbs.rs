@@ -29,10 +29,10 @@ fn server(name: &str, rng: &mut ChaCha8Rng) -> Server {
     }
 }
 
-/// Its minimum is at most the manifest's replicas. Otherwise, applying the manifest would also scale the workload down.
+/// Its minimum is the manifest's replicas. Otherwise, applying the manifest would also scale the workload.
 fn autoscaler(web: &Server) -> String {
     let target = "scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}";
-    let spec = format!("spec: {{minReplicas: {}, maxReplicas: 6, {target}}}", web.replicas.min(2));
+    let spec = format!("spec: {{minReplicas: {}, maxReplicas: 6, {target}}}", web.replicas);
     flow_style_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web, namespace: shop", &spec)
 }
 

@@ -114,12 +114,11 @@ impl Command<'_> {
         Ok(())
     }
 
-    fn visit_manifest(&mut self, mut subject: Subject) -> Outcome {
-        let is_same = subject.digest.is_some_and(|digest| self.background.has_same(&subject.manifest, digest));
-        self.background.scale_down(&subject.key, &mut subject.manifest);
-        let Subject { key, manifest, file, .. } = &subject;
+    fn visit_manifest(&mut self, subject: Subject) -> Outcome {
+        let Subject { key, manifest, file, digest } = &subject;
         let version = text(manifest, "apiVersion");
         if !stored_kind(version, &key.kind).is_some_and(ResourceKind::is_writable) {
+            let is_same = digest.is_some_and(|digest| self.background.has_same(manifest, digest));
             if key.kind == "Pod" && !is_same {
                 let help = "use `kubectl create deployment NAME --image=IMAGE`, or add the Pod to the input";
                 return Err(Failure::refused(&format!("changing Pod {:.253} in {file}", key.name), help));

@@ -60,16 +60,7 @@ impl Background {
             digests,
             data_keys,
             autoscaled: objects.iter().filter_map(scale_target).collect_plain(),
-            scaled_down: BTreeMap::new(),
             policy_labels,
-        }
-    }
-
-    /// Reads a manifest's replica count as the import did, because the autoscaler would remove the extra pods again.
-    pub(super) fn scale_down(&self, key: &ObjectKey, manifest: &mut Json) {
-        let Some(&(stated, left)) = self.scaled_down.get(key) else { return };
-        if let Some(replicas) = manifest.pointer_mut("/spec/replicas").filter(|replicas| **replicas == stated) {
-            *replicas = left.into();
         }
     }
 

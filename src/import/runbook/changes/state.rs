@@ -60,8 +60,8 @@ struct Row {
 impl State {
     pub(super) fn new(cluster: &Arc<Scenario>, workspace: Workspace) -> State {
         let manifests = cluster.manifests.clone().unwrap_or_else(|| Arc::new(Stubs::new(cluster)));
-        let (mut objects, mut background) = manifests.objects();
-        set_autoscaled_replicas(&mut objects, &mut background, cluster);
+        let (mut objects, background) = manifests.objects();
+        set_autoscaled_replicas(&mut objects, &background, cluster);
         let server = ApiServer::new(objects, background, cluster.spec.control_plane.from);
         let workspace = workspace.with_patched(manifests.patched_files());
         State {
@@ -259,17 +259,13 @@ impl State {
 }
 
 /// An autoscaler has replaced the replica count of its target's manifest, so setting that count again is a change.
-fn set_autoscaled_replicas(objects: &mut [Json], background: &mut Background, cluster: &Scenario) {
+fn set_autoscaled_replicas(objects: &mut [Json], background: &Background, cluster: &Scenario) {
     let counts = initial_apps(cluster).map(|app| (key_of(cluster, app), cluster.spec.apps[app].replicas)).collect_map();
     for object in objects {
         let key = ObjectKey::of(object);
-        let Some(&count) = counts.get(&key).filter(|_| background.autoscaled.contains(&key)) else { continue };
-        let count = u64::from(count);
-        let replicas = place(object, "spec.replicas");
-        if let Some(stated) = replicas.as_u64().filter(|stated| *stated > count) {
-            background.scaled_down.insert(key, (stated, count));
+        if let Some(count) = counts.get(&key).filter(|_| background.autoscaled.contains(&key)) {
+            *place(object, "spec.replicas") = (*count).into();
         }
-        *replicas = count.into();
     }
 }
 
