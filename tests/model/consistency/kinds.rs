@@ -1,5 +1,7 @@
 //! A problem that prevents a pass does so for every kind of workload, and in a dump as in manifests.
 
+use std::collections::BTreeSet;
+
 use rollproof::Verdict;
 
 use super::{import, service, workload};
@@ -28,13 +30,41 @@ fn pod(kind: &str, spec: &str, ready: &str) -> String {
 
 #[test]
 fn one_disk_for_several_pods_is_a_gap_unless_it_is_simulated() {
-    let spec = format!("volumes: [{{name: files, persistentVolumeClaim: {{claimName: files}}}}], {MAIN}");
+    let spec = mounting("files");
     let modes = "spec: {accessModes: [ReadWriteOnce]}";
     let claim = flow_style_manifest("v1", "PersistentVolumeClaim", "name: files, namespace: shop", modes);
     for kind in ["StatefulSet", "DaemonSet"] {
         assert_gap(&(workload(kind, "web", 2, &spec) + &claim), "shares the claim `files` among its pods");
     }
     assert_eq!(gaps(&(workload("StatefulSet", "web", 1, &spec) + &claim)), [""; 0]);
+}
+
+/// The pods of an operator, each with one of `claims`, and those claims.
+fn operator_pods(claims: &[&str]) -> String {
+    let owner = "ownerReferences: [{apiVersion: example.com/v1, kind: Store, name: kv, controller: true}]";
+    let mut yaml = String::new();
+    for (index, claim) in claims.iter().enumerate() {
+        let metadata = format!("name: kv-{index}, namespace: shop, {owner}");
+        let spec = format!("spec: {{{}}}", mounting(claim));
+        yaml += &flow_style_manifest("v1", "Pod", &metadata, &spec);
+    }
+    for claim in BTreeSet::from_iter(claims) {
+        let metadata = format!("name: {claim}, namespace: shop");
+        yaml += &flow_style_manifest("v1", "PersistentVolumeClaim", &metadata, "spec: {accessModes: [ReadWriteOnce]}");
+    }
+    yaml
+}
+
+fn mounting(claim: &str) -> String {
+    format!("volumes: [{{name: files, persistentVolumeClaim: {{claimName: {claim}}}}}], {MAIN}")
+}
+
+#[test]
+fn pods_without_a_template_share_only_the_claims_that_several_name() {
+    let own = operator_pods(&["a", "b", "c"]);
+    assert!(gaps(&own).iter().all(|gap| !gap.contains("shares the claim")), "{:?}", gaps(&own));
+    assert_gap(&operator_pods(&["a", "b", "b"]), "shares the claim `b` among its pods");
+    assert_gap(&(own + &workload("Deployment", "web", 1, &mounting("c"))), "shares the claim `c` with shop/web");
 }
 
 #[test]

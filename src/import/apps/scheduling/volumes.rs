@@ -1,9 +1,10 @@
 //! Persistent volumes, and the nodes to which they restrict a workload's pods.
 
 use super::volume_affinity::{Reach, is_zone_label, reach_of};
-use crate::base::{Collect, VecMap, VecSet};
+use crate::base::{Collect, VecMap};
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
+use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, toml_table};
 use crate::import::output::{UnsimulatedInput, ValueWithOrigin};
@@ -43,17 +44,15 @@ pub(crate) const SHARED_CLAIM_REASON: &str =
 pub(crate) const COMMON_CLAIM_REASON: &str =
     "shared storage (the PersistentVolumeClaim is not in the input, and several workloads mount it)";
 
-/// The workloads with pods that mount each claim, by its `NAMESPACE/NAME`.
-type Mounts = VecMap<String, VecSet<String>>;
+/// For each claim, by its `NAMESPACE/NAME`, the number of pods of each workload that mount it.
+type Mounts = VecMap<String, VecMap<String, u32>>;
 
 /// Sets each workload's `volume` and `local_data` scenario keys from its pod's volumes. Call this once the numbers of
 /// replicas are known.
 pub(crate) fn import_volumes(apps: &mut [App<'_>], lookup: &ObjectIndex<'_>) {
     let mut mounts = Mounts::new();
     for app in apps.iter().filter(|app| app.replicas.value > 0) {
-        for claim in claim_names(app) {
-            mounts.entry(format!("{}/{claim}", app.object.namespace)).or_default().insert(app.qualified_name());
-        }
+        add_mounts(app, &mut mounts);
     }
     for app in apps {
         // A DaemonSet's pod never moves, so no volume has to follow it.
@@ -64,14 +63,40 @@ pub(crate) fn import_volumes(apps: &mut [App<'_>], lookup: &ObjectIndex<'_>) {
     }
 }
 
+fn add_mounts(app: &App<'_>, mounts: &mut Mounts) {
+    for (spec, pods) in pod_specs(app) {
+        for claim in claims_in(spec).collect_set() {
+            let users = mounts.entry(claim_key(app, claim)).or_default();
+            *users.entry(app.qualified_name()).or_default() += pods;
+        }
+    }
+}
+
+/// The specs of a workload's pods, each with its number of pods. If the input has only the pods and no template, each
+/// can name other claims.
+fn pod_specs<'a>(app: &App<'a>) -> Vec<(YamlRef<'a>, u32)> {
+    if app.object.kind != Kind::Pod {
+        return vec![(app.pod_spec, app.replicas.value)];
+    }
+    app.pods.iter().filter_map(|pod| Some((pod.yaml.field("spec")?, 1))).collect_vec()
+}
+
+fn claims_in(spec: YamlRef<'_>) -> impl Iterator<Item = &str> {
+    spec.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName"))
+}
+
 fn claim_names<'a>(app: &App<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
-    app.pod_spec.items_at("volumes").filter_map(|it| it.text_at("persistentVolumeClaim.claimName"))
+    pod_specs(app).into_iter().flat_map(|(spec, _)| claims_in(spec))
+}
+
+fn claim_key(app: &App<'_>, claim: &str) -> String {
+    format!("{}/{claim}", app.object.namespace)
 }
 
 /// Another workload that mounts the claim too.
 fn other_user<'m>(app: &App<'_>, claim: &str, mounts: &'m Mounts) -> Option<&'m String> {
-    let users = mounts.get(&format!("{}/{claim}", app.object.namespace))?;
-    users.iter().find(|user| **user != app.qualified_name()).filter(|_| app.replicas.value > 0)
+    let users = mounts.get(&claim_key(app, claim))?;
+    users.keys().find(|user| **user != app.qualified_name()).filter(|_| app.replicas.value > 0)
 }
 
 /// Who else mounts the claim, if the simulation would give that one a volume of its own. In a scenario, only the
@@ -80,8 +105,9 @@ fn unsimulated_user(app: &App<'_>, claim: &str, mounts: &Mounts) -> Option<Strin
     if let Some(other) = other_user(app, claim, mounts) {
         return Some(format!("with {other}"));
     }
-    let is_replicated_set = app.workload_kind == WorkloadKind::StatefulSet && app.replicas.value > 1;
-    (is_replicated_set || app.workload_kind == WorkloadKind::DaemonSet).then(|| "among its pods".to_owned())
+    let pods = mounts.get(&claim_key(app, claim)).and_then(|users| users.get(&app.qualified_name()));
+    let is_shared_in_set = app.workload_kind == WorkloadKind::StatefulSet && pods.is_some_and(|pods| *pods > 1);
+    (is_shared_in_set || app.workload_kind == WorkloadKind::DaemonSet).then(|| "among its pods".to_owned())
 }
 
 fn shared_disk_gap(app: &App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) -> Option<UnsimulatedInput> {
