@@ -63,8 +63,8 @@ fn summary(outcome: &Outcome) -> String {
         parts.push("version skew policy violated".to_owned());
     }
     parts.extend(violated_invariants(&outcome.findings));
-    if !parts.is_empty() && outcome.verdict == Verdict::Holds && outcome.caveats.coverage.lacks_clients() {
-        parts.push("no workload has clients".to_owned());
+    if !parts.is_empty() && outcome.verdict == Verdict::Holds {
+        parts.extend(outcome.caveats.coverage.why_idle().map(str::to_owned));
     }
     let notes_suffix = notes_suffix(outcome);
     match (parts.first(), outcome.reasons.first(), outcome.verdict) {
@@ -79,8 +79,7 @@ fn summary(outcome: &Outcome) -> String {
         // If the clients sent no requests, say so, because "no requests lost" would be misleading.
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) if requests.sent == 0 => {
             let of_clients = if outcome.probes.is_empty() { "" } else { " to workloads" };
-            let reason =
-                if outcome.caveats.coverage.lacks_clients() { ", because no workload has clients" } else { "" };
+            let reason = outcome.caveats.coverage.why_idle().map(|why| format!(", because {why}")).unwrap_or_default();
             format!("no requests were sent{of_clients}{reason}{notes_suffix}")
         }
         (None, None, Verdict::Refuted) | (None, _, Verdict::Holds) => {

@@ -248,13 +248,18 @@ impl AssumptionReview {
             failed_commands: Vec::new(),
             assumptions,
             estimates: Vec::new(),
-            coverage: Coverage {
-                workloads: scenario.spec.apps.ids().filter(|app| !scenario.ext.is_template(*app)).count(),
-                with_clients: scenario.served_workloads().len(),
-            },
+            coverage: coverage(scenario),
             strict: Policy::of(scenario).counts_assumptions(),
         })
     }
+}
+
+fn coverage(scenario: &Scenario) -> Coverage {
+    let workloads = scenario.spec.apps.entries().filter(|(id, _)| !scenario.ext.is_template(*id)).collect_vec();
+    let empty = workloads.iter().filter(|(_, app)| app.replicas == 0 && !app.is_daemon());
+    // A runbook may scale such a workload up.
+    let without_pods = empty.filter(|(id, _)| scenario.actions_on(*id).next().is_none()).count();
+    Coverage { workloads: workloads.len(), with_clients: scenario.served_workloads().len(), without_pods }
 }
 
 /// What a worse value could still refute.

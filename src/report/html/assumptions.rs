@@ -42,9 +42,11 @@ fn sentences(assumption: &Assumption) -> String {
     format!("{}.{}", assumption.message, consequence.unwrap_or_default())
 }
 
-fn coverage(Coverage { workloads, with_clients }: Coverage) -> Option<String> {
+fn coverage(coverage: Coverage) -> Option<String> {
+    let Coverage { workloads, with_clients, .. } = coverage;
+    let lack = coverage.what_the_rest_lack();
     (with_clients < workloads).then(|| {
-        format!("Requests are judged for {with_clients} of {workloads} workloads, because the rest have no clients.")
+        format!("Requests are judged for {with_clients} of {workloads} workloads, because the rest have {lack}.")
     })
 }
 

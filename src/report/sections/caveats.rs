@@ -176,17 +176,14 @@ fn left_out_note(caveats: &Caveats, is_full: bool) -> Option<String> {
 }
 
 fn coverage_note(caveats: &Caveats) -> Option<String> {
-    match caveats.coverage {
-        Coverage { workloads: 1.., with_clients: 0 } => {
-            Some("no requests are judged, because no workload has clients".to_owned())
-        }
-        // Say how many workloads have clients only if the manifest import had to guess settings, such as request rates.
-        // The author of a hand-written scenario already knows which workloads have clients.
-        Coverage { workloads, with_clients } if with_clients < workloads && !caveats.assumptions.is_empty() => {
-            Some(format!("requests are judged for {with_clients} of {workloads} workloads; the rest have no clients"))
-        }
-        Coverage { .. } => None,
+    if let Some(reason) = caveats.coverage.why_idle() {
+        return Some(format!("no requests are judged, because {reason}"));
     }
+    let Coverage { workloads, with_clients, .. } = caveats.coverage;
+    let lack = caveats.coverage.what_the_rest_lack();
+    // The author of a hand-written scenario, which has no assumptions, already knows which workloads have clients.
+    (with_clients < workloads && !caveats.assumptions.is_empty())
+        .then(|| format!("requests are judged for {with_clients} of {workloads} workloads; the rest have {lack}"))
 }
 
 /// A list with at most `most` names. `None` if it is empty.

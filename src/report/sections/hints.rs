@@ -6,6 +6,10 @@ use crate::scenario::guesses::Guess;
 use crate::sim::Outcome;
 use crate::sim::outcome::{LIMIT, PREFLIGHT, Verdict};
 
+/// The next step after a pass without requests, if a workload has no pods.
+pub(crate) const SET_REPLICAS: &str =
+    "A workload with 0 replicas gets no requests. To test for lost requests, set the replicas that you deploy.";
+
 /// Suggests what the user should do after a simulation run, most helpful first. Returns at least one suggestion.
 pub(crate) fn suggested_next_steps(outcome: &Outcome) -> Vec<String> {
     if !outcome.next.is_empty() {
@@ -58,6 +62,7 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
             "The run passed, but a fault listed above was never injected. Set its `at` to a time or phase that \
              occurs in this upgrade, and check that its target exists then."
         }
+        Verdict::Holds if outcome.requests.sent == 0 && outcome.caveats.coverage.without_pods > 0 => SET_REPLICAS,
         Verdict::Holds if outcome.requests.sent == 0 && !assumptions.is_empty() => {
             "To test for lost requests, include your Services, or state a workload's `rps`; see `rollproof guide facts`."
         }

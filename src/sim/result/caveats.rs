@@ -53,12 +53,34 @@ pub struct Coverage {
     pub workloads: usize,
     /// Number of workloads that receive requests from simulated clients.
     pub with_clients: usize,
+    /// Number of workloads that have 0 replicas throughout.
+    #[serde(skip)]
+    pub(crate) without_pods: usize,
 }
 
 impl Coverage {
     /// Whether there are workloads, but none has clients.
     pub(crate) const fn lacks_clients(&self) -> bool {
         self.workloads > 0 && self.with_clients == 0
+    }
+
+    /// Whether there are workloads, but none has pods.
+    pub(crate) const fn lacks_pods(&self) -> bool {
+        self.workloads > 0 && self.without_pods == self.workloads
+    }
+
+    /// Why no request is judged. `None` if some are, or if there is no workload.
+    pub(crate) fn why_idle(&self) -> Option<&'static str> {
+        self.lacks_clients().then_some(match self.without_pods {
+            0 => "no workload has clients",
+            _ if self.lacks_pods() => "no pod runs",
+            _ => "no running workload has clients",
+        })
+    }
+
+    /// What the workloads lack whose requests are not judged.
+    pub(crate) const fn what_the_rest_lack(&self) -> &'static str {
+        if self.without_pods == 0 { "no clients" } else { "no clients or no pods" }
     }
 }
 
