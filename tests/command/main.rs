@@ -41,6 +41,7 @@ mod runbook_endings;
 mod runbook_syntax;
 mod runbooks;
 mod sarif;
+mod scripts;
 mod second_cluster;
 mod settling;
 mod sigterm;
