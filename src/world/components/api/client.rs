@@ -240,6 +240,12 @@ impl ApiClient {
         !matches!(self.kind, ClientKind::Operator(_))
     }
 
+    /// Whether the client must leave no trace on the control plane. A kube-proxy is simulated only on nodes that carry
+    /// traffic, so the control plane would otherwise depend on that traffic. The node's kubelet stands for both.
+    pub(super) fn is_passive(&self) -> bool {
+        matches!(self.kind, ClientKind::Proxy(_))
+    }
+
     pub(super) fn is_connected(&self) -> bool {
         matches!(self.connection, ConnectionState::Connected(_))
     }

@@ -4,6 +4,7 @@
 use super::client::{
     API_DIAL_TIMEOUT, API_OUTAGE_DETECTION_DELAY, ConnectionState, DeferredReconnect, Route, dead_connection_timeout_of,
 };
+use super::rotation::Turn;
 use super::{Api, ApiEvent, skew};
 use crate::base::{Span, Time, Version};
 use crate::world::ids::{ClientId, MasterId, NodeId};
@@ -74,8 +75,9 @@ impl Api {
             Route::Local(master) => master,
             Route::Balanced if ctx.net.api_cut || !api_client.is_node_reachable(ctx) => return Err(ApiError::Timeout),
             Route::Balanced => {
-                let (name, ordinal) = (api_client.name, u64::from(api_client.dial_count));
-                return self.route_connection(name, ordinal, ctx).map(|(master, _)| master).map_err(|(error, _)| error);
+                let key = (api_client.name, u64::from(api_client.dial_count));
+                let turn = if api_client.is_passive() { Turn::Any } else { Turn::Next };
+                return self.route_connection(key, turn, ctx).map(|(master, _)| master).map_err(|(error, _)| error);
             }
         };
         if self.servers[master].accepts_connections() { Ok(master) } else { Err(ApiError::Refused) }

@@ -31,6 +31,14 @@ impl ApiServerLbTarget {
     }
 }
 
+/// The place of a new connection in a round robin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Turn {
+    Next,
+    /// A random place, which does not change where other connections go.
+    Any,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct ApiLoadBalancer {
     pub(super) backends: IdVec<MasterId, ApiServerLbTarget>,
@@ -74,11 +82,13 @@ impl ApiLoadBalancer {
         &mut self,
         spec: &ApiBalancerSpec,
         already_tried: &[MasterId],
+        turn: Turn,
         make_rng: impl FnOnce() -> Draw,
     ) -> Option<MasterId> {
         let candidates = || self.candidate_servers(spec).filter(|master| !already_tried.contains(master));
         let first = candidates().next()?;
-        let pick = match (spec.balance, self.last_picked_server) {
+        let previous = self.last_picked_server.filter(|_| turn == Turn::Next);
+        let pick = match (spec.balance, previous) {
             (BalancingPolicy::Held { .. }, _) => first,
             // With no previous pick, round-robin load balancing starts at a random API server.
             (BalancingPolicy::Random, _) | (BalancingPolicy::RoundRobin, None) => {
@@ -86,7 +96,9 @@ impl ApiLoadBalancer {
             }
             (BalancingPolicy::RoundRobin, Some(last)) => candidates().find(|master| *master > last).unwrap_or(first),
         };
-        self.last_picked_server = Some(pick);
+        if turn == Turn::Next {
+            self.last_picked_server = Some(pick);
+        }
         Some(pick)
     }
 
@@ -128,7 +140,7 @@ mod tests {
         let mut rotation = ApiLoadBalancer { backends: [target; 3].into_iter().collect(), ..Default::default() };
         let ctx = fake.ctx();
         let pick = |rotation: &mut ApiLoadBalancer| {
-            rotation.pick_target(&spec, &[], || ctx.draw(Purpose::ServerPick, Name::new("x"), 0))
+            rotation.pick_target(&spec, &[], Turn::Next, || ctx.draw(Purpose::ServerPick, Name::new("x"), 0))
         };
         let picks: Vec<Option<MasterId>> = (0..6).map(|_| pick(&mut rotation)).collect();
         assert_eq!(picks[..3], picks[3..], "servers are picked round-robin");

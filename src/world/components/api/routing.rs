@@ -5,6 +5,7 @@
 
 use super::Api;
 use super::client::API_DIAL_TIMEOUT;
+use super::rotation::Turn;
 use crate::base::{Name, Span};
 use crate::world::ids::MasterId;
 use crate::world::messages::Ctx;
@@ -13,14 +14,14 @@ use crate::world::store::ApiError;
 
 impl Api {
     /// Returns the API server that a new connection reaches, and the time that the load balancer spent on unresponsive
-    /// targets first. `rng_stream_name` and `attempt_number` select the random samples.
+    /// targets first. `name` and `attempt` select the random samples.
     ///
     /// # Errors
     /// Returns the error of the last attempt and the time until the failure.
     pub(super) fn route_connection(
         &mut self,
-        rng_stream_name: Name,
-        attempt_number: u64,
+        (name, attempt): (Name, u64),
+        turn: Turn,
         ctx: &Ctx<'_>,
     ) -> Result<(MasterId, Span), (ApiError, Span)> {
         let balancer = &ctx.spec.control_plane.load_balancer;
@@ -28,10 +29,9 @@ impl Api {
         // If the load balancer has no API server to try, the result is an immediate "connection refused".
         let mut failure = (ApiError::Refused, Span::ZERO);
         while tried.len() as u64 <= u64::from(balancer.next_tries) && waited < API_DIAL_TIMEOUT {
-            let rng_stream_name =
-                if tried.is_empty() { rng_stream_name } else { rng_stream_name.part(tried.len() as u64) };
-            let draw = || ctx.draw(Purpose::ServerPick, rng_stream_name, attempt_number);
-            let Some(master) = self.load_balancer.pick_target(balancer, &tried, draw) else { break };
+            let name = if tried.is_empty() { name } else { name.part(tried.len() as u64) };
+            let draw = || ctx.draw(Purpose::ServerPick, name, attempt);
+            let Some(master) = self.load_balancer.pick_target(balancer, &tried, turn, draw) else { break };
             if self.accepts_connections(master, ctx) {
                 return Ok((master, waited));
             }
@@ -83,7 +83,7 @@ mod tests {
         let dead_node = world.machine_of(MasterId(1));
         world.net.host_mut(dead_node).powered = false;
         let mut api = world.api.clone();
-        (0..40).map(|ordinal| api.route_connection(Name::new("client"), ordinal, &world.ctx())).collect()
+        (0..40).map(|ordinal| api.route_connection((Name::new("client"), ordinal), Turn::Next, &world.ctx())).collect()
     }
 
     // Source: AWS Classic Load Balancers user guide, BackendConnectionErrors.

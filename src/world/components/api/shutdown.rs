@@ -99,7 +99,7 @@ impl Api {
             }
             match self.clients[client].route {
                 Route::Balanced => {
-                    has_lingering_watches |= self.clients[client].keeps_watch_open();
+                    has_lingering_watches |= self.holds_server(client);
                     self.move_to_another_server(client, ctx);
                 }
                 Route::Local(_) => {
@@ -176,7 +176,7 @@ impl Api {
             return self.exit_process(server_id, ctx);
         }
         let delays_exit =
-            |client: ClientId| self.clients[client].is_local_client_of(server_id) && self.has_open_watches(client);
+            |client: ClientId| self.clients[client].is_local_client_of(server_id) && self.holds_server(client);
         if !server.has_lingering_watches && !self.clients.ids().any(delays_exit) {
             let (generation, closed) = (server.generation, server.shutdown_deadlines.listener_closes_at());
             let at = ctx.now.next_tick(closed, SHUTDOWN_POLL_INTERVAL).max(closed + MIN_API_SERVER_EXIT_TIME);
@@ -184,15 +184,14 @@ impl Api {
         }
     }
 
-    /// Whether the client has watches open. A standby controller manager has none: it only polls its Lease, and starts
-    /// its informers when it becomes leader.
-    fn has_open_watches(&self, client: ClientId) -> bool {
-        match self.clients[client].kind {
-            ClientKind::Elected(Component::ControllerManager, _) => self.watchers.is_leader(client),
-            ClientKind::Elected(Component::Scheduler, _) => true,
-            ClientKind::Kubelet(_) | ClientKind::Proxy(_) | ClientKind::Router(..) => true,
-            ClientKind::Operator(_) => false,
+    /// Whether the client's watches keep a terminating API server running. A standby controller manager has none: it
+    /// only polls its Lease, and starts its informers when it becomes leader.
+    fn holds_server(&self, client: ClientId) -> bool {
+        let api_client = &self.clients[client];
+        if let ClientKind::Elected(Component::ControllerManager, _) = api_client.kind {
+            return self.watchers.is_leader(client);
         }
+        api_client.keeps_watch_open() && !api_client.is_passive()
     }
 }
 

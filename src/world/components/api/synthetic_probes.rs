@@ -2,6 +2,7 @@
 
 use super::Api;
 use super::client::API_DIAL_TIMEOUT;
+use super::rotation::Turn;
 use super::server::ApiConcurrencyDecision;
 use crate::base::{Name, Span};
 use crate::world::ids::MasterId;
@@ -27,7 +28,7 @@ impl Api {
             return Err((ApiError::Timeout, API_DIAL_TIMEOUT));
         }
         let reached = match target {
-            None => self.route_connection(key.0, key.1, ctx),
+            None => self.route_connection(key, Turn::Next, ctx),
             Some(master) if self.accepts_connections(master, ctx) => Ok((master, Span::ZERO)),
             Some(master) if ctx.net.reaches(self.servers[master].node) => Err((ApiError::Refused, Span::ZERO)),
             Some(_) => Err((ApiError::Timeout, API_DIAL_TIMEOUT)),
