@@ -223,6 +223,7 @@ impl<'a> ReportedState<'a> {
     /// A node pool's current desired size in the cloud API. Other tools, such as an autoscaler, may have resized the
     /// pool.
     pub fn size(&self, pool: PoolId) -> u32 {
+        // Cancelling a launch lowers the size even if the instance exists, and retiring that instance lowers it again.
         self.spec.pools[pool].count.saturating_add_signed(self.pool_size_deltas[pool])
     }
     /// Whether a control-plane node is a target of the API load balancer, including while it is being deregistered.

@@ -146,6 +146,7 @@ impl Store {
     /// Removes the finished pod of a Job, which then needs one pod less. A real one stays, but delays no drain.
     fn complete_pod(&mut self, pod: PodId, object: PodObject) -> Result<(), ApiError> {
         self.remove_pod_in(pod, Phase::Succeeded)?;
+        // A pod can finish after its Job was scaled to zero, before the controller has deleted it.
         let replicas = self.workload_revisions.now(object.set).replicas.saturating_sub(1);
         self.scale_replica_set(object.set, replicas)?;
         self.update_deployment(object.app, |job| job.replicas = replicas)

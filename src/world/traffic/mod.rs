@@ -536,6 +536,7 @@ impl Traffic {
     /// Frees one of the pod's workers and starts the next queued request that has not timed out.
     fn release_pod_worker(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(queue) = self.queues.get_mut(&pod) else { return };
+        debug_assert!(queue.busy_workers > 0, "a request holds one of its pod's workers until it is processed");
         queue.busy_workers = queue.busy_workers.saturating_sub(1);
         while let Some((group, slot, generation)) = queue.waiting.pop_front() {
             if self.groups[group].start_processing(pod, slot, generation, &self.backends, ctx) {

@@ -168,6 +168,7 @@ impl Api {
 
     pub(super) fn release_request_slot(&mut self, server_id: MasterId, ctx: &mut Ctx<'_>) {
         let server = &mut self.servers[server_id];
+        // An exit resets the count before the requests of that process fail or time out, so it can be zero already.
         server.in_flight = server.in_flight.saturating_sub(1);
         if let Some(next) = server.queued_requests.pop_front() {
             ctx.at(ctx.now, Event::Api(ApiEvent::Arrives(next)));

@@ -49,6 +49,7 @@ impl SurgeCapacityUsage {
     pub(super) fn record_resize(&mut self, pool: Option<PoolId>, instance_delta: i32, ctx: &Ctx<'_>) {
         if is_extra_capacity_counted(pool, ctx) {
             self.usage_mut(pool).net_added_instances += instance_delta;
+            // A node group below its initial size does not offset the surge of another.
             let extra = self.group_usage.iter().map(|group| group.net_added_instances.max(0).unsigned_abs()).sum();
             self.peak_extra_instances = self.peak_extra_instances.max(extra);
         }

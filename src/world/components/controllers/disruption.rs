@@ -56,6 +56,7 @@ pub(super) fn desired_pdb_status(
             disrupted.push(*entry);
         }
         if entry.at + EVICTED_POD_DELETE_TIMEOUT > ctx.now && pod.is_healthy() {
+            // `counts` can lack the pod: a runbook may have changed the selector, or the cache is still being updated.
             counts.healthy = counts.healthy.saturating_sub(1);
         }
     }

@@ -219,6 +219,7 @@ impl NodeLifecycle {
             if zones::compute_zone_state(*ready, *unready) == ZoneState::PartialDisruption {
                 let is_ready = |node| self.nodes.get(node).is_some_and(|health| health.ready == Some(NodeReady::True));
                 let here = manager.instances.entries().filter(|(_, it)| it.pool.is_none() && it.zone.index() == zone);
+                // `ready` lacks a node whose observed version the store no longer keeps.
                 *ready = ready.saturating_sub(here.filter(|(node, _)| is_ready(*node)).count() as u32);
             }
         }

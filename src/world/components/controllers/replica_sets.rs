@@ -30,7 +30,8 @@ const JOB_BACKOFF_BASE_AND_MAX: (Span, Span) = (Span::secs(10), Span::mins(10));
 /// The controller's expectations and pending work for one ReplicaSet.
 #[derive(Clone, Debug, Default)]
 struct ReplicaSetState {
-    /// Number of pod creations that the watch has not confirmed yet.
+    /// Number of pod creations that the watch has not confirmed yet. It stops at zero, because the watch also reports
+    /// pods that are not expected: those of an earlier leader, and those whose write failed but was still committed.
     expected_creations: u32,
     /// Pods whose deletion the watch has not confirmed yet.
     expected_deletions: Vec<PodId>,
@@ -167,6 +168,8 @@ impl ReplicaSetController {
 /// The number of pods that the ReplicaSet should have: `replicas`, or none if it stands for a Job that has failed.
 fn desired_pods(set: SetId, replicas: u32, cache: &PodCache, ctx: &Ctx<'_>) -> u32 {
     let (app, pods) = (ctx.store.sets().now(set).app, cache.replica_set_counts(set));
+    // Each completed pod lowers a Job's `replicas`, and the watch can report that before the pod's removal. Other
+    // workloads can be scaled either way, but never fail.
     let completed = ctx.spec.apps[app].replicas.saturating_sub(replicas);
     let failed = (pods.created - pods.active).saturating_sub(completed);
     if ctx.store.layout().workload_layout(app).fails_job(failed) { 0 } else { replicas }

@@ -155,6 +155,10 @@ impl Workqueue {
     pub(super) fn record_response(&mut self, key: ReconcileKey, succeeded: bool) -> Option<ReconcileOutcome> {
         let item = self.item_mut(key);
         item.failed |= !succeeded;
+        debug_assert!(
+            item.writes_in_flight > 0,
+            "a write is answered at most once, and only to the process that sent it"
+        );
         item.writes_in_flight = item.writes_in_flight.checked_sub(1)?;
         if item.writes_in_flight > 0 {
             return None;

@@ -98,6 +98,7 @@ impl Kubelets {
             return None;
         }
         let Some(worker) = self.workers.get(pod) else { return Some(0) };
+        // A restart that waits for its backoff has not happened yet. A failed first image pull also backs off.
         Some(worker.restarts.saturating_sub(u16::from(worker.stage == Backoff)))
     }
 

@@ -81,6 +81,11 @@ impl WorkloadPodCounts {
 
     fn adjust_pod_counts(&mut self, node: NodeId, zone: ZoneId, total_delta: i32, non_terminating_delta: i32) {
         let before = self.counts_on(node);
+        debug_assert!(before.0.checked_add_signed(total_delta).is_some(), "a pod leaves only the node that counts it");
+        debug_assert!(
+            before.1.checked_add_signed(non_terminating_delta).is_some(),
+            "a pod is subtracted from its node's non-terminating pods only once"
+        );
         let after =
             (before.0.saturating_add_signed(total_delta), before.1.saturating_add_signed(non_terminating_delta));
         let common_index = COMMON_COUNTS.iter().position(|common| *common == after);
@@ -97,6 +102,7 @@ impl WorkloadPodCounts {
             *bits = if stored_index >> digit & 1 == 1 { *bits | bit } else { *bits & !bit };
         }
         let in_zone = get_or_grow(&mut self.count_by_zone, zone.index());
+        debug_assert!(*in_zone >= before.1, "a zone's count includes the non-terminating pods of each of its nodes");
         *in_zone = in_zone.saturating_add_signed(non_terminating_delta);
         self.max_pods_per_node = self.max_pods_per_node.max(after.0);
     }

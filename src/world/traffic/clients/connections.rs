@@ -110,7 +110,9 @@ impl ConnectionPool {
         self.open.iter().map(|open| open.count).sum()
     }
     pub(crate) fn connections_needed_to_fill(&self) -> u64 {
-        self.size.saturating_sub(self.open_count())
+        let open = self.open_count();
+        debug_assert!(open <= self.size, "a pool of fixed size opens a connection only in place of a missing one");
+        self.size.saturating_sub(open)
     }
     pub(crate) fn new_connection_fraction(&self) -> f64 {
         match &self.busy_distribution {

@@ -331,6 +331,7 @@ impl ClientGroup {
             }
             let of_left =
                 if past.uninterrupted_fraction > 0.0 { (share / past.uninterrupted_fraction).min(1.0) } else { 0.0 };
+            // The shares of several failures are estimated separately, so together they can exceed the whole batch.
             past.uninterrupted_fraction = (past.uninterrupted_fraction - share).max(0.0);
             let count = draw.binomial(past.requests.count, of_left);
             let mean = past.requests.expected_count * of_left;

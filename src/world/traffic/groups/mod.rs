@@ -463,7 +463,9 @@ impl ClientGroup {
     /// Reopens missing streams from the clients that can reach a serving pod.
     fn reopen_streams(&mut self, backends: &Backends, ledger: &mut RequestTotals, ctx: &mut Ctx<'_>) {
         let Connections::Stream { count } = ctx.spec.groups[self.id].connections else { return };
-        let missing = u64::from(count).saturating_sub(self.clients.iter().map(|client| client.pool.open_count()).sum());
+        let open = self.open_connection_count();
+        debug_assert!(open <= u64::from(count), "a client group opens a stream only in place of one that has ended");
+        let missing = u64::from(count).saturating_sub(open);
         let can_keep_stream =
             |index: &usize| self.clients[*index].connect_outcomes.stay_open_probability(backends) > 0.0;
         let indices: Vec<usize> = (0..self.clients.len()).filter(can_keep_stream).collect();
@@ -540,6 +542,9 @@ impl ClientGroup {
             return 0;
         }
         self.clients.iter().map(|client| client.pool.connection_count_to(pod)).sum()
+    }
+    fn open_connection_count(&self) -> u64 {
+        self.clients.iter().map(|client| client.pool.open_count()).sum()
     }
     pub(crate) fn network_delay(ctx: &Ctx<'_>) -> Span {
         ctx.spec.timings.network.median()
