@@ -177,11 +177,16 @@ impl Store {
     fn remove_pod_in(&mut self, pod: PodId, phase: Phase) -> Result<(), ApiError> {
         let object = self.existing_pod(pod)?;
         let (app, node) = (object.app, object.node);
+        debug_assert!(
+            self.pods_by_app[app].binary_search(&pod).is_ok(),
+            "a workload's index lists its existing pods in the order of their ids"
+        );
         if let Ok(at) = self.pods_by_app[app].binary_search(&pod) {
             self.pods_by_app[app].remove(at);
         }
         if let Some(node) = node {
             let on_node = &mut self.pods_by_node[node];
+            debug_assert!(on_node.contains(&pod), "a node's index lists a pod from its binding until its removal");
             on_node.retain(|other| *other != pod);
             // Free the allocation: a drained node is usually never used again.
             if on_node.is_empty() {

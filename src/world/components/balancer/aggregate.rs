@@ -248,9 +248,13 @@ impl TargetAggregate {
 
     fn uncount(&mut self, node: NodeId) {
         let member = &self.members[node];
-        if let Some(nodes) = self.counted.get_mut(&member.minor) {
-            nodes.remove(&(member.rank, node));
-        }
+        let nodes = self.counted.get_mut(&member.minor);
+        let was_listed = nodes.is_some_and(|nodes| nodes.remove(&(member.rank, node)));
+        debug_assert_eq!(
+            was_listed,
+            member.tracking == Tracking::Counted,
+            "a node is listed under its minor version exactly while it is counted"
+        );
     }
 
     /// Records the node's version after an upgrade in place. Returns whether it has changed.
@@ -318,6 +322,7 @@ impl TargetAggregate {
 
     /// Stops following a rested node, unless it is needed as a representative. Returns whether it did.
     pub(crate) fn release(&mut self, node: NodeId) -> bool {
+        debug_assert!(!self.representatives.contains(&node), "a representative stays followed");
         let member = self.members[node];
         if member.membership.is_wanted && self.lacks_representative(member.minor) {
             self.representatives.push(node);

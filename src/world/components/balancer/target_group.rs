@@ -120,6 +120,7 @@ impl TargetGroup {
     /// Brings the caller's list `targets` up to date with the load balancer targets that now receive new connections.
     /// Pass the same list on every call. Returns the range that was replaced.
     pub(super) fn publish_active_targets(&mut self, targets: &mut Vec<LbTarget>) -> TargetListChange {
+        debug_assert_eq!(targets.len(), self.published_indices.len(), "only its load balancer changes a target list");
         let is_open = self.is_failing_open();
         let mut changed = self.changed_index_range.take().unwrap_or_default();
         if std::mem::replace(&mut self.was_failing_open, is_open) != is_open {

@@ -122,6 +122,10 @@ impl Workqueue {
             item.dirty |= item.writes_in_flight > 0;
             return false;
         }
+        debug_assert_eq!(
+            item.worker_assignment, Unassigned,
+            "a worker holds an object only while writes are in flight"
+        );
         let controller = ControllerKind::for_key(key, ctx);
         let is_taken = self.workers.assign_worker_or_queue(controller, key, &ctx.store.ext().controller_limits);
         self.item_mut(key).worker_assignment = if is_taken { Processing(controller) } else { Queued };
@@ -136,6 +140,7 @@ impl Workqueue {
         };
         item.worker_assignment = Unassigned;
         let next = self.workers.finish_key(controller)?;
+        debug_assert_eq!(self.item_mut(next).worker_assignment, Queued, "an object waits for a worker only once");
         self.item_mut(next).worker_assignment = Processing(controller);
         Some(next)
     }

@@ -49,6 +49,10 @@ impl CachedNode {
         self.requested_cpu -= app.cpu;
         self.requested_memory -= app.memory;
         self.pod_count -= 1;
+        debug_assert!(
+            self.pod_count > 0 || self.requested_cpu == 0 && self.requested_memory == 0,
+            "a pod releases the same requests that it reserved on its node"
+        );
     }
 }
 

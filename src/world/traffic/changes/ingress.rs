@@ -51,9 +51,19 @@ impl Traffic {
     fn skip_interval(&mut self, controller: AppId, ctx: &mut Ctx<'_>) {
         if self.idle_groups.skipped(controller).len() >= MAX_SKIPPED_INTERVALS {
             self.catch_up_on(controller, ctx);
+            debug_assert!(
+                self.has_caught_up(controller),
+                "skipped intervals are kept until every group has counted them"
+            );
             self.idle_groups.clear_skipped(controller);
         }
         self.idle_groups.skip(controller, ctx.now);
+    }
+
+    fn has_caught_up(&self, controller: AppId) -> bool {
+        let last = self.idle_groups.skipped(controller).last().copied();
+        let groups = self.idle_groups.groups_of(controller).into_iter().flat_map(|groups| groups.iter());
+        groups.filter(|id| self.idle_groups.is_eligible(*id)).all(|id| Some(self.groups[id].counted_until) >= last)
     }
 
     /// Counts the skipped intervals of the groups that send requests to or through `app`. Call it before reading their

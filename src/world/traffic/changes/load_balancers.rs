@@ -113,6 +113,11 @@ impl Traffic {
     fn apply_target_change(&mut self, app: AppId, change: &TargetListChange, client_groups: &[GroupId], ctx: &Ctx<'_>) {
         let Some(classes) = self.backends.balancer_targets_mut(app) else { return };
         classes.splice_targets(change, ctx.targets.of(app), ctx.now);
+        debug_assert_eq!(
+            classes.targets().len(),
+            ctx.targets.of(app).len(),
+            "the traffic model is told of every change to a load balancer's targets"
+        );
         for target in change.added_targets(ctx.targets.of(app)) {
             if let LbTarget::Node(node) = *target {
                 self.subscribe_to_proxy_rules(node, app, client_groups, ctx);

@@ -113,6 +113,7 @@ impl ClientGroup {
         if self.endpoint_sets.is_empty() {
             return false;
         }
+        debug_assert_eq!(self.endpoint_sets.len(), self.clients.len(), "no client comes or goes while shares are even");
         let (Ok(index), app) = (self.find_client(ClientLocation::Node(node)), self.app) else { return false };
         let Some(endpoint_set) = self.endpoint_sets.get_mut(index) else { return false };
         let Some(view) = routing.node_endpoint_view(node, app).filter(|view| view.spreads_connections_evenly()) else {

@@ -150,6 +150,7 @@ impl BalancerTargets {
 
     /// Drops the state of a node that is no target and carries no requests.
     pub(crate) fn forget(&mut self, node: NodeId) {
+        debug_assert!(self.nodes.get(node).class.is_none(), "a node leaves its class before it is forgotten");
         if let NodeStates::Sparse(states) = &mut self.nodes {
             states.remove(&node);
         }

@@ -122,6 +122,7 @@ impl ClientOutcomeTotals {
 }
 
 fn decrement_count<K: Ord>(counts: &mut BTreeMap<K, u64>, key: &K) {
+    debug_assert!(counts.contains_key(key), "a client's failures are subtracted exactly as they were added");
     if let Some(count) = counts.get_mut(key) {
         *count -= 1;
         if *count == 0 {

@@ -110,6 +110,7 @@ impl ClientCountsByPodRequestFraction {
                 all.push((share, count));
             }
         }
+        debug_assert!(old.is_empty(), "a client's request fractions are subtracted exactly as they were added");
         all.extend(new.chunk_by(PackedPodRequestFraction::eq).map(counted));
         self.share_counts = all;
     }
