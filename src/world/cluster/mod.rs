@@ -1,6 +1,7 @@
 //! The simulated cluster as a whole: all components, their shared tables, and the routing of messages between them.
 
 pub mod begin;
+mod bookkeeping;
 mod commands;
 mod commits;
 mod damage;
@@ -397,6 +398,9 @@ impl World {
     /// Ends the run at `at`, accounting for all traffic up to that time.
     pub fn finish(&mut self, at: Time) {
         self.now = self.now.max(at);
+        if cfg!(debug_assertions) {
+            self.audit();
+        }
         self.traffic.finish(&mut ctx!(self));
         self.flush_effects();
     }

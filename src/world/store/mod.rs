@@ -332,6 +332,18 @@ impl Store {
         self.deployments.change(app, at, |object| *object = then);
     }
 
+    pub(crate) fn audit(&self) {
+        for &pod in self.pods_by_app.iter().flatten() {
+            let object = self.pods.now(pod);
+            debug_assert!(!object.gone, "a workload's index lists no removed pod");
+            debug_assert_eq!(
+                self.pods.is_running_and_ready(pod),
+                object.phase == Phase::Running && object.is_healthy(),
+                "the set of healthy pods follows every write to a pod"
+            );
+        }
+    }
+
     fn add_replica_set(&mut self, set: ReplicaSetObject) -> SetId {
         self.pods.add_replica_set(set.app, self.template(set.app, set.template));
         self.workload_revisions.create(set, self.revision)

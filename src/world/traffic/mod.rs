@@ -34,6 +34,7 @@
 //! - A resend after an interruption: counted with the next interval.
 //! - Service times that change mid-request: the request keeps the distribution that it was sent with.
 
+mod bookkeeping;
 mod changes;
 mod clients;
 mod groups;

@@ -176,6 +176,16 @@ impl Api {
         self.exit_if_drained(server_id, ctx);
     }
 
+    /// `probes` is the number of synthetic probes' requests that the API server has taken. Its count can be lower than
+    /// the recount, because requests can outlast the process that took them.
+    pub(crate) fn audit(&self, master: MasterId, probes: usize) {
+        let taken = self.requests.ids_matching(|pending| pending.taken && pending.server == master);
+        debug_assert!(
+            self.servers[master].in_flight as usize <= taken.len() + probes,
+            "a request that ends releases its API server's slot"
+        );
+    }
+
     fn send_response(reply: ReplyPolicy, result: ApiResult, at: Time, ctx: &mut Ctx<'_>) {
         use ApiError::{Conflict, Forbidden, Members, NotFound, SeveralBudgets, TooManyRequests, Webhook};
         // Trace the error as an API failure, unless it is a regular answer of a working API server, such as a conflict.

@@ -164,6 +164,14 @@ impl TargetAggregate {
         weights
     }
 
+    pub(crate) fn audit(&self) {
+        debug_assert_eq!(
+            self.weights().iter().map(|(_, weight)| *weight as usize).sum::<usize>(),
+            self.counted().count(),
+            "the representatives carry the traffic of all counted nodes"
+        );
+    }
+
     /// Whether the node is to be a target, but could not forward connections so far.
     pub(crate) fn is_waiting(&self, node: NodeId) -> bool {
         let member = &self.members[node];

@@ -291,6 +291,12 @@ impl Balancers {
         changes
     }
 
+    pub(crate) fn audit(&self) {
+        for balancer in self.apps.iter().flatten() {
+            balancer.group.audit();
+        }
+    }
+
     fn target_state(&self, app: AppId, target_index: u32) -> Option<&LbTargetState> {
         self.apps[app].as_ref()?.group.backends.get(target_index as usize)
     }

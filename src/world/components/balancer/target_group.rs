@@ -112,6 +112,19 @@ impl TargetGroup {
         }
     }
 
+    pub(super) fn audit(&self) {
+        debug_assert_eq!(
+            self.in_service_count,
+            self.backends.iter().filter(|backend| backend.is_in_service).count(),
+            "a load balancer's healthy count is the number of its targets in service"
+        );
+        let active = (0..self.backends.len()).filter(|index| self.backends[*index].is_active(self.was_failing_open));
+        debug_assert!(
+            self.changed_index_range.is_some() || active.eq(self.published_indices.iter().map(|index| *index as usize)),
+            "a target that starts or stops receiving connections is marked as changed until that is published"
+        );
+    }
+
     fn mark_changed(&mut self, index: u32) {
         let changed = self.changed_index_range.get_or_insert(index..index + 1);
         *changed = changed.start.min(index)..changed.end.max(index + 1);

@@ -458,6 +458,15 @@ impl Cloud {
         self.schedule_replacement(node, ctx);
     }
 
+    pub(crate) fn audit(&self) {
+        let groups = self.pool_size_deltas.ids().map(Some).chain([None]);
+        debug_assert_eq!(
+            groups.map(|pool| self.instance_index.node_group_size(pool) as usize).sum::<usize>(),
+            self.instances.iter().filter(|instance| instance.running && !instance.detached).count(),
+            "a node group's index lists an instance until it is detached or terminated"
+        );
+    }
+
     fn schedule_replacement(&self, node: NodeId, ctx: &mut Ctx<'_>) {
         let wait = instance_spec(self.instances[node].pool, ctx).launch;
         let wait = wait.sample(&mut ctx.draw(Purpose::Launch, self.names[node], 0));

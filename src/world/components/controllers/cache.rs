@@ -2,7 +2,7 @@
 
 use crate::base::IdVec;
 use crate::world::ids::{AppId, PodId, SetId};
-use crate::world::store::{Endpoint, Phase, PodObject};
+use crate::world::store::{Endpoint, Phase, PodObject, Pods, Revision};
 
 /// The parts of a pod's state that the controllers count or react to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,6 +145,24 @@ impl PodCache {
         let ready = |summary: PodSummary| u32::from(summary.active && summary.healthy);
         set.ready = set.ready + ready(new) - ready(old);
         PodChange { pod, old, new }
+    }
+
+    /// Compares the counts with those of a new cache that lists the pods at `revision`.
+    pub(super) fn audit(&self, pods: &Pods, revision: Revision) {
+        let mut listed = PodCache::new(self.counts_by_workload.len());
+        for pod in pods.ids() {
+            if let Some(object) = pods.at(pod, revision) {
+                listed.update_pod(pod, &object);
+            }
+        }
+        debug_assert!(
+            self.counts_by_workload.iter().eq(listed.counts_by_workload.iter()),
+            "the pod counts behind each PodDisruptionBudget's status equal those of a relist"
+        );
+        debug_assert!(
+            self.counts_by_replica_set.iter().eq(listed.counts_by_replica_set.iter()),
+            "each ReplicaSet's pod counts equal those of a relist"
+        );
     }
 }
 

@@ -22,7 +22,7 @@ use crate::world::lease::{Election, LeaderElectionParticipant};
 use crate::world::messages::{ApiResult, Ctx};
 use crate::world::purpose::Purpose;
 use crate::world::spec::{RolloutKind, WorkloadKind};
-use crate::world::store::{ApiError, Change, Component, ModifiedObject, Revision};
+use crate::world::store::{ApiError, Change, Component, ModifiedObject, Revision, Store};
 
 /// The longest period of any controller's periodic loop, and the upper bound of the loops' random start offset.
 const LONGEST_CONTROLLER_LOOP_PERIOD: Span = Span::secs(20);
@@ -82,6 +82,14 @@ impl ControllerManager {
             cloud: CloudNodeLifecycle::new(monitor),
             autoscaling: HpaController::new(offset_within(LONGEST_CONTROLLER_LOOP_PERIOD), ctx),
         }
+    }
+
+    pub(super) fn audit(&self, store: &Store) {
+        // The store no longer has the versions that a watch has seen if it lags so far that it must relist.
+        if self.controllers_started && store.reaches_back(self.watch_revision) {
+            self.cache.audit(store.pods(), self.watch_revision);
+        }
+        self.nodes.audit();
     }
 
     fn context<'a>(&self, instances: &'a Instances) -> ControllerContext<'a> {

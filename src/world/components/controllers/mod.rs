@@ -33,7 +33,7 @@ use crate::world::ids::{AppId, BudgetId, ClientId, MasterId, NodeId, PoolId, Set
 use crate::world::lease::{Election, ElectionOrWriteResponse, LeadershipChange, LeaseEvent};
 use crate::world::messages::{ApiResult, Ctx, Signal};
 use crate::world::purpose::Purpose;
-use crate::world::store::{Change, Component, Revision};
+use crate::world::store::{Change, Component, Revision, Store};
 use context::{InstanceInfo, Instances};
 use manager::ControllerManager;
 
@@ -312,6 +312,12 @@ impl Controllers {
     /// Starts the controller manager on this control-plane node at `version`.
     pub fn start(&mut self, master: MasterId, version: crate::base::Version, ctx: &mut Ctx<'_>) {
         self.election.start_candidate(master, version, ctx);
+    }
+
+    pub(crate) fn audit(&self, store: &Store) {
+        for manager in self.managers.iter().flatten() {
+            manager.audit(store);
+        }
     }
 
     /// Applies a leadership change: a new leader begins to sync its caches, and a former leader drops all controller

@@ -35,6 +35,11 @@ impl NodeHealthCheckList {
         self.needs_check.iter()
     }
 
+    /// The nodes that the next health check counts as healthy without examining them, if they renew their Lease.
+    pub(super) fn skipped_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.healthy_by_zone.iter().flat_map(IdSet::iter).filter(|node| !self.needs_check.contains(*node))
+    }
+
     pub(super) fn healthy_node_count_in_zone(&self, zone: ZoneId) -> u32 {
         self.healthy_by_zone.get(zone).map_or(0, IdSet::count)
     }

@@ -212,6 +212,13 @@ impl NodeLifecycle {
         self.schedule_next_health_check(manager, ctx);
     }
 
+    pub(super) fn audit(&self) {
+        debug_assert!(
+            self.check_list.skipped_nodes().all(|node| self.nodes[node].is_healthy()),
+            "every change to a node's health puts the node on the check list"
+        );
+    }
+
     /// Removes a managed control plane's instances from the Ready nodes of each partially disrupted zone. They are not
     /// Nodes of a real cluster, so they must not keep a zone from being fully disrupted, which resumes evictions.
     fn discount_provider(&self, counts: &mut [(u32, u32)], manager: &ControllerContext<'_>) {

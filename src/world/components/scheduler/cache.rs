@@ -11,7 +11,7 @@ use crate::base::{Id, IdVec, VecMap};
 use crate::world::ids::{AppId, NodeId, PodId, SetId};
 use crate::world::messages::Ctx;
 use crate::world::spec::AppSpec;
-use crate::world::store::{NodeObject, Phase, PodObject};
+use crate::world::store::{NodeObject, Phase, PodObject, Revision};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct CachedPod {
@@ -184,6 +184,28 @@ impl SchedulerCache {
     /// The node feasibility and scores for a workload's pods, as of the last `refresh_scores`.
     pub(super) fn node_scores_for_workload(&self, app: AppId) -> &NodeScoresForEquivalentPods {
         self.classes.scores_for_workload(app)
+    }
+
+    /// Recounts the pods on each node. `cursor` is the revision that the scheduler's watch has reached.
+    pub(super) fn audit(&self, cursor: Revision, ctx: &Ctx<'_>) {
+        let pods = ctx.store.pods();
+        let has_versions = ctx.store.reaches_back(cursor);
+        let mut nodes = self.nodes.clone();
+        for (pod, packed) in self.pods.entries() {
+            let cached = packed.unpack();
+            let Some(node) = cached.node else { continue };
+            debug_assert!(
+                cached.assumed
+                    || !has_versions
+                    || pods.at(pod, cursor).is_some_and(|it| !it.gone && it.node == Some(node)),
+                "the scheduler counts a pod on a node only while it is assumed or bound there"
+            );
+            nodes[node.index()].remove_pod(&ctx.spec.apps[pods.template(pod)]);
+        }
+        debug_assert!(
+            nodes.iter().all(|node| node.pod_count == 0),
+            "a node's requests in the scheduler's cache are those of the pods on it"
+        );
     }
 
     fn cached_pod(&self, pod: PodId) -> CachedPod {

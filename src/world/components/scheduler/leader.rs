@@ -220,6 +220,10 @@ impl Scheduler {
         })
     }
 
+    pub(super) fn audit(&self, ctx: &Ctx<'_>) {
+        self.cache.audit(self.watch_cursor, ctx);
+    }
+
     pub(super) fn why_pending(&self, pod: PodId) -> Option<Unschedulable> {
         self.unschedulable_reasons.get(&pod).copied()
     }

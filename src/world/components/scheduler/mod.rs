@@ -227,6 +227,12 @@ impl Schedulers {
         self.election.start_candidate(master, version, ctx);
     }
 
+    pub(crate) fn audit(&self, ctx: &Ctx<'_>) {
+        for scheduler in self.leaders.iter().flatten() {
+            scheduler.audit(ctx);
+        }
+    }
+
     fn apply_leadership_change(&mut self, change: Option<LeadershipChange>, ctx: &mut Ctx<'_>) {
         match change {
             Some(LeadershipChange::StartedLeading(master)) => {

@@ -114,7 +114,7 @@ impl IdleGroups {
 impl ClientGroup {
     /// Whether every target and endpoint on the route serves, and no request waits for a retry. A failing pod that
     /// retries avoid counts too, because changes to that pod do not reach the group.
-    fn is_healthy(&self) -> bool {
+    pub(crate) fn is_healthy(&self) -> bool {
         self.outcome_totals.connections_always_succeed()
             && self.downstream_losses.is_empty()
             && self.retries.is_empty()

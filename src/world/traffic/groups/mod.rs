@@ -543,7 +543,7 @@ impl ClientGroup {
         }
         self.clients.iter().map(|client| client.pool.connection_count_to(pod)).sum()
     }
-    fn open_connection_count(&self) -> u64 {
+    pub(crate) fn open_connection_count(&self) -> u64 {
         self.clients.iter().map(|client| client.pool.open_count()).sum()
     }
     pub(crate) fn network_delay(ctx: &Ctx<'_>) -> Span {

@@ -75,6 +75,9 @@ impl PendingRequestTable {
         slot.request = Some(request);
         (index, slot.generation)
     }
+    pub(crate) fn count(&self) -> usize {
+        self.slots.len() - self.free_slots.len()
+    }
     pub(crate) fn get(&self, slot_index: u32, generation: u32) -> Option<IndividualRequest> {
         self.slots.get(slot_index as usize).filter(|slot| slot.generation == generation).and_then(|slot| slot.request)
     }

@@ -75,6 +75,13 @@ impl ClientEndpointHistory {
             self.periods.insert((pod, now), Time::NEVER);
         }
     }
+    pub(crate) fn audit(&self) {
+        debug_assert_eq!(
+            self.count,
+            self.pods_where(EndpointPeriod::is_ongoing).count(),
+            "a client's endpoint count leaves out the removed endpoints that its history keeps"
+        );
+    }
     /// Forgets endpoints that were removed by `before`. Does nothing until removed endpoints outnumber current ones.
     pub(crate) fn prune_history(&mut self, before: Time) {
         if self.periods.len() > 2 * self.count {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::request_shares::{ClientCountsByPodRequestFraction, PackedPodRequestFraction, PodRequestFraction};
 use crate::world::ids::NodeId;
-use crate::world::traffic::clients::client::{ClientLocation, ClientRequestOutcomeProbabilities};
+use crate::world::traffic::clients::client::{Client, ClientLocation, ClientRequestOutcomeProbabilities};
 use crate::world::traffic::requests::time_at_risk::PodAndLossCause;
 
 /// The probabilities that requests succeed or are lost, summed over a group of identical clients.
@@ -118,6 +118,24 @@ impl ClientOutcomeTotals {
     }
     pub(crate) fn request_shares(&mut self) -> Arc<[PodRequestFraction]> {
         self.shares.request_shares()
+    }
+
+    pub(crate) fn audit(&self, clients: &[Client]) {
+        let mut sum = ClientOutcomeTotals::default();
+        for client in clients {
+            sum.add_client(client.location, &client.contribution);
+        }
+        debug_assert!(
+            self.failure_counts == sum.failure_counts
+                && self.risk_counts == sum.risk_counts
+                && self.failing_client_count == sum.failing_client_count
+                && self.connectable_client_count == sum.connectable_client_count,
+            "a group's chances of failure are the sum of its clients'"
+        );
+        debug_assert!(
+            self.changing_clients == sum.changing_clients && self.refilling_clients == sum.refilling_clients,
+            "a group lists exactly the clients whose odds change or whose pool refills"
+        );
     }
 }
 

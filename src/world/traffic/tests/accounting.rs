@@ -104,6 +104,7 @@ proptest! {
         for (gap, act) in acts {
             now += gap;
             apply_cluster_action(&mut harness, now, act);
+            harness.traffic.audit();
         }
         let ledger = harness.finish_run_at(now + 5_000);
         prop_assert!(ledger.is_balanced(), "{ledger:?}");
