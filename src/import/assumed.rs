@@ -77,17 +77,31 @@ impl AssumedValuesByTopic {
             self.add_assumption("serving-port", format!("port = {port}"), Some(name));
         }
         self.add_unstated(name, app);
+        self.add_client_assumptions(name, app);
+        if is_called(app) && app.find_line_by_key("hpa").is_some_and(|it| it.value.get("target_cpu").is_some()) {
+            self.add_assumption("cpu-time", DEFAULT_CPU_TIME_TOML.to_owned(), Some(name));
+        }
+        self.add_container_assumptions(name, app);
+    }
+
+    /// Records the guessed request rate and connection handling of each client group, as `WORKLOAD/GROUP`.
+    ///
+    /// They are read from the finished lines because the facts file can replace any guess. A group is one line, such as
+    /// `traffic.users = { from = "outside", rps = 100 }`, unless there are facts about the workload's clients. Each
+    /// setting then has its own line and origin, such as `traffic.users.rps = 100`.
+    fn add_client_assumptions(&mut self, name: &str, app: &ScenarioTable) {
         for row in app.lines.iter().filter(|row| matches!(row.origin, Origin::Guessed(_))) {
             let Some(path) = row.key.strip_prefix("traffic.") else { continue };
-            // The scenario key is `traffic.GROUP` if one inline table holds all settings of a group of simulated
-            // clients, or `traffic.GROUP.SETTING` if the user overrode some of them.
-            let (group, key) = path.split_once('.').unwrap_or((path, ""));
-            let (rps, assumes_connections) = match key {
-                "" => (
-                    row.value.get("rps"),
-                    ["connections", "dns_queries"].iter().all(|key| row.value.get(key).is_none()),
-                ),
-                key => ((key == "rps").then_some(&row.value), key == "connections"),
+            let (group, setting) = path.split_once('.').unwrap_or((path, ""));
+            let rps = match setting {
+                "" => row.value.get("rps"),
+                "rps" => Some(&row.value),
+                _ => None,
+            };
+            let assumes_connections = match setting {
+                // Without either key, the clients open a connection for each request.
+                "" => row.value.get("connections").is_none() && row.value.get("dns_queries").is_none(),
+                _ => setting == "connections",
             };
             let subject = format!("{name}/{group}");
             if let Some(rps) = rps {
@@ -97,10 +111,6 @@ impl AssumedValuesByTopic {
                 self.add_assumption("keep-alive", DEFAULT_CONNECTIONS_TOML.to_owned(), Some(&subject));
             }
         }
-        if is_called(app) && app.find_line_by_key("hpa").is_some_and(|it| it.value.get("target_cpu").is_some()) {
-            self.add_assumption("cpu-time", DEFAULT_CPU_TIME_TOML.to_owned(), Some(name));
-        }
-        self.add_container_assumptions(name, app);
     }
 
     /// Records the guesses that are not simply a setting with an assumed value.

@@ -7,6 +7,9 @@ use crate::world::ids::PoolId;
 use crate::world::messages::{StepPhase, UpgradeUnit};
 
 /// What one call of the upgrade tool has reported about the cluster's phase `Rollback`.
+///
+/// A rollback has that phase twice (`strategy/machinery/revert.rs`): from the operator's decision until the tool has
+/// stopped, and from then until the old nodes are back.
 #[derive(Clone, Copy)]
 pub(in crate::sim) struct Signals {
     begins: bool,
@@ -17,6 +20,11 @@ impl Signals {
     pub(in crate::sim) fn of(orders: &Orders) -> Signals {
         let has = |begins| orders.phases.contains(&(UpgradeUnit::Cluster, StepPhase::Rollback, begins));
         Signals { begins: has(true), ends: has(false) }
+    }
+
+    /// Whether the first phase has ended and the second has begun, which one call reports together.
+    fn has_tool_stopped(self) -> bool {
+        self.begins && self.ends
     }
 }
 
@@ -49,7 +57,7 @@ impl RollbackLog {
         if signals.begins && self.decided.is_none() {
             self.decided = Some(Snapshot::take(world));
         }
-        if signals.begins && signals.ends {
+        if signals.has_tool_stopped() {
             world.withdraw_node_image();
             self.stopped = Some(Snapshot::take(world));
             let running = || world.cloud().instances().entries().filter(|(_, instance)| instance.running);

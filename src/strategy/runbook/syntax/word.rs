@@ -82,23 +82,30 @@ pub(super) enum Modifier {
 impl Form {
     /// Parses the text between the braces of `${...}` into a variable's name and the form.
     pub(super) fn parse(text: &str) -> Option<(&str, Form)> {
+        // `${#}` or `${#NODES[@]}`. The length of a string, `${#NODE}`, is not supported.
         if let Some(counted) = text.strip_prefix('#') {
             let name = if counted.is_empty() { ARGUMENTS } else { counted.strip_suffix("[@]")? };
             return (name == ARGUMENTS || is_variable_name(name)).then_some((name, Form::Count));
         }
+        // `NODES[2]:-none` has the name `NODES` and the rest `[2]:-none`.
         let (name, rest) = text.split_at(text.find(|c| !is_name_char(c)).unwrap_or(text.len()));
         let element = |index, rest: &str| {
             Some(Form::Element(index, if rest.is_empty() { None } else { Some(Modifier::parse(rest)?) }))
         };
         match (name, rest, name.parse::<usize>()) {
+            // `${@}` and `${*}`.
             ("", "@", _) => Some((ARGUMENTS, Form::Each)),
             ("", "*", _) => Some((ARGUMENTS, Form::Joined)),
+            // `${1}` or `${2:-default}`. `${0}` is no argument, and is read like a variable.
             (_, _, Ok(position @ 1..)) => Some((ARGUMENTS, element(position - 1, rest)?)),
             _ if name != "0" && !is_variable_name(name) => None,
+            // `${NODES[@]}` and `${NODES[*]}`.
             (_, "[@]", _) => Some((name, Form::Each)),
             (_, "[*]", _) => Some((name, Form::Joined)),
             _ => match rest.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+                // `${NODES[2]}` or `${NODES[2]%.internal}`.
                 Some((index, rest)) => Some((name, element(decimal(index)?, rest)?)),
+                // `${NODE}` or `${NODE#node/}`.
                 None => Some((name, element(0, rest)?)),
             },
         }
@@ -126,8 +133,10 @@ impl Modifier {
         let (pattern, is_greedy) = (&text[operator.len()..], operator.len() == 2);
         let literal = |text: &str| plain(text, "$`\\\"'{*?[(");
         Some(match (operator.starts_with('#'), pattern.strip_prefix('*'), pattern.strip_suffix('*')) {
+            // `${NODE##*/}` and `${NODE#node/}` trim the start.
             (true, Some(text), _) => Modifier::Through { text: literal(text)?, is_greedy },
             (true, None, _) => Modifier::Prefix(literal(pattern)?),
+            // `${NODE%%.*}` and `${NODE%.internal}` trim the end.
             (false, _, Some(text)) => Modifier::From { text: literal(text)?, is_greedy },
             (false, _, None) => Modifier::Suffix(literal(pattern)?),
         })

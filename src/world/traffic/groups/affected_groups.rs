@@ -27,15 +27,22 @@ impl ClientGroup {
     /// Whether these clients' chances of losing a request depend only on the endpoints in their kube-proxy rules. If
     /// so, the chances need no recomputing until those endpoints change.
     pub(crate) fn depends_only_on_endpoints(&self, ctx: &Ctx<'_>) -> bool {
+        // A proxy pod has routes of its own, single requests change their pools, and even shares need every sync.
         let is_plain =
             self.proxy_tier.is_none() && self.mode == RequestMode::Aggregated && self.endpoint_sets.is_empty();
+        // External clients also depend on the load balancer's targets.
         let is_inside = ctx.spec.groups[self.id].place != ClientPlacement::Outside;
         is_plain
             && is_inside
+            // DNS queries and cached pod addresses have state that outlasts the rules.
             && self.addressing.is_none()
+            // Stale conntrack entries expire, and requests replace missing or broken connections.
             && self.outcome_totals.is_stable()
+            // At the start of a run, recomputing also opens the initial connections.
             && self.counted_until > Time::ZERO
+            // Changed totals have yet to reach the time at risk and the longest outage.
             && !self.outcome_totals_changed
+            // With `internalTrafficPolicy: Local`, it also matters which node each endpoint is on.
             && !ctx.store.ext().app(self.app).is_node_local
     }
     /// Whether a kube-proxy sync affects these clients only by changing where load balancer target nodes forward. True
