@@ -270,3 +270,30 @@ mod slow {
         }
     }
 }
+
+/// Only a node with clients has a simulated kube-proxy. In each of these clusters, an API server that shuts down can be
+/// left with no other watch.
+#[test]
+fn clients_do_not_change_what_the_control_plane_does() {
+    const CLIENTS: &str = "app.web.traffic.users={ from = 'pool:workers', rps = 1 }";
+    let clusters = [
+        ("kured", "replicas = 2, load_balancer = 'elb-classic'"),
+        ("kops-2018", "replicas = 4, load_balancer = 'nlb'"),
+        ("kubeadm", "replicas = 3, load_balancer = 'haproxy'"),
+        ("kured", "replicas = 3, load_balancer = 'kube-vip'"),
+    ];
+    for (strategy, plane) in clusters {
+        let text = format!(
+            "schema = 1\nstrategy.name = '{strategy}'\napp.web.replicas = 0\n\
+             cluster = {{ version = {{ from = '1.24.3', to = '1.24.9' }}, control_plane = {{ {plane} }} }}\n\
+             [[node_pool]]\nname = 'workers'\ncount = 2\n"
+        );
+        let [idle, busy] = [&[][..], &[CLIENTS]].map(|overrides| common::parse("plan.toml", &text, overrides));
+        for seed in 1..=8 {
+            let [idle, busy] = [&idle, &busy].map(|scenario| common::run(scenario, seed));
+            let context = format!("{strategy}, {plane}, seed {seed}");
+            assert_eq!((idle.etcd, idle.api), (busy.etcd, busy.api), "{context}");
+            assert_eq!(idle.upgrade.steps, busy.upgrade.steps, "{context}");
+        }
+    }
+}

@@ -72,6 +72,7 @@ fn certificates_of_every_earlier_release_still_verify() {
         ("early-step-down.json", 44, "no-pre-stop-repaired holds"),
         ("packed-apart.json", 45, "no-pre-stop-repaired holds"),
         ("mixed-revisions.json", 46, "no-pre-stop-repaired holds"),
+        ("held-by-proxy.json", 47, "no-pre-stop-repaired holds"),
     ] {
         home.run_args(&["verify", &fixture_path(file).to_string_lossy()])
             .assert_code(0)
@@ -214,6 +215,15 @@ fn a_baseline_without_the_number_of_nodes_is_compared_by_its_downtimes() {
     let home = with_gate_files(&["base.yaml", "downtimes.json"]);
     let run = "run base.yaml --to 1.34 --seeds 12 --no-out --baseline downtimes.json";
     home.run(run).assert_code(0).assert_says("2 findings are in the baseline").assert_says("model version 45");
+    home.run(&format!("{run} --set app.admin.start_up=5m")).assert_code(1).assert_says("its mean downtime was");
+}
+
+/// The file also has the cause `node-in-path`, which this model no longer sees at the end of an outage.
+#[test]
+fn a_baseline_with_the_number_of_nodes_passes_until_a_downtime_grows() {
+    let home = with_gate_files(&["base.yaml", "nodes.json"]);
+    let run = "run base.yaml --to 1.34 --seeds 12 --no-out --baseline nodes.json";
+    home.run(run).assert_code(0).assert_says("2 findings are in the baseline").assert_says("model version 47");
     home.run(&format!("{run} --set app.admin.start_up=5m")).assert_code(1).assert_says("its mean downtime was");
 }
 

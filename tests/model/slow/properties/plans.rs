@@ -80,17 +80,13 @@ fn any_lines_from(alternatives: &'static [&'static [&'static str]]) -> impl Stra
 const LOAD_BALANCER_PRESETS: [&str; 9] =
     ["elb-classic", "nlb", "nlb-ip", "alb", "alb-ip", "google", "google-local", "google-http", "azure"];
 
-/// The API load balancer settings that use a virtual IP, which one control-plane node holds.
-const VIRTUAL_IP_BALANCER_SETTINGS: [&str; 3] =
-    ["load_balancer = \"kube-vip\"", "load_balancer = \"keepalived\"", "load_balancer = \"talos-vip\""];
-
 const CONTROL_PLANE_SETTINGS: &[&[&str]] = &[
     &[
         "load_balancer = \"elb-classic\"",
         "load_balancer = \"nlb\"",
-        VIRTUAL_IP_BALANCER_SETTINGS[0],
-        VIRTUAL_IP_BALANCER_SETTINGS[1],
-        VIRTUAL_IP_BALANCER_SETTINGS[2],
+        "load_balancer = \"kube-vip\"",
+        "load_balancer = \"keepalived\"",
+        "load_balancer = \"talos-vip\"",
     ],
     &["machine = \"ec2\"", "machine = \"ec2-image\"", "machine = \"in-place\""],
     &["zones = 1", "zones = 2"],
@@ -458,17 +454,8 @@ impl RandomScenario {
 
     /// The same scenario, changed so that client requests cannot affect the cluster. It has no concurrency limits and
     /// no pods that wait for requests before they exit.
-    ///
-    /// It has no virtual IP for the API either. After a failover, the first client to reconnect delays an API server's
-    /// shutdown, and that can be a kube-proxy, which is simulated only if there is client traffic. Nor does it
-    /// have kubeadm's default HAProxy, whose round robin counts those kube-proxies' connections.
     pub fn without_feedback(&self) -> RandomScenario {
-        let mut plan = RandomScenario { has_load_dependent_settings: false, horizon_s: 6 * 3600, ..self.clone() };
-        plan.control_plane_settings.retain(|line| !VIRTUAL_IP_BALANCER_SETTINGS.contains(line));
-        if !plan.control_plane_settings.iter().any(|line| line.starts_with("load_balancer")) {
-            plan.control_plane_settings.push("load_balancer = \"elb-classic\"");
-        }
-        plan
+        RandomScenario { has_load_dependent_settings: false, horizon_s: 6 * 3600, ..self.clone() }
     }
 
     fn without_settings(&self, keys: &[&str]) -> RandomScenario {
