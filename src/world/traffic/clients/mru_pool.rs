@@ -7,7 +7,8 @@
 //!
 //! When requests are counted per interval, the number of busy connections follows its steady-state distribution
 //! ([`BusyConnectionCountDistribution`]), even right after connections were reset, and connections keep their order of
-//! use. An oversized pool shrinks at the end of an interval.
+//! use. Each request finds an independent number, which overstates how many need a new connection. In both modes, an
+//! oversized pool shrinks at the end of an interval.
 
 use super::busy_connections::BusyConnectionCountDistribution;
 use super::connections::{
@@ -179,7 +180,7 @@ impl ConnectionPool {
         }
     }
     /// Closes connections that reached the idle timeout during an interval with `expected_requests` expected requests.
-    fn close_idle_connections(
+    pub(crate) fn close_idle_connections(
         &mut self,
         expected_requests: f64,
         busy: &BusyConnectionCountDistribution,

@@ -58,6 +58,7 @@ impl ClientGroup {
             if self.integrates_failures(ctx) {
                 self.integrate_failures(from, to, backends, ctx);
             }
+            self.shrink_pools(from, to, backends, ctx);
             // Requests that are simulated one by one are counted when each completes. Here, record only which pods were
             // getting requests.
             return self.record_answered_batch(fresh);
@@ -101,6 +102,24 @@ impl ClientGroup {
         for (risk, share) in failures {
             self.add_downtime(risk, share * to.since(from).as_secs_f64(), ctx);
         }
+    }
+
+    /// Applies the idle timeout to unbounded pools whose requests are simulated individually. A connection that is
+    /// rarely needed would otherwise stay a risk long after its pod has gone.
+    fn shrink_pools(&mut self, from: Time, to: Time, backends: &Backends, ctx: &Ctx<'_>) {
+        let Some(busy) = self.clients.first().and_then(|client| client.pool.busy_distribution.clone()) else { return };
+        self.interval_count += 1;
+        let mut draw = ctx.draw(Purpose::Connections, self.name, self.interval_count);
+        let requests = self.arrival_process.expected_request_count(from, to) / self.clients.len() as f64;
+        for index in 0..self.clients.len() {
+            let pool = &mut self.clients[index].pool;
+            let before = pool.open_count();
+            pool.close_idle_connections(requests, &busy, &mut draw);
+            if pool.open_count() < before {
+                self.update_client_outcomes(index, backends, ctx);
+            }
+        }
+        self.update_distribution(backends);
     }
 
     pub(crate) fn add_downtime(&mut self, (pod, loss): PodAndLossCause, seconds: f64, ctx: &Ctx<'_>) {

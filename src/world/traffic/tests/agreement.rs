@@ -86,13 +86,40 @@ fn interval_and_per_request_modes_agree_for_new_connections() {
     });
 }
 
+fn use_unbounded_pool(spec: &mut Spec, group: &mut ClientGroupSpec) {
+    spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(10) };
+    group.connections = Connections::LastUsed;
+    group.idempotent = false;
+}
+
 #[test]
 fn interval_and_per_request_modes_agree_for_unbounded_pools() {
-    assert_request_modes_match_mean_and_var(|spec, group| {
-        spec.apps[AppId(0)].latency = Dist::Exponential { base: Span::ZERO, mean: Span::millis(10) };
-        group.connections = Connections::LastUsed;
-        group.idempotent = false;
+    assert_request_modes_match_mean_and_var(use_unbounded_pool);
+}
+
+/// The mean number of requests that are refused after one of two pods has closed its half of an unbounded pool.
+fn refusals_while_a_pool_refills(mode: RequestModel) -> f64 {
+    const SEEDS: u32 = 1_000;
+    let spec = spec_with_sigterm_behavior(OnSigterm::Exit, 200, |spec, group| {
+        use_unbounded_pool(spec, group);
+        group.settling = mode;
     });
+    let mut refused = 0;
+    for seed in 0..SEEDS {
+        let mut harness = Harness::new(spec.clone(), u64::from(seed), 2);
+        harness.delete_first_pod_at(200, 400);
+        refused += harness.finish_run_at(600).lost_by(LossCause::Refused);
+    }
+    refused as f64 / f64::from(SEEDS)
+}
+
+/// Counting per interval takes the busy connections that successive requests find to be independent. They come in
+/// bursts, so fewer requests really need a new connection. The means are about 0.9 and 0.7, each with an error of 0.04.
+#[test]
+fn the_interval_mode_somewhat_overstates_the_refusals_while_an_unbounded_pool_refills() {
+    let counted = refusals_while_a_pool_refills(RequestModel::Interval);
+    let simulated = refusals_while_a_pool_refills(RequestModel::PerRequest);
+    assert!(simulated < counted && counted < 1.7 * simulated, "{counted} against {simulated}");
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! Tests of black holes, the stale conntrack entries that they leave, and streams.
 
 use super::harness::{Harness, set_on_sigterm, set_request_rate, spec_with_one_group, use_keep_alive};
-use crate::base::Span;
+use crate::base::{Rate, Span};
 use crate::engine::Dist;
 use crate::world::ids::{AppId, GroupId};
 use crate::world::messages::LossCause;
-use crate::world::spec::{Connections, OnSigterm, RequestModel};
+use crate::world::spec::{Connections, OnSigterm, RateStep, RequestModel};
 use crate::world::store::Endpoint;
 
 /// Cuts a worker's network link at 10 s and removes its pod from the client's rules 38 s later.
@@ -61,6 +61,31 @@ fn each_black_holed_keep_alive_connection_loses_one_request() {
     let lost = ledger.lost_by(LossCause::BlackHole);
     assert!((1..=20 + 15).contains(&lost), "{lost}");
     assert_eq!(ledger.lost_in_all(), lost);
+}
+
+/// At this rate, few requests overlap, so few ever need the second connection of the pool.
+#[test]
+fn a_rarely_used_connection_to_a_black_hole_closes_when_idle_in_both_modes() {
+    for mode in [RequestModel::Interval, RequestModel::PerRequest] {
+        let spec = spec_with_one_group(|_, group| {
+            group.connections = Connections::LastUsed;
+            group.settling = mode;
+            group.steps = vec![RateStep { at: Span::secs(5), rate: Rate::per_sec(1) }];
+        });
+        for seed in 0..10 {
+            let mut harness = Harness::new(spec.clone(), seed, 3);
+            harness.set_endpoint(harness.pods[0], Endpoint::Absent);
+            harness.sync_kube_proxy_on_client_node(9_000);
+            harness.set_network_link(harness.workers[0], false, 10_000);
+            for minute in 1..=5 {
+                // The risks of a client are only reassessed at a change that may concern it.
+                harness.add_ready_pod(1, minute * 60_000);
+                harness.sync_kube_proxy_on_client_node(minute * 60_000);
+            }
+            let exposed = harness.finish_run_at(600_000).exposed;
+            assert!(exposed < Span::secs(300), "{mode:?}, seed {seed}: {exposed}");
+        }
+    }
 }
 
 #[test]
