@@ -6,16 +6,19 @@ use std::sync::atomic::AtomicBool;
 use super::alike::SearchSize;
 use super::fault_order::FaultKindSeverityFilter;
 use super::forks::{FaultSearchInputs, PausedRunCopyGenerator, SingleFaultSearchContext};
+use super::instants::CHANGE_OFFSET;
 use super::singles::search_single_faults;
-use crate::base::{Span, Time};
+use crate::base::{Collect, Span, Time};
 use crate::fault::Trigger;
 use crate::prove::fault_harm::classify::HarmClassifier;
 use crate::prove::fault_harm::objective::with_objective_for;
+use crate::prove::options::ENUMERATED_SEED;
 use crate::prove::placement::TargetedFault;
-use crate::prove::runs::batch::{BatchRunner, aggregate_runs};
+use crate::prove::runs::batch::{BatchRunner, aggregate_runs, run_seed};
 use crate::prove::{ExecOptions, InjectionCoverage, NoJournal, ProveOptions, ask};
 use crate::scenario::{self, Scenario};
 use crate::sim::RunOptions;
+use crate::world::messages::Fact;
 
 /// Two like pools, and one workload for each number of `replicas`. The last workload is called by the first.
 fn cluster(strategy: &str, replicas: &[u32], overrides: &[String]) -> Scenario {
@@ -74,6 +77,36 @@ fn a_run_stops_early_although_drains_leave_workloads_short_of_pods() {
             let ended = run.run_until_recovered(context.inputs.scenario, reference, RunOptions::default());
             assert!(ended.unwrap().is_some(), "the run had to be repeated");
         }
+    });
+}
+
+/// The times at which the search injects a fault.
+fn injection_times(context: &SingleFaultSearchContext<'_>) -> Vec<Time> {
+    let mut forks = PausedRunCopyGenerator::new(context, FaultKindSeverityFilter::All).unwrap();
+    let mut times = Vec::new();
+    while let Some(batch) = forks.next_batch(200).unwrap() {
+        times.extend(batch.iter().flat_map(|fork| fork.representative_injections()).map(|(fork, _)| fork.at));
+    }
+    times
+}
+
+/// Most of these nodes are empty, so a sample of the drains would miss some workloads.
+#[test]
+fn the_controller_manager_fails_just_after_an_eviction_of_each_kind_of_workload() {
+    let mut overrides = vec!["node_pool.a.count=20".to_owned(), "node_pool.b.count=20".to_owned()];
+    overrides.extend((0..12).map(|app| format!("app.w{app}.pre_stop='{}s'", 20 + app)));
+    let scenario = cluster("kubeadm", &[2; 12], &overrides);
+    let trace = run_seed(&scenario, ENUMERATED_SEED, true, &AtomicBool::new(false)).unwrap().trace.unwrap();
+    with_large_search(&scenario, "controller-manager-crash", &|context, _| {
+        let times = injection_times(context);
+        let mut missed = scenario.spec.apps.ids().collect_set();
+        for record in &trace.records {
+            let Fact::PodDeleting { pod } = record.fact else { continue };
+            if times.iter().any(|at| *at > record.at && *at <= record.at + CHANGE_OFFSET) {
+                missed.remove(&trace.names.app_of[pod]);
+            }
+        }
+        assert!(missed.is_empty(), "no fault races with the removal of a pod of {missed:?}");
     });
 }
 

@@ -72,13 +72,17 @@ fn finds_short_sleep(strategy: &str, kind: &str, app: &str, sleep: u32, settings
     !weak.is_empty()
 }
 
+/// So many nodes that a sample of the drains rarely meets the three pods of a workload. A search then finds a short
+/// sleep only if it aims faults at the removal of those pods.
+const SPARSE: [&str; 2] = ["node_pool.a.count=60", "node_pool.b.count=60"];
+
 #[test]
 fn a_large_search_finds_a_sleep_that_is_shorter_than_a_restart_of_a_callers_kube_proxy() {
     // The simulated clients call w2, and w0 calls w7.
     let finds = |app, sleep, settings| finds_short_sleep("gke-surge", "kube-proxy-restart", app, sleep, settings);
-    assert!(finds("w2", 5, &[]) && finds("w7", 5, &[]));
+    assert!(finds("w2", 5, &SPARSE) && finds("w7", 5, &SPARSE));
     assert!(!finds("w7", 10, &[]));
-    assert!(finds("w7", 6, &["cluster.busy_proxy=true"]), "the restart comes at the end of a slow sync");
+    assert!(finds("w7", 7, &["cluster.busy_proxy=true"]), "the restart comes at the end of a slow sync");
 }
 
 #[test]
@@ -91,8 +95,8 @@ fn a_restart_meets_a_busy_kube_proxy_in_a_cluster_from_manifests_unless_that_is_
 
 #[test]
 fn a_large_search_finds_a_sleep_that_is_shorter_than_a_failover_of_the_controller_manager() {
-    for app in ["w1", "w4", "w7"] {
-        assert!(finds_short_sleep("kubeadm", "controller-manager-crash", app, 12, &[]), "{app}");
+    for app in ["w1", "w2", "w5", "w7"] {
+        assert!(finds_short_sleep("kubeadm", "controller-manager-crash", app, 15, &SPARSE), "{app}");
     }
 }
 
