@@ -19,6 +19,8 @@ use crate::world::traffic::Traffic;
 
 /// The failures whose culprit depends on which workloads have Ready pods at the time.
 const MISSING_PODS: [LossCause; 2] = [LossCause::NoEndpoint, LossCause::NoTarget];
+/// The longest time from a pod becoming Ready until every kube-proxy routes to it. An estimate that covers a busy one.
+const ROUTING_DELAY: Span = Span::secs(5);
 
 /// The way in which client requests to a workload fail, such as a Service without endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,6 +86,8 @@ pub(crate) struct AffectedRequests {
     pub(crate) lost: u64,
     /// The first trace event that shows this kind of request failure.
     pub(crate) first_event: ObservedEvent,
+    /// Whether a period without a Ready pod explains every such failure. See [`WorkloadImpact::lacked_pods`].
+    pub(crate) lacked_pods: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -103,9 +107,22 @@ pub(crate) struct WorkloadImpact {
     /// The ongoing period in which the workload has no Ready pod, with the start-up stages that its pods have
     /// completed.
     current_unready: Option<UnreadyPeriod>,
+    /// When the latest such period ended.
+    ready_since: Option<Time>,
 }
 
 impl WorkloadImpact {
+    /// Whether a failure that begins at `now` is part of a period without a Ready pod. Until kube-proxy has a new
+    /// endpoint, it falls back on terminating pods, however long they sleep. It then drops connections for a moment, as
+    /// it replaces its reject rule.
+    fn lacked_pods(&self, symptom: RequestFailureSymptom, now: Time) -> bool {
+        let is_recovering = self.ready_since.is_some_and(|since| now <= since + ROUTING_DELAY);
+        if symptom == RequestFailureSymptom::DeletedPodStopped {
+            return is_recovering || self.current_unready.is_some();
+        }
+        is_recovering && symptom == RequestFailureSymptom::NodeOrLoadBalancer
+    }
+
     /// The longest period without a Ready pod, including one that still lasts at `now`.
     pub(crate) fn longest_unready(&self, now: Time) -> Option<UnreadyPeriod> {
         let open = |down: &UnreadyPeriod| UnreadyPeriod {
@@ -120,6 +137,7 @@ impl WorkloadImpact {
     /// Ends the ongoing period without a Ready pod, because `pod` has become Ready.
     fn end_unready(&mut self, pod: PodId, now: Time) {
         let Some(mut down) = self.current_unready.take() else { return };
+        self.ready_since = Some(now);
         down.duration = now.since(down.start_event.at);
         down.recovery_stages.retain(|(_, step)| completed_startup_stage(step.fact).is_some_and(|(of, _)| of == pod));
         if self.longest_unready.as_ref().is_none_or(|longest| longest.duration < down.duration) {
@@ -257,11 +275,17 @@ impl WorkloadImpactTracker {
         let harm = self.workloads.entry(app).or_default();
         harm.client_groups.insert(group);
         harm.is_cut_by_sigkill |= loss == LossCause::Reset && pod.is_some_and(|pod| self.killed.contains(&pod));
-        harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
+        let lacked_pods = harm.lacked_pods(symptom, trace_event.at);
+        let affected = harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
             at_risk: IntervalUnion::default(),
             lost: 0,
             first_event: *trace_event,
-        })
+            lacked_pods,
+        });
+        if matches!(trace_event.fact, Fact::ExposureBegan { .. } | Fact::Exposed { .. }) {
+            affected.lacked_pods &= lacked_pods;
+        }
+        affected
     }
 
     fn begin_turn(&mut self, group: GroupId, loss: LossCause, app: AppId, traffic: &Traffic) {

@@ -6,6 +6,7 @@
 mod delays;
 mod guesses;
 mod location;
+mod merge;
 mod operators;
 mod preflight;
 mod problems;
@@ -121,10 +122,7 @@ pub(super) fn add_findings(
         let unblocked = ScenarioIndex::new(&unblocked);
         problems = diagnose_problems(&unblocked, &again.outcome);
         // Harm to a workload that was unblocked by removing its PodDisruptionBudget says nothing about the real one.
-        let lost_pdb = |app: AppId| {
-            blockers.held.contains(&app)
-                && (index.has_operator_pdb(app) || !index.pdbs(app).is_empty() && unblocked.pdbs(app).is_empty())
-        };
+        let lost_pdb = |app: AppId| blockers.exposes(app, &index, &unblocked);
         // Nor does a lost quorum, to which the pods of such a workload count.
         let lost_member_pdb = |problem: &DiagnosedProblem| {
             let application = problem.subject.target().and_then(|app| index.replicated_application(app));
@@ -205,6 +203,15 @@ impl Blockers {
             is_new |= problem.workload_blocking_upgrade().is_some_and(|app| kind.insert(app));
         }
         is_new
+    }
+
+    /// Whether unblocking has removed a PodDisruptionBudget that protects the workload's Service.
+    fn exposes(&self, app: AppId, original: &ScenarioIndex<'_>, unblocked: &ScenarioIndex<'_>) -> bool {
+        if self.held.contains(&app) && original.has_operator_pdb(app) {
+            return true;
+        }
+        let mut released = self.held.iter().copied().filter(|held| unblocked.pdbs(*held).is_empty());
+        released.any(|held| original.shares_pdb_and_service(app, held))
     }
 
     fn remove_from(&self, scenario: &Scenario) -> Scenario {

@@ -119,9 +119,20 @@ impl<'p> ScenarioIndex<'p> {
         budgets.any(|pdb| self.scenario.evictions_allowed(pdb) < ext.replicas_under(&self.scenario.spec, app, pdb))
     }
 
+    /// Whether drains may evict every Ready pod of the workload's Service.
+    pub(crate) fn can_lose_all_pods(&self, app: AppId) -> bool {
+        !self.app(app).is_daemon() && !self.pdb_protects_a_pod(app)
+    }
+
     /// Whether the workload shares its Service, of which a PodDisruptionBudget already keeps a pod Ready.
     pub(crate) fn has_protected_peers(&self, app: AppId) -> bool {
         self.scenario.ext.is_shared(app) && self.pdb_protects_a_pod(app)
+    }
+
+    /// Whether the workload's Service selects the pods of `other`, and one PodDisruptionBudget those of both. `other`
+    /// may be the workload itself.
+    pub(crate) fn shares_pdb_and_service(&self, app: AppId, other: AppId) -> bool {
+        self.scenario.ext.selects(app, other) && self.pdbs(other).iter().any(|pdb| pdb.apps.contains(&app))
     }
 
     /// The number of pods that the workload's Service selects.

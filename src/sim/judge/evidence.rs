@@ -100,11 +100,13 @@ fn observed_workload_problems(world: &World, app: AppId, harm: &WorkloadImpact) 
     };
     let has_no_backend = harm.symptoms.contains_key(&RequestFailureSymptom::NoEndpoints)
         || harm.symptoms.contains_key(&RequestFailureSymptom::NoHealthyTargets);
+    let without_pods = harm.symptoms.iter().filter(|(_, effect)| effect.lacked_pods);
     ObservedWorkloadProblems {
         time_at_risk: at_risk,
         lost_requests: harm.symptoms.values().map(|effect| effect.lost).sum(),
         had_outage: has_no_backend || at_risk >= MIN_OUTAGE_DURATION && harm.client_groups.iter().any(fails_completely),
         symptoms: symptoms.into_iter().map(|(symptom, effect)| (*symptom, effect.first_event)).collect_vec(),
+        symptoms_without_pods: without_pods.map(|(symptom, _)| *symptom).collect_vec(),
         client_groups_at_risk: harm.client_groups.iter().copied().collect_vec(),
         is_ongoing: harm.symptoms.values().any(|effect| effect.at_risk.is_open()),
         unready: harm.longest_unready(now),

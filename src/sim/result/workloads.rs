@@ -22,6 +22,8 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) had_outage: bool,
     /// Each way in which requests failed, with the first trace event that shows it, longest lasting first.
     pub(crate) symptoms: Vec<(RequestFailureSymptom, ObservedEvent)>,
+    /// The symptoms that only came with a period without a Ready pod.
+    pub(crate) symptoms_without_pods: Vec<RequestFailureSymptom>,
     pub(crate) client_groups_at_risk: Vec<GroupId>,
     /// The most downtime that the workload causes for one client group.
     pub(crate) downtime: Span,

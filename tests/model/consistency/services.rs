@@ -36,6 +36,26 @@ fn splitting_a_deployment_keeps_the_verdict_and_the_cause() {
     assert!(refuted > 0 || is_sample());
 }
 
+/// The id and cause of each finding in one run of the split form of a set.
+fn split_findings(index: u64, seed: u64, condition: &str) -> Vec<(String, &'static str)> {
+    let [_, set] = ManifestSet::whole_and_split(index);
+    let outcome = import(&set.yaml(), NODES, set.strategy, &[condition]).run(seed).expect("the run ends");
+    outcome.findings.into_iter().map(|finding| (finding.id, finding.cause)).collect()
+}
+
+/// kube-proxy drops connections for a moment when a Service gets its first endpoint. No node has stopped.
+#[test]
+fn the_end_of_an_outage_has_the_cause_of_that_outage() {
+    let expected = [("outage:shop/web-b".to_owned(), "no-pdb"), ("errors:shop/web-a".to_owned(), "no-pdb")];
+    assert_eq!(split_findings(83, 4, "cluster.slow_start=true"), expected);
+}
+
+#[test]
+fn the_pod_that_a_pdb_waits_for_is_no_outage_if_its_service_has_others() {
+    let expected = [("blocks:shop/web-b".to_owned(), "pdb-awaits-pending")];
+    assert_eq!(split_findings(88, 18, "cluster.placement=packed"), expected);
+}
+
 /// The replicas of the stable pods and the canary after the advice, which must hold.
 fn advised_replicas(stable: u32, more_yaml: &str) -> Vec<u32> {
     let [_, set] = ManifestSet::whole_and_split(1);
