@@ -171,7 +171,7 @@ impl Rule {
             let follows = |change: &&SettingChange| self.derives.iter().any(|it| it.key == change.setting.key);
             remedy.derived = remedy.best_practices.iter().filter(follows).cloned().collect_vec();
         }
-        remedy
+        if app.is_some_and(|app| index.can_lose_all_pods(app)) { remedy.without_lone_probe() } else { remedy }
     }
 }
 

@@ -103,6 +103,18 @@ impl Remedy {
         self
     }
 
+    /// For a workload whose Ready pods no PodDisruptionBudget protects. A probe makes new pods Ready later, so the drains
+    /// may then evict the last Ready one. The PDB that prevents this needs a test, because it can block them.
+    pub(super) fn without_lone_probe(mut self) -> Remedy {
+        if self.derived.iter().any(|change| change::PROBE_SETTINGS.contains(&change.setting)) {
+            self.derived.clear();
+            if self.best_practices.iter().any(SettingChange::is_of_pdb) {
+                self.words += ", together with a PodDisruptionBudget that allows one eviction at a time";
+            }
+        }
+        self
+    }
+
     /// Adds the remedy for another cause of the same problem.
     pub(super) fn merge(mut self, more: Remedy) -> Remedy {
         if self.derived.is_empty() || more.derived.is_empty() {

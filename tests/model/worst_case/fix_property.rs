@@ -4,7 +4,7 @@ use rollproof::strategy::CATALOG;
 use rollproof::{Finding, FixStatus, Scenario};
 
 use super::{search, sets};
-use crate::common::is_sample;
+use crate::common::{assert_contains, is_sample};
 use crate::sets::ManifestSet;
 
 /// The strategies that do nothing, or that need steps of their own.
@@ -37,9 +37,15 @@ fn is_in_other_run(finding: &Finding, unfixed: &Scenario) -> bool {
     findings.any(|known| known.id == finding.id && known.cause == finding.cause)
 }
 
+/// Whether `finding` is what remains of `known` in a luckier run. A workload without a PDB has an outage if its new pod
+/// is Ready a second too late, and only errors if that pod is just in time. Any fix moves those timings.
+fn is_milder_form(finding: &Finding, known: &Finding) -> bool {
+    finding.object == known.object && finding.cause == known.cause && finding.severity > known.severity
+}
+
 /// The findings of `after` that show that the fix of `fixed` has failed.
 fn failures(fixed: &Finding, before: &[Finding], after: Vec<Finding>) -> Vec<Finding> {
-    let is_new = |other: &Finding| before.iter().all(|known| known.id != other.id);
+    let is_new = |other: &Finding| before.iter().all(|known| known.id != other.id && !is_milder_form(other, known));
     // Without a test, a PDB that allows no eviction hides whatever else would block the same drain.
     let hides_others = fixed.fix_status == FixStatus::Untested && fixed.cause == "pdb-allows-none";
     let remains = |it: &Finding| it.id == fixed.id && (it.cause == fixed.cause || !hides_others);
@@ -157,6 +163,36 @@ fn a_probe_is_not_named_without_a_test_if_the_unblocked_run_has_another_cause() 
     let finding = finding_of_one_run(922_930_262, "aks-auto-upgrade", "errors:shop/orders");
     assert_eq!(finding.cause, "no-readiness");
     assert_eq!(finding.fix_overrides, [""; 0]);
+}
+
+/// A probe alone would turn the errors of `feed` into an outage.
+#[test]
+fn a_probe_is_not_named_without_a_test_if_no_pdb_keeps_a_pod_ready() {
+    let (index, strategy) = (992_221_556, "system-upgrade-controller");
+    let finding = finding_of_one_run(index, strategy, "errors:shop/feed");
+    assert_eq!(finding.cause, "no-readiness");
+    assert_eq!(finding.fix_overrides, [""; 0]);
+    assert_contains(&finding.fix, "together with a PodDisruptionBudget");
+}
+
+/// In this run, the first new pod of `mail` is Ready a second before its last old one stops. A busy kube-proxy takes
+/// longer than that.
+#[test]
+fn errors_just_after_a_time_without_a_ready_pod_are_not_blamed_on_the_sleep() {
+    let index = 517_215_638;
+    let set = ManifestSet::generate(index).with_hazard(index, "blue-green-manual");
+    let fix = ["app.orders.readiness={}", "app.orders.pre_stop=10s"];
+    let conditions = ["cluster.placement=packed", "cluster.slow_start=true", "cluster.busy_proxy=true"];
+    let outcome = set.scenario(&[&fix[..], &conditions].concat()).run(35).expect("a run");
+    let finding = outcome.findings.iter().find(|finding| finding.id == "errors:shop/mail").expect("mail has errors");
+    assert_eq!(finding.cause, "no-pdb");
+}
+
+#[test]
+fn the_fixes_of_a_set_without_a_pdb_bring_no_outage() {
+    let sets = [(992_221_556, "system-upgrade-controller"), (716_646_305, "gke-autopilot")];
+    let sets = sets.map(|(index, strategy)| (index, ManifestSet::generate(index).with_hazard(index, strategy)));
+    assert_fixes_of_one_run_work(sets.into_iter());
 }
 
 mod slow {
