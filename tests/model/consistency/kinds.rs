@@ -39,7 +39,7 @@ fn one_disk_for_several_pods_is_a_gap_unless_it_is_simulated() {
     assert_eq!(gaps(&(workload("StatefulSet", "web", 1, &spec) + &claim)), [""; 0]);
 }
 
-/// The pods of an operator, each with one of `claims`, and those claims.
+/// The pods of an operator, each with one of `claims`, and those claims. Each is named after its StorageClass.
 fn operator_pods(claims: &[&str]) -> String {
     let owner = "ownerReferences: [{apiVersion: example.com/v1, kind: Store, name: kv, controller: true}]";
     let mut yaml = String::new();
@@ -50,7 +50,8 @@ fn operator_pods(claims: &[&str]) -> String {
     }
     for claim in BTreeSet::from_iter(claims) {
         let metadata = format!("name: {claim}, namespace: shop");
-        yaml += &flow_style_manifest("v1", "PersistentVolumeClaim", &metadata, "spec: {accessModes: [ReadWriteOnce]}");
+        let spec = format!("spec: {{accessModes: [ReadWriteOnce], storageClassName: {claim}}}");
+        yaml += &flow_style_manifest("v1", "PersistentVolumeClaim", &metadata, &spec);
     }
     yaml
 }
@@ -64,7 +65,19 @@ fn pods_without_a_template_share_only_the_claims_that_several_name() {
     let own = operator_pods(&["a", "b", "c"]);
     assert!(gaps(&own).iter().all(|gap| !gap.contains("shares the claim")), "{:?}", gaps(&own));
     assert_gap(&operator_pods(&["a", "b", "b"]), "shares the claim `b` among its pods");
-    assert_gap(&(own + &workload("Deployment", "web", 1, &mounting("c"))), "shares the claim `c` with shop/web");
+    assert_gap(
+        &(own + &workload("Deployment", "web", 1, &mounting("c"))),
+        "shares the claim `c` with Deployment shop/web",
+    );
+}
+
+#[test]
+fn a_local_volume_of_only_some_pods_is_a_gap_whichever_pod_has_it() {
+    for claims in [["local-path", "a", "b"], ["a", "b", "local-path"]] {
+        assert_gap(&operator_pods(&claims), "only some pods of Store shop/kv have a volume that ties them");
+    }
+    let all_local = gaps(&operator_pods(&["local-path-a", "local-path-b"]));
+    assert!(all_local.iter().all(|gap| !gap.contains("only some pods")), "{all_local:?}");
 }
 
 #[test]

@@ -38,6 +38,8 @@ enum VolumePlacement {
     SameNode,
 }
 
+type Placement = ValueWithOrigin<VolumePlacement>;
+
 pub(crate) const MISSING_CLAIM_REASON: &str = "zonal disk (the PersistentVolumeClaim is not in the input)";
 pub(crate) const SHARED_CLAIM_REASON: &str =
     "shared storage (the PersistentVolumeClaim is not in the input, and several replicas mount it)";
@@ -129,11 +131,21 @@ fn shared_disk_gap(app: &App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) -> 
     Some(gap.restricting(&app.name))
 }
 
+/// The strictest placement ranks highest. Of claims that any node can mount, that is one which is only assumed to be such.
+fn rank(placement: &Placement) -> (VolumePlacement, bool) {
+    let is_guess = [SHARED_CLAIM_REASON, COMMON_CLAIM_REASON].map(Origin::assumed).contains(&placement.origin);
+    (placement.value, is_guess)
+}
+
 fn import_volume_placement(app: &mut App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) {
-    // Of claims that any node can mount, report one that is only assumed to be such.
-    let is_guess =
-        |it: &ValueWithOrigin<_>| [SHARED_CLAIM_REASON, COMMON_CLAIM_REASON].map(Origin::assumed).contains(&it.origin);
-    let strictest = placements_of_claims(app, mounts, lookup).into_iter().max_by_key(|it| (it.value, is_guess(it)));
+    let strictest_of = |spec| placements_of_claims(app, spec, mounts, lookup).into_iter().max_by_key(rank);
+    let mut by_pod = pod_specs(app).into_iter().map(|(spec, _)| strictest_of(spec)).collect_vec();
+    let is_local = |it: &Option<Placement>| it.as_ref().is_some_and(|it| it.value == VolumePlacement::SameNode);
+    if by_pod.iter().any(is_local) && !by_pod.iter().all(is_local) {
+        by_pod.retain(|it| !is_local(it));
+        add_mixed_gap(app);
+    }
+    let strictest = by_pod.into_iter().flatten().max_by_key(rank);
     if let Some(ValueWithOrigin { value, origin }) = strictest {
         let volume = match value {
             VolumePlacement::SameNode => toml_table([("binds", "node".into())]),
@@ -157,6 +169,17 @@ fn import_volume_placement(app: &mut App<'_>, mounts: &Mounts, lookup: &ObjectIn
     }
 }
 
+/// The pods of a simulated workload all have the same kind of volume.
+fn add_mixed_gap(app: &mut App<'_>) {
+    let message = format!(
+        "only some pods of {} have a volume that ties them to their node, but all are simulated as able to move",
+        app.object.display_name()
+    );
+    let fix = "check that the upgrade keeps the nodes of those pods, and that their PodDisruptionBudget lets them wait";
+    let gap = UnsimulatedInput::for_unsupported_field("PersistentVolume", &app.object, message, fix);
+    app.table.unsimulated_inputs.push(gap.restricting(&app.name));
+}
+
 fn add_affinity_gap(app: &mut App<'_>) {
     let message = format!(
         "{} is simulated as fitting any node of its volume's zone, but the PersistentVolume's node affinity allows \
@@ -168,11 +191,7 @@ fn add_affinity_gap(app: &mut App<'_>) {
     app.table.unsimulated_inputs.push(gap.restricting(&app.name));
 }
 
-fn placements_of_claims(
-    app: &App<'_>,
-    mounts: &Mounts,
-    lookup: &ObjectIndex<'_>,
-) -> Vec<ValueWithOrigin<VolumePlacement>> {
+fn placements_of_claims(app: &App<'_>, spec: YamlRef<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) -> Vec<Placement> {
     let claim = |name: &str| lookup.get("PersistentVolumeClaim", app.object.namespace, name);
     let mut found = Vec::new();
     for template in app.object.yaml.items_at("spec.volumeClaimTemplates") {
@@ -183,7 +202,7 @@ fn placements_of_claims(
         found.push(strictest.unwrap_or_else(|| placement_of_claim(template, lookup)));
     }
     let has_replicas = app.workload_kind == WorkloadKind::Deployment && app.replicas.value > 1;
-    for name in claim_names(app) {
+    for name in claims_in(spec) {
         let missing = || match (has_replicas, other_user(app, name, mounts)) {
             (true, _) => ValueWithOrigin::assumed(VolumePlacement::Anywhere, SHARED_CLAIM_REASON),
             (false, Some(_)) => ValueWithOrigin::assumed(VolumePlacement::Anywhere, COMMON_CLAIM_REASON),
@@ -198,7 +217,7 @@ fn is_shared(claim: YamlRef<'_>) -> bool {
     claim.items_at("spec.accessModes").any(|mode| matches!(mode.text(), Some("ReadWriteMany" | "ReadOnlyMany")))
 }
 
-fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> ValueWithOrigin<VolumePlacement> {
+fn placement_of_claim(claim: YamlRef<'_>, lookup: &ObjectIndex<'_>) -> Placement {
     let is_shared = is_shared(claim);
     let volume_name = claim.text_at("spec.volumeName");
     if let Some(volume) = volume_name.and_then(|name| lookup.get_cluster_scoped("PersistentVolume", name)) {
