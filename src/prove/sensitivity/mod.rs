@@ -255,11 +255,16 @@ impl AssumptionReview {
 }
 
 fn coverage(scenario: &Scenario) -> Coverage {
-    let workloads = scenario.spec.apps.entries().filter(|(id, _)| !scenario.ext.is_template(*id)).collect_vec();
-    let empty = workloads.iter().filter(|(_, app)| app.replicas == 0 && !app.is_daemon());
-    // A runbook may scale such a workload up.
-    let without_pods = empty.filter(|(id, _)| scenario.actions_on(*id).next().is_none()).count();
-    Coverage { workloads: workloads.len(), with_clients: scenario.served_workloads().len(), without_pods }
+    let apps = &scenario.spec.apps;
+    let workloads = apps.ids().filter(|app| !scenario.ext.is_template(*app)).collect_vec();
+    let empty = workloads.iter().filter(|app| apps[**app].replicas == 0 && !apps[**app].is_daemon()).collect_vec();
+    let may_scale = empty.iter().any(|app| scenario.actions_on(**app).next().is_some());
+    Coverage {
+        workloads: workloads.len(),
+        with_clients: scenario.served_workloads().len(),
+        has_empty_workload: !empty.is_empty(),
+        lacks_pods: !empty.is_empty() && empty.len() == workloads.len() && !may_scale,
+    }
 }
 
 /// What a worse value could still refute.

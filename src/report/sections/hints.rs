@@ -62,7 +62,7 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
             "The run passed, but a fault listed above was never injected. Set its `at` to a time or phase that \
              occurs in this upgrade, and check that its target exists then."
         }
-        Verdict::Holds if outcome.requests.sent == 0 && outcome.caveats.coverage.without_pods > 0 => SET_REPLICAS,
+        Verdict::Holds if outcome.requests.sent == 0 && outcome.caveats.coverage.has_empty_workload => SET_REPLICAS,
         Verdict::Holds if outcome.requests.sent == 0 && !assumptions.is_empty() => {
             "To test for lost requests, include your Services, or state a workload's `rps`; see `rollproof guide facts`."
         }

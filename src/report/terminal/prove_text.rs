@@ -104,7 +104,7 @@ fn proof_next_steps(proof: &Proof) -> Vec<String> {
         (Verdict::Undecided, _) => caveats::undecided_advice(&proof.caveats)
             .filter(|_| proof.undecided.is_empty())
             .unwrap_or("To reach a verdict, run again with more --seeds, a longer --time-budget or a higher --bound."),
-        (Verdict::Holds, _) if proof.caveats.coverage.lacks_pods() => hints::SET_REPLICAS,
+        (Verdict::Holds, _) if proof.caveats.coverage.lacks_pods => hints::SET_REPLICAS,
         (Verdict::Holds, _) if proof.checks.iter().any(|style| style.rule == NO_CLIENTS) => {
             "The scenario sends no requests, so request loss was not tested. Add traffic to a workload; `rollproof \
              check` says how."

@@ -53,9 +53,12 @@ pub struct Coverage {
     pub workloads: usize,
     /// Number of workloads that receive requests from simulated clients.
     pub with_clients: usize,
-    /// Number of workloads that have 0 replicas throughout.
+    /// Whether a workload has 0 replicas in the input. The import gives it no clients.
     #[serde(skip)]
-    pub(crate) without_pods: usize,
+    pub(crate) has_empty_workload: bool,
+    /// Whether there are workloads, but none has a pod at any time.
+    #[serde(skip)]
+    pub(crate) lacks_pods: bool,
 }
 
 impl Coverage {
@@ -64,23 +67,15 @@ impl Coverage {
         self.workloads > 0 && self.with_clients == 0
     }
 
-    /// Whether there are workloads, but none has pods.
-    pub(crate) const fn lacks_pods(&self) -> bool {
-        self.workloads > 0 && self.without_pods == self.workloads
-    }
-
     /// Why no request is judged. `None` if some are, or if there is no workload.
     pub(crate) fn why_idle(&self) -> Option<&'static str> {
-        self.lacks_clients().then_some(match self.without_pods {
-            0 => "no workload has clients",
-            _ if self.lacks_pods() => "no pod runs",
-            _ => "no running workload has clients",
-        })
+        let reason = if self.lacks_pods { "no pod runs" } else { "no workload has clients" };
+        self.lacks_clients().then_some(reason)
     }
 
     /// What the workloads lack whose requests are not judged.
     pub(crate) const fn what_the_rest_lack(&self) -> &'static str {
-        if self.without_pods == 0 { "no clients" } else { "no clients or no pods" }
+        if self.has_empty_workload { "no clients or 0 replicas" } else { "no clients" }
     }
 }
 
