@@ -6,7 +6,6 @@
 mod delays;
 mod guesses;
 mod location;
-mod merge;
 mod operators;
 mod preflight;
 mod problems;
@@ -121,9 +120,9 @@ pub(super) fn add_findings(
         let unblocked = unblocked.as_harmed(&again.outcome.problems);
         let unblocked = ScenarioIndex::new(&unblocked);
         problems = diagnose_problems(&unblocked, &again.outcome);
-        // Harm to a workload that was unblocked by removing its PodDisruptionBudget says nothing about the real one.
-        let lost_pdb = |app: AppId| blockers.exposes(app, &index, &unblocked);
-        // Nor does a lost quorum, to which the pods of such a workload count.
+        let unprotected = blockers.unprotected(&index, &unblocked, &again.outcome);
+        let lost_pdb = |app: AppId| unprotected.contains(&app);
+        // A lost quorum says nothing either, if the pods of such a workload count towards it.
         let lost_member_pdb = |problem: &DiagnosedProblem| {
             let application = problem.subject.target().and_then(|app| index.replicated_application(app));
             problem.evidence.quorum_loss.is_some() && application.is_some_and(|it| it.workloads().any(lost_pdb))
@@ -205,13 +204,22 @@ impl Blockers {
         is_new
     }
 
-    /// Whether unblocking has removed a PodDisruptionBudget that protects the workload's Service.
-    fn exposes(&self, app: AppId, original: &ScenarioIndex<'_>, unblocked: &ScenarioIndex<'_>) -> bool {
-        if self.held.contains(&app) && original.has_operator_pdb(app) {
-            return true;
+    /// The workloads whose harm in a rerun says nothing about the real ones, because unblocking has removed a
+    /// PodDisruptionBudget. That includes a workload whose Service was then left without a Ready pod.
+    fn unprotected(
+        &self,
+        original: &ScenarioIndex<'_>,
+        unblocked: &ScenarioIndex<'_>,
+        rerun: &Outcome,
+    ) -> VecSet<AppId> {
+        let mut apps = self.held.iter().copied().filter(|app| original.has_operator_pdb(*app)).collect_set();
+        for &held in self.held.iter().filter(|app| unblocked.pdbs(**app).is_empty()) {
+            let protected = original.pdbs(held).iter().flat_map(|pdb| &pdb.apps).copied();
+            let lacked_pods = |app: AppId| rerun.problems.get(&app).is_some_and(|it| it.unready.is_some());
+            let is_exposed = |app: &AppId| original.scenario.ext.selects(*app, held) && lacked_pods(*app);
+            apps.extend(protected.filter(|app| *app == held || is_exposed(app)));
         }
-        let mut released = self.held.iter().copied().filter(|held| unblocked.pdbs(*held).is_empty());
-        released.any(|held| original.shares_pdb_and_service(app, held))
+        apps
     }
 
     fn remove_from(&self, scenario: &Scenario) -> Scenario {

@@ -2,7 +2,6 @@
 
 use std::borrow::Cow;
 
-use super::merge::{merge_awaited_peers, merge_webhook_victims};
 use super::runbook::{self, ResponsibleRunbookLine};
 use super::{operators, preflight, tasks};
 use crate::base::{Collect, DynSort, Span};
@@ -174,7 +173,6 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProble
         }
     }
     merge_webhook_victims(&mut problems);
-    merge_awaited_peers(index, &mut problems);
     for breach in &outcome.stated.breaches {
         // A program may give its invariant the name of a built-in one, which then still needs its own finding.
         explained.extend(Some(breach.claim.name.as_str()).filter(|name| laws::find(name).is_none()));
@@ -198,6 +196,36 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome) -> Vec<DiagnosedProble
     }
     problems.extend(preflight::diagnose(index.scenario, outcome));
     problems
+}
+
+/// Lists the workloads whose pods a webhook rejects in the problem of its backend, which takes over their harm. A
+/// problem that would occur without the webhook stays too.
+fn merge_webhook_victims(problems: &mut Vec<DiagnosedProblem>) {
+    const CONSEQUENCES: [RootCause; 2] = [RootCause::PodsRejected, RootCause::PdbBypassed];
+    const INDEPENDENT: [RootCause; 2] = [RootCause::SingleReplica, RootCause::NoPreStop];
+    for position in (0..problems.len()).rev() {
+        let problem = &problems[position];
+        let Some((app, backend)) = problem.subject.workload().zip(problem.evidence.rejected_by) else { continue };
+        let is_root = |it: &DiagnosedProblem| {
+            it.subject.workload() == Some(backend) && it.causes.contains(&RootCause::WebhookDown) && !it.accepted
+        };
+        let Some(root) = problems.iter().position(is_root).filter(|_| app != backend) else { continue };
+        let victim = problem.clone();
+        let root = &mut problems[root];
+        root.victims.push(app);
+        // A blocker has no downtime, so it cannot stand for an outage.
+        if root.severity == Severity::Blocks && victim.severity == Severity::Outage || victim.accepted {
+            continue;
+        }
+        root.evidence.downtime = root.evidence.downtime.max(victim.evidence.downtime);
+        root.evidence.client_groups_at_risk.extend(&victim.evidence.client_groups_at_risk);
+        let follows = victim.causes.first().is_some_and(|cause| CONSEQUENCES.contains(cause));
+        if follows && !victim.causes.iter().any(|cause| INDEPENDENT.contains(cause)) {
+            root.evidence.lost_requests += victim.evidence.lost_requests;
+            root.evidence.time_at_risk = root.evidence.time_at_risk.max(victim.evidence.time_at_risk);
+            problems.remove(position);
+        }
+    }
 }
 
 fn is_scaled_to_zero(evidence: &ObservedWorkloadProblems) -> bool {

@@ -129,12 +129,6 @@ impl<'p> ScenarioIndex<'p> {
         self.scenario.ext.is_shared(app) && self.pdb_protects_a_pod(app)
     }
 
-    /// Whether the workload's Service selects the pods of `other`, and one PodDisruptionBudget those of both. `other`
-    /// may be the workload itself.
-    pub(crate) fn shares_pdb_and_service(&self, app: AppId, other: AppId) -> bool {
-        self.scenario.ext.selects(app, other) && self.pdbs(other).iter().any(|pdb| pdb.apps.contains(&app))
-    }
-
     /// The number of pods that the workload's Service selects.
     pub(crate) fn service_replicas(&self, app: AppId) -> u32 {
         self.scenario.ext.backends(app).map(|backend| self.app(backend).replicas).sum()

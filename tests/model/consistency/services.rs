@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rollproof::Verdict;
+use rollproof::{Outcome, Verdict};
 
 use super::{RUNS, import, search, sets};
 use crate::common::{flow_style_manifest, is_sample, parse};
@@ -15,7 +15,13 @@ const NODES: &str = "[pool.workers]\ncount = 7\n";
 fn answer(set: &ManifestSet, runs: Option<u64>) -> (Verdict, BTreeSet<&'static str>) {
     let scenario = import(&set.yaml(), NODES, set.strategy, &[]);
     let outcome = runs.map_or_else(|| scenario.search().expect("the search ends"), |runs| search(&scenario, runs));
-    (outcome.verdict, outcome.findings.iter().map(|finding| finding.cause).collect())
+    let mut causes: BTreeSet<_> = outcome.findings.iter().map(|finding| finding.cause).collect();
+    // The Pending pod that a PDB waits for is part of the blocker's finding. If it belongs to another Deployment, that
+    // one is unavailable, and has a finding that tells the user whose constraints to relax.
+    if causes.contains("pdb-awaits-pending") {
+        causes.remove("unschedulable");
+    }
+    (outcome.verdict, causes)
 }
 
 #[test]
@@ -36,24 +42,30 @@ fn splitting_a_deployment_keeps_the_verdict_and_the_cause() {
     assert!(refuted > 0 || is_sample());
 }
 
-/// The id and cause of each finding in one run of the split form of a set.
-fn split_findings(index: u64, seed: u64, condition: &str) -> Vec<(String, &'static str)> {
+/// One run of the split form of a set.
+fn run_split(index: u64, seed: u64, condition: &str) -> Outcome {
     let [_, set] = ManifestSet::whole_and_split(index);
-    let outcome = import(&set.yaml(), NODES, set.strategy, &[condition]).run(seed).expect("the run ends");
-    outcome.findings.into_iter().map(|finding| (finding.id, finding.cause)).collect()
+    import(&set.yaml(), NODES, set.strategy, &[condition]).run(seed).expect("the run ends")
+}
+
+fn ids_and_causes(outcome: &Outcome) -> Vec<(&str, &str)> {
+    outcome.findings.iter().map(|finding| (finding.id.as_str(), finding.cause)).collect()
 }
 
 /// kube-proxy drops connections for a moment when a Service gets its first endpoint. No node has stopped.
 #[test]
 fn the_end_of_an_outage_has_the_cause_of_that_outage() {
-    let expected = [("outage:shop/web-b".to_owned(), "no-pdb"), ("errors:shop/web-a".to_owned(), "no-pdb")];
-    assert_eq!(split_findings(83, 4, "cluster.slow_start=true"), expected);
+    let outcome = run_split(83, 4, "cluster.slow_start=true");
+    assert_eq!(ids_and_causes(&outcome), [("outage:shop/web-b", "no-pdb"), ("errors:shop/web-a", "no-pdb")]);
 }
 
+/// The rerun behind the blocker takes `web-b` out of the PDB that it shares with `web-a`.
 #[test]
-fn the_pod_that_a_pdb_waits_for_is_no_outage_if_its_service_has_others() {
-    let expected = [("blocks:shop/web-b".to_owned(), "pdb-awaits-pending")];
-    assert_eq!(split_findings(88, 18, "cluster.placement=packed"), expected);
+fn a_workload_is_not_said_to_lack_the_pdb_that_only_a_rerun_removes() {
+    let outcome = run_split(88, 18, "cluster.placement=packed");
+    let expected = [("blocks:shop/web-b", "pdb-awaits-pending"), ("outage:shop/web-a", "unschedulable")];
+    assert_eq!(ids_and_causes(&outcome), expected);
+    assert!(outcome.findings.iter().all(|finding| finding.affects.is_empty()), "{:#?}", outcome.findings);
 }
 
 /// The replicas of the stable pods and the canary after the advice, which must hold.
