@@ -9,8 +9,9 @@ mod providers;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use rollproof::prove::{ExecOptions, advise::advise, prove};
+use rollproof::scenario::Severity;
 use rollproof::sim::sweep;
-use rollproof::{AdviseOptions, Outcome, ProveOptions, Scenario, Variant, Verdict};
+use rollproof::{AdviseOptions, Finding, Outcome, ProveOptions, Scenario, Variant, Verdict};
 
 use crate::common::{exec_options, is_sample, parse, scaled, set_indices};
 use crate::sets::{Class, ManifestSet};
@@ -46,7 +47,7 @@ mod slow {
             let outcome = search(&scenario);
             let holds = outcome.verdict == Verdict::Holds;
             assert!(holds || set.class != Class::Sound, "set {index}: {:?}\n{}", outcome.ensure_holds(), set.yaml());
-            assert_eq!(holds, outcome.findings.is_empty(), "set {index}");
+            assert_eq!(holds, harms(&outcome).next().is_none(), "set {index}");
             assert_replays(&scenario, &outcome, &format!("set {index}"));
             let simulated = set.scenario(&outcome.overrides.iter().map(String::as_str).collect::<Vec<_>>());
             let fails_later = holds && sweep(&simulated, FURTHER_SEEDS, 0).expect("threads start").holds < 200;
@@ -77,8 +78,13 @@ mod slow {
         assert!(changed.len() <= total / 50 + usize::from(is_sample() && total < 50), "{changed:?}");
     }
 
+    /// The findings other than warnings, which no run has to show, and which a plan that holds can have.
+    fn harms(outcome: &Outcome) -> impl Iterator<Item = &Finding> {
+        outcome.findings.iter().filter(|finding| finding.severity != Severity::Warning)
+    }
+
     fn assert_replays(scenario: &Scenario, outcome: &rollproof::Outcome, context: &str) {
-        for finding in &outcome.findings {
+        for finding in harms(outcome) {
             let again = scenario.replay(finding.replay.as_ref().expect("a run is named")).expect("the run repeats");
             let is_same = |other: &rollproof::Finding| (&other.id, other.seconds) == (&finding.id, finding.seconds);
             assert!(again.verdict == Verdict::Refuted && again.findings.iter().any(is_same), "{context}: {finding:?}");

@@ -5,6 +5,7 @@ pub mod plans;
 
 use plans::{RandomScenario, any_scenario};
 use proptest::prelude::*;
+use rollproof::base::Time;
 use rollproof::observe::trace::Trace;
 use rollproof::report::json;
 use rollproof::scenario::{self, Scenario};
@@ -13,7 +14,7 @@ use rollproof::sim::{self, FinishedRun, RunError, RunOptions};
 use rollproof::strategy::{CATALOG, TargetVersionUse};
 use rollproof::world::fact::Fact;
 
-use crate::common::{assert_conserved, parse, run};
+use crate::common::{assert_conserved, event_times, parse, run, run_traced};
 
 /// An upper bound on the events of these small scenarios in six simulated hours, excluding traffic.
 const MAX_EVENTS_WITHOUT_TRAFFIC: u64 = 300_000;
@@ -177,6 +178,14 @@ fn mean_difference_at_risk(plan: &RandomScenario, client: &str) -> (f64, f64) {
     (mean, (variance / count).sqrt())
 }
 
+fn is_repaired_after(trace: &Trace, seconds: f64) -> bool {
+    event_times(trace, |fact| matches!(fact, Fact::FaultRepaired { .. })).iter().any(|at| *at > seconds)
+}
+
+fn facts_before(trace: &Trace, end: Time) -> Vec<(Time, Fact)> {
+    trace.records.iter().filter(|record| record.at < end).map(|record| (record.at, record.fact)).collect()
+}
+
 proptest! {
     #![proptest_config(fixed_seed_config())]
 
@@ -285,12 +294,19 @@ proptest! {
     fn longer_time_limit_does_not_change_a_run_that_ended_early(plan in any_scenario(), seed in any::<u64>()) {
         let before = try_run(&parse_scenario(&plan.toml()), seed);
         prop_assume!(before.is_some());
-        let Some(FinishedRun { outcome: before, .. }) = before else { unreachable!("assumed") };
+        let Some(FinishedRun { outcome: before, trace: Some(short) }) = before else { unreachable!("assumed") };
         // Skip a run that lasted until its time limit, as one can while it waits for workloads after the upgrade.
         let ended_early = before.sim_seconds < plan.horizon_s();
         if ended_early && before.reasons.iter().all(|reason| reason.law != "limit") {
-            let after = run(&parse_scenario(&plan.with_a_longer_horizon().toml()), seed);
-            prop_assert_eq!((&before.digest, before.events), (&after.digest, after.events));
+            let longer = parse_scenario(&plan.with_a_longer_horizon().toml());
+            let (after, long) = run_traced(&longer, seed);
+            // A run waits for the end of a fault that does no harm only if its time limit leaves room for that.
+            if is_repaired_after(&long, plan.horizon_s() - longer.spec.tail.as_secs_f64()) {
+                prop_assert_eq!(facts_before(&short, short.end), facts_before(&long, short.end));
+                prop_assert_eq!(before.verdict, after.verdict);
+            } else {
+                prop_assert_eq!((&before.digest, before.events), (&after.digest, after.events));
+            }
         }
     }
 }
