@@ -501,11 +501,15 @@ impl ScenarioIndex<'_> {
             .then(|| self.workload_setting_change(app, change::UNHEALTHY_CONNECTIONS_SETTING, "\"keep\"", summary))
     }
 
+    /// Whether a pod counts as Ready before the load balancer routes to it, so that drains can outpace the targets.
+    pub(crate) fn is_ready_before_target(&self, app: AppId) -> bool {
+        self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate)
+    }
+
     /// The remedy for a load balancer that has no healthy target.
     pub(crate) fn no_targets_remedy(&self, app: AppId) -> Remedy {
         let has_gates = self.balancer_preset(app) != Some("azure-http");
-        let lacks_gate =
-            has_gates && self.app(app).balancer.as_ref().is_some_and(|it| it.to_pods && !it.readiness_gate);
+        let lacks_gate = has_gates && self.is_ready_before_target(app);
         let words = "enable pod readiness gates, so that a pod is Ready only once the load balancer routes to it";
         Remedy::default()
             .in_words(if lacks_gate { words } else { "" })

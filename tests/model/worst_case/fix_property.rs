@@ -165,6 +165,14 @@ fn a_probe_is_not_named_without_a_test_if_the_unblocked_run_has_another_cause() 
     assert_eq!(finding.fix_overrides, [""; 0]);
 }
 
+/// With the sleep, the load balancer would still have no target for over a minute.
+#[test]
+fn a_sleep_is_not_named_for_an_outage_without_a_test_if_the_pods_lack_a_readiness_gate() {
+    let finding = finding_of_one_run(615_974_998, "eks-auto", "outage:shop/mail");
+    assert_eq!(finding.cause, "no-pre-stop");
+    assert_eq!(finding.fix_overrides, [""; 0]);
+}
+
 /// A probe alone would turn the errors of `feed` into an outage.
 #[test]
 fn a_probe_is_not_named_without_a_test_if_no_pdb_keeps_a_pod_ready() {
