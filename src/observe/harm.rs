@@ -13,7 +13,7 @@ use crate::base::{IdVec, Span, Time, VecMap};
 use crate::world::cluster::World;
 use crate::world::ids::{AppId, GroupId, PodId};
 use crate::world::messages::{Fact, LossCause};
-use crate::world::spec::Spec;
+use crate::world::spec::{Connections, Spec};
 use crate::world::store::Store;
 use crate::world::traffic::Traffic;
 
@@ -115,9 +115,11 @@ impl WorkloadImpact {
     /// Whether a failure that begins at `now` is part of a period without a Ready pod. Until kube-proxy has a new
     /// endpoint, it falls back on terminating pods, however long they sleep. It then drops connections for a moment, as
     /// it replaces its reject rule.
-    fn lacked_pods(&self, symptom: RequestFailureSymptom, now: Time) -> bool {
+    fn lacked_pods(&self, symptom: RequestFailureSymptom, connections: Connections, now: Time) -> bool {
         let is_recovering = self.ready_since.is_some_and(|since| now <= since + ROUTING_DELAY);
-        if symptom == RequestFailureSymptom::DeletedPodStopped {
+        // Other clients keep their connections to a terminating pod, wherever new ones go.
+        let is_new_cut = symptom == RequestFailureSymptom::ConnectionsClosed && connections == Connections::New;
+        if symptom == RequestFailureSymptom::DeletedPodStopped || is_new_cut {
             return is_recovering || self.current_unready.is_some();
         }
         is_recovering && symptom == RequestFailureSymptom::NodeOrLoadBalancer
@@ -275,7 +277,7 @@ impl WorkloadImpactTracker {
         let harm = self.workloads.entry(app).or_default();
         harm.client_groups.insert(group);
         harm.is_cut_by_sigkill |= loss == LossCause::Reset && pod.is_some_and(|pod| self.killed.contains(&pod));
-        let lacked_pods = harm.lacked_pods(symptom, trace_event.at);
+        let lacked_pods = harm.lacked_pods(symptom, state.spec.groups[group].connections, trace_event.at);
         let affected = harm.symptoms.entry(symptom).or_insert_with(|| AffectedRequests {
             at_risk: IntervalUnion::default(),
             lost: 0,

@@ -434,7 +434,8 @@ fn traffic_problem(
 /// The cause of a failure that came with a period without a Ready pod, which has the cause `of_period`. A longer sleep
 /// can bridge such a period, but is the fix only if a PodDisruptionBudget is not.
 fn deeper_cause(cause: RootCause, of_period: RootCause) -> RootCause {
-    let lacks_pdb = cause == RootCause::ShortPreStop && of_period == RootCause::NoPdb;
+    let is_of_fallback = cause == RootCause::ShortPreStop || cause == RootCause::CutConnections;
+    let lacks_pdb = is_of_fallback && of_period == RootCause::NoPdb;
     if lacks_pdb || cause == RootCause::TransitNodeDown { of_period } else { cause }
 }
 

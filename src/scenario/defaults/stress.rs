@@ -52,7 +52,7 @@ fn busy_proxy_schema() -> Json {
     let about = format!(
         "Whether changes to other Services delay kube-proxy, so that each sync takes {BUSY_PROXY_SYNC}. If this is not \
          set, one seed uses false, and a search tries both if a workload's `object` has a namespace: with faults, or \
-         if its preStop hook is short."
+         if its preStop hook is short or it has no PodDisruptionBudget."
     );
     json!({ "type": "boolean", "description": about })
 }
@@ -274,7 +274,7 @@ impl Scenario {
             packed: self.stress.packed.is_none() && self.spec.apps.ids().any(|app| self.can_pack(app)),
             slow_start,
             spares_defaults: slow_start && !self.default_starters().is_empty(),
-            busy_proxy: self.stress.busy_proxy.is_none() && self.spec.groups.iter().any(|it| self.stops_soon(it.app)),
+            busy_proxy: self.stress.busy_proxy.is_none() && self.races_with_proxy(),
             reverse_order: is_order_open,
             shuffle_order: is_order_open && self.stress.shuffle_order.is_none(),
         }
@@ -378,6 +378,15 @@ impl Scenario {
             timings.proxy_sync = Dist::Fixed(slowest(&timings.proxy_sync).max(BUSY_PROXY_SYNC));
             timings.proxy_min_sync = Some(Span::ZERO);
         }
+    }
+
+    /// Whether a busy kube-proxy can still route to a pod that delays its stop. Without a PDB, no delay is long enough:
+    /// the last old pod may stop just after the first new one is Ready.
+    fn races_with_proxy(&self) -> bool {
+        let unprotected = self.unprotected().into_iter().collect_set();
+        let delays_stop = |app| !self.ext.pod(&self.spec, app).delay_within_grace().is_zero();
+        let hands_over = |app| unprotected.contains(&app) && self.is_imported(app) && delays_stop(app);
+        self.spec.groups.iter().any(|group| self.stops_soon(group.app) || hands_over(group.app))
     }
 
     /// Whether a workload from manifests delays its stop, but by so little that a busy kube-proxy matters. A change can

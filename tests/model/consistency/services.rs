@@ -59,6 +59,14 @@ fn the_end_of_an_outage_has_the_cause_of_that_outage() {
     assert_eq!(ids_and_causes(&outcome), [("outage:shop/web-b", "no-pdb"), ("errors:shop/web-a", "no-pdb")]);
 }
 
+/// Each new pod is Ready a second or two before the last old one stops, which a busy kube-proxy can exceed.
+#[test]
+fn pods_without_a_pdb_that_only_just_hand_over_are_refuted_in_both_forms() {
+    for set in ManifestSet::whole_and_split(50_343) {
+        assert_eq!(answer(&set, Some(RUNS)), (Verdict::Refuted, BTreeSet::from(["no-pdb"])));
+    }
+}
+
 /// The rerun behind the blocker takes `web-b` out of the PDB that it shares with `web-a`.
 #[test]
 fn a_workload_is_not_said_to_lack_the_pdb_that_only_a_rerun_removes() {
