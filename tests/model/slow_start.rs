@@ -46,9 +46,10 @@ mod slow {
         let mixed = mixed.set("app.web.pdb=none").set("app.web.pre_stop=20s").set("cluster.placement=packed");
         let scenario = mixed.build().unwrap();
         let outcome = scenario.search_runs(4).unwrap();
-        assert_eq!(outcome.overrides, ["cluster.slow_start=search"]);
+        assert_eq!(outcome.overrides, ["cluster.slow_start=search", "cluster.busy_proxy=true"]);
 
-        let digest = |change| scenario.to_builder().set(change).build().unwrap().run(outcome.seed).unwrap().digest;
+        let busy = || scenario.to_builder().set("cluster.busy_proxy=true");
+        let digest = |change| busy().set(change).build().unwrap().run(outcome.seed).unwrap().digest;
         assert_eq!(digest("cluster.slow_start=search"), outcome.digest);
         assert_ne!(digest("cluster.slow_start=true"), outcome.digest);
     }

@@ -174,7 +174,7 @@ mod slow {
         let outcome = scenario.search_runs(3).expect("a search");
         assert_eq!(
             (outcome.findings[0].cause, &outcome.overrides[..]),
-            ("single-replica", &["cluster.slow_start=true".into()][..])
+            ("single-replica", &["cluster.slow_start=true".into(), "cluster.busy_proxy=true".into()][..])
         );
 
         let proof = scenario.prove(&ProveOptions { faults: 0, seeds: 2, ..Default::default() }).expect("a proof");
@@ -209,7 +209,7 @@ mod slow {
     #[test]
     fn a_slow_start_is_also_tried_without_packing() {
         let outcome = imported(&web(2, 5, APART), "kubeadm", &[]).search_runs(4).expect("a search");
-        assert_eq!(outcome.overrides, ["cluster.slow_start=true"]);
+        assert_eq!(outcome.overrides, ["cluster.slow_start=true", "cluster.busy_proxy=true"]);
     }
 
     #[test]
