@@ -74,6 +74,7 @@ impl Coverage {
     }
 
     /// What the workloads lack whose requests are not judged.
+    #[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only reports print it"))]
     pub(crate) const fn what_the_rest_lack(&self) -> &'static str {
         if self.has_empty_workload { "no clients or 0 replicas" } else { "no clients" }
     }
