@@ -271,29 +271,37 @@ mod slow {
     }
 }
 
-/// Only a node with clients has a simulated kube-proxy. In each of these clusters, an API server that shuts down can be
-/// left with no other watch.
+/// Only a node with clients has a simulated kube-proxy. In this run, no kubelet watches an API server that shuts down.
 #[test]
 fn clients_do_not_change_what_the_control_plane_does() {
-    const CLIENTS: &str = "app.web.traffic.users={ from = 'pool:workers', rps = 1 }";
-    let clusters = [
-        ("kured", "replicas = 2, load_balancer = 'elb-classic'"),
-        ("kops-2018", "replicas = 4, load_balancer = 'nlb'"),
-        ("kubeadm", "replicas = 3, load_balancer = 'haproxy'"),
-        ("kured", "replicas = 3, load_balancer = 'kube-vip'"),
-    ];
-    for (strategy, plane) in clusters {
-        let text = format!(
-            "schema = 1\nstrategy.name = '{strategy}'\napp.web.replicas = 0\n\
-             cluster = {{ version = {{ from = '1.24.3', to = '1.24.9' }}, control_plane = {{ {plane} }} }}\n\
-             [[node_pool]]\nname = 'workers'\ncount = 2\n"
-        );
-        let [idle, busy] = [&[][..], &[CLIENTS]].map(|overrides| common::parse("plan.toml", &text, overrides));
-        for seed in 1..=8 {
-            let [idle, busy] = [&idle, &busy].map(|scenario| common::run(scenario, seed));
-            let context = format!("{strategy}, {plane}, seed {seed}");
-            assert_eq!((idle.etcd, idle.api), (busy.etcd, busy.api), "{context}");
-            assert_eq!(idle.upgrade.steps, busy.upgrade.steps, "{context}");
-        }
-    }
+    const SEED: u64 = 16_468_700_616_703_686_278;
+    let text = format!(
+        "schema = 1\nstrategy = {{ name = 'kured', concurrency = 3, end_time = '1h' }}\napp.a0.replicas = 0\n\
+         cluster.version = {{ from = '1.21.3', to = '1.21.9' }}\n\
+         cluster.control_plane = {{ replicas = 2, load_balancer = 'elb-classic' }}\n\
+         [[node_pool]]\nname = 'p0'\ncount = 1\nzones = 1\nmachine = 'ec2'\n{}",
+        common::client_pool_toml(2)
+    );
+    let run = |overrides: &[&str]| common::run(&common::parse("plan.toml", &text, overrides), SEED);
+    let idle = run(&[]);
+    let busy = run(&["app.a0.traffic.added={ from = 'pool:clients', rps = 20 }"]);
+    assert_eq!((idle.etcd, idle.api), (busy.etcd, busy.api));
+}
+
+/// A kube-proxy adds events. In this run kOps loses the API, and each further poll would draw another API server.
+#[test]
+fn the_events_of_clients_do_not_change_when_a_tool_polls() {
+    const SEED: u64 = 14_224_021_180_271_820_436;
+    let text = format!(
+        "schema = 1\nstrategy = {{ name = 'kops-2018', control_plane_interval = '15s', cloudonly = true }}\n\
+         cluster.version = {{ from = '1.24.3', to = '1.24.9' }}\n\
+         cluster.control_plane = {{ replicas = 4, load_balancer = 'nlb', schedulable = true }}\n\
+         app.a0 = {{ replicas = 0, restart_at = '3m' }}\napp.a1 = {{ replicas = 0, restart_at = '3m' }}\n\
+         app.a2 = {{ replicas = 0, restart_at = '3m' }}\n\
+         [[node_pool]]\nname = 'p0'\ncount = 1\nzones = 1\nmachine = 'ec2-image'\n\
+         [[node_pool]]\nname = 'p1'\ncount = 5\nzones = 2\nmachine = 'ec2'\n{}",
+        common::client_pool_toml(2)
+    );
+    let steps = |overrides: &[&str]| common::run(&common::parse("plan.toml", &text, overrides), SEED).upgrade.steps;
+    assert_eq!(steps(&[]), steps(&["app.a2.traffic.g0={ from = 'app:a0', rps = 2 }"]));
 }

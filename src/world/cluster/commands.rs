@@ -42,7 +42,10 @@ impl World {
     pub fn reported(&mut self, client: ClientId, pods: &mut Vec<[StaticPod; 4]>) -> Result<(), ApiError> {
         pods.clear();
         pods.extend(self.control_plane.ids().map(|master| self.static_pods_of(master)));
-        self.api.probe(client, &mut ctx!(self))
+        let result = self.api.probe(client, &mut ctx!(self));
+        // The notice of a new connection wakes the tools. It must not wait for whichever event comes next.
+        self.flush_effects();
+        result
     }
 
     /// Whether an upgrade tool's failed API request could succeed on retry even if the cluster does not change.
