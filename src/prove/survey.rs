@@ -84,6 +84,8 @@ pub(super) struct Failures {
     pub(super) first: Option<u64>,
     /// The workloads whose clients were at risk in a run that does not hold.
     pub(super) affected: VecSet<String>,
+    /// Whether a pod waited for a node in such a run.
+    lacked_nodes: bool,
     mildest_refuted: Option<Case>,
     mildest_undecided: Option<Case>,
 }
@@ -122,10 +124,12 @@ impl Survey {
         runner: &BatchRunner<'_, '_>,
     ) -> Result<AssumptionReview, SearchFailure> {
         let mut review = AssumptionReview::default();
-        // Harm that every run has was part of the shown run, where no guess was to blame.
-        let is_universal = self.table.harms().any(|harm| harm.is_real() && harm.total_hits() == self.totals.runs);
-        if is_universal || !sensitivity::guesses_infrastructure(&self.scenario) {
+        if !sensitivity::guesses_infrastructure(&self.scenario) {
             return Ok(review);
+        }
+        // With harm in every run, stating all suspects costs less than trying them on each quoted seed.
+        if self.table.harms().any(|harm| harm.is_real() && harm.total_hits() == self.totals.runs) {
+            return Ok(AssumptionReview::of_suspects(&self.scenario, self.failures.lacked_nodes));
         }
         let monitor = ProgressAndCancellation::of_run(request.options, runner.exec_options().progress);
         let mut seeds = self.table.findings().into_iter().filter_map(|it| Some(it.replay?.seed)).collect_set();
@@ -303,6 +307,7 @@ struct Summary {
     lows: Worst,
     replay: Replay,
     affected: VecSet<String>,
+    lacked_nodes: bool,
     violated: VecSet<String>,
     kept: Option<Box<FinishedRun>>,
 }
@@ -352,6 +357,7 @@ impl Tally {
         *mildest = Some(mildest.map_or(run.case, |case| case.min(run.case)));
         failures.first.get_or_insert(run.case.seed);
         failures.affected.extend(run.affected);
+        failures.lacked_nodes |= run.lacked_nodes;
     }
 }
 
@@ -426,6 +432,7 @@ impl Runs<'_> {
             lows: outcome.lows(&self.original.spec),
             replay: Replay::new(seed, &self.overrides_of(seed)),
             affected: sensitivity::workloads_at_risk(self.original, outcome),
+            lacked_nodes: outcome.disruption.pending_pods > 0,
             violated: violated_closures(outcome),
             kept: None,
         }

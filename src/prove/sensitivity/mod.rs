@@ -165,6 +165,19 @@ impl AssumptionReview {
         Ok(false)
     }
 
+    /// The review of a run that blames every guess which it could. Only [`Self::pins`] has a use for it.
+    pub(super) fn of_suspects(scenario: &Scenario, lacked_nodes: bool) -> AssumptionReview {
+        // A stated count keeps the size too.
+        let capacity = [Guess::NodeCount, Guess::NodeSize].into_iter().find(|guess| scenario.assumes(*guess));
+        let mut blamed = Vec::new();
+        for guess in capacity.filter(|_| lacked_nodes).into_iter().chain([Guess::LoadBalancer]) {
+            let Some(variant) = variants::improve(scenario, &[guess]) else { continue };
+            let failing_run = VariedRun { changed: variant.changed, ..VariedRun::default() };
+            blamed.push(Blame { guesses: vec![guess], failing_run });
+        }
+        AssumptionReview { blamed }
+    }
+
     fn topics(&self) -> Vec<Guess> {
         self.blamed.iter().flat_map(|blamed| &blamed.guesses).copied().collect_vec()
     }

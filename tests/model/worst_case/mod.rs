@@ -34,6 +34,28 @@ fn search(scenario: &Scenario) -> Outcome {
     scenario.search().expect("the search ends")
 }
 
+/// The findings other than warnings, which no run has to show, and which a plan that holds can have.
+fn harms(outcome: &Outcome) -> impl Iterator<Item = &Finding> {
+    outcome.findings.iter().filter(|finding| finding.severity != Severity::Warning)
+}
+
+fn assert_replays(scenario: &Scenario, outcome: &Outcome, context: &str) {
+    for finding in harms(outcome) {
+        let again = scenario.replay(finding.replay.as_ref().expect("a run is named")).expect("the run repeats");
+        let is_same = |other: &Finding| (&other.id, other.seconds) == (&finding.id, finding.seconds);
+        assert!(again.verdict == Verdict::Refuted && again.findings.iter().any(is_same), "{context}: {finding:?}");
+    }
+}
+
+#[test]
+fn a_replay_keeps_the_guessed_capacity_behind_a_blocker_that_every_run_has() {
+    // Twice the nodes let seed 178 of this set pass, and not the first seeds.
+    let scenario = ManifestSet::generate(225_128_326).scenario(&[]);
+    let outcome = scenario.search_runs(180).expect("the search ends");
+    assert!(outcome.findings.iter().any(|finding| finding.replay.as_ref().is_some_and(|replay| replay.seed == 178)));
+    assert_replays(&scenario, &outcome, "a blocker in every run");
+}
+
 mod slow {
     mod orders;
 
@@ -76,19 +98,6 @@ mod slow {
         eprintln!("{holding} of {total} sets hold; the verdict changes for {changed:?}");
         // Other names draw other random values, which can decide a rare finding.
         assert!(changed.len() <= total / 50 + usize::from(is_sample() && total < 50), "{changed:?}");
-    }
-
-    /// The findings other than warnings, which no run has to show, and which a plan that holds can have.
-    fn harms(outcome: &Outcome) -> impl Iterator<Item = &Finding> {
-        outcome.findings.iter().filter(|finding| finding.severity != Severity::Warning)
-    }
-
-    fn assert_replays(scenario: &Scenario, outcome: &rollproof::Outcome, context: &str) {
-        for finding in harms(outcome) {
-            let again = scenario.replay(finding.replay.as_ref().expect("a run is named")).expect("the run repeats");
-            let is_same = |other: &rollproof::Finding| (&other.id, other.seconds) == (&finding.id, finding.seconds);
-            assert!(again.verdict == Verdict::Refuted && again.findings.iter().any(is_same), "{context}: {finding:?}");
-        }
     }
 
     #[test]
