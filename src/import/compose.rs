@@ -13,7 +13,6 @@ use super::apps::{
 };
 use super::apps::{injectors, unknown_counts};
 use super::cluster::procedure::{self, Procedure};
-use super::cluster::stated::Provider;
 use super::cluster::{self, Cluster, NodePool};
 use super::facts::UserOverridesByWorkload;
 use super::facts::cluster::CLIENT_POOL;
@@ -207,7 +206,8 @@ fn convert_workloads<'p, 'a>(
     let (unmanaged, jobs) = (products.unmanaged_pdbs(objects), JobPodIndex::new(objects, &apps));
     let budgets = pdbs::import_pdbs(&mut apps, &unmanaged, &jobs, profiles, &mut general, &mut warn);
     general.unsimulated_inputs.extend(shrinking.iter().filter_map(|it| it.gap(&apps)));
-    let cloud = clouds::detect_cloud(lookup, platform_strategy(cluster, request));
+    let provider = request.facts.and_then(|facts| facts.cluster.provider);
+    let cloud = clouds::detect_cloud(lookup, upgrade_plan::choose_strategy(cluster, request), provider);
     let context =
         ClientImportContext { objects, object_index: lookup, profiles, cloud, runbook_file: request.marks.own_file };
     let mut needs_pool = clients::import_traffic(&mut apps, &services, &context, &mut general);
@@ -251,16 +251,6 @@ fn add_stores<'a>(apps: &mut [App<'a>], products: &DetectedInstallations<'_, '_>
     let described = products.workloads();
     for (_, app) in apps.iter_mut().enumerate().filter(|(index, _)| !described.contains(index)) {
         stores::import_replication(app, lookup);
-    }
-}
-
-/// The strategy, with the best evidence for its provider.
-fn platform_strategy<'o>(cluster: &Cluster, request: &UpgradeRequest<'o>) -> ValueWithOrigin<&'o str> {
-    let strategy = upgrade_plan::choose_strategy(cluster, request);
-    let stated = request.facts.and_then(|facts| facts.cluster.provider);
-    match stated.filter(|provider| Provider::of_strategy(strategy.value) == Some(provider.value)) {
-        Some(provider) => ValueWithOrigin::from_input(strategy.value, provider.location),
-        None => strategy,
     }
 }
 

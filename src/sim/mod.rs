@@ -31,7 +31,7 @@ pub use simulation::{RunError, RunOptions, Simulation, settles_within};
 pub use sweep::{Sweep, sweep};
 
 /// Version of the simulation model. The same version, scenario and seed always give the same trace hash.
-pub const MODEL_VERSION: &str = "50";
+pub const MODEL_VERSION: &str = "51";
 
 // Names from earlier releases.
 pub use self::{

@@ -102,17 +102,12 @@ fn read_managed_provider(root: &Table) -> Option<ManagedProvider> {
 /// Removes the `generic` preset from each workload that sets `cloud_balancer`, and from `[assumed]`, so that the
 /// provider's default applies. The scenario keeps the original table, because `compare` reads it with other strategies.
 pub(in crate::scenario) fn use_cloud_balancers(root: &Table) -> Cow<'_, Table> {
-    use ManagedKubernetesCloud::{Amazon, AutoMode, Azure, Google};
     let open_name = |(key, app): &(Key, Value)| {
         let app = app.as_table()?;
         let is_generic = app.child_table("load_balancer")?.get("preset")?.as_str()? == "generic";
         (is_generic && app.get("cloud_balancer")?.kind == ValueKind::Bool(true)).then(|| key.name.clone())
     };
-    let apps = match ManagedKubernetesCloud::from_scenario_toml(root) {
-        Some(AutoMode | Google | Azure) => root.child_table("app"),
-        // Other EKS clusters may or may not run the AWS Load Balancer Controller.
-        Some(Amazon) | None => None,
-    };
+    let apps = ManagedKubernetesCloud::from_scenario_toml(root).and_then(|_| root.child_table("app"));
     let names = apps.into_iter().flat_map(|apps| &apps.entries).filter_map(open_name).collect_set();
     if names.is_empty() {
         return Cow::Borrowed(root);

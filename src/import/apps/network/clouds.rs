@@ -1,5 +1,6 @@
 //! Detects the cloud provider that implements a cluster's load balancers.
 
+use crate::import::cluster::stated::{Provider, Stated};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE};
 use crate::import::objects::lookup::ObjectIndex;
@@ -29,10 +30,11 @@ const CLOUD_BY_NODE_LABEL_PREFIX: [(&str, Cloud); 3] = [
 const CLOUD_BY_TERRAFORM_TYPE: [(&str, Cloud); 3] =
     [(EKS_NODE_GROUP_TF_TYPE, Cloud::Aws), (GKE_CLUSTER_TF_TYPE, Cloud::Google), (AKS_CLUSTER_TF_TYPE, Cloud::Azure)];
 
-/// Returns the cloud provider that the input names, or else the one that the upgrade strategy implies.
+/// Returns the cloud that the objects name, or else that of the upgrade strategy or of the stated provider.
 pub(crate) fn detect_cloud(
     lookup: &ObjectIndex<'_>,
     strategy: ValueWithOrigin<&str>,
+    provider: Option<Stated<Provider>>,
 ) -> Option<ValueWithOrigin<Cloud>> {
     let of_kops = |cluster: Object<'_>| {
         let at = cluster.yaml.get("spec.cloudProvider")?;
@@ -51,7 +53,9 @@ pub(crate) fn detect_cloud(
         .or_else(|| lookup.all_of_kind("ClusterConfig").find_map(of_eksctl))
         .or_else(|| CLOUD_BY_TERRAFORM_TYPE.into_iter().find_map(of_terraform));
     let implied = cloud_of_strategy(strategy.value);
-    match named {
+    let stated = provider.filter(|it| implied.is_none() || Provider::of_strategy(strategy.value) == Some(it.value));
+    let stated = stated.and_then(|it| Some(ValueWithOrigin::from_input(cloud_of_provider(it.value)?, it.location)));
+    match named.or(stated) {
         Some(cloud) if cloud.value == Cloud::Aws && implied == Some(Cloud::AwsAutoMode) => {
             Some(ValueWithOrigin { value: Cloud::AwsAutoMode, ..cloud })
         }
@@ -65,8 +69,17 @@ fn cloud_of_strategy(name: &str) -> Option<Cloud> {
         Platform::EksAuto => Some(Cloud::AwsAutoMode),
         Platform::Gke => Some(Cloud::Google),
         Platform::Aks => Some(Cloud::Azure),
-        // Other EKS clusters may or may not run the AWS Load Balancer Controller.
-        Platform::Eks | Platform::Kops | Platform::Any | Platform::Own => None,
+        Platform::Eks => Some(Cloud::Aws),
+        Platform::Kops | Platform::Any | Platform::Own => None,
+    }
+}
+
+const fn cloud_of_provider(provider: Provider) -> Option<Cloud> {
+    match provider {
+        Provider::Eks => Some(Cloud::Aws),
+        Provider::Gke => Some(Cloud::Google),
+        Provider::Aks => Some(Cloud::Azure),
+        Provider::SelfHosted => None,
     }
 }
 
