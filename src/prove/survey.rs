@@ -500,12 +500,14 @@ fn exposures(scenario: &Scenario) -> VecMap<AppId, Exposure> {
     let index = ScenarioIndex::new(scenario);
     let slowed = scenario.slowed().into_iter().collect_set();
     let unproxied = unproxied_workloads(scenario);
+    let detaching = scenario.detaching_workloads().into_iter().collect_set();
     let mut exposures = VecMap::new();
     for (app, spec) in scenario.spec.apps.entries() {
         let conditions = Stress {
             packed: index.may_share_a_node(app),
             slow_start: slowed.contains(&app),
             busy_proxy: scenario.is_imported(app) && !unproxied.contains(&app),
+            abrupt_stop: detaching.contains(&app),
             ..Stress::SHUFFLED
         };
         let start_up = conditions.slow_start.then(|| slowest(&spec.start_up));

@@ -129,6 +129,10 @@ impl<'a> Comparison<'a> {
         if self.was_behind_blocker(harm) || self.was_behind_caller(harm, before) {
             return None;
         }
+        // Any other pod that is slow to stop gives the kubelet time to release a volume.
+        if harm.needs_abrupt_stop() && self.is_unchanged_for(harm) {
+            return None;
+        }
         let runs = self.earlier_cases().min(self.table.totals.cases) as f64;
         let is_noisy = self.is_unchanged_for(harm) && before.share.min(now.share) * runs < MIN_SAMPLE;
         // Runs that had an outage may now have only errors.

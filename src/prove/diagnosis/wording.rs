@@ -17,11 +17,7 @@ use crate::sim::result::invariants::Claim;
 use crate::sim::result::trigger::Repeats;
 use crate::world::behaviour::preflight::PreflightRule::DataLoss;
 use crate::world::ids::AppId;
-use crate::world::spec::ClientPlacement;
-
-/// How long the attach-detach controller waits for a volume to be unmounted before it detaches it anyway.
-/// Source: kubernetes `pkg/controller/volume/attachdetach`, `ReconcilerMaxWaitForUnmountDuration`.
-pub(super) const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
+use crate::world::spec::{ClientPlacement, FORCED_DETACH_TIMEOUT};
 
 /// Builds the user-facing report (`Finding`) of a problem. `original_scenario` is the unmodified input, which supplies
 /// the file and line of each workload. Without a `trace`, a workload's chain of causes is left empty.

@@ -44,7 +44,7 @@ pub(in crate::prove) const FIRST_ROUND_END: u64 = ROUND_STARTS[0] + ROUND.len() 
 #[serde(rename_all = "kebab-case")]
 pub(in crate::prove) enum Condition {
     Plain,
-    /// Replicas share a node, and the nodes are upgraded in reverse order.
+    /// Replicas share a node, and the nodes stop at once and are upgraded in reverse order.
     Packed,
     PackedAndSlow,
     /// Pods start slowly, and kube-proxy is busy.
@@ -72,8 +72,8 @@ fn stress(seed: u64, open: Stress) -> Stress {
     let slow = Stress { slow_start: true, busy_proxy: true, ..Stress::NONE };
     open.and(match Condition::of(seed) {
         Condition::Plain => sampled_stress(seed, open),
-        Condition::Packed => Stress { packed: true, reverse_order: true, ..Stress::NONE },
-        Condition::PackedAndSlow => Stress { packed: true, ..slow },
+        Condition::Packed => Stress { packed: true, abrupt_stop: true, reverse_order: true, ..Stress::NONE },
+        Condition::PackedAndSlow => Stress { packed: true, abrupt_stop: true, ..slow },
         // If nothing can be packed, the seed before has already tried the listed order with slow starts.
         Condition::Slow => Stress { reverse_order: !open.packed || round_of(seed).is_multiple_of(2), ..slow },
     })

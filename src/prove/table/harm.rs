@@ -220,6 +220,11 @@ impl Harm {
         }
     }
 
+    /// Whether most of its mean size rests on the extreme of `stop_delay`.
+    pub(in crate::prove) fn needs_abrupt_stop(&self) -> bool {
+        self.series.needs_abrupt_stop()
+    }
+
     /// The conditions that all its runs had, without a shuffled order that a few runs may share by chance.
     pub(super) fn known_needs(&self) -> Stress {
         /// Half of the seeds are shuffled, so that many hits have a chance of 3% to be all among them.

@@ -5,6 +5,7 @@ use crate::base::{Collect, DynSort, Span};
 use crate::scenario::MINOR_DOWNTIME;
 use crate::scenario::stress::Stress;
 use crate::sim::result::trigger::Trigger;
+use crate::world::spec::FORCED_DETACH_TIMEOUT;
 
 /// A run comes close to the worst downtime if it lacks at most one part in this many. An estimate.
 const CLOSE_PARTS: u64 = 5;
@@ -21,10 +22,12 @@ pub(in crate::prove) struct Exposure {
 
 impl Exposure {
     /// The conditions that can explain this much downtime. Beside a slow start, a busy kube-proxy explains only little.
+    /// An abrupt stop costs a forced detach or nothing.
     pub(super) fn explaining(self, downtime: Span) -> Exposure {
         let is_dwarfed = self.conditions.slow_start && downtime > MINOR_DOWNTIME;
-        let conditions = Stress { busy_proxy: self.conditions.busy_proxy && !is_dwarfed, ..self.conditions };
-        Exposure { conditions, ..self }
+        let busy_proxy = self.conditions.busy_proxy && !is_dwarfed;
+        let abrupt_stop = self.conditions.abrupt_stop && (downtime.is_zero() || downtime >= FORCED_DETACH_TIMEOUT);
+        Exposure { conditions: Stress { busy_proxy, abrupt_stop, ..self.conditions }, ..self }
     }
 }
 
@@ -66,6 +69,11 @@ impl Series {
             self.worst = downtime;
             self.worst_case = case;
         }
+    }
+
+    /// Whether the worst value is that of a forced detach, which only a condition of the search has caused.
+    pub(super) fn needs_abrupt_stop(&self) -> bool {
+        self.worst_case.stress.abrupt_stop && self.worst >= FORCED_DETACH_TIMEOUT
     }
 
     /// The median of the `runs` runs without any condition, of which those that are not stored had no downtime.

@@ -1,5 +1,5 @@
-//! Unfavorable values for what inputs leave open: `placement`, `slow_start`, `busy_proxy`, `reverse_order` and
-//! `shuffle_order` in `[cluster]`.
+//! Unfavorable values for what inputs leave open: `placement`, `slow_start`, `busy_proxy`, `abrupt_stop`,
+//! `reverse_order` and `shuffle_order` in `[cluster]`.
 //!
 //! If a scenario does not set one of these keys, the commands try it both ways.
 
@@ -16,7 +16,7 @@ use crate::scenario::Scenario;
 use crate::scenario::guesses::Guess;
 use crate::scenario::settings::key::{Shape, keys, names, optional};
 use crate::world::ids::AppId;
-use crate::world::spec::{NodeOrder, OperatorPdbPolicy, PdbRule, PdbSpec, SLOW_START_UP, slowest};
+use crate::world::spec::{NodeOrder, OperatorPdbPolicy, PdbRule, PdbSpec, SLOW_START_UP, USUAL_STOP_DELAY, slowest};
 
 pub(crate) const SLOW_START_KEY: &str = SLOW_START.name;
 /// The value of `cluster.slow_start` for [`SlowStart::Search`].
@@ -34,6 +34,7 @@ keys! { pub(in crate::scenario) static STRESS_KEYS = [
     ),
     SLOW_START = optional("slow_start", Shape::Schema(slow_start_schema)),
     BUSY_PROXY = optional("busy_proxy", Shape::Schema(busy_proxy_schema)),
+    ABRUPT_STOP = optional("abrupt_stop", Shape::Schema(abrupt_stop_schema)),
     REVERSE_ORDER = optional("reverse_order", Shape::Schema(reverse_order_schema)),
     SHUFFLE_ORDER = optional("shuffle_order", Shape::Schema(shuffle_order_schema)),
 ]}
@@ -53,6 +54,14 @@ fn busy_proxy_schema() -> Json {
         "Whether changes to other Services delay kube-proxy, so that each sync takes {BUSY_PROXY_SYNC}. If this is not \
          set, one seed uses false, and a search tries both if a workload with clients has an `object` with a \
          namespace."
+    );
+    json!({ "type": "boolean", "description": about })
+}
+
+fn abrupt_stop_schema() -> Json {
+    let about = format!(
+        "Whether a node whose pool states no `stop_delay` stops before its kubelet has reported its volumes as \
+         unmounted, instead of {USUAL_STOP_DELAY} later. If this is not set, one seed uses false, and a search tries both."
     );
     json!({ "type": "boolean", "description": about })
 }
@@ -99,6 +108,9 @@ pub(crate) struct Stress {
     /// [`SlowStart::Search`]. It is never set without `slow_start`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) spares_defaults: bool,
+    /// Nodes stop before they have released their volumes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) abrupt_stop: bool,
 }
 
 impl Stress {
@@ -109,6 +121,7 @@ impl Stress {
         reverse_order: false,
         shuffle_order: false,
         spares_defaults: false,
+        abrupt_stop: false,
     };
     pub(crate) const SHUFFLED: Stress = Stress { reverse_order: true, shuffle_order: true, ..Stress::NONE };
 
@@ -124,6 +137,7 @@ impl Stress {
             spares_defaults: slow_start && (self.spares_defaults || other.spares_defaults),
             packed: self.packed && other.packed,
             busy_proxy: self.busy_proxy && other.busy_proxy,
+            abrupt_stop: self.abrupt_stop && other.abrupt_stop,
             reverse_order: self.reverse_order && other.reverse_order,
             shuffle_order: self.shuffle_order && other.shuffle_order,
         }
@@ -146,6 +160,7 @@ impl Stress {
             (self.packed, PACKED),
             (self.slow_start, SLOW_START.name),
             (self.busy_proxy, BUSY_PROXY.name),
+            (self.abrupt_stop, ABRUPT_STOP.name),
             (self.reverse_order && !self.shuffle_order, REVERSE_ORDER.name),
         ];
         conditions.into_iter().filter_map(|(is_set, name)| is_set.then_some(name)).collect_vec()
@@ -170,7 +185,8 @@ impl Stress {
         };
         let proxy = self.busy_proxy.then_some("other Services delay kube-proxy");
         let order = self.reverse_order.then_some("nodes are upgraded in another order");
-        let parts = [pods.as_deref(), proxy, order].into_iter().flatten().collect_vec();
+        let stop = self.abrupt_stop.then_some("a node stops before it releases its volumes");
+        let parts = [pods.as_deref(), proxy, stop, order].into_iter().flatten().collect_vec();
         (!parts.is_empty()).then(|| format!("if {}", parts.join(" and ")))
     }
 
@@ -193,7 +209,8 @@ impl Stress {
         let busy = self.busy_proxy.then(|| (BUSY_PROXY.name, true.into()));
         let order_key = if self.shuffle_order { SHUFFLE_ORDER.name } else { REVERSE_ORDER.name };
         let order = self.reverse_order.then(|| (order_key, true.into()));
-        [packed, slow, busy, order].into_iter().flatten()
+        let abrupt = self.abrupt_stop.then(|| (ABRUPT_STOP.name, true.into()));
+        [packed, slow, busy, abrupt, order].into_iter().flatten()
     }
 }
 
@@ -230,6 +247,7 @@ pub(crate) struct StatedStress {
     packed: Option<bool>,
     slow_start: Option<SlowStart>,
     busy_proxy: Option<bool>,
+    abrupt_stop: Option<bool>,
     reverse_order: Option<bool>,
     shuffle_order: Option<bool>,
 }
@@ -240,6 +258,7 @@ impl StatedStress {
             packed: cluster.get(PLACEMENT).choice(&PLACEMENTS),
             slow_start: SlowStart::read(&cluster.get(SLOW_START)),
             busy_proxy: cluster.get(BUSY_PROXY).bool(),
+            abrupt_stop: cluster.get(ABRUPT_STOP).bool(),
             reverse_order: cluster.get(REVERSE_ORDER).bool(),
             shuffle_order: cluster.get(SHUFFLE_ORDER).bool(),
         }
@@ -256,6 +275,7 @@ impl StatedStress {
         let slow_start = self.slow_start.map(|mode| format!("{} = {}", SLOW_START.name, printed_value(&mode.value())));
         let flags = [
             (BUSY_PROXY.name, self.busy_proxy),
+            (ABRUPT_STOP.name, self.abrupt_stop),
             (REVERSE_ORDER.name, self.reverse_order),
             (SHUFFLE_ORDER.name, self.shuffle_order),
         ];
@@ -275,6 +295,7 @@ impl Scenario {
             slow_start,
             spares_defaults: slow_start && !self.default_starters().is_empty(),
             busy_proxy: self.may_have_busy_proxy(),
+            abrupt_stop: self.stress.abrupt_stop.is_none() && !self.pools_with_open_stop().is_empty(),
             reverse_order: is_order_open,
             shuffle_order: is_order_open && self.stress.shuffle_order.is_none(),
         }
@@ -314,6 +335,8 @@ impl Scenario {
         }
         scenario.stress.busy_proxy = scenario.stress.busy_proxy.or(stress.busy_proxy.then_some(true));
         scenario.apply_busy_proxy();
+        scenario.stress.abrupt_stop = scenario.stress.abrupt_stop.or(stress.abrupt_stop.then_some(true));
+        scenario.apply_stop_delay();
         let order =
             if stress.shuffle_order { &mut scenario.stress.shuffle_order } else { &mut scenario.stress.reverse_order };
         *order = order.or(stress.reverse_order.then_some(true));
@@ -325,7 +348,17 @@ impl Scenario {
         self.apply_placement();
         self.apply_slow_start();
         self.apply_busy_proxy();
+        self.apply_stop_delay();
         self.apply_order();
+    }
+
+    fn apply_stop_delay(&mut self) {
+        let is_usual = self.stress.abrupt_stop != Some(true);
+        for pool in self.pools_with_open_stop() {
+            if self.ext.layout.paces[pool].has_usual_stop_delay != is_usual {
+                Arc::make_mut(&mut self.ext).layout.paces[pool].has_usual_stop_delay = is_usual;
+            }
+        }
     }
 
     fn apply_order(&mut self) {

@@ -114,13 +114,27 @@ fn pace(scenario: &Scenario, end: End, percent: u64) -> Option<Estimate> {
     })
 }
 
+impl Scenario {
+    /// The workloads with a volume that must be detached when their pod moves.
+    pub(crate) fn detaching_workloads(&self) -> Vec<AppId> {
+        let apps = &self.spec.apps;
+        apps.ids().filter(|app| apps[*app].volume.is_some_and(|volume| !volume.on_node)).collect_vec()
+    }
+
+    /// The pools that can host those workloads, and whose `stop_delay` is an estimate.
+    pub(in crate::scenario) fn pools_with_open_stop(&self) -> Vec<PoolId> {
+        let apps = self.detaching_workloads();
+        let layout = &self.ext.layout;
+        let hosts_volume =
+            |pool| apps.iter().any(|app| layout.node_group_allows_workload(&self.spec, *app, Some(pool)));
+        let mut pools = unmeasured_pools(self);
+        pools.retain(|pool| self.ext.pace(Some(*pool)).stop_delay.is_none() && hosts_volume(*pool));
+        pools
+    }
+}
+
 pub(super) fn stop_delay(scenario: &Scenario) -> Option<Estimate> {
-    let spec = &scenario.spec;
-    let apps = spec.apps.ids().filter(|app| spec.apps[*app].volume.is_some_and(|it| !it.on_node)).collect_vec();
-    let hosts_volume =
-        |pool: PoolId| apps.iter().any(|app| scenario.ext.layout.node_group_allows_workload(spec, *app, Some(pool)));
-    let mut pools = unmeasured_pools(scenario);
-    pools.retain(|pool| scenario.ext.pace(Some(*pool)).stop_delay.is_none() && hosts_volume(*pool));
+    let pools = scenario.pools_with_open_stop();
     pools.first()?;
     let mut other = scenario.clone();
     for &pool in &pools {
@@ -132,7 +146,7 @@ pub(super) fn stop_delay(scenario: &Scenario) -> Option<Estimate> {
         phrase: format!("nodes stop {} later and release their volumes", describe(&[LONG_STOP_DELAY])?),
         end: End::Faster,
         scenario: other,
-        scope: Scope::Workloads(names_of(scenario, apps)),
+        scope: Scope::Workloads(names_of(scenario, scenario.detaching_workloads())),
     })
 }
 

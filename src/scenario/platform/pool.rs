@@ -107,7 +107,8 @@ fn read_pace(
             ctx.problems.report(warning.help("remove one of the two"));
         }
     }
-    PoolPace { node_time, stop_delay: fields.stated(keys::STOP_DELAY), states_boot: boot.is_some() }
+    let stop_delay = fields.stated(keys::STOP_DELAY);
+    PoolPace { node_time, stop_delay, has_usual_stop_delay: false, states_boot: boot.is_some() }
 }
 
 /// Whether the tool of an upgraded pool waits for a drained node to be empty.

@@ -290,7 +290,10 @@ pub(super) const STOP_DELAY: Optional<Span> = setting(
     "\"0s\"",
     "How long a node keeps running after the request to terminate or reboot it. If it stops before its kubelet has \
      reported a volume as unmounted, the volume is detached only after 6 minutes.",
-    estimate!("a node stops at once, which is the worse case; no provider documents this delay"),
+    estimate!(
+        "a node stops at once, except that one with a mounted volume usually runs on for 15 s; no provider documents \
+         this delay"
+    ),
 )
 .disabled_by_default("estimated");
 

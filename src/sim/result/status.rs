@@ -35,7 +35,8 @@ pub struct Workload {
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct WorstRun {
-    /// What the search forced in that run: any of `packed`, `slow_start`, `busy_proxy` and `reverse_order`.
+    /// What the search forced in that run: any of `packed`, `slow_start`, `busy_proxy`, `abrupt_stop` and
+    /// `reverse_order`.
     pub conditions: Vec<&'static str>,
     /// The command that repeats the run.
     #[cfg_attr(feature = "cli", schemars(with = "String"))]

@@ -59,6 +59,9 @@ impl Trigger {
     pub(crate) fn explain(self, worst: &str, repeats: Option<Repeats>) -> String {
         let reason = match (repeats, self) {
             (None, _) => self.phrase(),
+            (Some(Repeats::Moves(moves)), Trigger::Forced { conditions, .. }) if conditions.abrupt_stop => {
+                format!("in {moves} moves, {}", self.phrase())
+            }
             (Some(Repeats::Moves(moves)), Trigger::Forced { conditions, start_up: Some(start_up) })
                 if conditions.slow_start =>
             {

@@ -9,6 +9,13 @@ pub(crate) const NODE_TIME_RANGE: (Span, Span) = (Span::secs(10), Span::mins(12 
 /// The least and most that `stop_delay` accepts. An estimate of what is plausible.
 pub(crate) const STOP_DELAY_RANGE: (Span, Span) = (Span::ZERO, Span::mins(10));
 
+/// How long a node with a mounted volume usually runs on after the request to stop it, unless its pool states that. An
+/// estimate, which covers one status update of the kubelet.
+pub(crate) const USUAL_STOP_DELAY: Span = Span::secs(15);
+/// How long the attach-detach controller waits for a volume to be unmounted before it detaches it anyway.
+/// Source: kubernetes `pkg/controller/volume/attachdetach`, `ReconcilerMaxWaitForUnmountDuration`.
+pub(crate) const FORCED_DETACH_TIMEOUT: Span = Span::mins(6);
+
 /// What a scenario states about a node pool. `None` leaves a value to rollproof's estimate.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PoolPace {
@@ -16,6 +23,8 @@ pub(crate) struct PoolPace {
     pub(crate) node_time: Option<Span>,
     /// The time from the request to stop an instance until its processes get SIGTERM.
     pub(crate) stop_delay: Option<Span>,
+    /// Whether [`USUAL_STOP_DELAY`] applies. Otherwise an instance without a `stop_delay` stops at once.
+    pub(crate) has_usual_stop_delay: bool,
     /// Whether the scenario gives the instances' boot time.
     pub(crate) states_boot: bool,
 }

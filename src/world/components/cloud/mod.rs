@@ -9,11 +9,11 @@ mod rebalance;
 
 use std::collections::BTreeSet;
 
-use crate::base::{Id, IdVec, Name, Time, Version};
-use crate::world::ids::{MasterId, NodeId, PoolId, ZoneId};
+use crate::base::{Id, IdVec, Name, Span, Time, Version};
+use crate::world::ids::{MasterId, NodeId, PoolId, VolumeId, ZoneId};
 use crate::world::messages::{Ctx, Event, Fact, Instance, Notice, RefusedLaunch};
 use crate::world::purpose::Purpose;
-use crate::world::spec::{MachineSpec, NodeGroupSpec};
+use crate::world::spec::{MachineSpec, NodeGroupSpec, USUAL_STOP_DELAY};
 use crate::world::tables::{CloudInstancesByNodeGroup, OldImages};
 use extra_capacity::SurgeCapacityUsage;
 pub use faults::{CloudDisturbance, InstanceDefect, LaunchProblem};
@@ -383,7 +383,7 @@ impl Cloud {
     /// Begins graceful node shutdown: the kubelet's inhibitor lock delays the shutdown until its pods have stopped or
     /// `shutdown_grace` expires. Source: `pkg/kubelet/nodeshutdown/nodeshutdown_manager_linux.go`.
     fn begin_graceful_shutdown(&mut self, node: NodeId, reboot_wipes_disk: Option<bool>, ctx: &mut Ctx<'_>) {
-        let delay = ctx.store.ext().pace(self.instances[node].pool).stop_delay.unwrap_or_default();
+        let delay = stop_delay(node, self.instances[node].pool, ctx);
         self.shutting_down.push((node, reboot_wipes_disk, ctx.now + delay));
         let grace = instance_spec(self.instances[node].pool, ctx).shutdown_grace;
         if grace.is_zero() {
@@ -475,6 +475,14 @@ impl Cloud {
 }
 
 /// The instance settings of a node pool, or of the control plane if `pool` is `None`.
+/// How long an instance runs on after the request to stop it.
+fn stop_delay(node: NodeId, pool: Option<PoolId>, ctx: &Ctx<'_>) -> Span {
+    let pace = ctx.store.ext().pace(pool);
+    let mut volumes = (0..ctx.store.volumes()).map(|index| ctx.store.volume(VolumeId::from_index(index)));
+    let lingers = pace.has_usual_stop_delay && volumes.any(|volume| volume.attached == Some(node) && volume.mounted);
+    pace.stop_delay.unwrap_or(if lingers { USUAL_STOP_DELAY } else { Span::ZERO })
+}
+
 fn instance_spec<'a>(pool: Option<PoolId>, ctx: &Ctx<'a>) -> &'a MachineSpec {
     pool.map_or(&ctx.spec.control_plane.machine, |pool| &ctx.spec.pools[pool].machine)
 }

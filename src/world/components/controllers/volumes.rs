@@ -15,12 +15,10 @@ use crate::base::{IdVec, Name, Span, Time};
 use crate::world::ids::{NodeId, PodId, VolumeId};
 use crate::world::messages::{Ctx, Event};
 use crate::world::purpose::Purpose;
+use crate::world::spec::FORCED_DETACH_TIMEOUT;
 use crate::world::store::{Change, PodObject};
 use VolumeOperation::{Attaching, AwaitingUnmount, DetachStuck, Detaching};
 
-/// A volume that is still mounted is force-detached after this long.
-/// Source: `attach_detach_controller.go` ReconcilerMaxWaitForUnmountDuration.
-const MAX_WAIT_FOR_UNMOUNT: Span = Span::mins(6);
 /// Period of the attach/detach reconciler, which delays each operation and retry.
 /// Source: `attach_detach_controller.go` ReconcilerLoopPeriod.
 const ATTACH_DETACH_LOOP_PERIOD: Span = Span::millis(100);
@@ -75,7 +73,7 @@ impl AttachDetachController {
             }
             (Some(node), AwaitingUnmount(until)) if until > ctx.now && keeps_mounted(node) => {}
             (Some(node), VolumeOperation::None) if keeps_mounted(node) => {
-                let force_detach_at = ctx.now + MAX_WAIT_FOR_UNMOUNT;
+                let force_detach_at = ctx.now + FORCED_DETACH_TIMEOUT;
                 self.start_operation(volume, AwaitingUnmount(force_detach_at), manager, ctx);
             }
             (Some(_), _) => {
