@@ -78,7 +78,7 @@ impl AssumedValuesByTopic {
         }
         self.add_unstated(name, app);
         self.add_client_assumptions(name, app);
-        if is_called(app) && app.find_line_by_key("hpa").is_some_and(|it| it.value.get("target_cpu").is_some()) {
+        if assumes_cpu_time(app) {
             self.add_assumption("cpu-time", DEFAULT_CPU_TIME_TOML.to_owned(), Some(name));
         }
         self.add_container_assumptions(name, app);
@@ -125,8 +125,7 @@ impl AssumedValuesByTopic {
                 self.add_assumption(topic, format_toml_assignment(row), Some(name));
             }
         }
-        let is_dns = app.value("addon").and_then(LineValue::as_str) == Some("dns");
-        if is_called(app) && !is_dns && !app.has_key("latency") {
+        if assumes_latency(app) {
             self.add_assumption("latency", DEFAULT_LATENCY_TOML.to_owned(), Some(name));
         }
         // A hook that fails only makes the pod stop sooner, which can harm nothing but requests.
@@ -184,6 +183,16 @@ pub(super) fn render_assumptions_toml(tables: &[ScenarioTable]) -> String {
     text
 }
 
+pub(super) fn assumes_latency(app: &ScenarioTable) -> bool {
+    let is_dns = app.value("addon").and_then(LineValue::as_str) == Some("dns");
+    is_called(app) && !is_dns && !app.has_key("latency")
+}
+
+pub(super) fn assumes_cpu_time(app: &ScenarioTable) -> bool {
+    let lacks_time = |hpa: &LineValue| hpa.get("target_cpu").is_some() && hpa.get("cpu_time").is_none();
+    is_called(app) && app.value("hpa").is_some_and(lacks_time)
+}
+
 fn is_called(app: &ScenarioTable) -> bool {
     app.lines.iter().any(|row| row.key.starts_with("traffic."))
 }
@@ -192,7 +201,7 @@ fn serves_requests(app: &ScenarioTable) -> bool {
     is_called(app) || app.has_key("router")
 }
 
-fn assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
+pub(super) fn assumed_line<'t>(table: &'t ScenarioTable, key: &str) -> Option<&'t TomlLine> {
     table.find_line_by_key(key).filter(|row| matches!(row.origin, Origin::Guessed(_)))
 }
 

@@ -229,6 +229,7 @@ fn convert_workloads<'p, 'a>(
         jobs::report_later_pods(app);
     }
     add_stores(&mut apps, &products, lookup);
+    facts.iter().for_each(|facts| facts.apply_store_facts(&mut apps, &mut messages));
     apps.iter_mut().for_each(unsimulated::report);
     shared::import_shared_services(&mut apps, &services, lookup);
     products.report_lone_followers(&mut apps, &services, lookup);

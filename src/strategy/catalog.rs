@@ -137,6 +137,11 @@ impl StrategyEntry {
 }
 
 impl Descriptor {
+    /// The built-in strategies.
+    pub(crate) fn all() -> impl Iterator<Item = &'static Descriptor> {
+        DESCRIPTORS.iter().copied()
+    }
+
     /// Looks up a built-in strategy.
     pub(crate) fn find(name: &str) -> Option<&'static Descriptor> {
         DESCRIPTORS.iter().copied().find(|it| it.name() == name)

@@ -177,6 +177,9 @@ fn pdb_limit_to_simulate(
     }
 }
 
+/// The topic of the guess that a PodDisruptionBudget for some pods of a workload limits them all.
+pub(crate) const PARTIAL_PDB: &str = "partial-pdb";
+
 fn states_limit(pdb: &Object<'_>) -> bool {
     PdbLimit::from_pdb(pdb).is_ok()
         && pdb.yaml.get("spec.minAvailable").or(pdb.yaml.get("spec.maxUnavailable")).is_some()
@@ -248,7 +251,7 @@ pub(crate) fn import_pdbs<'a>(
                 let always = policy.map(|policy| ("unhealthy_pod_eviction", policy.into()));
                 apps[*only].pdb = Some(*budget);
                 if matches!(origin, Origin::Guessed(_)) {
-                    apps[*only].table.assumptions.push(("partial-pdb", format!("{key} = {value}")));
+                    apps[*only].table.assumptions.push((PARTIAL_PDB, format!("{key} = {value}")));
                 }
                 apps[*only].table.add_line("pdb", toml_table([(key, value)].into_iter().chain(always)), origin);
                 if apps[*only].name != budget.name {

@@ -106,6 +106,8 @@ pub(crate) struct ClusterFacts {
     /// Where `[cluster]` is. `None` if the file has no such table.
     pub(crate) location: Option<Location>,
     pub(crate) name: Option<Stated<String>>,
+    /// A setting of the cluster autoscaler.
+    pub(crate) autoscaler: Option<TomlLine>,
     pub(crate) from: Option<Stated<Version>>,
     pub(crate) to: Option<Stated<Version>>,
     /// `from` and `to` with their suffixes, which may name a distribution.

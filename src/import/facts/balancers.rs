@@ -3,6 +3,7 @@
 use super::workloads::UserOverridesByWorkload;
 use crate::import::apps::App;
 use crate::import::apps::network::balancers::{CONTROLLER_ASSUMPTION, CONTROLLER_KEY, HEALTH_CHECK_FIELD, POLICY_KEY};
+use crate::import::assumed::assumed_line;
 use crate::import::message::Message;
 use crate::import::output::{Origin, TomlLine};
 
@@ -12,10 +13,20 @@ const AWS_PRESETS: [&str; 5] = ["nlb", "nlb-local", "nlb-ip", "alb", "alb-ip"];
 
 impl UserOverridesByWorkload<'_> {
     pub(crate) fn apply_balancer_facts(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) {
-        for (index, entry) in self.entries.iter().filter(|(_, entry)| !entry.overrides.balancer.is_empty()) {
-            let app = &mut apps[*index];
-            if let Err((text, help)) = apply(app, &entry.overrides.balancer) {
-                messages.push(self.facts.unused_override_warning(entry.overrides.name.location, text, help));
+        for (index, app) in apps.iter_mut().enumerate() {
+            let own = self.entries.get(&index).map(|entry| entry.overrides).filter(|it| !it.balancer.is_empty());
+            let mut facts = own.map(|own| own.balancer.clone()).unwrap_or_default();
+            let is_guessed =
+                assumed_line(&app.table, PRESET_KEY).is_some() && facts.iter().all(|it| it.key != PRESET_KEY);
+            for fact in self.patterns_of(app).into_iter().flat_map(|pattern| &pattern.balancer).filter(|_| is_guessed) {
+                if facts.iter().all(|known| known.key != fact.key) {
+                    facts.push(fact.clone());
+                }
+            }
+            if !facts.is_empty()
+                && let Err((text, help)) = apply(app, &facts)
+            {
+                messages.extend(own.map(|own| self.facts.unused_override_warning(own.name.location, text, help)));
             }
         }
     }

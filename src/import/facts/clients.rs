@@ -1,10 +1,12 @@
 //! Applies user-supplied request rates and connection handling (from the facts file) to a workload's simulated clients.
 
+use super::WorkloadOverrides;
 use super::workloads::{ResolvedWorkloadOverrides, UserOverridesByWorkload};
-use crate::base::Collect;
+use crate::base::{Collect, DynSort};
 use crate::import::apps::App;
 use crate::import::apps::network::clients;
 use crate::import::apps::scheduling::live;
+use crate::import::assumed::assumed_line;
 use crate::import::message::Message;
 use crate::import::output::UniqueNameAllocator;
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, TomlLine};
@@ -41,6 +43,14 @@ impl ClientGroup {
         self.table.value("from")?.as_str()?.strip_prefix("app:")
     }
 
+    /// Whether the value of `key` is a guess. The input settles the other keys that a group has, and how DNS is called.
+    fn guesses(&self, key: &str) -> bool {
+        match key {
+            "rps" => assumed_line(&self.table, key).is_some(),
+            _ => !self.table.has_key(key) && !self.table.has_key("dns_queries"),
+        }
+    }
+
     /// Fills in default connection settings, and returns this client group's settings as `traffic.NAME.KEY` TOML lines.
     fn into_toml_lines(self) -> impl Iterator<Item = TomlLine> {
         let ClientGroup { name, mut table } = self;
@@ -68,31 +78,25 @@ impl UserOverridesByWorkload<'_> {
     /// says. Returns whether any group runs in the `clients` node pool.
     pub(crate) fn apply_client_overrides(&self, apps: &mut [App<'_>], messages: &mut Vec<Message>) -> bool {
         let mut needs_pool = false;
-        for (index, entry) in &self.entries {
-            if entry.overrides.client_settings.is_empty() && entry.callers.is_empty() {
-                continue;
-            }
-            let states_rate = entry.overrides.client_settings.iter().any(|row| row.key == "rps");
-            if states_rate || !entry.callers.is_empty() {
-                drop_unexposed_clients(&mut apps[*index].table);
-            }
-            let groups = overridden_groups(&apps[*index], entry, apps);
-            let mut involved = entry.callers.keys().chain([index]).map(|index| &apps[*index]);
-            let mut warn = |text: String, help| {
-                messages.push(self.facts.unused_override_warning(entry.overrides.name.location, text, help))
+        let indexes = apps.iter().enumerate().map(|(index, app)| (app.name.clone(), index)).collect_map();
+        for index in 0..apps.len() {
+            let entry = self.entries.get(&index);
+            let stated = entry.filter(|it| !it.overrides.client_settings.is_empty() || !it.callers.is_empty());
+            let mut groups = match stated {
+                Some(entry) => self.stated_groups(apps, index, entry, messages),
+                None => groups_of(&apps[index]),
             };
-            if let Some(app) = involved.find(|app| !live::has_ready_pod(app)) {
-                let name = app.qualified_name();
-                let text = format!("{name} has no Ready pod before the upgrade, so it has no requests");
-                warn(text, "the facts about its requests apply again once it runs");
-            } else if groups.is_empty() {
-                let name = apps[*index].qualified_name();
-                let text = format!("{name} has no clients, so the facts about them are not used");
-                warn(text, "add clients with `rps` or `callers`");
+            let own = entry.map(|entry| entry.overrides);
+            let mut is_changed = stated.is_some();
+            for facts in own.into_iter().chain(self.patterns_of(&apps[index])) {
+                is_changed |= fill(&mut groups, facts, &|name| indexes.get(name).map(|index| &apps[*index]));
             }
-            let app = &mut apps[*index];
-            if !live::has_ready_pod(app) {
+            let app = &mut apps[index];
+            if !is_changed || !live::has_ready_pod(app) {
                 continue;
+            }
+            if groups.iter().all(|group| !group.guesses("rps")) {
+                app.table.assumed_port = None;
             }
             app.table.lines.retain(|row| !row.key.starts_with(CLIENT_TRAFFIC_TOML_KEY_PREFIX));
             let sends = |group: &ClientGroup| group.table.value("rps").is_some_and(|rps| rps.as_f64() != Some(0.0));
@@ -104,6 +108,63 @@ impl UserOverridesByWorkload<'_> {
         }
         needs_pool
     }
+
+    /// The groups of the workload with this index, as its own entry changes them.
+    fn stated_groups(
+        &self,
+        apps: &mut [App<'_>],
+        index: usize,
+        entry: &ResolvedWorkloadOverrides<'_>,
+        messages: &mut Vec<Message>,
+    ) -> Vec<ClientGroup> {
+        let states_rate = entry.overrides.client_settings.iter().any(|row| row.key == "rps");
+        if states_rate || !entry.callers.is_empty() {
+            drop_unexposed_clients(&mut apps[index].table);
+        }
+        let groups = overridden_groups(&apps[index], entry, apps);
+        let mut involved = entry.callers.keys().chain([&index]).map(|index| &apps[*index]);
+        let mut warn = |text: String, help| {
+            messages.push(self.facts.unused_override_warning(entry.overrides.name.location, text, help))
+        };
+        if let Some(app) = involved.find(|app| !live::has_ready_pod(app)) {
+            let name = app.qualified_name();
+            let text = format!("{name} has no Ready pod before the upgrade, so it has no requests");
+            warn(text, "the facts about its requests apply again once it runs");
+        } else if groups.is_empty() {
+            let name = apps[index].qualified_name();
+            let text = format!("{name} has no clients, so the facts about them are not used");
+            warn(text, "add clients with `rps` or `callers`");
+        }
+        groups
+    }
+}
+
+fn groups_of(app: &App<'_>) -> Vec<ClientGroup> {
+    app.table.lines.iter().filter_map(ClientGroup::from_toml_line).collect_vec()
+}
+
+/// Replaces the guesses of `groups` with the values of an entry, and returns whether there were any. `find` gives the
+/// workload with a name.
+fn fill<'a>(groups: &mut [ClientGroup], facts: &WorkloadOverrides, find: &dyn Fn(&str) -> Option<&'a App<'a>>) -> bool {
+    let mut callers = facts.callers.iter().collect_vec();
+    callers.dyn_sort_by_key(|caller| caller.name.breadth());
+    let mut is_changed = false;
+    for group in groups.iter_mut() {
+        let caller = group.calling_workload_name().and_then(find);
+        let own = callers.iter().filter(|it| caller.is_some_and(|app| it.name.matches(app))).flat_map(|it| &it.lines);
+        for fact in own.chain(facts.client_settings.iter().filter(|fact| fact.key != "rps")) {
+            if group.guesses(&fact.key) {
+                group.table.replace_line(&fact.key, fact.value.clone(), fact.origin.clone());
+                is_changed = true;
+            }
+        }
+    }
+    let others = groups.iter_mut().filter(|it| it.calling_workload_name().is_none() && it.guesses("rps")).collect_vec();
+    if let Some(rate) = facts.client_settings.iter().find(|fact| fact.key == "rps").filter(|_| !others.is_empty()) {
+        split_request_rate_evenly(rate, others);
+        is_changed = true;
+    }
+    is_changed
 }
 
 /// Removes the clients that were assumed only because the workload declares a port.
@@ -115,7 +176,7 @@ fn drop_unexposed_clients(table: &mut ScenarioTable) {
 
 /// Returns the workload's groups of simulated clients with the user-supplied overrides applied.
 fn overridden_groups(app: &App<'_>, entry: &ResolvedWorkloadOverrides<'_>, apps: &[App<'_>]) -> Vec<ClientGroup> {
-    let mut groups = app.table.lines.iter().filter_map(ClientGroup::from_toml_line).collect_vec();
+    let mut groups = groups_of(app);
     let mut names = UniqueNameAllocator::with_reserved(&groups.iter().map(|group| group.name.as_str()).collect_vec());
     let stated = Origin::Taken(entry.overrides.name.location);
     let (rate, behaviour): (Vec<&TomlLine>, Vec<&TomlLine>) =

@@ -3,7 +3,7 @@
 use super::parse::FactsParser;
 use crate::base::{Collect, Version};
 use crate::config::constructors::MIN_UNITLESS_CAPACITY;
-use crate::config::{Item, Key, Reader, Resource, SettingValues, quantity};
+use crate::config::{Item, Key, Reader, Resource, SettingValues, Value, quantity};
 use crate::import::cluster::stated::{ClusterFacts, PoolFacts, Provider, Stated, StrategyFacts};
 use crate::import::cluster::{RESERVED_NODE_POOL_NAMES, instance_types};
 use crate::import::output::{Origin, TomlLine};
@@ -74,17 +74,21 @@ impl FactsParser<'_> {
             let text = format!("strategy `{name}` needs the provider `{needed}`, but the provider is `{stated}`");
             self.report_error(item.place(), text, "correct `provider` or `strategy`");
         }
+        let mut lines = self.parse_etcd(&reader.optional("etcd"));
         let (replicas, zones) = reader.optional("control_plane").table().map_or((None, None), |mut reader| {
             let [replicas, zones] =
                 ["replicas", "zones"].map(|key| self.count(&mut reader, key, MAX_CONTROL_PLANE_NODES));
+            let item = reader.optional("kubelet_to");
+            let target = item.choice(&[("own", ()), ("load-balancer", ())]);
+            lines.extend(target.and_then(|()| self.to_line("control_plane.kubelet_to", &item)));
             reader.finish();
             (replicas, zones)
         });
-        let mut lines = self.parse_etcd(&reader.optional("etcd"));
         lines.extend(self.parse_timings(&reader.optional("timings")));
+        let autoscaler = self.parse_autoscaler(&reader.optional("autoscaler"));
         reader.finish();
         let unset = ClusterFacts::default();
-        ClusterFacts { name, from, to, version_texts, provider, strategy, replicas, zones, lines, ..unset }
+        ClusterFacts { name, from, to, version_texts, provider, strategy, replicas, zones, lines, autoscaler, ..unset }
     }
 
     fn parse_provider(&self, item: &Item<'_>) -> Option<Provider> {
@@ -121,6 +125,14 @@ impl FactsParser<'_> {
         self.to_line("timings.zone_network", &item).filter(|_| is_valid)
     }
 
+    fn parse_autoscaler(&self, table: &Item<'_>) -> Option<TomlLine> {
+        const KEY: &str = "scale_up_in_upgrade";
+        let mut reader = table.table()?;
+        let item = reader.optional(KEY);
+        reader.finish();
+        item.bool().and_then(|_| self.to_line(KEY, &item))
+    }
+
     fn to_line(&self, path: &str, item: &Item<'_>) -> Option<TomlLine> {
         Some(TomlLine::new(path, item.value()?.clone(), Origin::Taken(self.location(item.place()))))
     }
@@ -147,6 +159,10 @@ impl FactsParser<'_> {
         let Some(mut reader) = item.is_table().then(|| item.table()).flatten() else {
             return StrategyFacts { name: self.stated(item, |it| self.parse_strategy_name(it)), settings: Vec::new() };
         };
+        // Without a name, the settings are checked like those of the first tool that has them all.
+        let stated = item.value().and_then(Value::as_table).map_or(&[][..], |table| &table.entries);
+        let has_all = |tool: &&Descriptor| stated.iter().all(|(key, _)| keys(tool).contains(&key.name.as_str()));
+        let inherited = inherited.or_else(|| Some(Descriptor::all().find(has_all)?.strategy.entry.name));
         let item = if inherited.is_some() { reader.optional("name") } else { reader.required("name") };
         let name = self.stated(&item, |it| self.parse_strategy_name(it));
         let tool = if item.is_given() { name.map(|name| name.value) } else { inherited };

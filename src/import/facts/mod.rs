@@ -8,6 +8,9 @@ mod balancers;
 mod clients;
 pub(super) mod cluster;
 pub(super) mod parse;
+mod patterns;
+mod settings;
+mod stores;
 mod workloads;
 
 pub(super) use workloads::UserOverridesByWorkload;
@@ -80,7 +83,7 @@ struct CallerOverrides {
     lines: Vec<TomlLine>,
 }
 
-/// A reference to a workload: `NAMESPACE/NAME` or `KIND NAMESPACE/NAME`.
+/// A reference to a workload, `NAMESPACE/NAME` or `KIND NAMESPACE/NAME`, or a pattern: `*` or `NAMESPACE/*`.
 #[derive(Clone, Debug)]
 struct WorkloadRef {
     text: String,

@@ -4,7 +4,7 @@ use super::{
     CallerOverrides, ContainerFacts, FactsFile, StatedInvariant, UserAcceptedFinding, WorkloadOverrides, WorkloadRef,
 };
 use crate::base::{Collect, Span};
-use crate::config::quantity::MAX_DURATION;
+use crate::config::quantity::{MAX_DURATION, is_label};
 use crate::config::{Diagnostic, Diagnostics, FileKind, InputLocation, Item, Key, Reader, SourceId, Sources, code};
 use crate::import::message::UnusableInput;
 use crate::import::output::{Origin, TomlLine};
@@ -63,6 +63,11 @@ const WORKLOAD_KEY_TYPES: &[(&str, SettingValueType)] = &[
     ("image_pull", SettingValueType::Distribution),
     ("max_downtime", DURATION_TYPE),
     ("max_exposed", DURATION_TYPE),
+    ("cpu_time", SettingValueType::Duration { min: Span::nanos(1) }),
+    ("shared_claim", SettingValueType::Bool),
+    ("spare_copies", SettingValueType::Bool),
+    ("native_sidecar", SettingValueType::Bool),
+    ("max_unavailable", SettingValueType::Count { max: u32::MAX as u64 }),
 ];
 const CONTAINER_SETTING_TYPES: &[(&str, SettingValueType)] = &[
     ("needed", SettingValueType::Bool),
@@ -230,9 +235,11 @@ impl FactsParser<'_> {
 
     fn parse_workload_ref(&self, key: &Key) -> Option<WorkloadRef> {
         let (namespace, name) = key.name.split_once('/').unwrap_or_default();
-        let is_valid = !namespace.is_empty() && !name.is_empty() && !name.contains('/');
+        let is_name = !namespace.is_empty() && !name.is_empty() && !name.contains('/') && !key.name.contains('*');
+        let is_pattern = key.name == "*" || name == "*" && is_label(namespace);
+        let is_valid = is_name || is_pattern;
         if !is_valid {
-            let help = "write \"NAMESPACE/NAME\" or \"KIND NAMESPACE/NAME\" in quotes, as in \
+            let help = "write \"NAMESPACE/NAME\", \"KIND NAMESPACE/NAME\", \"NAMESPACE/*\" or \"*\" in quotes, as in \
                         [workload.\"shop/web\"]; a manifest without a namespace is in `default`";
             self.report_error(key.place, format!("`{}` does not name a workload", key.name), help);
         }

@@ -1,6 +1,7 @@
 //! Matches each entry of a facts file to a workload, and applies the values that do not concern its clients.
 
-use super::{ContainerFacts, FactsFile, MAX_HINTS, WorkloadOverrides, WorkloadRef, did_you_mean_hint};
+use super::stores::SPARE_COPIES_KEY;
+use super::{ContainerFacts, FactsFile, MAX_HINTS, WorkloadOverrides, WorkloadRef, did_you_mean_hint, settings};
 use crate::base::{Collect, VecMap};
 use crate::import::apps::lifecycle::hooks::hook_only_sleeps;
 use crate::import::apps::lifecycle::sigterm::REACTION_ASSUMPTIONS;
@@ -14,6 +15,7 @@ pub(crate) struct UserOverridesByWorkload<'f> {
     pub(super) facts: &'f FactsFile,
     /// The settings that the user supplied for each workload, by workload index.
     pub(super) entries: VecMap<usize, ResolvedWorkloadOverrides<'f>>,
+    pub(super) patterns: Vec<&'f WorkloadOverrides>,
 }
 
 /// The settings that the user supplied for one workload, with its callers resolved to workload indexes.
@@ -94,16 +96,17 @@ impl<'f> UserOverridesByWorkload<'f> {
             }
         }
         let mut entries = VecMap::new();
-        for own in &facts.workloads {
+        let (patterns, named): (Vec<_>, Vec<_>) = facts.workloads.iter().partition(|it| it.name.is_pattern());
+        for own in named {
             let Some(index) = resolver.resolve_workload_index(&own.name, apps, &entries) else { continue };
             let mut callers = VecMap::new();
-            for caller in &own.callers {
+            for caller in own.callers.iter().filter(|caller| !caller.name.is_pattern()) {
                 let index = resolver.resolve_workload_index(&caller.name, apps, &callers);
                 callers.extend(index.map(|index| (index, caller.lines.as_slice())));
             }
             entries.insert(index, ResolvedWorkloadOverrides { overrides: own, callers });
         }
-        Self { facts, entries }
+        Self { facts, entries, patterns }
     }
 
     /// Applies the facts file's values for each workload's own process: start-up, shutdown, role, latency, replication
@@ -130,27 +133,32 @@ impl<'f> UserOverridesByWorkload<'f> {
                 lines.iter().for_each(|fact| messages.extend(self.apply(app, Some(&part), fact, *location)));
             }
         }
+        apps.iter_mut().for_each(|app| self.fill_process_facts(app));
     }
 
     /// Applies one fact about a container, or returns a warning if the manifest settles the matter. Replacing such a
     /// value would hide a later change to the manifest.
-    fn apply(
+    pub(super) fn apply(
         &self,
         app: &mut App<'_>,
         part: Option<&PodContainer<'_>>,
         fact: &TomlLine,
         at: Location,
     ) -> Option<Message> {
-        let key = match part {
-            Some(part) if fact.key == "needed" => part.key("needed"),
-            Some(part) => part.setting(&fact.key),
-            None => fact.key.clone(),
-        };
+        if let Some(setting) = settings::find(&fact.key) {
+            if !(setting.is_guessed)(&app.table) {
+                return Some(self.unused(app, fact, at, setting.unused));
+            }
+            (setting.apply)(&mut app.table, fact);
+            return None;
+        }
+        let key = scenario_key(part, &fact.key);
         let existing = app.table.lines.iter().position(|row| row.key == key);
         let is_assumed = existing.is_some_and(|at| matches!(app.table.lines[at].origin, Origin::Guessed(_)));
         let (is_true, is_alone) = (fact.value.is_true(), app.parts.len() == 1);
         let hook = part.and_then(|part| part.yaml.get("lifecycle.preStop"));
-        let (reason, help) = match fact.key.as_str() {
+        let why = match fact.key.as_str() {
+            SPARE_COPIES_KEY => return None,
             // Repeating the duration confirms that the hook works.
             "pre_stop" if app.table.unverified_hooks.contains(&key) && app.table.value(&key) == Some(&fact.value) => {
                 app.table.unverified_hooks.retain(|hook| *hook != key);
@@ -185,7 +193,20 @@ impl<'f> UserOverridesByWorkload<'f> {
                 return None;
             }
         };
+        Some(self.unused(app, fact, at, why))
+    }
+
+    fn unused(&self, app: &App<'_>, fact: &TomlLine, at: Location, (reason, help): (&str, &str)) -> Message {
         let text = format!("`{}` is not used, because {} {reason}", fact.key, app.qualified_name());
-        Some(self.facts.unused_override_warning(at, text, format!("remove `{}`; {help}", fact.key)))
+        self.facts.unused_override_warning(at, text, format!("remove `{}`; {help}", fact.key))
+    }
+}
+
+/// The key in the workload's table for a fact about the container `part`.
+pub(super) fn scenario_key(part: Option<&PodContainer<'_>>, key: &str) -> String {
+    match part {
+        Some(part) if key == "needed" => part.key(key),
+        Some(part) => part.setting(key),
+        None => key.to_owned(),
     }
 }

@@ -15,7 +15,9 @@ use crate::import::syntax::tree::YamlRef;
 use crate::world::spec::WorkloadRole;
 
 /// The id of the assumption that a Ready member is in sync.
-pub(super) const IN_SYNC: &str = "in-sync";
+pub(crate) const IN_SYNC: &str = "in-sync";
+/// The id of the assumption that no data is on only one pod.
+pub(crate) const SPARE_COPIES: &str = "spare-copies";
 
 /// Gives quorum software a majority, and names what is assumed of any other store with several pods. Call this once
 /// the facts have been applied, for a workload that no profile recognizes.
@@ -41,7 +43,7 @@ pub(crate) fn import_replication<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>
         }
     }
     if !app.is_replicated() && (app.table.has_key("volume") || software_of(app).next().is_some()) {
-        app.table.assumptions.push(("spare-copies", format!("role = {}", role.value)));
+        app.table.assumptions.push((SPARE_COPIES, format!("role = {}", role.value)));
     }
 }
 

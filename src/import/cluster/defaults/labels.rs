@@ -17,7 +17,10 @@ pub(super) fn apply(cluster: &mut Cluster) {
 }
 
 fn knowledge(pools: &[NodePool]) -> PoolLabels {
-    if pools.iter().any(|pool| pool.format == Format::Facts) {
+    // Every pod runs in the only pool, so that has the labels which they select.
+    if matches!(pools, [only] if only.format == Format::Facts && only.labels.as_ref().is_none_or(Vec::is_empty)) {
+        PoolLabels::Unknown
+    } else if pools.iter().any(|pool| pool.format == Format::Facts) {
         PoolLabels::Stated
     } else if !pools.is_empty() && pools.iter().all(|pool| pool.labels.is_some() && pool.label_choices.is_none()) {
         PoolLabels::Defined

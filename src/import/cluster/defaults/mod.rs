@@ -15,7 +15,7 @@ use crate::import::output::tables::{UnsupportedField, ValueWithOrigin};
 pub(super) const ASSUMED_CONTROL_PLANE_NODES: u32 = 3;
 /// Source: eksctl `defaults.go`, DefaultNodeType.
 const EKSCTL_INSTANCE_TYPE: &str = "m5.large";
-const AUTOSCALER_ACTOR: &str = "cluster-autoscaler";
+pub(super) const AUTOSCALER_ACTOR: &str = "cluster-autoscaler";
 
 pub(super) fn apply(cluster: &mut Cluster) {
     if cluster.lacks_endpoint && cluster.settings.iter().all(|line| !line.key.starts_with("control_plane.replicas")) {

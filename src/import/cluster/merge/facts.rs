@@ -6,6 +6,7 @@
 use super::conflicts::Conflicts;
 use crate::base::{Collect, Version};
 use crate::import::cluster::defaults::ASSUMED_CONTROL_PLANE_NODES;
+use crate::import::cluster::defaults::AUTOSCALER_ACTOR;
 use crate::import::cluster::pool::Format;
 use crate::import::cluster::readers::facts::read_pool;
 use crate::import::cluster::readers::provider::tool_from_version;
@@ -59,6 +60,14 @@ impl Cluster {
         for fact in &facts.pools {
             if let Some(pool) = self.pools.iter_mut().find(|pool| pool.is_named(&fact.name.value)) {
                 pool.merge_strategy(fact, table, conflicts);
+            }
+        }
+        if let Some(line) = &facts.autoscaler {
+            let name = AUTOSCALER_ACTOR.into();
+            match (self.actor_tables.iter_mut().find(|actor| actor.value("name") == Some(&name)), &line.origin) {
+                (Some(actor), _) => conflicts.add_line("cluster.autoscaler", &mut actor.lines, line.clone()),
+                (None, Origin::Taken(at)) => table.add_unsupported_field(&line.key, "no node pool autoscales", *at),
+                (None, Origin::Guessed(_) | Origin::Asked(_)) => {}
             }
         }
         let known = catalog::find(chosen).map_or(&[][..], |strategy| strategy.entry.settings);
