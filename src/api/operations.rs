@@ -4,7 +4,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::options::{CompareOptions, unknown_name};
 use crate::base::debug_as_display;
-use crate::prove::compare::{RiskOptions, compare_seeds};
+use crate::prove::compare::{Contest, compare_seeds};
 use crate::prove::decision::{self, Terms, Waive};
 use crate::prove::policy::Policy;
 use crate::prove::worst_case::{self, Extent, MAX_RUNS};
@@ -106,8 +106,8 @@ impl Scenario {
         Ok(prove::batch::catch_run_failure(replay.seed, Vec::new, || changed.run(replay.seed))?)
     }
 
-    /// Runs one seed, which is one sample; [`Scenario::search`] looks for the worst case. For an imported scenario, the
-    /// verdict accounts for unsimulated input and assumed values.
+    /// Runs one seed, which is one sample; [`Scenario::search`] looks for the worst case. Unsimulated input and
+    /// open assumptions make the verdict `Undecided`.
     ///
     /// ```
     /// use rollproof::Scenario;
@@ -241,9 +241,8 @@ impl Scenario {
                 return Err(SearchError::Mistaken(message));
             }
         }
-        with_default_exec(|exec| {
-            self.rank(&variants, &Grid::default(), Some(options.seeds), options.confidence, None, exec)
-        })
+        let contest = Contest { seeds: Some(options.seeds), confidence: options.confidence, risk: None, waive: None };
+        with_default_exec(|exec| self.rank(&variants, &Grid::default(), contest, exec))
     }
 
     /// Like [`compare_with`](Self::compare_with), with the options as numbers.
@@ -255,23 +254,20 @@ impl Scenario {
         self.compare_with(variants, &CompareOptions { seeds, confidence })
     }
 
-    /// Ranks the variants as they are, with the caller's thread count, progress callback and saved runs. If `risk` is
-    /// set, the ranking also counts the chance that one injected fault harms each variant.
+    /// Ranks the variants as they are, with the caller's thread count, progress callback and saved runs.
     pub(crate) fn rank(
         &self,
         variants: &[Variant],
         grid: &Grid,
-        seeds: Option<u64>,
-        confidence: f64,
-        risk: Option<&RiskOptions>,
+        contest: Contest<'_>,
         exec_options: &mut ExecOptions<'_>,
     ) -> Result<Comparison, SearchError> {
-        if variants.is_empty() || seeds == Some(0) || !(confidence > 0.0 && confidence < 1.0) {
+        if variants.is_empty() || contest.seeds == Some(0) || !(contest.confidence > 0.0 && contest.confidence < 1.0) {
             let message =
                 "a comparison needs at least one variant, at least one seed, and a confidence strictly between 0 and 1";
             return Err(SearchError::Mistaken(message.to_owned()));
         }
-        let comparison = compare_seeds(self, variants, grid, seeds, confidence, risk, exec_options)?;
+        let comparison = compare_seeds(self, variants, grid, contest, exec_options)?;
         for row in &comparison.rows {
             self.record_reach(&row.invariants);
         }

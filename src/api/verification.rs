@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::operations::with_default_exec;
+use crate::base::Collect;
 use crate::prove::certificate::{UnusableCertificate, Verifier};
 use crate::prove::{ExecOptions, NoJournal, SearchFailure};
 use crate::scenario::Extensions;
@@ -20,6 +21,8 @@ pub struct Verification {
     pub batches: u64,
     /// The total number of simulation runs that were repeated.
     pub runs: u64,
+    /// The ids of the open assumptions that were accepted, because the certificate is from release 0.3 or earlier.
+    pub accepted_assumptions: Vec<String>,
 }
 
 /// How a stored proof certificate was checked.
@@ -96,7 +99,8 @@ impl CertificateFile {
     ) -> Result<Verification, SearchFailure> {
         let certificate = &self.certificate;
         if let discrepancy @ Some(_) = certificate.forged(scenario) {
-            return Ok(Verification { discrepancy, method: VerificationMethod::Hash, batches: 0, runs: 0 });
+            let method = VerificationMethod::Hash;
+            return Ok(Verification { discrepancy, method, batches: 0, runs: 0, accepted_assumptions: Vec::new() });
         }
         // Measure time as the number of deadline checks, not by the clock. If the search that the certificate records
         // ran out of time, this replay must stop at exactly the same point.
@@ -111,7 +115,9 @@ impl CertificateFile {
             (NoJournal, Verifier::new(certificate, batch_stride).with_risks(&self.risks));
         if certificate.is_of_older_model() {
             let proof = prove(&mut no_journal)?;
+            let accepted = proof.caveats.open_gaps().filter(|_| certificate.held_on_guesses(&proof));
             return Ok(Verification {
+                accepted_assumptions: accepted.map(|gap| gap.id.clone()).collect_vec(),
                 discrepancy: certificate.correction(&proof),
                 method: VerificationMethod::NewProof,
                 batches: proof.batches.len() as u64,
@@ -135,6 +141,12 @@ impl CertificateFile {
             (None, Ok(proof)) => certificate.disagreement(&proof).or_else(|| self.risks.disagreement(&proof)),
         };
         let method = VerificationMethod::RepeatedRuns;
-        Ok(Verification { discrepancy, method, batches: verifier.again, runs: verifier.runs })
+        Ok(Verification {
+            discrepancy,
+            method,
+            batches: verifier.again,
+            runs: verifier.runs,
+            accepted_assumptions: Vec::new(),
+        })
     }
 }

@@ -19,6 +19,11 @@ use crate::base::{Collect, VecMap, VecSet};
 use crate::cli::input::source::input_is_scenario;
 use crate::scenario::aliases;
 
+/// Whether the GitHub Action runs the command. Its user sets inputs in place of options.
+pub(crate) fn is_in_action() -> bool {
+    std::env::var_os("ROLLPROOF_IN_ACTION").is_some()
+}
+
 /// Pairs of argument ids: the first argument's environment variable is ignored when the second argument is on the
 /// command line.
 const ENV_OVERRIDDEN_BY: [(&str, &str); 11] = [

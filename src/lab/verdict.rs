@@ -10,6 +10,7 @@ use crate::import::Message;
 use crate::observe::laws::ETCD_QUORUM;
 use crate::prove::{ExecOptions, NoJournal, Proof, ProveOptions, SearchFailure, search, worst_case};
 use crate::scenario::Scenario;
+use crate::scenario::guesses::ALL_ASSUMED;
 use crate::sim::findings::Finding;
 use crate::sim::outcome::{Reason, UpgradeResult};
 use crate::sim::{Outcome, SKIPPED_POOL_REMEDY};
@@ -57,8 +58,13 @@ fn with_exec<T>(stop: &AtomicBool, search: impl FnOnce(&mut ExecOptions<'_>) -> 
     search(&mut ExecOptions { jobs: 0, progress: &|_, _, _| {}, stop, over: &|| false, journal: &mut NoJournal })
 }
 
+/// A lab is about its own cluster, whose guesses are right by definition.
+fn trusting(scenario: &Scenario) -> Scenario {
+    scenario.clone().accepting(&[ALL_ASSUMED.to_owned()]).expect("the id is valid for every scenario")
+}
+
 pub(super) fn judge(scenario: &Scenario, stop: &AtomicBool) -> Result<Outcome, SearchFailure> {
-    with_exec(stop, |exec| worst_case::judge(scenario, exec))
+    with_exec(stop, |exec| worst_case::judge(&trusting(scenario), exec))
 }
 
 /// Proves a lab's scenario in the runs of `rollproof run` and on up to 200 seeds, with no faults except its own.
@@ -76,7 +82,7 @@ pub fn grade_by_simulation(scenario: &Scenario, stop: &AtomicBool) -> Result<Pro
         statics: false,
         faults_per_hour: None,
     };
-    with_exec(stop, |exec| search::prove(scenario, &options, exec))
+    with_exec(stop, |exec| search::prove(&trusting(scenario), &options, exec))
 }
 
 fn open_findings(outcome: &Outcome) -> impl Iterator<Item = &Finding> {

@@ -21,8 +21,8 @@ use crate::prove::report::{Proof, rng_output_fingerprint};
 use crate::prove::runs::batch::{ExecOptions, Journal, SearchFailure};
 use crate::prove::runs::tally::RunTotals;
 use crate::scenario::{self, Extensions, Scenario};
-use crate::sim::MODEL_VERSION;
 use crate::sim::outcome::Verdict;
+use crate::sim::{FIRST_MODEL_WITH_TOPICS, MODEL_VERSION};
 
 /// Version of the proof certificate format.
 pub const SCHEMA: u32 = 1;
@@ -362,8 +362,14 @@ impl Certificate {
     #[cfg_attr(not(rollproof_internals), doc(hidden))]
     pub fn correction(&self, anew: &Proof) -> Option<String> {
         let (recorded, own, model) = (&self.verdict, verdict_json_name(anew.verdict), &anew.model_version);
-        (recorded != own)
+        (recorded != own && !self.held_on_guesses(anew))
             .then(|| format!("the certificate's verdict is `{recorded}`, but model version {model} gives `{own}`"))
+    }
+
+    /// Whether the certificate holds, from a release that let a pass rest on guesses, and `anew` lacks only those.
+    pub(crate) fn held_on_guesses(&self, anew: &Proof) -> bool {
+        let is_old = self.model_version.parse().is_ok_and(|model: u32| model < FIRST_MODEL_WITH_TOPICS);
+        is_old && self.verdict == verdict_json_name(Verdict::Holds) && anew.caveats.holds_on_guesses
     }
 
     /// Describes the first difference between the stored results and the repeated search, if there is one.

@@ -414,13 +414,21 @@ impl PatchTrial {
         let verdict = Evidence::from(self.verdict).and(advice.under_faults).and(cut_short).simulated();
         // After a timeout, the fixes may have failed on a seed that was never simulated with the patched manifests.
         let has_other_seeds = advice.out_of_time && advice.verdict == Verdict::Refuted;
+        let passed = advice.passes_its_runs();
         if advice.verdict != verdict && !has_other_seeds {
             (advice.verdict, advice.caveats) = (verdict, self.caveats.clone());
             advice.after = self.figures;
-            advice.ranges.clear();
+            if !(passed && advice.passes_its_runs()) {
+                advice.ranges.clear();
+            }
             advice.findings = self.findings.iter().filter(|finding| !finding.accepted).cloned().collect_vec();
             advice.workloads.clone_from(&self.workloads);
             advice.remains = advice.findings.iter().map(RemainingProblem::from_finding).collect_vec();
+        }
+        // A patch can bring guesses of its own, such as a hook that needs `sleep`.
+        if advice.verdict == Verdict::Undecided {
+            advice.caveats = self.caveats.clone();
+            advice.caveats.holds_on_guesses &= advice.under_faults.and(cut_short) == Evidence::default();
         }
     }
 
@@ -428,7 +436,9 @@ impl PatchTrial {
     #[cfg(feature = "cli")]
     fn limit(&mut self, evidence: Evidence, reason: &str) {
         let verdict = evidence.and(self.verdict).simulated();
-        if verdict != self.verdict {
+        let is_weaker = self.caveats.holds_on_guesses && evidence != Evidence::default();
+        if verdict != self.verdict || is_weaker {
+            self.caveats.holds_on_guesses = false;
             (self.verdict, self.reason) = (verdict, Some(reason.to_owned()));
         }
     }

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use crate::base::Ratio;
+use crate::scenario::guesses::Guess;
 use crate::scenario::{AcceptList, Scenario, Severity};
 use crate::world::ids::AppId;
 
@@ -54,9 +55,14 @@ impl Policy {
         self.strict
     }
 
-    /// Whether a pass must also hold with the worse value of each assumption.
-    pub(super) const fn counts_assumptions(&self) -> bool {
+    /// Whether the worse value of an assumption gets every run of a search, and not only the first few.
+    pub(super) const fn tests_assumptions_fully(&self) -> bool {
         self.strict
+    }
+
+    /// Whether a pass may rest on this guess.
+    pub(super) fn accepts(&self, topic: Guess) -> bool {
+        self.accepted.covers_assumption(topic)
     }
 
     /// The chance per upgrade below which the harm from single faults passes.

@@ -2,11 +2,11 @@
 //!
 //! [`sim::run`](crate::sim::run) simulates a scenario exactly as written.
 
-use super::decision;
+use super::decision::{self, Waive};
 use super::diagnosis::{Examination, examine};
 use super::policy::Policy;
 use super::runs::cases::Condition;
-use super::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial, estimates, minor_pass, workloads_at_risk};
+use super::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial, estimates, workloads_at_risk};
 use super::table::{Case, Column, Sample, Table};
 use crate::base::Collect;
 use crate::scenario::{ObjectName, Scenario, Severity};
@@ -39,7 +39,7 @@ pub fn run_with_progress(
     run_options: RunOptions<'_>,
     stage: &dyn Fn(&str, u64, u64),
 ) -> Result<FinishedRun, RunError> {
-    Ok(run_seed(scenario, seed, run_options, stage)?.run)
+    Ok(run_seed(scenario, seed, run_options, None, stage)?.run)
 }
 
 /// A run that stands for a whole result, and the table behind it.
@@ -48,11 +48,12 @@ pub(crate) struct Concluded {
     pub(crate) table: Table,
 }
 
-/// Like [`run_with_progress`], and also returns the table.
+/// Like [`run_with_progress`], and also returns the table. `waive` is given if a gate is to judge the result.
 pub(crate) fn run_seed(
     scenario: &Scenario,
     seed: u64,
     run_options: RunOptions<'_>,
+    waive: Option<Waive<'_>>,
     stage: &dyn Fn(&str, u64, u64),
 ) -> Result<Concluded, RunError> {
     let monitor = ProgressAndCancellation::of_run(run_options, stage);
@@ -70,10 +71,11 @@ pub(crate) fn run_seed(
     run.outcome.findings = table.findings();
     table.overrides = review.overrides(&effective);
     run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &table.overrides));
-    let minor = minor_pass(&effective, &table);
-    let passing = if run.outcome.verdict == Verdict::Holds { Some(&*effective) } else { minor.as_ref() };
-    let caveats = review.caveats(&effective, passing, &table, Trial::Seed(seed), monitor)?;
-    table.add_assumptions(&caveats.assumptions, u64::from(passing.is_some()));
+    if waive.is_some() {
+        table.describe_input(scenario);
+    }
+    let pass = review.pass(scenario, &effective, &table, waive);
+    let caveats = review.caveats(&effective, pass.as_ref(), &mut table, Trial::Seed(seed), monitor)?;
     run.outcome.invariants = table.invariants(&effective);
     let mut concluded = conclude(run, table, &effective, caveats);
     estimates::review(&effective, &mut concluded.run.outcome, Trial::Seed(seed), run_options)?;
@@ -126,8 +128,7 @@ pub(super) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, 
     let safe = outcome.workloads.iter().filter(|workload| workload.status == WorkloadStatus::Safe);
     outcome.safe_workloads = safe.map(|workload| workload.object.clone()).collect_vec();
     outcome.unprotected = protected_by_timing(scenario, &outcome.workloads);
-    outcome.caveats =
-        Caveats { failed_commands: outcome.upgrade.tolerated_failures(), gaps: table.gaps.clone(), ..caveats };
+    outcome.caveats = Caveats { failed_commands: outcome.upgrade.tolerated_failures(), ..caveats };
     if outcome.verdict == Verdict::Undecided {
         for (name, message) in table.margins.unproven() {
             if outcome.reasons.iter().all(|reason| reason.law != name) {

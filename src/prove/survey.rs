@@ -3,10 +3,9 @@
 //!
 //! Most runs are reduced to a [`Sample`]. The few that a report quotes are simulated again in full.
 
-use std::borrow::Cow;
 use std::sync::atomic::AtomicBool;
 
-use super::decision::{self, Waive};
+use super::decision::Waive;
 use super::diagnosis::{Examination, add_findings, ensure_recurs, examine, violated_closures};
 use super::options::ENUMERATED_SEED;
 use super::policy::Policy;
@@ -16,7 +15,7 @@ use super::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, c
 use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, none_if_unhealthy};
 use super::runs::seeds::SeedResults;
 use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
-use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial, estimates};
+use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial};
 use super::table::{Case, Column, Exposure, Key, MEASURED_CASES, Sample, Table};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::scenario::Scenario;
@@ -227,46 +226,15 @@ impl Survey {
         waive: Option<Waive<'_>>,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<Caveats, SearchFailure> {
-        let passing = self.passing_scenario(original, waive);
-        let runs = self.cases_per_assumption(&Policy::of(original));
-        let test = || self.review.caveats(&self.scenario, passing.as_deref(), &self.table, Trial::Cases(runs), monitor);
-        let caveats = catch_enumerated_failure(test)?;
-        let runs = if passing.is_some() { runs } else { 0 };
-        self.table.add_assumptions(&caveats.assumptions, runs);
-        Ok(Caveats { gaps: self.table.gaps.clone(), ..caveats })
+        let pass = self.review.pass(original, &self.scenario, &self.table, waive);
+        let trial = Trial::Cases(self.cases_per_assumption(&Policy::of(original)));
+        catch_enumerated_failure(|| self.review.caveats(&self.scenario, pass.as_ref(), &mut self.table, trial, monitor))
     }
 
-    /// The scenario under which the result is a pass. `None` if it is a failure either way.
-    fn passing_scenario(&self, original: &Scenario, waive: Option<Waive<'_>>) -> Option<Cow<'_, Scenario>> {
-        let policy = Policy::of(original);
-        if !decision::is_refuted(&self.table, &policy) {
-            return self.table.untested().next().is_none().then_some(Cow::Borrowed(&self.scenario));
-        }
-        let ids = waive.filter(|_| policy.counts_assumptions()).and_then(|waive| waive(&self.table));
-        let waived = ids.and_then(|ids| self.review.waiving(&original.for_search(), &ids));
-        waived.or_else(|| sensitivity::minor_pass(&self.scenario, &self.table)).map(Cow::Owned)
-    }
-
-    /// Adds the estimates that decide the window to `caveats`. Returns the invariants, each with those that decide it.
-    pub(super) fn test_estimates(
-        &self,
-        caveats: &mut Caveats,
-        stop: &AtomicBool,
-    ) -> Result<Vec<InvariantResult>, SearchFailure> {
-        let verdict = decision::verdict(&self.table, &Policy::of(&self.scenario));
-        let mut invariants = self.invariants();
-        let trial = Trial::Cases(self.totals.runs);
-        let options = RunOptions::cancellable(stop);
-        let test = || estimates::review_passes(&self.scenario, verdict, &mut invariants, trial, options);
-        caveats.estimates = catch_enumerated_failure(test)?;
-        Ok(invariants)
-    }
-
-    /// An assumption that decides the verdict gets all cases. Otherwise it can only add a warning, and gets each
-    /// condition once if runs are cheap.
+    /// Each condition once if runs are cheap, and otherwise only the first case.
     pub(super) fn cases_per_assumption(&self, policy: &Policy) -> u64 {
         match self.totals.runs {
-            runs if policy.counts_assumptions() => runs,
+            runs if policy.tests_assumptions_fully() => runs,
             runs if runs > MIN_CASES => FIRST_ROUND_END,
             _ => 1,
         }
@@ -277,7 +245,7 @@ impl Survey {
         self.table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec()
     }
 
-    fn invariants(&self) -> Vec<InvariantResult> {
+    pub(super) fn invariants(&self) -> Vec<InvariantResult> {
         self.table.invariants(&self.scenario)
     }
 

@@ -39,7 +39,8 @@ pub(crate) fn search(
     Ok(concluded)
 }
 
-/// The verdict and the findings of a default [`search`], without the tests of fixes and estimates, which decide nothing.
+/// The verdict and the findings of a default [`search`], without the tests of fixes and of findings that rest on an
+/// estimate, which decide nothing.
 pub(crate) fn judge(scenario: &Scenario, exec: &mut ExecOptions<'_>) -> Result<Outcome, SearchFailure> {
     let options = RunOptions { trace: true, ..RunOptions::cancellable(exec.stop) };
     let runner = BatchRunner::new(exec)?;

@@ -5,25 +5,34 @@ use crate::base::{Collect, Version};
 use crate::observe::laws::API_PATH;
 use crate::observe::trace::Trace;
 use crate::sim::Outcome;
-use crate::sim::findings::Finding;
+use crate::sim::caveats::Caveats;
+use crate::sim::findings::{Finding, Severity};
 use crate::sim::outcome::{DURATION, LIMIT, PREFLIGHT, Reason, UpgradeResult, Verdict};
 use crate::sim::result::downtime::Usage;
+use crate::sim::result::status::Workload;
 use crate::world::messages::Fact;
 
 /// Summarizes the run's result, such as `no requests lost` or `41 of 1,204,331 requests lost`.
 pub fn finding(outcome: &Outcome) -> String {
-    let summary = summary(outcome);
-    match outcome.caveats.window_doubt() {
-        Some(doubt) => format!("{summary}; {doubt}"),
-        None => summary,
+    let is_conclusive = outcome.verdict == Verdict::Undecided && outcome.reasons.iter().all(Reason::is_caveat);
+    match objection(&outcome.caveats, &outcome.workloads, &outcome.findings).filter(|_| is_conclusive) {
+        Some(objection) => objection,
+        None => summary(outcome),
     }
 }
 
+/// [`Caveats::objection`], which says so if manifests lack nothing but facts.
+pub(super) fn objection(caveats: &Caveats, workloads: &[Workload], findings: &[Finding]) -> Option<String> {
+    let Some(unknowns) = caveats.unknowns().filter(|_| !caveats.has_open_input()) else { return caveats.objection() };
+    let is_imported = workloads.iter().any(|workload| workload.object.namespace.is_some());
+    Some(match findings.iter().any(|finding| finding.severity != Severity::Warning) {
+        true => format!("only accepted harm was found, but {unknowns}"),
+        false if is_imported => format!("the manifests have no flaw, but {unknowns}"),
+        false => format!("the plan has no flaw, but {unknowns}"),
+    })
+}
+
 fn summary(outcome: &Outcome) -> String {
-    let is_conclusive = outcome.verdict == Verdict::Undecided && outcome.reasons.iter().all(Reason::is_caveat);
-    if let Some(objection) = outcome.caveats.objection().filter(|_| is_conclusive) {
-        return objection;
-    }
     let requests = &outcome.requests;
     let margin = outcome.worst.closest.as_ref().filter(|_| outcome.verdict == Verdict::Holds);
     let mut parts = Vec::from_iter(margin.map(Usage::describe_margin));
@@ -201,7 +210,7 @@ pub fn title(outcome: &Outcome, trace: Option<&Trace>) -> String {
         UpgradeResult::Completed => format!("in {time}"),
         UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon => format!("for {time}"),
     };
-    format!("{}: {}{versions} {time}: {}", outcome.title(), outcome.strategy, summary(outcome))
+    format!("{}: {}{versions} {time}: {}", outcome.title(), outcome.strategy, finding(outcome))
 }
 
 /// The oldest and the newest Kubernetes version in a trace. It lacks the first version of a node that was upgraded in

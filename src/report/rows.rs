@@ -8,7 +8,7 @@ use crate::prove::Proof;
 use crate::prove::risk::Risk;
 use crate::scenario::Gap;
 use crate::sim::Outcome;
-use crate::sim::caveats::GAP;
+use crate::sim::caveats::{ASSUMPTION, GAP, rule_of};
 use crate::sim::findings::{Finding, ObjectName};
 use crate::sim::result::gate::{Gate, GateFinding, Status};
 
@@ -93,7 +93,7 @@ impl<'a> Row<'a> {
             standing: if gap.accepted { Standing::Accepted } else { Standing::Fails },
             fix: gap.fix.clone(),
             source: Source::Gap(gap),
-            ..Row::of_check(GAP, &gap.message, &[])
+            ..Row::of_check(rule_of(gap), &gap.message, &[])
         }
     }
 
@@ -142,7 +142,7 @@ impl<'a> Rows<'a> {
         // Open findings describe the same violations as the reasons. The reasons are needed for an undecided run, and
         // for an outcome of `sim::run`, which has no findings.
         if outcome.findings.iter().all(|finding| finding.accepted) {
-            let reasons = outcome.reasons.iter().filter(|reason| reason.law != GAP);
+            let reasons = outcome.reasons.iter().filter(|reason| !reason.is_caveat());
             rows.extend(reasons.map(|reason| Row::of_check(&reason.law, &reason.message, &reason.cause)));
         }
         Rows::new(rows, &outcome.caveats.gaps, outcome.gate.as_ref())
@@ -159,7 +159,7 @@ impl<'a> Rows<'a> {
         {
             rows.push(Row::of_check(&found.law, &proof.finding, &found.chain));
         }
-        let questions = proof.open_questions().filter(|(rule, _)| *rule != GAP);
+        let questions = proof.open_questions().filter(|(rule, _)| ![GAP, ASSUMPTION].contains(rule));
         rows.extend(questions.map(|(rule, message)| Row::of_check(rule, &message, &[])));
         Rows::new(rows, &proof.caveats.gaps, proof.gate.as_ref())
     }
@@ -190,10 +190,11 @@ impl<'a> Rows<'a> {
         self.iter().filter(|row| with_known || !row.is_known).filter_map(Row::finding).collect_vec()
     }
 
-    /// The gaps, without those that the baseline has unless `with_known`.
+    /// The gaps of the input, without those that the baseline has unless `with_known`.
     pub(crate) fn listed_gaps(&self, with_known: bool) -> Vec<&'a Gap> {
         let rows = self.iter().filter(|row| with_known || !row.is_known);
-        rows.filter_map(|row| if let Source::Gap(gap) = row.source { Some(gap) } else { None }).collect_vec()
+        let gaps = rows.filter_map(|row| if let Source::Gap(gap) = row.source { Some(gap) } else { None });
+        gaps.filter(|gap| gap.is_input()).collect_vec()
     }
 
     /// The finding, flaw or residual risk that the gate has judged as `judged`.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Scenario;
 use super::upgrade::invariant::{self, ANY, FAULTS};
-use crate::base::{Collect, IntOrPercent, Span};
+use crate::base::{Collect, IntOrPercent};
 use crate::config::printed::printed_value;
 use crate::config::{Table, Value};
 use crate::observe::own::{Invariant, Limit, LimitSet, Watch, When, location_key};
@@ -24,14 +24,6 @@ impl Scenario {
 
     pub(crate) fn states_invariant(&self, name: &str) -> bool {
         self.invariant_names().any(|own| own == name)
-    }
-
-    /// How long the invariant with this name may be false at a stretch.
-    pub(crate) fn grace_of(&self, name: &str) -> Option<Span> {
-        match self.invariants.find(name) {
-            Some(limit) => limit.grace,
-            None => self.own.invariants().iter().find(|invariant| invariant.name() == name)?.grace(),
-        }
     }
 
     /// The limits, with a directory even if only a program's conditions need it.

@@ -87,6 +87,7 @@ pub fn scenario_names_on_disk() -> Vec<String> {
     let name_of =
         |path: &PathBuf| Some(path.strip_prefix(&root).ok()?.to_str()?.strip_suffix(".toml")?.replace('\\', "/"));
     let mut names: Vec<String> = files_under(&root).iter().filter_map(name_of).collect();
+    names.retain(|name| !name.ends_with("rollproof-facts"));
     names.sort();
     names
 }

@@ -35,7 +35,7 @@ add "" "$INPUT_MANIFESTS"
 
 status=0
 if [[ $INPUT_CHART$INPUT_MANIFESTS =~ [^[:space:]] ]]; then
-    "$PROGRAM" "${arguments[@]}" || status=$?
+    ROLLPROOF_IN_ACTION=1 "$PROGRAM" "${arguments[@]}" || status=$?
 else
     echo "::error title=rollproof::There is nothing to check. Set the input 'manifests' or 'chart'."
     status=2

@@ -89,14 +89,15 @@ pub(crate) struct ScenarioArgs {
     #[arg(help_heading = VERDICT_HELP_HEADING)]
     pub(crate) max_downtime: Option<rollproof::base::Span>,
 
-    /// Accept a finding or a gap, such as 'outage:dev/*'
+    /// Accept a finding or a gap, such as 'outage:dev/*' or assumed
     ///
-    /// It stays listed, but does not affect the verdict. A gap is input that cannot be simulated. Can be repeated.
+    /// It stays listed, but does not affect the verdict. A gap is input that cannot be simulated, or a guess that
+    /// decides the verdict: `assumed` accepts all guesses, and `assumed:TOPIC` one. Can be repeated.
     #[arg(long, env = "ROLLPROOF_ACCEPT", value_name = "ID", value_delimiter = ',')]
     #[arg(help_heading = VERDICT_HELP_HEADING)]
     pub(crate) accept: Vec<String>,
 
-    /// Exit 3 (UNDECIDED) if the verdict depends on a value that the input does not give
+    /// Test each assumption in all runs, and let residual risks refute a proof
     #[arg(long, env = "ROLLPROOF_STRICT", value_parser = on_off_flag_parser(), help_heading = VERDICT_HELP_HEADING)]
     pub(crate) strict: bool,
 }
@@ -177,6 +178,11 @@ pub(crate) struct RunArgs {
     #[arg(long, conflicts_with = "write", value_parser = on_off_flag_parser())]
     #[arg(env = "ROLLPROOF_NO_OUT", help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) no_out: bool,
+
+    /// Write the facts file with the open assumptions' guesses to this file as JSON, for the playground's editor
+    #[cfg(feature = "playground")]
+    #[arg(long, value_name = "FILE", hide = true)]
+    pub(crate) answers: Option<PathBuf>,
 }
 
 /// Command-line arguments of `rollproof shell`.

@@ -11,6 +11,7 @@ use rollproof::report::look::Detail;
 use rollproof::report::patch_text::{self, WrittenPatch};
 use rollproof::report::{advise_text, fixed_scenario};
 use rollproof::sim::Evidence;
+use rollproof::sim::outcome::Verdict;
 use serde::Serialize;
 
 use super::init;
@@ -20,7 +21,7 @@ use crate::cli::exit::{Exit, Failure};
 use crate::cli::input::source::{self, ImportedManifests, ScenarioSource};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::terminal::Terminal;
-use crate::cli::result;
+use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::files::{OutputDir, read_text};
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
@@ -157,12 +158,29 @@ fn report_advice(
         init::create_file(file, text).map(|()| terminal.print_written_path(file))
     });
     let applied = options.apply.as_ref().filter(|_| written.is_ok()).map(|file| file.to_string_lossy());
+    if advice.verdict == Verdict::Undecided {
+        let first_step = advise_text::first_step(&advice, delivery.as_ref(), applied.as_deref());
+        ask(&mut advice, first_step, options, source);
+    }
     let page = |on: &Terminal| {
         advise_text::screen(&advice, delivery.as_ref(), applied.as_deref(), on.color_and_width(), on.detail())
     };
     let json = AdviceJsonOutput { advice: &result, patch: delivery.as_ref() };
     result::print_result(args, terminal, &json, page, written)?;
     Ok(result.verdict.into())
+}
+
+/// Adds the prompt for the assumptions that are open once the changes are made, which `first_step` asks for.
+fn ask(advice: &mut Advice, first_step: Option<String>, options: &AdviseArgs, source: &ScenarioSource) {
+    let mut target = Target::new("run", &options.input, Some(source));
+    if let Some(file) = &options.apply {
+        target = Target::new("run", &options.input, None);
+        target.command.splice(2.., [file.display().to_string()]);
+    }
+    target.ask(&mut advice.caveats, None);
+    if let Some((prompt, step)) = advice.caveats.prompt.as_mut().zip(first_step) {
+        prompt.lead = format!("{step} {}", prompt.lead);
+    }
 }
 
 /// Writes the `--patch` folder with the full report, and records it in `delivery`.

@@ -22,10 +22,13 @@ use crate::cli::input::runbook;
 use crate::cli::input::source::{self, ScenarioSource};
 use crate::cli::output::progress::with_progress_bar;
 use crate::cli::output::terminal::Terminal;
-use crate::cli::result;
+use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::files::{OutputDir, scenario_slug};
 use crate::cli::storage::index;
 use crate::cli::storage::shard::{self, MergedShards, ResumableProveOrCompareCommand, ShardMetadata};
+use crate::prove::compare::Contest;
+use crate::prove::decision::{Waive, waivers};
+use crate::prove::policy::Policy;
 
 /// The subdirectory of a comparison's results that holds each variant's scenario file.
 const COMPARED_SCENARIOS_SUBDIR_NAME: &str = "variants";
@@ -34,6 +37,8 @@ struct ScenarioVariantsToCompare {
     base: Scenario,
     varied_settings: Grid,
     variants: Vec<Variant>,
+    /// `None` in a merge of shards.
+    source: Option<ScenarioSource>,
 }
 
 /// Runs `rollproof compare`, reusing the runs in `shards`, which separate `--shard` processes computed.
@@ -44,7 +49,7 @@ pub(crate) fn run_compare_command(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let risk = risk_options(flags)?;
-    let ScenarioVariantsToCompare { base, varied_settings: grid, variants } = match &shards {
+    let ScenarioVariantsToCompare { base, varied_settings: grid, variants, source } = match &shards {
         Some(shards) => recorded_variants(shards)?,
         None => load_variants(flags, terminal)?,
     };
@@ -67,15 +72,22 @@ pub(crate) fn run_compare_command(
         let metadata = ShardMetadata { grid: Some(grid), ..ShardMetadata::new(part, words, &scenarios) };
         return shard::finish_shard(&folder?, &metadata, &format!("{runs} runs"), terminal);
     }
-    let mut comparison = with_progress_bar(terminal, flags.jobs, &mut journal, |exec_options| {
-        base.rank(&variants, &grid, seeds, flags.confidence, risk.as_ref(), exec_options)
-    })?;
+    let terms = flags.fail_on.map(|fail_on| Terms { fail_on, ..Terms::NONE });
+    let policy = Policy::of(&base);
+    let waive: Waive<'_> = &|table| waivers(table, &policy, terms.as_ref()?);
+    let waive = terms.as_ref().map(|_| waive);
+    let contest = Contest { seeds, confidence: flags.confidence, risk: risk.as_ref(), waive };
+    let mut comparison =
+        with_progress_bar(terminal, flags.jobs, &mut journal, |exec| base.rank(&variants, &grid, contest, exec))?;
     comparison.settings.clone_from(&flags.input.overrides);
     comparison.command = rerun_command(flags, seeds.unwrap_or(comparison.seeds));
     name_replays(&mut comparison);
-    if let Some(fail_on) = flags.fail_on {
-        judge(&mut comparison, &Terms { fail_on, ..Terms::NONE });
+    if let Some(terms) = &terms {
+        judge(&mut comparison, terms);
     }
+    let mut target = Target::new("compare", &flags.input, source.as_ref());
+    target.command.clone_from(&comparison.command);
+    target.ask(&mut comparison.caveats, comparison.gate.as_ref());
     let written = journal.ensure_writes_succeeded().and(folder).and_then(|folder| {
         write_compare_reports(&folder, &comparison, flags)?;
         index::update_results_index(&flags.out)?;
@@ -222,7 +234,7 @@ fn load_variants(flags: &CompareArgs, terminal: &Terminal) -> Result<ScenarioVar
     let variants =
         grid.cells.iter().zip(scenarios).map(|(cell, plan)| Variant { name: cell.name.clone(), plan }).collect_vec();
     let base = loaded.transpose()?.unwrap_or(base);
-    Ok(ScenarioVariantsToCompare { base, varied_settings: grid, variants })
+    Ok(ScenarioVariantsToCompare { base, varied_settings: grid, variants, source: Some(source) })
 }
 
 /// The strategies for which manifests must be imported again, so that each variant is what `run` simulates.
@@ -246,7 +258,7 @@ fn recorded_variants(shards: &MergedShards<RunMetrics>) -> Result<ScenarioVarian
     let variants =
         scenarios.iter().enumerate().map(|(index, scenario)| Variant { name: name(index), plan: scenario.clone() });
     let varied_settings = shards.grid.clone().unwrap_or_default();
-    Ok(ScenarioVariantsToCompare { base, varied_settings, variants: variants.collect_vec() })
+    Ok(ScenarioVariantsToCompare { base, varied_settings, variants: variants.collect_vec(), source: None })
 }
 
 /// Writes the comparison's result files. `result.json` comes last, so that it exists only if all other files do.

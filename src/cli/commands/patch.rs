@@ -89,7 +89,8 @@ pub(crate) fn simulate_patched_manifests(
     let patched = patched.accepting(&accepted_ids).map_err(|it| import_failure(&it))?;
     let verdicts = patch.verify(&patched, seeds, work).map_err(search_error_to_failure)?;
     // A runbook may undo a change once it is no longer needed.
-    let clash = Clash::find(original, &patched).filter(|_| verdicts.patch_only.verdict != Verdict::Holds);
+    let holds = verdicts.patch_only.verdict == Verdict::Holds || verdicts.patch_only.caveats.holds_on_guesses;
+    let clash = Clash::find(original, &patched).filter(|_| !holds);
     Ok(PatchTest { verdicts: Some(verdicts), clash })
 }
 

@@ -32,7 +32,7 @@ use crate::cli::input::source::{self, ScenarioSource};
 use crate::cli::output::progress::StageProgress;
 use crate::cli::output::stages::{CounterexampleAnnouncingJournal, ProofProgressTarget};
 use crate::cli::output::terminal::Terminal;
-use crate::cli::result;
+use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::baseline::Gatekeeper;
 use crate::cli::storage::files::OutputDir;
 use crate::cli::storage::index;
@@ -52,9 +52,9 @@ pub(crate) fn run_prove_command(
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let prove_options = parse_options(options)?;
-    let scenario = match &merged_shards {
-        Some(merged_shards) => merged_shards.split_scenarios()?.0,
-        None => load_with_budget(options, terminal)?,
+    let (scenario, source) = match &merged_shards {
+        Some(merged_shards) => (merged_shards.split_scenarios()?.0, None),
+        None => load_with_budget(options, terminal).map(|(scenario, source)| (scenario, Some(source)))?,
     };
     terminal.print_warnings(&scenario);
     let gatekeeper = Gatekeeper::open(&options.gate, &scenario, Some(&prove_options))?;
@@ -97,6 +97,11 @@ pub(crate) fn run_prove_command(
     let replays = result::replays(&mut proof.findings, &mut proof.invariants, &mut proof.workloads);
     replays.for_each(|replay| replay.input = Arc::clone(&input));
     let judged = gatekeeper.map_or(Ok(()), |gatekeeper| judge(&mut proof, &gatekeeper));
+    let mut target = Target::new("prove", &options.input, source.as_ref());
+    target.command = [prove_command_line(&input, options), options.gate.words()].concat();
+    if let Some(steps) = target.ask(&mut proof.caveats, proof.gate.as_ref()) {
+        proof.next = steps;
+    }
     let written = judged.and(journal.ensure_writes_succeeded()).and(folder).and_then(|folder| {
         save(&folder, &scenario, &prove_options, options, &proof, terminal)?;
         Ok(replay_command(&folder, &proof))
@@ -109,7 +114,7 @@ pub(crate) fn run_prove_command(
 
 /// Loads the scenario with `--max-chance` as its objective. `--mtbf` joins it only if there is a budget, because the
 /// runs do not depend on it otherwise.
-fn load_with_budget(options: &ProveArgs, terminal: &Terminal) -> Result<Scenario, Failure> {
+fn load_with_budget(options: &ProveArgs, terminal: &Terminal) -> Result<(Scenario, ScenarioSource), Failure> {
     if options.max_chance.is_some() && options.faults != 1 {
         let message = "--max-chance needs --faults 1, because chances are measured for single faults";
         return Err(Failure::with_help(message, "remove --max-chance or --faults"));
@@ -117,9 +122,11 @@ fn load_with_budget(options: &ProveArgs, terminal: &Terminal) -> Result<Scenario
     let (source, mut input) = (ScenarioSource::resolve(&options.input, terminal)?, options.input.clone());
     input.overrides.extend(options.max_chance.map(|chance| format!("objective.max_chance={chance}")));
     let scenario = source.scenario(&input)?;
-    let Some(mtbf) = options.mtbf.filter(|_| scenario.risk_budget.max_chance.is_some()) else { return Ok(scenario) };
+    let Some(mtbf) = options.mtbf.filter(|_| scenario.risk_budget.max_chance.is_some()) else {
+        return Ok((scenario, source));
+    };
     input.overrides.push(format!("objective.mtbf=\"{mtbf}\""));
-    source.scenario(&input)
+    Ok((source.scenario(&input)?, source))
 }
 
 /// Adds the decision of `--baseline` and `--fail-on`.

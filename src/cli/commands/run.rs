@@ -22,10 +22,10 @@ use crate::base::Collect;
 use crate::cli::args::ScenarioArgs;
 use crate::cli::args::{Args, RunArgs};
 use crate::cli::exit::{Exit, Failure, run_failure, search_error_to_failure};
-use crate::cli::input::source::{self, load_scenario};
+use crate::cli::input::source::{self, ScenarioSource};
 use crate::cli::output::progress::RunSpinner;
 use crate::cli::output::terminal::Terminal;
-use crate::cli::result;
+use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::baseline::Gatekeeper;
 use crate::cli::storage::files::OutputDir;
 use crate::cli::storage::index;
@@ -47,8 +47,27 @@ fn suggest_charts(outcome: &mut Outcome, input: &ScenarioArgs) {
     }
 }
 
+fn suggest_next_step(outcome: &mut Outcome, run: &RunArgs, source: &ScenarioSource) -> Result<(), Failure> {
+    let mut target = Target::new("run", &run.input, Some(source));
+    target.command = [rerun_command(&source::to_argv(&run.input), run.seed, run.runs), run.gate.words()].concat();
+    let needs_advice = outcome.findings.iter().any(|finding| !finding.accepted && !finding.is_preflight());
+    if let Some(steps) = target.ask(&mut outcome.caveats, outcome.gate.as_ref()) {
+        outcome.next = steps;
+    } else if outcome.verdict == Verdict::Refuted && needs_advice {
+        outcome.next_command = advise::suggested_command(&run.input);
+        outcome.next = vec![format!("{} {}", hints::before_advice(outcome.minor), reproduce(&outcome.next_command))];
+    }
+    suggest_charts(outcome, &run.input);
+    #[cfg(feature = "playground")]
+    if let Some((file, (path, text))) = run.answers.as_ref().zip(target.answered(&outcome.caveats)) {
+        super::init::create_file(file, &json::render(&serde_json::json!({ "file": path, "text": text })))?;
+    }
+    Ok(())
+}
+
 pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
-    let scenario = load_scenario(&run.input, terminal)?;
+    let source = ScenarioSource::resolve(&run.input, terminal)?;
+    let scenario = source.scenario(&run.input)?;
     terminal.print_warnings(&scenario);
     let gatekeeper = Gatekeeper::open(&run.gate, &scenario, None)?;
     let seed = run.seed.unwrap_or(ENUMERATED_SEED);
@@ -65,12 +84,7 @@ pub(crate) fn run(args: &Args, run: &RunArgs, terminal: &mut Terminal) -> Result
     if let Ok(gate) = &judged {
         outcome.gate.clone_from(gate);
     }
-    let needs_advice = outcome.findings.iter().any(|finding| !finding.accepted && !finding.is_preflight());
-    if outcome.verdict == Verdict::Refuted && needs_advice {
-        outcome.next_command = advise::suggested_command(&run.input);
-        outcome.next = vec![format!("{} {}", hints::before_advice(outcome.minor), reproduce(&outcome.next_command))];
-    }
-    suggest_charts(outcome, &run.input);
+    suggest_next_step(outcome, run, &source)?;
     let folder = (!run.no_out).then(|| OutputDir::create_for_run(&run.out, &scenario.name, &scenario.hash, seed));
     let input: Arc<[String]> = match &folder {
         Some(Ok(folder)) => source::rerun_args(&run.input, folder).into(),
@@ -110,12 +124,10 @@ fn simulate(
     let progress = &|stage: &str, done, total| spinner.set_stage(stage, done, total);
     let stop = terminal.ctrl_c_flag().flag();
     let options = RunOptions { trace, progress: Some(&report), stop: Some(stop) };
+    let waive: Waive<'_> = &|table| gatekeeper?.waivers(table);
+    let waive = gatekeeper.map(|_| waive);
     if let Some(seed) = run.seed {
-        let mut result = review::run_seed(scenario, seed, options, progress).map_err(|it| run_failure(&it, seed))?;
-        if gatekeeper.is_some() {
-            result.table.describe_input(scenario);
-        }
-        return Ok(result);
+        return review::run_seed(scenario, seed, options, waive, progress).map_err(|it| run_failure(&it, seed));
     }
     let jobs = run.jobs.unwrap_or_default() as usize;
     let mut exec = ExecOptions { jobs, progress, stop, over: &|| false, journal: &mut NoJournal };
@@ -125,8 +137,7 @@ fn simulate(
         None if run.gate.baseline.is_some() => Extent::AtLeast(MEASURED_CASES),
         None => Extent::Default,
     };
-    let waive: Waive<'_> = &|table| gatekeeper?.waivers(table);
-    let result = worst_case::search(scenario, extent, options, gatekeeper.map(|_| waive), &mut exec);
+    let result = worst_case::search(scenario, extent, options, waive, &mut exec);
     result.map_err(|failure| match failure {
         SearchFailure::Stopped => Failure::Interrupted("the search stopped; no files were written".to_owned()),
         failure => search_error_to_failure(failure),

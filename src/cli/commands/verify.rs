@@ -2,7 +2,7 @@
 
 use rollproof::prove::certificate::Certificate;
 use rollproof::prove::{ExecOptions, NoJournal};
-use rollproof::report::figures::{counted, format_count};
+use rollproof::report::figures::{counted, format_count, listed};
 use rollproof::report::safe::escaped;
 use rollproof::results::VerificationMethod;
 use rollproof::scenario::Extensions;
@@ -45,10 +45,18 @@ pub(crate) fn run_verify_command(
                 "schema": 1, "holds": checked.is_valid(), "why": checked.discrepancy, "verdict": certificate.verdict,
                 "batches": certificate.batches.len(), "batches_again": checked.batches, "runs_again": checked.runs,
                 "digest": certificate.digest, "model_version": certificate.model_version,
+                "accepted_assumptions": checked.accepted_assumptions,
             });
             terminal.print(&format!("{page:#}\n"))?;
         }
         OutputFormat::Text => terminal.print_line(&verification_summary(certificate, &scenario.name, &checked))?,
+    }
+    if !checked.accepted_assumptions.is_empty() {
+        terminal.print_wrapped_note(&format!(
+            "note: the certificate is from release 0.3 or earlier, so it was verified as with --accept assumed. A new \
+             proof is UNDECIDED until the real values of {} are stated.",
+            listed(&checked.accepted_assumptions)
+        ));
     }
     Ok(if checked.is_valid() { Exit::Success } else { Exit::CheckFailed })
 }

@@ -1,6 +1,8 @@
 //! Writes a result in the requested formats, and prints it even if that fails, so that a full disk does not lose the
 //! verdict.
 
+mod additions;
+pub(crate) mod prompt;
 mod regions;
 
 use rollproof::report::formats::{Format, RenderedResult, ResultOrigin, reproduce, sarif};

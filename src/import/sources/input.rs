@@ -190,6 +190,12 @@ impl Input {
 }
 
 impl InputFiles {
+    /// The path of the facts file, if there is one.
+    #[cfg(feature = "cli")]
+    pub(crate) fn facts_file(&self) -> Option<&Path> {
+        Some(Path::new(&self.facts.file)).filter(|_| !self.facts.file.is_empty())
+    }
+
     /// Adds user-supplied values (facts) that replace the import's guesses. `text` is the contents of a facts file, and
     /// `name` is its file name in messages. Earlier facts are discarded.
     ///

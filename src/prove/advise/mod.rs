@@ -191,9 +191,9 @@ fn conclude(
     advice.caveats = survey.test_assumptions(advised, None, monitor)?;
     advice.verdict = decision::verdict(&survey.table, &Policy::of(advised));
     advice.measured = Some(survey.measured());
-    advice.invariants = without_replays(survey.test_estimates(&mut advice.caveats, runner.stop_flag())?);
+    advice.invariants = without_replays(survey.invariants());
     advice.workloads = survey.table.workloads_without_replays();
-    advice.out_of_time |= advice.verdict == Verdict::Undecided && runner.is_out_of_time_callback()();
+    advice.out_of_time |= advice.verdict_on_guesses() == Verdict::Undecided && runner.is_out_of_time_callback()();
     Ok(advice)
 }
 

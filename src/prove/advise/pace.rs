@@ -13,6 +13,7 @@ use crate::prove::diagnosis::{AffectedObject, DiagnosedProblem};
 use crate::prove::remedies::{Pace, ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::SearchFailure;
 use crate::prove::runs::cases::Cases;
+use crate::scenario::guesses::Guess;
 use crate::scenario::{Scenario, Severity};
 use crate::sim::outcome::DURATION;
 use crate::world::ids::AppId;
@@ -240,6 +241,41 @@ impl FixSearch<'_, '_> {
             }
         }
         Ok(state)
+    }
+
+    /// Raises a pace that was changed for the window further, if the upgrade then fits at the slow ends too.
+    pub(super) fn add_margin(&self, state: CandidateFixWithResults) -> Result<CandidateFixWithResults, SearchFailure> {
+        let steps = state.steps.iter().filter(|step| step.subject == lateness());
+        let changed = steps.flat_map(|step| &step.changes).map(SettingChange::path).collect_set();
+        if changed.is_empty() || state.problems.contains_key(&lateness()) || self.fits_slow_ends(&Setup::of(&state))? {
+            return Ok(state);
+        }
+        let index = ScenarioIndex::new(&state.scenario);
+        for pace in index.paces().iter().filter(|pace| changed.contains(&pace.path()) && pace.value < pace.nodes) {
+            for value in values(pace.value + 1, pace.nodes, MIN_RUNS) {
+                let setup = Setup::of(&state).with(pace.change(value));
+                if !self.is_out_of_time()
+                    && self.fits_slow_ends(&setup)?
+                    && let Some(faster) = self.try_setup(&setup, &|it| is_known(&state, it))?
+                {
+                    return Ok(faster);
+                }
+            }
+        }
+        Ok(state)
+    }
+
+    /// Whether the upgrade is in time at the slow end of each estimate.
+    fn fits_slow_ends(&self, setup: &Setup<'_>) -> Result<bool, SearchFailure> {
+        let Ok(scenario) = self.scenario_of(setup) else { return Ok(false) };
+        for slow in [Guess::NodeTime, Guess::ToolSetting].iter().filter_map(|guess| guess.slower_end(&scenario)) {
+            for seeds in [&self.seeds[..1], &self.seeds[1..]] {
+                if self.trial_runner.run_seeds(&slow.scenario, seeds)?.problems.contains_key(&lateness()) {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
     }
 
     /// Raises a pace until the upgrade fits its window. `None` if it is not late, or no value fits.

@@ -9,7 +9,6 @@ use super::trials::{MultiSeedResults, NormalAndSlowPodStartResults, ScenarioFixS
 use crate::base::{Collect, IntOrPercent, VecMap};
 use crate::prove::catalog::RootCause;
 use crate::prove::diagnosis::{DiagnosedProblem, describe_problem};
-use crate::prove::policy::Policy;
 use crate::prove::remedies::{Pace, ScenarioIndex, SettingChange};
 use crate::prove::runs::batch::SearchFailure;
 use crate::scenario::guesses::Guess;
@@ -136,7 +135,7 @@ impl SettingRange {
 
 impl FixSearch<'_, '_> {
     /// Whether ranges can be right, and are worth their runs.
-    fn needs_ranges(&self, state: &CandidateFixWithResults, advice: &Advice) -> bool {
+    fn needs_ranges(&self, advice: &Advice) -> bool {
         let scenario = self.index.scenario;
         let is_paced = |cause: &str| PACE_CAUSES.iter().any(|it| it.rule().id() == cause);
         let is_limited = scenario.max_duration.is_some()
@@ -144,12 +143,11 @@ impl FixSearch<'_, '_> {
             || self.index.paces().iter().any(|pace| advice.changes.iter().any(|change| change.path == pace.path()));
         let is_cheap = self.trial_runner.estimated_cpu_cost_per_run() <= super::SHORT_RUN;
         let has_nodes = !scenario.assumes(Guess::NodeCount);
-        match advice.verdict {
+        match advice.verdict_on_guesses() {
             Verdict::Holds => is_limited || is_cheap && has_nodes,
-            // No value holds while a gap or a guess keeps the verdict open, whatever its runs show.
+            // No value holds while a gap keeps the verdict open, whatever its runs show.
             Verdict::Refuted => {
-                let is_open =
-                    Policy::of(&state.scenario).counts_assumptions() || scenario.gaps.iter().any(|gap| !gap.accepted);
+                let is_open = scenario.gaps.iter().any(|gap| !gap.accepted);
                 !is_open && advice.findings.iter().all(|finding| is_paced(finding.cause))
             }
             Verdict::Undecided => false,
@@ -159,7 +157,7 @@ impl FixSearch<'_, '_> {
     /// Adds the range of each pace that `--keep` leaves open.
     pub(super) fn add_ranges(&self, state: &CandidateFixWithResults, advice: &mut Advice) -> Result<(), SearchFailure> {
         let advised = self.trial_runner.scenario_with_steps(&state.steps);
-        let Some(advised) = advised.filter(|_| self.needs_ranges(state, advice)) else { return Ok(()) };
+        let Some(advised) = advised.filter(|_| self.needs_ranges(advice)) else { return Ok(()) };
         let setup = Setup { steps: state.steps.clone(), base: &advised, blockers: &VecMap::new() };
         let mut paces = ScenarioIndex::new(&advised).paces();
         paces.retain(|pace| pace.least < pace.nodes && !self.changes_protected_key(&pace.change(pace.value)));
@@ -171,7 +169,8 @@ impl FixSearch<'_, '_> {
             // The first setting is the one that most users vary, so it may use half of the runs.
             let shares = if index == 0 { 2 } else { (paces.len() - index).max(2) };
             let mut samples = self.sample(&setup, pace, self.pace.runs_left() / shares as u64)?;
-            let known = (advice.holds() && pace.stated == IntOrPercent::Int(pace.value)).then_some(pace.value);
+            let known =
+                (advice.passes_its_runs() && pace.stated == IntOrPercent::Int(pace.value)).then_some(pace.value);
             self.confirm_samples(&setup, pace, known, &mut samples, &mut inner_runs)?;
             if samples.last().is_none_or(|last| last.max < pace.nodes) || self.is_out_of_time() {
                 advice.unsearched.push(pace.path());

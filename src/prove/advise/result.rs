@@ -158,6 +158,15 @@ impl Advice {
         self.verdict == Verdict::Holds
     }
 
+    /// The verdict if every open assumption is right.
+    pub(crate) const fn verdict_on_guesses(&self) -> Verdict {
+        if self.caveats.holds_on_guesses { Verdict::Holds } else { self.verdict }
+    }
+
+    pub(crate) fn passes_its_runs(&self) -> bool {
+        self.verdict_on_guesses() == Verdict::Holds
+    }
+
     /// Gives each fixed problem its size in `original_findings`, and restores the order.
     pub(super) fn size_fixes(&mut self) {
         copy_sizes(self.fixes.iter_mut().map(|fix| &mut fix.finding), &self.original_findings);

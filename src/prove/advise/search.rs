@@ -271,7 +271,8 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             }
         }
         let pruned = self.prune_steps(harmless)?;
-        self.relax_paces(pruned)
+        let relaxed = self.relax_paces(pruned)?;
+        self.add_margin(relaxed)
     }
 
     /// Changes the pace of a late upgrade so that it fits. `None` if it is not late, or that is impossible.

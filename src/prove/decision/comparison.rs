@@ -3,6 +3,7 @@
 //! Totals of the whole cluster are no guide: a new blocker lowers them, because the upgrade stops early, and any change
 //! to the input moves them by chance.
 
+use super::UPDATE;
 use super::baseline::{AcceptedResult, BaselineFile};
 use super::causes::{self, Relation};
 use super::entries::{Entries, Entry};
@@ -14,9 +15,10 @@ use crate::prove::catalog;
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::{Digest, Input};
 use crate::prove::table::{Column, Harm, Origin, Table};
+use crate::scenario::guesses::{ALL_ASSUMED, Guess};
 use crate::scenario::{Gap, ObjectName, Severity};
-use crate::sim::MODEL_VERSION;
 use crate::sim::result::gate::{GateFinding, Status};
+use crate::sim::{FIRST_MODEL_WITH_TOPICS, MODEL_VERSION};
 
 /// A figure is worse if it grows by more than this factor and by more than the margin for its kind. An estimate.
 const GROWTH_FACTOR: f64 = 2.0;
@@ -38,7 +40,6 @@ const FIRST_MODEL_PAST_FLAWS: u32 = 20;
 pub(super) const MAX_NAMED: usize = 3;
 
 const RARE: &str = "it was always rare";
-const UPDATE: &str = "--update-baseline";
 
 pub(super) struct Comparison<'a> {
     table: &'a Table,
@@ -354,6 +355,33 @@ impl<'a> Comparison<'a> {
         self.snapshot.and_then(|snapshot| snapshot.gaps.get(&gap.id)).is_some_and(|known| gap.objects <= *known)
     }
 
+    pub(super) fn has_topic(&self, topic: Guess) -> bool {
+        self.snapshot.is_some_and(|snapshot| snapshot.assumed.contains_key(topic.id()))
+    }
+
+    pub(super) fn predates_topics(&self) -> bool {
+        self.model().is_some_and(|model| model.parse().is_ok_and(|model: u32| model < FIRST_MODEL_WITH_TOPICS))
+    }
+
+    fn model(&self) -> Option<&str> {
+        self.snapshot.map(|it| it.model.as_str()).or(self.proved.map(|it| it.model_version()))
+    }
+
+    /// Whether stored harm or a stored topic hid this open assumption. That takes a fix, and none of the assumption's
+    /// workloads may be new, or have changed without cause.
+    pub(super) fn is_uncovered(&self, gap: &Gap) -> bool {
+        let Some((snapshot, (before, now))) = self.snapshot.zip(self.inputs()) else { return false };
+        let victims = snapshot.findings.values().flat_map(|figures| &figures.affects);
+        let harmed = victims.map(String::as_str).chain(self.entries.subjects()).collect_set();
+        let is_harmed = |name: &str| now.members.get(name).is_some_and(|it| harmed.contains(&*it.object.qualified()));
+        let open = self.table.open_assumptions.iter().map(|gap| gap.id.as_str()).collect_set();
+        let is_answered = snapshot.assumed.keys().any(|topic| !open.contains(&*format!("{ALL_ASSUMED}:{topic}")));
+        let has_fix = !self.entries.missing_from(self.table).is_empty()
+            || now.members.keys().any(|name| is_harmed(name) && !now.is_untouched(name, before));
+        let has_cause = |name: &String| is_answered || is_harmed(name) || now.is_same(name, before);
+        (has_fix || is_answered) && gap.concerns.iter().all(|name| before.has_workload(name) && has_cause(name))
+    }
+
     /// The entries that no longer occur, and the figures of the whole cluster that have become worse. `judged` is the
     /// table's own harm.
     pub(super) fn other_changes(&self, judged: &[GateFinding]) -> Vec<GateFinding> {
@@ -418,9 +446,7 @@ impl<'a> Comparison<'a> {
 
     /// Remarks on the baseline, most of which ask for an update.
     pub(super) fn notes(&self, findings: &[GateFinding]) -> Vec<String> {
-        let Some(model) = self.snapshot.map(|it| it.model.as_str()).or(self.proved.map(|it| it.model_version())) else {
-            return vec![self.missing_plan_note()];
-        };
+        let Some(model) = self.model() else { return vec![self.missing_plan_note()] };
         let mut notes = Vec::from_iter(self.gap_note());
         notes.extend(open_harms(self.table).filter_map(|harm| self.resize_note(harm)));
         if self.unlisted_findings().is_some() || self.has_unlisted_flaws() {

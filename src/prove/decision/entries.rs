@@ -3,7 +3,7 @@
 //! Earlier releases stored ids, which two objects can share. Such an entry covers only its worst match.
 
 use super::baseline::BaselineFile;
-use super::snapshot::{Figures, id_of, stored_key};
+use super::snapshot::{Figures, id_of, stored_key, subject_of};
 use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::prove::fault_harm::risk::StoredRisk;
 use crate::prove::table::input::Digest;
@@ -120,6 +120,11 @@ impl<'a> Entries<'a> {
             let key = Key { row: Row::Object(object.clone()), name, is_accepted: false };
             self.0.contains_key(stored_key(&key).as_str())
         })
+    }
+
+    /// The harmed objects as `NAMESPACE/NAME`, and the violated invariants.
+    pub(super) fn subjects(&self) -> impl Iterator<Item = &'a str> {
+        self.0.keys().map(|key| subject_of(key))
     }
 
     pub(super) fn has_blocker(&self) -> bool {

@@ -24,7 +24,9 @@ impl Section {
     fn at(path: &[&str]) -> Option<Section> {
         match path {
             ["findings", _, "findings"] => Some(Section::Findings),
-            ["findings", _, "gaps" | "gap_contents"] | ["findings", _, "input", "workloads"] => Some(Section::Names),
+            ["findings", _, "gaps" | "gap_contents" | "assumed"] | ["findings", _, "input", "workloads"] => {
+                Some(Section::Names)
+            }
             ["flaws" | "residual_risks", _] => Some(Section::Risks),
             _ => None,
         }

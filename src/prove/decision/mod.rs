@@ -3,6 +3,7 @@
 //! A command passes if each cell is clean, not applicable or exempt. Harm that is not exempt fails it. Otherwise, a cell
 //! that was promised and not tested leaves it undecided. A verdict is this decision without the [`Terms`] of a gate.
 
+mod assumptions;
 pub mod baseline;
 mod budget;
 mod causes;
@@ -22,7 +23,7 @@ mod wording;
 use self::baseline::BaselineFile;
 use self::comparison::Comparison;
 use super::policy::Policy;
-use super::table::{Column, Harm, Origin, Table};
+use super::table::{Harm, Origin, Table};
 use crate::base::{Collect, DynSort};
 use crate::scenario::Severity;
 use crate::sim::outcome::Verdict;
@@ -52,7 +53,9 @@ pub(crate) fn decide(table: &Table, policy: &Policy, terms: &Terms) -> Gate {
     let comparison = baseline.as_ref().map(|file| Comparison::new(table, policy.counts_residual_risks(), file));
     let mut findings = judge_harms(table, policy, terms, comparison.as_ref());
     findings.dyn_sort_by_key(|it| (!it.fails, it.status, it.severity, it.id.clone()));
-    let doubts = Doubts::new(table, policy, terms, comparison.as_ref());
+    let mut doubts = Doubts::new(table, terms, comparison.as_ref());
+    let assumed = assumptions::judge(table, policy, terms, comparison.as_ref());
+    doubts.open.extend(assumed.open.iter().cloned());
     let result = if terms.is_update {
         GateResult::Passes
     } else if findings.iter().any(|finding| finding.fails) {
@@ -64,15 +67,16 @@ pub(crate) fn decide(table: &Table, policy: &Policy, terms: &Terms) -> Gate {
     };
     let mut gate = Gate {
         result,
-        reason: wording::reason(result, &findings, doubts.known_gaps.len() as u64, terms),
+        reason: wording::reason(result, &findings, doubts.known_gaps.len() as u64, &assumed, terms),
         fail_on: terms.fail_on,
         findings,
-        known_gaps: doubts.known_gaps,
+        known_gaps: [doubts.known_gaps, assumed.known, assumed.mild].concat(),
         undecided: doubts.open,
         notes: Vec::new(),
         is_partial_update: terms.is_update && table.untested().next().is_some(),
     };
     wording::add_notes(&mut gate, table, terms, comparison.as_ref());
+    gate.notes.splice(..0, assumed.note);
     gate
 }
 
@@ -80,9 +84,18 @@ pub(super) fn verdict(table: &Table, policy: &Policy) -> Verdict {
     decide(table, policy, &Terms::NONE).result.as_verdict()
 }
 
+/// Whether the open assumptions are all that keeps the table from holding.
+pub(super) fn holds_on_guesses(table: &Table, policy: &Policy) -> bool {
+    !table.open_assumptions.is_empty()
+        && !is_refuted(table, policy)
+        && Doubts::new(table, &Terms::NONE, None).open.is_empty()
+}
+
 pub(super) fn is_refuted(table: &Table, policy: &Policy) -> bool {
     verdict(table, policy) == Verdict::Refuted
 }
+
+const UPDATE: &str = "--update-baseline";
 
 /// The findings that refute the plan although the gate lets them pass, as ids for `accept`. A search accepts them to
 /// judge the harm beyond them. `None` if the result is already a failure.
@@ -157,7 +170,7 @@ fn judge_harms(table: &Table, policy: &Policy, terms: &Terms, baseline: Option<&
     findings
 }
 
-/// What could hide harm.
+/// What could hide harm, apart from the assumptions.
 struct Doubts {
     /// Those that keep the result from passing, one line each.
     open: Vec<String>,
@@ -166,18 +179,14 @@ struct Doubts {
 }
 
 impl Doubts {
-    fn new(table: &Table, policy: &Policy, terms: &Terms, baseline: Option<&Comparison<'_>>) -> Doubts {
+    fn new(table: &Table, terms: &Terms, baseline: Option<&Comparison<'_>>) -> Doubts {
         let mut doubts = Doubts { open: Vec::new(), known_gaps: Vec::new() };
         for gap in table.gaps.iter().filter(|gap| !gap.accepted) {
             let is_recorded = terms.is_update || baseline.is_some_and(|baseline| baseline.has_gap(gap));
             match gap.is_local() && is_recorded {
                 true => doubts.known_gaps.push(gap.id.clone()),
-                false => doubts.open.push(gap.unsimulated_input_warning()),
+                false => doubts.open.push(gap.warning()),
             }
-        }
-        if policy.counts_assumptions() {
-            doubts.open.extend(table.sensitive_assumptions.iter().cloned());
-            doubts.open.extend(table.why_untested(Column::Assumptions).map(str::to_owned));
         }
         doubts.open.extend(table.untested().collect_set().into_iter().map(str::to_owned));
         doubts.open.extend(table.margins.unproven().map(|(_, why)| why));

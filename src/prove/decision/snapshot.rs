@@ -8,7 +8,7 @@ use crate::base::{Collect, VecMap, VecSet};
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::Digest;
 use crate::prove::table::{Column, Harm, Key, Table};
-use crate::scenario::Severity;
+use crate::scenario::{Gap, GapKind, Severity};
 
 /// An update leaves a stored figure alone unless it has changed by more than this fraction, so that the file's diff
 /// shows changes and not noise. An estimate.
@@ -32,6 +32,9 @@ pub(crate) struct Snapshot {
     /// A hash of the input behind a known gap, if it has one, by the gap's id.
     #[serde(default, skip_serializing_if = "VecMap::is_empty", deserialize_with = "skip_nulls")]
     pub(super) gap_contents: VecMap<String, String>,
+    /// The open assumptions by their topic, each with the severity of its worse value or `unknown`.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty", deserialize_with = "skip_nulls")]
+    pub(super) assumed: VecMap<String, String>,
     /// `None` in some entries of earlier releases.
     pub(super) input: Option<Digest>,
 }
@@ -81,6 +84,7 @@ impl Snapshot {
             findings: findings.map(|harm| (stored_key(&harm.key), Figures::new(harm, table))).collect_map(),
             gaps: gaps.clone().map(|gap| (gap.id.clone(), gap.objects)).collect_map(),
             gap_contents: gaps.filter_map(|gap| Some((gap.id.clone(), gap.content.clone()?))).collect_map(),
+            assumed: table.open_assumptions.iter().filter_map(stored_topic).collect_map(),
             input: table.input.as_ref().map(|input| input.digest.clone()),
         }
     }
@@ -141,6 +145,11 @@ impl Figures {
     pub(super) fn lacks(&self, condition: Condition) -> bool {
         self.seen.as_ref().is_some_and(|seen| !seen.contains(&condition))
     }
+}
+
+fn stored_topic(gap: &Gap) -> Option<(String, String)> {
+    let GapKind::Assumption { topic, severity } = gap.kind else { return None };
+    Some((topic.id().to_owned(), severity.map_or("unknown", Severity::name).to_owned()))
 }
 
 /// The conditions of the cases that showed the harm, each with its number of hits.

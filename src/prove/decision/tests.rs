@@ -4,7 +4,7 @@ use super::*;
 use crate::base::VecSet;
 use crate::prove::diagnosis::examine;
 use crate::prove::runs::cases::Condition;
-use crate::prove::table::{Case, Sample};
+use crate::prove::table::{Case, Column, Sample};
 use crate::scenario::{self, Scenario};
 use crate::sim::findings::Finding;
 use crate::sim::{Outcome, RunOptions};
@@ -145,15 +145,14 @@ fn a_failure_without_a_finding_fails_every_gate() {
 }
 
 #[test]
-fn only_a_strict_pass_needs_its_assumptions() {
-    for (overrides, expected) in [(&[][..], Passes), (&["strict=true"], Undecided)] {
-        let fixture = Fixture::new(overrides);
+fn a_pass_needs_its_assumptions_tested_unless_they_are_accepted() {
+    let guessed = r#"assumed.start-up=[{ start_up = "1s", of = ["web"] }]"#;
+    let overrides = [guessed, r#"app.web.start_up="1s""#];
+    for (accept, expected) in [("accept=[]", Undecided), (r#"accept=["assumed"]"#, Passes)] {
+        let fixture = Fixture::new(&[&overrides[..], &[accept]].concat());
         let mut untested = fixture.table(&[]);
         untested.promise(Column::Assumptions);
         assert_eq!(fixture.result(&untested, &Terms::NONE), expected);
-        let mut sensitive = fixture.table(&[]);
-        sensitive.sensitive_assumptions.push("with fewer nodes, web can drop requests".to_owned());
-        assert_eq!(fixture.result(&sensitive, &Terms::NONE), expected);
     }
 }
 

@@ -93,6 +93,7 @@ impl BaselineFile {
             snapshot.keep_figures_of(old);
             kept.restore_findings(&mut snapshot, old);
             if !table.is_complete() {
+                snapshot.assumed.extend(old.assumed.clone());
                 snapshot.etcd_tolerance = snapshot.etcd_tolerance.into_iter().chain(old.etcd_tolerance).min();
             }
         }

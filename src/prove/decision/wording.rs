@@ -1,5 +1,6 @@
 //! The sentences that explain a decision.
 
+use super::assumptions::Assumed;
 use super::comparison::Comparison;
 use super::{DEFAULT_FAIL_ON, Terms};
 use crate::base::Collect;
@@ -10,15 +11,21 @@ use crate::sim::result::gate::{Gate, GateFinding, GateResult, Status};
 pub(super) const UNTESTED_CHANGE: &str =
     "the input has changed, but the upgrade stops early and cannot test that; fix the cluster's blocker";
 
-pub(super) fn reason(result: GateResult, findings: &[GateFinding], known_gaps: u64, terms: &Terms) -> String {
+pub(super) fn reason(
+    result: GateResult,
+    findings: &[GateFinding],
+    known_gaps: u64,
+    assumed: &Assumed,
+    terms: &Terms,
+) -> String {
     let noun = if terms.baseline.is_some() { "regression" } else { "finding" };
     let threshold = match terms.fail_on == DEFAULT_FAIL_ON {
         true => String::new(),
         false => format!(" of severity {} or worse", terms.fail_on.name()),
     };
     match result {
-        GateResult::Passes if terms.is_update => reason_to_save(findings, known_gaps),
-        GateResult::Passes => reason_to_pass(findings, known_gaps, terms),
+        GateResult::Passes if terms.is_update => reason_to_save(findings, known_gaps, assumed.known.len() as u64),
+        GateResult::Passes => reason_to_pass(findings, known_gaps, assumed, terms),
         GateResult::Undecided => format!("no {noun}{threshold} was found, but one could be hidden"),
         GateResult::Fails => {
             let failures = findings.iter().filter(|finding| finding.fails).count();
@@ -27,14 +34,15 @@ pub(super) fn reason(result: GateResult, findings: &[GateFinding], known_gaps: u
     }
 }
 
-fn reason_to_save(findings: &[GateFinding], gaps: u64) -> String {
+fn reason_to_save(findings: &[GateFinding], gaps: u64, assumptions: u64) -> String {
     let saved = findings.iter().filter(|finding| !matches!(finding.status, Status::Fixed | Status::Unseen));
     let mut parts = vec![counted(saved.count() as u64, "finding")];
     parts.extend((gaps > 0).then(|| counted(gaps, "gap")));
+    parts.extend((assumptions > 0).then(|| counted(assumptions, "assumption")));
     format!("the result was saved as the baseline, with {}", listed(&parts))
 }
 
-fn reason_to_pass(findings: &[GateFinding], known_gaps: u64, terms: &Terms) -> String {
+fn reason_to_pass(findings: &[GateFinding], known_gaps: u64, assumed: &Assumed, terms: &Terms) -> String {
     let below = format!("below --fail-on {}", terms.fail_on.name());
     let parts = [
         clause(count_refuting(findings, |status| status == Status::Known), "finding", "in the baseline"),
@@ -48,6 +56,11 @@ fn reason_to_pass(findings: &[GateFinding], known_gaps: u64, terms: &Terms) -> S
     let mut parts = parts.into_iter().flatten().collect_vec();
     let verdict = if parts.is_empty() { "undecided" } else { "refuted" };
     parts.extend(clause(known_gaps, "gap", "in the baseline"));
+    // Beside findings, the report's own lines say enough about the assumptions.
+    if parts.is_empty() {
+        parts.extend(clause(assumed.known.len() as u64, "assumption", "no regression"));
+        parts.extend(clause(assumed.mild.len() as u64, "assumption", &below));
+    }
     match parts.is_empty() {
         true => "the plan holds".to_owned(),
         false => format!("the plan is {verdict}, but {}", listed(&parts)),

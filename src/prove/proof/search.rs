@@ -245,7 +245,7 @@ impl<'a> Prover<'a> {
             proof.undecided.extend(survey.table.margins.unproven().map(|(_, why)| why));
         }
         proof.minor = survey.table.is_minor() && has_finished(&proof);
-        proof.invariants = past_deadline(exec, |stop| survey.test_estimates(&mut proof.caveats, stop))?;
+        proof.invariants = survey.invariants();
         proof.levels = verdicts_by_fault_count(&proof);
         proof.existing_problems = sim::pre_upgrade_problems(&survey.scenario, ENUMERATED_SEED);
         proof.findings = survey.table.findings();

@@ -1,10 +1,9 @@
-//! Says which findings, or which missed window, rest on an estimate.
+//! Says which findings rest on an estimate.
 //!
-//! A verdict is always that of the default values. If another value of an estimate would remove a finding, or decide
-//! `objective.max_duration` or an invariant with a duration the other way, the report says so beside that result.
+//! A finding is always that of the default values. If the faster end of an estimate would remove it, the report says so.
 
-use super::trial::{Trial, run_if_simulable};
-use crate::base::{Collect, VecSet};
+use super::trial::Trial;
+use crate::base::Collect;
 use crate::prove::catalog::RootCause;
 use crate::prove::diagnosis::examine;
 use crate::prove::runs::cases::MIN_CASES;
@@ -12,102 +11,42 @@ use crate::scenario::guesses::{self, End, Estimate, Scope};
 use crate::scenario::{Scenario, Severity};
 use crate::sim::caveats::DecisiveEstimate;
 use crate::sim::findings::Finding;
-use crate::sim::outcome::{DURATION, UpgradeResult, Verdict};
-use crate::sim::result::invariants::InvariantResult;
+use crate::sim::outcome::{DURATION, UpgradeResult};
 use crate::sim::{Outcome, RunError, RunOptions};
 
 /// The causes that follow from a workload's own settings, however fast the cluster is.
 const TIMELESS_CAUSES: [RootCause; 3] =
     [RootCause::SingleReplica, RootCause::PdbAllowsNoEviction, RootCause::PdbOverlap];
-/// How many times longer a stretch can become at the slower end of an estimate. An estimate, a little above the 250% of
-/// the slowest pace.
-const MAX_SLOWDOWN: f64 = 3.0;
 
 /// Each estimate that applies to the scenario, once for each end of its range that is not the default.
 pub(in crate::prove) fn all(scenario: &Scenario) -> Vec<Estimate> {
     guesses::all().flat_map(|row| (row.estimates)(scenario)).collect_vec()
 }
 
-/// Finds the estimates that decide a finding of `outcome`, its window or an invariant, and adds them to it. Simulates
-/// nothing if there is no such finding or window, and no invariant comes close to its duration.
+/// Finds the estimates that decide a finding of `outcome`, and adds them to it. Simulates nothing if no finding depends
+/// on timing.
 pub(in crate::prove) fn review(
     scenario: &Scenario,
     outcome: &mut Outcome,
     trial: Trial,
     options: RunOptions<'_>,
 ) -> Result<(), RunError> {
+    if !outcome.findings.iter().any(depends_on_timing) {
+        return Ok(());
+    }
     let options = RunOptions { trace: false, progress: None, ..options };
-    let mut decisive = review_passes(scenario, outcome.verdict, &mut outcome.invariants, trial, options)?;
-    if outcome.findings.iter().any(depends_on_timing) {
-        for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Faster) {
-            let ids = removed_findings(estimate, &outcome.findings, trial, options)?;
-            decisive.extend(ids.into_iter().map(|id| decides(estimate, Some(id))));
+    for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Faster) {
+        for finding in removed_findings(estimate, &outcome.findings, trial, options)? {
+            let decisive = DecisiveEstimate { key: estimate.key.clone(), condition: estimate.phrase.clone(), finding };
+            outcome.caveats.estimates.push(decisive);
         }
     }
-    outcome.caveats.estimates = decisive;
     for finding in outcome.findings.iter_mut().filter(|finding| depends_on_timing(finding)) {
-        let conditions = outcome.caveats.decisive_conditions(Some(&finding.id));
+        let conditions = outcome.caveats.decisive_conditions(&finding.id);
         finding.estimate =
             conditions.map(|conditions| format!("that rests on an estimate, and does not happen {conditions}"));
     }
     Ok(())
-}
-
-/// The part of [`review`] that concerns what holds. Returns the estimates that decide the window.
-pub(in crate::prove) fn review_passes(
-    scenario: &Scenario,
-    verdict: Verdict,
-    invariants: &mut [InvariantResult],
-    trial: Trial,
-    options: RunOptions<'_>,
-) -> Result<Vec<DecisiveEstimate>, RunError> {
-    warn_of_close_calls(scenario, invariants, trial, options)?;
-    let mut decisive = Vec::new();
-    if scenario.max_duration.is_some() && verdict != Verdict::Refuted {
-        for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Slower) {
-            decisive.extend(misses_window(estimate, trial, options)?.then(|| decides(estimate, None)));
-        }
-    }
-    Ok(decisive)
-}
-
-fn decides(estimate: &Estimate, finding: Option<String>) -> DecisiveEstimate {
-    DecisiveEstimate { key: estimate.key.clone(), condition: estimate.phrase.clone(), finding }
-}
-
-/// Warns of each invariant with a duration that holds, but not if its worst run is repeated at a slower pace.
-fn warn_of_close_calls(
-    scenario: &Scenario,
-    results: &mut [InvariantResult],
-    trial: Trial,
-    options: RunOptions<'_>,
-) -> Result<(), RunError> {
-    let close = results.iter().filter(|result| is_close_call(scenario, result));
-    let seeds = close.filter_map(|result| Some(result.replay.as_ref()?.seed)).collect_set();
-    if seeds.is_empty() {
-        return Ok(());
-    }
-    for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Slower) {
-        let cases = trial.cases(&estimate.scenario);
-        let mut overdue = VecSet::new();
-        for &seed in seeds.iter().take(MIN_CASES as usize) {
-            let slower = cases.as_ref().map_or(&estimate.scenario, |cases| cases.scenario(seed));
-            let Some(run) = run_if_simulable(slower, seed, options)? else { continue };
-            let timed = run.outcome.stated.breaches.into_iter().filter(|breach| breach.longest.is_some());
-            overdue.extend(timed.map(|breach| breach.claim.name));
-        }
-        for result in results.iter_mut().filter(|result| result.holds && overdue.contains(&result.name)) {
-            result
-                .warnings
-                .push(format!("that rests on an estimate, and fails if {} ({})", estimate.phrase, estimate.key));
-        }
-    }
-    Ok(())
-}
-
-fn is_close_call(scenario: &Scenario, result: &InvariantResult) -> bool {
-    let times = result.longest_s.zip(scenario.grace_of(&result.name));
-    result.holds && times.is_some_and(|(longest_s, grace)| longest_s * MAX_SLOWDOWN > grace.as_secs_f64())
 }
 
 /// Whether the finding is that the upgrade, or a recovery, took too long.
@@ -169,7 +108,7 @@ pub(in crate::prove) fn misses_window(
     trial: Trial,
     options: RunOptions<'_>,
 ) -> Result<bool, RunError> {
-    let mut is_late = |outcome: Outcome| outcome.reasons.iter().any(|reason| reason.law == DURATION);
+    let mut is_late = |_: &Scenario, outcome: Outcome| outcome.reasons.iter().any(|reason| reason.law == DURATION);
     trial.at_most(MIN_CASES).run_until(&estimate.scenario, options, &mut is_late)
 }
 

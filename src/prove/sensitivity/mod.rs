@@ -2,14 +2,16 @@
 //!
 //! - If all harm is due to the assumed node capacity or load balancer, this simulates their better values instead, and
 //!   tells the user so.
-//! - If the upgrade passes, is minor, or keeps an invariant, it tests the worse value of each assumption.
-//! - If a finding or the duration depends on timing, it tests the ends of each estimate.
+//! - If the upgrade passes, is minor, or keeps an invariant, it tests the worse value of each assumption. One that
+//!   would refute a pass is *open*, and becomes a gap.
+//! - If a finding depends on timing, it tests the faster end of each estimate.
 
+mod answers;
 mod calls;
 pub(super) mod estimates;
-mod facts;
 mod trial;
 mod variants;
+mod varied;
 mod wording;
 
 use std::borrow::Cow;
@@ -17,13 +19,15 @@ use std::sync::atomic::AtomicBool;
 
 pub(super) use trial::Trial;
 use trial::run_if_simulable;
+use varied::{Failure, Stakes, VariedRun, untested};
 
+use super::decision::{self, Waive};
 use super::policy::Policy;
-use super::table::Table;
+use super::table::{Row, Table};
 use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::observe::trace::Trace;
+use crate::scenario::Scenario;
 use crate::scenario::guesses::{Assumed, Guess, Worse};
-use crate::scenario::{Scenario, assumed};
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::outcome::Verdict;
 use crate::sim::{FinishedRun, Outcome, RunError, RunOptions};
@@ -60,17 +64,20 @@ pub(super) fn workloads_at_risk(scenario: &Scenario, outcome: &Outcome) -> VecSe
     at_risk.map(|(name, _)| name.clone()).collect_set()
 }
 
-/// The workloads that blocked a run of `scenario`, or whose tasks or invariants it broke.
-fn workloads_at_fault(scenario: &Scenario, outcome: &Outcome) -> VecSet<String> {
-    let killed = outcome.problems.iter().filter(|(_, problems)| problems.kills.is_some()).map(|(app, _)| *app);
-    let breached = outcome.stated.breaches.iter().filter_map(|breach| breach.claim.target.workload());
-    let apps = outcome.upgrade.causes.slow_workloads.iter().copied().chain(killed).chain(breached);
-    apps.map(|app| scenario.spec.apps[app].name.clone()).collect_set()
+/// The form of a scenario under which its result is a pass.
+pub(super) struct Pass<'s> {
+    scenario: Cow<'s, Scenario>,
+    kind: PassKind,
 }
 
-/// The scenario under which a minor result is a pass. `None` for any other result.
-pub(super) fn minor_pass(scenario: &Scenario, table: &Table) -> Option<Scenario> {
-    table.is_minor().then(|| scenario.allowing_minor()).flatten()
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PassKind {
+    /// The scenario as it is.
+    Plain,
+    /// A gate judges the result. The findings that it lets pass are accepted.
+    Gated,
+    /// With the allowance that a report suggests for a minor result. The user has not given it, so nothing is open.
+    Minor,
 }
 
 /// A copy of the scenario in which these kinds of assumed value, such as SIGTERM handling, are replaced by plausible
@@ -115,22 +122,6 @@ struct Blame {
     failing_run: VariedRun,
 }
 
-/// A run with other values for settings that were guessed at import, such as the node count. It shows whether the
-/// verdict depends on the guess.
-#[derive(Clone, Default)]
-struct VariedRun {
-    /// The workloads, client groups or node pools whose assumed values were replaced.
-    changed: VecSet<String>,
-    /// The run's outcome, or `None` if the scenario with the replaced settings could not be simulated.
-    outcome: Option<Outcome>,
-    /// The workloads whose clients were at risk in that run, or in another that fails with the same settings.
-    affected: VecSet<String>,
-    /// The workloads that made that run fail in another way.
-    at_fault: VecSet<String>,
-    /// The invariants that hold with the assumed values, and not with these.
-    violated: VecSet<String>,
-}
-
 impl AssumptionReview {
     /// If the upgrade failed in `run`, checks whether it passes with more node capacity or connection draining than was
     /// guessed when the manifests were imported. Returns whether it does, and then simulates that from now on.
@@ -156,8 +147,9 @@ impl AssumptionReview {
                 continue;
             };
             if passes_confirmation(&favorable, run.outcome.seed, monitor)? {
-                let outcome = Some(run.outcome.clone());
-                let failing_run = VariedRun { changed, outcome, affected: affected.clone(), ..VariedRun::default() };
+                let mut failure = Failure::of(scenario, run.outcome.clone(), &VecSet::new());
+                failure.iter_mut().for_each(|failure| failure.extend(affected));
+                let failing_run = VariedRun { changed, is_simulated: true, failure, ..VariedRun::default() };
                 self.blamed.push(Blame { guesses: topics.to_vec(), failing_run });
                 return Ok(true);
             }
@@ -218,23 +210,75 @@ impl AssumptionReview {
         Some(self.scenario_to_simulate(&waived).into_owned())
     }
 
-    /// Lists the manifest contents that could not be simulated, and the settings that were guessed at import. Simulates
-    /// a worse value of each guess in the runs of `trial`, to see whether `passing` or an invariant would then fail.
-    /// `passing` is the form of `scenario` under which the result is a pass, if there is one.
+    /// `None` if the result in `table`, which is that of `effective`, is a failure. `waive` is given if a gate is to
+    /// judge it.
+    pub(super) fn pass<'s>(
+        &self,
+        original: &Scenario,
+        effective: &'s Scenario,
+        table: &Table,
+        waive: Option<Waive<'_>>,
+    ) -> Option<Pass<'s>> {
+        if !decision::is_refuted(table, &Policy::of(original)) {
+            let kind = if waive.is_some() { PassKind::Gated } else { PassKind::Plain };
+            return table.untested().next().is_none().then_some(Pass { scenario: Cow::Borrowed(effective), kind });
+        }
+        let ids = waive.and_then(|waive| waive(table));
+        if let Some(waived) = ids.and_then(|ids| self.waiving(&original.for_search(), &ids)) {
+            return Some(Pass { scenario: Cow::Owned(waived), kind: PassKind::Gated });
+        }
+        let allowing = table.is_minor().then(|| effective.allowing_minor()).flatten()?;
+        Some(Pass { scenario: Cow::Owned(allowing), kind: PassKind::Minor })
+    }
+
+    /// Simulates a worse value of each guess in the runs of `trial`, to see whether the `pass` or an invariant would
+    /// then fail. Records that in `table`, and returns all that limits its verdict.
     pub(super) fn caveats(
         &self,
         scenario: &Scenario,
-        passing: Option<&Scenario>,
-        table: &Table,
+        pass: Option<&Pass<'_>>,
+        table: &mut Table,
         trial: Trial,
         monitor: ProgressAndCancellation<'_>,
     ) -> Result<Caveats, RunError> {
-        let scenario = passing.unwrap_or(scenario);
-        let stakes = Stakes { has_pass: passing.is_some(), invariants: table.margins.kept() };
+        let policy = Policy::of(scenario);
+        let scenario = pass.map_or(scenario, |pass| &pass.scenario);
+        let mut entries = scenario.guesses();
+        let mut assumptions = self.test(scenario, &entries, &stakes(pass, table), trial, monitor)?;
+        if let Some((entry, assumption)) = pass.and_then(|_| calls::assumption(scenario, table)) {
+            entries.push(entry);
+            assumptions.push(assumption);
+        }
+        answers::add(scenario, &entries, &self.replaced(scenario), &mut assumptions);
+        for assumption in &mut assumptions {
+            assumption.accepted = policy.accepts(assumption.topic);
+        }
+        let is_pass = pass.is_some_and(|pass| pass.kind != PassKind::Minor);
+        table.add_assumptions(&assumptions, is_pass.then(|| trial.seeds().count() as u64));
+        Ok(Caveats {
+            gaps: table.gaps.iter().chain(&table.open_assumptions).cloned().collect_vec(),
+            unused: scenario.unused.clone(),
+            left_out: scenario.left_out.clone(),
+            assumptions,
+            coverage: coverage(scenario),
+            strict: policy.counts_residual_risks(),
+            holds_on_guesses: decision::holds_on_guesses(table, &policy),
+            ..Caveats::default()
+        })
+    }
+
+    /// One assumption for each of the `entries`.
+    fn test(
+        &self,
+        scenario: &Scenario,
+        entries: &[Assumed],
+        stakes: &Stakes,
+        trial: Trial,
+        monitor: ProgressAndCancellation<'_>,
+    ) -> Result<Vec<Assumption>, RunError> {
         let is_tested = stakes.has_pass || !stakes.invariants.is_empty();
         let mut assumptions = Vec::new();
-        let open = assumed::open_cutover_settings(scenario);
-        let topics = scenario.assumed.chunk_by(|one, next| one.topic == next.topic).chain(open.chunks(1));
+        let topics = entries.chunk_by(|one, next| one.topic == next.topic);
         let total = topics.clone().count() as u64;
         for (done, entries) in (0..).zip(topics) {
             let row = entries[0].topic.row();
@@ -242,28 +286,41 @@ impl AssumptionReview {
             let mut worse = None;
             if blamed.is_none() && is_tested && !matches!(row.worse, Worse::Untested) {
                 (monitor.report_progress)(WORSE_ASSUMPTIONS_LABEL, done, total);
-                worse = Some(VariedRun::worsen(scenario, row.guess, &stakes, trial, monitor.run_options)?);
+                worse = Some(VariedRun::worsen(scenario, entries, stakes, trial, monitor.run_options)?);
             }
             let run = blamed.map(|blamed| &blamed.failing_run).or(worse.as_ref().filter(|_| stakes.has_pass));
             for entry in entries {
                 let mut described =
                     run.map_or_else(|| untested(entry), |run| run.describe(scenario, entry, blamed.is_some()));
-                described.fact = facts::example_toml(scenario, row, &described);
                 described.invariant_warnings = worse.iter().flat_map(|run| run.warnings(scenario, entry)).collect_vec();
                 assumptions.push(described);
             }
         }
-        assumptions.extend(passing.and_then(|passing| calls::assumption(passing, table)));
-        Ok(Caveats {
-            gaps: scenario.gaps.clone(),
-            unused: scenario.unused.clone(),
-            left_out: scenario.left_out.clone(),
-            failed_commands: Vec::new(),
-            assumptions,
-            estimates: Vec::new(),
-            coverage: coverage(scenario),
-            strict: Policy::of(scenario).counts_assumptions(),
-        })
+        Ok(assumptions)
+    }
+
+    /// The values that `effective` has in place of the blamed guesses.
+    fn replaced(&self, effective: &Scenario) -> answers::Replaced {
+        let mut replaced = answers::Replaced::new();
+        for Blame { guesses, failing_run } in &self.blamed {
+            for row in guesses.iter().map(|guess| guess.row()) {
+                let keys = [row.keys, row.better.map_or(&[], |better| better.keys)].concat();
+                let values = variants::values(effective, row.guess, &failing_run.changed, &keys);
+                replaced.extend(values.into_iter().map(|(name, values)| ((row.guess.id(), name), values)));
+            }
+        }
+        replaced
+    }
+}
+
+fn stakes(pass: Option<&Pass<'_>>, table: &Table) -> Stakes {
+    let is_gated = pass.is_some_and(|pass| pass.kind == PassKind::Gated);
+    let of_cluster = table.harms().map(|harm| &harm.key).filter(|key| !matches!(key.row, Row::Object(_)));
+    Stakes {
+        has_pass: pass.is_some(),
+        invariants: table.margins.kept(),
+        needs_worst: is_gated,
+        known: of_cluster.filter(|_| is_gated).cloned().collect_set(),
     }
 }
 
@@ -277,124 +334,6 @@ fn coverage(scenario: &Scenario) -> Coverage {
         with_clients: scenario.served_workloads().len(),
         has_empty_workload: !empty.is_empty(),
         lacks_pods: !empty.is_empty() && empty.len() == workloads.len() && !may_scale,
-    }
-}
-
-/// What a worse value could still refute.
-struct Stakes {
-    has_pass: bool,
-    /// The names of the invariants that hold.
-    invariants: VecSet<String>,
-}
-
-impl VariedRun {
-    fn worsen(
-        scenario: &Scenario,
-        guess: Guess,
-        stakes: &Stakes,
-        trial: Trial,
-        run_options: RunOptions<'_>,
-    ) -> Result<VariedRun, RunError> {
-        if matches!(guess.row().worse, Worse::Unknown) {
-            return Ok(Self {
-                changed: scenario.subjects_of(guess).map(str::to_owned).collect_set(),
-                ..Self::default()
-            });
-        }
-        let Some(worse) = variants::worsen(scenario, guess) else {
-            return Ok(VariedRun::default());
-        };
-        let Ok(scenario) = &worse.scenario else {
-            return Ok(Self { changed: worse.changed, ..Self::default() });
-        };
-        let mut run = Self { changed: worse.changed, ..Self::default() };
-        trial.run_until(scenario, run_options, &mut |outcome| {
-            run.add(scenario, outcome, stakes);
-            (run.fails() || !stakes.has_pass) && run.violated.len() == stakes.invariants.len()
-        })?;
-        Ok(run)
-    }
-
-    /// Keeps the first outcome that fails, or else the last.
-    fn add(&mut self, scenario: &Scenario, outcome: Outcome, stakes: &Stakes) {
-        let breached = outcome.stated.breaches.iter().map(|breach| &breach.claim.name);
-        self.violated.extend(breached.filter(|name| stakes.invariants.contains(*name)).cloned());
-        if !self.fails() {
-            self.affected = workloads_at_risk(scenario, &outcome);
-            self.at_fault = workloads_at_fault(scenario, &outcome);
-            self.outcome = Some(outcome);
-        }
-    }
-
-    fn fails(&self) -> bool {
-        self.outcome.as_ref().is_some_and(|outcome| outcome.verdict != Verdict::Holds)
-    }
-
-    /// A warning for each invariant that this run's values violate, with its name.
-    fn warnings(&self, scenario: &Scenario, assumed: &Assumed) -> Vec<(String, String)> {
-        if !assumed.applies_to.iter().any(|name| self.changed.contains(name)) {
-            return Vec::new();
-        }
-        let condition = wording::describe_condition(scenario, assumed, false);
-        let warning = format!("that rests on an assumption ({}). {condition}, it is violated", assumed.topic.id());
-        self.violated.iter().map(|name| (name.clone(), warning.clone())).collect_vec()
-    }
-
-    /// Builds the report entry for a setting that was guessed at import, saying whether this run's different value
-    /// changed the verdict. It names the changed workloads that lost or risked requests or, if none did, everything
-    /// that was changed.
-    fn describe(&self, scenario: &Scenario, assumed: &Assumed, is_better: bool) -> Assumption {
-        let harmless = || Assumption { flips_verdict: Some(false), ..untested(assumed) };
-        let mut subjects = assumed.applies_to.iter().filter(|name| self.changed.contains(*name)).collect_vec();
-        if subjects.is_empty() {
-            return harmless();
-        }
-        let Some(outcome) = &self.outcome else {
-            // That is no evidence of a failure, but `--strict` must not pass without a test.
-            let consequence = Some("A worse value could not be tested".to_owned());
-            return Assumption { consequence, ..untested(assumed) };
-        };
-        if outcome.verdict == Verdict::Holds {
-            return harmless();
-        }
-        let mut affected = self.affected.iter().map(String::as_str).collect_set();
-        let suffers = |subject: &String| {
-            let workload = wording::workload_name_prefix(subject);
-            self.affected.contains(workload) || self.at_fault.contains(workload)
-        };
-        if assumed.topic.row().subject.is_of_workload() && self.changed.iter().any(suffers) {
-            subjects.retain(|subject| suffers(subject));
-            affected.retain(|name| subjects.iter().any(|subject| wording::workload_name_prefix(subject) == *name));
-        }
-        let Some(first) = subjects.first() else { return harmless() };
-        let affected = affected.into_iter().map(str::to_owned).collect_vec();
-        let condition = wording::describe_condition(scenario, assumed, is_better);
-        Assumption {
-            message: wording::describe_assumption(assumed, &subjects, is_better),
-            flips_verdict: Some(true),
-            consequence: Some(format!("{condition}, {}", wording::describe_run_failure(outcome, &affected))),
-            option: wording::override_option(assumed.topic, first),
-            affected,
-            culprits: subjects.iter().map(|subject| (*subject).clone()).collect_vec(),
-            ..untested(assumed)
-        }
-    }
-}
-
-fn untested(assumed: &Assumed) -> Assumption {
-    let subject = assumed.applies_to.first().map_or("NAME", String::as_str);
-    Assumption {
-        id: assumed.topic.id(),
-        message: wording::describe_assumption(assumed, &Vec::from_iter(&assumed.applies_to), false),
-        values: assumed.values.iter().cloned().collect_plain(),
-        of: assumed.applies_to.clone(),
-        flips_verdict: None,
-        consequence: None,
-        affected: Vec::new(),
-        fact: None,
-        culprits: Vec::new(),
-        invariant_warnings: Vec::new(),
-        option: wording::override_option(assumed.topic, subject),
     }
 }
 

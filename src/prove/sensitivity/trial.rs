@@ -35,12 +35,12 @@ impl Trial {
         self,
         scenario: &Scenario,
         options: RunOptions<'_>,
-        is_enough: &mut dyn FnMut(Outcome) -> bool,
+        is_enough: &mut dyn FnMut(&Scenario, Outcome) -> bool,
     ) -> Result<bool, RunError> {
         let cases = self.cases(scenario);
         for seed in self.seeds() {
             let scenario = cases.as_ref().map_or(scenario, |cases| cases.scenario(seed));
-            if run_if_simulable(scenario, seed, options)?.is_some_and(|run| is_enough(run.outcome)) {
+            if run_if_simulable(scenario, seed, options)?.is_some_and(|run| is_enough(scenario, run.outcome)) {
                 return Ok(true);
             }
         }
@@ -55,7 +55,7 @@ pub(super) fn run_if_simulable(
     seed: u64,
     run_options: RunOptions<'_>,
 ) -> Result<Option<FinishedRun>, RunError> {
-    match sim::run_with_detail_level(OutcomeDetailLevel::Totals, scenario, seed, run_options) {
+    match sim::run_with_detail_level(OutcomeDetailLevel::Findings, scenario, seed, run_options) {
         Ok(finished) => Ok(Some(finished)),
         Err(stopped @ RunError::Stopped { .. }) => Err(stopped),
         Err(RunError::NeverHealthy(_) | RunError::Broken { .. }) => Ok(None),

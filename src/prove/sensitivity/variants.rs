@@ -2,7 +2,7 @@
 
 use crate::base::{Collect, VecSet};
 use crate::config::printed::{printed_key, printed_value};
-use crate::scenario::guesses::{Edit, Guess, STRATEGY_KEY, Worse};
+use crate::scenario::guesses::{Edit, Guess, Worse};
 use crate::scenario::{self, Scenario, ScenarioError};
 
 pub(super) struct Variant {
@@ -14,22 +14,43 @@ pub(super) struct Variant {
 /// `None` if the scenario has no worse value for `guess`.
 pub(super) fn worsen(scenario: &Scenario, guess: Guess) -> Option<Variant> {
     let row = guess.row();
+    let unsaved = |varied| {
+        let changed = (row.unstated)(scenario).into_iter().flat_map(|entry| entry.applies_to).collect_set();
+        Variant { scenario: Ok(varied), changed }
+    };
     if let Worse::Setting(value) = row.worse {
         let mut varied = scenario.clone();
         varied.strategy.values.set_default(row.keys[0], value);
-        return Some(Variant { scenario: Ok(varied), changed: [STRATEGY_KEY.to_owned()].into_iter().collect_set() });
+        return Some(unsaved(varied));
+    } else if let Worse::Slower = row.worse {
+        return guess.slower_end(scenario).map(|estimate| unsaved(estimate.scenario));
     }
     let guesses = [guess].into_iter().chain(row.dependent).collect_vec();
     vary(scenario, &guesses, |guess, edit| match guess.row().worse {
         Worse::Text(text) => edit.set_text(guess.row().keys[0], text),
         Worse::Edited(worsen) => worsen(edit),
-        Worse::Already | Worse::Untested | Worse::Unknown | Worse::Setting(_) => false,
+        Worse::Already | Worse::Untested | Worse::Unknown | Worse::Setting(_) | Worse::Slower => false,
     })
 }
 
 /// `None` if the scenario has no better value for any of `guesses`.
 pub(super) fn improve(scenario: &Scenario, guesses: &[Guess]) -> Option<Variant> {
     vary(scenario, guesses, |guess, edit| guess.row().better.is_some_and(|better| (better.edit)(edit)))
+}
+
+/// Those of `keys` that each of the `changed` subjects has in `scenario`, with their values as TOML.
+pub(super) fn values(
+    scenario: &Scenario,
+    guess: Guess,
+    changed: &VecSet<String>,
+    keys: &[&'static str],
+) -> Vec<(String, Vec<(&'static str, String)>)> {
+    let mut root = scenario.table.clone();
+    let mut values = Vec::new();
+    for (name, table) in guess.row().subject.tables(&mut root).into_iter().filter(|(name, _)| changed.contains(name)) {
+        values.push((name, keys.iter().filter_map(|key| Some((*key, printed_value(table.get(key)?)))).collect_vec()));
+    }
+    values
 }
 
 /// The `--set` arguments that state the values which the `changed` subjects have in `scenario`.
@@ -39,14 +60,11 @@ pub(super) fn overrides(
     changed: &VecSet<String>,
     keys_of: fn(Guess) -> &'static [&'static str],
 ) -> Vec<String> {
-    let mut root = scenario.table.clone();
     let mut sets = Vec::new();
     for &guess in guesses {
-        let subject = guess.row().subject;
-        for (name, table) in subject.tables(&mut root) {
-            let path = subject.path(&printed_key(&name));
-            let set = |key: &&str| Some(format!("{path}.{key}={}", printed_value(table.get(key)?).trim_matches('"')));
-            sets.extend(keys_of(guess).iter().filter(|_| changed.contains(&name)).filter_map(set));
+        for (name, values) in values(scenario, guess, changed, keys_of(guess)) {
+            let path = guess.row().subject.path(&printed_key(&name));
+            sets.extend(values.iter().map(|(key, value)| format!("{path}.{key}={}", value.trim_matches('"'))));
         }
     }
     sets
@@ -55,15 +73,17 @@ pub(super) fn overrides(
 /// Calls `edit` for each subject that has one of `guesses`. `None` if it changes none. The copy keeps the original's
 /// hash, objective and list of guesses.
 fn vary(scenario: &Scenario, guesses: &[Guess], edit: fn(Guess, &mut Edit<'_>) -> bool) -> Option<Variant> {
-    guesses.iter().find(|guess| scenario.assumes(**guess))?;
+    let unstated = guesses.iter().flat_map(|guess| (guess.row().unstated)(scenario)).collect_vec();
+    let entries = scenario.assumed.iter().filter(|entry| guesses.contains(&entry.topic)).chain(&unstated).collect_vec();
+    entries.first()?;
     let apps = scenario.spec.apps.entries().map(|(id, app)| (app.name.as_str(), id)).collect_map();
     let mut root = scenario.table.clone();
     let mut changed = VecSet::new();
     for &guess in guesses {
-        let names = scenario.subjects_of(guess).collect_set();
+        let names = entries.iter().filter(|entry| entry.topic == guess).flat_map(|it| &it.applies_to).collect_set();
         for (name, table) in guess.row().subject.tables(&mut root) {
             let app = apps.get(name.as_str()).copied();
-            if names.contains(name.as_str()) && edit(guess, &mut Edit { scenario, table, name: &name, app }) {
+            if names.contains(&name) && edit(guess, &mut Edit { scenario, table, name: &name, app }) {
                 changed.insert(name);
             }
         }

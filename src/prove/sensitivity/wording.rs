@@ -1,10 +1,11 @@
 //! The sentences about an assumption: its value, the other value that was tested, and the result.
 
-use crate::base::Collect;
+use crate::base::words::format_duration;
+use crate::base::{Collect, Span};
 use crate::scenario::Scenario;
 use crate::scenario::guesses::{Assumed, Clause, Guess, Subject, Words};
 use crate::sim::Outcome;
-use crate::sim::outcome::UpgradeResult;
+use crate::sim::outcome::{DURATION, UpgradeResult};
 
 /// The maximum number of names, such as of workloads, that one sentence about an assumed value lists.
 const MAX_NAMES_PER_SENTENCE: usize = 3;
@@ -54,23 +55,41 @@ pub(super) fn describe_condition(scenario: &Scenario, assumed: &Assumed, is_bett
 }
 
 /// Says why an upgrade did not pass, as the end of a sentence, such as `the upgrade does not complete`.
-pub(super) fn describe_run_failure(outcome: &Outcome, affected: &[String]) -> String {
+pub(super) fn describe_run_failure(
+    scenario: &Scenario,
+    outcome: &Outcome,
+    affected: &[String],
+    downtime: Option<Span>,
+) -> String {
     let exceeds_allowance = outcome.problems.values().any(|problems| problems.exceeds_allowance);
     let harm = if exceeds_allowance { "can exceed max_downtime" } else { "can drop requests" };
+    let size = downtime.map(|time| format!(" ({} of downtime)", format_duration(time.as_secs_f64())));
     match (outcome.upgrade.result, affected, outcome.reasons.first()) {
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
             "the upgrade does not complete".to_owned()
         }
-        (UpgradeResult::Completed, [], Some(reason)) => format!("the upgrade fails the `{}` check", reason.law),
-        (UpgradeResult::Completed, ..) => format!("{} {harm}", format_name_list("workload", affected)),
+        (UpgradeResult::Completed, [], Some(reason)) => {
+            match scenario.max_duration.filter(|_| reason.law == DURATION) {
+                Some(window) => {
+                    let time = format_duration(outcome.upgrade.seconds);
+                    format!("the upgrade takes {time}, and max_duration is {}", format_duration(window.as_secs_f64()))
+                }
+                None => format!("the upgrade fails the `{}` check", reason.law),
+            }
+        }
+        (UpgradeResult::Completed, ..) => {
+            format!("{} {harm}{}", format_name_list("workload", affected), size.unwrap_or_default())
+        }
     }
 }
 
 /// The options that state the real value for the workload, client group or node pool `subject`.
-pub(super) fn override_option(guess: Guess, subject: &str) -> String {
-    if guess == Guess::Strategy {
-        return "--strategy NAME".to_owned();
+pub(super) fn override_option(assumed: &Assumed, subject: &str) -> String {
+    let row = assumed.topic.row();
+    let path = row.subject.path(subject);
+    match row.options {
+        _ if row.guess == Guess::Strategy => "--strategy NAME".to_owned(),
+        [] => assumed.values.iter().map(|(key, _)| format!("--set {path}.{key}=TIME")).collect(),
+        options => options.iter().map(|option| format!("--set {path}.{option}")).collect_vec().join(" "),
     }
-    let path = guess.row().subject.path(subject);
-    guess.row().options.iter().map(|option| format!("--set {path}.{option}")).collect_vec().join(" ")
 }

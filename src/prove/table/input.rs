@@ -208,7 +208,7 @@ impl Input {
         named.peek().is_some() && named.all(|(name, _)| self.is_unchanged_for(Some(name), before))
     }
 
-    fn is_same(&self, workload: &str, before: &Digest) -> bool {
+    pub(in crate::prove) fn is_same(&self, workload: &str, before: &Digest) -> bool {
         let both = self.members.get(workload).zip(before.workloads.get(workload));
         both.is_some_and(|(member, settings)| member.has(settings))
     }

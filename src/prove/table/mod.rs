@@ -24,6 +24,7 @@ use self::workloads::WorkloadRow;
 use super::runs::cases::Condition;
 use crate::base::{Collect, DynSort, Span, VecMap, VecSet};
 use crate::import::UNNAMED_CLUSTER;
+use crate::scenario::guesses::Guess;
 use crate::scenario::{Gap, MINOR_DOWNTIME, Scenario, Severity};
 use crate::sim::caveats::Assumption;
 use crate::sim::findings::{Finding, Replay};
@@ -108,8 +109,10 @@ pub(crate) struct Table {
     pub(super) gaps: Vec<Gap>,
     /// Joins `gaps` once a run has left etcd below its stated version.
     etcd_version_gap: Option<Gap>,
-    /// A warning for each assumption whose worse value fails or cannot be simulated.
-    pub(super) sensitive_assumptions: Vec<String>,
+    /// A gap for each topic that is not accepted, and whose worse value would end a pass or cannot be simulated.
+    pub(super) open_assumptions: Vec<Gap>,
+    /// The topics of the scenario's guesses.
+    pub(super) topics: Vec<Guess>,
     /// The invariants that the worse value of an assumption violates, each with a warning.
     invariant_warnings: VecSet<(String, String)>,
     pub(super) totals: Totals,
@@ -151,7 +154,8 @@ impl Table {
             examples: Vec::new(),
             gaps: scenario.gaps.clone(),
             etcd_version_gap: scenario.etcd_version_gap(),
-            sensitive_assumptions: Vec::new(),
+            open_assumptions: Vec::new(),
+            topics: scenario.guesses().iter().map(|entry| entry.topic).collect_vec(),
             invariant_warnings: VecSet::new(),
             totals: Totals::default(),
             downtimes: Downtimes::default(),
@@ -169,7 +173,7 @@ impl Table {
             is_partial: false,
         };
         table.promise(Column::Cases(Condition::Plain));
-        if !scenario.assumed.is_empty() {
+        if !table.topics.is_empty() {
             table.promise(Column::Assumptions);
         }
         table
@@ -243,14 +247,16 @@ impl Table {
         }
     }
 
-    /// Records how each assumption did with its worse value. `runs` is 0 if that was not tried.
-    pub(super) fn add_assumptions(&mut self, assumptions: &[Assumption], runs: u64) {
-        self.sensitive_assumptions = assumptions.iter().filter_map(Assumption::warning).collect_vec();
+    /// Records how each assumption did with its worse value. `runs` is `None` if there was no pass to test.
+    pub(super) fn add_assumptions(&mut self, assumptions: &[Assumption], runs: Option<u64>) {
         self.invariant_warnings = assumptions.iter().flat_map(|it| &it.invariant_warnings).cloned().collect_set();
         match runs {
             _ if assumptions.is_empty() => {}
-            0 => self.leave_untested(Column::Assumptions, "the assumptions were not tested with worse values"),
-            _ => self.add_runs(Column::Assumptions, runs),
+            None => self.leave_untested(Column::Assumptions, "the assumptions were not tested with worse values"),
+            Some(runs) => {
+                self.open_assumptions = Assumption::gaps(assumptions);
+                self.add_runs(Column::Assumptions, runs);
+            }
         }
     }
 

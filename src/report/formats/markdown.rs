@@ -1,9 +1,10 @@
 //! A summary for a pull request, in GitHub's Markdown.
 
-use super::{Format, RenderedResult, ResultOrigin};
+use super::{Format, RenderedResult, ResultOrigin, reproduce};
 use crate::base::Collect;
 use crate::prove::Proof;
 use crate::report::figures::{format_count, format_duration, instant, reformat_timestamp};
+use crate::report::finding::finding;
 use crate::report::layout::page::minor_suffix;
 use crate::report::rows::{Row, Rows, Standing};
 use crate::report::safe::escaped;
@@ -14,6 +15,7 @@ use crate::report::sections::{answer, caveats, headline, pool_times, reasons, ri
 use crate::sim::Outcome;
 use crate::sim::caveats::Caveats;
 use crate::sim::outcome::Verdict;
+use crate::sim::result::answers::Prompt;
 use crate::sim::result::gate::{Gate, GateFinding, GateResult, Status};
 
 pub static FORMAT: Format = Format {
@@ -27,10 +29,10 @@ pub static FORMAT: Format = Format {
 /// The most characters of a pull request comment. Source: GitHub's error "Body is too long (maximum is 65536
 /// characters)". The parts of a summary are measured in bytes, of which there are at least as many.
 const COMMENT_LIMIT: usize = 65_536;
-/// The room for the open findings, and for each other part of the summary, of which there are at most six. The
+/// The room for the open findings, and for each other part of the summary, of which there are at most seven. The
 /// rest is left for headings.
 const FINDINGS_BYTES: usize = COMMENT_LIMIT * 3 / 8;
-const PART_BYTES: usize = COMMENT_LIMIT * 3 / 32;
+const PART_BYTES: usize = COMMENT_LIMIT / 12;
 const TABLE_HEADER: [&str; 2] = ["| Severity | Object | Problem | Cause | Fix |", "|---|---|---|---|---|"];
 /// The maximum number of invariant violations that the Markdown summary lists. The rest are only counted.
 const MAX_LISTED_VIOLATIONS: usize = 5;
@@ -60,6 +62,8 @@ struct Summary<'a> {
     scorecard: Part,
     rows: Rows<'a>,
     caveats: Part,
+    /// How to close the open assumptions.
+    prompt: Part,
     details: Part,
 }
 
@@ -67,14 +71,16 @@ impl<'a> Summary<'a> {
     fn of_run(outcome: &'a Outcome) -> Summary<'a> {
         let closest = outcome.worst.closest.as_ref().filter(|_| outcome.verdict == Verdict::Holds);
         let margin = closest.map(|usage| escape_md(&usage.describe_margin()));
+        let unknowns = outcome.caveats.holds_on_guesses.then(|| finding(outcome));
         Summary {
             name: outcome.title(),
             verdict: outcome.verdict,
             is_minor: outcome.minor,
-            sentence: headline::of_run(outcome).or(margin).map(|sentence| format!("{sentence}.")),
+            sentence: headline::of_run(outcome).or(margin).or(unknowns).map(|sentence| format!("{sentence}.")),
             scorecard: Vec::new(),
             rows: Rows::of_run(outcome),
             caveats: fitted(caveat_lines(&outcome.caveats, outcome.verdict), PART_BYTES),
+            prompt: prompt_lines(&outcome.caveats),
             details: run_detail_lines(outcome),
         }
     }
@@ -88,6 +94,7 @@ impl<'a> Summary<'a> {
             scorecard: fitted(Scorecard::of(proof).as_ref().map(scorecard_lines).unwrap_or_default(), PART_BYTES),
             rows: Rows::of_proof(proof),
             caveats: fitted(caveat_lines(&proof.caveats, proof.verdict), PART_BYTES),
+            prompt: prompt_lines(&proof.caveats),
             details: proof_detail_lines(proof),
         }
     }
@@ -105,6 +112,7 @@ impl<'a> Summary<'a> {
             self.scorecard.clone(),
             table(rows.collect_vec()),
             self.caveats.clone(),
+            self.prompt.clone(),
             fitted(self.details.clone(), FINDINGS_BYTES),
         ]
     }
@@ -141,6 +149,7 @@ impl<'a> Summary<'a> {
             vec![format!("### {}: {result}; the plan {verdict}{}", escape_md(self.name), minor_suffix(self.is_minor))],
             vec![format!("**Gate**: {}.", escape_md(&gate.reason))],
             fitted(remarks.collect_vec(), PART_BYTES),
+            self.prompt.clone(),
             heading(title, new.len()),
             table(new),
             heading("Fixed findings", fixed.len()),
@@ -233,7 +242,9 @@ fn run_detail_lines(outcome: &Outcome) -> Vec<String> {
     if let Some(more) = reasons.len().checked_sub(MAX_LISTED_VIOLATIONS).filter(|more| *more > 0) {
         lines.push(format!("- and {more} more"));
     }
-    lines.extend(next_steps_lines(&suggested_next_steps(outcome)));
+    if outcome.caveats.prompt.is_none() {
+        lines.extend(next_steps_lines(&suggested_next_steps(outcome)));
+    }
     lines
 }
 
@@ -241,6 +252,20 @@ fn run_detail_lines(outcome: &Outcome) -> Vec<String> {
 fn caveat_lines(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let paragraphs = caveats::caveat_paragraphs(caveats, verdict);
     paragraphs.iter().map(|(label, paragraph)| format!("- **{label}**: {}", escape_md(paragraph))).collect_vec()
+}
+
+/// The lines to paste are an indented code block, which no text can end.
+pub(in crate::report) fn prompt_lines(caveats: &Caveats) -> Part {
+    let Some(prompt) = &caveats.prompt else { return Vec::new() };
+    let mut lines = vec![format!("**Next**: {}", escape_md(&prompt.lead)), String::new()];
+    lines.extend(prompt.lines.iter().map(|line| format!("    {}", escaped(line))));
+    if !prompt.command.is_empty() {
+        let then = ["", Prompt::THEN, ""].into_iter().filter(|_| !prompt.lines.is_empty());
+        lines.extend(then.map(str::to_owned));
+        lines.push(format!("    {}", reproduce(&prompt.command)));
+    }
+    lines.extend([String::new(), escape_md(&prompt.remarks.join(" "))]);
+    fitted(lines, PART_BYTES)
 }
 
 /// Formats a causal chain as a nested numbered list.
@@ -281,7 +306,9 @@ fn proof_detail_lines(proof: &Proof) -> Vec<String> {
         lines.extend(found.plans_own.faults.iter().map(|fault| format!("  - fault: {}", escape_md(fault))));
         lines.extend(causal_chain_lines(&found.plans_own.chain));
     }
-    lines.extend(next_steps_lines(&proof.next));
+    if proof.caveats.prompt.is_none() {
+        lines.extend(next_steps_lines(&proof.next));
+    }
     lines
 }
 

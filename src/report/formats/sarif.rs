@@ -69,7 +69,7 @@ fn message(row: &Row<'_>) -> String {
             let lines = details.iter().map(|(label, text)| format!("{label}: {text}")).collect_vec();
             format!("{}\n{}", row.problem, lines.join("\n"))
         }
-        Source::Gap(gap) => gap.unsimulated_input_warning(),
+        Source::Gap(gap) => gap.warning(),
         Source::Check => row.problem.clone(),
     }
 }

@@ -1,6 +1,6 @@
 //! The limits of a verdict as sentences, for a reader who does not run the command.
 
-use super::{note, prose};
+use super::{escape_html, note, prose};
 use crate::base::Collect;
 use crate::import::FACTS_FILE;
 use crate::sim::caveats::{Assumption, Caveats, Coverage};
@@ -10,7 +10,7 @@ const MAX_ITEMS: usize = 20;
 
 /// Lists gaps, assumptions, unused input and the problems that the cluster already had. Empty if there are none.
 pub(in crate::report) fn render(caveats: &Caveats, existing_problems: &[String]) -> String {
-    let gaps = |accepted: bool| caveats.gaps.iter().filter(move |gap| gap.accepted == accepted);
+    let gaps = |accepted: bool| caveats.input_gaps().filter(move |gap| gap.accepted == accepted);
     let assumed = |flips: Option<bool>| {
         let own = caveats.assumptions.iter().filter(|it| it.flips_verdict == flips);
         own.map(sentences).collect_vec()
@@ -31,7 +31,10 @@ pub(in crate::report) fn render(caveats: &Caveats, existing_problems: &[String])
         ("Problems before the upgrade", existing_problems.to_vec()),
     ];
     let mut html: String = lists.iter().map(|(title, items)| list(title, items)).collect();
-    if caveats.assumptions.iter().any(|assumption| assumption.fact.is_some()) {
+    if let Some(prompt) = caveats.prompt.as_ref().filter(|prompt| !prompt.lines.is_empty()) {
+        html += &note(&prompt.lead);
+        html += &format!("<pre>{}</pre>\n", prompt.lines.iter().map(|line| escape_html(line)).collect_vec().join("\n"));
+    } else if caveats.assumptions.iter().any(|assumption| assumption.fact.is_some()) {
         html += &note(&format!("State the real values in `{FACTS_FILE}` to replace assumptions."));
     }
     html

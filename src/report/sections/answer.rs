@@ -7,6 +7,7 @@ use crate::observe::laws::{API_PATH, AVAILABILITY, COMPLETION, ETCD_QUORUM, NO_E
 use crate::prove::Proof;
 use crate::prove::risk::Risk;
 use crate::report::figures::{counted, listed};
+use crate::report::finding::objection;
 use crate::sim::findings::Severity;
 use crate::sim::outcome::Verdict;
 
@@ -16,6 +17,9 @@ pub(crate) fn sentence(proof: &Proof) -> String {
         _ if proof.levels.is_empty() => None,
         Verdict::Holds => Some(proven(proof)),
         Verdict::Refuted => harm_without_faults(proof).or_else(|| harm_under_faults(proof)),
+        Verdict::Undecided if proof.caveats.holds_on_guesses => {
+            objection(&proof.caveats, &proof.workloads, &proof.findings)
+        }
         Verdict::Undecided => None,
     };
     sentence.unwrap_or_else(|| proof.finding.clone())

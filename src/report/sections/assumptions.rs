@@ -1,16 +1,22 @@
-//! The assumptions that can change a verdict, at one line for each kind.
+//! The assumptions that can change a verdict, with one entry for each topic, and the step that closes them.
 
-use crate::base::Collect;
-use crate::report::figures::counted;
+use crate::base::{Collect, Span};
+use crate::report::figures::{counted, format_duration};
+use crate::report::layout::command::shell_quoted_lines;
 use crate::report::layout::page::{ColorRole, Page};
-use crate::report::layout::parts::Form;
-use crate::report::safe::columns;
-use crate::scenario::guesses;
+use crate::report::layout::parts::{Form, Weight};
+use crate::report::safe::{columns, escaped};
+use crate::scenario::{Severity, guesses};
 use crate::sim::caveats::Assumption;
+use crate::sim::result::answers::Prompt;
 
 const LABEL: &str = "ASSUMED ";
-/// The most kinds that keep their line in a report that lacks room.
+/// The most topics that keep their line in a report that lacks room.
 const MAX_SHORT_LINES: usize = 4;
+/// The most lines of a facts file that such a report keeps. An estimate of what leaves room for the verdict.
+const MAX_SHORT_ANSWERS: usize = 12;
+/// Less downtime than this is described as a few requests.
+const BRIEF_DOWNTIME: Span = Span::secs(1);
 
 pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption], form: Form) {
     let most = match form {
@@ -20,13 +26,15 @@ pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption], form: F
     };
     let mut printed = 0;
     let mut others = Vec::new();
-    for (id, claim) in claims(assumptions) {
-        let decisive = assumptions.iter().filter(|it| it.id == id && it.consequence.is_some()).collect_vec();
+    for row in guesses::all() {
+        let decisive = assumptions.iter().filter(|it| it.topic == row.guess && it.consequence.is_some()).collect_vec();
         if !decisive.is_empty() && printed < most {
-            page.styled_paragraph(ColorRole::Warning, LABEL, &line(claim, &decisive, page.columns()));
+            let text = sentences(row.claim, &decisive).filter(|_| form == Form::Long);
+            let text = text.unwrap_or_else(|| line(row.claim, &decisive, page.columns()));
+            page.styled_paragraph(ColorRole::Warning, LABEL, &text);
             printed += 1;
         } else if !decisive.is_empty() {
-            others.push(id);
+            others.push(row.guess.id());
         }
     }
     if !others.is_empty() {
@@ -39,15 +47,24 @@ pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption], form: F
     }
 }
 
-/// Each id with what the verdict relies on. An assumption without a row states that itself.
-fn claims(assumptions: &[Assumption]) -> Vec<(&'static str, &str)> {
-    let mut claims = guesses::all().map(|row| (row.guess.id(), row.claim)).collect_vec();
-    for assumption in assumptions {
-        if claims.iter().all(|(id, _)| *id != assumption.id) {
-            claims.push((assumption.id, &assumption.message));
-        }
-    }
-    claims
+/// The claim, and the size of the harm if it is false. `None` if that was not simulated.
+fn sentences(claim: &str, decisive: &[&Assumption]) -> Option<String> {
+    let worst = decisive.iter().filter(|it| it.flips_verdict.is_some()).min_by_key(|it| it.severity)?;
+    let affected = decisive.iter().flat_map(|it| &it.affected).collect_set();
+    let downtime = decisive.iter().filter_map(|it| it.downtime).max();
+    let (Some(first), Some(downtime)) =
+        (affected.first(), downtime.filter(|_| worst.severity != Some(Severity::Blocks)))
+    else {
+        return Some(format!("{claim}. {}.", worst.consequence.as_ref()?));
+    };
+    let time = format_duration(downtime.as_secs_f64());
+    let harm = match (affected.len(), downtime < BRIEF_DOWNTIME) {
+        (1, true) => format!("{first} drops a few requests"),
+        (1, false) => format!("{first} has {time} of downtime"),
+        (count, true) => format!("{count} workloads drop a few requests"),
+        (count, false) => format!("{count} workloads have up to {time} of downtime"),
+    };
+    Some(format!("{claim}. {}, {harm}.", worst.condition))
 }
 
 fn line(claim: &str, decisive: &[&Assumption], room: usize) -> String {
@@ -63,4 +80,25 @@ fn line(claim: &str, decisive: &[&Assumption], room: usize) -> String {
         (1, None) => line("1 workload is at risk"),
         (count, _) => line(&format!("{} are at risk", counted(count as u64, "workload"))),
     }
+}
+
+/// Prints the next step of a result with open assumptions.
+pub(crate) fn print_prompt(page: &mut Page, prompt: &Prompt) {
+    page.blank_line();
+    page.styled_paragraph(ColorRole::Heading, "NEXT    ", &prompt.lead);
+    // A wrapped line could not be pasted.
+    let lines = prompt.lines.iter().map(|line| format!("    {}", escaped(line))).collect_vec();
+    let command = if prompt.command.is_empty() { Vec::new() } else { shell_quoted_lines("   ", &prompt.command) };
+    page.part(Weight::Lead, |page, form| {
+        let is_cut = form == Form::Line && lines.len() + command.len() > MAX_SHORT_ANSWERS;
+        if is_cut {
+            return page.line(&format!("    … {} lines, which --full shows", lines.len() + command.len()));
+        }
+        page.verbatim(&lines);
+        if !lines.is_empty() && !command.is_empty() {
+            page.paragraph("        ", Prompt::THEN);
+        }
+        page.verbatim(&command);
+    });
+    prompt.remarks.iter().for_each(|remark| page.paragraph("        ", remark));
 }

@@ -28,25 +28,17 @@ const MAX_LEFT_OUT: usize = 2;
 /// setting was guessed. `None` if neither is the case.
 pub(crate) fn undecided_advice(caveats: &Caveats) -> Option<&'static str> {
     caveats.objection()?;
-    Some(match caveats.open_gaps().next() {
-        Some(_) => "Supply the input that each gap asks for, or ignore it with --accept ID.",
-        None => "Set the real value of each assumption listed above, or run the command without --strict.",
+    Some(match caveats.has_open_input() {
+        true => "Supply the input that each gap asks for, or ignore it with --accept ID.",
+        false => "State the real value of each assumption listed above, or add --accept assumed.",
     })
 }
 
 /// Prints the limitations of a verdict: input that is not simulated, settings that were guessed because the manifests
 /// do not give them, and problems that the cluster had before the upgrade.
 pub(crate) fn print_caveats_section(page: &mut Page, caveats: &Caveats, problems: &[String], verdict: Verdict) {
-    print_window_doubt(page, caveats);
     print_premises(page, caveats, verdict);
-    print_with_gaps(page, caveats, &caveats.gaps.iter().collect_vec(), problems, verdict);
-}
-
-/// For the reports whose verdict line does not say it, as that of `run` does.
-pub(crate) fn print_window_doubt(page: &mut Page, caveats: &Caveats) {
-    if let Some(doubt) = caveats.window_doubt() {
-        page.paragraph("  ", &format!("{doubt}."));
-    }
+    print_with_gaps(page, caveats, &caveats.input_gaps().collect_vec(), problems, verdict);
 }
 
 /// Prints the assumptions that did not change the verdict, and whether requests are judged.
@@ -81,7 +73,7 @@ pub(crate) fn print_with_gaps(
     page.part(Weight::Warning, |page, form| print_existing_problems(page, problems, form));
     gaps::print(page, gaps, verdict);
     match page.is_full() {
-        true => caveats.assumptions.iter().for_each(|assumption| print_assumption(page, assumption)),
+        true => caveats.assumptions.iter().for_each(|it| print_assumption(page, it, caveats.prompt.is_some())),
         false => {
             page.part(Weight::Assumption, |page, form| assumptions::print_summary(page, &caveats.assumptions, form))
         }
@@ -114,12 +106,13 @@ fn print_existing_problems(page: &mut Page, problems: &[String], form: Form) {
     }
 }
 
-/// Prints an assumption that can change the verdict, with the ways to state the real value.
-fn print_assumption(page: &mut Page, assumption: &Assumption) {
+/// Prints an assumption that can change the verdict, with the ways to state the real value that no prompt gives.
+fn print_assumption(page: &mut Page, assumption: &Assumption, has_prompt: bool) {
     let Some(consequence) = &assumption.consequence else { return };
     let measure = if assumption.is_measurable() { " Check this with `rollproof measure`." } else { "" };
     page.paragraph("ASSUMED  ", &format!("{}. {consequence}.{measure}", assumption.message));
-    let Some(fact) = &assumption.fact else { return page.paragraph("         ", &assumption.option) };
+    let fact = assumption.fact.as_ref().filter(|_| !has_prompt);
+    let Some(fact) = fact else { return page.paragraph("         ", &assumption.option) };
     page.paragraph("         ", &format!("State the real value in {FACTS_FILE}:"));
     fact.lines().for_each(|line| page.line(&format!("           {line}")));
     page.paragraph("         or with ", &assumption.option);
@@ -128,8 +121,8 @@ fn print_assumption(page: &mut Page, assumption: &Assumption) {
 /// Returns the limitations of a verdict as `(label, paragraph)` pairs: input that is not simulated, and settings that
 /// were guessed because the manifests do not give them.
 pub(crate) fn caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
-    let open = caveats.open_gaps().map(|gap| ("Gap", gap.unsimulated_input_warning()));
-    let accepted = caveats.gaps.iter().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.located_message()));
+    let open = caveats.input_gaps().filter(|gap| !gap.accepted).map(|gap| ("Gap", gap.warning()));
+    let accepted = caveats.input_gaps().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.located_message()));
     let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
     let notes = harmless_assumptions_note(caveats, true).into_iter().chain(scope_notes(caveats, verdict));
     let notes = notes.map(|note| ("Scope", note));
@@ -158,10 +151,11 @@ fn scope_notes(caveats: &Caveats, verdict: Verdict) -> Vec<String> {
     let mut notes = Vec::from_iter(coverage_note(caveats));
     notes.extend(item_note(UNUSED, &caveats.unused, MAX_LISTED_ITEMS));
     notes.extend(item_note(FAILED, &caveats.failed_commands, MAX_LISTED_ITEMS));
-    if verdict == Verdict::Refuted && !caveats.gaps.is_empty() {
-        let ids = caveats.gaps.iter().take(MAX_LISTED_IDS).map(|gap| gap.id.as_str()).collect_vec();
-        let more = if caveats.gaps.len() > MAX_LISTED_IDS { " and more" } else { "" };
-        let gaps = counted(caveats.gaps.len() as u64, "gap");
+    let gaps = caveats.input_gaps().collect_vec();
+    if verdict == Verdict::Refuted && !gaps.is_empty() {
+        let ids = gaps.iter().take(MAX_LISTED_IDS).map(|gap| gap.id.as_str()).collect_vec();
+        let more = if gaps.len() > MAX_LISTED_IDS { " and more" } else { "" };
+        let gaps = counted(gaps.len() as u64, "gap");
         notes
             .push(format!("{gaps} (input that is not simulated) could hide more violations: {}{more}", ids.join(", ")));
     }

@@ -29,7 +29,7 @@ pub(crate) fn why_undecided(comparison: &Comparison) -> &'static str {
     match comparison.is_cut_short() || comparison.contenders().any(|row| row.why_undecided.is_some()) {
         true if comparison.rows.iter().any(|row| row.ignores_rollback) => "a variant's tool cannot make the rollback",
         true => "a variant was not fully tested, so the ranking could change",
-        false => "the unsimulated input or assumed values below could change the ranking",
+        false => "the unsimulated input below could change the ranking",
     }
 }
 
@@ -360,7 +360,7 @@ pub(crate) fn comparison_setup_notes(comparison: &Comparison) -> Vec<(&'static s
 pub(crate) fn cautions(comparison: &Comparison) -> Vec<String> {
     let mut cautions = compare_warnings::ranking_warnings(comparison, &format!("under \"{DETAILS}\""));
     let caveats = &comparison.caveats;
-    let gaps = caveats.gaps.iter().filter(|gap| !gap.accepted);
+    let gaps = caveats.input_gaps().filter(|gap| !gap.accepted);
     let mut doubts = gaps.map(|gap| format!("Not simulated: {}.", gap.located_message())).collect_vec();
     doubts.extend(caveats.assumptions.iter().filter_map(|it| Some(format!("{}.", it.consequence.as_ref()?))));
     if let more @ 1.. = doubts.len().saturating_sub(MAX_LEADING_CAVEATS) {

@@ -2,7 +2,7 @@
 //! from.
 
 pub(crate) mod answer;
-mod assumptions;
+pub(crate) mod assumptions;
 pub(super) mod caveats;
 pub(super) mod compare_columns;
 pub(super) mod compare_content;

@@ -18,7 +18,7 @@ pub(crate) fn print(page: &mut Page, advice: &Advice) {
     for range in &shown {
         page.part(Weight::Gap, |page, form| print_range(page, range, form));
     }
-    if !advice.unsearched.is_empty() && (page.is_full() || shown.is_empty() || !advice.holds()) {
+    if !advice.unsearched.is_empty() && (page.is_full() || shown.is_empty() || !advice.passes_its_runs()) {
         let paths = abbreviated_list(&advice.unsearched, 1, "more setting");
         let text = format!("not searched, for lack of time: {paths}. Use `rollproof compare --vary`.");
         page.part(Weight::Note, |page, _| page.styled_paragraph(ColorRole::Dim, LABEL, &text));
@@ -29,7 +29,7 @@ pub(crate) fn print(page: &mut Page, advice: &Advice) {
 fn relevant(advice: &Advice) -> Vec<&SettingRange> {
     let is_changed = |range: &&SettingRange| advice.changes.iter().any(|change| change.path == range.path);
     let mut ranges = advice.ranges.iter().filter(is_changed).collect_vec();
-    if ranges.is_empty() && (advice.changes.is_empty() || !advice.holds()) {
+    if ranges.is_empty() && (advice.changes.is_empty() || !advice.passes_its_runs()) {
         ranges.extend(advice.ranges.first());
     }
     ranges

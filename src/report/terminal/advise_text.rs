@@ -12,7 +12,7 @@ use crate::report::layout::page::{ColorRole, Page, minor_suffix};
 use crate::report::layout::parts::Weight;
 use crate::report::safe;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
-use crate::report::sections::{caveats, hints, invariants, measured, ranges};
+use crate::report::sections::{assumptions, caveats, hints, invariants, measured, ranges};
 use crate::sim::findings::ObjectName;
 use crate::sim::outcome::{LIMIT, Verdict};
 
@@ -46,11 +46,20 @@ pub(crate) fn screen(
     if let Some(patch) = patch {
         page.abridged(Weight::Lead, |page| patch_text::print_section(page, patch));
     }
-    match patch.filter(|patch| patch.folder.is_some()) {
-        Some(patch) => patch_text::print_next_step(&mut page, patch),
-        None => page.next_steps(&[next_step(advice, patch, applied)], &[]),
+    match (&advice.caveats.prompt, patch.filter(|patch| patch.folder.is_some())) {
+        (Some(prompt), _) => assumptions::print_prompt(&mut page, prompt),
+        (None, Some(patch)) => patch_text::print_next_step(&mut page, patch),
+        (None, None) => page.next_steps(&[next_step(advice, patch, applied)], &[]),
     }
     page.finish_for_screen()
+}
+
+/// What to do with the changes, before the open assumptions are closed. `None` if there are no changes.
+pub(crate) fn first_step(advice: &Advice, patch: Option<&WrittenPatch<'_>>, applied: Option<&str>) -> Option<String> {
+    let written = patch
+        .and_then(patch_text::next_step)
+        .map(|(step, more)| format!("{} ({more}).", step.trim_end_matches(['.', ':'])));
+    (!advice.changes.is_empty()).then(|| written.unwrap_or_else(|| next_step(advice, patch, applied)))
 }
 
 /// What to do if no patch was written.
@@ -59,7 +68,7 @@ fn next_step(advice: &Advice, patch: Option<&WrittenPatch<'_>>, applied: Option<
         return format!("Make the changes by hand, both in the manifests and in what {} sets.", clash.location);
     }
     let undecided = caveats::undecided_advice(&advice.caveats);
-    let step = match (advice.verdict, patch, applied) {
+    let step = match (advice.verdict_on_guesses(), patch, applied) {
         (Verdict::Undecided, ..) => undecided.unwrap_or("Resolve the problem named above, and run the command again."),
         (Verdict::Refuted, ..) if advice.changes.is_empty() && advice.minor => return hints::allow_minor(),
         (Verdict::Refuted, ..) if advice.changes.is_empty() => {

@@ -10,7 +10,7 @@ use crate::report::layout::page::{ColorRole, Page};
 use crate::report::safe::{self, padded};
 use crate::report::sections::compare_columns::MetricColumn;
 use crate::report::sections::compare_content::{self as content, MetricTable, VariantStatus};
-use crate::report::sections::{caveats, compare_warnings, finding_list, winner};
+use crate::report::sections::{assumptions, caveats, compare_warnings, finding_list, winner};
 use crate::sim::outcome::Verdict;
 
 /// The most variants with which the columns that do not fit get a second table. An estimate of what keeps to 40 lines.
@@ -65,12 +65,16 @@ fn print_report(comparison: &Comparison, style: TerminalStyle, detail: Detail) -
     if page.is_full() {
         print_variant_details(&mut page, comparison);
         print_setup(&mut page, comparison);
+        comparison.caveats.prompt.iter().for_each(|prompt| assumptions::print_prompt(&mut page, prompt));
         page.reproduce_command("reproduce:", &comparison.command);
     } else {
         page.block(|page| print_findings(page, comparison));
         let warnings = content::variant_warnings(comparison);
         page.block(|page| warnings.iter().for_each(|warning| page.paragraph("  warning: ", warning)));
-        page.next_steps(&[next_step(comparison).to_owned()], &[]);
+        match &comparison.caveats.prompt {
+            Some(prompt) => assumptions::print_prompt(&mut page, prompt),
+            None => page.next_steps(&[next_step(comparison).to_owned()], &[]),
+        }
     }
     page
 }
@@ -116,7 +120,8 @@ fn print_findings(page: &mut Page, comparison: &Comparison) {
 }
 
 fn next_step(comparison: &Comparison) -> &'static str {
-    if let Some(advice) = caveats::undecided_advice(&comparison.caveats) {
+    if let Some(advice) = caveats::undecided_advice(&comparison.caveats).filter(|_| comparison.caveats.has_open_input())
+    {
         return advice;
     }
     match comparison.no_winner {

@@ -259,14 +259,20 @@ fn names_or_count(workloads: &[String], room: usize) -> String {
 
 /// Ends a short report with the preferred way to apply the patch. A full one has all ways in its PATCH section.
 pub(super) fn print_next_step(page: &mut Page, written: &WrittenPatch<'_>) {
-    let Some((folder, first)) = written.folder.as_ref().zip(written.apply.first()) else { return };
+    if let Some((step, more)) = next_step(written).filter(|_| !page.is_full()) {
+        page.next_step(step, &more);
+    }
+}
+
+/// What to do with a patch that was written, and where to read more.
+pub(super) fn next_step<'w>(written: &'w WrittenPatch<'_>) -> Option<(&'w str, String)> {
+    let (folder, first) = written.folder.as_ref().zip(written.apply.first())?;
     let step = match written.main_diff() {
-        _ if page.is_full() => return,
         Some(_) => "Apply the diff, review it and deploy.",
         None if written.patch.is_synced() => "Make the changes in Git by hand.",
         None => &first.purpose,
     };
-    page.next_step(step, &format!("see {}", Path::new(folder).join(REPORT_FILE).display()));
+    Some((step, format!("see {}", Path::new(folder).join(REPORT_FILE).display())))
 }
 
 fn print_details(page: &mut Page, written: &WrittenPatch<'_>) {

@@ -15,7 +15,7 @@ use crate::report::layout::parts::Weight;
 use crate::report::rows::Rows;
 use crate::report::sections::finding_list::{self, FindingListOptions};
 use crate::report::sections::scorecard::Scorecard;
-use crate::report::sections::{answer, caveats, hints, invariants, measured, risk_text};
+use crate::report::sections::{answer, assumptions, caveats, hints, invariants, measured, risk_text};
 use crate::sim::outcome::PREFLIGHT;
 use crate::sim::outcome::Verdict;
 
@@ -47,7 +47,6 @@ fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
     print_proof_verdict(page, proof);
     let rows = Rows::of_proof(proof);
     let gaps = rows.listed_gaps(page.is_full());
-    caveats::print_window_doubt(page, &proof.caveats);
     caveats::print_premises(page, &proof.caveats, proof.verdict);
     caveats::print_with_gaps(page, &proof.caveats, &gaps, &proof.existing_problems, proof.verdict);
     measured::print_workloads(page, proof.strategy_evidence, &proof.workloads, &proof.findings);
@@ -67,7 +66,10 @@ fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
     if let Some(found) = counterexample.filter(|_| page.is_full() || !is_explained) {
         page.abridged(Weight::Lead, |page| print_failure_cause(page, found));
     }
-    page.next_steps(&proof_next_steps(proof), &[]);
+    match &proof.caveats.prompt {
+        Some(prompt) => assumptions::print_prompt(page, prompt),
+        None => page.next_steps(&proof_next_steps(proof), &[]),
+    }
     if !page.is_full() {
         return;
     }

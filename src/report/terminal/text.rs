@@ -13,8 +13,8 @@ use crate::report::rows::Rows;
 use crate::report::safe::escaped;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
 use crate::report::sections::{
-    caveats, end_state, headline, hints, invariants, losses, measured, phase_timeline, pool_times, reasons, runs,
-    synthetic_probes, versions,
+    assumptions, caveats, end_state, headline, hints, invariants, losses, measured, phase_timeline, pool_times,
+    reasons, runs, synthetic_probes, versions,
 };
 use crate::sim::Outcome;
 use crate::sim::outcome::{ApiFigures, Share, UpgradeResult, Verdict};
@@ -92,12 +92,13 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
     if !page.is_full() && (outcome.verdict == Verdict::Undecided || outcome.findings.iter().all(|it| it.accepted)) {
         page.abridged(Weight::Lead, |page| reasons::print_violations(page, outcome));
     }
-    match outcome.next_command.as_slice() {
-        [] => page.next_steps(&hints::suggested_next_steps(outcome), &[]),
-        command if outcome.verdict == Verdict::Undecided => {
+    match (outcome.next_command.as_slice(), &outcome.caveats.prompt) {
+        ([], Some(prompt)) => assumptions::print_prompt(page, prompt),
+        ([], None) => page.next_steps(&hints::suggested_next_steps(outcome), &[]),
+        (command, _) if outcome.verdict == Verdict::Undecided => {
             page.next_steps(&["Download and render the charts:".to_owned()], command);
         }
-        command => page.next_steps(&[hints::before_advice(outcome.minor)], command),
+        (command, _) => page.next_steps(&[hints::before_advice(outcome.minor)], command),
     }
     if !page.is_full() {
         return;

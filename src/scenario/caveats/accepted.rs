@@ -5,10 +5,11 @@ use serde::{Deserialize, Serialize};
 use super::gaps;
 use super::ids::{Refusal, Resolver, Target};
 use crate::base::{Collect, Id, IdVec, VecMap, VecSet};
-use crate::config::{Diagnostic, InputLocation, Item, code};
+use crate::config::{Diagnostic, InputLocation, Item, code, matches_wildcard};
 use crate::observe::laws;
 use crate::observe::own::LimitSet;
 use crate::scenario::context::ReadContext;
+use crate::scenario::guesses::{self, ALL_ASSUMED, Guess};
 use crate::scenario::{Extensions, ObjectName, Scenario};
 use crate::world::ids::AppId;
 use crate::world::spec::{CountedWorkloads, Spec};
@@ -79,6 +80,8 @@ pub(crate) struct AcceptList {
     invariants: VecSet<String>,
     /// The workloads whose tasks may be killed.
     tasks: VecSet<AppId>,
+    /// The topics whose assumptions may be open.
+    assumptions: VecSet<&'static str>,
     /// The entries that accept a blocker which only a run can confirm, each with its workloads.
     pub(crate) unproven: VecMap<String, Vec<AppId>>,
 }
@@ -109,6 +112,10 @@ impl AcceptList {
             Some(_) => {}
             None => _ = self.ambiguous.remove(&(app, severity)),
         }
+    }
+
+    pub(crate) fn covers_assumption(&self, topic: Guess) -> bool {
+        self.assumptions.contains(topic.id())
     }
 
     pub(crate) fn covers_tasks(&self, app: AppId) -> bool {
@@ -152,6 +159,9 @@ impl AcceptList {
         let entries = accept.iter().filter_map(|item| Some((item.string()?, item.place()))).collect_vec();
         let all = entries.iter().map(|(entry, _)| *entry).collect_vec();
         for (entry, place) in entries {
+            let named =
+                guesses::all().filter(|row| entry == ALL_ASSUMED || matches_wildcard(entry, &row.guess.gap_id()));
+            list.assumptions.extend(named.map(|row| row.guess.id()));
             match resolver.resolve(entry, &all) {
                 Ok(target) => list.add(entry, target, is_blocker),
                 Err(refusal) => ctx.problems.report(diagnostic(entry, refusal, place)),

@@ -5,11 +5,11 @@ use serde::Serialize;
 
 use crate::base::{Collect, VecSet};
 use crate::config::{Item, Reader, Value, matches_wildcard};
-use crate::scenario::Scenario;
 use crate::scenario::context::ReadContext;
 use crate::scenario::guesses::Guess;
 use crate::scenario::preflight::{self, PreflightProblem};
 use crate::scenario::settings::key::{Shape, keys, optional, required};
+use crate::scenario::{Scenario, Severity};
 use crate::world::ids::AppId;
 
 /// The key that lists the input which the import did not use.
@@ -20,7 +20,7 @@ pub(crate) const LEFT_OUT_KEY: &str = "left_out";
 keys! { pub(in crate::scenario) static ACCEPTANCE_KEYS = [
     ACCEPT = optional("accept", Shape::List(&Shape::Text)).about(
         "Ids of gaps (input that is not simulated) and of findings, such as \"outage:shop/redis\", that stay listed \
-         but do not affect the verdict. In an id, `*` stands for any characters.",
+         but do not affect the verdict. \"assumed\" accepts every assumption. In an id, `*` stands for any characters.",
     ),
     GAP = optional("gap", Shape::Rows(GAP_KEYS))
         .about("Input that could not be simulated. A gap that is not accepted turns HOLDS into UNDECIDED."),
@@ -51,7 +51,8 @@ keys! { static GAP_KEYS = [
         .about("A hash of the unread input, by which a baseline tells that it has changed or moved."),
 ]}
 
-/// Input that could not be simulated and could hide a violation. Unless it is accepted, the verdict cannot be `holds`.
+/// Input that could not be simulated and could hide a violation, or an open assumption, whose id is `assumed:TOPIC`.
+/// Unless it is accepted, the verdict cannot be `holds`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -81,6 +82,18 @@ pub struct Gap {
     /// A hash of the unread input.
     #[serde(skip)]
     pub(crate) content: Option<String>,
+    #[serde(skip)]
+    pub(crate) kind: GapKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GapKind {
+    Input,
+    Assumption {
+        topic: Guess,
+        /// That of the harm under the worse value. `None` if it could not be simulated.
+        severity: Option<Severity>,
+    },
 }
 
 impl Gap {
@@ -97,7 +110,12 @@ impl Gap {
             concerns: Vec::new(),
             old_id: None,
             content: None,
+            kind: GapKind::Input,
         }
+    }
+
+    pub(crate) fn is_input(&self) -> bool {
+        self.kind == GapKind::Input
     }
 
     fn ids(&self) -> impl Iterator<Item = &str> {
@@ -125,7 +143,7 @@ impl Gap {
         self.location.as_ref().map_or_else(|| self.message.clone(), |location| format!("{location}: {}", self.message))
     }
 
-    pub(crate) fn unsimulated_input_warning(&self) -> String {
+    pub(crate) fn warning(&self) -> String {
         let (summary, fix) = (self.located_message(), self.fix.trim_end_matches('.'));
         format!("{}. Fix: {fix}. Or accept it with {}", summary.trim_end_matches('.'), self.accept_flag())
     }
@@ -225,5 +243,6 @@ fn read_gap(ctx: &mut ReadContext<'_>, mut reader: Reader<'_>) -> Gap {
         concerns,
         old_id,
         content,
+        kind: GapKind::Input,
     }
 }

@@ -4,6 +4,7 @@ use super::{cutover, etcd, spare_connections};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::config::{matches_wildcard, nearest};
 use crate::observe::laws::{self, ACCEPTABLE_INVARIANTS};
+use crate::scenario::guesses::{self, ALL_ASSUMED};
 use crate::scenario::upgrade::etcd_versions;
 use crate::scenario::{ObjectName, Severity, preflight};
 
@@ -12,9 +13,9 @@ const GAP_KINDS: &str = "connections cutover denied etcd facts field gateway kin
     reference terraform unread unrendered";
 /// An id is probably misspelt if one edit in this many characters of its last part gives a known one. An estimate.
 const CHARS_PER_TYPO: usize = 5;
-/// For the ids that reports print without a colon: those of flaws, residual risks, gate figures and assumptions.
+/// For the ids that reports print without a colon: those of flaws, residual risks, gate figures and topics.
 const NO_ID_HELP: &str = "to accept a workload's flaws, accept its finding, such as outage:shop/redis; for any other \
-    flaw or risk, use --max-chance, or --baseline FILE --update-baseline; for an assumption, state the real value";
+    flaw or risk, use --max-chance, or --baseline FILE --update-baseline; for an assumption, use assumed:TOPIC";
 
 /// What the ids can name. A workload is known by its index.
 pub(crate) struct Resolver {
@@ -84,6 +85,7 @@ impl Resolver {
         let mut other_ids = cutover::possible_ids(names).collect_set();
         other_ids.extend(qualified.iter().map(|name| format!("{}{name}", spare_connections::GAP_PREFIX)));
         other_ids.extend(given.into_iter().chain(etcd_versions::IDS).chain(etcd::IDS).map(str::to_owned));
+        other_ids.extend(guesses::all().map(|row| row.guess.gap_id()).chain([ALL_ASSUMED.to_owned()]));
         Resolver { objects, subjects, other_ids, invariants }
     }
 

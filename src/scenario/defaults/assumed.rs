@@ -7,12 +7,12 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::base::{Collect, VecSet};
 use crate::config::printed::printed_value;
-use crate::config::{InputLocation, Item, Reader, SettingValues, SourceId, Table, Value};
-use crate::scenario::guesses::{self, Assumed, CONTROL_PLANE_KEY, Guess, Row, STRATEGY_KEY, Worse};
+use crate::config::{InputLocation, Item, Reader, SourceId, Table, Value};
+use crate::scenario::BackgroundActor;
+use crate::scenario::guesses::Subject;
+use crate::scenario::guesses::{self, Assumed, CONTROL_PLANE_KEY, Guess, Row, STRATEGY_KEY};
 use crate::scenario::settings::json_schema::closed_object_schema;
 use crate::scenario::settings::resolved_toml::ResolvedTomlWriter;
-use crate::scenario::{BackgroundActor, Scenario};
-use crate::strategy::second_cluster;
 use crate::world::spec::{NetworkSpec, Spec};
 
 pub(crate) const ASSUMED_VALUES_TOML_KEY: &str = "assumed";
@@ -75,6 +75,12 @@ pub(crate) fn keep_rates_assumed(root: &mut Table) {
 /// Removes `[assumed]` from a copy of the scenario's table, so that a replay tries no other values. The request rates
 /// stay listed if an autoscaler would otherwise follow them.
 pub(crate) fn forget_assumptions(root: &mut Table, spec: &Spec, network: &NetworkSpec) {
+    // A strategy that is no longer a guess would select its cloud's load balancer.
+    if is_strategy_assumed(root) {
+        for (_, app) in Subject::Workload.tables(root) {
+            app.entries.retain(|(key, _)| key.name != "cloud_balancer");
+        }
+    }
     if !network.assumed_rates.iter().any(|group| spec.apps[spec.groups[*group].app].hpa.is_some()) {
         root.entries.retain(|(key, _)| key.name != ASSUMED_VALUES_TOML_KEY);
     } else if let Some(topics) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY) {
@@ -116,33 +122,6 @@ pub(in crate::scenario) fn read_assumed_values_table(
     all
 }
 
-/// The strategy's settings that the provider's documentation leaves open, that matter for `spec` and are not stated.
-pub(in crate::scenario) fn open_strategy_settings(values: &SettingValues, spec: &Spec) -> Vec<Assumed> {
-    let has_pools = spec.pools.iter().filter(|pool| pool.upgrade && pool.count > 0).count() > 1;
-    let has_balancer = spec.apps.iter().any(|app| app.balancer.is_some());
-    let topics = [(Guess::PoolOrder, has_pools), (Guess::ExclusionLabel, has_balancer)];
-    topics
-        .into_iter()
-        .filter(|(_, matters)| *matters)
-        .filter_map(|(topic, _)| unstated(topic, values, STRATEGY_KEY))
-        .collect_vec()
-}
-
-/// The settings of a cut-over to a second cluster that matter, and are not stated.
-pub(crate) fn open_cutover_settings(scenario: &Scenario) -> Vec<Assumed> {
-    let values = &scenario.strategy.values;
-    let is_open = |row: &&Row| matches!(row.worse, Worse::Setting(_)) && second_cluster::is_used(values, row.keys[0]);
-    let rows = guesses::all().filter(|_| scenario.strategy.is_calculated()).filter(is_open);
-    rows.filter_map(|row| unstated(row.guess, values, STRATEGY_KEY)).collect_vec()
-}
-
-/// The default of the guess's setting, if the tool called `subject` has that setting and `values` do not state it.
-fn unstated(topic: Guess, values: &SettingValues, subject: &str) -> Option<Assumed> {
-    let key = topic.row().keys[0];
-    let setting = values.entry().settings.iter().find(|it| it.key == key && values.given(key).is_none())?;
-    Some(Assumed { topic, values: vec![(key, setting.default.to_owned())], applies_to: vec![subject.to_owned()] })
-}
-
 /// That the autoscaler adds no node while a self-hosted control plane is upgraded, if it could and this is not stated.
 pub(in crate::scenario) fn open_scale_up(actors: &[BackgroundActor], spec: &Spec) -> Option<Assumed> {
     let plane = &spec.control_plane;
@@ -150,7 +129,8 @@ pub(in crate::scenario) fn open_scale_up(actors: &[BackgroundActor], spec: &Spec
     if plane.managed || plane.from.minor == plane.to.minor || !can_grow {
         return None;
     }
-    actors.iter().find_map(|actor| unstated(Guess::ScaleUp, &actor.values, actor.entry.entry.name))
+    let key = Guess::ScaleUp.row().keys[0];
+    actors.iter().find_map(|actor| Assumed::of_default(Guess::ScaleUp, key, &actor.values, actor.entry.entry.name))
 }
 
 /// A default of the control plane, whose `value` is TOML.

@@ -107,7 +107,10 @@ pub(in crate::scenario) fn use_cloud_balancers(root: &Table) -> Cow<'_, Table> {
         let is_generic = app.child_table("load_balancer")?.get("preset")?.as_str()? == "generic";
         (is_generic && app.get("cloud_balancer")?.kind == ValueKind::Bool(true)).then(|| key.name.clone())
     };
-    let apps = ManagedKubernetesCloud::from_scenario_toml(root).and_then(|_| root.child_table("app"));
+    // The import's default strategy is one of EKS, and says nothing about the cluster.
+    let is_guess = |cloud: &_| *cloud == ManagedKubernetesCloud::Amazon && assumed::is_strategy_assumed(root);
+    let cloud = ManagedKubernetesCloud::from_scenario_toml(root).filter(|cloud| !is_guess(cloud));
+    let apps = cloud.and_then(|_| root.child_table("app"));
     let names = apps.into_iter().flat_map(|apps| &apps.entries).filter_map(open_name).collect_set();
     if names.is_empty() {
         return Cow::Borrowed(root);

@@ -4,9 +4,9 @@ use super::edit::Edit;
 use super::estimates;
 use super::row::Clause::{Text, Worded};
 use super::row::Worse::Edited;
-use super::row::{Assumed, Better, Guess, Harm, OF_CAPACITY, OF_ONE_REPLICA, Words, guesses};
+use super::row::{Assumed, Better, Guess, Harm, OF_CAPACITY, OF_ONE_REPLICA, Question, Words, guesses};
 use super::subject::Subject;
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::scenario::Scenario;
 use crate::strategy::catalog::related;
 use crate::world::spec::{AppSpec, ExternalPolicy};
@@ -38,7 +38,7 @@ guesses! {
         claim: "You use the tool above (--strategy)",
         statement: |it| format!("The upgrade strategy is `{}`", it.value),
         condition: Worded(|_, it| format!("If the upgrade strategy is `{}`", related(it.value(0)).entry.name)),
-        fact: Some("the real one"),
+        hint: "see `rollproof list strategies`",
     }
     NodeCount "node-count" {
         subject: Subject::Pool,
@@ -57,7 +57,6 @@ guesses! {
         statement: |it| format!("The node count of {} is {}", it.names, it.value),
         condition: Text("With a third fewer nodes"),
         options: &["count=N"],
-        fact: Some("the real value"),
     }
     NodeSize "node-size" {
         subject: Subject::Pool,
@@ -74,7 +73,7 @@ guesses! {
         statement: |it| state_size(&it, ""),
         condition: Text("With nodes that are a third smaller"),
         options: &["cpu=CPU", "memory=MEMORY"],
-        fact: Some("the real value"),
+        hint: "allocatable millicores and MiB",
     }
     ZoneCount "zone-count" {
         subject: Subject::Pool,
@@ -92,6 +91,7 @@ guesses! {
         },
         condition: Text("If they are all in one zone"),
         options: &["zones=N", "count=N"],
+        stated: Some(state_zones),
     }
     LoadBalancer "load-balancer" {
         subject: Subject::Nested("load_balancer"),
@@ -114,7 +114,7 @@ guesses! {
         statement: |it| format!("The load balancer of {} is simulated with the `{}` preset", it.names, it.value),
         condition: Worded(describe_worst_balancer),
         options: &["preset=PRESET"],
-        fact: Some("the real kind; see `rollproof guide facts`"),
+        hint: "or elb-classic, nlb, alb, ...",
     }
     StopDelay "stop-delay" {
         estimates: |scenario| Vec::from_iter(estimates::stop_delay(scenario)),
@@ -137,6 +137,13 @@ fn enlarge(edit: &mut Edit<'_>, keys: &[&str]) -> bool {
 
 fn state_size(words: &Words<'_>, factor: &str) -> String {
     format!("Each node of {} has {factor}{}m CPU and {}Mi memory", words.names, words.value, words.second)
+}
+
+/// The nodes of a zone stay a guess for as long as the count is one.
+fn state_zones(question: &Question<'_>) -> Vec<(&'static str, String)> {
+    let counts = question.scenario.assumed.iter().filter(|entry| entry.topic == Guess::NodeCount);
+    let own = counts.filter(|entry| entry.applies_to.iter().any(|name| name == question.name));
+    own.flat_map(|entry| entry.values.clone()).chain(question.first()).collect_vec()
 }
 
 fn explain_nodes(harm: &Harm<'_>) -> Option<String> {

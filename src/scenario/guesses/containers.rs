@@ -18,7 +18,6 @@ guesses! {
         statement: |it| format!("Container {} needs {} to start or to finish", it.names, it.value),
         condition: Text("If it needs a minute longer"),
         options: &["start_up=TIME"],
-        fact: Some("the real time"),
     }
     ContainerHook "container-pre-stop" {
         subject: Subject::Container,
@@ -29,7 +28,7 @@ guesses! {
         statement: |it| format!("Container {} keeps serving for {} once its pod terminates", it.names, it.value),
         condition: Text("If it exits immediately"),
         options: &["pre_stop=TIME"],
-        fact: Some("how long the hook really takes"),
+        hint: "how long the hook really takes",
     }
     ContainerSigterm "container-sigterm" {
         subject: Subject::Container,
@@ -40,7 +39,7 @@ guesses! {
         statement: |it| format!("Container {} handles SIGTERM as `{}`", it.names, it.value),
         condition: Text("If it exits immediately"),
         options: &["on_sigterm=exit|close-idle|drain"],
-        fact: Some("exit, close-idle, drain or ignore"),
+        hint: "exit, close-idle, drain or ignore",
     }
     Probed "probed" {
         keys: &["probed"],
@@ -50,7 +49,7 @@ guesses! {
         statement: |it| format!("The proxy of {} passes its readiness probe on to the application", it.names),
         condition: Text("If the proxy answers the probe itself"),
         options: &["probed=true|false"],
-        fact: Some("false if the proxy answers the probe"),
+        hint: "false if the proxy answers the probe",
     }
     Needed "needed" {
         subject: Subject::Container,
@@ -61,7 +60,7 @@ guesses! {
         statement: |it| format!("Container {} is not on the path of requests", it.names),
         condition: Text("If requests need it"),
         options: &["needed=true|false"],
-        fact: Some("true if requests fail without it"),
+        hint: "true if requests fail without it",
     }
 }
 

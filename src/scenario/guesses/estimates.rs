@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use super::row::{Assumed, Guess};
 use crate::base::words::format_duration;
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, VecMap};
 use crate::config::printed::printed_key;
 use crate::engine::Dist;
 use crate::scenario::Scenario;
@@ -86,23 +87,57 @@ pub(super) fn paces(scenario: &Scenario) -> Vec<Estimate> {
     PACE_PERCENTS.into_iter().filter_map(|(end, percent)| pace(scenario, end, percent)).collect_vec()
 }
 
-fn pace(scenario: &Scenario, end: End, percent: u64) -> Option<Estimate> {
+/// The pools whose time to replace a node is an estimate.
+fn pools_with_open_pace(scenario: &Scenario) -> Vec<PoolId> {
     let mut pools = unmeasured_pools(scenario);
     pools.retain(|pool| {
         let stated = scenario.ext.pace(Some(*pool));
         stated.node_time.is_none() && !stated.states_boot
     });
+    pools
+}
+
+/// One entry for each estimated time to replace a node.
+pub(super) fn node_times(scenario: &Scenario) -> Vec<Assumed> {
+    let mut pools: VecMap<Span, Vec<String>> = VecMap::new();
+    for pool in pools_with_open_pace(scenario).into_iter().map(|pool| &scenario.spec.pools[pool]) {
+        pools.entry(whole_seconds(pool.machine.replacement_time())).or_default().push(pool.name.clone());
+    }
+    let entry = |(time, applies_to)| {
+        let values = vec![("node_time", format!("\"{time}\""))];
+        Assumed { topic: Guess::NodeTime, values, applies_to }
+    };
+    pools.into_iter().map(entry).collect_vec()
+}
+
+impl Guess {
+    /// The end of the guess's range at which the upgrade takes longest.
+    pub(crate) fn slower_end(self, scenario: &Scenario) -> Option<Estimate> {
+        (self.row().estimates)(scenario).into_iter().find(|estimate| estimate.end == End::Slower)
+    }
+}
+
+pub(super) fn slower_condition(scenario: &Scenario, assumed: &Assumed) -> String {
+    assumed.topic.slower_end(scenario).map(|estimate| format!("If {}", estimate.phrase)).unwrap_or_default()
+}
+
+fn whole_seconds(time: Span) -> Span {
+    Span::secs(time.as_secs_f64().round() as u64)
+}
+
+fn pace(scenario: &Scenario, end: End, percent: u64) -> Option<Estimate> {
+    let pools = pools_with_open_pace(scenario);
     pools.first()?;
     let mut other = scenario.clone();
     let mut times = Vec::new();
     for &pool in &pools {
         let machine = &mut Arc::make_mut(&mut other.spec).pools[pool].machine;
-        let exact = machine.replacement_time() * percent / 100;
-        let time = Span::secs(exact.as_secs_f64().round() as u64);
+        let time = whole_seconds(machine.replacement_time() * percent / 100);
         machine.set_replacement_time(time);
         Arc::make_mut(&mut other.ext).layout.paces[pool].node_time = Some(time);
         times.push(time);
     }
+    other.limits.horizon = scenario.limits.horizon.max(scenario.limits.horizon * percent / 100);
     let defaults = pools.iter().map(|pool| scenario.spec.pools[*pool].machine.replacement_time()).collect_vec();
     Some(Estimate {
         key: pool_path(scenario, &pools, "node_time"),
@@ -151,7 +186,7 @@ pub(super) fn stop_delay(scenario: &Scenario) -> Option<Estimate> {
 }
 
 pub(super) fn catch_up(scenario: &Scenario) -> Option<Estimate> {
-    let assumed = scenario.subjects_of(super::Guess::CatchUp).collect_set();
+    let assumed = scenario.subjects_of(Guess::CatchUp).collect_set();
     assumed.first()?;
     let mut other = scenario.clone();
     let mut names = Vec::new();

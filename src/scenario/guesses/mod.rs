@@ -16,11 +16,14 @@ mod workloads;
 
 pub(crate) use edit::Edit;
 pub(crate) use estimates::{End, Estimate, Scope};
-pub(crate) use row::{Assumed, Clause, Guess, Harm, Row, Words, Worse};
+pub(crate) use row::{Assumed, Clause, Fact, Guess, Harm, Question, Row, Words, Worse};
 pub(crate) use subject::{CONTROL_PLANE_KEY, STRATEGY_KEY, Subject};
 
 use super::Scenario;
 use crate::base::{Collect, DynSort};
+
+/// The id that accepts every assumption. That of one topic is `assumed:TOPIC`.
+pub(crate) const ALL_ASSUMED: &str = "assumed";
 
 /// In the order of `[assumed]` and of reports.
 const TABLE: [&[Row]; 6] =
@@ -46,9 +49,19 @@ impl Guess {
     pub(crate) fn row(self) -> &'static Row {
         all().find(|row| row.guess == self).expect("only the table defines guesses")
     }
+
+    /// The id of the gap that the guess is while it is open.
+    pub(crate) fn gap_id(self) -> String {
+        format!("{ALL_ASSUMED}:{}", self.id())
+    }
 }
 
 impl Scenario {
+    /// All that a verdict could rest on. The entries of one topic follow each other.
+    pub(crate) fn guesses(&self) -> Vec<Assumed> {
+        self.assumed.iter().cloned().chain(all().flat_map(|row| (row.unstated)(self))).collect_vec()
+    }
+
     pub(crate) fn assumes(&self, guess: Guess) -> bool {
         self.assumed.iter().any(|entry| entry.topic == guess)
     }
@@ -73,10 +86,9 @@ mod tests {
     }
 
     #[test]
-    fn no_claim_is_negative_because_if_not_follows_it() {
-        for row in all() {
-            let claim = row.claim.to_lowercase();
-            assert!(!claim.split(' ').any(|word| ["no", "not", "never", "without"].contains(&word)), "{claim}");
+    fn each_guess_that_can_be_open_has_a_fact() {
+        for row in all().filter(|row| !matches!(row.worse, Worse::Already | Worse::Untested)) {
+            assert!(row.fact != Fact::None && !row.claim.is_empty(), "{:?}", row.guess);
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::edit::Edit;
 use super::estimates;
 use super::row::Clause::Text;
-use super::row::{Harm, Words, Worse, guesses};
+use super::row::{Fact, Harm, Words, Worse, guesses};
 use super::subject::Subject;
 use crate::base::Span;
 use crate::config::{Table, Value};
@@ -33,7 +33,6 @@ guesses! {
         statement: |it| format!("Members of {} are in sync as soon as they are Ready", it.names),
         condition: Text("If members need minutes to catch up"),
         options: &["catch_up=TIME"],
-        fact: Some("the real value"),
     }
     SpareCopies "spare-copies" {
         keys: &["role"],
@@ -43,18 +42,23 @@ guesses! {
         statement: |it| format!("The replication of {} is not simulated, so any Ready pod serves all data", it.names),
         condition: Text("If some data has only one copy"),
         options: &["replication.copies=N", "replication.min_in_sync=N"],
-        fact: Some("and `min_in_sync`; or `quorum = \"none\"` if every pod has all data"),
-        example: Some(("replication.copies", "2")),
+        stated: Some(|_| vec![("replication.quorum", "\"none\"".to_owned())]),
+        fact: Fact::Flag("spare_copies"),
+        hint: "false if some data is on only one pod",
     }
     PartialPdb "partial-pdb" {
         subject: Subject::Nested("pdb"),
         keys: &["max_unavailable"],
+        worse: Worse::Edited(keep_one_pod),
         about: "a limit for all pods in place of a PodDisruptionBudget that selects only some",
         claim: "PDBs of some pods limit all pods",
         statement: |it| {
             format!("A PodDisruptionBudget that selects some pods of {} lets {} of all pods go", it.names, it.value)
         },
+        condition: Text("If the other pods are evicted together"),
         options: &["max_unavailable=N"],
+        fact: Fact::Key("max_unavailable"),
+        hint: "of all its pods",
     }
     CatchUp "catch-up" {
         subject: REPLICATION,
@@ -68,7 +72,7 @@ guesses! {
         statement: state,
         condition: Text("If members take much longer to catch up"),
         options: &["catch_up=TIME"],
-        fact: Some("the real value"),
+        fact: Fact::Named,
     }
     Switchover "switchover-time" {
         subject: REPLICATION,
@@ -80,7 +84,7 @@ guesses! {
         statement: state,
         condition: Text("If a handover of the leadership takes much longer"),
         options: &["switchover_time=TIME"],
-        fact: Some("the real value"),
+        fact: Fact::Named,
     }
     Failover "failover-time" {
         subject: REPLICATION,
@@ -91,7 +95,7 @@ guesses! {
         statement: state,
         condition: Text("If replacing a lost leader takes much longer"),
         options: &["failover_time=TIME"],
-        fact: Some("the real value"),
+        fact: Fact::Named,
     }
     ClientRetry "client-retry" {
         subject: REPLICATION,
@@ -103,7 +107,7 @@ guesses! {
         statement: state,
         condition: Text("If clients do not retry"),
         options: &["client_retry=TIME"],
-        fact: Some("the real value"),
+        fact: Fact::Named,
     }
     Copies "copies" {
         subject: REPLICATION,
@@ -114,7 +118,7 @@ guesses! {
         statement: state,
         condition: Text("With one copy fewer"),
         options: &["copies=N"],
-        fact: Some("the real value"),
+        fact: Fact::Named,
     }
 }
 
@@ -137,6 +141,17 @@ fn keep_one_copy(edit: &mut Edit<'_>) -> bool {
         edit.table.set("replication", Table::of([("copies", one()), ("min_in_sync", one())]));
     }
     is_open
+}
+
+/// Lets drains evict all pods but one, which the PodDisruptionBudget keeps among those that it selects.
+fn keep_one_pod(edit: &mut Edit<'_>) -> bool {
+    let Some(others) = edit.spec().and_then(|app| app.replicas.checked_sub(1)) else { return false };
+    let allowed = edit.table.get("max_unavailable").and_then(Value::as_u64);
+    let is_looser = allowed.is_some_and(|allowed| allowed < u64::from(others));
+    if is_looser {
+        edit.table.set("max_unavailable", others);
+    }
+    is_looser
 }
 
 fn explain_catch_up(harm: &Harm<'_>) -> Option<String> {

@@ -3,6 +3,7 @@
 use super::edit::Edit;
 use super::estimates::Estimate;
 use super::subject::Subject;
+use crate::config::SettingValues;
 use crate::scenario::Scenario;
 use crate::world::ids::AppId;
 use crate::world::spec::AppSpec;
@@ -29,23 +30,39 @@ pub(crate) struct Assumed {
 }
 
 impl Assumed {
+    /// The default of a setting, if the tool called `subject` has that setting and `values` do not state it.
+    pub(crate) fn of_default(
+        topic: Guess,
+        key: &'static str,
+        values: &SettingValues,
+        subject: &str,
+    ) -> Option<Assumed> {
+        let setting = values.entry().settings.iter().find(|it| it.key == key && values.given(key).is_none())?;
+        Some(Assumed { topic, values: vec![(key, setting.default.to_owned())], applies_to: vec![subject.to_owned()] })
+    }
+
     /// The value of the row's key with this index, without quotes.
     pub(crate) fn value(&self, index: usize) -> &str {
         self.values.get(index).map_or("", |(_, value)| value.trim_matches('"'))
     }
 }
 
+/// Scenario keys, each with its value as TOML.
+type Settings = Vec<(&'static str, String)>;
+
 pub(crate) struct Row {
     pub(crate) guess: Guess,
     pub(crate) subject: Subject,
     pub(crate) keys: &'static [&'static str],
+    /// The entries that follow from the strategy, in hand-written scenarios too.
+    pub(crate) unstated: fn(&Scenario) -> Vec<Assumed>,
 
     pub(crate) worse: Worse,
     /// A guess that matters only if this one is false, and is made worse with it.
     pub(crate) dependent: Option<Guess>,
     /// Replaces the guess if that alone makes the upgrade fail.
     pub(crate) better: Option<Better>,
-    /// The ends of its range, which decide no verdict. A report says so if one would.
+    /// The ends of its range. A report says so if the faster one removes a finding.
     pub(crate) estimates: fn(&Scenario) -> Vec<Estimate>,
 
     /// The sentence for a finding that rests on the guess, and `None` for any other.
@@ -64,10 +81,11 @@ pub(crate) struct Row {
     pub(crate) condition: Clause,
     /// What to `--set` in the subject's table.
     pub(crate) options: &'static [&'static str],
-    /// The comment on the line of a facts file that states the value. `None` if no line can.
-    pub(crate) fact: Option<&'static str>,
-    /// The key and value of that line, if they are not the guess itself.
-    pub(crate) example: Option<(&'static str, &'static str)>,
+    /// The scenario keys and TOML values that state the guess for one subject, if they are not the entry's own.
+    pub(crate) stated: Option<fn(&Question<'_>) -> Settings>,
+    pub(crate) fact: Fact,
+    /// The comment on the line that states the value.
+    pub(crate) hint: &'static str,
 }
 
 impl Row {
@@ -76,6 +94,7 @@ impl Row {
         guess: Guess(""),
         subject: Subject::Workload,
         keys: &[],
+        unstated: |_| Vec::new(),
         worse: Worse::Already,
         dependent: None,
         better: None,
@@ -88,9 +107,45 @@ impl Row {
         statement: |words| words.row.claim.to_owned(),
         condition: Clause::Text(""),
         options: &[],
-        fact: None,
-        example: None,
+        stated: None,
+        fact: Fact::Same,
+        hint: "",
     };
+}
+
+/// How a facts file states a guess.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Fact {
+    /// No key can, and the guess is never open.
+    None,
+    /// With the scenario's keys.
+    Same,
+    /// Likewise, but a pattern would fill no workload or too many.
+    Named,
+    /// With this key of the workload, and the guessed value.
+    Key(&'static str),
+    /// With this key of the workload set to true.
+    Flag(&'static str),
+}
+
+/// One subject of a guess.
+pub(crate) struct Question<'a> {
+    pub(crate) scenario: &'a Scenario,
+    pub(crate) assumed: &'a Assumed,
+    pub(crate) name: &'a str,
+    /// The workload that is or has the subject.
+    pub(crate) app: Option<AppId>,
+}
+
+impl Question<'_> {
+    /// The entry's first key with its value.
+    pub(super) fn first(&self) -> Vec<(&'static str, String)> {
+        Vec::from_iter(self.assumed.values.first().cloned())
+    }
+
+    pub(super) fn spec(&self) -> Option<&AppSpec> {
+        Some(&self.scenario.spec.apps[self.app?])
+    }
 }
 
 /// A plausible worse value.
@@ -108,6 +163,8 @@ pub(crate) enum Worse {
     Edited(fn(&mut Edit<'_>) -> bool),
     /// TOML for a setting of a calculated strategy, which then replaces its default.
     Setting(&'static str),
+    /// The slower end of the row's estimate.
+    Slower,
 }
 
 #[derive(Clone, Copy)]

@@ -1,28 +1,34 @@
 //! Guesses that depend on the strategy: what a tool's documentation leaves open, and how fast the tool is.
 
 use super::estimates;
-use super::row::Clause::Text;
-use super::row::{Worse, guesses};
-use super::subject::Subject;
+use super::row::Clause::{Text, Worded};
+use super::row::{Assumed, Fact, Guess, Worse, guesses};
+use super::subject::{STRATEGY_KEY, Subject};
+use crate::scenario::Scenario;
+use crate::strategy::second_cluster;
 
 guesses! {
     PoolOrder "pool-order" {
         subject: Subject::Strategy,
         keys: &["parallel_pools"],
+        unstated: |it| setting(it, Guess::PoolOrder, it.spec.pools.iter().filter(|pool| pool.upgrade && pool.count > 0).count() > 1),
         worse: Worse::Edited(|edit| edit.set_flag("parallel_pools", true)),
         claim: "Node pools are upgraded in turn",
         statement: |_| "Node pools are upgraded one after another".to_owned(),
         condition: Text("If their upgrades start together"),
         options: &["parallel_pools=true|false"],
+        hint: "true if you start them together",
     }
     ExclusionLabel "exclusion-label" {
         subject: Subject::Strategy,
         keys: &["exclude_from_load_balancers"],
+        unstated: |it| setting(it, Guess::ExclusionLabel, it.spec.apps.iter().any(|app| app.balancer.is_some())),
         worse: Worse::Text("with-cordon"),
         claim: "Nodes leave load balancers once empty",
         statement: |_| "EKS excludes each node from load balancers only after its drain".to_owned(),
         condition: Text("If it excludes all old nodes at the cordon, as its user guide says"),
         options: &["exclude_from_load_balancers=after-drain|with-cordon"],
+        hint: "or \"with-cordon\"",
     }
     ScaleUp "scale-up" {
         subject: Subject::Actor,
@@ -40,6 +46,7 @@ guesses! {
         claim: "The API balancer drops failed servers",
         statement: |_| "The API load balancer closes its connections to a failed API server".to_owned(),
         options: &["load_balancer.on_down=keep"],
+        fact: Fact::None,
     }
     KubeletTarget "kubelet-to" {
         subject: Subject::ControlPlane,
@@ -49,10 +56,12 @@ guesses! {
         statement: |_| "An upgraded control-plane node's kubelet uses its own API server".to_owned(),
         condition: Text("If it uses the load balancer, which is kubeadm's default before 1.33"),
         options: &["kubelet_to=own|load-balancer"],
+        hint: "or \"load-balancer\"",
     }
     DnsTtl "dns-ttl" {
         subject: Subject::Strategy,
         keys: &["ttl"],
+        unstated: |it| cutover_setting(it, Guess::DnsTtl),
         // An estimate.
         worse: Worse::Setting("\"1h\""),
         claim: "The address is cached for 5 min (strategy.ttl)",
@@ -62,6 +71,7 @@ guesses! {
     StaleClients "stale-clients" {
         subject: Subject::Strategy,
         keys: &["stale_clients"],
+        unstated: |it| cutover_setting(it, Guess::StaleClients),
         // An estimate.
         worse: Worse::Setting("\"1%\""),
         claim: "All clients get the new address (strategy.stale_clients)",
@@ -69,9 +79,38 @@ guesses! {
         options: &["stale_clients=0"],
     }
     ToolSetting "tool-setting" {
+        subject: Subject::Strategy,
+        unstated: |it| Vec::from_iter(it.strategy.descriptor().estimate.and_then(|estimate| default_of(it, Guess::ToolSetting, estimate.key))),
+        worse: Worse::Slower,
         estimates: |scenario| Vec::from_iter(estimates::strategy_setting(scenario)),
+        claim: "The tool is as fast as estimated",
+        statement: |it| format!("The tool's own steps take {}, which is an estimate", it.value),
+        condition: Worded(estimates::slower_condition),
     }
     NodeTime "node-time" {
+        subject: Subject::Pool,
+        keys: &["node_time"],
+        unstated: estimates::node_times,
+        worse: Worse::Slower,
         estimates: estimates::paces,
+        claim: "Nodes are replaced as fast as estimated",
+        statement: |it| format!("Replacing an empty node of {} takes {}, which is an estimate", it.names, it.value),
+        condition: Worded(estimates::slower_condition),
+        options: &["node_time=TIME"],
+        hint: "to replace one empty node",
     }
+}
+
+/// The entry for the row's setting, if that `matters`.
+fn setting(scenario: &Scenario, topic: Guess, matters: bool) -> Vec<Assumed> {
+    Vec::from_iter(default_of(scenario, topic, topic.row().keys[0]).filter(|_| matters))
+}
+
+fn cutover_setting(scenario: &Scenario, topic: Guess) -> Vec<Assumed> {
+    let is_used = || second_cluster::is_used(&scenario.strategy.values, topic.row().keys[0]);
+    setting(scenario, topic, scenario.strategy.is_calculated() && is_used())
+}
+
+fn default_of(scenario: &Scenario, topic: Guess, key: &'static str) -> Option<Assumed> {
+    Assumed::of_default(topic, key, &scenario.strategy.values, STRATEGY_KEY)
 }

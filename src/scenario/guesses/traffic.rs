@@ -2,7 +2,7 @@
 
 use super::edit::Edit;
 use super::row::Clause::Text;
-use super::row::{Guess, Harm, Worse, guesses};
+use super::row::{Fact, Guess, Harm, Question, Worse, guesses};
 use super::subject::Subject;
 use crate::world::spec::{CONTROLLER_TAKEOVER, worst_case};
 
@@ -22,9 +22,10 @@ guesses! {
         about: "whether clients reuse connections and can safely resend requests",
         claim: "Each request opens a new connection",
         statement: |it| format!("Clients of {} open a new connection for each request", it.names),
-        condition: Text("With non-idempotent requests on keep-alive connections"),
+        condition: Text("If clients keep connections open"),
         options: &["connections=new|keep-alive"],
-        fact: Some("or \"keep-alive\""),
+        stated: Some(|it| it.first()),
+        hint: "or \"keep-alive\"",
     }
     Latency "latency" {
         keys: &["latency"],
@@ -36,8 +37,9 @@ guesses! {
         statement: |it| format!("Requests to {} take milliseconds", it.names),
         condition: Text("If they take 10 s"),
         options: &["latency=TIME"],
-        fact: Some("the real time of the slowest requests"),
-        example: Some(("latency", "\"20ms\"")),
+        // The default is a distribution, but its 99th percentile is easier to edit.
+        stated: Some(|_| vec![("latency", "\"20ms\"".to_owned())]),
+        hint: "of the slowest requests",
     }
     ServingPort "serving-port" {
         keys: &["port"],
@@ -47,6 +49,7 @@ guesses! {
         claim: "Declared ports receive requests",
         statement: |it| format!("Clients call {} on port {}, although no Service selects it", it.names, it.value),
         options: &["traffic.users.rps=N"],
+        fact: Fact::None,
     }
     RequestRate "request-rate" {
         subject: Subject::Clients,
@@ -57,7 +60,7 @@ guesses! {
         statement: |it| format!("Each simulated client sends {} requests per second to {}", it.value, it.names),
         condition: Text("At 10 times the assumed request rate"),
         options: &["rps=N"],
-        fact: Some("the real requests per second"),
+        hint: "requests per second",
     }
     CpuTime "cpu-time" {
         subject: Subject::Nested("hpa"),
@@ -70,6 +73,8 @@ guesses! {
         },
         condition: Text("If the autoscaler stays at its minimum"),
         options: &["cpu_time=TIME"],
+        fact: Fact::Key("cpu_time"),
+        hint: "CPU time of one request",
     }
     BalancerController "balancer-controller" {
         subject: Subject::Nested("load_balancer"),
@@ -80,6 +85,8 @@ guesses! {
         statement: |it| format!("The controller of the load balancer of {} always has a leader", it.names),
         condition: Text("If a drain also evicts that leader"),
         options: &["deregistration=TIME"],
+        stated: Some(state_deregistration),
+        fact: Fact::Named,
     }
     SigtermHandler "sigterm-handler" {
         keys: &["on_sigterm"],
@@ -92,7 +99,7 @@ guesses! {
         claim: "Node.js programs handle SIGTERM",
         statement: |it| format!("Pods of {} close their server on SIGTERM", it.names),
         options: &["on_sigterm=close-idle|ignore"],
-        fact: Some("or \"ignore\" if it has no handler"),
+        hint: "or \"ignore\" if it has no handler",
     }
     CloseNotice "close-notice" {
         keys: &["on_sigterm"],
@@ -102,7 +109,12 @@ guesses! {
         statement: |it| format!("Pods of {} announce the close of keep-alive connections on SIGTERM", it.names),
         condition: Text("If they close them unannounced, as gunicorn 23 does"),
         options: &["on_sigterm=drain|close-idle"],
-        fact: Some("or \"close-idle\", as for gunicorn 23"),
+        hint: "or \"close-idle\", as for gunicorn 23",
+    }
+    FailedCalls "failed-calls" {
+        claim: "Callers survive their failed calls",
+        fact: Fact::Named,
+        hint: "enough for its failed calls too",
     }
 }
 
@@ -117,6 +129,11 @@ fn stop_scaling(edit: &mut Edit<'_>) -> bool {
     let is_stated = groups.any(|(id, _)| !edit.scenario.ext.network.assumed_rates.contains(&id));
     let hpa = edit.spec().and_then(|app| app.hpa).filter(|hpa| is_stated && hpa.min < hpa.max);
     hpa.map(|hpa| edit.table.set("max", hpa.min)).is_some()
+}
+
+fn state_deregistration(question: &Question<'_>) -> Vec<(&'static str, String)> {
+    let balancer = question.spec().and_then(|app| app.balancer.as_ref());
+    Vec::from_iter(balancer.map(|balancer| ("deregistration", balancer.deregistration.to_string())))
 }
 
 /// Adds a change of the controller's leader to a deregistration whose time is not stated.

@@ -2,12 +2,12 @@
 
 use super::edit::Edit;
 use super::row::Clause::{Text, Worded};
-use super::row::{Assumed, Harm, OF_CAPACITY, OF_ONE_REPLICA, Worse, guesses};
+use super::row::{Assumed, Fact, Harm, OF_CAPACITY, OF_ONE_REPLICA, Worse, guesses};
 use super::subject::Subject;
 use crate::base::Span;
 use crate::config::Table;
 use crate::scenario::Scenario;
-use crate::world::spec::{PodController, SLOW_START_UP, WorkloadRole};
+use crate::world::spec::{PodController, SLOW_START_UP, WorkloadRole, slowest};
 
 /// The longest time that a pod takes to start if the scenario sets no start-up time.
 const DEFAULT_START_UP_MAX: Span = Span::secs(2);
@@ -21,6 +21,7 @@ guesses! {
         claim: "An unstated replica count is 1",
         statement: |it| format!("The replica count of {} is {}, because the manifests give none", it.names, it.value),
         options: &["replicas=N"],
+        fact: Fact::None,
     }
     Claim "claim" {
         keys: &["volume"],
@@ -30,23 +31,28 @@ guesses! {
         claim: "Missing claims are ReadWriteOnce",
         statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is ReadWriteOnce", it.names),
         options: &["volume=none"],
+        fact: Fact::None,
     }
     SharedClaim "shared-claim" {
         keys: &["volume"],
         worse: Worse::Edited(attach_to_one_node),
         about: "that several replicas can mount a PersistentVolumeClaim",
-        claim: "Replicas can share a missing claim",
+        claim: "Claims outside the input are shared",
         statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is shared storage", it.names),
         condition: Text("If it is ReadWriteOnce"),
         options: &["volume=none"],
+        fact: Fact::Flag("shared_claim"),
+        hint: "false if it is ReadWriteOnce",
     }
     CommonClaim "common-claim" {
         keys: &["volume"],
         worse: Worse::Unknown,
         about: "that several workloads can mount a PersistentVolumeClaim",
-        claim: "Workloads can share a missing claim",
+        claim: "Claims outside the input are shared",
         statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is shared storage", it.names),
         options: &["volume=none"],
+        fact: Fact::Flag("shared_claim"),
+        hint: "false if it is ReadWriteOnce",
     }
     Role "role" {
         explains: explain_role,
@@ -61,7 +67,7 @@ guesses! {
         statement: |it| format!("Terminating pods of {} keep serving for {}", it.names, it.value),
         condition: Text("If terminating pods stop serving immediately"),
         options: &["pre_stop=TIME"],
-        fact: Some("how long the hook really takes"),
+        hint: "how long the hook really takes",
     }
     HookProgram "hook-program" {
         keys: &["pre_stop"],
@@ -72,8 +78,8 @@ guesses! {
         statement: |it| format!("The image of {} contains the `sleep` program that its preStop hook runs", it.names),
         condition: Text("If the hook fails, which the native `sleep` action cannot"),
         options: &["pre_stop=TIME"],
-        fact: Some("false if the image has no `sleep`"),
-        example: Some(("has_sleep", "true")),
+        fact: Fact::Flag("has_sleep"),
+        hint: "false if the image has no `sleep`",
     }
     Lameduck "lameduck" {
         keys: &["lameduck"],
@@ -83,6 +89,7 @@ guesses! {
         statement: |it| format!("Terminating pods of {} keep serving for {}", it.names, it.value),
         condition: Text("If terminating pods stop serving immediately"),
         options: &["lameduck=TIME"],
+        hint: "how long it serves after SIGTERM",
     }
     NativeSidecar "native-sidecar" {
         subject: Subject::Nested("sidecar"),
@@ -96,6 +103,8 @@ guesses! {
         },
         condition: Text("If the proxy is a regular container"),
         options: &["native=true|false"],
+        fact: Fact::Key("native_sidecar"),
+        hint: "false for a regular container",
     }
     Sigterm "sigterm" {
         keys: &["on_sigterm"],
@@ -110,7 +119,7 @@ guesses! {
         },
         condition: Text("If pods exit immediately on SIGTERM"),
         options: &["on_sigterm=exit|close-idle|drain"],
-        fact: Some("exit, close-idle, drain or ignore"),
+        hint: "exit, close-idle, drain or ignore",
     }
     EarlyExit "early-exit" {
         keys: &["on_sigterm"],
@@ -126,8 +135,9 @@ guesses! {
         statement: |it| format!("Pods of {} have no task that needs their long grace period", it.names),
         condition: Text("If a pod needs its whole grace period"),
         options: &["task_time=TIME"],
-        fact: Some("how long a pod needs to finish its work"),
-        example: Some(("task_time", "\"1m\"")),
+        stated: Some(|_| vec![("task_time", "\"0s\"".to_owned())]),
+        fact: Fact::Named,
+        hint: "how long a pod needs to finish its work",
     }
     StartUp "start-up" {
         keys: &["start_up"],
@@ -137,9 +147,9 @@ guesses! {
         statement: |it| format!("Pods of {} start serving within seconds", it.names),
         condition: Worded(word_slow_start),
         options: &["start_up=TIME"],
-        fact: Some("the real time until a new pod serves"),
         // The default is a distribution, but its upper end is easier to edit.
-        example: Some(("start_up", "\"2s\"")),
+        stated: Some(|it| Vec::from_iter(it.spec().map(|app| ("start_up", format!("\"{}\"", slowest(&app.start_up)))))),
+        hint: "until a new pod serves",
     }
 }
 

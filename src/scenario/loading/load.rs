@@ -135,8 +135,7 @@ pub struct Scenario {
     pub(crate) left_out: Vec<String>,
     /// The values that were guessed when Kubernetes manifests were imported, and that the user has not set since.
     pub(crate) assumed: Vec<crate::scenario::guesses::Assumed>,
-    /// If true, a passing upgrade is reported as `undecided` when the pass depends on a value that rollproof had to
-    /// guess because the imported manifests do not give it.
+    /// Whether residual risks refute the plan, and each assumption is tested in all runs of a search.
     pub(crate) strict: bool,
 }
 
@@ -571,7 +570,7 @@ fn build_scenario(
         unused: parsed_parts.verdict_settings.unused,
         left_out: parsed_parts.verdict_settings.left_out,
         assumed: parsed_parts.verdict_settings.assumed,
-        strict: parsed_parts.verdict_settings.assumptions_prevent_pass,
+        strict: parsed_parts.verdict_settings.strict,
         resolved_toml: parsed_parts.resolved_toml,
     };
     if let Some(rollback) = scenario.obeyed_rollback() {

@@ -80,9 +80,9 @@ pub(in crate::scenario) struct ParsedScenarioTables {
 }
 
 /// The scenario keys that limit what a pass means: `gap` (input that cannot be simulated), `preflight`, `assumed`
-/// (guessed values) and `strict` (whether a pass may depend on a guess).
+/// (guessed values) and `strict` (whether residual risks refute a plan).
 pub(in crate::scenario) struct InputGapsAndAssumptions {
-    pub(in crate::scenario) assumptions_prevent_pass: bool,
+    pub(in crate::scenario) strict: bool,
     pub(in crate::scenario) gaps: Vec<Gap>,
     pub(in crate::scenario) preflight: Vec<PreflightProblem>,
     pub(in crate::scenario) unused: Vec<String>,
@@ -119,22 +119,21 @@ impl InputGapsAndAssumptions {
         list
     }
 
-    /// A scenario without assumptions was written by hand, and means the defaults that it leaves.
+    /// Only for an import. A hand-written scenario means the defaults that it leaves.
     fn add_open_settings(
         &mut self,
         strategy: &SelectedStrategy,
         actors: &[BackgroundActor],
-        cluster: &cluster::ParsedCluster,
-        pools: &[pool::ParsedPool],
+        (cluster, pools, apps): (&cluster::ParsedCluster, &[pool::ParsedPool], &[ParsedWorkload<'_>]),
         spec: &Spec,
         ext: &SpecExtension,
     ) {
-        if !self.assumed.is_empty() {
-            crate::scenario::platform::zone_counts::settle(&mut self.assumed, pools, strategy, &ext.layout);
-            self.assumed.extend(assumed::open_strategy_settings(&strategy.values, spec));
-            self.assumed.extend(assumed::open_scale_up(actors, spec));
-            self.add_open_plane_settings(cluster, spec, ext);
+        if self.assumed.is_empty() && apps.iter().all(|app| app.object_name.namespace.is_none()) {
+            return;
         }
+        crate::scenario::platform::zone_counts::settle(&mut self.assumed, pools, strategy, &ext.layout);
+        self.assumed.extend(assumed::open_scale_up(actors, spec));
+        self.add_open_plane_settings(cluster, spec, ext);
     }
 
     /// Adds the defaults of a kubeadm control plane that favor the upgrade.
@@ -326,7 +325,7 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     check_across_tables((&spec, &ext), &cluster, &pools, &apps, (&strategy, hosting), problems);
     let faults = fault::read_faults(&mut ctx, &reader.get(keys::FAULT), Targets { spec: &spec, layout: &ext.layout });
     let concurrent_actors = actors::read_actor_tables(&mut ctx, &reader.get(keys::ACTOR), &spec);
-    verdict_settings.add_open_settings(&strategy, &concurrent_actors, &cluster, &pools, &spec, &ext);
+    verdict_settings.add_open_settings(&strategy, &concurrent_actors, (&cluster, &pools, &apps), &spec, &ext);
     let objects = apps.iter().map(|app| app.object_name.clone()).collect();
     ctx.invariants = invariant::read_invariants(&mut ctx, &reader.get(keys::INVARIANT), &spec, &ext, &objects);
     let accept = reader.get(gaps::ACCEPT);
@@ -505,7 +504,7 @@ impl<'a> ReadContext<'a> {
         let (gaps, preflight) = gaps::read_gaps(self, reader);
         let assumed = assumed::read_assumed_values_table(&mut self.resolved_toml, &reader.get(keys::ASSUMED));
         InputGapsAndAssumptions {
-            assumptions_prevent_pass: strict.bool().unwrap_or(keys::STRICT.of),
+            strict: strict.bool().unwrap_or(keys::STRICT.of),
             gaps,
             preflight,
             unused,

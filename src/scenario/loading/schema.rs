@@ -36,7 +36,7 @@ keys! { pub(in crate::scenario) static ROOT_KEYS = [
     LEFT_OUT = optional(gaps::LEFT_OUT_KEY, Shape::List(&Shape::Text))
         .about("What the imported input refers to but lacks, one phrase each. It is printed under the verdict."),
     STRICT: bool = flag("strict", false)
-        .about("Whether to exit 3 when the upgrade passes only if an assumed value is right (--strict)."),
+        .about("Whether each assumption is tested in all runs, and residual risks refute a proof (--strict)."),
     ASSUMED = optional(assumed::ASSUMED_VALUES_TOML_KEY, Shape::Schema(assumed::assumed_values_json_schema)),
     CLUSTER = required("cluster", Shape::Schema(cluster_schema)),
     NODE_POOL = optional("node_pool", Shape::Tables(&NODE_POOL_TABLE)),

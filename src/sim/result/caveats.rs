@@ -4,15 +4,17 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::answers::{self, Answer, Prompt};
+use crate::base::words::counted;
+use crate::base::{Collect, Span};
 use crate::import::FACTS_FILE;
-use crate::scenario::Gap;
 use crate::scenario::guesses::Guess;
+use crate::scenario::{Gap, GapKind, Severity};
 
 /// The value of [`Reason::law`](super::outcome::Reason::law) for unsimulated input (a gap) that the user has not
 /// accepted.
 pub const GAP: &str = "gap";
-/// The value of [`Reason::law`](super::outcome::Reason::law) if the verdict depends on an assumed input value, in a
-/// scenario that sets `strict` or is run with `--strict`.
+/// The value of [`Reason::law`](super::outcome::Reason::law) for an open assumption.
 pub const ASSUMPTION: &str = "assumption";
 
 /// What a verdict does not cover, and what it takes for granted.
@@ -20,7 +22,8 @@ pub const ASSUMPTION: &str = "assumption";
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Caveats {
-    /// Input that could not be simulated. A gap that is not accepted turns `holds` into `undecided`.
+    /// Input that could not be simulated, and the open assumptions. A gap that is not accepted turns `holds` into
+    /// `undecided`.
     pub gaps: Vec<Gap>,
     /// Files, kinds and objects that the import did not use. Unlike a gap, they do not affect the verdict.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -32,16 +35,22 @@ pub struct Caveats {
     /// The runbook's commands that failed without stopping it, because of `|| true`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_commands: Vec<String>,
-    /// Values that were assumed because the imported manifests do not specify them.
+    /// Values that were assumed because the input does not specify them.
     pub assumptions: Vec<Assumption>,
-    /// The estimates that decide a finding or `objective.max_duration`. Absent if `run` found none.
+    /// The estimates that decide a finding. Absent if `run` found none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) estimates: Vec<DecisiveEstimate>,
     /// The number of workloads that are checked for lost requests.
     pub coverage: Coverage,
-    /// Whether the verdict is `undecided` when the upgrade passes only if an assumed value is right (`--strict`).
+    /// Whether residual risks refute the plan, and each assumption was tested in all runs (`--strict`).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub strict: bool,
+    /// Whether the open assumptions are all that keeps the result from holding.
+    #[serde(skip)]
+    pub(crate) holds_on_guesses: bool,
+    /// How to close the open assumptions. Only the command knows where the input is.
+    #[serde(skip)]
+    pub(crate) prompt: Option<Prompt>,
 }
 
 /// The number of workloads that are checked for lost requests.
@@ -80,7 +89,8 @@ impl Coverage {
     }
 }
 
-/// A value that was assumed because the imported manifests do not specify it.
+/// A value that was assumed because the input does not specify it. It is open if it has a `consequence`, is not
+/// accepted, and the plan has no other flaw.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -99,14 +109,33 @@ pub struct Assumption {
     pub flips_verdict: Option<bool>,
     /// What happens with a worse value than the assumed one. Null if that is harmless or was not tested.
     pub consequence: Option<String>,
+    /// The severity of that harm. Null if there is none, or if the worse value could not be simulated.
+    pub severity: Option<Severity>,
+    /// The most downtime of one workload in a run with the worse value, in seconds. Null if no request fails.
+    #[serde(serialize_with = "serialize_seconds", rename = "downtime_s")]
+    #[cfg_attr(feature = "cli", schemars(with = "Option<f64>"))]
+    pub(crate) downtime: Option<Span>,
+    /// Whether `--accept assumed` or `--accept assumed:ID` lets the plan hold on this guess.
+    pub accepted: bool,
     /// The workloads that can drop requests if an assumed value is replaced by a less favorable one.
     pub affected: Vec<String>,
     /// The command-line option that replaces an assumed value with your cluster's real one.
     pub option: String,
-    /// The lines of a facts file (--facts) that replace this assumed value for one workload, once you correct the
-    /// value in them. Null if a facts file cannot state the value.
+    /// The lines of a facts file (--facts) that replace this assumed value, once you correct the
+    /// values in them. Null if a facts file cannot state the value.
     pub fact: Option<String>,
-    /// Those of `of` whose worse value makes the upgrade fail.
+    #[serde(skip)]
+    pub(crate) topic: Guess,
+    /// The worse value, as the start of a sentence. Empty without a `consequence`.
+    #[serde(skip)]
+    pub(crate) condition: String,
+    /// The lines of `fact`.
+    #[serde(skip)]
+    pub(crate) answers: Vec<Answer>,
+    /// The same for a scenario, as the values of `--set`.
+    #[serde(skip)]
+    pub(crate) sets: Vec<String>,
+    /// The workloads among `of` whose worse value makes the upgrade fail.
     #[serde(skip)]
     pub(crate) culprits: Vec<String>,
     /// A warning for each invariant that holds, but not with the worse value, by the invariant's name.
@@ -114,7 +143,7 @@ pub struct Assumption {
     pub(crate) invariant_warnings: Vec<(String, String)>,
 }
 
-/// An estimate whose range includes a value with another result. The verdict is that of its default value.
+/// An estimate whose range includes a value without a finding. The verdict is that of its default value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct DecisiveEstimate {
@@ -122,78 +151,128 @@ pub(crate) struct DecisiveEstimate {
     pub(crate) key: String,
     /// The other value that was simulated, in words. The wording may change between releases.
     pub(crate) condition: String,
-    /// The id of the finding that this value removes. Null if it makes the upgrade exceed `objective.max_duration`.
-    pub(crate) finding: Option<String>,
+    /// The id of the finding that this value removes.
+    pub(crate) finding: String,
+}
+
+fn serialize_seconds<S: serde::Serializer>(time: &Option<Span>, serializer: S) -> Result<S::Ok, S::Error> {
+    time.map(Span::as_secs_f64).serialize(serializer)
 }
 
 impl Assumption {
     /// Returns a warning about a setting that was guessed at import: the guess, what happens with a worse value, and
     /// the option that sets the real value. `None` if a worse value is harmless or was not tested.
     pub fn warning(&self) -> Option<String> {
-        let consequence = self.consequence.as_ref()?;
-        let fact = self.fact.as_ref().map(|fact| format!(", or in {FACTS_FILE}: {}", fact.replace('\n', " ")));
-        let (message, option, fact) = (&self.message, &self.option, fact.unwrap_or_default());
-        let find = if self.is_measurable() {
-            "Find the real value with `rollproof measure`, and set it"
-        } else {
-            "Set the real value"
-        };
-        Some(format!("{message}. {consequence}. {find} with {option}{fact}"))
+        Some(format!("{}. {}", self.doubt()?, remedy(&[self])))
+    }
+
+    /// The guess, and what happens with a worse value.
+    fn doubt(&self) -> Option<String> {
+        Some(format!("{}. {}", self.message, self.consequence.as_ref()?))
     }
 
     /// Whether `rollproof measure` finds the real value.
     pub(crate) fn is_measurable(&self) -> bool {
-        [Guess::Sigterm, Guess::StartUp].iter().any(|topic| topic.id() == self.id)
+        [Guess::Sigterm, Guess::CloseNotice, Guess::StartUp, Guess::Lameduck].contains(&self.topic)
     }
+
+    /// One gap for each topic whose worse value matters, unless it is accepted.
+    pub(crate) fn gaps(all: &[Assumption]) -> Vec<Gap> {
+        let open = all.iter().filter(|it| it.consequence.is_some() && !it.accepted).collect_vec();
+        open.chunk_by(|one, next| one.topic == next.topic).map(topic_gap).collect_vec()
+    }
+}
+
+/// `entries` are those of one topic.
+fn topic_gap(entries: &[&Assumption]) -> Gap {
+    let topic = entries[0].topic;
+    let message = entries.iter().filter_map(|entry| entry.doubt()).collect_vec().join(". ");
+    // Harm of an unknown size counts as the worst.
+    let severity = entries.iter().map(|entry| entry.severity).min().flatten();
+    Gap {
+        kind: GapKind::Assumption { topic, severity },
+        concerns: entries.iter().flat_map(|entry| entry.culprits.clone()).collect_vec(),
+        ..Gap::new(topic.gap_id(), message, &remedy(entries))
+    }
+}
+
+/// How to state the real value of a topic with these entries.
+fn remedy(entries: &[&Assumption]) -> String {
+    let first = entries[0];
+    let start = match first.is_measurable() {
+        true => "Find the real value with `rollproof measure`, and set it",
+        false => "Set the real value",
+    };
+    let lines = answers::to_toml(entries.iter().flat_map(|entry| &entry.answers), false);
+    let fact = lines.map(|lines| format!(", or in {FACTS_FILE}: {}", lines.replace('\n', " ")));
+    format!("{start} with {}{}", first.option, fact.unwrap_or_default())
 }
 
 impl Caveats {
     #[cfg(feature = "cli")]
-    pub(crate) fn assumes(&self, guess: crate::scenario::guesses::Guess) -> bool {
-        self.assumptions.iter().any(|assumption| assumption.id == guess.id())
+    pub(crate) fn assumes(&self, guess: Guess) -> bool {
+        self.assumptions.iter().any(|assumption| assumption.topic == guess)
     }
 
-    /// The gaps (input that could not be simulated) that the user has not accepted.
+    /// The gaps that the user has not accepted: input that could not be simulated, and open assumptions.
     pub fn open_gaps(&self) -> impl Iterator<Item = &Gap> {
         self.gaps.iter().filter(|gap| !gap.accepted)
     }
 
-    /// The values that remove the finding with this id, or that miss the window, as `if ... (KEY), or if ...`.
-    pub(crate) fn decisive_conditions(&self, finding: Option<&str>) -> Option<String> {
-        let estimates = self.estimates.iter().filter(|it| it.finding.as_deref() == finding);
+    /// The gaps that are no assumptions.
+    pub(crate) fn input_gaps(&self) -> impl Iterator<Item = &Gap> {
+        self.gaps.iter().filter(|gap| gap.is_input())
+    }
+
+    pub(crate) fn has_open_input(&self) -> bool {
+        self.input_gaps().any(|gap| !gap.accepted)
+    }
+
+    /// The assumptions that are gaps.
+    pub(crate) fn open_assumptions(&self) -> impl Iterator<Item = &Assumption> {
+        let has_gap = self.gaps.iter().any(|gap| !gap.is_input());
+        self.assumptions.iter().filter(move |it| has_gap && it.consequence.is_some() && !it.accepted)
+    }
+
+    /// The values that remove the finding with this id, as `if ... (KEY), or if ...`.
+    pub(crate) fn decisive_conditions(&self, finding: &str) -> Option<String> {
+        let estimates = self.estimates.iter().filter(|it| it.finding == finding);
         let conditions = estimates.map(|it| format!("if {} ({})", it.condition, it.key));
         conditions.reduce(|all, next| format!("{all}, or {next}"))
     }
 
-    /// Says which estimates decide `objective.max_duration`, if any do.
-    pub(crate) fn window_doubt(&self) -> Option<String> {
-        let conditions = self.decisive_conditions(None)?;
-        Some(format!("max_duration is met by an estimate, and missed {conditions}"))
+    /// Such as `2 unknown facts could cause errors`. `None` without an open assumption.
+    pub(crate) fn unknowns(&self) -> Option<String> {
+        let topics = self.open_assumptions().map(|it| it.id).collect_set().len();
+        let effect = match self.open_assumptions().filter_map(|it| it.severity).min() {
+            Some(Severity::Blocks) => "could block a drain",
+            Some(Severity::Outage) => "could cause outages",
+            Some(Severity::Errors) => "could cause errors",
+            Some(Severity::Violation | Severity::Warning) | None => "could change that",
+        };
+        (topics > 0).then(|| format!("{} {effect}", counted(topics as u64, "unknown fact")))
     }
 
-    /// Says in a few words why an upgrade without violations still cannot pass: some input could not be simulated or,
-    /// with `--strict`, a guessed setting could hide a failure. `None` if neither applies.
+    /// Says in a few words why an upgrade without violations still cannot pass: some input could not be simulated, or
+    /// an assumption is open. `None` if neither applies.
     pub fn objection(&self) -> Option<String> {
-        match (self.open_gaps().count(), self.strict_warnings().count()) {
-            (0, 0) => None,
-            (0, 1) => Some("no violation found, but 1 assumption could hide one (--strict)".to_owned()),
-            (0, count) => Some(format!("no violation found, but {count} assumptions could hide one (--strict)")),
-            (1, _) => Some("no violation found, but 1 gap (input that is not simulated) could hide one".to_owned()),
-            (count, _) => {
-                Some(format!("no violation found, but {count} gaps (input that is not simulated) could hide one"))
-            }
+        match self.input_gaps().filter(|gap| !gap.accepted).count() {
+            0 => self.unknowns().map(|unknowns| format!("no flaw found, but {unknowns}")),
+            1 => Some("no violation found, but 1 gap (input that is not simulated) could hide one".to_owned()),
+            count => Some(format!("no violation found, but {count} gaps (input that is not simulated) could hide one")),
         }
     }
 
-    /// The reasons why an upgrade without violations still does not pass, each with its description. The reason is
-    /// [`GAP`] for input that could not be simulated, and [`ASSUMPTION`] for an assumed value under `--strict`.
+    /// The reasons why an upgrade without violations still does not pass, each with its description.
     pub(crate) fn caveats_preventing_a_pass(&self) -> impl Iterator<Item = (&'static str, String)> {
-        let gaps = self.open_gaps().map(|gap| (GAP, gap.unsimulated_input_warning()));
-        gaps.chain(self.strict_warnings().map(|warning| (ASSUMPTION, warning)))
+        self.open_gaps().map(|gap| (rule_of(gap), gap.warning()))
     }
+}
 
-    /// The warnings about assumptions. Empty unless in strict mode.
-    fn strict_warnings(&self) -> impl Iterator<Item = String> {
-        self.assumptions.iter().filter(|_| self.strict).filter_map(Assumption::warning)
+/// [`GAP`] or [`ASSUMPTION`].
+pub(crate) const fn rule_of(gap: &Gap) -> &'static str {
+    match gap.kind {
+        GapKind::Input => GAP,
+        GapKind::Assumption { .. } => ASSUMPTION,
     }
 }

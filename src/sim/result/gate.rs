@@ -17,7 +17,8 @@ pub(crate) struct Gate {
     pub(crate) fail_on: Severity,
     /// The findings, flaws and residual risks that are not accepted, and those that only the baseline has.
     pub(crate) findings: Vec<GateFinding>,
-    /// The ids of the gaps that pass because the baseline has them. Omitted if there are none.
+    /// The ids of the gaps that pass because the baseline has them, and of the open assumptions that pass.
+    /// Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) known_gaps: Vec<String>,
     /// What could hide a finding that fails the gate, one line each.

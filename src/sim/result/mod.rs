@@ -1,5 +1,6 @@
 //! The types that describe the result of a run. Nothing here depends on the simulation that produces them.
 
+pub(crate) mod answers;
 pub(crate) mod backdrop;
 pub mod caveats;
 pub(super) mod commands;

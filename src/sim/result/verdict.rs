@@ -14,7 +14,7 @@ pub(crate) struct Evidence {
 
 impl Evidence {
     /// A violation refutes the plan whatever else is open. Without one, the plan holds only if the work is complete
-    /// and no gap or, under `--strict`, assumption could hide one.
+    /// and no gap could hide one.
     pub(crate) fn verdict(self, caveats: &Caveats) -> Verdict {
         if self.violated {
             Verdict::Refuted

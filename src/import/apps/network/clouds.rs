@@ -4,6 +4,7 @@ use crate::import::cluster::stated::{Provider, Stated};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, EKS_NODE_GROUP_TF_TYPE, GKE_CLUSTER_TF_TYPE};
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::Origin;
 use crate::import::output::ValueWithOrigin;
 use crate::import::syntax::tree::YamlRef;
 use crate::strategy::descriptor::Platform;
@@ -52,7 +53,9 @@ pub(crate) fn detect_cloud(
         .or_else(|| lookup.all_of_kind("Cluster").find_map(of_kops))
         .or_else(|| lookup.all_of_kind("ClusterConfig").find_map(of_eksctl))
         .or_else(|| CLOUD_BY_TERRAFORM_TYPE.into_iter().find_map(of_terraform));
-    let implied = cloud_of_strategy(strategy.value);
+    // The default strategy is one of EKS, and says nothing about the cluster.
+    let is_guess = |cloud: &Cloud| *cloud == Cloud::Aws && matches!(strategy.origin, Origin::Guessed(_));
+    let implied = cloud_of_strategy(strategy.value).filter(|cloud| !is_guess(cloud));
     let stated = provider.filter(|it| implied.is_none() || Provider::of_strategy(strategy.value) == Some(it.value));
     let stated = stated.and_then(|it| Some(ValueWithOrigin::from_input(cloud_of_provider(it.value)?, it.location)));
     match named.or(stated) {

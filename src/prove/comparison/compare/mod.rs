@@ -13,8 +13,6 @@ mod summary;
 mod surveys;
 mod upsets;
 
-use std::borrow::Cow;
-
 use serde::Serialize;
 
 pub use self::differences::{DifferenceKind, SettingDifference};
@@ -24,12 +22,13 @@ use self::summary::VariantRuns;
 use self::surveys::{Surveyed, VariantSurvey};
 use super::ranking::{self, Difference, NoWinner, Tie};
 use crate::base::{Collect, VecSet, Version};
+use crate::prove::decision::Waive;
 use crate::prove::fault_harm::risk::FailureRate;
 use crate::prove::options::{ENUMERATED_SEED, Shard};
 use crate::prove::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 use crate::prove::runs::cases::{self, Cases};
 use crate::prove::runs::drawn::RunMetrics;
-use crate::prove::sensitivity::{self, AssumptionReview, ProgressAndCancellation, Trial};
+use crate::prove::sensitivity::{AssumptionReview, ProgressAndCancellation, Trial};
 use crate::scenario::grid::{Cell, Factor, Grid};
 use crate::scenario::{RollbackSpec, Scenario};
 use crate::sim::caveats::Caveats;
@@ -148,10 +147,11 @@ pub struct Comparison {
 
 impl Comparison {
     /// `holds` if the ranking can be relied on. `undecided` if it could change: a run of some variant has no verdict,
-    /// some manifest contents were not simulated, or a variant that wins or ties is itself undecided.
+    /// some manifest contents were not simulated, or a variant that wins or ties is itself undecided. An open
+    /// assumption does not count: it is listed in `caveats`, and makes only the variant's own verdict `undecided`.
     pub fn verdict(&self) -> Verdict {
-        let is_open = self.contenders().any(|row| row.verdict == Verdict::Undecided);
-        match is_open || self.is_cut_short() || self.caveats.objection().is_some() {
+        let is_open = self.contenders().any(|row| row.verdict == Verdict::Undecided && !row.holds_on_guesses);
+        match is_open || self.is_cut_short() || self.caveats.has_open_input() {
             true => Verdict::Undecided,
             false => Verdict::Holds,
         }
@@ -250,21 +250,30 @@ pub fn compare_risks(
     risk: Option<&RiskOptions>,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
-    compare_seeds(base, variants, grid, Some(seeds), confidence, risk, exec)
+    compare_seeds(base, variants, grid, Contest { seeds: Some(seeds), confidence, risk, waive: None }, exec)
 }
 
-/// Like [`compare_risks`]. Without `seeds`, a budget of events sets their number.
+/// How the variants are tested.
+#[derive(Clone, Copy)]
+pub(crate) struct Contest<'a> {
+    /// If `None`, a budget of events sets their number.
+    pub(crate) seeds: Option<u64>,
+    pub(crate) confidence: f64,
+    pub(crate) risk: Option<&'a RiskOptions>,
+    /// Given if a gate is to judge each variant.
+    pub(crate) waive: Option<Waive<'a>>,
+}
+
+/// Like [`compare_risks`].
 pub(crate) fn compare_seeds(
     base: &Scenario,
     variants: &[Variant],
     grid: &Grid,
-    seeds: Option<u64>,
-    confidence: f64,
-    risk: Option<&RiskOptions>,
+    Contest { seeds, confidence, risk, waive }: Contest<'_>,
     exec: &mut ExecOptions<'_>,
 ) -> Result<Comparison, SearchFailure> {
     let mut runner = BatchRunner::new(exec)?;
-    let Surveyed { variants, review, surveys } = &Surveyed::new(variants, &runner)?;
+    let Surveyed { variants, review, surveys } = &Surveyed::new(variants, waive, &runner)?;
     let (seeds, all_runs) = simulate_until_run_agrees(variants, surveys, seeds, &mut runner)?;
     let fired = all_runs.iter().flatten().flat_map(|run| &run.fired).map(String::as_str).collect_set();
     let mut cells = grid.cells.clone();
@@ -375,15 +384,11 @@ fn best_caveats(
     if !review.blames_infrastructure() {
         return Ok(survey.caveats.clone());
     }
-    let passing = match row.passes_on_every_seed() {
-        true => Some(Cow::Borrowed(scenario)),
-        false => sensitivity::minor_pass(scenario, &row.table).map(Cow::Owned),
-    };
+    let mut table = row.table.clone();
+    let pass = review.pass(scenario, scenario, &table, None);
     let trial = Trial::Cases(survey.cases_per_assumption);
     let monitor = ProgressAndCancellation::new(Some(runner.stop_flag()), runner.exec_options().progress);
-    let caveats =
-        catch_enumerated_failure(|| review.caveats(scenario, passing.as_deref(), &row.table, trial, monitor))?;
-    Ok(Caveats { assumptions: caveats.assumptions, ..survey.caveats.clone() })
+    catch_enumerated_failure(|| review.caveats(scenario, pass.as_ref(), &mut table, trial, monitor))
 }
 
 /// The versions before and after the upgrade, if all variants have those of `scenario`.
@@ -439,7 +444,7 @@ pub fn run_shard(
 ) -> Result<u64, SearchFailure> {
     let own = (1..=seeds).filter(|seed| part.owns_seed(*seed)).collect_vec();
     let mut runner = BatchRunner::new(exec)?;
-    let variants = Surveyed::new(variants, &runner)?.variants;
+    let variants = Surveyed::new(variants, None, &runner)?.variants;
     let all_runs = simulate_variants_on_seeds(&variants, &own, &mut runner)?;
     Ok(all_runs.iter().map(|runs| runs.len() as u64).sum())
 }

@@ -84,6 +84,9 @@ pub struct VariantResult {
     pub search_runs: u64,
     /// The values that were assumed for the variant, each tested as `rollproof run` does.
     pub assumptions: Vec<Assumption>,
+    /// Whether only open assumptions make `verdict` undecided. They never affect a rank.
+    #[serde(skip)]
+    pub(crate) holds_on_guesses: bool,
     /// The findings, warnings and accepted findings behind the verdict.
     pub findings: Vec<crate::sim::findings::Finding>,
     /// The result of each workload in that `run`.

@@ -45,7 +45,6 @@ impl VariantRuns<'_> {
     /// Summarises the variant's runs. Makes a few more runs to get details for the report.
     pub(super) fn summarize(&self, stop: &AtomicBool) -> Result<VariantResult, SearchFailure> {
         let (Variant { name, plan: scenario }, runs) = (self.variant, self.runs);
-        let mean = |sum: f64| sum / runs.len().max(1) as f64;
         let refuted = self.first_seed_where(|run| run.refuted);
         let described = self.rerun(refuted.unwrap_or(1), refuted.is_some(), stop)?;
         Ok(VariantResult {
@@ -65,7 +64,7 @@ impl VariantRuns<'_> {
             faults_fired: runs.iter().map(|run| run.fired.len() as u64).sum(),
             faults_missed: self.unfired_faults(),
             lost: percentiles(runs.iter().map(|run| run.lost), |lost| lost as f64),
-            expected_lost: mean(runs.iter().map(RunMetrics::expected_lost).sum()),
+            expected_lost: self.mean(runs.iter().map(RunMetrics::expected_lost).sum()),
             exposed_s: percentiles(runs.iter().map(|run| run.exposed), nanos_to_seconds),
             seconds: percentiles(runs.iter().filter_map(|run| run.duration), nanos_to_seconds),
             estimated_s: DurationRange::find(scenario, runs, stop)?,
@@ -77,8 +76,12 @@ impl VariantRuns<'_> {
             moves_per_pod: self.moves_per_pod(),
             min_ready: self.least_ready_workload(),
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
-            extra_node_hours: mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
-            extra_cost: runs.iter().map(RunMetrics::cost_of_extra_node_hours).sum::<Option<f64>>().map(mean),
+            extra_node_hours: self.mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
+            extra_cost: runs
+                .iter()
+                .map(RunMetrics::cost_of_extra_node_hours)
+                .sum::<Option<_>>()
+                .map(|it| self.mean(it)),
             no_return_s: self.no_return_s(),
             max_duration_s: scenario.max_duration.map(Span::as_secs_f64),
             rollback: self.rollback(),
@@ -94,6 +97,7 @@ impl VariantRuns<'_> {
             gate: None,
             search_runs: 0,
             assumptions: Vec::new(),
+            holds_on_guesses: false,
             table: Table::new(scenario),
             findings: Vec::new(),
             workloads: Vec::new(),
@@ -192,6 +196,10 @@ impl VariantRuns<'_> {
 
     fn stress(&self, seed: u64) -> Stress {
         self.runs.get(seed as usize - 1).map_or(Stress::NONE, |run| run.stress)
+    }
+
+    fn mean(&self, sum: f64) -> f64 {
+        sum / self.runs.len().max(1) as f64
     }
 
     fn rerun(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<FinishedRun, SearchFailure> {

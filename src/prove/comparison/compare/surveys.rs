@@ -2,7 +2,7 @@
 
 use super::{Variant, VariantResult, seeds};
 use crate::base::{Collect, VecSet};
-use crate::prove::decision;
+use crate::prove::decision::{self, Waive};
 use crate::prove::policy::Policy;
 use crate::prove::review::protected_by_timing;
 use crate::prove::runs::batch::{BatchRunner, SearchFailure};
@@ -41,13 +41,17 @@ pub(super) struct VariantSurvey {
 }
 
 impl Surveyed {
-    pub(super) fn new(variants: &[Variant], runner: &BatchRunner<'_, '_>) -> Result<Surveyed, SearchFailure> {
+    pub(super) fn new(
+        variants: &[Variant],
+        waive: Option<Waive<'_>>,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<Surveyed, SearchFailure> {
         let mut variants = variants.to_vec();
         state_varied_capacity(&mut variants);
         let mut surveys = Vec::new();
         let mut blaming = Vec::new();
         for variant in &variants {
-            let (survey, review) = VariantSurvey::take(&variant.plan, runner)?;
+            let (survey, review) = VariantSurvey::take(&variant.plan, waive, runner)?;
             surveys.push(survey);
             if review.blames_infrastructure() {
                 blaming.push((&variant.plan.hash, review));
@@ -71,12 +75,16 @@ impl Surveyed {
 
 impl VariantSurvey {
     /// Also returns the guesses that the survey has replaced.
-    fn take(scenario: &Scenario, runner: &BatchRunner<'_, '_>) -> Result<(Self, AssumptionReview), SearchFailure> {
+    fn take(
+        scenario: &Scenario,
+        waive: Option<Waive<'_>>,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<(Self, AssumptionReview), SearchFailure> {
         let stop = runner.stop_flag();
         let mut survey = Survey::take(scenario, Request::new(stop), runner)?;
         let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
-        let mut caveats = survey.test_assumptions(scenario, None, monitor)?;
-        let invariants = without_replays(survey.test_estimates(&mut caveats, stop)?);
+        let caveats = survey.test_assumptions(scenario, waive, monitor)?;
+        let invariants = without_replays(survey.invariants());
         let found = VariantSurvey {
             caveats,
             invariants,
@@ -105,6 +113,7 @@ impl VariantSurvey {
         }
         seeds::add(&mut table, scenario, &row.runs, runner)?;
         row.verdict = decision::verdict(&table, &policy);
+        row.holds_on_guesses = decision::holds_on_guesses(&table, &policy);
         if row.verdict == Verdict::Undecided || row.is_left_open() {
             row.why_undecided = open_question(&table);
         }
