@@ -177,7 +177,7 @@ fn ask(advice: &mut Advice, first_step: Option<String>, options: &AdviseArgs, so
         target = Target::new("run", &options.input, None);
         target.command.splice(2.., [file.display().to_string()]);
     }
-    target.ask(&mut advice.caveats, None);
+    target.ask(&mut advice.caveats, advice.verdict);
     if let Some((prompt, step)) = advice.caveats.prompt.as_mut().zip(first_step) {
         prompt.lead = format!("{step} {}", prompt.lead);
     }

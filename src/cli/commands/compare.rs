@@ -87,7 +87,8 @@ pub(crate) fn run_compare_command(
     }
     let mut target = Target::new("compare", &flags.input, source.as_ref());
     target.command.clone_from(&comparison.command);
-    target.ask(&mut comparison.caveats, comparison.gate.as_ref());
+    let exit = result::exit_verdict(comparison.verdict(), comparison.gate.as_ref());
+    target.ask(&mut comparison.caveats, exit);
     let written = journal.ensure_writes_succeeded().and(folder).and_then(|folder| {
         write_compare_reports(&folder, &comparison, flags)?;
         index::update_results_index(&flags.out)?;

@@ -99,7 +99,7 @@ pub(crate) fn run_prove_command(
     let judged = gatekeeper.map_or(Ok(()), |gatekeeper| judge(&mut proof, &gatekeeper));
     let mut target = Target::new("prove", &options.input, source.as_ref());
     target.command = [prove_command_line(&input, options), options.gate.words()].concat();
-    if let Some(steps) = target.ask(&mut proof.caveats, proof.gate.as_ref()) {
+    if let Some(steps) = target.ask(&mut proof.caveats, result::exit_verdict(proof.verdict, proof.gate.as_ref())) {
         proof.next = steps;
     }
     let written = judged.and(journal.ensure_writes_succeeded()).and(folder).and_then(|folder| {

@@ -51,7 +51,8 @@ fn suggest_next_step(outcome: &mut Outcome, run: &RunArgs, source: &ScenarioSour
     let mut target = Target::new("run", &run.input, Some(source));
     target.command = [rerun_command(&source::to_argv(&run.input), run.seed, run.runs), run.gate.words()].concat();
     let needs_advice = outcome.findings.iter().any(|finding| !finding.accepted && !finding.is_preflight());
-    if let Some(steps) = target.ask(&mut outcome.caveats, outcome.gate.as_ref()) {
+    let exit = result::exit_verdict(outcome.verdict, outcome.gate.as_ref());
+    if let Some(steps) = target.ask(&mut outcome.caveats, exit) {
         outcome.next = steps;
     } else if outcome.verdict == Verdict::Refuted && needs_advice {
         outcome.next_command = advise::suggested_command(&run.input);

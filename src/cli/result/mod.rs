@@ -44,6 +44,11 @@ pub(crate) fn print_result(
     save_result
 }
 
+/// The verdict that has the command's exit code.
+pub(crate) fn exit_verdict(verdict: Verdict, gate: Option<&Gate>) -> Verdict {
+    gate.map_or(verdict, |gate| gate.result.as_verdict())
+}
+
 /// Prints the decision of the gate, if there is one, and returns the exit code.
 pub(crate) fn conclude(
     args: &Args,

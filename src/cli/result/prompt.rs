@@ -12,8 +12,8 @@ use crate::import::FACTS_FILE;
 use crate::report::formats::reproduce;
 use crate::scenario::guesses::{ALL_ASSUMED, Guess};
 use crate::sim::caveats::{Assumption, Caveats};
+use crate::sim::outcome::Verdict;
 use crate::sim::result::answers::Prompt;
-use crate::sim::result::gate::{Gate, GateResult};
 
 /// Where the answers go.
 pub(crate) struct Target<'a> {
@@ -54,14 +54,15 @@ impl<'a> Target<'a> {
         Some((&self.facts.as_ref()?.path, additions.merged()))
     }
 
-    /// Gives `caveats` their prompt, unless nothing is open or the `gate` has a result anyway. Returns it as the
+    /// Gives `caveats` their prompt, if the open assumptions decide the verdict or the `exit` code. Returns it as the
     /// one-line steps of a result's `next`.
-    pub(crate) fn ask(&self, caveats: &mut Caveats, gate: Option<&Gate>) -> Option<Vec<String>> {
+    pub(crate) fn ask(&self, caveats: &mut Caveats, exit: Verdict) -> Option<Vec<String>> {
         let open = caveats.open_assumptions().collect_vec();
-        if open.is_empty() || gate.is_some_and(|gate| gate.result != GateResult::Undecided) {
+        if open.is_empty() || exit != Verdict::Undecided && !caveats.holds_on_guesses {
             return None;
         }
         let mut prompt = self.prompt(&open);
+        prompt.remarks.extend((exit == Verdict::Undecided).then(|| self.acceptance()));
         if caveats.has_open_input() {
             prompt.lead.insert_str(0, "Resolve or accept each gap. ");
         }
@@ -93,13 +94,16 @@ impl<'a> Target<'a> {
         if open.iter().any(|it| it.is_measurable()) {
             prompt.remarks.push("`rollproof measure` finds start_up and on_sigterm by running the server.".to_owned());
         }
+        prompt
+    }
+
+    fn acceptance(&self) -> String {
         let accept = match is_in_action() {
             true if self.input.accept.is_empty() => format!("give the Action `accept: {ALL_ASSUMED}`"),
             true => format!("add `{ALL_ASSUMED}` to the Action's `accept`"),
             false => format!("add --accept {ALL_ASSUMED}"),
         };
-        prompt.remarks.push(format!("To pass on these guesses instead, {accept}."));
-        prompt
+        format!("To rely on the guesses instead, {accept}.")
     }
 }
 

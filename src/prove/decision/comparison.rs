@@ -356,7 +356,7 @@ impl<'a> Comparison<'a> {
     }
 
     pub(super) fn has_topic(&self, topic: Guess) -> bool {
-        self.snapshot.is_some_and(|snapshot| snapshot.assumed.contains_key(topic.id()))
+        self.snapshot.is_some_and(|snapshot| snapshot.open_topics().any(|open| open == topic.id()))
     }
 
     pub(super) fn predates_topics(&self) -> bool {
@@ -375,7 +375,7 @@ impl<'a> Comparison<'a> {
         let harmed = victims.map(String::as_str).chain(self.entries.subjects()).collect_set();
         let is_harmed = |name: &str| now.members.get(name).is_some_and(|it| harmed.contains(&*it.object.qualified()));
         let open = self.table.open_assumptions.iter().map(|gap| gap.id.as_str()).collect_set();
-        let is_answered = snapshot.assumed.keys().any(|topic| !open.contains(&*format!("{ALL_ASSUMED}:{topic}")));
+        let is_answered = snapshot.open_topics().any(|topic| !open.contains(&*format!("{ALL_ASSUMED}:{topic}")));
         let has_fix = !self.entries.missing_from(self.table).is_empty()
             || now.members.keys().any(|name| is_harmed(name) && !now.is_untouched(name, before));
         let has_cause = |name: &String| is_answered || is_harmed(name) || now.is_same(name, before);

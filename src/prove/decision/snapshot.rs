@@ -32,9 +32,9 @@ pub(crate) struct Snapshot {
     /// A hash of the input behind a known gap, if it has one, by the gap's id.
     #[serde(default, skip_serializing_if = "VecMap::is_empty", deserialize_with = "skip_nulls")]
     pub(super) gap_contents: VecMap<String, String>,
-    /// The open assumptions by their topic, each with the severity of its worse value or `unknown`.
+    /// Whether each guessed topic is open. The others keep their line, so that git merges two updates.
     #[serde(default, skip_serializing_if = "VecMap::is_empty", deserialize_with = "skip_nulls")]
-    pub(super) assumed: VecMap<String, String>,
+    pub(super) assumed: VecMap<String, bool>,
     /// `None` in some entries of earlier releases.
     pub(super) input: Option<Digest>,
 }
@@ -74,6 +74,10 @@ pub(super) struct Figures {
 }
 
 impl Snapshot {
+    pub(super) fn open_topics(&self) -> impl Iterator<Item = &String> {
+        self.assumed.iter().filter(|(_, is_open)| **is_open).map(|(topic, _)| topic)
+    }
+
     pub(super) fn new(table: &Table) -> Snapshot {
         let findings = open_harms(table).filter(|harm| !harm.origin.is_under_faults());
         let gaps = table.gaps.iter().filter(|gap| !gap.accepted && gap.is_local());
@@ -84,7 +88,7 @@ impl Snapshot {
             findings: findings.map(|harm| (stored_key(&harm.key), Figures::new(harm, table))).collect_map(),
             gaps: gaps.clone().map(|gap| (gap.id.clone(), gap.objects)).collect_map(),
             gap_contents: gaps.filter_map(|gap| Some((gap.id.clone(), gap.content.clone()?))).collect_map(),
-            assumed: table.open_assumptions.iter().filter_map(stored_topic).collect_map(),
+            assumed: stored_topics(table),
             input: table.input.as_ref().map(|input| input.digest.clone()),
         }
     }
@@ -147,9 +151,15 @@ impl Figures {
     }
 }
 
-fn stored_topic(gap: &Gap) -> Option<(String, String)> {
-    let GapKind::Assumption { topic, severity } = gap.kind else { return None };
-    Some((topic.id().to_owned(), severity.map_or("unknown", Severity::name).to_owned()))
+fn stored_topics(table: &Table) -> VecMap<String, bool> {
+    let guessed = table.topics.iter().map(|topic| (topic.id().to_owned(), false));
+    let mut topics = guessed.collect_map();
+    for gap in &table.open_assumptions {
+        if let GapKind::Assumption { topic, .. } = gap.kind {
+            topics.insert(topic.id().to_owned(), true);
+        }
+    }
+    topics
 }
 
 /// The conditions of the cases that showed the harm, each with its number of hits.

@@ -31,7 +31,8 @@ pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption], form: F
         if !decisive.is_empty() && printed < most {
             let text = sentences(row.claim, &decisive).filter(|_| form == Form::Long);
             let text = text.unwrap_or_else(|| line(row.claim, &decisive, page.columns()));
-            page.styled_paragraph(ColorRole::Warning, LABEL, &text);
+            let mark = if decisive[0].accepted && form == Form::Long { " (accepted)" } else { "" };
+            page.styled_paragraph(ColorRole::Warning, LABEL, &format!("{text}{mark}"));
             printed += 1;
         } else if !decisive.is_empty() {
             others.push(row.guess.id());

@@ -110,7 +110,9 @@ fn print_existing_problems(page: &mut Page, problems: &[String], form: Form) {
 fn print_assumption(page: &mut Page, assumption: &Assumption, has_prompt: bool) {
     let Some(consequence) = &assumption.consequence else { return };
     let measure = if assumption.is_measurable() { " Check this with `rollproof measure`." } else { "" };
-    page.paragraph("ASSUMED  ", &format!("{}. {consequence}.{measure}", assumption.message));
+    let id = assumption.topic.gap_id();
+    let accepted = if assumption.accepted { "Accepted" } else { "Id" };
+    page.paragraph("ASSUMED  ", &format!("{}. {consequence}.{measure} {accepted}: {id}", assumption.message));
     let fact = assumption.fact.as_ref().filter(|_| !has_prompt);
     let Some(fact) = fact else { return page.paragraph("         ", &assumption.option) };
     page.paragraph("         ", &format!("State the real value in {FACTS_FILE}:"));
@@ -123,7 +125,8 @@ fn print_assumption(page: &mut Page, assumption: &Assumption, has_prompt: bool) 
 pub(crate) fn caveat_paragraphs(caveats: &Caveats, verdict: Verdict) -> Vec<(&'static str, String)> {
     let open = caveats.input_gaps().filter(|gap| !gap.accepted).map(|gap| ("Gap", gap.warning()));
     let accepted = caveats.input_gaps().filter(|gap| gap.accepted).map(|gap| ("Accepted gap", gap.located_message()));
-    let assumed = caveats.assumptions.iter().filter_map(Assumption::warning).map(|warning| ("Assumed", warning));
+    let describe = if caveats.prompt.is_some() { Assumption::doubt } else { Assumption::warning };
+    let assumed = caveats.assumptions.iter().filter_map(describe).map(|warning| ("Assumed", warning));
     let notes = harmless_assumptions_note(caveats, true).into_iter().chain(scope_notes(caveats, verdict));
     let notes = notes.map(|note| ("Scope", note));
     open.chain(accepted).chain(assumed).chain(notes).collect_vec()
@@ -175,8 +178,8 @@ fn coverage_note(caveats: &Caveats) -> Option<String> {
     }
     let Coverage { workloads, with_clients, .. } = caveats.coverage;
     let lack = caveats.coverage.what_the_rest_lack();
-    // The author of a hand-written scenario, which has no assumptions, already knows which workloads have clients.
-    (with_clients < workloads && !caveats.assumptions.is_empty())
+    // The author of a hand-written scenario already knows which workloads have clients.
+    (with_clients < workloads && caveats.has_imported_guess())
         .then(|| format!("requests are judged for {with_clients} of {workloads} workloads; the rest have {lack}"))
 }
 

@@ -63,7 +63,7 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
              occurs in this upgrade, and check that its target exists then."
         }
         Verdict::Holds if outcome.requests.sent == 0 && outcome.caveats.coverage.has_empty_workload => SET_REPLICAS,
-        Verdict::Holds if outcome.requests.sent == 0 && !assumptions.is_empty() => {
+        Verdict::Holds if outcome.requests.sent == 0 && outcome.caveats.has_imported_guess() => {
             "To test for lost requests, include your Services, or state a workload's `rps`; see `rollproof guide facts`."
         }
         Verdict::Holds if outcome.requests.sent == 0 => {
@@ -73,7 +73,7 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
             "Check the TTL and the age of connections against your real clients; see `rollproof show second-cluster`."
         }
         Verdict::Holds if assumptions.iter().any(|assumed| assumed.consequence.is_some()) => {
-            "Check the assumptions that the verdict depends on, and state the real values; see `rollproof guide facts`."
+            "Check the accepted assumptions, and state the real values; see `rollproof guide facts`."
         }
         Verdict::Holds if outcome.etcd.as_ref().is_some_and(|etcd| etcd.quorum_breaks > 0) => {
             "The upgrade passed only because the objective allows etcd to lose quorum. Check that this is intended."

@@ -58,7 +58,7 @@ pub(crate) fn screen(
 pub(crate) fn first_step(advice: &Advice, patch: Option<&WrittenPatch<'_>>, applied: Option<&str>) -> Option<String> {
     let written = patch
         .and_then(patch_text::next_step)
-        .map(|(step, more)| format!("{} ({more}).", step.trim_end_matches(['.', ':'])));
+        .map(|(step, more)| format!("{}. For details, {more}.", step.trim_end_matches(['.', ':'])));
     (!advice.changes.is_empty()).then(|| written.unwrap_or_else(|| next_step(advice, patch, applied)))
 }
 

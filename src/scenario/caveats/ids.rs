@@ -180,6 +180,10 @@ impl Resolver {
         let meant = if has_kind { misspelt(id, known(), accepted) } else { nearest(id, known()) };
         match (meant, kind) {
             (Some(meant), _) => Refusal::mistake(problem, format!("did you mean `{meant}`?")),
+            (None, Some(ALL_ASSUMED)) => {
+                let help = "use `assumed`, or the id of a topic as `--full` prints it, such as assumed:keep-alive";
+                Refusal::mistake("no assumption has this topic", help)
+            }
             (None, _) if has_kind => Refusal::stale("it is not a gap or a problem of this input"),
             (None, None) => Refusal::mistake(problem, NO_ID_HELP),
             (None, Some(_)) => Refusal::mistake(problem, "use the id of a gap or a finding, as `--full` prints it"),

@@ -35,7 +35,7 @@ pub(crate) fn all() -> impl Iterator<Item = &'static Row> {
 
 /// The rows that `[assumed]` can list.
 pub(crate) fn listed() -> impl Iterator<Item = &'static Row> {
-    all().filter(|row| !row.about.is_empty())
+    all().filter(|row| row.guess.is_listed())
 }
 
 /// The rows that have a phrase in `column`, in the order of those phrases.
@@ -46,6 +46,11 @@ pub(crate) fn ranked(column: fn(&Row) -> Option<(u8, &'static str)>) -> Vec<(&'s
 }
 
 impl Guess {
+    /// Whether `[assumed]` can list it.
+    pub(crate) fn is_listed(self) -> bool {
+        !self.row().about.is_empty()
+    }
+
     pub(crate) fn row(self) -> &'static Row {
         all().find(|row| row.guess == self).expect("only the table defines guesses")
     }

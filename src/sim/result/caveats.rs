@@ -167,7 +167,7 @@ impl Assumption {
     }
 
     /// The guess, and what happens with a worse value.
-    fn doubt(&self) -> Option<String> {
+    pub(crate) fn doubt(&self) -> Option<String> {
         Some(format!("{}. {}", self.message, self.consequence.as_ref()?))
     }
 
@@ -214,6 +214,12 @@ impl Caveats {
         self.assumptions.iter().any(|assumption| assumption.topic == guess)
     }
 
+    /// Whether a value was guessed for manifests. A hand-written scenario only has the guesses of its strategy.
+    #[cfg(feature = "cli")]
+    pub(crate) fn has_imported_guess(&self) -> bool {
+        self.assumptions.iter().any(|assumption| assumption.topic.is_listed())
+    }
+
     /// The gaps that the user has not accepted: input that could not be simulated, and open assumptions.
     pub fn open_gaps(&self) -> impl Iterator<Item = &Gap> {
         self.gaps.iter().filter(|gap| !gap.accepted)
@@ -244,7 +250,9 @@ impl Caveats {
     /// Such as `2 unknown facts could cause errors`. `None` without an open assumption.
     pub(crate) fn unknowns(&self) -> Option<String> {
         let topics = self.open_assumptions().map(|it| it.id).collect_set().len();
-        let effect = match self.open_assumptions().filter_map(|it| it.severity).min() {
+        let severities = self.open_assumptions().filter_map(|it| it.severity).collect_set();
+        let effect = match severities.first() {
+            Some(_) if severities.len() > 1 => "could cause harm",
             Some(Severity::Blocks) => "could block a drain",
             Some(Severity::Outage) => "could cause outages",
             Some(Severity::Errors) => "could cause errors",

@@ -77,11 +77,7 @@ impl VariantRuns<'_> {
             min_ready: self.least_ready_workload(),
             peak_extra_nodes: runs.iter().map(|run| run.peak_extra_nodes).max().unwrap_or_default(),
             extra_node_hours: self.mean(runs.iter().map(RunMetrics::extra_node_hours).sum()),
-            extra_cost: runs
-                .iter()
-                .map(RunMetrics::cost_of_extra_node_hours)
-                .sum::<Option<_>>()
-                .map(|it| self.mean(it)),
+            extra_cost: self.extra_cost(),
             no_return_s: self.no_return_s(),
             max_duration_s: scenario.max_duration.map(Span::as_secs_f64),
             rollback: self.rollback(),
@@ -196,6 +192,11 @@ impl VariantRuns<'_> {
 
     fn stress(&self, seed: u64) -> Stress {
         self.runs.get(seed as usize - 1).map_or(Stress::NONE, |run| run.stress)
+    }
+
+    fn extra_cost(&self) -> Option<f64> {
+        let total = self.runs.iter().map(RunMetrics::cost_of_extra_node_hours).sum::<Option<f64>>()?;
+        Some(self.mean(total))
     }
 
     fn mean(&self, sum: f64) -> f64 {
