@@ -12,6 +12,7 @@ const TYPING_PAUSE = 500;
 const REFUTED = 1;
 const BAD_INPUT = 2;
 const PATCH_FOLDER = "fixes";
+const ANSWERS_FILE = "answers.json";
 const REPLAY = { title: "Replay", part: PARTS.replay };
 
 export class Check {
@@ -21,6 +22,8 @@ export class Check {
   #revision = 0;
   #report;
   #patch;
+  /** The facts file with the guesses of the open assumptions, as `file` and `text`. */
+  #answers;
 
   /** `onChange` is called when the input changes. */
   constructor(onChange) {
@@ -31,6 +34,7 @@ export class Check {
     });
     $("rerun").onclick = () => this.#schedule(0);
     $("apply").onclick = () => this.#attempt(() => this.#advise());
+    $("add-facts").onclick = () => this.#addFacts();
     $("save-patch").onclick = () => downloadZip(`${PATCH_FOLDER}.zip`, this.#patch);
     $("save-report").onclick = () => download("report.html", this.#report.html);
     this.inputs.start();
@@ -57,7 +61,7 @@ export class Check {
     $("check").dataset.state = state;
     $("answer").ariaBusy = String(state === "stale" || state === "preview");
     $("rerun").hidden = state !== "failed";
-    $("apply").hidden = $("save-report").hidden = true;
+    $("apply").hidden = $("add-facts").hidden = $("save-report").hidden = true;
   }
 
   #showText(message, state) {
@@ -85,7 +89,7 @@ export class Check {
     args.push("--color=always", "--write=html");
     const preview = await this.#runner.run([...args, "--seed=1"], inputs.files);
     if (preview.code === REFUTED) this.#show(preview, "preview");
-    this.#show(await this.#runner.run(args, inputs.files), "done");
+    this.#show(await this.#runner.run([...args, `--answers=${ANSWERS_FILE}`], inputs.files), "done");
   }
 
   #show(result, state) {
@@ -105,8 +109,18 @@ export class Check {
     if (state !== "done") return;
     $("replay").hidden = $("save-report").hidden = !report;
     $("apply").hidden = result.code !== REFUTED;
+    this.#answers = result.files.has(ANSWERS_FILE) ? JSON.parse(text(result.files.get(ANSWERS_FILE))) : undefined;
+    $("add-facts").hidden = !this.#answers || !inputs.fileAt(this.#answers.file);
     if (report) showReport($("check-replay"), report.html, REPLAY);
     else $("check-replay").replaceChildren();
+  }
+
+  #addFacts() {
+    const { inputs } = this;
+    const name = inputs.fileAt(this.#answers.file);
+    inputs.editor.write(name, this.#answers.text);
+    inputs.editor.show(name);
+    inputs.changed(false);
   }
 
   #replay({ index }) {
@@ -154,7 +168,7 @@ export class Check {
     const summary = `The advice changed ${changed}${complete ? "" : ", and leaves edits to do by hand"}`;
     $("advice-summary").textContent = summary;
     $("advice-text").replaceChildren(...styled(result.stdout || result.stderr));
-    $("advice-details").open = result.code !== 0 || !complete;
+    $("advice-details").open = result.code === REFUTED || result.code === BAD_INPUT || !complete;
     $("save-patch").hidden = below(PATCH_FOLDER, this.#patch).size === 0;
     inputs.changed(false);
     $("advice").hidden = false;

@@ -15,7 +15,8 @@ export function readReport(written) {
   const outcome = JSON.parse(findText(written, "result.json"));
   const label = ({ accepted, severity }) => (accepted && severity !== "warning" ? "accepted" : severity);
   const finding = (row, index) => ({ ...row, index, label: label(row) });
-  const gap = ({ location, accepted, message, fix }) => ({ location, label: accepted ? "accepted" : "gap", problem: message, fix });
+  const kind = (id) => (id.startsWith("assumed:") ? "assumed" : "gap");
+  const gap = ({ id, location, accepted, message, fix }) => ({ location, label: accepted ? "accepted" : kind(id), problem: message, fix });
   return {
     html,
     outcome,
@@ -38,7 +39,7 @@ export function cards({ outcome, problems, reasons }, actions) {
   const more = problems.length - shown.length;
   if (more > 0) shown.push(element("p", { className: "note" }, `The report has ${more} more.`));
   if (problems.every(({ label }) => label === "accepted" || label === "warning")) {
-    const failed = reasons.filter(({ law }) => law !== "gap");
+    const failed = reasons.filter(({ law }) => law !== "gap" && law !== "assumption");
     shown.unshift(...failed.map(({ law, message }) => card({ label: "check", name: law, problem: message }, actions)));
   }
   const safe = (outcome.safe_workloads ?? []).map(({ namespace, name }) => (namespace ? `${namespace}/${name}` : name));
@@ -70,6 +71,6 @@ function assumptions({ assumptions: all = [], verdict }) {
   const item = ({ message, consequence }) =>
     element("li", { className: consequence ? "assumed" : "" }, ...prose(`${message}.${consequence ? ` ${consequence}.` : ""}`));
   const summary = element("summary", {}, all.length === 1 ? "1 assumption" : `${all.length} assumptions`);
-  const open = verdict.toLowerCase() !== "refuted";
+  const open = verdict.toLowerCase() === "holds";
   return [element("details", { open }, summary, element("ul", { className: "prose" }, ...all.map(item)))];
 }

@@ -32,7 +32,7 @@ function titleIn(report, { severity, object }) {
   return `${severity} ${name}: ${harm}${worst ? `, at worst ${worst[1]}` : ""}`;
 }
 
-test("shop is refuted as by the command, and holds with the advice", async (t) => {
+test("shop is refuted as by the command, and holds with the advice and the facts", async (t) => {
   const [page, dir] = [await open(t), tempDir(t)];
   cpSync("scenarios/shop", join(dir, "shop"), { recursive: true });
   const report = native(["run", ...SHOP], dir).stdout;
@@ -47,8 +47,9 @@ test("shop is refuted as by the command, and holds with the advice", async (t) =
 
   await page.getByRole("button", { name: "Apply the advice" }).click();
   await page.waitForSelector("#advice:visible");
-  assert.match(await result(page), /^✓ HOLDS/);
+  assert.match(await result(page), /^\? UNDECIDED: the manifests have no flaw/);
   assert.equal(await page.locator(".line-note").count(), 0);
+  await shot(page, "questions");
   await page.getByRole("tab", { name: "cart.yaml" }).click();
   await frame(page, "check-replay");
   await shot(page, "advised");
@@ -58,6 +59,11 @@ test("shop is refuted as by the command, and holds with the advice", async (t) =
   native(["advise", ...SHOP, "--patch", "fixes"], dir);
   const contents = (root) => readdirSync(join(root, "fixes")).map((name) => [name, readFileSync(join(root, "fixes", name), "utf8")]);
   assert.deepEqual(contents(downloaded), contents(dir));
+
+  await page.getByRole("button", { name: "Add the facts" }).click();
+  assert.match(await result(page), /^✓ HOLDS/);
+  assert.match(await page.textContent("#check .cm-content"), /connections = "new"/);
+  assert.ok(await page.isHidden("#add-facts"));
 });
 
 test("the replay of each finding of shop pauses before its harm, and then shows it", async (t) => {
@@ -123,7 +129,7 @@ test("the advice for a scenario is written into its file", async (t) => {
 test("an edit fades the old verdict at once, and then changes it", async (t) => {
   const page = await open(t);
   const fixed = readFileSync("scenarios/shop-fixed/web.yaml", "utf8");
-  assert.match(await judge(page, fixed), /^✓ HOLDS/);
+  assert.match(await judge(page, fixed), /^\? UNDECIDED: the manifests have no flaw/);
   await paste(page, WEB);
   assert.notEqual(await page.getAttribute("#check", "data-state"), "done");
   assert.match(await result(page), /^✗ REFUTED/);
