@@ -3,12 +3,13 @@
 //! A [`Scenario`] is a cluster, its workloads and an upgrade plan. A *run* simulates it with one *seed*, which fixes
 //! all random timings. One run can be lucky, so a *search* makes many, and gives some of them bad luck such as slow
 //! starts. Its [`Verdict`] is `Refuted` if any run loses requests or violates an invariant, `Undecided` if something
-//! could not be tested, and otherwise `Holds`.
+//! could not be tested or a guess decides the result, and otherwise `Holds`.
 //!
 //! # Usage
 //!
-//! Import your manifests, and search for the worst case of their upgrade. Unless the plan holds,
-//! [`ensure_holds`](Outcome::ensure_holds) returns an error with each [`Finding`] and its fix:
+//! Import your manifests with their facts file, and search for the worst case of their upgrade. Unless the plan holds,
+//! [`ensure_holds`](Outcome::ensure_holds) returns an error with each [`Finding`] and its fix, or with the facts that
+//! are missing:
 //!
 //! ```
 //! use rollproof::{ImportOptions, Scenario};
@@ -55,7 +56,8 @@
 //! | Write a test or a property test | [`guide::library`] |
 //! | Add an upgrade tool or a fault | [`extend`] |
 //!
-//! The simulator's own modules are public too, and stay compatible, but this reference omits them. To read them, run
+//! What this reference shows keeps working, unless `CHANGELOG.md` has the upgrade step, and stored files open in every
+//! later release. The simulator's own modules are hidden, and may change in any release. To read them, run
 //! `RUSTDOCFLAGS='--cfg rollproof_internals' cargo doc --all-features` and start at [`guide::architecture`].
 //!
 //! # Features

@@ -38,8 +38,11 @@ pub(super) fn judge(table: &Table, policy: &Policy, terms: &Terms, baseline: Opt
             assumed.open.push(gap.warning());
         }
     }
+    // The library compares a finished proof, which has not tested them past its findings.
+    let is_stored = |topic| baseline.is_some_and(|baseline| is_old || baseline.lists_topic(topic));
+    let is_asked = table.topics.iter().any(|topic| !policy.accepts(*topic) && !is_stored(*topic));
     // If anything else is untested, that is the reason why these are.
-    let is_asked = table.topics.iter().any(|topic| !policy.accepts(*topic)) && table.untested().next().is_none();
+    let is_asked = is_asked && table.untested().next().is_none();
     assumed.open.extend(table.why_untested(Column::Assumptions).filter(|_| is_asked).map(str::to_owned));
     assumed.note = (!unlisted.is_empty()).then(|| note(&unlisted, is_old));
     assumed

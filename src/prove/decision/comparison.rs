@@ -363,6 +363,11 @@ impl<'a> Comparison<'a> {
         self.model().is_some_and(|model| model.parse().is_ok_and(|model: u32| model < FIRST_MODEL_WITH_TOPICS))
     }
 
+    /// Whether the baseline's input had this guess too, open or not.
+    pub(super) fn lists_topic(&self, topic: Guess) -> bool {
+        self.snapshot.is_some_and(|snapshot| snapshot.assumed.contains_key(topic.id()))
+    }
+
     fn model(&self) -> Option<&str> {
         self.snapshot.map(|it| it.model.as_str()).or(self.proved.map(|it| it.model_version()))
     }

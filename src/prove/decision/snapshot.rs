@@ -8,7 +8,7 @@ use crate::base::{Collect, VecMap, VecSet};
 use crate::prove::runs::cases::Condition;
 use crate::prove::table::input::Digest;
 use crate::prove::table::{Column, Harm, Key, Table};
-use crate::scenario::{Gap, GapKind, Severity};
+use crate::scenario::{GapKind, Severity};
 
 /// An update leaves a stored figure alone unless it has changed by more than this fraction, so that the file's diff
 /// shows changes and not noise. An estimate.

@@ -46,6 +46,7 @@ impl Failure {
         let index = ScenarioIndex::new(scenario);
         let key = |problem: &DiagnosedProblem| Key::of_finding(&describe_problem(&index, scenario, problem, None));
         let mut problems = diagnose_problems(&index, &outcome);
+        let has_accepted = problems.iter().any(|problem| problem.accepted);
         problems.retain(|problem| !problem.accepted);
         let is_explained = !problems.is_empty();
         problems.retain(|problem| known.is_empty() || !known.contains(&key(problem)));
@@ -58,7 +59,14 @@ impl Failure {
         let at_fault = culprits.chain(slow).map(name).collect_set();
         let downtimes = outcome.downtime.suffered.iter().map(|(app, time)| (name(*app), *time)).collect_map();
         let downtime = |name: &String| downtimes.get(name).copied().unwrap_or_default();
-        let affected = workloads_at_risk(scenario, &outcome).iter().map(|it| (it.clone(), downtime(it))).collect_map();
+        let mut at_risk = workloads_at_risk(scenario, &outcome);
+        if has_accepted {
+            let own = problems.iter().filter_map(|problem| outcome.problems.get(&problem.subject.target()?));
+            let groups = own.flat_map(|problems| &problems.client_groups_at_risk);
+            let victims = groups.map(|group| name(scenario.spec.groups[*group].app)).collect_set();
+            at_risk.retain(|name| victims.contains(name));
+        }
+        let affected = at_risk.iter().map(|it| (it.clone(), downtime(it))).collect_map();
         let severity = problems.iter().map(|problem| problem.severity).min();
         Some(Failure { outcome, severity, affected, at_fault })
     }

@@ -16,10 +16,14 @@ const MAX_COMMAND_WIDTH_COLUMNS: usize = 78;
 pub(crate) fn shell_quoted_lines(label: &str, words: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = label.to_owned();
-    for word in words {
+    for (position, word) in words.iter().enumerate() {
+        // An option moves to the next line with its value.
+        let value = words.get(position + 1).filter(|next| word.starts_with("--") && !next.starts_with('-'));
+        let value = value.map(|value| 1 + columns(&quoted_pieces(value)[0]));
+        let reserved = value.filter(|value| columns(word) + value <= MAX_COMMAND_WIDTH_COLUMNS).unwrap_or_default();
         for (index, piece) in quoted_pieces(word).into_iter().enumerate() {
             let gap = if index == 0 { " " } else { "" };
-            if columns(&line) + gap.len() + columns(&piece) > MAX_COMMAND_WIDTH_COLUMNS {
+            if columns(&line) + gap.len() + columns(&piece) + reserved > MAX_COMMAND_WIDTH_COLUMNS {
                 lines.push(format!("{line}{gap}\\"));
                 line = piece;
             } else {

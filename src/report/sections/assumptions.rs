@@ -7,7 +7,7 @@ use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};
 use crate::report::safe::{columns, escaped};
 use crate::scenario::{Severity, guesses};
-use crate::sim::caveats::Assumption;
+use crate::sim::caveats::{Assumption, Caveats};
 use crate::sim::result::answers::Prompt;
 
 const LABEL: &str = "ASSUMED ";
@@ -18,7 +18,10 @@ const MAX_SHORT_ANSWERS: usize = 12;
 /// Less downtime than this is described as a few requests.
 const BRIEF_DOWNTIME: Span = Span::secs(1);
 
-pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption], form: Form) {
+pub(super) fn print_summary(page: &mut Page, caveats: &Caveats, form: Form) {
+    let assumptions = &caveats.assumptions;
+    // A guess that decides nothing now gets one line.
+    let is_asking = form == Form::Long && (caveats.holds_on_guesses || caveats.prompt.is_some());
     let most = match form {
         Form::Long => usize::MAX,
         Form::Short => MAX_SHORT_LINES,
@@ -29,9 +32,9 @@ pub(super) fn print_summary(page: &mut Page, assumptions: &[Assumption], form: F
     for row in guesses::all() {
         let decisive = assumptions.iter().filter(|it| it.topic == row.guess && it.consequence.is_some()).collect_vec();
         if !decisive.is_empty() && printed < most {
-            let text = sentences(row.claim, &decisive).filter(|_| form == Form::Long);
+            let text = sentences(row.claim, &decisive).filter(|_| is_asking && !decisive[0].accepted);
             let text = text.unwrap_or_else(|| line(row.claim, &decisive, page.columns()));
-            let mark = if decisive[0].accepted && form == Form::Long { " (accepted)" } else { "" };
+            let mark = if is_asking && decisive[0].accepted { " (accepted)" } else { "" };
             page.styled_paragraph(ColorRole::Warning, LABEL, &format!("{text}{mark}"));
             printed += 1;
         } else if !decisive.is_empty() {

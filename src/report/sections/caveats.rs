@@ -74,9 +74,7 @@ pub(crate) fn print_with_gaps(
     gaps::print(page, gaps, verdict);
     match page.is_full() {
         true => caveats.assumptions.iter().for_each(|it| print_assumption(page, it, caveats.prompt.is_some())),
-        false => {
-            page.part(Weight::Assumption, |page, form| assumptions::print_summary(page, &caveats.assumptions, form))
-        }
+        false => page.part(Weight::Assumption, |page, form| assumptions::print_summary(page, caveats, form)),
     }
 }
 

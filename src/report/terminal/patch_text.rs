@@ -358,6 +358,8 @@ fn print_reason(page: &mut Page, trial: &PatchTrial) {
             false => names_or_count(&trial.affected, room.saturating_sub(AT_RISK.len())),
         };
         format!("{AT_RISK}{workloads}")
+    } else if trial.caveats.holds_on_guesses && !page.is_full() {
+        return;
     } else if let Some(objection) = trial.caveats.objection().filter(|_| trial.figures.failing == 0) {
         objection
     } else if let Some(reason) = &trial.reason {
