@@ -89,7 +89,7 @@ def follow(folder: Path) -> None:
             break
         last_run = command if command[1] == "run" else last_run
         command = next_command(done.stdout)
-    done = execute([word for word in last_run if word != "--pull-charts"], folder)
+    done = execute([*(word for word in last_run if word != "--pull-charts"), "--accept=assumed"], folder)
     require(done.returncode == 0 and "HOLDS" in done.stdout, "the edited repository does not hold", done.stdout)
 
 

@@ -55,19 +55,6 @@ def pace(drains: list[list[float]], pods: dict[str, list[str]]) -> list[str]:
     ]
 
 
-def real_values(case: Case, client: Client) -> dict[str, dict[str, str]]:
-    """Return the real value for each assumption that the row can contradict, by its id and workload.
-
-    Latency and start-up time are left out, because no server here is slower than the import's ASSUMED lines say.
-    """
-    values = {"sigterm": {name: case.facts[name]["on_sigterm"] for name in client.path}}
-    if client.keeps_alive:
-        values["keep-alive"] = {client.workload: "keep-alive"}
-    if client.route == "ingress":
-        values["load-balancer"] = {PROXY: "haproxy" if case.balancer == Balancer() else "no preset"}
-    return values
-
-
 def _table(workload: str) -> str:
     return f'workload."default/{workload}"'
 

@@ -50,8 +50,7 @@ def _row(case: Case, client: Client, result: Json) -> Json:
         row["patch"] = case.patch
         row["fixed"] = [name for name in client.path if name in case.fixed]
     row |= result
-    row["real"] = inputs.real_values(case, client)
-    # A report has ASSUMED lines only if nothing is refuted, so this input has only what the requests pass.
+    # Assumptions are tested only if nothing is refuted, so this input has only what the requests pass.
     row["plain"] = {"objects": _indices(case, client, client.path), "set": [inputs.DRAIN]}
     # The backends of one Traefik share its limit on updates.
     names = list(case.facts) if client.route == "ingress" else client.path

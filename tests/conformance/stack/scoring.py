@@ -22,7 +22,7 @@ class _Comparison(NamedTuple):
     #: The verdict with the true facts and the real pace.
     informed: str
     predicted: float
-    #: The verdict from the manifests alone, or `assumed` if they hold with an ASSUMED line that the row contradicts.
+    #: The verdict from the manifests alone.
     plain: str
 
     @property
@@ -63,10 +63,7 @@ def _run(binary: Path, recording: Recording, row: Json, view: str, runs: str) ->
 def _compare(binary: Path, recording: Recording, row: Json) -> _Comparison:
     search = f"--seeds={_SEARCH_RUNS}"
     informed = _verdict(_run(binary, recording, row, "informed", search), row["workload"])
-    report = _run(binary, recording, row, "plain", search)
-    plain = report["verdict"]
-    if plain == "holds" and any(_is_contradicted(assumption, row) for assumption in report["assumptions"]):
-        plain = "assumed"
+    plain = _run(binary, recording, row, "plain", search)["verdict"]
     lost = row["lost"]
     is_false_alarm = not lost and informed == "refuted"
     predicted = _predict(binary, recording, row) if lost > LARGE_LOSS or is_false_alarm else 0
@@ -77,7 +74,7 @@ def _compare(binary: Path, recording: Recording, row: Json) -> _Comparison:
     elif (lost > LARGE_LOSS and not comparison.is_close) or (is_false_alarm and predicted >= 2):
         _print_row(row, f"{informed.upper()}, predicted {predicted:.0f}")
     if lost and plain == "holds":
-        _print_row(row, "FAILS: from manifests HOLDS, with no ASSUMED line that the row contradicts")
+        _print_row(row, "FAILS: from manifests HOLDS")
     return comparison
 
 
@@ -87,16 +84,6 @@ def _verdict(report: Json, workload: str) -> str:
     if status == "harmed":
         return "refuted"
     return "undecided" if status == "not-tested" or report["verdict"] == "undecided" else "holds"
-
-
-def _is_contradicted(assumption: Json, row: Json) -> bool:
-    """Whether the assumption has an ASSUMED line for the row's workload, and the real value was another."""
-    if not assumption["flips_verdict"] or row["workload"] not in assumption["affected"]:
-        return False
-    real = row["real"].get(assumption["id"], {})
-    assumed = [value.strip('"') for value in assumption["values"].values()]
-    subjects = [subject.split("/")[0] for subject in assumption["of"]]
-    return any(real[subject] not in assumed for subject in subjects if subject in real)
 
 
 def _predict(binary: Path, recording: Recording, row: Json) -> float:
@@ -118,8 +105,7 @@ def _summarize(comparisons: list[_Comparison]) -> bool:
   {sum(c.is_close for c in large)} of {len(large)} losses above {LARGE_LOSS} are predicted \
 within a factor of {MAX_LOSS_FACTOR}
 From manifests alone:
-  of {len(losing)} with losses, {plain.count("refuted")} are refuted, {plain.count("undecided")} are undecided,
-  {plain.count("assumed")} have an ASSUMED line that the row contradicts, and {plain.count("holds")} hold without one
+  of {len(losing)} with losses, {plain.count("holds")} hold and {plain.count("undecided")} are undecided
   of {len(clean)} without, {sum(c.plain == "refuted" for c in clean)} are refuted""")
     return "holds" not in informed + plain
 

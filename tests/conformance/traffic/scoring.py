@@ -23,8 +23,8 @@ class _Comparison(NamedTuple):
     #: With the true facts and the real pace.
     verdict: str
     predicted: float
-    #: How the report on the manifests alone warns: `refuted`, `gap`, `assumed`, or empty if it does not.
-    warning: str
+    #: The verdict from the manifests alone.
+    plain: str
 
     @property
     def agrees(self) -> bool:
@@ -68,15 +68,13 @@ def _compare(binary: Path, record: Json) -> _Comparison:
     with rollproof.inputs(record) as folder:
         verdict = rollproof.call(binary, folder, "run", *true)["verdict"]
         runs = [rollproof.call(binary, folder, "run", *true, f"--seed={seed}") for seed in SIMULATION_SEEDS]
-        plain = rollproof.call(binary, folder, "run", "--no-out")
-    assumed = [a["id"] for a in plain["assumptions"] if a["flips_verdict"] and record["name"] in a["affected"]]
-    warning = "refuted" if plain["verdict"] == "refuted" else "gap" if plain["gaps"] else "assumed" if assumed else ""
+        plain = rollproof.call(binary, folder, "run", "--no-out")["verdict"]
     predicted = statistics.median(run["requests"]["lost"] for run in runs)
-    comparison = _Comparison(record["lost"], verdict, predicted, warning)
+    comparison = _Comparison(record["lost"], verdict, predicted, plain)
     if not comparison.agrees or (comparison.lost > LARGE_LOSS and not comparison.is_close):
         _print_workload(record, f"{verdict.upper()}, predicted {predicted:g}")
-    if comparison.lost and warning in ("assumed", ""):
-        _print_workload(record, f"from manifests HOLDS, ASSUMED {', '.join(assumed) or 'nothing'}")
+    if comparison.lost and plain == "holds":
+        _print_workload(record, "from manifests HOLDS")
     return comparison
 
 
@@ -85,19 +83,18 @@ def _summarize(comparisons: list[_Comparison]) -> bool:
     large = [c for c in losing if c.lost > LARGE_LOSS]
     false_holds = sum(c.verdict == "holds" for c in losing)
     agreed, close = sum(c.agrees for c in comparisons), sum(c.is_close for c in large)
-    warnings = [c.warning for c in losing]
+    plain = [c.plain for c in losing]
     print(f"""With true facts:
   {false_holds} of {len(losing)} that lose requests hold
   {agreed} of {len(comparisons)} verdicts agree
   {close} of {len(large)} losses above {LARGE_LOSS} are predicted within a factor of {MAX_LOSS_FACTOR}
 From manifests alone, of {len(losing)} that lose requests:
-  {warnings.count("refuted")} are refuted, {warnings.count("gap")} have a gap, \
-{warnings.count("assumed")} have an ASSUMED line, {warnings.count("")} have none""")
+  {plain.count("refuted")} are refuted, {plain.count("undecided")} are undecided, {plain.count("holds")} hold""")
     return (
         not false_holds
         and 100 * agreed >= MIN_AGREEMENT_PERCENT * len(comparisons)
         and 100 * close >= MIN_CLOSE_PERCENT * len(large)
-        and all(warnings)
+        and "holds" not in plain
     )
 
 

@@ -202,4 +202,7 @@ def _duration(time: float) -> str:
 
 
 def _process_facts(container: Container) -> Json:
-    return {"on_sigterm": container.on_sigterm, "start_up": _duration(container.start_up or _LAUNCH)}
+    facts: Json = {"on_sigterm": container.on_sigterm, "start_up": _duration(container.start_up or _LAUNCH)}
+    if container.sleep and container.hook != "sleep":
+        facts["has_sleep"] = True
+    return facts

@@ -16,4 +16,5 @@ mod services;
 mod shortcuts;
 mod splitting;
 mod stack_recording;
+mod tally;
 mod traffic_recording;

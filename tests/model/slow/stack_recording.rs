@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rollproof::import::InputFiles;
-use rollproof::results::{Assumption, WorkloadStatus};
+use rollproof::results::WorkloadStatus;
 use rollproof::{Outcome, Scenario, Verdict};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use super::tally::Tally;
 use crate::common::{repository_root, scaled};
 
 /// The runs of each search. The command makes more, so it finds at least as much.
@@ -54,8 +55,6 @@ struct Row {
     plain: Input,
     /// With the true facts, and the real placement and pace.
     informed: Input,
-    /// The real value for each assumption that the row can contradict, by its id and workload.
-    real: BTreeMap<String, BTreeMap<String, String>>,
     /// The workloads on the path that a patch of `advise` changed.
     #[serde(default)]
     fixed: Vec<String>,
@@ -119,17 +118,6 @@ impl Row {
             _ if outcome.verdict == Verdict::Undecided => Verdict::Undecided,
             _ => Verdict::Holds,
         }
-    }
-
-    /// Whether the assumption has an ASSUMED line for the row's workload, and the real value was another.
-    fn contradicts(&self, assumption: &Assumption) -> bool {
-        if assumption.flips_verdict != Some(true) || !assumption.affected.contains(&self.workload) {
-            return false;
-        }
-        let Some(real) = self.real.get(assumption.id) else { return false };
-        let assumed: Vec<&str> = assumption.values.values().map(|value| value.trim_matches('"')).collect();
-        let subjects = assumption.of.iter().filter_map(|subject| subject.split('/').next());
-        subjects.filter_map(|subject| real.get(subject)).any(|value| !assumed.contains(&value.as_str()))
     }
 
     fn real_downtime_s(&self) -> f64 {
@@ -208,19 +196,26 @@ fn enough_rows_are_held_out() {
     assert!(is_current, "model {newest_fitted} has no held-out row");
 }
 
+/// With `THOROUGH`, this prints the table that the README quotes.
 #[test]
-fn manifests_alone_warn_of_every_real_loss() {
+fn no_real_loss_holds_from_manifests_alone() {
     let manifests = manifests();
-    let all: Vec<Row> = recorded("rows.jsonl");
+    let mut all = [rows(false), rows(true)].into_iter().flatten().collect::<Vec<_>>();
+    all.retain(|row| scaled(row.lost > 0, true));
+    let mut tally = Tally::default();
     let mut missed = Vec::new();
-    for row in all.iter().filter(|row| row.lost > 0) {
-        let outcome = row.search(&row.scenario(&row.plain, &manifests));
-        let is_named = outcome.caveats.assumptions.iter().any(|assumption| row.contradicts(assumption));
-        if outcome.verdict == Verdict::Holds && !is_named {
+    for row in &all {
+        let verdict = |input| row.verdict(&row.search(&row.scenario(input, &manifests)));
+        let plain = verdict(&row.plain);
+        if row.lost > 0 && plain == Verdict::Holds {
             missed.push(row.label());
         }
+        if scaled(false, true) {
+            tally.add([plain, verdict(&row.informed)], row.lost > 0);
+        }
     }
-    assert!(missed.is_empty(), "these hold, with no ASSUMED line that the row contradicts: {missed:#?}");
+    eprint!("{tally}");
+    assert_eq!(missed, Vec::<String>::new());
 }
 
 /// Checks the allowance against real downtime, and returns the share of the rows without losses that exceed it.

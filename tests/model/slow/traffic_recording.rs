@@ -5,6 +5,7 @@ use rollproof::{Outcome, Scenario, Verdict};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::tally::Tally;
 use crate::common::{repository_root, run};
 
 /// The predicted loss is the median of these runs, because the real upgrade is one sample too.
@@ -132,14 +133,24 @@ fn patched_workloads_hold_and_really_lose_nothing() {
     }
 }
 
+/// The README quotes the table that this prints.
 #[test]
-fn manifests_alone_warn_of_every_real_loss() {
-    for workload in recorded("workloads.jsonl").iter().filter(|workload| workload.lost > 0) {
-        let outcome = search(&workload.scenario(false), 8);
-        let mut decisive = outcome.caveats.assumptions.iter().filter(|it| it.flips_verdict == Some(true));
-        let is_named = decisive.any(|assumption| assumption.affected.contains(&workload.name));
-        assert!(outcome.verdict != Verdict::Holds || is_named, "{} lost {}", workload.name, workload.lost);
+fn no_real_loss_holds_from_manifests_alone_and_facts_let_sound_workloads_hold() {
+    const MIN_HOLDING_PERCENT: usize = 93;
+    let mut tally = Tally::default();
+    // The workloads that lost nothing and have no flaw, and those of them that hold with their facts.
+    let (mut sound, mut holding) = (0, 0);
+    for workload in recorded("workloads.jsonl") {
+        let [plain, informed] = [false, true].map(|has_facts| search(&workload.scenario(has_facts), 8).verdict);
+        tally.add([plain, informed], workload.lost > 0);
+        assert!(workload.lost == 0 || plain != Verdict::Holds, "{} lost {}", workload.name, workload.lost);
+        if workload.lost == 0 && plain != Verdict::Refuted && !workload.has_twin() {
+            sound += 1;
+            holding += usize::from(informed == Verdict::Holds);
+        }
     }
+    eprintln!("{tally}{holding} of {sound} sound workloads hold with their facts");
+    assert!(holding * 100 >= sound * MIN_HOLDING_PERCENT, "{holding} of {sound}");
 }
 
 #[test]
