@@ -135,8 +135,14 @@ class ActionTest(unittest.TestCase):
         self.assertEqual([path.name for path in self.workspace.iterdir()], ["web.yaml"])
 
     def test_an_upgrade_that_holds_passes(self) -> None:
-        outcome = self.action(args=PRE_STOP_FIX)
+        outcome = self.action(args=PRE_STOP_FIX, accept="assumed")
         self.assertEqual(outcome.result(), (0, "0", "holds"), outcome.log)
+
+    def test_an_open_assumption_fails_and_names_the_input_that_accepts_it(self) -> None:
+        outcome = self.action(args=PRE_STOP_FIX)
+        self.assertEqual(outcome.result(), (3, "3", "undecided"), outcome.log)
+        self.assertIn("connections = ", outcome.summary)
+        self.assertIn("accept: assumed", outcome.summary)
 
     def test_a_gap_fails_as_undecided(self) -> None:
         (self.workspace / "my widget.yaml").write_text(UNKNOWN_WORKLOAD)

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::common::TestDir;
 use crate::common::servers::Server;
 
-const ADVISE: &str = "advise app.yaml --to 1.36 --seeds 2 --keep strategy";
+const ADVISE: &str = "advise app.yaml --to 1.36 --seeds 2 --keep strategy --accept assumed";
 
 /// A scenario with one workload, `web`, that has these keys.
 fn scenario(strategy: &str, keys: &str) -> TestDir {

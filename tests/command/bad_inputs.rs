@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use crate::common::{self, TestDir, files_under, repository_root, scaled};
+use crate::common::{self, TestDir, files_under, repository_root, scaled, scenario_names_on_disk};
 use crate::harness::{CommandOutput, collapse_whitespace, output_of, rollproof};
 
 /// A command that is still running after this many polls (two minutes) counts as hung. Most input is rejected in
@@ -325,7 +325,7 @@ mod slow {
     fn shipped_scenarios_pass_check_and_their_resolved_form_runs_identically() {
         let folder = repository_root().join("scenarios");
         let all: Vec<PathBuf> =
-            files_under(&folder).into_iter().filter(|path| path.extension().is_some_and(|end| end == "toml")).collect();
+            scenario_names_on_disk().iter().map(|name| folder.join(format!("{name}.toml"))).collect();
         assert!(all.len() >= 9);
         for path in all {
             let check =

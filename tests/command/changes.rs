@@ -43,7 +43,7 @@ pub(super) fn cluster() -> TestDir {
 
 fn run_in(dir: &TestDir, runbook: &str, flags: &str) -> Value {
     dir.write("change.sh", runbook);
-    dir.run(&format!("run {INPUT} --runbook change.sh --no-out -o json {flags}")).json()
+    dir.run(&format!("run {INPUT} --runbook change.sh --no-out -o json --accept assumed {flags}")).json()
 }
 
 fn run(runbook: &str) -> Value {
@@ -569,7 +569,7 @@ mod slow {
         dir.write("change.sh", "k replace -f new.yaml\nk rollout status deploy/web --timeout=3m");
         for (version, code) in [("1.31", 0), ("1.34", 1), ("1.36", 0)] {
             let input = INPUT.replace("1.34", version);
-            dir.run(&format!("run {input} --runbook change.sh {THREE_NODES}")).assert_code(code);
+            dir.run(&format!("run {input} --runbook change.sh {THREE_NODES} --accept assumed")).assert_code(code);
         }
     }
 

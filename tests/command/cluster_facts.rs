@@ -181,7 +181,7 @@ fn a_selector_on_a_label_that_no_stated_pool_has_is_a_gap() {
     let run = |labels: &str| {
         let facts = format!("[pool.main]\ncount = 3\n[pool.db]\ncount = 3\ncpu = 8000\n{labels}");
         let project = TestDir::with_files(&[("k8s/web.yaml", &pinned), ("k8s/rollproof-facts.toml", &facts)]);
-        project.run("run k8s --seed 1 --no-out")
+        project.run("run k8s --seed 1 --no-out --accept assumed")
     };
     run("").assert_code(3).assert_says("no pool states the label `tier`");
     run("labels = { tier = 'db' }").assert_code(0);

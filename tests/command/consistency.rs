@@ -103,7 +103,7 @@ const WINDOW: &str = "schema = 1\ncluster.version = { from = '1.35', to = '1.36'
 fn every_command_names_the_estimate_that_decides_the_window() {
     let dir = TestDir::with_files(&[("plan.toml", WINDOW)]);
     for command in ["run", "advise", "compare --vary strategy.max_unavailable=0,0%"] {
-        dir.run(&format!("{command} plan.toml --seeds 2")).assert_says("max_duration is met by an estimate");
+        dir.run(&format!("{command} plan.toml --seeds 2")).assert_says("--set node_pool.workers.node_time=");
     }
 }
 

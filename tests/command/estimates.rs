@@ -49,7 +49,10 @@ fn minutes(scenario: &str, options: &str) -> f64 {
 /// The keys of the estimates that decide a result with this exit code.
 fn decisive(scenario: &str, options: &str, code: i32) -> Vec<Value> {
     let result = run(scenario, &format!("--seeds 3 -o json {options}")).assert_code(code).json();
-    result["estimates"].as_array().into_iter().flatten().map(|estimate| estimate["key"].clone()).collect()
+    let of_findings = result["estimates"].as_array().into_iter().flatten().map(|estimate| estimate["key"].clone());
+    let open = result["assumptions"].as_array().into_iter().flatten().filter(|it| it["flips_verdict"] == true);
+    let key = |option: &str| option.trim_start_matches("--set ").trim_end_matches("=TIME").into();
+    of_findings.chain(open.filter_map(|it| it["option"].as_str()).map(key)).collect()
 }
 
 fn window(minutes: f64) -> String {
@@ -77,7 +80,7 @@ fn openshift_takes_as_long_as_its_documentation_says() {
     let total = minutes(CLUSTER, "--strategy openshift");
     assert!((85.0..110.0).contains(&total), "{total}");
     assert!(minutes(CLUSTER, "--strategy openshift --set strategy.operator_time=0s") < total - 55.0);
-    let keys = decisive(CLUSTER, "--strategy openshift --set objective.max_duration=2h", 0);
+    let keys = decisive(CLUSTER, "--strategy openshift --set objective.max_duration=2h", 3);
     assert!(keys.contains(&"strategy.operator_time".into()), "{keys:?}");
 }
 
@@ -122,12 +125,12 @@ mod slow {
     fn a_window_names_the_pace_only_if_another_pace_decides_it_otherwise() {
         let usual = minutes(CLUSTER, "");
         let key = ["node_pool.workers.node_time"];
-        assert_eq!(decisive(CLUSTER, &window(usual * 1.2), 0), key);
+        assert_eq!(decisive(CLUSTER, &window(usual * 1.2), 3), key);
         assert_eq!(decisive(CLUSTER, &window(usual * 0.9), 1), key);
         assert!(decisive(CLUSTER, &window(usual * 3.0), 0).is_empty());
         assert!(decisive(CLUSTER, &window(usual * 0.3), 1).is_empty());
         let met = format!("--seed 1 {}", window(usual * 1.2));
-        run(CLUSTER, &met).assert_says("no requests were sent; max_duration is met by an estimate, and missed if");
+        run(CLUSTER, &met).assert_says("ASSUMED Nodes are replaced as fast as estimated. If replacing");
         let stated = format!("{} --set node_pool.workers.node_time=3m", window(usual * 1.2));
         assert!(decisive(CLUSTER, &stated, 0).is_empty());
     }

@@ -257,7 +257,7 @@ mod slow {
         let project = manifest_dir(&workload_manifests("Deployment", "web", ""), "");
         project.write("facts.toml", "workload.\"shop/web\".start_up = \"7s\"");
         project
-            .run("prove k8s --facts facts.toml --faults 0 --bound 0.5 --confidence 0.6")
+            .run("prove k8s --facts facts.toml --faults 0 --bound 0.5 --confidence 0.6 --accept assumed")
             .assert_code(0)
             .assert_stderr_has("facts from facts.toml");
         fs::remove_file(project.join("facts.toml")).unwrap();
@@ -273,7 +273,8 @@ mod slow {
         let servers = ["exit", "close-idle", "drain", "ignore"];
         let manifests = servers.map(|name| workload_manifests("Deployment", name, "")).concat();
         let facts = servers.map(|name| format!("workload.\"shop/{name}\".on_sigterm = \"{name}\"\n")).concat();
-        let result = manifest_dir(&manifests, &facts).run("run k8s --no-out -o json").assert_code(0).json();
+        let result =
+            manifest_dir(&manifests, &facts).run("run k8s --no-out -o json --accept assumed").assert_code(0).json();
         let find =
             |id: &str| result["assumptions"].as_array().unwrap().iter().find(|assumption| assumption["id"] == id);
         assert_eq!(find("keep-alive").unwrap()["affected"], json!(["close-idle", "exit", "ignore"]));
@@ -294,8 +295,8 @@ mod slow {
             assert!(left.iter().all(|name| name.starts_with("web")), "{fact}: {left:?}");
             facts.push(fact);
         }
-        assert_eq!(facts.len(), 8, "{facts:?}");
-        assert!(facts[7].starts_with("[workload.\"shop/cart\".callers.\"shop/web\"]\nrps = 10"), "{facts:?}");
+        assert_eq!(facts.len(), 9, "{facts:?}");
+        assert!(facts[7].starts_with("[workload.\"*\"]\ncallers.\"*\".rps = 10"), "{facts:?}");
     }
 
     #[test]

@@ -393,7 +393,7 @@ fn each_unread_release_is_a_gap_that_its_files_id_also_accepts() {
     let dir = checkout_with_release();
     dir.write("apps/all.yaml", helm_release("a", "{}") + &helm_release("b", "{}"));
     dir.write("apps/web.yaml", Server::sound("web").yaml());
-    let check = |accept: &str| run(&dir, &format!("run apps --seed 1 --no-out {accept}"));
+    let check = |accept: &str| run(&dir, &format!("run apps --seed 1 --no-out --accept assumed {accept}"));
     check("--accept unrendered:shop/a:HelmRelease").assert_code(3);
     check("--accept unrendered:apps/all.yaml").assert_code(0).assert_says("0 of 2 HelmReleases judged");
 }
@@ -736,7 +736,7 @@ mod slow {
 
     /// The diff with which `input` holds.
     fn advised_diff(dir: &TestDir, input: &str) -> String {
-        run(dir, &format!("advise {input} --render --to 1.36 --seeds 1 --patch fixes")).assert_code(0);
+        run(dir, &format!("advise {input} --render --to 1.36 --seeds 1 --patch fixes --accept assumed")).assert_code(0);
         dir.read("fixes/fixes.diff")
     }
 

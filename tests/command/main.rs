@@ -8,6 +8,7 @@
 mod common;
 
 mod advice;
+mod assumptions;
 mod bad_inputs;
 mod changes;
 mod cli;

@@ -491,9 +491,9 @@ mod slow {
     #[test]
     fn advise_patches_manifests_read_from_stdin() {
         let workspace = WorkingDir::new();
-        workspace.stdout("advise web.yaml --seeds 2 --patch from-file", &[]);
+        workspace.stdout("advise web.yaml --seeds 2 --patch from-file --accept assumed", &[]);
         workspace
-            .run_with_stdin("advise - --seeds 2 --patch from-stdin", &[], MANIFESTS_WITHOUT_PRESTOP)
+            .run_with_stdin("advise - --seeds 2 --patch from-stdin --accept assumed", &[], MANIFESTS_WITHOUT_PRESTOP)
             .assert_code(0);
         let patch = workspace.read_first_file_named("from-stdin", "deployment-web.yaml").unwrap();
         assert!(patch.contains("preStop"), "{patch}");

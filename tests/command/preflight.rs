@@ -366,7 +366,9 @@ mod slow {
     #[test]
     fn a_proof_that_holds_lists_the_warnings() {
         let dir = with_input(&deployment("image: 'bitnami/redis:7.2'", ""));
-        dir.run("prove in.yaml --faults 0 --bound 0.5").assert_code(0).assert_stdout_has("WARNING Deployment shop/web");
+        dir.run("prove in.yaml --faults 0 --bound 0.5 --accept assumed")
+            .assert_code(0)
+            .assert_stdout_has("WARNING Deployment shop/web");
     }
 
     #[test]

@@ -10,7 +10,7 @@ const UNSIMULATED: &str = "kubectl get pods -o jsonpath='{.items[*].status.podIP
 
 fn run(dir: &TestDir, runbook: &str, flags: &str) -> CommandOutput {
     dir.write("steps.sh", runbook);
-    dir.run(&format!("run {INPUT} --runbook steps.sh --seeds 2 --no-out {flags}"))
+    dir.run(&format!("run {INPUT} --runbook steps.sh --seeds 2 --no-out --accept assumed {flags}"))
 }
 
 #[test]

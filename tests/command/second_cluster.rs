@@ -248,9 +248,8 @@ mod slow {
     fn unstated_dns_settings_are_assumptions() {
         let dir = shop();
         let open = ["run", "shop.toml", "--seeds", "2", "--set", "strategy={ name = 'second-cluster' }"];
-        dir.run_args(&open).assert_code(0).assert_says("strategy.ttl").assert_says("strategy.stale_clients");
-        dir.run_args(&[&open[..], &["--strict"]].concat()).assert_says("UNDECIDED");
-        dir.run("run shop.toml --seeds 2 --strict").assert_code(0);
+        dir.run_args(&open).assert_code(3).assert_says("strategy.ttl").assert_says("strategy.stale_clients");
+        dir.run("run shop.toml --seeds 2").assert_code(0);
     }
 
     #[test]

@@ -13,7 +13,7 @@ const WEB: &str = "\
   spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}}
 ";
 const FACTS: &str = "[workload.\"default/web\"]\nstart_up = \"7s\"\n";
-const RUN: &str = "run --seed 1 --no-out";
+const RUN: &str = "run --seed 1 --no-out --accept assumed";
 
 fn web_with(files: &[(&str, &str)]) -> TestDir {
     TestDir::with_files(&[&[("app/web.yaml", WEB)], files].concat())

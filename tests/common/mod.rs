@@ -101,6 +101,11 @@ pub fn owned_strings(texts: &[&str]) -> Vec<String> {
     texts.iter().map(|&text| text.to_owned()).collect()
 }
 
+/// The scenario with all assumptions accepted, for a test of something else.
+pub fn trusting(scenario: Scenario) -> Scenario {
+    scenario.accepting(&owned_strings(&["assumed"])).expect("the id is valid for every input")
+}
+
 /// Loads an example scenario from `scenarios/`, with overrides in the syntax of `--set`.
 pub fn load(name: &str, overrides: &[&str]) -> Scenario {
     try_load(name, overrides, None).unwrap_or_else(|refused| panic!("{name} does not load:\n{refused}"))

@@ -97,7 +97,7 @@ fn an_api_that_rejects_writes_is_degraded() {
 /// One pod fits on each node, so the last ones return minutes after the tool has ended.
 fn tight_database(overrides: &[&str]) -> Outcome {
     let text = "schema = 1\ncluster.version = { from = '1.34.4', to = '1.35.2' }\n\
-        strategy = { name = 'gke-surge', max_surge = 2 }\nnode_pool = [{ name = 'workers', count = 6, cpu = '3900m' }]\n\
+        strategy = { name = 'gke-surge', max_surge = 2 }\nnode_pool = [{ name = 'workers', count = 6, cpu = '3900m', stop_delay = '0s' }]\n\
         [app.db]\nkind = 'StatefulSet'\nreplicas = 6\ncpu = '2500m'\nspread = 'zones'\nvolume = {}\nstart_up = '30s'\n\
         readiness.period = '5s'\npre_stop = '10s'\non_sigterm = 'drain'\n";
     run(&parse("tight.toml", text, overrides), 1)

@@ -2,7 +2,7 @@
 
 use rollproof::{ImportOptions, Outcome, Scenario, Verdict};
 
-use crate::common::{assert_contains, flow_style_manifest, import_with_options, owned_strings, try_parse};
+use crate::common::{assert_contains, flow_style_manifest, import_with_options, owned_strings, trusting, try_parse};
 
 const KEEP_ALIVE: &str = "app.web.traffic.users.connections=kept-alive";
 const NATIVE: &str = "restartPolicy: Always,";
@@ -48,8 +48,8 @@ impl Web {
         let manifest = |(api, kind, spec)| flow_style_manifest(api, kind, "name: web", &format!("spec: {{{spec}}}"));
         let options = ImportOptions { to: Some("1.35".into()), ..Default::default() };
         let text = import_with_options(&(objects.map(manifest).concat() + &self.more), &options).scenario;
-        rollproof::scenario::parse("web.toml", &text, &owned_strings(overrides), Some("kubeadm"))
-            .unwrap_or_else(|error| panic!("{error}\n{text}"))
+        let parsed = rollproof::scenario::parse("web.toml", &text, &owned_strings(overrides), Some("kubeadm"));
+        trusting(parsed.unwrap_or_else(|error| panic!("{error}\n{text}")))
     }
 
     fn run(&self, overrides: &[&str]) -> Outcome {

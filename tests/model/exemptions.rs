@@ -4,12 +4,12 @@ use rollproof::results::WorkloadStatus;
 use rollproof::{BaselineFile, ImportOptions, Outcome, ProveOptions, Scenario, Verdict, fault_kinds};
 
 use crate::common::servers::{APART, SPREAD, Server, manifests, shared_pdb};
-use crate::common::{flow_style_manifest, import_with_options, owned_strings, scaled};
+use crate::common::{flow_style_manifest, import_with_options, owned_strings, scaled, trusting};
 
 fn scenario(yaml: &str, strategy: &str, overrides: &[&str], accept: &[&str]) -> Scenario {
     let text = import_with_options(yaml, &ImportOptions { to: Some("1.35".into()), ..Default::default() }).scenario;
     let scenario = rollproof::scenario::parse("set.toml", &text, &owned_strings(overrides), Some(strategy));
-    scenario.and_then(|it| it.accepting(&owned_strings(accept))).unwrap_or_else(|refused| panic!("{refused}"))
+    trusting(scenario.and_then(|it| it.accepting(&owned_strings(accept))).unwrap_or_else(|refused| panic!("{refused}")))
 }
 
 fn status(outcome: &Outcome, id: &str) -> WorkloadStatus {

@@ -10,6 +10,7 @@ use rollproof::{
 };
 
 use crate::common::load;
+use crate::common::trusting;
 
 /// Three replicas with a PodDisruptionBudget, but no preStop hook.
 const WEB_MANIFEST_PATH: &str = "scenarios/shop/web.yaml";
@@ -156,7 +157,7 @@ mod slow {
     fn advise_fixes_imported_manifests_and_rejects_an_unknown_key_in_the_keep_option() {
         let mut options = AdviseOptions::default();
         options.seeds = 2;
-        let advice = web_scenario().advise(&options).expect("the simulation runs");
+        let advice = trusting(web_scenario()).advise(&options).expect("the simulation runs");
         assert!(advice.holds() && advice.places["web"].starts_with(WEB_MANIFEST_PATH), "{advice:?}");
         Scenario::from_toml(&advice.document)
             .expect("the scenario is valid")

@@ -7,7 +7,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rollproof::{ImportOptions, Scenario};
 
-use crate::common::{flow_style_manifest, import_with_options, owned_strings};
+use crate::common::{flow_style_manifest, import_with_options, owned_strings, trusting};
 
 const STRATEGIES: [&str; 8] = [
     "eks-managed",
@@ -228,11 +228,11 @@ impl ManifestSet {
         self.workloads.iter().map(Workload::yaml).collect()
     }
 
-    /// The scenario that `rollproof run set.yaml --to 1.35 --strategy NAME` simulates.
+    /// The scenario that `rollproof run set.yaml --to 1.35 --strategy NAME --accept assumed` simulates.
     pub fn scenario(&self, overrides: &[&str]) -> Scenario {
         let options = ImportOptions { to: Some("1.35".into()), ..Default::default() };
         let text = import_with_options(&self.yaml(), &options).scenario;
-        rollproof::scenario::parse("set.toml", &text, &owned_strings(overrides), Some(self.strategy))
-            .unwrap_or_else(|refused| panic!("{refused}\n{text}"))
+        let parsed = rollproof::scenario::parse("set.toml", &text, &owned_strings(overrides), Some(self.strategy));
+        trusting(parsed.unwrap_or_else(|refused| panic!("{refused}\n{text}")))
     }
 }

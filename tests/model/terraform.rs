@@ -13,6 +13,7 @@ use rollproof::{Outcome, scenario};
 use serde_json::{Value, json};
 
 use crate::common::parse;
+use crate::common::trusting;
 
 const SENSITIVE_TEST_VALUE: &str = "hunter2-secret";
 
@@ -83,7 +84,7 @@ fn search(cluster: &str, manifests: &str, overrides: &[&str]) -> Outcome {
     let files = InputFiles::read(&[dir.join("cluster.json"), dir.join("web.yaml")], &mut std::io::empty())
         .expect("the files are valid");
     let imported = import(&files, &Options::default()).unwrap_or_else(|error| panic!("{error}"));
-    parse("imported.toml", &imported.scenario, overrides).search().expect("the search ends")
+    trusting(parse("imported.toml", &imported.scenario, overrides)).search().expect("the search ends")
 }
 
 fn eks_resources(version: &str) -> [Value; 2] {

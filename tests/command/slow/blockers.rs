@@ -25,7 +25,8 @@ const TASK: &str = "metadata: {labels: {shared: 'true'}}, \
     spec: {restartPolicy: Never, containers: [{name: task, image: example.test/task:1}]}";
 
 fn run(yaml: &str, options: &str) -> CommandOutput {
-    TestDir::with_files(&[("in.yaml", yaml)]).run(format!("run in.yaml --seed 1 --no-out {options}").trim())
+    TestDir::with_files(&[("in.yaml", yaml)])
+        .run(format!("run in.yaml --seed 1 --no-out --accept assumed {options}").trim())
 }
 
 /// `web` under the PodDisruptionBudget `shared`.

@@ -12,7 +12,7 @@ fn hookless() -> String {
 /// Checks that no patch is written for a runbook that drains after `command`.
 fn assert_withheld(dir: &TestDir, command: &str, kind: &str, verdict: &str) {
     dir.write("change.sh", format!("k get nodes\n{command}\nsleep 2m\n{DRAIN}"));
-    let advise = format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes");
+    let advise = format!("advise {INPUT} --runbook change.sh --seeds 2 --accept assumed --patch fixes");
     let advice = dir.run(&format!("{advise} -o json")).json();
     assert_eq!(advice["patch"]["clash"], json!({ "location": "change.sh:2", "kind": kind }));
     assert_eq!(advice["verdict"], verdict);
@@ -45,7 +45,7 @@ fn a_patch_that_is_undone_only_after_the_drains_is_written() {
     let dir = cluster();
     dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable: 1", "maxUnavailable: 0"));
     dir.write("change.sh", format!("{DRAIN}sleep 2m\n{}", patch("pdb/web", &json!({ "maxUnavailable": 0 }))));
-    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(0);
+    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --accept assumed --patch fixes")).assert_code(0);
     assert!(dir.join("fixes/fixes.diff").exists());
 }
 
@@ -56,7 +56,7 @@ fn a_patch_is_tested_with_the_files_that_the_runbook_applies() {
     dir.write("release.yaml", hookless().replace("1.27", "1.28"));
     for (file, code) in [("web.yaml", 0), ("release.yaml", 1)] {
         dir.write("change.sh", format!("k apply -f {file}\nk rollout status deploy/web\n{DRAIN}"));
-        dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2")).assert_code(code);
+        dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --accept assumed")).assert_code(code);
     }
 }
 
@@ -77,7 +77,7 @@ fn a_hook_is_patched_although_the_runbook_relaxes_the_pdb() {
     dir.write("rest.yaml", SERVICE_AND_PDB.replace("minAvailable: 1", "minAvailable: 2"));
     let [relax, restore] = [1, 2].map(|count| patch("pdb/web", &json!({ "minAvailable": count })));
     dir.write("change.sh", format!("{relax}{DRAIN}{restore}"));
-    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(0);
+    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --accept assumed --patch fixes")).assert_code(0);
     let diff = dir.read("fixes/fixes.diff");
     assert!(diff.contains("preStop") && !diff.contains("rest.yaml"), "{diff}");
 }
@@ -87,6 +87,6 @@ fn a_runbook_may_apply_the_patched_file_of_a_stateful_set() {
     let dir = cluster();
     dir.write("web.yaml", hookless().replace("Deployment", "StatefulSet"));
     dir.write("change.sh", format!("k apply -f web.yaml\n{DRAIN}"));
-    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --patch fixes")).assert_code(0);
+    dir.run(&format!("advise {INPUT} --runbook change.sh --seeds 2 --accept assumed --patch fixes")).assert_code(0);
     assert!(dir.read("fixes/fixes.diff").contains("preStop"));
 }

@@ -7,7 +7,7 @@ use crate::harness::CommandOutput;
 fn beside_a_sound_server(path: &str, text: &str) -> CommandOutput {
     let dir = TestDir::with_files(&[("in/web.yaml", &Server::sound("web").yaml())]);
     dir.write(format!("in/{path}"), text);
-    dir.run("run in --to 1.36 --seeds 4 --no-out")
+    dir.run("run in --to 1.36 --seeds 4 --no-out --accept assumed")
 }
 
 #[test]

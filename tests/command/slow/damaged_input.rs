@@ -58,7 +58,7 @@ const BLOCKING_PDB_JSON: &str = r#"{
 const SEED_COUNT: u64 = 160;
 
 fn run_on_files(files: &[(&str, &str)]) -> CommandOutput {
-    TestDir::with_files(files).run("run . --seed 1 --no-out")
+    TestDir::with_files(files).run("run . --seed 1 --no-out --accept assumed")
 }
 
 /// Corrupts the YAML of a PodDisruptionBudget at random, in a way that can be detected from the text alone.
@@ -162,7 +162,9 @@ fn control_characters_in_file_names_are_escaped_in_json_and_junit() {
     let name = "a\u{9b}\u{202e}\nb.yaml";
     let files = TestDir::with_files(&[(name, SAFE_WORKLOAD_YAML)]);
     let json = files.run_args(&["import", name, "-o", "json"]).text();
-    files.run_args(&["run", name, "--seed", "1", "--out", "out", "--write", "junit"]).assert_code(0);
+    files
+        .run_args(&["run", name, "--seed", "1", "--out", "out", "--write", "junit", "--accept=assumed"])
+        .assert_code(0);
     let junit = files.read(first_subdirectory(&first_subdirectory(&files.join("out"))).join("junit.xml"));
     for text in [json, junit] {
         assert!(

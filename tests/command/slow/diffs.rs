@@ -64,7 +64,11 @@ fn git(dir: &Path, arguments: &[&str]) {
 
 /// One drain shows the flaws of these workloads, in a fraction of the time of an upgrade.
 fn advise(dir: &Path, arguments: &[&str]) -> CommandOutput {
-    run_in(dir, &[&["advise", "--strategy=kubectl-drain", "--seeds=1", "--patch=fixes"], arguments].concat())
+    run_in(
+        dir,
+        &[&["advise", "--strategy=kubectl-drain", "--seeds=1", "--patch=fixes", "--accept=assumed"], arguments]
+            .concat(),
+    )
 }
 
 fn patch_json(dir: &Path, arguments: &[&str]) -> Value {
@@ -78,7 +82,7 @@ fn apply(dir: &Path) {
 #[test]
 fn the_edited_files_hold_and_have_the_pdb_beside_its_workload() {
     let dir = TestDir::with_files(&[("web.yaml", &app("web"))]);
-    dir.run("advise web.yaml --default-namespace shop --seeds 1 --patch fixes")
+    dir.run("advise web.yaml --default-namespace shop --seeds 1 --patch fixes --accept assumed")
         .assert_code(0)
         .assert_stdout_has("PATCH  git apply fixes/fixes.diff\n  ✓ HOLDS with the edited files");
     apply(dir.path());
@@ -86,7 +90,7 @@ fn the_edited_files_hold_and_have_the_pdb_beside_its_workload() {
     let kinds: Vec<_> = edited.lines().filter_map(|line| line.strip_prefix("kind: ")).collect();
     assert_eq!(kinds, ["Deployment", "PodDisruptionBudget", "Service"]);
     assert!(!edited.contains("namespace"), "{edited}");
-    dir.run("run web.yaml --no-out").assert_code(0);
+    dir.run("run web.yaml --no-out --accept assumed").assert_code(0);
 }
 
 #[test]
@@ -329,7 +333,7 @@ proptest! {
             let line_ends = after.matches('\n').count() * usize::from(layout.is_crlf);
             prop_assert_eq!(after.matches("\r\n").count(), line_ends);
         }
-        dir.run("run k8s --seed 1 --no-out").assert_code(0);
+        dir.run("run k8s --seed 1 --no-out --accept assumed").assert_code(0);
     }
 }
 
@@ -359,7 +363,7 @@ fn a_sleep_that_needs_a_longer_grace_period_is_left_out_if_that_period_is_kept()
               command: [sh, -c, nginx -s quit]
 ";
     let dir = TestDir::with_files(&[("web.yaml", &format!("{DEPLOYMENT}{hook}---\n{SERVICE}"))]);
-    let advise = "advise web.yaml --to 1.36 --seeds 1 --full";
+    let advise = "advise web.yaml --to 1.36 --seeds 1 --full --accept assumed";
     dir.run(&format!("{advise} --patch free")).assert_code(0);
     assert_contains(&dir.read("free/fixes.diff"), "terminationGracePeriodSeconds: 40");
 

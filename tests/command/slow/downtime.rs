@@ -32,7 +32,7 @@ fn a_minor_result_says_so_and_offers_the_allowance_that_makes_it_hold() {
     let result = run(&home, "-o json").json();
     assert_eq!(result["minor"], true);
     assert_eq!(result["findings"][0]["downtime_s"], result["workloads"][0]["downtime_s"]["worst"]);
-    let allowed = run(&home, "--max-downtime 5s").assert_code(0);
+    let allowed = run(&home, "--max-downtime 5s --accept assumed").assert_code(0);
     assert_contains(first_line(&allowed), "of downtime (shop/web), 1.");
     assert_contains(first_line(&allowed), "below max_downtime");
     run(&home, "--max-downtime soon").assert_code(2).assert_stderr_has("--max-downtime");
@@ -42,7 +42,7 @@ fn a_minor_result_says_so_and_offers_the_allowance_that_makes_it_hold() {
 fn a_facts_file_states_the_allowances_and_the_flag_overrides_that_of_the_objective() {
     let home = home(&[without_hook("web"), Server::single("cart")]);
     home.write("facts.toml", "objective.max_downtime = '5s'\nworkload.'shop/cart'.max_downtime = '1h'\n");
-    run(&home, "--facts facts.toml").assert_code(0);
+    run(&home, "--facts facts.toml --accept assumed").assert_code(0);
     let strict = run(&home, "--facts facts.toml --max-downtime 1ms").assert_code(1);
     let strict = strict.assert_says("over max_downtime of 1ms").assert_says("--max-downtime 1ms");
     assert!(!strict.stdout.contains("shop/cart"), "{}", strict.stdout);

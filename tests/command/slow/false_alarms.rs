@@ -9,7 +9,8 @@ const REFUTED: i32 = 1;
 const UNDECIDED: i32 = 3;
 
 fn run(yaml: &str, options: &str) -> CommandOutput {
-    TestDir::with_files(&[("in.yaml", yaml)]).run(format!("run in.yaml --seeds 4 --no-out {options}").trim())
+    TestDir::with_files(&[("in.yaml", yaml)])
+        .run(format!("run in.yaml --seeds 4 --no-out --accept assumed {options}").trim())
 }
 
 /// The workload's own object, without its Service.

@@ -50,7 +50,7 @@ impl Repository {
     #[track_caller]
     fn run(&self, command: &str, arguments: &str) -> CommandOutput {
         let _ = std::fs::remove_dir_all(self.0.join("out"));
-        let options = "--strategy eks-managed --to 1.34 --out out --write junit,markdown,sarif";
+        let options = "--strategy eks-managed --to 1.34 --out out --write junit,markdown,sarif --accept assumed";
         let output = self.0.run(&format!("{command} base.yaml {arguments} {options}"));
         if output.code != Some(2) {
             let junit = junit_parser::from_reader(self.report("junit.xml").as_bytes()).expect("JUnit XML");
@@ -385,7 +385,7 @@ fn an_update_writes_through_a_symbolic_link() {
 #[test]
 fn an_acceptance_that_is_no_longer_needed_changes_nothing() {
     let home = Repository::new().0;
-    let run = |accept: &str| home.run(&format!("{RUN} safe.yaml --to 1.34 --no-out {accept}"));
+    let run = |accept: &str| home.run(&format!("{RUN} safe.yaml --to 1.34 --no-out --accept assumed {accept}"));
     for stale in ["blocks:default/catalog", "outage:default/removed", "unrendered:old.yaml"] {
         run(&format!("--accept {stale}")).assert_code(0).assert_has("✓ HOLDS").assert_says(stale);
     }

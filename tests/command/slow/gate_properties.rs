@@ -263,7 +263,7 @@ fn accepted_errors_do_not_hide_the_brief_outage_that_a_crash_adds() {
         let server = Server { replicas, ..Server::sound("orders") };
         let workload = Workload { server, has_probe: false, calls: None };
         let home = TestDir::with_files(&[("app.yaml", &workload.yaml())]);
-        let input = "app.yaml --to 1.35 --strategy karpenter-drift --accept errors:shop/orders";
+        let input = "app.yaml --to 1.35 --strategy karpenter-drift --accept errors:shop/orders,assumed";
         let output = home.run(&format!("{PROVE} {input} -o json"));
         assert_eq!(output.stdout.contains("total-outage/orders"), code == 1, "{}", output.text());
         output.assert_code(code);

@@ -158,7 +158,8 @@ printf -- '---\n{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: 
 fn a_value_is_advised_only_if_it_changes_nothing_but_the_fix() {
     let dir = shop();
     with_replica_values(&dir);
-    let line = "advise deploy/chart --render -f prod.yaml --release-name eu --seeds 1 --patch fixes -o json";
+    let line =
+        "advise deploy/chart --render -f prod.yaml --release-name eu --seeds 1 --patch fixes -o json --accept assumed";
     let patch = &run(&dir, line).assert_code(0).json()["patch"];
     assert_eq!(patch["helm"]["values"], "replicaCount: 2\n");
     let rest = dir.read("fixes/post-renderer/deployment-web.yaml");
@@ -188,7 +189,7 @@ fn a_longer_grace_period_forces_a_post_renderer_only_if_the_sleep_needs_it() {
     for (grace, is_needed) in [(25, false), (12, true)] {
         let dir = shop();
         with_lifecycle_value(&dir, grace);
-        let line = "advise deploy/chart --render --to 1.36 --seeds 1 --patch fixes -o json";
+        let line = "advise deploy/chart --render --to 1.36 --seeds 1 --patch fixes -o json --accept assumed";
         let result = run(&dir, line).assert_code(0).json();
         assert!(dir.read("fixes/values.yaml").contains("preStop"));
         assert_eq!(dir.join("fixes/post-renderer").exists(), is_needed, "{result}");

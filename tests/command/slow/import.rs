@@ -37,7 +37,7 @@ fn manifests_load_from_file_folder_or_stdin_and_fail_without_a_prestop_hook() {
     let careless = SAFE_WEB_MANIFESTS.replace("        lifecycle: {preStop: {exec: {command: [sleep, \"10\"]}}}\n", "");
     let files = TestDir::with_files(&[("good/web.yaml", SAFE_WEB_MANIFESTS), ("bad/web.yaml", &careless)]);
     let prove = |what: &str, stdin: &str| {
-        files.run_with_stdin(&format!("prove {what} --to 1.34 --faults 0 --bound 0.2"), stdin)
+        files.run_with_stdin(&format!("prove {what} --to 1.34 --faults 0 --bound 0.2 --accept assumed"), stdin)
     };
     for (what, stdin) in [("good/web.yaml", ""), ("good", ""), ("-", SAFE_WEB_MANIFESTS)] {
         prove(what, stdin).assert_code(0).assert_stderr_has("imported: 3 objects as 1 workload");

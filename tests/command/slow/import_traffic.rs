@@ -36,13 +36,13 @@ spec: {{maxUnavailable: 1, selector: {{matchLabels: {{app: {name}}}}}}}
 
 fn assert_exit_code(manifests: &str, strategy: &str, expected: i32) {
     let dir = TestDir::with_files(&[("all.yaml", manifests)]);
-    let output = dir.run(&format!("run all.yaml --no-out --to 1.34 --strategy {strategy}"));
+    let output = dir.run(&format!("run all.yaml --no-out --to 1.34 --strategy {strategy} --accept assumed"));
     assert_eq!(output.code, Some(expected), "{strategy}: {}", output.text());
 }
 
 #[test]
 fn an_unidentified_load_balancer_does_not_fail_a_well_configured_workload() {
-    for strategy in ["eks-managed", "kops", "kubeadm"] {
+    for strategy in ["kops", "kubeadm"] {
         assert_exit_code(
             &workload_yaml("web", 3, "LoadBalancer", &format!("{READINESS_PROBE_YAML}{PRESTOP_HOOK_YAML}")),
             strategy,

@@ -14,7 +14,7 @@ cpu = 16000
 one-down = { measure = 'unavailable-pods', of = 'default/*', max = 1, faults.1.max = 2 }
 flat = { measure = 'extra-nodes', max = 1 }
 ";
-const PROVE: &str = "prove k8s --kinds pod-delete --bound 0.3";
+const PROVE: &str = "prove k8s --kinds pod-delete --bound 0.3 --accept assumed";
 
 /// A workload whose PodDisruptionBudget lets this many pods go at once.
 fn workload(name: &str, away: u32) -> String {
@@ -87,7 +87,7 @@ fn the_patch_for_pods_that_share_a_node_keeps_the_limit() {
         "[pool.workers]\ncount = 6\ncpu = 4000\n[invariant]\nx = { measure = 'pods-per-node', of = 'web', max = 1 }";
     project.write("k8s/rollproof-facts.toml", apart);
     project
-        .run("advise k8s --strategy kubeadm --seeds 4 --patch fixes -o json")
+        .run("advise k8s --strategy kubeadm --seeds 4 --patch fixes -o json --accept assumed")
         .assert_code(0)
         .assert_has("one-per-host");
 }

@@ -72,7 +72,11 @@ fn run_subcommand_on_manifests(command: &str, manifests: &str, arguments: &str) 
 
 fn run_result_json(manifests: &str, arguments: &str) -> Value {
     let seeds = if arguments.contains("--seeds") { "" } else { scaled("--seeds 12", "") };
-    let (stdout, _) = run_subcommand_on_manifests("run", manifests, &format!("{seeds} --no-out -o json {arguments}"));
+    let (stdout, _) = run_subcommand_on_manifests(
+        "run",
+        manifests,
+        &format!("{seeds} --no-out -o json --accept assumed {arguments}"),
+    );
     serde_json::from_str(&stdout).unwrap()
 }
 
@@ -87,8 +91,11 @@ fn longest_outage_secs(result: &Value) -> f64 {
 
 /// Runs `rollproof advise --patch`, asserts that the patched manifests pass, and returns the patch file `file_name`.
 fn advised_patch_file_text(manifests: &str, arguments: &str, file_name: &str) -> String {
-    let (report, directory) =
-        run_subcommand_on_manifests("advise", manifests, &format!("--seeds 2 --jobs 1 --patch fixes {arguments}"));
+    let (report, directory) = run_subcommand_on_manifests(
+        "advise",
+        manifests,
+        &format!("--seeds 2 --jobs 1 --patch fixes --accept assumed {arguments}"),
+    );
     assert!(report.contains("\n  ✓ HOLDS with the "), "{report}");
     directory.read(format!("fixes/{file_name}"))
 }

@@ -67,7 +67,7 @@ fn a_change_to_a_neighbor_is_blamed_for_an_outage_under_their_shared_budget() {
         manifests(&[Server::sharing("orders", 2), Server::sharing("billing", replicas)])
             + &shared_pdb("minAvailable: 4")
     };
-    run(&home, &with(3), &format!("run --no-out {UPDATE}")).assert_code(0).assert_has("✓ HOLDS");
+    run(&home, &with(3), &format!("run --no-out {UPDATE}")).assert_code(0).assert_has("no flaw");
     run(&home, &with(4), &format!("run --no-out {CHECK}")).assert_code(1).assert_says("NEW outage:shop/orders");
 }
 
@@ -76,7 +76,9 @@ fn a_sound_namesake_changes_no_id_and_a_flawed_one_is_new() {
     let home = TestDir::new();
     let with = |other: Server| manifests(&[Server::pair("web"), Server { namespace: "admin", ..other }]);
     run(&home, &Server::pair("web").yaml(), &format!("{PROVE} {UPDATE}")).assert_code(0);
-    let result = run(&home, &with(Server::sound("web")), &format!("{PROVE} {CHECK} -o json")).assert_code(0).json();
+    let result = run(&home, &with(Server::sound("web")), &format!("{PROVE} {CHECK} -o json --accept assumed"))
+        .assert_code(0)
+        .json();
     assert_eq!(result["flaws"][0]["id"], "total-outage/web");
     assert_eq!(status_of(&result, "Deployment shop/web"), "harmed");
     assert_eq!(status_of(&result, "Deployment admin/web"), "safe");
@@ -118,7 +120,7 @@ fn a_baseline_records_the_gaps_of_workloads_but_not_those_of_the_procedure() {
         flow_style_manifest("v1", "Service", &format!("name: {name}, namespace: shop"), spec)
     };
     let known = Server::sound("web").yaml() + &orphan("old");
-    run(&home, &known, &format!("{RUN} {UPDATE}")).assert_code(0).assert_says("and 1 gap");
+    run(&home, &known, &format!("{RUN} {UPDATE}")).assert_code(0).assert_says(", 1 gap");
     let passed = run(&home, &known, &format!("{RUN} {CHECK}")).assert_code(0).assert_has("? UNDECIDED");
     passed.assert_says("GATE PASSES: the plan is undecided, but 1 gap is in the baseline");
     run(&home, &(known.clone() + &orphan("new")), &format!("{RUN} {CHECK}")).assert_code(3);
@@ -129,21 +131,23 @@ fn a_baseline_records_the_gaps_of_workloads_but_not_those_of_the_procedure() {
 }
 
 #[test]
-fn strict_tests_the_assumptions_past_known_findings() {
+fn a_gate_tests_the_assumptions_past_known_findings() {
     let home = TestDir::new();
     let yaml = manifests(&[Server::single("admin"), Server::sound("web")]);
-    let strict = format!("{RUN} --strategy kubeadm --strict");
-    let accepted = run(&home, &yaml, &format!("{strict} --accept outage:shop/admin -o json")).json();
-    let gated = run(&home, &yaml, &format!("{strict} --fail-on blocks -o json")).json();
-    assert_eq!(gated["assumptions"], accepted["assumptions"]);
-    assert!(gated["assumptions"][0]["flips_verdict"].is_boolean(), "{}", gated["assumptions"]);
+    let open = |options: &str| {
+        let result = run(&home, &yaml, &format!("{RUN} --strategy kubeadm {options} -o json")).json();
+        let open = result["assumptions"].as_array().unwrap().iter().filter(|it| it["flips_verdict"] == true);
+        open.map(|it| it["id"].clone()).collect::<Vec<_>>()
+    };
+    assert!(open("--accept outage:shop/admin").contains(&"keep-alive".into()));
+    assert_eq!(open("--fail-on blocks"), open("--accept outage:shop/admin"));
 }
 
 #[test]
 fn advise_tests_its_patch_with_the_accepted_findings() {
     let yaml = manifests(&[Server::single("cache"), hookless("web")]);
     for accept in ["outage:shop/cache", "outage:*/cache"] {
-        let output = run(&TestDir::new(), &yaml, &format!("advise --seeds 4 --accept {accept}")).assert_code(0);
+        let output = run(&TestDir::new(), &yaml, &format!("advise --seeds 4 --accept assumed,{accept}")).assert_code(0);
         assert!(!output.assert_says("KNOWN Deployment shop/cache").stdout.contains("REMAINS"));
     }
 }
@@ -161,7 +165,7 @@ fn each_printed_id_is_accepted_or_the_error_says_what_to_do() {
     let home = TestDir::new();
     let yaml = Server::sound("web").yaml();
     let accept = |id: &str| run(&home, &yaml, &format!("{RUN} --strategy kubespray --accept {id}"));
-    accept("violation:version-skew").assert_code(0).assert_says("Accepted as violation:version-skew");
+    accept("violation:version-skew,assumed").assert_code(0).assert_says("Accepted as violation:version-skew");
     for (id, advice) in [
         ("outage:version-skew", "did you mean `violation:version-skew`?"),
         ("blocks:completion", "--update-baseline"),
@@ -171,7 +175,7 @@ fn each_printed_id_is_accepted_or_the_error_says_what_to_do() {
     ] {
         accept(id).assert_code(2).assert_says(advice);
     }
-    home.write("facts.toml", "[accept]\n\"violation:version-skew\" = \"the tool's order\"\n");
+    home.write("facts.toml", "[accept]\n\"violation:version-skew\" = \"the tool's order\"\nassumed = \"a test\"\n");
     run(&home, &yaml, &format!("{RUN} --strategy kubespray --facts facts.toml")).assert_code(0);
 }
 

@@ -39,7 +39,7 @@ spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
 
 /// Runs `advise` in a new directory with these files. Returns the exit code and the standard output.
 fn run_advise(files: &[(&str, &str)], arguments: &str) -> (Option<i32>, String) {
-    let output = TestDir::with_files(files).run(&format!("advise --seeds 2 --jobs 1 {arguments}"));
+    let output = TestDir::with_files(files).run(&format!("advise --seeds 2 --jobs 1 --accept assumed {arguments}"));
     (output.code, output.stdout)
 }
 

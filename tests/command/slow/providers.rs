@@ -30,7 +30,8 @@ fn node(name: &str, zone: &str, labels: &str) -> String {
 
 fn run(manifests: &str, facts: &str, options: &str) -> Value {
     let dir = TestDir::with_files(&[("in.yaml", manifests), ("facts.toml", facts)]);
-    dir.run(&format!("run in.yaml --facts facts.toml --to 1.36 --no-out --jobs 1 -o json {options}")).json()
+    dir.run(&format!("run in.yaml --facts facts.toml --to 1.36 --no-out --jobs 1 -o json --accept assumed {options}"))
+        .json()
 }
 
 fn import(manifests: &str) -> toml::Table {

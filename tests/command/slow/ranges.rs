@@ -65,7 +65,7 @@ fn changes(advice: &Value) -> Vec<String> {
 fn a_window_and_a_quota_limit_the_surge_from_both_ends() {
     let dir = plan(WEB);
     let advise = "advise plan.toml --seeds 1 --strategy aks --set strategy.max_surge=1 --set objective.max_duration=38m \
-                  --set cluster.cloud.quota=10";
+                  --set cluster.cloud.quota=10 --accept assumed";
     let advice = dir.run(&format!("{advise} -o json")).assert_code(0).json();
     let range = &advice["ranges"][0];
     assert_eq!(changes(&advice), [format!("strategy.max_surge={}", range["holds"][0]["min"])]);
@@ -157,7 +157,7 @@ fn assert_advises_within_ranges(advice: &Value) {
 fn a_late_upgrade_gets_the_nearest_value_of_its_range_from_either_side() {
     let dir = TestDir::with_files(&[("plan.toml", WEB), ("web.yaml", crate::cluster_facts::WEB)]);
     let options = "--strategy eks --to 1.34 --seeds 1 --set node_pool.workers.count=16 --set node_pool.workers.zones=3 \
-                   --set objective.max_duration=42m -o json";
+                   --set objective.max_duration=42m -o json --accept assumed";
     for (input, own, end) in [("web.yaml", 1, "min"), ("web.yaml", 16, "max"), ("plan.toml", 16, "max")] {
         let advice = dir.run(&format!("advise {input} {options} --set strategy.max_unavailable={own}")).json();
         assert_advises_within_ranges(&advice);

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use super::lab_grading::StudentDir;
 use crate::common::servers::Server;
 use crate::common::{self, TestDir, repository_root};
 use crate::harness::first_subdirectory;
@@ -81,6 +82,20 @@ fn certificates_of_every_earlier_release_still_verify() {
             .assert_says(verdict)
             .assert_says(&format!("model version {model}, so the proof was repeated with version "));
     }
+}
+
+#[test]
+fn an_open_assumption_fails_nothing_that_an_earlier_release_stored() {
+    let home = TestDir::new();
+    let [manifest, baseline, certificate] = ["web.yaml", "baseline.json", "certificate.json"]
+        .map(|name| fixture_path("guesses").join(name).to_string_lossy().into_owned());
+    let run = ["run", &manifest, "--to", "1.36", "--strategy", "eks", "--no-out"];
+    home.run_args(&run).assert_code(3);
+    home.run_args(&[&run[..], &["--baseline", &baseline]].concat()).assert_code(0).assert_says("stored no assumptions");
+    home.run_args(&["verify", &certificate]).assert_code(0).assert_has("assumed");
+    let student = StudentDir::copy_from_earlier_release("guesses/lab-10");
+    student.0.run("run lab --no-out").assert_code(3);
+    student.0.run("lab check lab").assert_code(0);
 }
 
 #[test]

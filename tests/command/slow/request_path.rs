@@ -22,7 +22,7 @@ const PROXIES: [(&str, &str); 6] = [
 
 fn run(yaml: &str, facts: &str, options: &str) -> CommandOutput {
     let dir = TestDir::with_files(&[("all.yaml", yaml), ("facts.toml", &format!("schema = 1\n{facts}"))]);
-    dir.run(&format!("run all.yaml --facts facts.toml --seeds 4 --no-out {options}"))
+    dir.run(&format!("run all.yaml --facts facts.toml --seeds 4 --no-out --accept assumed {options}"))
 }
 
 fn web(sleep: u32) -> String {
@@ -159,7 +159,8 @@ fn a_proxy_with_one_pod_harms_the_application_behind_it() {
 /// Expects a refuted upgrade, which holds with the patch of `advise` and the changes that it leaves to the user.
 fn assert_advice_holds(yaml: &str, strategy: &str) {
     let dir = TestDir::with_files(&[("all.yaml", yaml)]);
-    let advice = dir.run(&format!("advise all.yaml --strategy {strategy} --seeds 8 --patch fix")).text();
+    let advice =
+        dir.run(&format!("advise all.yaml --strategy {strategy} --seeds 8 --patch fix --accept assumed")).text();
     let passes = ["HOLDS with the patched manifests", "HOLDS once the changes by hand are made"];
     assert!(passes.iter().any(|line| advice.contains(line)), "{yaml}\n{advice}");
 }

@@ -69,7 +69,7 @@ fn a_load_balancer_application_gets_a_patch_that_holds_on_aks_and_eks() {
         ("eks-managed", &classic, "connection-draining-enabled"),
     ] {
         let dir = TestDir::with_files(&[("web.yaml", yaml)]);
-        dir.run(&format!("advise web.yaml --strategy {strategy} --patch fix")).assert_code(0);
+        dir.run(&format!("advise web.yaml --strategy {strategy} --patch fix --accept assumed")).assert_code(0);
         let mut patches = read_tree(&dir.join("fix"));
         patches.retain(|name, _| !format!("{name:?}").contains("report.txt"));
         assert!(patches.values().any(|bytes| String::from_utf8_lossy(bytes).contains(field)), "{strategy}");
@@ -81,7 +81,7 @@ fn an_nlb_with_nodes_as_targets_gets_a_tested_fix_on_eks() {
     let nlb = "annotations: {service.beta.kubernetes.io/aws-load-balancer-type: external}, ";
     for policy in ["", "externalTrafficPolicy: Local, "] {
         let dir = TestDir::with_files(&[("web.yaml", &textbook(nlb, policy))]);
-        let advice = dir.run("advise web.yaml --strategy eks-managed --seeds 8").assert_code(0);
+        let advice = dir.run("advise web.yaml --strategy eks-managed --seeds 8 --accept assumed").assert_code(0);
         advice.assert_says("pod IPs as load balancer targets");
     }
 }

@@ -1,4 +1,4 @@
-//! Tests that a verdict lists unsimulated input and assumed values, and the `--accept` and `--strict` options.
+//! Tests that a verdict lists unsimulated input and assumed values, and the `--accept` option.
 
 use std::path::PathBuf;
 
@@ -192,7 +192,7 @@ fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
     let no_pauses = ["--set", "strategy.scale_in_delay=0s", "--set", "strategy.post_drain_wait=0s"];
     input.run(&["run", "--seeds", "3", "--no-out"], &no_pauses).assert_code(1);
     let ran =
-        input.run(&["run", "--seed", "1"], &[&no_pauses[..], &["--no-out", "-o", "json"]].concat()).assert_code(0);
+        input.run(&["run", "--seed", "1"], &[&no_pauses[..], &["--no-out", "-o", "json"]].concat()).assert_code(3);
     let start_up = &assumptions(&ran, "start-up")[0];
     assert_eq!((&start_up["of"], &start_up["flips_verdict"]), (&json!(["bare", "safe"]), &json!(true)));
     assert_eq!(start_up["affected"], json!(["bare"]));
@@ -211,14 +211,14 @@ fn start_up_times_that_the_liveness_probe_would_kill_are_not_tried_as_assumption
 }
 
 #[test]
-fn strict_fails_on_an_assumption_until_its_value_is_set() {
+fn an_assumption_is_open_until_its_value_is_set() {
     let input = InputDir::new("app.yaml", &(workload_manifests("web", "") + &pdb_manifest("web")));
-    let ran = input.run(&["run"], &["--no-out", "--strict", "--full"]).assert_code(3);
+    let ran = input.run(&["run"], &["--no-out", "--full"]).assert_code(3);
     let assumed = "ASSUMED Clients of workload `web` open a new connection for each request";
     ran.assert_says(assumed).assert_says("assumed: strategy eks-managed");
     // A value that is set on the command line no longer counts as assumed, even if it equals the assumed value.
     let explicit_values = ["--set", "app.web.traffic.users.connections=new", "--strategy", "eks-managed"];
-    let ran = input.run(&["run", "--no-out", "--strict", "-o", "json"], &explicit_values).assert_code(0);
+    let ran = input.run(&["run", "--no-out", "-o", "json"], &explicit_values).assert_code(0);
     assert!(assumptions(&ran, "keep-alive").is_empty() && assumptions(&ran, "strategy").is_empty(), "{}", ran.text());
 }
 
@@ -239,9 +239,9 @@ fn a_violation_caused_only_by_the_assumed_node_count_is_reported_as_an_assumptio
     InputDir::new("plan.toml", &one_node).run(&["run"], &[]).assert_code(1);
     let input = InputDir::new("plan.toml", &(one_node + "assumed.node-count = [{ count = 1, of = [\"workers\"] }]"));
     for command in FAST_PROVE_ADVISE_COMPARE_ARGS.into_iter().chain([&["run"][..]]) {
-        let ran = input.run(command, &["-o", "json"]).assert_code(0);
+        let ran = input.run(command, &["-o", "json", "--accept", "assumed"]).assert_code(0);
         assert_eq!(assumptions(&ran, "node-count")[0]["flips_verdict"], json!(true));
-        assert_eq!(input.run(command, &["--strict"]).code, Some(3), "{command:?}");
+        assert_eq!(input.run(command, &[]).code, Some(if command[0] == "compare" { 0 } else { 3 }), "{command:?}");
     }
     assert_eq!(
         input.run(&["run"], &["--set", "node_pool.workers.count=1"]).code,
@@ -272,7 +272,7 @@ fn a_violation_caused_only_by_the_assumed_load_balancer_is_reported_as_an_assump
     let input = InputDir::new("plan.toml", plan);
     let ran = input.run(&["run"], &["--full"]);
     let assumed = "ASSUMED The load balancer of workload `web` has connection";
-    ran.assert_code(0).assert_says(assumed);
+    ran.assert_code(3).assert_says(assumed);
     input.dir.run_args(&["explain", &input.result_file_path("output", "result.json").to_string_lossy()]).assert_code(0);
     assert_eq!(
         input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code,
@@ -287,7 +287,7 @@ fn the_local_traffic_policy_behind_an_unknown_load_balancer_is_a_flagged_assumpt
     let service_type = "LoadBalancer, externalTrafficPolicy: Local";
     let local = Server { service_type, placement: APART, sleep: 25, ..Server::pair("web") };
     let input = InputDir::new("web.yaml", &local.yaml());
-    let ran = input.run(&["run"], &["--strategy", "kubeadm", "-o", "json"]).assert_code(0);
+    let ran = input.run(&["run"], &["--strategy", "kubeadm", "-o", "json"]).assert_code(3);
     let assumption = &assumptions(&ran, "load-balancer")[0];
     assert_eq!(assumption["flips_verdict"], json!(true));
     assert!(assumption["consequence"].as_str().unwrap().contains("externalTrafficPolicy: Local"), "{assumption}");

@@ -93,12 +93,12 @@ fn the_timeline_has_blocks_and_none_of_the_providers_nodes() {
 }
 
 #[test]
-fn a_pass_has_one_line_per_assumption_and_no_warning_about_assumed_values() {
+fn a_pass_names_each_accepted_assumption_and_no_warning_about_assumed_values() {
     let dir = workspace();
-    let line = "run storefront --to 1.34 --strategy kops --seed 1";
+    let line = "run storefront --to 1.34 --strategy kops --seed 1 --accept assumed";
     let short = dir.run(line).assert_code(0);
     assert_one_screen(&short, "✓ HOLDS");
-    assert_contains(&short.stdout, "\nASSUMED Each request opens a new connection; if not, web is at risk\n");
+    assert_contains(&short.stdout, "\nASSUMED Each request opens a new connection");
     assert!(!short.text().contains("upgrading etcd"), "{}", short.text());
     dir.run(&format!("{line} --set cluster.etcd.version.from=3.5.21")).assert_stderr_has("upgrading etcd from 3.5.21");
 }
@@ -133,7 +133,7 @@ fn a_short_report_names_its_gaps() {
 #[test]
 fn advice_fits_one_screen_and_its_patch_folder_has_the_commands() {
     let dir = workspace();
-    let short = dir.run(&format!("advise {SHOP} --seeds 2 --patch fixes")).assert_code(0);
+    let short = dir.run(&format!("advise {SHOP} --seeds 2 --patch fixes --accept assumed")).assert_code(0);
     assert_one_screen(&short, "✓ HOLDS with 5 changes");
     short.assert_says("fixes/report.txt").assert_says("restarts 2 workloads");
     assert_contains(&dir.read("fixes/report.txt"), "kubectl apply -f fixes/pdb-cart.yaml");
@@ -142,6 +142,7 @@ fn advice_fits_one_screen_and_its_patch_folder_has_the_commands() {
 #[test]
 fn a_comparison_fits_one_screen() {
     let (dir, line) = (workspace(), "compare storefront --strategies kops,kubeadm --seeds 3");
+    dir.write("storefront/rollproof-facts.toml", "[workload.'*']\nconnections = 'new'\nhas_sleep = true\n");
     assert_one_screen(&dir.run(line).assert_says("from Kubernetes 1."), "storefront: ");
     assert_ends_with_verdict(&dir.run(&format!("{line} --full")).assert_stdout_has("\nSAFETY MARGINS"));
 }

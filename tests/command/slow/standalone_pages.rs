@@ -54,7 +54,7 @@ fn the_page_of_a_comparison_states_its_inputs_and_each_rollback() {
 
 #[test]
 fn the_page_of_a_proof_that_holds_has_no_script() {
-    let (page, ..) = page(WEB, &["prove", "--faults", "0", "--bound", "0.3"]);
+    let (page, ..) = page(WEB, &["prove", "--faults", "0", "--bound", "0.3", "--accept", "assumed"]);
     assert_states_inputs(&page);
     assert!(page.contains("<span class=\"verdict holds\">") && !page.contains("script"));
 }

@@ -9,7 +9,7 @@ use crate::common::{TestDir, assert_contains, flow_style_manifest, scaled};
 use crate::harness::{CommandOutput, collapse_whitespace};
 
 const SUMMARY_LINES: usize = 40;
-const RUN: &str = "run in.yaml --from 1.33 --to 1.34 --seeds 3 --no-out";
+const RUN: &str = "run in.yaml --from 1.33 --to 1.34 --seeds 3 --no-out --accept assumed";
 
 fn run(yaml: &str, more: &str) -> CommandOutput {
     TestDir::with_files(&[("in.yaml", yaml)]).run(format!("{RUN} {more}").trim())
@@ -160,7 +160,7 @@ fn a_pod_that_fits_on_no_assumed_node_says_that_they_are_assumed() {
 
 #[test]
 fn a_sleep_program_in_an_unknown_image_is_an_assumption() {
-    let line = "ASSUMED Images have `sleep` for preStop hooks; if not, web is at risk";
+    let line = "ASSUMED Images have `sleep` for preStop hooks";
     run(&exec_sleep("example.test/app:1"), "").assert_code(0).assert_stdout_has(line);
     for known in ["nginx:1.27", "example.test/app:1-alpine"] {
         assert!(!run(&exec_sleep(known), "").assert_code(0).stdout.contains("`sleep`"), "{known}");
@@ -174,7 +174,7 @@ fn a_sleep_program_in_an_unknown_image_is_an_assumption() {
 
 #[test]
 fn slow_requests_are_an_assumption_of_their_own() {
-    let line = "ASSUMED Requests take milliseconds; if not, web is at risk";
+    let line = "ASSUMED Requests take milliseconds";
     let dir = TestDir::with_files(&[("in.yaml", &Server { sleep: 5, ..Server::sound("web") }.yaml())]);
     dir.run(RUN).assert_code(0).assert_stdout_has(line);
     dir.write("facts.toml", "[workload.\"shop/web\"]\nlatency = \"50ms\"\n");
@@ -248,7 +248,7 @@ fn a_patch_warns_that_it_sets_a_count_which_the_manifest_leaves_out() {
     let stated = Server::single("web").yaml();
     for (yaml, warns) in [(stated.replace("replicas: 1, ", ""), true), (stated, false)] {
         let dir = TestDir::with_files(&[("in.yaml", &yaml)]);
-        dir.run("advise in.yaml --from 1.33 --to 1.34 --seeds 1 --patch fixes").assert_code(0);
+        dir.run("advise in.yaml --from 1.33 --to 1.34 --seeds 1 --patch fixes --accept assumed").assert_code(0);
         assert_eq!(collapse_whitespace(&dir.read("fixes/report.txt")).contains("overwrite that count"), warns);
     }
 }
@@ -258,11 +258,13 @@ fn a_pass_names_the_defaults_of_a_kubeadm_control_plane() {
     let dir = TestDir::with_files(&[("in.yaml", &Server::sound("web").yaml())]);
     let run = |more: &str| dir.run(&format!("run in.yaml --strategy kubeadm --seeds 3 --no-out {more}"));
     let old = "--from 1.30 --to 1.31";
-    run(old).assert_code(0).assert_says("ASSUMED Control-plane kubelets stay local; if not, the upgrade may fail");
+    run(old).assert_code(3).assert_says("ASSUMED Control-plane kubelets stay local");
     let connections = "--set app.web.traffic.users.connections=new";
-    run(&format!("{old} {connections} --strict --full")).assert_code(3).assert_says("`version-skew` check");
-    let recent = run("--from 1.33 --to 1.34").assert_code(0).assert_says("not tested: The API load balancer closes");
+    run(&format!("{old} {connections} --full")).assert_code(3).assert_says("`version-skew` check");
+    let recent = run("--from 1.33 --to 1.34 --accept assumed")
+        .assert_code(0)
+        .assert_says("not tested: The API load balancer closes");
     assert!(!recent.stdout.contains("kubelets"), "{}", recent.stdout);
-    let stated = run("--from 1.33 --to 1.34 --set cluster.control_plane.load_balancer.preset=haproxy");
+    let stated = run("--from 1.33 --to 1.34 --set cluster.control_plane.load_balancer.preset=haproxy --accept assumed");
     assert!(!stated.assert_code(0).stdout.contains("API load balancer"));
 }

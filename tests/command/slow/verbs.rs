@@ -108,7 +108,7 @@ fn harm_after_patch(index: u64) -> Option<Vec<String>> {
     let rng = &mut ChaCha8Rng::seed_from_u64(index);
     let servers = [server("web", rng), server("api", rng)];
     let dir = TestDir::with_files(&[("app.yaml", &manifests(&servers)), ("drains.sh", DRAINS)]);
-    let advice = dir.run(&format!("advise {INPUT} --runbook drains.sh --seeds 12 --patch fixes"));
+    let advice = dir.run(&format!("advise {INPUT} --runbook drains.sh --seeds 12 --patch fixes --accept assumed"));
     if advice.code != Some(0) || !dir.join("fixes/apply.sh").exists() {
         return None;
     }

@@ -62,9 +62,11 @@ fn a_result_that_describes_a_later_run_keeps_its_folder_and_can_be_explained() {
 #[test]
 fn one_seed_is_called_a_sample_and_the_number_of_runs_ignores_the_size_of_proofs() {
     let home = with_manifests(&app("web", 3, "100m", PROTECTED));
-    home.run("run app.yaml --seed 5 --no-out").assert_code(0).assert_says("seed 5 (one sample)");
+    home.run("run app.yaml --seed 5 --no-out --accept assumed").assert_code(0).assert_says("seed 5 (one sample)");
     let runs = |options: &str, variable: &str| {
-        let output = output_of(home.command(&format!("run app.yaml --no-out -o json {options}")).env(variable, "2"));
+        let output = output_of(
+            home.command(&format!("run app.yaml --no-out -o json --accept assumed {options}")).env(variable, "2"),
+        );
         output.assert_code(0).json()["runs"].as_u64().expect("a count")
     };
     assert!(runs("", "ROLLPROOF_SEEDS") >= 3);
@@ -90,7 +92,8 @@ fn a_finding_from_the_unblocked_run_says_so() {
 #[test]
 fn nodes_are_not_enlarged_if_their_count_is_stated_or_varied() {
     let home = with_manifests(&app("web", 12, "1", PROTECTED));
-    home.run("run app.yaml --strategy kubeadm --set node_pool.workers.count=6 --seed 1 --no-out").assert_code(0);
+    home.run("run app.yaml --strategy kubeadm --set node_pool.workers.count=6 --seed 1 --no-out --accept assumed")
+        .assert_code(0);
     home.run("run app.yaml --strategy kubeadm --set node_pool.workers.count=3 --seed 1 --no-out").assert_code(1);
     let compare = "compare app.yaml --strategy kubeadm --vary node_pool.workers.count=3,6 --seeds 6 --out out -o json";
     assert_eq!(home.run(compare).json()["winner"], "node_pool.workers.count=6");
@@ -109,7 +112,7 @@ fn advice_does_not_hold_unless_its_proof_with_one_fault_does() {
 #[test]
 fn a_workload_that_holds_without_a_pdb_is_named_under_the_verdict() {
     let home = with_manifests(&(app("web", 2, "100m", None) + &app("cart", 2, "100m", PROTECTED)));
-    let ran = home.run("run app.yaml --strategy gke-surge --seed 1 --no-out").assert_code(0);
+    let ran = home.run("run app.yaml --strategy gke-surge --seed 1 --no-out --accept assumed").assert_code(0);
     ran.assert_says("protected only by timing, not by a PodDisruptionBudget: shop/web ASSUMED");
 }
 

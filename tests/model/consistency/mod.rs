@@ -1,6 +1,7 @@
 //! Inputs that Kubernetes treats alike get the same answer. `THOROUGH=1` tests each law on 200 generated sets.
 
 mod figures;
+mod guesses;
 mod kinds;
 mod passes;
 mod pods;
@@ -13,7 +14,7 @@ use std::ops::Range;
 use rollproof::sim::caveats::Caveats;
 use rollproof::{ImportOptions, Outcome, Scenario};
 
-use crate::common::{TestDir, flow_style_manifest, scaled, set_indices};
+use crate::common::{TestDir, flow_style_manifest, scaled, set_indices, trusting};
 
 /// These include every unfavorable condition.
 const RUNS: u64 = 12;
@@ -23,7 +24,7 @@ fn sets(quick: u64) -> Range<u64> {
 }
 
 /// The scenario of `rollproof run` with this manifest, facts file, strategy and overrides.
-fn import(yaml: &str, facts: &str, strategy: &str, overrides: &[&str]) -> Scenario {
+fn import_as_is(yaml: &str, facts: &str, strategy: &str, overrides: &[&str]) -> Scenario {
     let dir = TestDir::with_files(&[("apps.yaml", yaml)]);
     if !facts.is_empty() {
         dir.write("rollproof-facts.toml", facts);
@@ -32,6 +33,11 @@ fn import(yaml: &str, facts: &str, strategy: &str, overrides: &[&str]) -> Scenar
     let scenario = Scenario::from_manifests(&[dir.path()], &options).expect("an import");
     let builder = overrides.iter().fold(scenario.to_builder(), |builder, change| builder.set(change));
     builder.build().expect("a scenario")
+}
+
+/// Likewise with `--accept assumed`.
+fn import(yaml: &str, facts: &str, strategy: &str, overrides: &[&str]) -> Scenario {
+    trusting(import_as_is(yaml, facts, strategy, overrides))
 }
 
 fn search(scenario: &Scenario, runs: u64) -> Outcome {

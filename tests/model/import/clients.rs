@@ -333,7 +333,7 @@ mod slow {
             let text = deployment_yaml(&pod, "  replicas: 3\n") + &service_yaml(service) + &budget;
             let dir = TestDir::with_files(&[("web.yaml", &text)]);
             let scenario = Scenario::from_manifests(&[dir.join("web.yaml")], &ImportOptions::default()).unwrap();
-            scenario.search_runs(4).unwrap().verdict
+            crate::common::trusting(scenario).search_runs(4).unwrap().verdict
         };
         assert_eq!(verdict(10, ""), Verdict::Holds);
         assert_eq!(verdict(10, ", clusterIP: None"), Verdict::Refuted);

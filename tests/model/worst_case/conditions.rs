@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rollproof::base::Span;
 use rollproof::{AdviseOptions, ProveOptions, Scenario, Variant, Verdict};
 
-use crate::common::{flow_style_manifest, import_yaml_text, load, parse, trace_of};
+use crate::common::{flow_style_manifest, import_yaml_text, load, parse, trace_of, trusting};
 
 /// A Deployment `web` with a readiness probe and a Service. `pod` holds further fields of its pods.
 fn web(replicas: u32, sleep: u32, pod: &str) -> String {
@@ -23,7 +23,7 @@ fn web(replicas: u32, sleep: u32, pod: &str) -> String {
 
 fn imported(yaml: &str, strategy: &str, overrides: &[&str]) -> Scenario {
     let strategy = format!("strategy={{name = \"{strategy}\"}}");
-    parse("web.toml", &import_yaml_text(yaml).scenario, &[&[strategy.as_str()], overrides].concat())
+    trusting(parse("web.toml", &import_yaml_text(yaml).scenario, &[&[strategy.as_str()], overrides].concat()))
 }
 
 const CLUSTER: &str = r#"

@@ -2,7 +2,7 @@
 
 use rollproof::{AdviseOptions, Finding, FixStatus, ProveOptions, Scenario, Verdict};
 
-use crate::common::{assert_contains, client_pool_toml, flow_style_manifest, import_yaml_text, parse};
+use crate::common::{assert_contains, client_pool_toml, flow_style_manifest, import_yaml_text, parse, trusting};
 
 const SAFE: &str = "readiness = {}\npre_stop = \"10s\"\npdb = { max_unavailable = 1 }";
 
@@ -41,7 +41,7 @@ fn pdb(name: &str, rule: &str) -> String {
 }
 
 fn imported(yaml: &str) -> Scenario {
-    parse("imported.toml", &import_yaml_text(yaml).scenario, &[])
+    trusting(parse("imported.toml", &import_yaml_text(yaml).scenario, &[]))
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use rollproof::{ImportOptions, Scenario, Verdict};
 
-use crate::common::{assert_contains, flow_style_manifest, import_with_options, owned_strings};
+use crate::common::{assert_contains, flow_style_manifest, import_with_options, owned_strings, trusting};
 
 /// Three replicas of `image` with a PDB, a probe and a preStop sleep. `pod` and `service` are more fields.
 fn scenario(image: &str, pod: &str, service: &str, strategy: &str, overrides: &[&str]) -> Scenario {
@@ -21,7 +21,9 @@ fn scenario(image: &str, pod: &str, service: &str, strategy: &str, overrides: &[
         objects.map(|(api, kind, spec)| flow_style_manifest(api, kind, "name: web", &format!("spec: {{{spec}}}")));
     let options = ImportOptions { to: Some("1.35".into()), ..Default::default() };
     let text = import_with_options(&yaml.concat(), &options).scenario;
-    rollproof::scenario::parse("web.toml", &text, &owned_strings(overrides), Some(strategy)).expect("a scenario")
+    trusting(
+        rollproof::scenario::parse("web.toml", &text, &owned_strings(overrides), Some(strategy)).expect("a scenario"),
+    )
 }
 
 #[test]
@@ -32,11 +34,13 @@ fn a_strategy_selects_its_providers_load_balancer_after_the_import() {
         let is_assumed = resolved["assumed"].get("load-balancer").is_some_and(|it| it.as_array().unwrap().len() == 1);
         (resolved["app"]["web"]["load_balancer"]["preset"].as_str().unwrap().to_owned(), is_assumed)
     };
-    for (strategy, expected) in [("aks-rolling", "azure"), ("gke-surge", "google"), ("eks-auto", "nlb-ip")] {
+    for (strategy, expected) in
+        [("eks-managed", "elb-classic"), ("aks-rolling", "azure"), ("gke-surge", "google"), ("eks-auto", "nlb-ip")]
+    {
         assert_eq!(preset("type: LoadBalancer,", strategy, &[]), (expected.to_owned(), false));
     }
     let generic = ("generic".to_owned(), true);
-    assert_eq!(preset("type: LoadBalancer,", "eks-managed", &[]), generic);
+    assert_eq!(preset("type: LoadBalancer,", "kubeadm", &[]), generic);
     assert_eq!(preset("type: NodePort,", "aks-rolling", &[]), generic);
     assert_eq!(preset("type: LoadBalancer, loadBalancerClass: example.com/own,", "aks-rolling", &[]), generic);
     assert_eq!(preset("type: LoadBalancer,", "aks-rolling", &["app.web.cloud_balancer=false"]), generic);
@@ -44,7 +48,7 @@ fn a_strategy_selects_its_providers_load_balancer_after_the_import() {
 
 /// The ids of the assumptions without which `scenario` would not hold.
 fn decisive(scenario: &Scenario) -> Vec<&'static str> {
-    let outcome = scenario.run(1).expect("the run ends");
+    let outcome = trusting(scenario.clone()).run(1).expect("the run ends");
     assert_eq!(outcome.verdict, Verdict::Holds);
     outcome.caveats.assumptions.iter().filter(|it| it.flips_verdict == Some(true)).map(|it| it.id).collect()
 }
@@ -65,16 +69,14 @@ fn the_time_of_the_eks_exclusion_label_is_tested_unless_it_is_stated() {
 }
 
 #[test]
-fn the_order_of_an_imported_clusters_pools_is_tested() {
+fn the_order_of_a_clusters_pools_is_tested() {
     let text = "schema = 1\ncluster.version = { from = '1.33.4', to = '1.34.2' }\nstrategy.name = 'eks-managed'\n\
         node_pool = [{ name = 'a', count = 1 }, { name = 'b', count = 1 }]\n\
         app.web = { replicas = 2, spread = 'one-per-host', start_up = '30s', pre_stop = '10s', readiness = {}, \
         service = 'LoadBalancer', load_balancer.preset = 'generic', traffic.users = { from = 'outside', rps = 10 } }\n";
     let parse = |text: &str| rollproof::scenario::parse("pools.toml", text, &[], None).expect("a scenario");
-    assert_eq!(decisive(&parse(text)), [""; 0]);
-    let imported = format!("{text}assumed.request-rate = [{{ rps = 10, of = ['web/users'] }}]");
-    assert_eq!(decisive(&parse(&imported)), ["pool-order"]);
-    assert_eq!(decisive(&parse(&imported.replace("eks-managed", "aks-rolling"))), ["pool-order"]);
+    assert_eq!(decisive(&parse(text)), ["pool-order"]);
+    assert_eq!(decisive(&parse(&text.replace("eks-managed", "aks-rolling"))), ["pool-order"]);
 }
 
 #[test]

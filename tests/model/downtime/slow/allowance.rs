@@ -78,8 +78,8 @@ fn the_calls_behind_a_workload_add_up_against_its_own_allowance() {
     let each = format!("max_downtime='{}s'", worst.into_iter().fold(0.0, f64::max).ceil());
     let default = format!("objective.{each}");
     let assumed = search(&tables, &[&default]);
-    assert_eq!((assumed.verdict, rests_on_failed_calls(&assumed)), (Verdict::Holds, true));
-    assert_eq!(search(&tables, &[&default, "strict=true"]).verdict, Verdict::Undecided);
+    assert_eq!((assumed.verdict, rests_on_failed_calls(&assumed)), (Verdict::Undecided, true));
+    assert_eq!(search(&tables, &[&default, "accept=['assumed:failed-calls']"]).verdict, Verdict::Holds);
 
     let bound = search(&tables, &[&default, &format!("app.front.{each}")]);
     assert_eq!(bound.verdict, Verdict::Refuted);
@@ -99,7 +99,7 @@ fn a_workloads_own_allowance_reaches_through_the_workloads_that_it_calls() {
     assert_eq!((outcome.verdict, rests_on_failed_calls(&outcome)), (Verdict::Holds, false));
     assert_eq!(open_ids(&search(&tables, &[generous, "app.front.max_downtime='1s'"])), ["outage:cart"]);
     let unnamed = search(&tables, &[FIVE_SECONDS, "app.api.max_downtime='5m'", "app.cart.max_downtime='5m'"]);
-    assert_eq!((unnamed.verdict, rests_on_failed_calls(&unnamed)), (Verdict::Holds, true));
+    assert_eq!((unnamed.verdict, rests_on_failed_calls(&unnamed)), (Verdict::Undecided, true));
 }
 
 #[test]

@@ -8,6 +8,7 @@ use rollproof::{ImportOptions, Scenario};
 
 use super::fixed_seed_config;
 use crate::common::TestDir;
+use crate::common::trusting;
 
 // In these templates, `<...>` marks a word that can be misspelled detectably: a kind, a reference, or a name that
 // something refers to. Each starts with its file name, and `!` marks those that another part refers to.
@@ -98,7 +99,8 @@ fn judge(files: &[File]) -> Option<(Verdict, bool)> {
         let objects = ledger.iter().filter(|entry| entry["type"] == "object" && entry["location"] == *location);
         assert_eq!(objects.count(), usize::from(file.text.starts_with('{')), "{file:?} in {ledger:#?}");
     }
-    let outcome = Scenario::from_manifests(&input.paths, &options).ok()?.run(1).expect("the cluster is healthy");
+    let outcome =
+        trusting(Scenario::from_manifests(&input.paths, &options).ok()?).run(1).expect("the cluster is healthy");
     Some((outcome.verdict, !outcome.caveats.unused.is_empty()))
 }
 
