@@ -23,9 +23,9 @@ inputs:
   fail-on:
     description: The lowest severity that fails the step.
   accept:
-    description: Patterns of findings and gaps to accept, one per line.
+    description: Patterns of findings and gaps to accept, one per line. `assumed` accepts all guesses.
   args:
-    description: Further arguments of `rollproof run`, one per line, such as --strict.
+    description: Further arguments of `rollproof run`, one per line, such as --max-downtime=5s.
   binary:
     description: The path of a rollproof program to use. Nothing is downloaded then.
   release-url:
