@@ -34,6 +34,15 @@ fn the_printed_lines_make_careful_manifests_hold() {
 }
 
 #[test]
+fn a_guessed_load_balancer_is_no_question_about_the_strategy_and_outlasts_its_answer() {
+    let dir = project(&[Server { service_type: "LoadBalancer", sleep: 60, ..Server::sound("web") }]);
+    let lines = printed(&dir.run(&RUN.replace("--strategy eks ", "")).assert_code(3));
+    assert!(lines.contains("load_balancer.preset") && !lines.contains("strategy"), "{lines}");
+    dir.write(FACTS, lines);
+    dir.run(RUN).assert_code(0);
+}
+
+#[test]
 fn only_the_keys_are_printed_for_a_table_that_the_file_has() {
     let dir = sound();
     let first = "[workload.'*']\nlatency = '20ms'\n";

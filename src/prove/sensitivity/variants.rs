@@ -90,6 +90,9 @@ fn vary(scenario: &Scenario, guesses: &[Guess], edit: fn(Guess, &mut Edit<'_>) -
     }
     changed.first()?;
     scenario::assumed::keep_rates_assumed(&mut root);
+    if guesses.contains(&Guess::Strategy) {
+        scenario::assumed::keep_generic_balancers(&mut root);
+    }
     let varied = scenario::from_table(&scenario.name, root, &scenario.own).map(|mut varied| {
         varied.hash.clone_from(&scenario.hash);
         varied.objective.clone_from(&scenario.objective);

@@ -72,15 +72,19 @@ pub(crate) fn keep_rates_assumed(root: &mut Table) {
     }
 }
 
-/// Removes `[assumed]` from a copy of the scenario's table, so that a replay tries no other values. The request rates
-/// stay listed if an autoscaler would otherwise follow them.
-pub(crate) fn forget_assumptions(root: &mut Table, spec: &Spec, network: &NetworkSpec) {
-    // A strategy that is no longer a guess would select its cloud's load balancer.
+/// Call this before a guessed strategy is changed or forgotten, which would select its cloud's load balancer.
+pub(crate) fn keep_generic_balancers(root: &mut Table) {
     if is_strategy_assumed(root) {
         for (_, app) in Subject::Workload.tables(root) {
             app.entries.retain(|(key, _)| key.name != "cloud_balancer");
         }
     }
+}
+
+/// Removes `[assumed]` from a copy of the scenario's table, so that a replay tries no other values. The request rates
+/// stay listed if an autoscaler would otherwise follow them.
+pub(crate) fn forget_assumptions(root: &mut Table, spec: &Spec, network: &NetworkSpec) {
+    keep_generic_balancers(root);
     if !network.assumed_rates.iter().any(|group| spec.apps[spec.groups[*group].app].hpa.is_some()) {
         root.entries.retain(|(key, _)| key.name != ASSUMED_VALUES_TOML_KEY);
     } else if let Some(topics) = root.child_table_mut(ASSUMED_VALUES_TOML_KEY) {

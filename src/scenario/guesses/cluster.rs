@@ -4,7 +4,7 @@ use super::edit::Edit;
 use super::estimates;
 use super::row::Clause::{Text, Worded};
 use super::row::Worse::Edited;
-use super::row::{Assumed, Better, Guess, Harm, OF_CAPACITY, OF_ONE_REPLICA, Question, Words, guesses};
+use super::row::{Assumed, Better, Fact, Guess, Harm, OF_CAPACITY, OF_ONE_REPLICA, Question, Words, guesses};
 use super::subject::Subject;
 use crate::base::{Collect, Span};
 use crate::scenario::Scenario;
@@ -114,6 +114,8 @@ guesses! {
         statement: |it| format!("The load balancer of {} is simulated with the `{}` preset", it.names, it.value),
         condition: Worded(describe_worst_balancer),
         options: &["preset=PRESET"],
+        // Once the strategy is stated too, the preset is no guess that a pattern could fill.
+        fact: Fact::Named,
         hint: "or elb-classic, nlb, alb, ...",
     }
     StopDelay "stop-delay" {

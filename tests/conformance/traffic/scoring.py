@@ -46,7 +46,7 @@ def score(binary: Path, records: list[Json]) -> bool:
         print(f"\nServices of two Deployments: {len(twins)}")
         comparisons = [_compare(binary, record) for record in twins]
         _summarize(comparisons)
-        passed &= all(it.agrees and it.warning for it in comparisons if it.lost)
+        passed &= all(it.agrees and it.plain != "holds" for it in comparisons if it.lost)
     return passed
 
 
