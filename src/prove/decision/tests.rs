@@ -146,10 +146,8 @@ fn a_failure_without_a_finding_fails_every_gate() {
 
 #[test]
 fn a_pass_needs_its_assumptions_tested_unless_they_are_accepted() {
-    let guessed = r#"assumed.start-up=[{ start_up = "1s", of = ["web"] }]"#;
-    let overrides = [guessed, r#"app.web.start_up="1s""#];
     for (accept, expected) in [("accept=[]", Undecided), (r#"accept=["assumed"]"#, Passes)] {
-        let fixture = Fixture::new(&[&overrides[..], &[accept]].concat());
+        let fixture = Fixture::new(&["strategy.name=gke-surge", accept]);
         let mut untested = fixture.table(&[]);
         untested.promise(Column::Assumptions);
         assert_eq!(fixture.result(&untested, &Terms::NONE), expected);
