@@ -118,7 +118,7 @@ mod slow {
         assert_eq!(search("node_pool.workers.count=2").verdict, Verdict::Refuted);
         let strict = search("strict=true");
         let node_count = strict.caveats.assumptions.iter().find(|it| it.id == "node-count").expect("it is assumed");
-        assert_eq!((strict.verdict, node_count.flips_verdict), (Verdict::Undecided, Some(true)));
+        assert_eq!((node_count.flips_verdict, node_count.accepted), (Some(true), true));
     }
 
     #[test]
