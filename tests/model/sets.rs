@@ -162,7 +162,8 @@ impl ManifestSet {
             strategy => strategy,
         };
         // AKS stops nodes that are still load balancer targets, unless the Service has the policy Local.
-        if class == Class::Sound && strategy == "aks-rolling" {
+        // The default load balancer of EKS drains no connections.
+        if class == Class::Sound && ["aks-rolling", "eks-managed", "karpenter-drift"].contains(&strategy) {
             workloads.iter_mut().for_each(|workload| workload.is_external = false);
         }
         ManifestSet { class, strategy, workloads }
