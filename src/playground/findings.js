@@ -15,7 +15,7 @@ export function readReport(written) {
   const outcome = JSON.parse(findText(written, "result.json"));
   const label = ({ accepted, severity }) => (accepted && severity !== "warning" ? "accepted" : severity);
   const finding = (row, index) => ({ ...row, index, label: label(row) });
-  const kind = (id) => (id.startsWith("assumed:") ? "assumed" : "gap");
+  const kind = (id) => (id.startsWith("assumed:") ? "unknown" : "gap");
   const gap = ({ id, location, accepted, message, fix }) => ({ location, label: accepted ? "accepted" : kind(id), problem: message, fix });
   return {
     html,
