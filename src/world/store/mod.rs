@@ -79,9 +79,9 @@ pub struct Store {
     routes: CopyOnWrite<VersionedObjects<AppId, RouteObject>>,
     leases: [LeaseObject; 2],
     lease_revisions: [Revision; 2],
-    /// Volumes are not versioned: there are few, and their watchers are notified of each change and read the latest
-    /// state.
+    /// Volumes are not versioned: their watchers are notified of each change and read the latest state.
     volumes: IdVec<VolumeId, VolumeObject>,
+    volume_owners: CopyOnWrite<IdVec<VolumeId, AppId>>,
     local_volumes: IdVec<AppId, Vec<Option<LocalVolume>>>,
     zones: CopyOnWrite<IdVec<NodeId, ZoneId>>,
     /// The ordinal of each StatefulSet pod and the node id of each DaemonSet pod, in order of creation.
@@ -122,6 +122,7 @@ impl Store {
             leases: [LeaseObject::default(); 2],
             lease_revisions: [Revision(1); 2],
             volumes: IdVec::new(),
+            volume_owners: CopyOnWrite::default(),
             local_volumes: spec.apps.iter().map(local_volumes::unprovisioned_volumes).collect(),
             zones: CopyOnWrite::default(),
             pod_ordinals_or_nodes: Vec::new(),
@@ -149,7 +150,7 @@ impl Store {
             let stateful = workload.is_stateful();
             let of_zone = workload.volume.filter(|volume| !volume.on_node);
             let count = of_zone.map_or(0, |_| if stateful { workload.replicas } else { 1 });
-            let first_volume = (0..count).map(|_| store.volumes.push(VolumeObject::default())).min();
+            let first_volume = (0..count).map(|_| store.add_volume(app)).min();
             store.workload_infos.push(WorkloadVolumesAndPdbs { stateful, first_volume, pdbs, pods_created: 0 });
         }
         for budget in &spec.budgets {
@@ -157,6 +158,11 @@ impl Store {
             store.unhealthy_eviction_policies.push(budget.unhealthy);
         }
         store
+    }
+
+    fn add_volume(&mut self, owner: AppId) -> VolumeId {
+        self.volume_owners.push(owner);
+        self.volumes.push(VolumeObject::default())
     }
 
     /// The scenario's layout, with the current labels and taints of nodes.
@@ -217,11 +223,9 @@ impl Store {
         let volume = VolumeId(first.0 + self.index_of(pod).unwrap_or(0));
         self.volumes.get(volume).map(|_| volume)
     }
-    /// Whether `volume` belongs to this workload.
-    pub fn is_volume_of(&self, app: AppId, volume: VolumeId) -> bool {
-        let next =
-            || self.workload_infos.iter().filter_map(|facts| facts.first_volume).filter(|first| *first <= volume).max();
-        self.workload_infos[app].first_volume.is_some_and(|first| Some(first) == next())
+    /// The workload that a volume belongs to.
+    pub(crate) fn volume_owner(&self, volume: VolumeId) -> AppId {
+        self.volume_owners[volume]
     }
     /// The current state of a volume.
     pub fn volume(&self, volume: VolumeId) -> &VolumeObject {

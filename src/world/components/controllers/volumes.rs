@@ -140,11 +140,9 @@ impl AttachDetachController {
     fn sample_operation_duration(&mut self, volume: VolumeId, is_attach: bool, ctx: &Ctx<'_>) -> Span {
         let count = self.operation_counts.entry(volume, 0);
         *count += 1;
-        let apps = ctx.spec.apps.ids().filter(|app| ctx.spec.apps[*app].volume.is_some());
-        let volume_spec = apps
-            .filter(|app| ctx.store.is_volume_of(*app, volume))
-            .find_map(|app| Some((Name::new(&ctx.spec.apps[app].name), ctx.spec.apps[app].volume?)));
-        let Some((name, volume_spec)) = volume_spec else { return Span::ZERO };
+        let owner = &ctx.spec.apps[ctx.store.volume_owner(volume)];
+        let Some(volume_spec) = owner.volume else { return Span::ZERO };
+        let name = Name::new(&owner.name);
         let time = if is_attach { volume_spec.attach } else { volume_spec.detach };
         time.sample(&mut ctx.draw(Purpose::VolumeAttach, name.part(u64::from(volume.0)), *count))
     }
@@ -153,8 +151,7 @@ impl AttachDetachController {
 /// Returns the node of each bound, unfinished pod that uses the volume, with a flag that is false if the pod is being
 /// deleted.
 fn nodes_of_pods_using_volume(volume: VolumeId, manager: &ControllerContext<'_>, ctx: &Ctx<'_>) -> Vec<(NodeId, bool)> {
-    let apps = ctx.spec.apps.ids().filter(|app| ctx.store.is_volume_of(*app, volume));
-    let pods = apps.flat_map(|app| ctx.store.pods_of(app).iter().copied());
+    let pods = ctx.store.pods_of(ctx.store.volume_owner(volume)).iter().copied();
     let needs = |pod: &PodId| ctx.store.volume_of(*pod) == Some(volume);
     let bound = |object: PodObject| Some((object.node?, object.deleting.is_none()));
     pods.filter(needs)
