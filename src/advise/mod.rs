@@ -31,7 +31,7 @@ use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use crate::search::runs::cases::none_if_unhealthy;
 use crate::search::runs::progress::SearchStage;
 use crate::search::runs::seeds::SeedResults;
-use crate::search::sensitivity::{self, AssumptionReview, ProgressAndCancellation};
+use crate::search::sensitivity::{self, AssumptionReview};
 use crate::search::survey::{Request, Survey, without_replays};
 use crate::search::table::Column;
 use crate::sim::drivers::complete::pre_upgrade_problems;
@@ -167,8 +167,7 @@ fn conclude(
     if evidence.incomplete {
         table.leave_untested(Column::Seeds, "the changes were not confirmed");
     }
-    let monitor = ProgressAndCancellation::new(Some(runner.stop_flag()), runner.exec_options().progress);
-    advice.caveats = survey.test_assumptions(advised, None, monitor)?;
+    advice.caveats = survey.test_assumptions(advised, None, runner)?;
     advice.verdict = decision::verdict(&survey.table, &Policy::of(advised));
     advice.measured = Some(survey.measured());
     advice.invariants = without_replays(survey.invariants());

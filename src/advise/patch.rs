@@ -21,7 +21,6 @@ use crate::search::remedies::change::CUSTOM_RESOURCE_FIELD;
 use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use crate::search::runs::progress::SearchStage;
 use crate::search::runs::seeds::SeedResults;
-use crate::search::sensitivity::ProgressAndCancellation;
 use crate::search::survey::one_seed::Concluded;
 use crate::search::survey::{Extent, Request, Survey};
 use crate::sim::result::caveats::Caveats;
@@ -448,8 +447,7 @@ impl PatchTrial {
         runner.report_progress(&SearchStage::Patch, 0, 0);
         let request = Request { extent: Extent::AtLeast(seeds), is_timed: true, ..Request::new(stop) };
         let mut survey = Survey::take(scenario, request, runner)?;
-        let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
-        let caveats = survey.test_assumptions(scenario, None, monitor)?;
+        let caveats = survey.test_assumptions(scenario, None, runner)?;
         let stress = survey.stress();
         let failures = std::mem::take(&mut survey.failures);
         let findings = survey.findings_without_replays();

@@ -32,8 +32,9 @@ use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_
 use crate::search::runs::cases::{self, Cases};
 use crate::search::runs::metrics::RunMetrics;
 use crate::search::runs::progress::SearchStage;
+use crate::search::sensitivity::AssumptionReview;
+use crate::search::sensitivity::monitor::Monitor;
 use crate::search::sensitivity::trial::Trial;
-use crate::search::sensitivity::{AssumptionReview, ProgressAndCancellation};
 use crate::sim::MODEL_VERSION;
 use crate::sim::drivers::complete;
 use crate::sim::result::caveats::Caveats;
@@ -378,7 +379,7 @@ fn best_caveats(
     let mut table = row.table.clone();
     let pass = review.pass(scenario, scenario, &table, None);
     let trial = Trial::Cases(survey.cases_per_assumption);
-    let monitor = ProgressAndCancellation::new(Some(runner.stop_flag()), runner.exec_options().progress);
+    let monitor = Monitor::new(runner);
     catch_enumerated_failure(|| review.caveats(scenario, pass.as_ref(), &mut table, trial, monitor))
 }
 

@@ -9,7 +9,7 @@ use crate::search::decision::{self, Waive};
 use crate::search::fixes::findings::test_fixes;
 use crate::search::options::policy::Policy;
 use crate::search::runs::batch::{BatchRunner, SearchFailure};
-use crate::search::sensitivity::{AssumptionReview, ProgressAndCancellation};
+use crate::search::sensitivity::AssumptionReview;
 use crate::search::survey::one_seed::protected_by_timing;
 use crate::search::survey::{Request, Survey, without_replays};
 use crate::search::table::Table;
@@ -84,8 +84,7 @@ impl VariantSurvey {
     ) -> Result<(Self, AssumptionReview), SearchFailure> {
         let stop = runner.stop_flag();
         let mut survey = Survey::take(scenario, Request::new(stop), runner)?;
-        let monitor = ProgressAndCancellation::new(Some(stop), runner.exec_options().progress);
-        let caveats = survey.test_assumptions(scenario, waive, monitor)?;
+        let caveats = survey.test_assumptions(scenario, waive, runner)?;
         let invariants = without_replays(survey.invariants());
         let found = VariantSurvey {
             caveats,

@@ -4,8 +4,8 @@
 use super::decision::Waive;
 use super::fixes::findings::test_fixes;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
+use super::sensitivity::estimates;
 use super::sensitivity::trial::Trial;
-use super::sensitivity::{ProgressAndCancellation, estimates};
 use super::survey::one_seed::Concluded;
 use super::survey::{Extent, Request, Survey};
 use crate::scenario::loading::load::Scenario;
@@ -30,8 +30,7 @@ pub(crate) fn search(
         survey.table.describe_input(scenario);
     }
     let mut findings = survey.table.findings();
-    let monitor = ProgressAndCancellation::of_run(options, runner.exec_options().progress);
-    let mut caveats = survey.test_assumptions(scenario, waive, monitor)?;
+    let mut caveats = survey.test_assumptions(scenario, waive, &runner)?;
     explain(&survey, &mut findings, &mut caveats, options, &runner)?;
     Ok(survey.conclude(findings, caveats))
 }
@@ -58,8 +57,7 @@ pub(crate) fn judge(
     let options = RunOptions { trace: true, ..RunOptions::cancellable(exec.stop) };
     let runner = BatchRunner::new(exec)?;
     let mut survey = Survey::take(scenario, Request { extent: Extent::Default, options, is_timed: false }, &runner)?;
-    let monitor = ProgressAndCancellation::of_run(options, runner.exec_options().progress);
-    let caveats = survey.test_assumptions(scenario, None, monitor)?;
+    let caveats = survey.test_assumptions(scenario, None, &runner)?;
     let findings = survey.table.findings();
     Ok(survey.conclude(findings, caveats).run.outcome)
 }

@@ -18,7 +18,6 @@ use crate::search::fault_harm::objective::with_objective_for;
 use crate::search::options::proof::ProveOptions;
 use crate::search::options::{ENUMERATED_SEED, SearchOptions};
 use crate::search::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailure, catch_enumerated_failure};
-use crate::search::sensitivity::ProgressAndCancellation;
 use crate::search::survey::{Extent, Request, Survey};
 use crate::search::table::MEASURED_CASES;
 use crate::search::table::harm::Key;
@@ -210,7 +209,8 @@ impl<'a> Prover<'a> {
         let Prover { mut survey, fault_free, mode, .. } = self;
         record::add_risks(&mut survey.table, &proof);
         proof.caveats = past_deadline(exec, |stop| {
-            survey.test_assumptions(&fault_free, waive, ProgressAndCancellation::new(Some(stop), exec.progress))
+            let mut exec = ExecOptions { stop, journal: &mut NoJournal, ..*exec };
+            survey.test_assumptions(&fault_free, waive, &BatchRunner::new(&mut exec)?)
         })?;
         if let Some(objection) = proof.caveats.objection().filter(|_| proof.verdict == Verdict::Holds) {
             proof.finding = objection;

@@ -9,6 +9,7 @@
 mod answers;
 mod calls;
 pub(crate) mod estimates;
+pub(crate) mod monitor;
 pub(crate) mod trial;
 mod variants;
 mod varied;
@@ -31,6 +32,7 @@ use crate::sim::result::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::result::outcome::{Outcome, Verdict};
 use crate::sim::simulation::{RunError, RunOptions};
 use crate::world::messages::fact::Fact;
+use monitor::Monitor;
 use trial::{Trial, run_if_simulable};
 use varied::{Failure, Stakes, VariedRun, untested};
 
@@ -85,22 +87,6 @@ pub(crate) fn with_worse_assumptions(scenario: &Scenario, topics: &[Guess]) -> O
     })
 }
 
-#[derive(Clone, Copy)]
-pub(crate) struct ProgressAndCancellation<'a> {
-    run_options: RunOptions<'a>,
-    report_progress: &'a dyn Fn(&SearchStage, u64, u64),
-}
-
-impl<'a> ProgressAndCancellation<'a> {
-    pub(crate) fn new(stop: Option<&'a AtomicBool>, report_progress: &'a dyn Fn(&SearchStage, u64, u64)) -> Self {
-        ProgressAndCancellation { run_options: RunOptions { stop, ..RunOptions::default() }, report_progress }
-    }
-
-    pub(super) fn of_run(run_options: RunOptions<'a>, report_progress: &'a dyn Fn(&SearchStage, u64, u64)) -> Self {
-        ProgressAndCancellation { run_options: RunOptions { trace: false, ..run_options }, report_progress }
-    }
-}
-
 /// Records whether an upgrade fails only because of the node capacity or load balancer that was guessed when the
 /// manifests were imported. If so, later runs use more capacity or connection draining instead.
 #[derive(Clone, Default)]
@@ -127,7 +113,7 @@ impl AssumptionReview {
         scenario: &Scenario,
         run: &FinishedRun,
         affected: &VecSet<String>,
-        monitor: ProgressAndCancellation<'_>,
+        monitor: Monitor<'_, '_>,
     ) -> Result<bool, RunError> {
         if run.outcome.verdict != Verdict::Refuted {
             return Ok(false);
@@ -164,6 +150,10 @@ impl AssumptionReview {
             blamed.push(Blame { guesses: vec![guess], failing_run });
         }
         AssumptionReview { blamed }
+    }
+
+    fn blame_of(&self, topic: Guess) -> Option<&Blame> {
+        self.blamed.iter().find(|blamed| blamed.guesses.contains(&topic))
     }
 
     fn topics(&self) -> Vec<Guess> {
@@ -235,7 +225,7 @@ impl AssumptionReview {
         pass: Option<&Pass<'_>>,
         table: &mut Table,
         trial: Trial,
-        monitor: ProgressAndCancellation<'_>,
+        monitor: Monitor<'_, '_>,
     ) -> Result<Caveats, RunError> {
         let policy = Policy::of(scenario);
         let scenario = pass.map_or(scenario, |pass| &pass.scenario);
@@ -280,20 +270,21 @@ impl AssumptionReview {
         entries: &[Assumed],
         stakes: &Stakes,
         trial: Trial,
-        monitor: ProgressAndCancellation<'_>,
+        monitor: Monitor<'_, '_>,
     ) -> Result<Vec<Assumption>, RunError> {
         let is_tested = stakes.has_pass || !stakes.invariants.is_empty();
+        let topics = entries.chunk_by(|one, next| one.topic == next.topic).collect_vec();
+        let needs_runs = |topic: Guess| self.blame_of(topic).is_none() && !matches!(topic.row().worse, Worse::Untested);
+        let tested = topics.iter().copied().filter(|entries| is_tested && needs_runs(entries[0].topic)).collect_vec();
+        let runs = monitor.map(&SearchStage::Assumptions, &tested, |entries, options| {
+            VariedRun::worsen(scenario, entries, stakes, trial, options)
+        });
+        let mut runs = tested.iter().map(|entries| entries[0].topic).zip(runs).peekable();
         let mut assumptions = Vec::new();
-        let topics = entries.chunk_by(|one, next| one.topic == next.topic);
-        let total = topics.clone().count() as u64;
-        for (done, entries) in (0..).zip(topics) {
-            let row = entries[0].topic.row();
-            let blamed = self.blamed.iter().find(|blamed| blamed.guesses.contains(&row.guess));
-            let mut worse = None;
-            if blamed.is_none() && is_tested && !matches!(row.worse, Worse::Untested) {
-                (monitor.report_progress)(&SearchStage::Assumptions, done, total);
-                worse = Some(VariedRun::worsen(scenario, entries, stakes, trial, monitor.run_options)?);
-            }
+        for entries in topics {
+            let blamed = self.blame_of(entries[0].topic);
+            let worse = runs.next_if(|(topic, _)| *topic == entries[0].topic);
+            let worse = worse.map(|(_, run)| run).transpose()?;
             let run = blamed.map(|blamed| &blamed.failing_run).or(worse.as_ref().filter(|_| stakes.has_pass));
             for entry in entries {
                 let mut described =
@@ -312,7 +303,7 @@ impl AssumptionReview {
         entries: &[Assumed],
         assumptions: &mut [Assumption],
         (stakes, trial): (&Stakes, Trial),
-        monitor: ProgressAndCancellation<'_>,
+        monitor: Monitor<'_, '_>,
     ) -> Result<(), RunError> {
         let own = assumptions.iter_mut().filter(|it| it.topic == entries[0].topic).collect_vec();
         if trial.seeds().is_empty() || own.iter().any(|it| it.flips_verdict != Some(false)) {
@@ -369,13 +360,9 @@ fn coverage(scenario: &Scenario) -> Coverage {
     }
 }
 
-fn passes_confirmation(
-    scenario: &Scenario,
-    first_seed: u64,
-    monitor: ProgressAndCancellation<'_>,
-) -> Result<bool, RunError> {
+fn passes_confirmation(scenario: &Scenario, first_seed: u64, monitor: Monitor<'_, '_>) -> Result<bool, RunError> {
     for done in 0..CONFIRMATION_SEEDS {
-        (monitor.report_progress)(&SearchStage::Infrastructure, done, CONFIRMATION_SEEDS);
+        monitor.report(&SearchStage::Infrastructure, done, CONFIRMATION_SEEDS);
         let finished = run_if_simulable(scenario, first_seed.wrapping_add(done), monitor.run_options)?;
         if finished.is_none_or(|finished| finished.outcome.verdict != Verdict::Holds) {
             return Ok(false);

@@ -17,8 +17,9 @@ use super::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, c
 use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, none_if_unhealthy};
 use super::runs::seeds::SeedResults;
 use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
+use super::sensitivity::monitor::Monitor;
 use super::sensitivity::trial::Trial;
-use super::sensitivity::{self, AssumptionReview, ProgressAndCancellation};
+use super::sensitivity::{self, AssumptionReview};
 use super::table::harm::Key;
 use super::table::sample::{Case, Sample};
 use super::table::series::Exposure;
@@ -109,7 +110,7 @@ impl Survey {
         let mut as_guessed = Survey::under(AssumptionReview::default(), scenario, request, runner)?;
         let mut improved: Option<Survey> = None;
         // Each pass replaces another guess, and there are only two: the capacity and the load balancer.
-        while let Some(review) = improved.as_ref().unwrap_or(&as_guessed).next_review(request, runner)? {
+        while let Some(review) = improved.as_ref().unwrap_or(&as_guessed).next_review(runner)? {
             improved = Some(Survey::under(review, scenario, request, runner)?);
         }
         let to_pin = match improved {
@@ -141,7 +142,7 @@ impl Survey {
         if self.table.harms().any(|harm| harm.is_real() && harm.total_hits() == self.totals.runs) {
             return Ok(AssumptionReview::of_suspects(&self.scenario, self.failures.lacked_nodes));
         }
-        let monitor = ProgressAndCancellation::of_run(request.options, runner.exec_options().progress);
+        let monitor = Monitor::new(runner);
         let mut seeds = self.table.findings().into_iter().filter_map(|it| Some(it.replay?.seed)).collect_set();
         seeds.extend(self.table.worst_seeds());
         if !self.table.has_accepted_harm() {
@@ -196,15 +197,11 @@ impl Survey {
     }
 
     /// The review with one more guess replaced, if that lets the shown run pass.
-    fn next_review(
-        &self,
-        request: Request<'_>,
-        runner: &BatchRunner<'_, '_>,
-    ) -> Result<Option<AssumptionReview>, SearchFailure> {
+    fn next_review(&self, runner: &BatchRunner<'_, '_>) -> Result<Option<AssumptionReview>, SearchFailure> {
         if self.shown.outcome.verdict != Verdict::Refuted || self.table.has_accepted_harm() {
             return Ok(None);
         }
-        let monitor = ProgressAndCancellation::of_run(request.options, runner.exec_options().progress);
+        let monitor = Monitor::new(runner);
         let scenario = self.scenario.stressed(self.stress());
         let mut review = self.review.clone();
         let replace_guess = || review.blame(&scenario, &self.shown, &self.failures.affected, monitor);
@@ -235,8 +232,9 @@ impl Survey {
         &mut self,
         original: &Scenario,
         waive: Option<Waive<'_>>,
-        monitor: ProgressAndCancellation<'_>,
+        runner: &BatchRunner<'_, '_>,
     ) -> Result<Caveats, SearchFailure> {
+        let monitor = Monitor::new(runner);
         let pass = self.review.pass(original, &self.scenario, &self.table, waive);
         let trial = Trial::Cases(self.cases_per_assumption(&Policy::of(original)));
         catch_enumerated_failure(|| self.review.caveats(&self.scenario, pass.as_ref(), &mut self.table, trial, monitor))

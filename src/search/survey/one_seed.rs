@@ -11,8 +11,9 @@ use crate::search::diagnosis::{Examination, examine};
 use crate::search::options::policy::Policy;
 use crate::search::runs::cases::Condition;
 use crate::search::runs::progress::SearchStage;
+use crate::search::sensitivity::monitor::Monitor;
 use crate::search::sensitivity::trial::Trial;
-use crate::search::sensitivity::{AssumptionReview, ProgressAndCancellation, estimates, workloads_at_risk};
+use crate::search::sensitivity::{AssumptionReview, estimates, workloads_at_risk};
 use crate::search::table::sample::{Case, Sample};
 use crate::search::table::{Column, Table};
 use crate::sim::drivers::complete::FinishedRun;
@@ -50,7 +51,7 @@ pub(crate) fn run_seed(
     waive: Option<Waive<'_>>,
     stage: &dyn Fn(&SearchStage, u64, u64),
 ) -> Result<Concluded, RunError> {
-    let monitor = ProgressAndCancellation::of_run(run_options, stage);
+    let monitor = Monitor::of_seed(run_options, stage);
     let (mut run, examination) = examine(scenario, scenario, seed, run_options)?;
     let mut table = table_of_one(scenario, &run.outcome, examination);
     let mut review = AssumptionReview::default();
