@@ -44,6 +44,9 @@ use crate::world::spec::app::slowest;
 
 /// The number of runs in a batch, which keeps memory from growing with their total. An estimate.
 const BATCH: usize = 256;
+/// With at most this many cases for each finding of the first, so many get quoted that it costs less to simulate all in
+/// full than to repeat those. An estimate.
+const CASES_PER_FINDING: u64 = 4;
 
 /// How many cases a survey simulates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +84,8 @@ pub(crate) struct Survey {
     pub(crate) scenario: Scenario,
     /// The number of events of the first case.
     pub(crate) events: u64,
+    /// The number of cases that the budget or the user has chosen. A gate or a patch may have needed more.
+    chosen_cases: u64,
     pub(crate) totals: RunTotals,
     pub(crate) failures: Failures,
 }
@@ -171,13 +176,14 @@ impl Survey {
         let (first, examination) = runs.in_full(ENUMERATED_SEED, request.options)?;
         let events = examination.events;
         tally.add(runs.summarize(&first.outcome, examination));
-        let count = match request.extent {
-            Extent::Default => cases::affordable(original, events),
-            Extent::AtLeast(least) => cases::affordable(original, events).max(least),
-            Extent::Exactly(count) => count,
+        let affordable = cases::affordable(original, events);
+        let (count, chosen_cases) = match request.extent {
+            Extent::Default => (affordable, affordable),
+            Extent::AtLeast(least) => (affordable.max(least), affordable),
+            Extent::Exactly(count) => (count, count),
         };
-        // The few runs of a large, flawed cluster are mostly all quoted, and keeping one costs less than repeating it.
-        let keeps_runs = count <= MIN_CASES && first.outcome.verdict == Verdict::Refuted;
+        let most_kept = MEASURED_CASES.min(CASES_PER_FINDING * first.outcome.findings.len() as u64);
+        let keeps_runs = count <= most_kept && first.outcome.verdict == Verdict::Refuted;
         runs.add_remaining(&mut tally, count, request, keeps_runs, runner)?;
         let Tally { mut table, totals, failures, mut worst, kept, violated } = tally;
         table.overrides.clone_from(&runs.overrides);
@@ -193,7 +199,7 @@ impl Survey {
         shown.outcome.worst = worst;
         runs.quote(&mut table, &mut shown.outcome, kept, &violated, request.options)?;
         table.add_ambiguities(&Policy::of(original));
-        Ok(Survey { table, shown, review, scenario, events, totals: totals.finish(), failures })
+        Ok(Survey { table, shown, review, scenario, events, chosen_cases, totals: totals.finish(), failures })
     }
 
     /// The review with one more guess replaced, if that lets the shown run pass.
@@ -244,7 +250,7 @@ impl Survey {
     pub(crate) fn cases_per_assumption(&self, policy: &Policy) -> u64 {
         match self.totals.runs {
             runs if policy.tests_assumptions_fully() => runs,
-            runs if runs > MIN_CASES => FIRST_ROUND_END,
+            runs if runs.min(self.chosen_cases) > MIN_CASES => FIRST_ROUND_END,
             _ => 1,
         }
     }
@@ -287,11 +293,11 @@ struct Summary {
     affected: VecSet<String>,
     lacked_nodes: bool,
     violated: VecSet<String>,
-    kept: Option<Box<FinishedRun>>,
+    kept: Option<Vec<Finding>>,
 }
 
-/// The runs that were simulated in full, by seed.
-type Kept = VecMap<u64, Box<FinishedRun>>;
+/// The findings of the runs that were simulated in full, by seed.
+type Kept = VecMap<u64, Vec<Finding>>;
 
 /// By seed, the names of the violated invariants that a program has given as Rust closures.
 type Violated = VecMap<u64, VecSet<String>>;
@@ -393,7 +399,7 @@ impl Runs<'_> {
         let options = RunOptions { trace, ..RunOptions::cancellable(stop) };
         let (finished, examination) = self.in_full(seed, options)?;
         let summary = self.summarize(&finished.outcome, examination);
-        Ok(Summary { kept: Some(Box::new(finished)), ..summary })
+        Ok(Summary { kept: Some(into_quotes(finished)), ..summary })
     }
 
     fn summarize(&self, outcome: &Outcome, examination: Examination) -> Summary {
@@ -456,19 +462,24 @@ impl Runs<'_> {
         findings.retain(|finding| !case_to_quote.contains_key(&Key::of_finding(finding)));
         findings.into_iter().for_each(|finding| table.quote(finding));
         for case in cases {
-            let mut run = match kept.remove(&case.seed) {
-                Some(run) => *run,
-                None => self.repeat(case.seed, violated, options)?,
+            let mut findings = match kept.remove(&case.seed) {
+                Some(findings) => findings,
+                None => into_quotes(self.repeat(case.seed, violated, options)?),
             };
-            let mut findings = std::mem::take(&mut run.outcome.findings);
             let mut seen = VecSet::new();
             findings.retain(|finding| case_to_quote.get(&Key::of_finding(finding)) == Some(&case));
             findings.retain(|finding| seen.insert(Key::of_finding(finding)));
-            scene::attach(&mut findings, run.outcome, run.trace);
             findings.into_iter().for_each(|finding| table.quote(finding));
         }
         Ok(())
     }
+}
+
+/// The findings of a run, for the report of another.
+fn into_quotes(mut run: FinishedRun) -> Vec<Finding> {
+    let mut findings = std::mem::take(&mut run.outcome.findings);
+    scene::attach(&mut findings, run.outcome, run.trace);
+    findings
 }
 
 /// The conditions that act on each workload of a scenario that has them all.
