@@ -49,8 +49,7 @@ pub struct AdviseOptions {
     /// Scenario paths that must not change, such as `app.web.replicas` or `strategy`.
     pub(crate) keep: Vec<String>,
     /// A budget of simulation events for the runs that confirm the advised changes; fewer seeds are run to stay within
-    /// it. `None` means no limit. Events count several times in a cluster with many simulated clients, where they are
-    /// slower.
+    /// it. `None` means no limit. Events count several times in a cluster with many workloads.
     pub(crate) events: Option<u64>,
     /// If above 0, the advised changes must also keep the upgrade safe when one fault, such as a node failure, is
     /// injected.
@@ -88,16 +87,16 @@ pub fn advise(
     let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
     search.covers_run = true;
     let mut unchanged = search.simulate_original_scenario()?;
-    let cost = search.trial_runner.estimated_cpu_cost_per_run();
-    search.fixes_similar_workloads = cost > SHORT_RUN;
-    search.pace.allow(PACE_BUDGET / cost);
+    let weight = search.trial_runner.run_weight();
+    search.fixes_similar_workloads = weight > SHORT_RUN;
+    search.pace.allow(PACE_BUDGET / search.trial_runner.run_cost());
     let initial_seeds =
-        (MAX_INITIAL_FIX_SEARCH_SEEDS * SHORT_RUN / cost).min(MAX_INITIAL_FIX_SEARCH_SEEDS).min(options.seeds);
+        (MAX_INITIAL_FIX_SEARCH_SEEDS * SHORT_RUN / weight).min(MAX_INITIAL_FIX_SEARCH_SEEDS).min(options.seeds);
     search.seeds = (1..=initial_seeds.max(1)).collect_vec();
     if search.seeds.len() > 1 {
         unchanged = search.simulate_original_scenario()?;
     }
-    let affordable = options.events.map_or(options.seeds, |most| (most / cost).max(MIN_FIX_CONFIRMATION_SEEDS));
+    let affordable = options.events.map_or(options.seeds, |most| (most / weight).max(MIN_FIX_CONFIRMATION_SEEDS));
     let all_seeds = (1..=affordable.min(options.seeds).max(1)).collect_vec();
     let (mut state, mut confirmed) = search.find_confirmed_fixes(&mut unchanged, &all_seeds)?;
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
@@ -199,7 +198,7 @@ impl FixSearch<'_, '_> {
     ) -> Result<Advice, SearchFailure> {
         // The runs that show a change's benefit inject no faults, so one that protects against them would look useless.
         let had_flaws = advice.with_faults.as_ref().is_some_and(|results| !results.flaws_before.is_empty());
-        if self.trial_runner.estimated_cpu_cost_per_run() <= SHORT_RUN && !had_flaws {
+        if self.trial_runner.run_weight() <= SHORT_RUN && !had_flaws {
             self.measure_benefits(state, &mut advice.changes)?;
         }
         advice.application_changes = self.needing_code_changes(state)?;

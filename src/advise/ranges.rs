@@ -19,7 +19,7 @@ use crate::search::runs::batch::SearchFailure;
 use crate::search::runs::progress::SearchStage;
 use crate::sim::result::outcome::{LIMIT, Verdict};
 
-/// The budget of all ranges, in the unit of `cases::cost`. An estimate of half a minute of CPU time at most.
+/// The budget of all ranges, in the unit of `run_weight`. An estimate of half a minute of CPU time at most.
 const BUDGET: u64 = 40_000_000;
 /// The part of that budget for confirming values that are not at an end of a range. An estimate.
 const INNER_BUDGET: u64 = 8_000_000;
@@ -145,7 +145,7 @@ impl FixSearch<'_, '_> {
         let is_limited = scenario.criteria.max_duration.is_some()
             || scenario.spec.quota.is_some()
             || self.index.paces().iter().any(|pace| advice.changes.iter().any(|change| change.path == pace.path()));
-        let is_cheap = self.trial_runner.estimated_cpu_cost_per_run() <= SHORT_RUN;
+        let is_cheap = self.trial_runner.run_weight() <= SHORT_RUN;
         let states_node_count = !scenario.assumes(Guess::NodeCount);
         match advice.verdict_on_guesses() {
             Verdict::Holds => is_limited || is_cheap && states_node_count,
@@ -165,9 +165,9 @@ impl FixSearch<'_, '_> {
         let setup = Setup { steps: state.steps.clone(), base: &advised, blockers: &VecMap::new() };
         let mut paces = ScenarioIndex::new(&advised).paces();
         paces.retain(|pace| pace.least < pace.nodes && !self.changes_protected_key(&pace.change(pace.value)));
-        let cost = self.trial_runner.estimated_cpu_cost_per_run();
-        self.pace.allow(BUDGET / cost);
-        let mut inner_runs = INNER_BUDGET / cost;
+        let weight = self.trial_runner.run_weight();
+        self.pace.allow(BUDGET / weight);
+        let mut inner_runs = INNER_BUDGET / weight;
         for (index, pace) in paces.iter().enumerate() {
             self.runner.report_progress(&SearchStage::Ranges, index as u64 + 1, 0);
             // The first setting is the one that most users vary, so it may use half of the runs.

@@ -46,7 +46,7 @@ impl FixSearch<'_, '_> {
             // If runs are slow and there are few seeds, apply each fix to all workloads with the same configuration.
             // Finding each failing workload by simulation would use up the seeds that are needed to confirm the fixes.
             self.fixes_similar_workloads |= all_seeds.len() <= 2 * SEEDS_PER_BATCH
-                && self.trial_runner.estimated_cpu_cost_per_run() > SHORT_RUN / MAX_INITIAL_FIX_SEARCH_SEEDS;
+                && self.trial_runner.run_weight() > SHORT_RUN / MAX_INITIAL_FIX_SEARCH_SEEDS;
             self.seeds.extend(new_seeds);
             *without_fixes = self.simulate_original_scenario()?;
             state = self

@@ -30,7 +30,7 @@ const COMPARISON_BUDGET: u64 = 5 * BUDGET;
 /// The cost of setting up and evaluating a run, in events. An estimate.
 const SETUP_EVENTS: u64 = 1_000;
 /// The number of client groups at which an event takes twice as long. An estimate from the `clusters` benchmark.
-const GROUPS_PER_DOUBLING: u64 = 16;
+const GROUPS_PER_DOUBLING: u64 = 512;
 /// The conditions of consecutive seeds. None makes another needless: packing also lengthens drains, which gives a slow
 /// pod more time.
 const ROUND: [Condition; 3] = [Condition::Packed, Condition::PackedAndSlow, Condition::Slow];
