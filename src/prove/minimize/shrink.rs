@@ -20,13 +20,16 @@ use crate::search::diagnosis::explain;
 use crate::search::diagnosis::explain::CausalStep;
 use crate::search::fault_harm::classify::HarmClassifier;
 use crate::search::runs::batch::{SearchFailure, catch_run_failure, run_seed};
+use crate::search::runs::cases;
 use crate::sim::drivers::complete::FinishedRun;
 use crate::sim::result::commands::RunbookLine;
 use crate::sim::result::outcome::{Outcome, Reason, Verdict};
 
 const MAX_MINIMIZATION_RUNS: u64 = 600;
-/// The most simulation events over all minimization runs. This is a few seconds of work, whatever the cluster's size.
-const MAX_MINIMIZATION_EVENTS: u64 = 8_000_000;
+/// The budget of all minimization runs, in the unit of [`cases::cost`]. An estimate of a second of CPU time.
+const MINIMIZATION_BUDGET: u64 = 1_000_000;
+/// The cost of loading one workload of a smaller scenario, in events. An estimate from the `clusters` benchmark.
+const LOAD_COST_PER_WORKLOAD: u64 = 150;
 /// Above this number of workloads, minimization removes them in chunks rather than one by one.
 const CHUNKING_THRESHOLD: usize = 8;
 
@@ -63,7 +66,8 @@ pub(crate) struct Minimizer<'s> {
     /// The smallest failing scenario so far, including the faults that the proof injected.
     pub(super) table: Table,
     pub(super) run_count: u64,
-    event_count: u64,
+    /// The part of [`MINIMIZATION_BUDGET`] that is spent.
+    cost: u64,
     pub(super) applied_steps: Vec<String>,
     /// How many entries of `applied_steps` were merged into an earlier entry for the same scenario key.
     merged_step_count: usize,
@@ -80,6 +84,15 @@ pub(crate) struct Minimizer<'s> {
     fault_free_objective: Value,
     original_holds_without_faults: bool,
     stop: &'s AtomicBool,
+}
+
+struct TriedScenario {
+    scenario: Scenario,
+    run: FinishedRun,
+}
+
+fn workload_paths(table: &Table) -> Vec<Vec<PathSegment>> {
+    edit::child_paths(table, &key_path(&["app"]))
 }
 
 /// The cause that lost the most requests, or the first by name if several tie.
@@ -110,7 +123,7 @@ impl<'s> Minimizer<'s> {
             original,
             table,
             run_count: 0,
-            event_count: 0,
+            cost: 0,
             applied_steps: Vec::new(),
             merged_step_count: 0,
             reductions: VecMap::new(),
@@ -134,13 +147,13 @@ impl<'s> Minimizer<'s> {
     }
 
     fn is_run_budget_spent(&self) -> bool {
-        self.run_count >= MAX_MINIMIZATION_RUNS || self.event_count >= MAX_MINIMIZATION_EVENTS
+        self.run_count >= MAX_MINIMIZATION_RUNS || self.cost >= MINIMIZATION_BUDGET
     }
 
     /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
     /// violate the invariant.
     pub(crate) fn record_original(&mut self, failing_run: &FinishedRun) -> Option<Vec<ChainLine>> {
-        (self.run_count, self.event_count) = (1, failing_run.outcome.events);
+        self.run_count = 1;
         (self.main_loss_cause, self.causal_chain_ends) =
             (main_loss_cause(&failing_run.outcome), chain_ends(&self.causal_chain(failing_run)));
         self.runbook_lines = self.blamed_runbook_lines(&failing_run.outcome);
@@ -169,14 +182,6 @@ impl<'s> Minimizer<'s> {
             .find(|reason| outcome.verdict == Verdict::Refuted && reason.invariant == self.original.invariant)
     }
 
-    /// Whether the smaller scenario's causal chain starts and ends like that of the original failing run.
-    fn has_same_causal_chain(&mut self, table: &Table) -> Result<bool, SearchFailure> {
-        let Ok(scenario) = self.parse_scenario(table) else { return Ok(false) };
-        let finished = run_seed(&scenario, self.original.seed, true, self.stop)?;
-        self.event_count += finished.outcome.events;
-        Ok(chain_ends(&self.causal_chain(&finished)) == self.causal_chain_ends)
-    }
-
     /// Whether the scenario in `scenario_toml` passes the fault-free criteria once the injected faults are removed from
     /// it.
     fn passes_without_faults(&mut self, scenario_toml: &Table) -> Result<bool, SearchFailure> {
@@ -187,15 +192,14 @@ impl<'s> Minimizer<'s> {
             edit::remove_value_at_path(&mut fault_free, fault);
         }
         fault_free.set("objective", self.fault_free_objective.clone());
-        Ok(self.try_simulate_scenario(&fault_free)?.is_some_and(|outcome| outcome.verdict == Verdict::Holds))
+        Ok(self.try_table(&fault_free, false)?.is_some_and(|tried| tried.run.outcome.verdict == Verdict::Holds))
     }
 
     /// Whether the smaller scenario's run still violates the invariant after discounting the harm that the same faults
     /// do without an upgrade.
-    fn fails_beyond_controls(&self, scenario_toml: &Table, outcome: &Outcome) -> Result<bool, SearchFailure> {
-        let (Some(classifier), Ok(scenario)) = (self.classifier, self.parse_scenario(scenario_toml)) else {
-            return Ok(true);
-        };
+    fn fails_beyond_controls(&self, TriedScenario { scenario, run }: &TriedScenario) -> Result<bool, SearchFailure> {
+        let Some(classifier) = self.classifier else { return Ok(true) };
+        let outcome = &run.outcome;
         let time_of = |index: usize| {
             let injection = outcome.impact.fault_injections.iter().find(|(fault, _)| fault.index() == index);
             injection.map_or(Time::ZERO, |(_, at)| *at)
@@ -204,7 +208,7 @@ impl<'s> Minimizer<'s> {
         let faults =
             scenario.faults.iter().enumerate().skip(given).map(|(index, fault)| (fault, time_of(index))).collect_vec();
         let mut outcome = outcome.clone();
-        let classifier = classifier.for_minimized_scenario(&scenario);
+        let classifier = classifier.for_minimized_scenario(scenario);
         catch_run_failure(self.original.seed, Vec::new, || classifier.classify(&mut outcome, &faults, self.stop))?;
         Ok(self.violates_target_invariant(&outcome))
     }
@@ -218,16 +222,17 @@ impl<'s> Minimizer<'s> {
     }
 
     /// Simulates the scenario in `table`. `None` if it is invalid, never becomes healthy or hits a simulator error.
-    fn try_simulate_scenario(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
+    fn try_table(&mut self, table: &Table, trace: bool) -> Result<Option<TriedScenario>, SearchFailure> {
         if self.stop.load(Ordering::Relaxed) {
             return Err(SearchFailure::Stopped);
         }
         self.run_count += 1;
+        self.cost += LOAD_COST_PER_WORKLOAD * workload_paths(table).len() as u64;
         let Ok(scenario) = self.parse_scenario(table) else { return Ok(None) };
-        match run_seed(&scenario, self.original.seed, false, self.stop) {
-            Ok(finished) => {
-                self.event_count += finished.outcome.events;
-                Ok(Some(finished.outcome))
+        match run_seed(&scenario, self.original.seed, trace, self.stop) {
+            Ok(run) => {
+                self.cost += cases::cost(&scenario, run.outcome.events);
+                Ok(Some(TriedScenario { scenario, run }))
             }
             Err(SearchFailure::Stopped) => Err(SearchFailure::Stopped),
             Err(_) => Ok(None),
@@ -238,12 +243,16 @@ impl<'s> Minimizer<'s> {
         self.target_invariant_violation(outcome).is_some()
     }
 
-    /// The smaller scenario's outcome, if it violates the original invariant with the same main cause of lost requests
-    /// and at the same runbook lines.
-    fn failing_outcome(&mut self, table: &Table) -> Result<Option<Outcome>, SearchFailure> {
-        let outcome = self.try_simulate_scenario(table)?;
-        let outcome = outcome.filter(|outcome| self.blamed_runbook_lines(outcome) == self.runbook_lines);
-        Ok(outcome.filter(|outcome| self.violates_target_invariant(outcome) && self.has_same_loss_cause(outcome)))
+    /// The smaller scenario's traced run, if it violates the original invariant with the same main cause of lost
+    /// requests and at the same runbook lines.
+    fn failing_run(&mut self, table: &Table) -> Result<Option<TriedScenario>, SearchFailure> {
+        let tried = self.try_table(table, true)?;
+        let fails_alike = |outcome: &Outcome| {
+            self.blamed_runbook_lines(outcome) == self.runbook_lines
+                && self.violates_target_invariant(outcome)
+                && self.has_same_loss_cause(outcome)
+        };
+        Ok(tried.filter(|tried| fails_alike(&tried.run.outcome)))
     }
 
     /// Whether every injected fault is necessary: if any one fault is removed, the invariant holds.
@@ -252,8 +261,8 @@ impl<'s> Minimizer<'s> {
         for fault in &faults[self.original.scenario_faults.min(faults.len())..] {
             let mut without = table.clone();
             edit::remove_value_at_path(&mut without, fault);
-            let outcome = self.try_simulate_scenario(&without)?;
-            if outcome.is_none_or(|outcome| self.violates_target_invariant(&outcome)) {
+            let tried = self.try_table(&without, false)?;
+            if tried.is_none_or(|tried| self.violates_target_invariant(&tried.run.outcome)) {
                 return Ok(false);
             }
         }
@@ -265,13 +274,13 @@ impl<'s> Minimizer<'s> {
         if self.is_run_budget_spent() {
             return Ok(false);
         }
-        let Some(outcome) = self.failing_outcome(&table)? else { return Ok(false) };
-        let is_same = self.needs_every_fault(&table)?
+        let Some(tried) = self.failing_run(&table)? else { return Ok(false) };
+        let is_same = chain_ends(&self.causal_chain(&tried.run)) == self.causal_chain_ends
+            && self.needs_every_fault(&table)?
             && (!self.original_holds_without_faults
                 || self.injected_fault_count() == 0
                 || self.passes_without_faults(&table)?)
-            && self.fails_beyond_controls(&table, &outcome)?
-            && self.has_same_causal_chain(&table)?;
+            && self.fails_beyond_controls(&tried)?;
         if !is_same {
             return Ok(false);
         }
@@ -292,11 +301,8 @@ impl<'s> Minimizer<'s> {
         }
     }
 
-    /// Applies all minimization passes until none makes progress or the limit on runs or events is reached.
+    /// Applies all minimization passes until none makes progress or the budget is spent.
     pub(crate) fn minimize(&mut self) -> Result<(), SearchFailure> {
-        if self.is_run_budget_spent() {
-            return Ok(());
-        }
         self.original_holds_without_faults =
             self.injected_fault_count() > 0 && self.passes_without_faults(&self.table.clone())?;
         self.remove_faults()?;
@@ -320,9 +326,9 @@ impl<'s> Minimizer<'s> {
             edit::remove_value_at_path(&mut table, &[key_path(&["fault"]), vec![PathSegment::Index(index)]].concat());
             // `adopt_if_still_failing` is not used here, because it rejects a scenario that has any unnecessary fault.
             // With several unnecessary faults, none could ever be removed.
-            if let Some(outcome) = self.failing_outcome(&table)?
+            if let Some(tried) = self.failing_run(&table)?
                 && (self.injected_fault_count() > 1 || !self.original_holds_without_faults)
-                && self.fails_beyond_controls(&table, &outcome)?
+                && self.fails_beyond_controls(&tried)?
             {
                 self.table = table;
                 self.applied_steps.push("removed an unnecessary fault".to_owned());
@@ -357,14 +363,17 @@ impl<'s> Minimizer<'s> {
 
     /// While there are many workloads, tries to remove half of them at a time, then a quarter, and so on.
     fn bulk_remove_workloads(&mut self) -> Result<(), SearchFailure> {
-        let apps = |table: &Table| edit::child_paths(table, &key_path(&["app"]));
-        let (total, first_step) = (apps(&self.table).len(), self.applied_steps.len());
+        let total = workload_paths(&self.table).len();
+        let first_step = self.applied_steps.len();
         let mut size = total.div_ceil(2);
-        while size > 1 && apps(&self.table).len() > CHUNKING_THRESHOLD {
-            for chunk in apps(&self.table).rchunks(size) {
+        while size > 1 && workload_paths(&self.table).len() > CHUNKING_THRESHOLD {
+            for chunk in workload_paths(&self.table).rchunks(size) {
+                if self.is_run_budget_spent() {
+                    return Ok(());
+                }
                 let mut table = self.table.clone();
                 chunk.iter().for_each(|app| _ = edit::remove_value_at_path(&mut table, app));
-                let what = format!("removed {} of {total} workloads", total - apps(&table).len());
+                let what = format!("removed {} of {total} workloads", total - workload_paths(&table).len());
                 if self.adopt_if_still_failing(table, what)? {
                     self.applied_steps.drain(first_step..self.applied_steps.len() - 1);
                 }
@@ -385,7 +394,7 @@ impl<'s> Minimizer<'s> {
         for pool in edit::child_paths(&self.table, &key_path(&["node_pool"])) {
             self.try_lower_integer_setting(&[pool, key_path(&["count"])].concat())?;
         }
-        for app in edit::child_paths(&self.table, &key_path(&["app"])) {
+        for app in workload_paths(&self.table) {
             self.try_lower_integer_setting(&[app.clone(), key_path(&["count"])].concat())?;
             self.try_lower_integer_setting(&[app, key_path(&["replicas"])].concat())?;
         }
@@ -399,7 +408,7 @@ impl<'s> Minimizer<'s> {
     }
 
     fn shrink_request_load(&mut self) -> Result<(), SearchFailure> {
-        for app in edit::child_paths(&self.table, &key_path(&["app"])) {
+        for app in workload_paths(&self.table) {
             let groups = [app, key_path(&["traffic"])].concat();
             self.try_remove_each_toml_entry(&groups)?;
             // A lowered rate would count as stated, and autoscalers would follow it.
@@ -416,6 +425,9 @@ impl<'s> Minimizer<'s> {
     /// Tries to remove each entry of the table or array at `parent_path`, starting with the last.
     fn try_remove_each_toml_entry(&mut self, parent_path: &[PathSegment]) -> Result<(), SearchFailure> {
         for path in edit::child_paths(&self.table, parent_path).iter().rev() {
+            if self.is_run_budget_spent() {
+                break;
+            }
             let mut table = self.table.clone();
             if edit::remove_value_at_path(&mut table, path) {
                 self.adopt_if_still_failing(table, format!("removed {}", edit::format_path(path)))?;
@@ -426,8 +438,11 @@ impl<'s> Minimizer<'s> {
 
     /// Tries to lower the count at this scenario key to 1, 2, 3 or half its value while the run still fails.
     fn try_lower_integer_setting(&mut self, toml_path: &[PathSegment]) -> Result<(), SearchFailure> {
-        let mut table = self.table.clone();
-        let Some(Value { kind: ValueKind::Integer(old), .. }) = edit::value_at_path_mut(&mut table, toml_path) else {
+        if self.is_run_budget_spent() {
+            return Ok(());
+        }
+        let value = edit::value_at_path_mut(&mut self.table, toml_path);
+        let Some(Value { kind: ValueKind::Integer(old), .. }) = value else {
             return Ok(());
         };
         let old = *old;
@@ -535,13 +550,13 @@ at = "workers-1:gate"
         let mut fault_free = table.clone();
         edit::remove_value_at_path(&mut fault_free, &key_path(&["fault"]));
         let with = minimizer
-            .try_simulate_scenario(&table)
+            .try_table(&table, false)
             .expect("the scenario runs")
-            .and_then(|outcome| main_loss_cause(&outcome));
+            .and_then(|tried| main_loss_cause(&tried.run.outcome));
         let without = minimizer
-            .try_simulate_scenario(&fault_free)
+            .try_table(&fault_free, false)
             .expect("the scenario runs")
-            .and_then(|outcome| main_loss_cause(&outcome));
+            .and_then(|tried| main_loss_cause(&tried.run.outcome));
         assert!(without.is_some() && with != without, "main loss cause with the fault: {with:?}, without: {without:?}");
         assert!(!minimizer.needs_every_fault(&table).expect("the scenario runs"));
     }

@@ -123,7 +123,7 @@ impl<'a> Prover<'a> {
         let mut latest = search_for_violation(&self.simulated, self.options, self.mode, cases, exec)?;
         let mut earlier = Vec::new();
         let mut waivers: Vec<Vec<String>> = Vec::new();
-        while self.add_failing_seed(&latest, exec)? && latest.over_after.is_none() {
+        while self.add_failing_seed(&latest, !waivers.is_empty(), exec)? && latest.over_after.is_none() {
             let ids = waive.and_then(|waive| waive(&self.survey.table));
             let Some(ids) = ids.filter(|ids| waivers.last() != Some(ids)) else { break };
             let Some(waived) = self.survey.review.waiving(self.original, &ids) else { break };
@@ -147,7 +147,13 @@ impl<'a> Prover<'a> {
     }
 
     /// Returns whether the search failed without faults. If a sampled seed did, adds the findings that no case has.
-    fn add_failing_seed(&mut self, proof: &Proof, exec: &ExecOptions<'_>) -> Result<bool, SearchFailure> {
+    /// `is_waived` says that the search has accepted findings, so that its runs differ from the cases.
+    fn add_failing_seed(
+        &mut self,
+        proof: &Proof,
+        is_waived: bool,
+        exec: &ExecOptions<'_>,
+    ) -> Result<bool, SearchFailure> {
         let Some(stage) = proof.stages.iter().find(|stage| stage.faults == 0 && stage.tally.refuted > 0) else {
             return Ok(false);
         };
@@ -155,6 +161,9 @@ impl<'a> Prover<'a> {
             return Ok(true);
         };
         let stress = stage.stress(failing.seed, &self.simulated).unwrap_or(Stress::NONE);
+        if !is_waived && self.survey.has_case(Case { stress, seed: failing.seed }) {
+            return Ok(true);
+        }
         let scenario = with_objective_for(&self.simulated, self.options, 0).stressed(stress);
         let (run, _) = past_deadline(exec, |stop| {
             catch_enumerated_failure(|| examine(&scenario, self.original, failing.seed, RunOptions::cancellable(stop)))

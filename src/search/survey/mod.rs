@@ -227,6 +227,11 @@ impl Survey {
         Measured { versions: changes.then_some((plane.from, plane.to)), ..Measured::of(&self.shown.outcome) }
     }
 
+    /// Whether the table has the findings of this run.
+    pub(crate) fn has_case(&self, case: Case) -> bool {
+        case.seed <= self.totals.runs && case.stress == Cases::stress_of(&self.scenario, case.seed)
+    }
+
     /// The conditions of the shown run.
     pub(crate) fn stress(&self) -> Stress {
         Cases::stress_of(&self.scenario, self.shown.outcome.seed)
