@@ -65,6 +65,10 @@ impl<I: Id, T> IdVec<I, T> {
     pub fn get(&self, id: I) -> Option<&T> {
         self.items.get(id.index())
     }
+    /// Returns two items mutably, or `None` if the IDs are equal or out of range.
+    pub(crate) fn pair_mut(&mut self, one: I, other: I) -> Option<[&mut T; 2]> {
+        self.items.get_disjoint_mut([one.index(), other.index()]).ok()
+    }
     /// Iterates over all IDs in ascending order.
     pub fn ids(&self) -> impl DoubleEndedIterator<Item = I> + ExactSizeIterator + use<I, T> {
         (0..self.items.len()).map(I::from_index)

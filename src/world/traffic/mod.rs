@@ -415,7 +415,7 @@ impl Traffic {
                 || !(group.try_reroute(node, routing, backends, ctx)
                     || group.try_incremental_sync(node, from, to, routing, backends, ctx))
         });
-        self.recompute_outcomes_on(Some(node), &changes.groups, ctx);
+        self.recompute_fronts(Some(node), &changes.groups, &IdSet::default(), ctx);
     }
     fn on_nat_table_committed(&mut self, node: NodeId, ctx: &mut Ctx<'_>) {
         let ProxyRuleChanges { apps, groups, .. } = self.routing_tables.pending_nat_changes(node);
@@ -439,7 +439,7 @@ impl Traffic {
     fn is_cpu_contended(&self) -> bool {
         self.backends.cpus_contended
     }
-    /// For tests: turns off `even_shares`, `idle_groups` and `reroute` in `groups`. Results must not change.
+    /// For tests: turns off `even_shares`, `idle_groups`, `reroute` and `shared_front`. Results must not change.
     #[cfg(test)]
     pub fn disable_shortcuts(&mut self, ctx: &mut Ctx<'_>) {
         self.backends.disables_shortcuts = true;

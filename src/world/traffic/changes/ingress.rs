@@ -1,5 +1,6 @@
 //! Applies the route syncs of ingress controllers, and decides which of their client groups a change visits.
 
+use crate::base::IdSet;
 use crate::world::ids::{AppId, GroupId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::Spec;
@@ -13,8 +14,12 @@ const MAX_SKIPPED_INTERVALS: usize = 1_024;
 impl Traffic {
     /// Updates the routes of the ingress controller pod `front` to the EndpointSlices at revision `to`.
     pub fn routes_changed(&mut self, front: PodId, to: Revision, ctx: &mut Ctx<'_>) {
+        let mut rerouted = IdSet::default();
         for app in self.routing_tables.update_ingress_routes(front, to, ctx) {
-            self.groups_by_target_app[app].iter().for_each(|id| self.idle_groups.wake(*id));
+            for id in self.groups_by_target_app[app].iter().copied() {
+                self.idle_groups.wake(id);
+                rerouted.set_membership(id, true);
+            }
         }
         let Some(users) = self.routing_tables.groups_using_ingress(front) else { return };
         let controller = ctx.store.pods().app(front);
@@ -26,7 +31,31 @@ impl Traffic {
             users.iter().collect()
         };
         self.count_requests(&groups, ctx);
-        self.recompute_connect_outcomes(&groups, ctx);
+        self.recompute_fronts(None, &groups, &rerouted, ctx);
+    }
+
+    /// Like `recompute_outcomes_on`, after a change that has left the routes and the backend pods of all groups but
+    /// the `rerouted` ones as they were.
+    pub(in crate::world::traffic) fn recompute_fronts(
+        &mut self,
+        changed_node: Option<NodeId>,
+        groups: &[GroupId],
+        rerouted: &IdSet<GroupId>,
+        ctx: &mut Ctx<'_>,
+    ) {
+        let mut model = None;
+        for id in groups.iter().copied() {
+            let is_candidate = self.idle_groups.is_eligible(id) && !rerouted.contains(id);
+            let pair = model.filter(|_| is_candidate).and_then(|model| self.groups.pair_mut(id, model));
+            if pair.is_some_and(|[group, model]| group.try_copy_front(model, &self.backends, ctx)) {
+                self.idle_groups.rest(id);
+                continue;
+            }
+            self.recompute_outcomes_on(changed_node, &[id], ctx);
+            if self.idle_groups.contains(id) {
+                model = Some(id);
+            }
+        }
     }
 
     /// Whether some clients reach `app` through the workload `front`.

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::base::Time;
+use crate::base::{IdSet, Time};
 use crate::world::ids::{AppId, GroupId, NodeId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::Spec;
@@ -32,7 +32,7 @@ impl Traffic {
             groups.retain(|id| !self.groups[*id].tolerates_target_change(&self.backends, ctx));
         }
         self.count_requests(&groups, ctx);
-        self.recompute_connect_outcomes(&groups, ctx);
+        self.recompute_fronts(None, &groups, &IdSet::default(), ctx);
     }
 
     /// Closes all connections through one target of the workload's load balancer, and counts the requests that the
@@ -50,7 +50,7 @@ impl Traffic {
         if let LbTarget::Node(node) = target {
             self.mark_lb_node_interrupted(app, node, ctx.now);
         }
-        self.recompute_connect_outcomes(&groups, ctx);
+        self.recompute_fronts(None, &groups, &IdSet::default(), ctx);
     }
 
     /// Sets how many counted nodes each representative stands for. A client group notices at its next change.

@@ -410,7 +410,11 @@ impl Traffic {
             }
         }
         self.update_host_forwarding(node, before.powered && before.linked, ctx);
-        self.recompute_connect_outcomes(&affected, ctx);
+        let mut rerouted = IdSet::default();
+        for id in hosted.iter().flat_map(|app| &self.groups_by_target_app[app]) {
+            rerouted.set_membership(*id, true);
+        }
+        self.recompute_fronts(None, &affected, &rerouted, ctx);
         self.update_cluster_dns(ctx);
     }
 

@@ -84,7 +84,9 @@ impl ClientGroup {
             return;
         };
         let (mut shares, lost) = tier.forward_shares(&shares);
-        self.downstream_losses = with_server_errors(&shares, lost, backends);
+        if backends.may_return_errors || !lost.is_empty() || !self.downstream_losses.is_empty() {
+            self.downstream_losses = with_server_errors(&shares, lost, backends);
+        }
         let all: f64 = shares.iter().map(|share| share.fraction).sum();
         shares.iter_mut().for_each(|share| share.fraction /= all);
         self.shares = RequestDistribution::PerPod(shares.into());

@@ -71,6 +71,11 @@ impl IdleGroups {
         }
     }
 
+    /// Lets the next changes skip a healthy group.
+    pub(crate) fn rest(&mut self, group: GroupId) {
+        self.idle.set_membership(group, true);
+    }
+
     /// Makes the next change visit the group.
     pub(crate) fn wake(&mut self, group: GroupId) {
         self.idle.set_membership(group, false);

@@ -7,6 +7,7 @@ pub(super) mod idle_groups;
 mod interruptions;
 mod interval_outcomes;
 mod reroute;
+mod shared_front;
 
 use std::collections::VecDeque;
 use std::ops::Range;

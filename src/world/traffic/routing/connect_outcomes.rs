@@ -58,6 +58,11 @@ impl ConnectOutcomes {
         self.retries_hide_failures = false;
         self.target_classes = None;
     }
+    /// Becomes a copy of `other`, if neither has failures, and keeps its allocation.
+    pub(crate) fn copy_successes(&mut self, other: &ConnectOutcomes) {
+        self.successes.clone_from(&other.successes);
+        self.target_classes.clone_from(&other.target_classes);
+    }
     pub(crate) fn always_failing(risk: PodAndLossCause) -> ConnectOutcomes {
         ConnectOutcomes { failures: vec![(risk, 1.0)], ..ConnectOutcomes::default() }
     }

@@ -106,6 +106,12 @@ impl ReverseProxyWorkload {
         }
     }
 
+    /// Whether the clients of both reach the same proxy pods.
+    pub(crate) fn has_pods_of(&self, other: &ReverseProxyWorkload) -> bool {
+        let pod = |(pod, _): &(PodId, ConnectOutcomes)| *pod;
+        self.outcomes_by_proxy_pod.iter().map(pod).eq(other.outcomes_by_proxy_pod.iter().map(pod))
+    }
+
     pub(crate) fn retries_hide_failures(&self) -> bool {
         self.outcomes_by_proxy_pod.iter().any(|(_, outcomes)| outcomes.retries_hide_failures)
     }

@@ -40,6 +40,10 @@ impl ClientOutcomeTotals {
     pub(crate) fn replace_shares(&mut self, old: &[PackedPodRequestFraction], new: &[PackedPodRequestFraction]) {
         self.shares.replace(old, new);
     }
+    /// Takes over the distribution of requests of a group with the same clients.
+    pub(crate) fn copy_shares(&mut self, other: &ClientOutcomeTotals) {
+        self.shares.copy(&other.shares);
+    }
     fn add_client(&mut self, location: ClientLocation, contribution: &ClientRequestOutcomeProbabilities) {
         for (risk, share) in &contribution.failures {
             *self.failure_counts.entry((*risk, share.to_bits())).or_default() += 1;

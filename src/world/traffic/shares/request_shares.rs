@@ -116,6 +116,12 @@ impl ClientCountsByPodRequestFraction {
         self.share_counts = all;
     }
 
+    /// Becomes a copy of `other`, and keeps its allocation.
+    pub(crate) fn copy(&mut self, other: &ClientCountsByPodRequestFraction) {
+        self.share_counts.clone_from(&other.share_counts);
+        self.cached_shares.clone_from(&other.cached_shares);
+    }
+
     /// Returns the distribution of answered requests by load balancer target and pod. The fractions sum to 1.
     pub(crate) fn request_shares(&mut self) -> Arc<[PodRequestFraction]> {
         self.cached_shares.get_or_insert_with(|| normalized_fractions(&self.share_counts)).clone()
