@@ -104,6 +104,9 @@ pub struct PatchTrial {
     pub findings: Vec<Finding>,
     #[serde(skip)]
     workloads: Vec<Workload>,
+    /// Whether the time budget has kept seeds from running.
+    #[serde(skip)]
+    is_cut_short: bool,
 }
 
 impl Patch {
@@ -283,6 +286,12 @@ impl Patch {
         Ok(PatchVerdicts { patch_only, with_manual })
     }
 
+    /// The fewest seeds for [`Patch::verify`]. If the patch makes all changes and no seed has failed with them, the seeds
+    /// beyond those of a default `run` would only repeat that test.
+    pub(crate) fn seeds_to_verify(&self, advice: &Advice) -> u64 {
+        if self.manual.is_empty() && advice.after.failing == 0 { 1 } else { advice.after.seeds }
+    }
+
     /// `None` if there are none, or if they would make the scenario invalid.
     pub(crate) fn with_manual_changes(&self, patched: &Scenario) -> Option<Scenario> {
         if self.manual.is_empty() {
@@ -373,7 +382,7 @@ impl PatchTrial {
     /// differ. The advice was tested on an edited scenario, but the patched manifests are what the user will apply.
     /// What the advice found with faults, or had no time to test, still counts.
     pub fn correct(&self, advice: &mut Advice) {
-        advice.out_of_time |= self.figures.seeds < advice.after.seeds;
+        advice.out_of_time |= self.is_cut_short;
         let cut_short = Evidence { violated: false, incomplete: advice.out_of_time };
         let verdict = Evidence::from(self.verdict).and(advice.under_faults).and(cut_short).simulated();
         // After a timeout, the fixes may have failed on a seed that was never simulated with the patched manifests.
@@ -433,6 +442,7 @@ impl PatchTrial {
                 caveats: Caveats::default(),
                 findings: Vec::new(),
                 workloads: Vec::new(),
+                is_cut_short: false,
             }),
             result => result,
         }
@@ -453,6 +463,7 @@ impl PatchTrial {
         let findings = survey.findings_without_replays();
         let Concluded { run, table } = survey.conclude(findings, caveats);
         let outcome = run.outcome;
+        let is_late = runner.is_out_of_time_callback()() && table.untested().next().is_some();
         let reason = outcome.reasons.first().map(|reason| stress.qualify(&reason.message));
         Ok(PatchTrial {
             verdict: outcome.verdict,
@@ -464,6 +475,7 @@ impl PatchTrial {
             caveats: outcome.caveats,
             findings: outcome.findings,
             workloads: outcome.workloads,
+            is_cut_short: failures.figures.seeds < seeds || is_late,
         })
     }
 }

@@ -73,7 +73,8 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
     }
     let writes_patch = options.patch.is_some();
-    let mut adviser = Adviser { scenario: &scenario, manifests, writes_patch, deferred: Vec::new() };
+    let has_chosen_seeds = options.seeds.is_some();
+    let mut adviser = Adviser { scenario: &scenario, manifests, writes_patch, has_chosen_seeds, deferred: Vec::new() };
     let advice = scenario.advise_with(&advise_options, &mut exec_options)?;
     let (patch, mut test) = adviser.tested_patch(&advice, &options.input, &mut exec_options)?;
     if let Some((verified, patch)) = test.verdicts.as_mut().zip(patch.as_ref()).filter(|_| options.faults > 0) {
@@ -100,6 +101,8 @@ struct Adviser<'a> {
     scenario: &'a Scenario,
     manifests: Option<&'a ImportedManifests>,
     writes_patch: bool,
+    /// Whether `--seeds` is given.
+    has_chosen_seeds: bool,
     /// The scenario keys of the changes that the patch leaves out, because they do harm before the manual steps.
     deferred: Vec<String>,
 }
@@ -120,8 +123,8 @@ impl Adviser<'_> {
             let Some((patch, manifests)) = proposed.as_ref().zip(to_verify) else {
                 return Ok((proposed, PatchTest::default()));
             };
-            let test =
-                patch::simulate_patched_manifests(patch, self.scenario, manifests, input, advice.after.seeds, exec)?;
+            let seeds = if self.has_chosen_seeds { advice.after.seeds } else { patch.seeds_to_verify(advice) };
+            let test = patch::simulate_patched_manifests(patch, self.scenario, manifests, input, seeds, exec)?;
             let premature = match test.verdicts.as_ref().filter(|_| test.clash.is_none()) {
                 Some(verdicts) => {
                     patch.premature_changes(self.scenario, verdicts, exec).map_err(search_error_to_failure)?
