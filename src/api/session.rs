@@ -2,6 +2,7 @@
 //!
 //! A session appends each command to a runbook, and simulates that with the same seed from a checkpoint within the
 //! previous command. So a saved session gives the same figures, and can be proved like any other runbook.
+//! The scenario is loaded again only for a command that changes the model, such as a new pod template.
 
 mod lookup;
 pub(crate) mod settle;
@@ -13,6 +14,7 @@ use self::settle::{PAUSE_COMMENT, Pause};
 use crate::base::{Collect, Span, debug_as_display};
 use crate::config::encoding::without_bom;
 use crate::import::runbook::changes::Planner;
+use crate::scenario::commands::loaded::LoadedRunbook;
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::loading::problems::ScenarioError;
 use crate::sim::drivers::runbook::{Checkpoint, ClusterStatus, simulate_runbook_commands};
@@ -118,7 +120,7 @@ debug_as_display!(SessionError);
 /// The result of simulating a script of upgrade commands. The simulation stops as soon as the last command returns or
 /// hangs, without waiting for the cluster to settle.
 struct SimulatedRunbook {
-    scenario: Scenario,
+    loaded: LoadedRunbook,
     planner: Planner,
     commands: Vec<CommandResult>,
     status: ClusterStatus,
@@ -156,7 +158,10 @@ impl Session {
         if let Some(runbook) = scenario.runbook() {
             checkpoint.share(runbook);
         }
-        let loaded = SimulatedRunbook::new(scenario, Planner::new(&self.cluster), self.seed, &mut checkpoint, stop)?;
+        reject_background_jobs(&scenario)?;
+        let mut planner = Planner::new(&self.cluster);
+        let whole = LoadedRunbook::new(planner.prepare(scenario)?);
+        let loaded = SimulatedRunbook::new(whole, planner, self.seed, &mut checkpoint, stop)?;
         if let Some(command) = loaded.failed_or_hung_command() {
             return Err(SessionError::Stuck(Box::new(command.clone())));
         }
@@ -197,7 +202,7 @@ impl Session {
         let statements = Typed::split(&input).ok_or(SessionError::Incomplete)?;
         // Parse all the statements first, so that none is simulated if any of them is invalid.
         if statements.len() > 1 && statements.iter().all(|statement| statement.lookups().is_empty()) {
-            self.extended(&input)?;
+            self.validate(&input)?;
         }
         self.status(stop)?;
         let before = (self.kept.clone(), self.checkpoint.clone(), self.runbook_entries.clone());
@@ -386,7 +391,7 @@ impl Session {
 
     /// Records that the session's runbook has grown to that of `trial`.
     fn accept(&mut self, trial: SimulatedRunbook) {
-        let runbook = trial.scenario.runbook().cloned().unwrap_or_default();
+        let runbook = trial.loaded.runbook;
         self.checkpoint.share(&runbook);
         self.kept = Kept { runbook, planner: trial.planner, status: Some(trial.status) };
     }
@@ -405,7 +410,7 @@ impl Session {
         let steps = &self.kept.runbook.steps;
         // The planner passes over `rollout restart` unless another command needs the API server.
         if steps.iter().any(|it| it.action.as_edit().is_some()) && !steps.iter().any(|it| it.needs_preparing()) {
-            let scenario = self.extended("")?;
+            let scenario = self.scenario_with(&self.runbook())?;
             self.kept.planner.prepare_with(scenario, ObjectUse::Outline)?;
         }
         Ok(self.kept.planner.objects())
@@ -432,19 +437,63 @@ impl Session {
         self.kept.runbook.open_ssh_host.clone()
     }
 
-    /// The scenario whose runbook is the session's, followed by `more`.
-    fn extended(&self, more: &str) -> Result<Scenario, SessionError> {
+    /// The session's runbook, followed by `more`.
+    fn text_with(&self, more: &str) -> Result<String, SessionError> {
         let text = self.runbook() + more;
         if more.len() > LARGE_STATEMENT_BYTES && text.len() + RESERVED_BYTES > MAX_RUNBOOK_BYTES {
             return Err(SessionError::TooLarge);
         }
-        Ok(self.cluster.with_verbatim_runbook(RUNBOOK_NAME_IN_ERRORS, &text, Some(&self.kept.runbook))?)
+        Ok(text)
     }
 
-    fn simulate(&mut self, more: &str, planner: Planner, stop: &AtomicBool) -> Result<SimulatedRunbook, SessionError> {
-        let trial = SimulatedRunbook::new(self.extended(more)?, planner, self.seed, &mut self.checkpoint, stop)?;
+    /// Loads the cluster with the runbook `text`, unprepared.
+    fn scenario_with(&self, text: &str) -> Result<Scenario, ScenarioError> {
+        self.cluster.with_verbatim_runbook(RUNBOOK_NAME_IN_ERRORS, text, Some(&self.kept.runbook))
+    }
+
+    fn validate(&self, more: &str) -> Result<(), SessionError> {
+        let text = self.text_with(more)?;
+        if self.kept.planner.parse_if_alike(&text, &self.kept.runbook).is_none() {
+            self.scenario_with(&text)?;
+        }
+        Ok(())
+    }
+
+    /// Prepares the session's runbook, followed by `more`.
+    fn prepare(&self, more: &str, planner: &mut Planner) -> Result<LoadedRunbook, SessionError> {
+        let text = self.text_with(more)?;
+        if let Some(loaded) = planner.reuse(&text, &self.kept.runbook) {
+            return Ok(loaded);
+        }
+        let scenario = self.scenario_with(&text)?;
+        reject_background_jobs(&scenario)?;
+        Ok(planner.load(scenario)?)
+    }
+
+    fn simulate(
+        &mut self,
+        more: &str,
+        mut planner: Planner,
+        stop: &AtomicBool,
+    ) -> Result<SimulatedRunbook, SessionError> {
+        let loaded = self.prepare(more, &mut planner)?;
+        let trial = SimulatedRunbook::new(loaded, planner, self.seed, &mut self.checkpoint, stop)?;
         Ok(SimulatedRunbook { first: self.kept.runbook.steps.len(), ..trial })
     }
+}
+
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+impl Session {
+    /// The hash of the scenario that was last loaded for a command.
+    pub fn loaded_hash(&self) -> Option<&str> {
+        self.kept.planner.last_scenario().map(|scenario| scenario.hash.as_str())
+    }
+}
+
+fn reject_background_jobs(scenario: &Scenario) -> Result<(), SessionError> {
+    let has_job = scenario.runbook().is_some_and(|runbook| runbook.has_background_job());
+    if has_job { Err(SessionError::Background) } else { Ok(()) }
 }
 
 fn exit_status(command: &CommandResult, runbook: &Runbook) -> Option<u8> {
@@ -462,22 +511,18 @@ fn is_stopped_loop(command: &CommandResult) -> bool {
 
 impl SimulatedRunbook {
     fn new(
-        scenario: Scenario,
-        mut planner: Planner,
+        loaded: LoadedRunbook,
+        planner: Planner,
         seed: u64,
         checkpoint: &mut Checkpoint,
         stop: &AtomicBool,
     ) -> Result<SimulatedRunbook, SessionError> {
-        if scenario.runbook().is_some_and(|runbook| runbook.steps.iter().any(|step| step.job_end.is_some())) {
-            return Err(SessionError::Background);
-        }
-        let scenario = planner.prepare(scenario)?;
-        let (upgrade, status) = simulate_runbook_commands(&scenario, seed, checkpoint, RunOptions::cancellable(stop))?;
-        Ok(SimulatedRunbook { scenario, planner, commands: upgrade.commands, status, first: 0, timed_out: false })
+        let (commands, status) = simulate_runbook_commands(&loaded, seed, checkpoint, RunOptions::cancellable(stop))?;
+        Ok(SimulatedRunbook { loaded, planner, commands, status, first: 0, timed_out: false })
     }
 
     fn steps(&self) -> &[Arc<RunbookStep>] {
-        self.scenario.runbook().map_or(&[], |runbook| &runbook.steps)
+        &self.loaded.runbook.steps
     }
 
     fn new_commands(&self) -> impl Iterator<Item = &CommandResult> {
@@ -508,7 +553,7 @@ impl SimulatedRunbook {
         let prepared = self.steps().iter().enumerate().filter(|(_, step)| step.is_prepared());
         prepared.enumerate().any(|(slot, (at, _))| {
             // A command such as `kubectl scale` is planned only once another one needs the objects.
-            let has_effect = self.scenario.plan.prepared.steps.get(slot).is_none_or(|step| step.has_effect);
+            let has_effect = self.loaded.prepared.steps.get(slot).is_none_or(|step| step.has_effect);
             at >= self.first && has_effect && done.binary_search(&at).is_err()
         })
     }

@@ -177,6 +177,67 @@ fn a_session_that_resumes_from_checkpoints_replies_as_one_that_starts_afresh() {
     }
 }
 
+/// Commands, each with whether it changes the model or what the scenario stores.
+const COMMANDS_AND_LOADS: [(&str, bool); 17] = [
+    ("kubectl get nodes", false),
+    ("kubectl rollout restart deployment/web", false),
+    ("kubectl cordon workers-1; kubectl get node missing", false),
+    ("kubectl get pdb", true),
+    ("kubectl scale deployment web --replicas=4", true),
+    ("kubectl rollout restart deployment/web", false),
+    ("kubectl describe deployment web", true),
+    ("kubectl scale deployment web --replicas=3", false),
+    ("kubectl annotate deployment web note=private-word", false),
+    ("kubectl get deployment web -o yaml", false),
+    ("echo private-value", true),
+    ("kubectl get deployment web -o yaml", false),
+    ("kubectl label node workers-2 team=shop", true),
+    ("kubectl patch pdb web -p '{\"spec\":{\"maxUnavailable\":0}}'", true),
+    ("kubectl drain workers-2 --timeout=20s", false),
+    ("sleep 25h", true),
+    ("kubectl get pods -o wide", false),
+];
+
+const WEB_WITH_PRIVATE_VALUE: &str = "
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 3
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      tolerations: [{key: dedicated, operator: Exists}]
+      containers: [{name: web, image: 'web:1', env: [{name: KEY, value: private-value}]}]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: web}
+spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
+";
+
+#[test]
+fn a_session_that_keeps_its_scenario_replies_as_one_that_loads_it_for_each_command() {
+    let dir = TestDir::with_files(&[("web.yaml", WEB_WITH_PRIVATE_VALUE)]);
+    let options = rollproof::ImportOptions::default();
+    let cluster = rollproof::Scenario::from_manifests(&[dir.join("web.yaml")], &options).unwrap();
+    let stop = std::sync::atomic::AtomicBool::new(false);
+    let mut session = rollproof::Session::new(cluster.clone(), 2);
+    session.enter("", &stop).unwrap();
+    let mut loads = Vec::new();
+    for (command, _) in COMMANDS_AND_LOADS {
+        let mut fresh = rollproof::Session::new(cluster.clone(), 2);
+        fresh.load("shell", &session.runbook(), &stop).unwrap();
+        let before = session.loaded_hash().map(str::to_owned);
+        assert_eq!(session.enter(command, &stop).unwrap(), fresh.enter(command, &stop).unwrap(), "{command}");
+        assert_eq!(session.runbook(), fresh.runbook());
+        assert_eq!(session.scenario("r.sh").unwrap().hash, fresh.scenario("r.sh").unwrap().hash, "{command}");
+        loads.push((command, session.loaded_hash() != before.as_deref()));
+    }
+    assert_eq!(loads, COMMANDS_AND_LOADS);
+}
+
 mod slow {
     use super::*;
 

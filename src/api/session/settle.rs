@@ -39,9 +39,9 @@ impl Session {
         if !self.settles || !last.is_some_and(|step| step.action.returns_early()) {
             return Ok(None);
         }
-        let scenario = self.kept.planner.clone().prepare(self.extended("")?)?;
+        let loaded = self.prepare("", &mut self.kept.planner.clone())?;
         let options = RunOptions::cancellable(stop);
-        let length = settling_time(&scenario, self.seed, &mut self.checkpoint, MAX_PAUSE, options)?;
+        let length = settling_time(&loaded, self.seed, &mut self.checkpoint, MAX_PAUSE, options)?;
         if length.is_zero() {
             return Ok(None);
         }

@@ -1,6 +1,8 @@
 //! Finds the parts of manifests that may be credentials, which no saved file may have: environment values, arguments
 //! and the data of Secrets.
 
+use std::sync::Arc;
+
 use serde_json::Value as Json;
 
 use super::yaml::LAST_APPLIED;
@@ -23,16 +25,30 @@ fn is_harmless(value: &str) -> bool {
     words.all(|word| is_number(word) || PLAIN_WORDS.contains(&word))
 }
 
-/// Masks the private values of an object, except those in `runbook`, which is saved anyway.
-pub(crate) fn mask_object(object: &mut Json, runbook: &str) {
+/// The private values of some objects, each with whether a runbook's text kept it from being masked.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PrivateValues(Vec<(Arc<str>, bool)>);
+
+impl PrivateValues {
+    /// Whether `runbook` would have the same values masked.
+    pub(crate) fn are_same_for(&self, runbook: &str) -> bool {
+        let widest = runbook.split_inclusive('\n').map(str::len).max().unwrap_or(0);
+        // Most of the bytes are whole manifests in one line, and searching for those is slow.
+        let may_fit = |value: &str| value.len() <= widest || value.lines().nth(1).is_some();
+        self.0.iter().all(|(value, is_shown)| *is_shown == (may_fit(value) && runbook.contains(&**value)))
+    }
+}
+
+/// Masks the private values of an object, except those in `runbook`, which is saved anyway. Adds all to `found`.
+pub(crate) fn mask_object(object: &mut Json, runbook: &str, found: &mut PrivateValues) {
     match object {
         Json::Object(fields) => {
             for (key, value) in fields {
-                private_values(key, value).into_iter().for_each(|value| mask_value(value, runbook));
-                mask_object(value, runbook);
+                private_values(key, value).into_iter().for_each(|value| mask_value(value, runbook, found));
+                mask_object(value, runbook, found);
             }
         }
-        Json::Array(items) => items.iter_mut().for_each(|item| mask_object(item, runbook)),
+        Json::Array(items) => items.iter_mut().for_each(|item| mask_object(item, runbook, found)),
         Json::Null | Json::Bool(_) | Json::Number(_) | Json::String(_) => {}
     }
 }
@@ -52,11 +68,16 @@ fn private_values<'v>(key: &str, value: &'v mut Json) -> Vec<&'v mut Json> {
     }
 }
 
-fn mask_value(value: &mut Json, runbook: &str) {
+fn mask_value(value: &mut Json, runbook: &str, found: &mut PrivateValues) {
     let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    if !is_harmless(&text) && !runbook.contains(&text) {
+    if is_harmless(&text) {
+        return;
+    }
+    let is_shown = runbook.contains(&text);
+    if !is_shown {
         *value = MASK.into();
     }
+    found.0.push((text.into(), is_shown));
 }
 
 /// Masks the private values in YAML, JSON or a file of variables.
@@ -164,7 +185,7 @@ mod tests {
     #[test]
     fn an_object_keeps_only_the_values_of_the_runbook() {
         let mut pod = json!({"env": [{"name": "A", "value": "MARK"}, {"name": "B", "value": "own"}], "args": [123456]});
-        mask_object(&mut pod, "kubectl set env deploy/web B=own");
+        mask_object(&mut pod, "kubectl set env deploy/web B=own", &mut PrivateValues::default());
         assert_eq!(pod, json!({"env": [{"name": "A", "value": MASK}, {"name": "B", "value": "own"}], "args": [MASK]}));
     }
 }

@@ -101,9 +101,13 @@ fn find_named(ctx: &ReadContext<'_>, item: &Item<'_>, name: &str, spec: &Spec) -
     resolve_name(ctx.problems, item, name, "workload", names).map(AppId::from_index)
 }
 
+pub(crate) fn parse_object(text: &str) -> Option<Json> {
+    serde_json::from_str(text).ok().filter(Json::is_object)
+}
+
 fn read_objects(list: &Item<'_>) -> Vec<Arc<Json>> {
     let read = |item: &Item<'_>| {
-        let object = serde_json::from_str(item.string()?).ok().filter(Json::is_object);
+        let object = parse_object(item.string()?);
         object.or_else(|| item.report_invalid("write a Kubernetes object as JSON"))
     };
     list.items().iter().filter_map(read).map(Arc::new).collect_vec()

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use super::prepared::PREPARED_KEY;
 use crate::base::Collect;
 use crate::config::{
     Diagnostic, Diagnostics, InputLocation, Key, Override, Reader, SettingValues, SourceId, Sources, Table, TextSpan,
@@ -111,20 +110,11 @@ impl Scenario {
 
     /// Copies the runbook's node edits to the spec, and names each later pod template after its Deployment.
     pub(in crate::scenario) fn link_revisions(&mut self) {
-        let steps = self.plan.runbook.iter().flat_map(|runbook| &runbook.steps);
-        let mut edits = steps.filter_map(|step| step.action.node_edit()).cloned().collect_vec();
-        edits.dedup();
-        Arc::make_mut(&mut self.spec).revisions.node_edits = edits;
+        let edits = self.plan.runbook.as_deref().map(Runbook::node_edits).unwrap_or_default();
+        Arc::make_mut(&mut self.spec).revisions.node_edits = edits.into_iter().cloned().collect_vec();
         for (template, owner) in &self.spec.layout.owners {
             self.origin.object_names[*template] = self.origin.object_names[*owner].clone();
         }
-    }
-
-    /// A hash of all that the runbook has added to the scenario, apart from its faults.
-    pub(crate) fn changes_hash(&self) -> [u8; 16] {
-        let mut added = Table::of([("node_edits", format!("{:?}", self.spec.revisions.node_edits).into())]);
-        added.entries.extend(self.origin.table.entry(PREPARED_KEY).cloned());
-        added.fingerprint()
     }
 
     /// The scenario's runbook, if that is its strategy.

@@ -273,6 +273,10 @@ impl StatedStress {
         self.slow_start == Some(SlowStart::On)
     }
 
+    pub(in crate::scenario) fn slows_any(self) -> bool {
+        self.slow_start.is_some_and(|mode| mode != SlowStart::Off)
+    }
+
     pub(in crate::scenario) fn toml_lines(self) -> impl Iterator<Item = String> {
         let placement = PLACEMENTS.iter().find(|(_, packed)| Some(*packed) == self.packed);
         let placement = placement.map(|(name, _)| format!("{} = \"{name}\"", PLACEMENT.name));

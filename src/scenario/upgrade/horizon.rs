@@ -7,6 +7,7 @@ use super::strategy::SelectedStrategy;
 use crate::base::Span;
 use crate::config::quantity::MAX_DURATION;
 use crate::scenario::loading::context::ReadContext;
+use crate::scenario::loading::load::Scenario;
 use crate::scenario::platform::pool::ParsedPool;
 use crate::strategy::layers::rollback::RollbackTrigger;
 use crate::strategy::manual::none;
@@ -30,18 +31,11 @@ pub(in crate::scenario) fn extend(
     if is_fixed || ctx.problems.has_errors() {
         return parsed.limits;
     }
-    let mut waits = match runbook {
+    let waits = match runbook {
         Some(runbook) => runbook.sleep_time() + node_times(spec),
         None => tool_waits(strategy, pools, spec) * strategy.goals.len().max(1) as u64,
     };
-    if let Some(rollback) = rollback {
-        // Going back may repeat every wait.
-        waits = waits * 2 + rollback_delay(rollback.at);
-    }
-    // The extension for maintenance windows already counts from `start`.
-    if strategy.window().is_none() {
-        waits += strategy.start();
-    }
+    let waits = total_waits(waits, strategy, rollback);
     if waits <= COVERED_WAITS {
         return parsed.limits;
     }
@@ -50,6 +44,25 @@ pub(in crate::scenario) fn extend(
     ctx.resolved_toml.replace_first_line("[limits]", &line);
     spec.horizon = horizon;
     Limits { horizon, ..parsed.limits }
+}
+
+/// Whether the default limit of `scenario` would have room for the `sleep` commands of `runbook`.
+pub(in crate::scenario) fn covers(scenario: &Scenario, runbook: &Runbook) -> bool {
+    let waits = runbook.sleep_time() + node_times(&scenario.spec);
+    total_waits(waits, &scenario.plan.strategy, scenario.plan.rollback) <= COVERED_WAITS
+}
+
+/// Adds the time before the start, and a rollback, to the `waits` of the way forward.
+fn total_waits(mut waits: Span, strategy: &SelectedStrategy, rollback: Option<RollbackSpec>) -> Span {
+    if let Some(rollback) = rollback {
+        // Going back may repeat every wait.
+        waits = waits * 2 + rollback_delay(rollback.at);
+    }
+    // The extension for maintenance windows already counts from `start`.
+    if strategy.window().is_none() {
+        waits += strategy.start();
+    }
+    waits
 }
 
 /// The waits of an upgrade by one version.

@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use crate::base::{Collect, Span};
-use crate::observe::invariants::{self, UpgradeEnding};
-use crate::scenario::loading::load::Scenario;
-use crate::sim::result::commands::{CommandResult, RunbookLine};
+use crate::observe::invariants;
+use crate::scenario::commands::loaded::LoadedRunbook;
+use crate::sim::result::commands::{CommandResult, RunbookLine, command_results};
 use crate::sim::result::invariants::Breach;
 use crate::sim::result::outcome::{LIMIT, Outcome, Reason, Upgrade, UpgradeResult};
-use crate::sim::simulation::{RunError, RunOptions, Simulation, SimulationLimitReached};
+use crate::sim::simulation::{RunError, RunOptions, Simulation};
 use crate::strategy::runbook::run::RunbookRun;
 use crate::strategy::runbook::syntax::Runbook;
 use crate::world::messages::fact::Fact;
@@ -138,8 +138,8 @@ pub(crate) struct Checkpoint {
     shared_steps: usize,
     /// The number of `fault` commands among those steps. A run must know all its faults from the start.
     faults: usize,
-    /// The [`Scenario::changes_hash`] of `run`, which must know its changes from the start too.
-    changes: [u8; 16],
+    /// What `run` was started for. It must know its changes of the model from the start too.
+    origin: Option<LoadedRunbook>,
     run: Option<Arc<Simulation>>,
 }
 
@@ -150,52 +150,59 @@ impl Checkpoint {
         (self.shared_steps, self.faults) = (runbook.steps.len(), runbook.faults.len());
     }
 
-    /// Returns a run of the scenario that has passed as many shared steps as possible, and keeps a copy of it.
-    fn resume(&mut self, scenario: &Scenario, seed: u64, options: RunOptions<'_>) -> Result<Simulation, RunError> {
-        let Some(runbook) = scenario.runbook().filter(|runbook| runbook.faults.len() == self.faults) else {
-            return Simulation::new(scenario, seed, false);
+    /// Returns a run of the runbook that has passed as many shared steps as possible, and keeps a copy of it.
+    fn resume(&mut self, loaded: &LoadedRunbook, seed: u64, options: RunOptions<'_>) -> Result<Simulation, RunError> {
+        if loaded.runbook.faults.len() != self.faults {
+            return start(loaded, seed);
+        }
+        if !self.origin.as_ref().is_some_and(|origin| origin.has_same_changes(loaded)) {
+            self.run = None;
+        }
+        let mut run = match self.run.as_deref() {
+            Some(run) => run.clone(),
+            None => start(self.origin.insert(loaded.clone()), seed)?,
         };
-        let changes = scenario.changes_hash();
-        self.run.take_if(|_| self.changes != changes);
-        self.changes = changes;
-        let mut run = self.run.as_deref().cloned().map_or_else(|| Simulation::new(scenario, seed, false), Ok)?;
-        run.actors.extend_runbook(runbook);
+        run.actors.extend_runbook(loaded);
         // The event in which a step returns also starts the next, so the copy must be made during the last shared step.
         let step = |run: &Simulation| run.actors.runbook().map_or(usize::MAX, RunbookRun::step);
         let is_last =
             |run: &Simulation| step(run) >= self.shared_steps.saturating_sub(1) || options.is_stop_requested();
-        if run.reach(scenario, is_last)? == Some(true) && step(&run) < self.shared_steps {
+        if run.reach(&loaded.scenario, is_last)? == Some(true) && step(&run) < self.shared_steps {
             self.run = Some(Arc::new(run.clone()));
         }
         Ok(run)
     }
 }
 
+fn start(loaded: &LoadedRunbook, seed: u64) -> Result<Simulation, RunError> {
+    Ok(Simulation::new(&loaded.scenario, seed, false)?.with_totals_only())
+}
+
 /// The run at the moment when the runbook's last command returns, or can never return.
 fn run_commands(
-    scenario: &Scenario,
+    loaded: &LoadedRunbook,
     seed: u64,
     checkpoint: &mut Checkpoint,
     options: RunOptions<'_>,
 ) -> Result<Simulation, RunError> {
-    let mut run = checkpoint.resume(scenario, seed, options)?;
+    let mut run = checkpoint.resume(loaded, seed, options)?;
     let has_returned = |run: &Simulation| run.actors.runbook().is_some_and(RunbookRun::awaits_placement);
-    run.reach(scenario, |run| has_returned(run) || options.is_stop_requested())?;
+    run.reach(&loaded.scenario, |run| has_returned(run) || options.is_stop_requested())?;
     run.report_progress(options)?;
     Ok(run)
 }
 
 /// For how many whole seconds the cluster goes on changing after the runbook's last command, up to `most`.
 pub(crate) fn settling_time(
-    scenario: &Scenario,
+    loaded: &LoadedRunbook,
     seed: u64,
     checkpoint: &mut Checkpoint,
     most: Span,
     options: RunOptions<'_>,
 ) -> Result<Span, RunError> {
-    let mut run = run_commands(scenario, seed, checkpoint, options)?;
+    let mut run = run_commands(loaded, seed, checkpoint, options)?;
     let start = run.now();
-    while run.event_count < scenario.limits.events
+    while run.event_count < loaded.scenario.limits.events
         && run.world.effects().queue.next_time().is_some_and(|next| next <= start + most)
     {
         run.process_next_event()?;
@@ -207,16 +214,17 @@ pub(crate) fn settling_time(
 
 /// Simulates a runbook until its last command returns or can never return, without waiting for the cluster to settle.
 pub(crate) fn simulate_runbook_commands(
-    scenario: &Scenario,
+    loaded: &LoadedRunbook,
     seed: u64,
     checkpoint: &mut Checkpoint,
     options: RunOptions<'_>,
-) -> Result<(Upgrade, ClusterStatus), RunError> {
-    let mut run = run_commands(scenario, seed, checkpoint, options)?;
+) -> Result<(Vec<CommandResult>, ClusterStatus), RunError> {
+    let mut run = run_commands(loaded, seed, checkpoint, options)?;
     let members = run.world.etcd().member_list().voters.count_ones();
     let up = u32::try_from(run.statistics.quorum.margin + i64::from(members / 2 + 1)).unwrap_or(0);
-    let etcd = (!scenario.spec.control_plane.managed).then_some(EtcdStatus { members, up });
+    let etcd = (!loaded.scenario.spec.control_plane.managed).then_some(EtcdStatus { members, up });
     run.end_run_at(run.now())?;
-    let outcome = run.finish(scenario, &UpgradeEnding::Completed, SimulationLimitReached::None)?.outcome;
-    Ok((outcome.upgrade, ClusterStatus { at_s: outcome.sim_seconds, lost: outcome.requests.lost, etcd }))
+    let commands = run.actors.runbook().map(command_results).unwrap_or_default();
+    let lost = run.world.traffic().ledgers().entries().map(|(_, ledger)| ledger.lost_in_all()).sum();
+    Ok((commands, ClusterStatus { at_s: run.now().secs_f64(), lost, etcd }))
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use super::rollback_log::{RollbackLog, Signals};
 use crate::base::{Collect, DynSort, Id, Time};
 use crate::observe::figures::RunStatistics;
+use crate::scenario::commands::loaded::LoadedRunbook;
 use crate::scenario::loading::load::Scenario;
 use crate::sim::readings::blocker::{
     append_root_causes, describe_wait_reason, describe_webhook_rejection, find_causes,
@@ -168,9 +169,10 @@ impl ToolAndControllerRunners {
     }
 
     /// See [`RunbookRun::with_runbook`].
-    pub(in crate::sim) fn extend_runbook(&mut self, runbook: &Arc<crate::strategy::runbook::syntax::Runbook>) {
+    pub(in crate::sim) fn extend_runbook(&mut self, loaded: &LoadedRunbook) {
         if let Some(run) = self.runbook() {
-            self.runners[0].actor = Box::new(run.with_runbook(Arc::clone(runbook)));
+            self.runners[0].actor =
+                Box::new(run.with_runbook(Arc::clone(&loaded.runbook), Arc::clone(&loaded.prepared)));
         }
     }
 

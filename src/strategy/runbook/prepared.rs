@@ -31,7 +31,7 @@ pub(crate) struct Prepared {
     pub(crate) steps: Vec<PreparedStep>,
 }
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct PreparedStep {
     pub(crate) command: String,
     pub(crate) reply: Reply,

@@ -181,9 +181,10 @@ impl RunbookRun {
         &self.state.workload_commands
     }
 
-    /// This run, continued with a runbook that has the same steps up to and including the present one.
-    pub(crate) fn with_runbook(&self, runbook: Arc<Runbook>) -> RunbookRun {
-        let config = RunbookConfig { slots: self.config.prepared.slots(&runbook), ..(*self.config).clone() };
+    /// This run, continued with a runbook that has the same steps up to and including the present one, and
+    /// the same results for them in `prepared`.
+    pub(crate) fn with_runbook(&self, runbook: Arc<Runbook>, prepared: Arc<Prepared>) -> RunbookRun {
+        let config = RunbookConfig { slots: prepared.slots(&runbook), prepared, ..(*self.config).clone() };
         RunbookRun { runbook, config: Arc::new(config), ..self.clone() }
     }
 

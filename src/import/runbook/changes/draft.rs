@@ -141,6 +141,17 @@ impl Draft {
         self.client_pool = self.client_pool.take().or_else(|| client_pool(&import.root).cloned());
     }
 
+    /// Whether this draft adds nothing to `root`, the table that has the additions of the `earlier` one.
+    pub(super) fn adds_nothing(&self, earlier: &Draft, root: &Table) -> bool {
+        let is_listed = |key: &(&'static str, String)| lists_guess(root, key.0, &key.1);
+        self.apps == earlier.apps
+            && self.owners == earlier.owners
+            && self.absent == earlier.absent
+            && self.unserved == earlier.unserved
+            && self.client_pool == earlier.client_pool
+            && self.assumed.iter().all(|(key, entry)| earlier.assumed.get(key) == Some(entry) || is_listed(key))
+    }
+
     /// Writes the additions to the table of the cluster, and returns the start of `[prepared]`.
     pub(super) fn add_to(&self, root: &mut Table) -> Table {
         for (name, table) in &self.apps {
@@ -150,11 +161,10 @@ impl Draft {
             root.append("node_pool", pool);
         }
         for ((topic, subject), entry) in &self.assumed {
-            let assumed = root.ensure_table("assumed");
-            if !assumed.tables_in_array(topic).any(|known| strings(known.get("of")).any(|it| it == subject)) {
+            if !lists_guess(root, topic, subject) {
                 let mut entry = (**entry).clone();
                 entry.set("of", Value::array([subject]));
-                assumed.append(topic, entry);
+                root.ensure_table("assumed").append(topic, entry);
             }
         }
         let templates = Table::of(self.owners.iter().map(|(template, owner)| (template.as_str(), owner.into())));
@@ -164,6 +174,11 @@ impl Draft {
             (prepared::TEMPLATES.name, templates.into()),
         ])
     }
+}
+
+fn lists_guess(root: &Table, topic: &str, subject: &str) -> bool {
+    let mut entries = root.child_table("assumed").into_iter().flat_map(|assumed| assumed.tables_in_array(topic));
+    entries.any(|entry| strings(entry.get("of")).any(|it| it == subject))
 }
 
 fn client_pool(root: &Table) -> Option<&Table> {

@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use crate::base::Collect;
 use crate::base::json::{entries, items};
 use crate::config::taint::{Taint, Toleration};
-use crate::import::syntax::private::mask_object;
+use crate::import::syntax::private::{PrivateValues, mask_object};
 use crate::strategy::runbook::objects::{ObjectKey, ObjectUse, Objects};
 
 pub(super) const DEPLOYMENT: &str = "Deployment";
@@ -67,15 +67,25 @@ pub(super) fn delays_eviction(workload: &Json, taint: &Taint) -> bool {
     taint.effect == "NoExecute" && taint.allows_scheduling(&timed.collect_vec())
 }
 
-/// The object as a scenario with this `runbook` stores it.
-pub(super) fn stored(object: &Json, detail: ObjectUse, runbook: &str) -> String {
-    let mut object = object.clone();
-    match detail {
-        ObjectUse::Nothing | ObjectUse::Outline => keep_outline(&mut object),
-        ObjectUse::Masked => mask_object(&mut object, runbook),
-        ObjectUse::Whole => {}
+/// How a scenario stores objects.
+pub(super) struct Storage<'r> {
+    pub(super) detail: ObjectUse,
+    /// The text of the scenario's runbook.
+    pub(super) runbook: &'r str,
+    /// Those of the objects that were stored so far.
+    pub(super) private: PrivateValues,
+}
+
+impl Storage<'_> {
+    pub(super) fn store(&mut self, object: &Json) -> String {
+        let mut object = object.clone();
+        match self.detail {
+            ObjectUse::Nothing | ObjectUse::Outline => keep_outline(&mut object),
+            ObjectUse::Masked => mask_object(&mut object, self.runbook, &mut self.private),
+            ObjectUse::Whole => {}
+        }
+        object.to_string()
     }
-    object.to_string()
 }
 
 fn keep_outline(object: &mut Json) {

@@ -8,6 +8,7 @@ mod draft;
 mod images;
 mod json;
 mod needs;
+mod reuse;
 mod services;
 mod snapshot;
 pub(crate) mod source;
@@ -18,14 +19,18 @@ use std::sync::Arc;
 use super::workspace::Workspace;
 use crate::base::Collect;
 use crate::config::encoding::without_bom;
+use crate::import::syntax::private::PrivateValues;
 use crate::scenario::commands::prepared::PREPARED_KEY;
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::loading::problems::ScenarioError;
+use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 use crate::strategy::runbook::objects::{ObjectUse, Objects};
-use crate::strategy::runbook::syntax::RunbookStep;
 use crate::strategy::runbook::syntax::redact::without_unused_values;
+use crate::strategy::runbook::syntax::{Runbook, RunbookStep};
 use crate::strategy::runbook::tools::arguments::UsageError;
 use crate::strategy::runbook::tools::kubectl::edit::Action;
+use json::Storage;
+use reuse::LastLoad;
 use state::State;
 
 /// The most commands of a runbook that may change an object (estimate). Each costs an import.
@@ -38,6 +43,7 @@ pub(crate) struct Planner {
     workspace: Workspace,
     start: Option<State>,
     done: Vec<Arc<Done>>,
+    last_load: Option<Arc<LastLoad>>,
 }
 
 /// A prepared step of the last runbook, and the state after it.
@@ -46,6 +52,7 @@ struct Done {
     fingerprint: String,
     line: usize,
     is_skipped: bool,
+    may_read_files: bool,
     state: State,
 }
 
@@ -97,7 +104,7 @@ fn object_use(steps: &[Arc<RunbookStep>]) -> ObjectUse {
 impl Planner {
     pub(crate) fn new(cluster: &Scenario) -> Planner {
         let workspace = Workspace::new(cluster.origin.folders.clone());
-        Planner { cluster: Arc::new(cluster.clone()), workspace, start: None, done: Vec::new() }
+        Planner { cluster: Arc::new(cluster.clone()), workspace, start: None, done: Vec::new(), last_load: None }
     }
 
     /// The objects after the last runbook.
@@ -124,29 +131,49 @@ impl Planner {
 
     /// Like [`Planner::prepare`], but stores at `least` this much of the objects.
     pub(crate) fn prepare_with(&mut self, scenario: Scenario, least: ObjectUse) -> Result<Scenario, ScenarioError> {
+        let detail = self.plan_for(&scenario, least)?;
+        let (prepared, _) = self.add_to(scenario, detail)?;
+        Ok(prepared)
+    }
+
+    fn plan_for(&mut self, scenario: &Scenario, least: ObjectUse) -> Result<ObjectUse, ScenarioError> {
         let runbook = scenario.runbook().cloned().unwrap_or_default();
+        self.plan(&runbook, least).map_err(|refusals| scenario.refuse_commands(refusals))
+    }
+
+    /// Works out the results of the commands. Returns how much of the objects their scenario must store.
+    fn plan(&mut self, runbook: &Runbook, least: ObjectUse) -> Result<ObjectUse, Vec<(usize, UsageError)>> {
         let is_needed = least > ObjectUse::Nothing || runbook.steps.iter().any(|it| changes_objects(it) || scales(it));
         let steps = if is_needed { &runbook.steps[..] } else { &[] };
         let refusals = self.run(steps);
         if !refusals.is_empty() {
-            return Err(scenario.refuse_commands(refusals));
+            return Err(refusals);
         }
         // The simulation scales by itself, so such a runbook needs `[prepared]` only for its gaps.
         let has_problems = self.done.last().is_some_and(|done| done.state.has_problems());
         let least = if has_problems { least.max(ObjectUse::Outline) } else { least };
-        match object_use(&runbook.steps).max(least) {
-            ObjectUse::Nothing => Ok(scenario),
-            detail @ (ObjectUse::Outline | ObjectUse::Masked | ObjectUse::Whole) => {
-                self.state().add_to(&scenario, detail)
-            }
+        Ok(object_use(&runbook.steps).max(least))
+    }
+
+    /// Adds the results of the last runbook to its scenario. Also returns the private values of the stored objects.
+    fn add_to(&mut self, scenario: Scenario, detail: ObjectUse) -> Result<(Scenario, PrivateValues), ScenarioError> {
+        if detail == ObjectUse::Nothing {
+            return Ok((scenario, PrivateValues::default()));
         }
+        let runbook = scenario.plan.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY);
+        let mut storage = Storage { detail, runbook, private: PrivateValues::default() };
+        let prepared = self.state().add_to(&scenario, &mut storage)?;
+        Ok((prepared, storage.private))
     }
 
     /// Goes through the steps, and returns the line of each that is refused.
     fn run(&mut self, steps: &[Arc<RunbookStep>]) -> Vec<(usize, UsageError)> {
         let mut known = std::mem::take(&mut self.done);
-        // A session may have dropped these commands, and the files that they read may have changed since.
-        while known.pop_if(|done| !done.state.last_has_effect()).is_some() {}
+        // A session may have dropped the commands since the last effect, and their files may have changed since.
+        let lasting = known.iter().rposition(|done| done.state.last_has_effect()).map_or(0, |last| last + 1);
+        if let Some(reader) = known[lasting..].iter().position(|done| done.may_read_files) {
+            known.truncate(lasting + reader);
+        }
         let mut known = known.into_iter();
         let mut refusals = Vec::new();
         let mut resume_at = 0;
@@ -165,7 +192,11 @@ impl Planner {
             } else {
                 known = Vec::new().into_iter();
                 match self.state().after(step, is_skipped) {
-                    Ok(state) => self.done.push(Arc::new(Done { fingerprint, line: step.line, is_skipped, state })),
+                    Ok(state) => {
+                        let may_read_files = step.needs_preparing();
+                        let done = Done { fingerprint, line: step.line, is_skipped, may_read_files, state };
+                        self.done.push(Arc::new(done));
+                    }
                     Err(refusal) => refusals.push((step.line, refusal)),
                 }
             }

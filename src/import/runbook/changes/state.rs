@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde_json::Value as Json;
 
 use super::draft::{Delta, Draft, Effect};
-use super::json::{PDB, containers, delays_eviction, pod_spec, stored};
+use super::json::{PDB, Storage, containers, delays_eviction, pod_spec};
 use super::needs;
 use super::snapshot::{Snapshot, changed_keys, id_of};
 use super::source::{Stubs, initial_apps, key_of};
@@ -19,11 +19,12 @@ use crate::scenario::commands::manifests::{Background, Manifests, RunbookMarks};
 use crate::scenario::commands::prepared::{self as keys, PREPARED_KEY};
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::loading::problems::ScenarioError;
-use crate::strategy::runbook::objects::{ObjectKey, ObjectUse, Objects};
+use crate::strategy::runbook::RUNBOOK_FILE_SETTING_KEY;
+use crate::strategy::runbook::objects::{ObjectKey, Objects};
 use crate::strategy::runbook::prepared::{Backup, PreparedStep, Reply};
 use crate::strategy::runbook::syntax::RunbookStep;
 use crate::strategy::runbook::tools::arguments::UsageError;
-use crate::strategy::runbook::{RUNBOOK_COMMANDS_SETTING_KEY, RUNBOOK_FILE_SETTING_KEY};
+use crate::strategy::runbook::tools::kubectl::edit::Action;
 
 /// The tables that list workloads, and that cannot change during a run.
 const FIXED_TABLES: [&str; 2] = ["resource_quota", "webhook"];
@@ -51,7 +52,7 @@ pub(super) struct State {
 }
 
 /// The result of one command.
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 struct Row {
     line: usize,
     step: PreparedStep,
@@ -114,7 +115,7 @@ impl State {
             Row { line: step.line, step: prepared, revision: Table::EMPTY, problems: Vec::new(), created: Vec::new() };
         let lacks_tolerations = self.import.is_none() && step.action.node_edit().is_some();
         if is_changed || lacks_tolerations || next.marks != self.marks {
-            next.revise(self, &mut row)?;
+            next.revise(self, step, &mut row)?;
         }
         if step.action.as_edit().is_some() {
             // The simulation makes this change itself.
@@ -194,14 +195,16 @@ impl State {
     }
 
     /// Imports the objects, and records in `row` how they differ from those of `previous`.
-    fn revise(&mut self, previous: &State, row: &mut Row) -> Result<(), UsageError> {
+    fn revise(&mut self, previous: &State, step: &RunbookStep, row: &mut Row) -> Result<(), UsageError> {
         let old = previous.server.objects();
         let new = &self.server.objects().clone();
         let before = previous.import.clone().map_or_else(|| self.import(old, &previous.marks), Ok)?;
         if previous.import.is_none() {
             self.draft.add_tolerations(&before);
         }
-        let after = self.import(new, &self.marks.clone())?;
+        // A restart only sets an annotation that the import ignores.
+        let is_restart = step.action.as_edit().is_some_and(|edit| matches!(edit.action, Action::Restart));
+        let after = if is_restart { Arc::clone(&before) } else { self.import(new, &self.marks.clone())? };
         let autoscaled = &previous.server.background().autoscaled;
         let delta = Delta { initial: &previous.initial, autoscaled, old, new, before: &before, after: &after };
         let mut effect = Effect::default();
@@ -259,17 +262,35 @@ impl State {
         }
     }
 
+    /// The results of the commands since `earlier`, as a scenario would store them. `None` if they change more than
+    /// that list in `root`, the table of the scenario with the results of `earlier`.
+    pub(super) fn steps_since(
+        &self,
+        earlier: &State,
+        root: &Table,
+        storage: &mut Storage<'_>,
+    ) -> Option<Vec<PreparedStep>> {
+        let (shared, added) = self.rows.split_at_checked(earlier.rows.len())?;
+        let is_continued = shared.iter().zip(&earlier.rows).all(|(own, other)| Arc::ptr_eq(own, other) || own == other);
+        if !is_continued || !added.iter().all(|row| row.is_plain(earlier.server.objects())) {
+            return None;
+        }
+        if self.closed_gaps != earlier.closed_gaps || !self.draft.adds_nothing(&earlier.draft, root) {
+            return None;
+        }
+        added.iter().map(|row| row.stored_step(storage)).collect()
+    }
+
     /// `scenario`, which is the cluster with the runbook, with the results of its commands.
-    pub(super) fn add_to(&self, scenario: &Scenario, detail: ObjectUse) -> Result<Scenario, ScenarioError> {
+    pub(super) fn add_to(&self, scenario: &Scenario, storage: &mut Storage<'_>) -> Result<Scenario, ScenarioError> {
         let file = scenario.plan.strategy.values.text(RUNBOOK_FILE_SETTING_KEY);
-        let runbook = scenario.plan.strategy.values.text(RUNBOOK_COMMANDS_SETTING_KEY);
         let mut root = scenario.origin.table.clone();
         let mut prepared = self.draft.add_to(&mut root);
-        prepared.set(keys::OBJECTS.name, store(self.initial.values(), detail, runbook));
+        prepared.set(keys::OBJECTS.name, store(self.initial.values(), storage));
         let mut locations = Vec::new();
         for row in &self.rows {
             let location = format!("{file}:{}", row.line);
-            prepared.append(keys::STEP.name, row.table(detail, runbook));
+            prepared.append(keys::STEP.name, row.table(storage));
             for (table, problem) in &row.problems {
                 let mut problem = problem.clone();
                 problem.set("location", &location);
@@ -324,18 +345,35 @@ fn add_gaps(delta: &Delta<'_>, step: &PreparedStep, effect: &mut Effect) {
     }
 }
 
-fn store<'o>(objects: impl Iterator<Item = &'o Arc<Json>>, detail: ObjectUse, runbook: &str) -> Value {
-    Value::array(objects.map(|object| stored(object, detail, runbook)))
+fn store<'o>(objects: impl Iterator<Item = &'o Arc<Json>>, storage: &mut Storage<'_>) -> Value {
+    Value::array(objects.map(|object| storage.store(object)))
 }
 
 impl Row {
-    fn table(&self, detail: ObjectUse, runbook: &str) -> Table {
+    /// Whether the model and the earlier commands are as they would be without this one. They can tell that an object
+    /// will be created, so it may write only to `objects`.
+    fn is_plain(&self, objects: &Objects) -> bool {
+        let creates = self.step.written.iter().any(|object| !objects.contains_key(&ObjectKey::of(object)));
+        !creates && self.revision.entries.is_empty() && self.problems.is_empty() && self.created.is_empty()
+    }
+
+    /// The step that a scenario reads from [`Row::table`]. `None` if it would refuse it.
+    fn stored_step(&self, storage: &mut Storage<'_>) -> Option<PreparedStep> {
+        let mut written = Vec::new();
+        for object in &self.step.written {
+            let stored = keys::parse_object(&storage.store(object))?;
+            written.push(Arc::new(stored));
+        }
+        Some(PreparedStep { written, ..self.step.clone() })
+    }
+
+    fn table(&self, storage: &mut Storage<'_>) -> Table {
         let step = &self.step;
         let mut table = Table::of([
             (keys::COMMAND.name, Value::from(&step.command)),
             (keys::OUTPUT.name, Value::from(&step.reply.output)),
             (keys::EFFECT.name, step.has_effect.into()),
-            (keys::WRITTEN.name, store(step.written.iter(), detail, runbook)),
+            (keys::WRITTEN.name, store(step.written.iter(), storage)),
             (keys::DELETED.name, Value::array(step.deleted.iter().map(ToString::to_string))),
         ]);
         if let Some(error) = &step.reply.error {

@@ -24,6 +24,7 @@ use super::tools::{RunbookCommandKind, harmless};
 use crate::base::{Collect, Span, Version};
 use crate::world::spec::Spec;
 use crate::world::spec::layout::ClusterLayout;
+use crate::world::spec::node_edits::NodeEdit;
 use waits::Repeat;
 
 pub(crate) const MAX_RUNBOOK_BYTES: usize = 1 << 20;
@@ -120,7 +121,7 @@ impl RunbookStep {
 
 /// A `fault` line in a runbook, which injects a failure into the simulation at that point. The scenario loader
 /// validates it, because the `strategy` module does not know the kinds of faults.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FaultCommand {
     pub(crate) line: usize,
     /// The fault's settings, as keys and values of a scenario's `[[fault]]` table. The time is omitted, because the
@@ -206,6 +207,17 @@ impl Runbook {
             }
         }
         total
+    }
+
+    /// The changes of node labels and taints, in order.
+    pub(crate) fn node_edits(&self) -> Vec<&NodeEdit> {
+        let mut edits = self.steps.iter().filter_map(|step| step.action.node_edit()).collect_vec();
+        edits.dedup();
+        edits
+    }
+
+    pub(crate) fn has_background_job(&self) -> bool {
+        self.steps.iter().any(|step| step.job_end.is_some())
     }
 
     /// Whether a command sets or installs a Kubernetes version.
