@@ -10,7 +10,7 @@ use super::pod_counts::WorkloadPodCounts;
 use super::unschedulable::{Filter, Unschedulable};
 use super::volume_affinity::VolumeAffinity;
 use crate::base::Id;
-use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::Spec;
 use crate::world::spec::layout::{ClusterLayout, NodeLocation};
@@ -82,10 +82,14 @@ impl<'a> PodSchedulingFilters<'a> {
         PodSchedulingFilters { app, spec, layout, snapshot, pod_filter, volume }
     }
 
-    /// Whether the filters' result depends only on the node itself, so that the cached feasibility of the node is
-    /// enough.
+    pub(super) fn allows_zone(&self, zone: ZoneId) -> bool {
+        self.volume.allows_zone(zone)
+    }
+
+    /// Whether the filters' result in an allowed zone depends only on the node itself, so that the cached feasibility
+    /// of the node is enough.
     pub(super) fn depends_only_on_node_state(&self) -> bool {
-        self.pod_filter.has_no_rules() && self.volume.allows_any_node()
+        self.pod_filter.has_no_rules() && self.volume.allows_whole_zones()
     }
 
     /// Whether a node that the cache has as feasible also passes the filters that depend on more than the node.
@@ -170,8 +174,6 @@ pub(super) fn check_daemon_pod_fits(
     ctx: &Ctx<'_>,
 ) -> Result<NodeId, Unschedulable> {
     let workload = &ctx.spec.apps[app];
-    let mut reasons = Unschedulable { nodes: cache.search_order.len() as u32, ..Unschedulable::default() };
-    (1..reasons.nodes).for_each(|_| reasons.count_rejection(Filter::Pool));
     let has_pod_on_node = cache.pod_counts(app).counts_on(node).0 > 0;
     let rejection = match cache.nodes.get(node.index()).filter(|record| record.exists) {
         None => Some(Filter::Pool),
@@ -179,6 +181,8 @@ pub(super) fn check_daemon_pod_fits(
             .or((workload.host_port && has_pod_on_node).then_some(Filter::Ports)),
     };
     let Some(filter) = rejection else { return Ok(node) };
+    let mut reasons = Unschedulable { nodes: cache.search_order.len() as u32, ..Unschedulable::default() };
+    (1..reasons.nodes).for_each(|_| reasons.count_rejection(Filter::Pool));
     reasons.count_rejection(filter);
     Err(reasons)
 }

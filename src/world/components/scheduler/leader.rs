@@ -45,6 +45,8 @@ pub(super) struct Scheduler {
     behaviour: Behaviour,
     /// Whether a Node update retries only the unschedulable pods that may fit that node, instead of all of them.
     filters_node_events: bool,
+    /// The lowest priority of any workload. Its pods have nothing to preempt.
+    lowest_priority: u32,
     watch_cursor: Revision,
     pub(super) cache: SchedulerCache,
     node_picker: NodePicker,
@@ -63,6 +65,7 @@ impl Scheduler {
             process,
             behaviour,
             filters_node_events: process.version.minor >= FIRST_PRECHECK_MINOR,
+            lowest_priority: ctx.spec.apps.iter().map(|app| app.priority).min().unwrap_or_default(),
             watch_cursor: Revision(0),
             cache: SchedulerCache::new(ctx, behaviour.taint_weight),
             node_picker: NodePicker::default(),
@@ -273,6 +276,7 @@ impl Scheduler {
     fn preempt(&mut self, pod: PodId, attempt: u32, node_infos: &NodeInfos, ctx: &mut Ctx<'_>) {
         let app = ctx.store.pods().template(pod);
         if ctx.store.layout().workload_layout(app).never_preempts
+            || preemption::pod_priority(pod, ctx) <= self.lowest_priority
             || !preemption::may_preempt(pod, self.nominated_node(pod), self.watch_cursor, ctx)
         {
             return;

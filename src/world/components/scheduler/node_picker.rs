@@ -108,6 +108,9 @@ impl NodePicker {
             (self.next_start_index % cache.search_order.len().max(1), filters.depends_only_on_node_state());
         let fits = |node: &NodeId| filters.passes_uncached(*node);
         let feasible_in_block = |block: NodeBitmask| {
+            if !filters.allows_zone(block.zone) {
+                return 0;
+            }
             let feasible_mask = class.scores_of_node_block(block.block_index).feasible_mask();
             let open = NodeBitmask { bits: block.bits & feasible_mask, ..block };
             if cache_suffices { open.bits } else { open.nodes().filter(fits).map(|node| bit_position(node).1).sum() }

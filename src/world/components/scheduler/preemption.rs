@@ -35,8 +35,8 @@ pub(super) struct PreemptionCandidate {
 /// highest-priority victims.
 type PreemptionCost = (usize, u32, u64, usize, std::cmp::Reverse<Time>);
 
-/// Whether a pod may preempt: some workload has a lower priority, and no lower-priority pod is still terminating on its
-/// nominated node. Source: `PodEligibleToPreemptOthers`.
+/// Whether a pod may preempt: no lower-priority pod is still terminating on its nominated node. Source:
+/// `PodEligibleToPreemptOthers`.
 pub(super) fn may_preempt(pod: PodId, nominated: Option<NodeId>, cursor: Revision, ctx: &Ctx<'_>) -> bool {
     let priority = pod_priority(pod, ctx);
     let is_terminating = |other: &PodId| {
@@ -46,7 +46,7 @@ pub(super) fn may_preempt(pod: PodId, nominated: Option<NodeId>, cursor: Revisio
     let waits = |node| {
         ctx.store.pods_on(node).iter().any(|other| pod_priority(*other, ctx) < priority && is_terminating(other))
     };
-    ctx.spec.apps.iter().any(|app| app.priority < priority) && !nominated.is_some_and(waits)
+    !nominated.is_some_and(waits)
 }
 
 /// Picks the cheapest preemption for the pod that is being placed.

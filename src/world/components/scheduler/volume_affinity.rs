@@ -20,12 +20,16 @@ impl VolumeAffinity {
         VolumeAffinity { zone, node: ctx.store.local_volume(pod).map(|volume| volume.node) }
     }
 
-    pub(super) fn allows_any_node(self) -> bool {
-        self == VolumeAffinity::default()
+    pub(super) fn allows_zone(self, zone: ZoneId) -> bool {
+        self.zone.is_none_or(|own| own == zone)
+    }
+
+    pub(super) const fn allows_whole_zones(self) -> bool {
+        self.node.is_none()
     }
 
     pub(super) fn rejecting_filter(self, node: NodeId, node_info: &StaticNodeInfo) -> Option<Filter> {
-        if self.zone.is_some_and(|zone| zone != node_info.location.zone) {
+        if !self.allows_zone(node_info.location.zone) {
             Some(Filter::VolumeZone)
         } else {
             self.node.is_some_and(|own| own != node).then_some(Filter::VolumeNode)
