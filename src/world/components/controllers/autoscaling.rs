@@ -4,10 +4,12 @@
 //! `pkg/apis/autoscaling/v2/defaults.go`. Syncs that cannot change the result are skipped. The next relevant sync is
 //! derived from changes to pods, request rates, metrics availability and the stabilization window.
 
+use std::sync::Arc;
+
 use super::ControllersEvent;
 use super::context::ControllerContext;
-use crate::base::{Span, Time};
-use crate::world::ids::AppId;
+use crate::base::{IdSet, IdVec, Span, Time};
+use crate::world::ids::{AppId, GroupId};
 use crate::world::messages::effects::{Ctx, ReplyPolicy};
 use crate::world::messages::event::Event;
 use crate::world::spec::app::HpaSpec;
@@ -31,6 +33,8 @@ const SCALE_UP_LIMIT: (u32, u32) = (4, 2);
 struct HpaState {
     app: AppId,
     hpa: HpaSpec,
+    /// The client groups that send requests to the workload.
+    groups: Arc<[GroupId]>,
     /// Recent replica recommendations, each with the time of the sync that first made it. The last one is current.
     recommendations: Vec<(Time, u32)>,
     /// Time of the next scheduled sync, or `Time::NEVER` if nothing has changed.
@@ -40,7 +44,10 @@ struct HpaState {
 #[derive(Clone, Debug, Default)]
 pub(super) struct HpaController {
     sync_offset: Time,
+    /// Sorted by workload.
     scalers: Vec<HpaState>,
+    /// The workloads that serve metrics to an autoscaler.
+    metrics_servers: IdSet<AppId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,11 +82,23 @@ impl HpaController {
     /// Creates the controller for a new leader. Each workload's first recommendation is its current replica count.
     pub(super) fn new(sync_offset: Time, ctx: &Ctx<'_>) -> HpaController {
         let scaled = ctx.spec.apps.entries().filter_map(|(app, workload)| workload.hpa.map(|hpa| (app, hpa)));
+        let mut groups_of: IdVec<AppId, Vec<GroupId>> = ctx.spec.apps.ids().map(|_| Vec::new()).collect();
+        ctx.spec.groups.entries().for_each(|(id, group)| groups_of[group.app].push(id));
         let scaler = |(app, hpa)| {
+            let groups = groups_of[app].as_slice().into();
             let current = ctx.store.deployments().now(app).replicas;
-            HpaState { app, hpa, recommendations: vec![(ctx.now, current)], next_sync_at: Time::NEVER }
+            HpaState { app, hpa, groups, recommendations: vec![(ctx.now, current)], next_sync_at: Time::NEVER }
         };
-        HpaController { sync_offset, scalers: scaled.map(scaler).collect() }
+        let scalers: Vec<HpaState> = scaled.map(scaler).collect();
+        let mut metrics_servers = IdSet::default();
+        for server in scalers.iter().filter_map(|scaler| scaler.hpa.metrics) {
+            metrics_servers.set_membership(server, true);
+        }
+        HpaController { sync_offset, scalers, metrics_servers }
+    }
+
+    fn index_of(&self, app: AppId) -> Option<usize> {
+        self.scalers.binary_search_by_key(&app, |scaler| scaler.app).ok()
     }
 
     /// Schedules the first sync of every autoscaler, once the leader's caches are synced.
@@ -92,7 +111,11 @@ impl HpaController {
     /// Schedules a sync of the autoscalers that scale `app` or get their metrics from it, after one of its pods
     /// changed.
     pub(super) fn on_pod_changed(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        for index in 0..self.scalers.len() {
+        let candidates = match self.metrics_servers.contains(app) {
+            true => 0..self.scalers.len(),
+            false => self.index_of(app).map_or(0..0, |index| index..index + 1),
+        };
+        for index in candidates {
             if self.scalers[index].app == app || self.scalers[index].hpa.metrics == Some(app) {
                 self.schedule_sync(index, ctx.now + METRICS_SERVER_RESOLUTION, manager, ctx);
             }
@@ -113,7 +136,7 @@ impl HpaController {
 
     /// Runs one sync of the workload's HorizontalPodAutoscaler, and scales the workload if necessary.
     pub(super) fn sync(&mut self, app: AppId, manager: &ControllerContext<'_>, ctx: &mut Ctx<'_>) {
-        let Some(index) = self.scalers.iter().position(|scaler| scaler.app == app) else { return };
+        let Some(index) = self.index_of(app) else { return };
         if self.scalers[index].next_sync_at != ctx.now {
             return;
         }
@@ -126,14 +149,13 @@ impl HpaController {
             None => return,
         }
         let measured_at = Time::ZERO + ctx.now.since(Time::ZERO + METRICS_SERVER_RESOLUTION);
-        let spec = ctx.spec;
-        let groups = spec.groups.iter().filter(|group| group.app == app);
-        if let Some(change) = groups.filter_map(|group| group.next_change(measured_at)).min() {
+        let groups = Arc::clone(&self.scalers[index].groups);
+        if let Some(change) = groups.iter().filter_map(|id| ctx.spec.groups[*id].next_change(measured_at)).min() {
             self.schedule_sync(index, change + METRICS_SERVER_RESOLUTION, manager, ctx);
         }
         let current =
             ctx.store.deployments().at(app, manager.watch_revision).map_or(0, |deployment| deployment.replicas);
-        let (request_rate_micros, is_partial) = stated_load(app, measured_at, ctx);
+        let (request_rate_micros, is_partial) = stated_load(&groups, measured_at, ctx);
         let mut load = HpaObservedLoad { request_rate_micros, ready_pods: 0, unready_pods: 0 };
         for pod in ctx.store.pods_of(app) {
             if let Some(object) = manager.cached_pod(*pod, ctx).filter(|object| object.is_live()) {
@@ -147,7 +169,7 @@ impl HpaController {
         }
         // If part of the load is unknown, the stated part can show that more pods are needed, but not that the initial
         // ones are too many.
-        let floor = if is_partial { spec.apps[app].replicas.min(current) } else { 0 };
+        let floor = if is_partial { ctx.spec.apps[app].replicas.min(current) } else { 0 };
         let desired = load.desired_replicas(current, hpa.target.micros()).max(floor);
         let (added_pods, factor) = SCALE_UP_LIMIT;
         let limit = (current + added_pods).max(current * factor);
@@ -188,11 +210,11 @@ impl HpaState {
     }
 }
 
-/// Returns the request rate to `app` that the user stated, in millionths of a request per second, and whether that
+/// Returns the request rate of `groups` that the user stated, in millionths of a request per second, and whether that
 /// omits clients whose rate is assumed. A group's `steps` are always stated.
-fn stated_load(app: AppId, at: Time, ctx: &Ctx<'_>) -> (u64, bool) {
+fn stated_load(groups: &[GroupId], at: Time, ctx: &Ctx<'_>) -> (u64, bool) {
     let (mut rate, mut is_partial) = (0, false);
-    for group in ctx.spec.groups.iter().filter(|group| group.app == app) {
+    for group in groups.iter().map(|id| &ctx.spec.groups[*id]) {
         if group.is_rate_assumed && group.steps.iter().all(|step| at < Time::ZERO + step.at) {
             is_partial = true;
         } else {
@@ -243,7 +265,13 @@ mod tests {
     fn the_hpa_scales_down_only_after_the_stabilization_window() {
         let at = |seconds| Time::ZERO + Span::secs(seconds);
         let hpa = HpaSpec { min: 1, max: 9, target: Rate::per_sec(1), metrics: None };
-        let mut scaler = HpaState { app: AppId(0), hpa, recommendations: vec![(at(0), 6)], next_sync_at: Time::NEVER };
+        let mut scaler = HpaState {
+            app: AppId(0),
+            hpa,
+            groups: Arc::default(),
+            recommendations: vec![(at(0), 6)],
+            next_sync_at: Time::NEVER,
+        };
         assert_eq!(scaler.stabilize_recommendation(2, at(60)), (6, Some(at(345))));
         assert_eq!(scaler.stabilize_recommendation(4, at(75)), (6, Some(at(345))));
         assert_eq!(
