@@ -220,3 +220,28 @@ pub(crate) fn none_if_unhealthy<T>(result: Result<T, SearchFailure>) -> Result<O
         result => result.map(Some),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::loading::load;
+
+    fn cluster(workloads: u32) -> Scenario {
+        let text = format!(
+            "schema = 1\ncluster.version = {{ from = '1.33.4', to = '1.34.2' }}\nstrategy.name = 'kubeadm'\n\
+             node_pool = [{{ name = 'workers', count = 300 }}]\n\
+             app.web = {{ count = {workloads}, traffic.users = {{ from = 'pool:workers', rps = 1 }} }}"
+        );
+        load::parse("plan.toml", &text, &[], None).unwrap()
+    }
+
+    #[test]
+    fn a_usual_cluster_affords_more_than_the_fewest_cases_and_the_test_of_its_fixes() {
+        let usual = cluster(60);
+        assert_eq!(affordable(&usual, 60_000), 12);
+        assert!(is_within_budget(&usual, 60_000));
+        let large = cluster(600);
+        assert_eq!(affordable(&large, 300_000), MIN_CASES);
+        assert!(!is_within_budget(&large, 300_000));
+    }
+}

@@ -223,3 +223,13 @@ fn a_fix_names_the_ingress_controller_if_that_is_what_must_change() {
     let fix = flaw.and_then(|flaw| flaw.fix.as_ref());
     assert!(fix.is_some_and(|fix| fix.description.ends_with(" for workload edge")), "{:#?}", found.risks.flaws);
 }
+
+#[test]
+fn the_counterexample_of_many_workloads_takes_few_runs_and_still_replays() {
+    let scenario = cluster(120, &POOLS, &["app.w7.pdb={ min_available = 4 }"]);
+    let found = proof(&scenario, "pod-crash", 2).counterexample.expect("the PDB blocks the upgrade");
+    assert!(found.tries < 120, "{} runs", found.tries);
+    let smaller = parse("counterexample.toml", &found.scenario, &[]);
+    assert!(smaller.run(found.seed).is_ok_and(|outcome| outcome.digest == found.digest));
+    assert!(found.scenario.matches("\nreplicas").count() < 30, "{}", found.scenario);
+}
