@@ -80,8 +80,9 @@ pub fn advise(
     exec: &mut ExecOptions<'_>,
 ) -> Result<Advice, SearchFailure> {
     let runner = BatchRunner::new(exec)?;
-    let request = Request { is_timed: true, ..Request::new(runner.stop_flag()) };
+    let request = Request { is_timed: true, journal: runner.journal(), ..Request::new(runner.stop_flag()) };
     let survey = Survey::take(scenario, request, &runner)?;
+    survey.keep_interim(runner.journal());
     runner.report_progress(&SearchStage::Unchanged, 0, 0);
     let effective = survey.scenario.clone();
     let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
@@ -100,6 +101,9 @@ pub fn advise(
     let all_seeds = (1..=affordable.min(options.seeds).max(1)).collect_vec();
     let (mut state, mut confirmed) = search.find_confirmed_fixes(&mut unchanged, &all_seeds)?;
     let holds = confirmed.normal_start.failing_seeds.is_empty() && state.unfixed_drain_blockers.is_empty();
+    if options.faults > 0 && holds {
+        search.build_advice(scenario, &unchanged, &state, confirmed.clone())?.keep_interim(runner.journal());
+    }
     let fault_fixes =
         (options.faults > 0 && holds).then(|| search.add_fault_tolerance_fixes(&mut state)).transpose()?;
     if fault_fixes.as_ref().is_some_and(|fixes| !fixes.results.flaws_before.is_empty()) {
@@ -113,6 +117,7 @@ pub fn advise(
         search.add_fault_results(&mut advice, scenario, &state, fault_fixes);
     }
     advice.original_findings = survey.findings_without_replays();
+    advice.keep_interim(runner.journal());
     let review = survey.review.clone();
     let mut advice = search.complete(advice, scenario, &state, &review, Some(survey))?;
     if !options.ranges || options.faults > 0 {
@@ -172,6 +177,7 @@ fn conclude(
     advice.invariants = without_replays(survey.invariants());
     advice.workloads = survey.table.workloads_without_replays();
     advice.out_of_time |= advice.verdict_on_guesses() == Verdict::Undecided && runner.is_out_of_time_callback()();
+    advice.keep_interim(runner.journal());
     Ok(advice)
 }
 

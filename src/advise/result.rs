@@ -14,7 +14,8 @@ use crate::search::fixes::trials::{MultiSeedResults, NormalAndSlowPodStartResult
 use crate::search::remedies;
 use crate::search::remedies::change::SettingChange;
 use crate::search::remedies::scenario_index::ScenarioIndex;
-use crate::search::runs::batch::SearchFailure;
+use crate::search::runs::batch::{Journal, SearchFailure};
+use crate::search::runs::interim::{Interim, Subject};
 use crate::search::runs::seeds::SeedResults;
 use crate::sim::MODEL_VERSION;
 use crate::sim::result::caveats::Caveats;
@@ -173,6 +174,25 @@ impl Advice {
 
     pub(crate) fn passes_its_runs(&self) -> bool {
         self.verdict_on_guesses() == Verdict::Holds
+    }
+
+    /// Stores the changes as what is known so far. Without any, the survey says more.
+    pub(super) fn keep_interim(&self, journal: &dyn Journal) {
+        if !self.changes.is_empty() {
+            journal.keep_interim(&|| self.clone().into_interim());
+        }
+    }
+
+    fn into_interim(mut self) -> Interim {
+        self.size_fixes();
+        Interim {
+            subject: Subject::Changes(self.changes.len()),
+            is_refuted: self.verdict == Verdict::Refuted,
+            runs: self.after.seeds,
+            findings: self.findings,
+            fixes: self.fixes.into_iter().map(|fix| fix.finding).collect_vec(),
+            ..Interim::default()
+        }
     }
 
     /// Gives each fixed problem its size in `original_findings`, and restores the order.

@@ -83,6 +83,14 @@ pub(crate) enum Failure {
     Inconclusive(String),
     /// The user pressed Ctrl-C. The message says how far the work got.
     Interrupted(String),
+    /// Like [`Failure::Interrupted`], after a search had found something out.
+    Unfinished {
+        message: String,
+        /// The verdict and the findings so far, as text.
+        report: String,
+        /// The same as JSON fields, which are printed with the error.
+        result: Map<String, Value>,
+    },
 }
 
 impl Failure {
@@ -117,12 +125,13 @@ impl Failure {
             | Failure::Output { .. }
             | Failure::Internal { .. }
             | Failure::Inconclusive(_)
-            | Failure::Interrupted(_) => &[],
+            | Failure::Interrupted(_)
+            | Failure::Unfinished { .. } => &[],
         };
         let mut failure = json!({
             "schema": 1, "exit_code": self.exit_code() as u8, "error": self.to_string(), "problems": problems,
         });
-        if let Failure::Output { unsaved_result: result, .. } = self {
+        if let Failure::Output { unsaved_result: result, .. } | Failure::Unfinished { result, .. } = self {
             result.iter().for_each(|(key, value)| failure[key] = value.clone());
         }
         crate::api::json::render(&failure)
@@ -134,7 +143,7 @@ impl Failure {
             Failure::Output { .. } => Exit::OutputError,
             Failure::Internal { .. } => Exit::Internal,
             Failure::Inconclusive(_) => Exit::Inconclusive,
-            Failure::Interrupted(_) => Exit::Interrupted,
+            Failure::Interrupted(_) | Failure::Unfinished { .. } => Exit::Interrupted,
         }
     }
 }
@@ -145,7 +154,9 @@ impl fmt::Display for Failure {
         match self {
             Failure::Input(text) | Failure::InvalidScenario { text, .. } => f.write_str(text.trim_end()),
             Failure::Inconclusive(text) => write!(f, "undecided: {}", escaped(text)),
-            Failure::Interrupted(text) => write!(f, "interrupted: {}", escaped(text)),
+            Failure::Interrupted(text) | Failure::Unfinished { message: text, .. } => {
+                write!(f, "interrupted: {}", escaped(text))
+            }
             Failure::Output { path, reason, .. } => {
                 write!(f, "error: cannot write `{}`: {}", escaped_path(path), escaped(reason))?;
                 write!(f, "\n  help: check free disk space and permissions, or choose another output path")

@@ -11,13 +11,14 @@ pub(crate) struct Interrupt {
     is_set: Arc<AtomicBool>,
     /// Whether the command has processes to stop, so that even a second Ctrl-C must not exit.
     must_clean_up: Arc<AtomicBool>,
+    is_ignored: Arc<AtomicBool>,
 }
 
 impl Interrupt {
     /// Installs the handler for SIGINT, or Ctrl-C on Windows. If that fails, the signal ends the process as usual.
     pub(crate) fn install() -> Interrupt {
         let interrupt = Interrupt::default();
-        let Interrupt { is_set, must_clean_up } = interrupt.clone();
+        let Interrupt { is_set, must_clean_up, .. } = interrupt.clone();
         let handler = move || {
             if is_set.swap(true, Ordering::Relaxed) && !must_clean_up.load(Ordering::Relaxed) {
                 std::process::exit(Exit::Interrupted as i32);
@@ -37,8 +38,13 @@ impl Interrupt {
         [SIGTERM, SIGHUP, SIGQUIT].into_iter().try_for_each(catch)
     }
 
+    /// Lets a command whose search is complete save and print its result. A pass then never has the exit code 130.
+    pub(crate) fn ignore_from_now(&self) {
+        self.is_ignored.store(true, Ordering::Relaxed);
+    }
+
     pub(crate) fn is_set(&self) -> bool {
-        self.is_set.load(Ordering::Relaxed)
+        self.is_set.load(Ordering::Relaxed) && !self.is_ignored.load(Ordering::Relaxed)
     }
 
     /// The underlying flag, for simulation code to poll.

@@ -13,6 +13,7 @@ mod panic_guard;
 mod result;
 mod storage;
 mod values;
+mod watch;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -61,10 +62,13 @@ pub fn main() -> ExitCode {
     };
     let result = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
     let exit = match result {
-        // The command finished and saved its results although Ctrl-C was pressed. Still exit as interrupted.
+        // A command without a search may finish although Ctrl-C was pressed.
         Ok(_) if terminal.ctrl_c_flag().is_set() => Exit::Interrupted,
         Ok(exit) => exit,
         Err(failure) => {
+            if let (Failure::Unfinished { report, .. }, OutputFormat::Text) = (&failure, args.output) {
+                let _ = terminal.print_report(report);
+            }
             terminal.print_stderr(&failure.to_string());
             if args.output == OutputFormat::Json {
                 // Print the error as JSON on stdout too. A failed write is ignored, because the exit code reports the

@@ -5,6 +5,7 @@ pub(crate) mod differences;
 mod downtime;
 mod duration;
 mod etcd;
+mod interim;
 pub(crate) mod ranking;
 pub(crate) mod risk;
 pub(crate) mod row;

@@ -1,5 +1,6 @@
 //! What a default `run` finds in each variant, and the verdict that follows.
 
+use super::interim::VariantJournal;
 use super::row::VariantResult;
 use super::{Variant, seeds};
 use crate::base::{Collect, VecSet};
@@ -8,7 +9,7 @@ use crate::scenario::loading::load::Scenario;
 use crate::search::decision::{self, Waive};
 use crate::search::fixes::findings::test_fixes;
 use crate::search::options::policy::Policy;
-use crate::search::runs::batch::{BatchRunner, SearchFailure};
+use crate::search::runs::batch::{BatchRunner, Journal, SearchFailure};
 use crate::search::sensitivity::AssumptionReview;
 use crate::search::survey::one_seed::protected_by_timing;
 use crate::search::survey::{Request, Survey, without_replays};
@@ -53,7 +54,9 @@ impl Surveyed {
         let mut surveys = Vec::new();
         let mut blaming = Vec::new();
         for variant in &variants {
-            let (survey, review) = VariantSurvey::take(&variant.plan, waive, runner).map_err(|it| variant.blame(it))?;
+            let journal = VariantJournal { journal: runner.journal(), name: &variant.name, count: variants.len() };
+            let (survey, review) =
+                VariantSurvey::take(&variant.plan, waive, &journal, runner).map_err(|it| variant.blame(it))?;
             surveys.push(survey);
             if review.blames_infrastructure() {
                 blaming.push((&variant.plan.hash, review));
@@ -80,10 +83,12 @@ impl VariantSurvey {
     fn take(
         scenario: &Scenario,
         waive: Option<Waive<'_>>,
+        journal: &dyn Journal,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<(Self, AssumptionReview), SearchFailure> {
         let stop = runner.stop_flag();
-        let mut survey = Survey::take(scenario, Request::new(stop), runner)?;
+        let mut survey = Survey::take(scenario, Request { journal, ..Request::new(stop) }, runner)?;
+        survey.keep_interim(journal);
         let caveats = survey.test_assumptions(scenario, waive, runner)?;
         let invariants = without_replays(survey.invariants());
         let found = VariantSurvey {

@@ -25,7 +25,9 @@ pub(crate) fn search(
     exec: &mut ExecOptions<'_>,
 ) -> Result<Concluded, SearchFailure> {
     let runner = BatchRunner::new(exec)?;
-    let mut survey = Survey::take(scenario, Request { extent, options, is_timed: false }, &runner)?;
+    let journal = runner.journal();
+    let mut survey = Survey::take(scenario, Request { extent, options, is_timed: false, journal }, &runner)?;
+    survey.keep_interim(journal);
     if waive.is_some() {
         survey.table.describe_input(scenario);
     }
@@ -56,7 +58,7 @@ pub(crate) fn judge(
 ) -> Result<crate::sim::result::outcome::Outcome, SearchFailure> {
     let options = RunOptions { trace: true, ..RunOptions::cancellable(exec.stop) };
     let runner = BatchRunner::new(exec)?;
-    let mut survey = Survey::take(scenario, Request { extent: Extent::Default, options, is_timed: false }, &runner)?;
+    let mut survey = Survey::take(scenario, Request { options, ..Request::new(runner.stop_flag()) }, &runner)?;
     let caveats = survey.test_assumptions(scenario, None, &runner)?;
     let findings = survey.table.findings();
     Ok(survey.conclude(findings, caveats).run.outcome)

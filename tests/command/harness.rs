@@ -48,7 +48,10 @@ pub struct CommandOutput {
 impl From<Output> for CommandOutput {
     fn from(output: Output) -> CommandOutput {
         let text = |bytes| String::from_utf8(bytes).expect("the output is UTF-8");
-        CommandOutput { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
+        let stderr: String = text(output.stderr);
+        // How much progress a command logs depends on the machine's load.
+        let stderr = stderr.split_inclusive('\n').filter(|line| !line.starts_with("progress:")).collect();
+        CommandOutput { code: output.status.code(), stdout: text(output.stdout), stderr }
     }
 }
 

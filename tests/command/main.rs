@@ -26,6 +26,8 @@ mod gitops;
 mod golden;
 mod guide;
 mod harness;
+#[cfg(unix)]
+mod interrupts;
 mod kubectl;
 mod kubectl_apply;
 mod labs;

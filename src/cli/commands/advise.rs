@@ -15,7 +15,6 @@ use crate::report::terminal::advise_text;
 use crate::report::terminal::patch_text::{self, WrittenPatch};
 use crate::scenario::loading::load::Scenario;
 use crate::search::runs::batch::{ExecOptions, NoJournal, SearchFailure};
-use crate::search::runs::progress::SearchStage;
 use crate::sim::result::findings::Finding;
 use crate::sim::result::outcome::Verdict;
 use crate::sim::result::verdict::Evidence;
@@ -27,10 +26,10 @@ use crate::cli::args::simulation::{AdviseArgs, ScenarioArgs};
 use crate::cli::commands::patch::PatchTest;
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::input::source::{self, ImportedManifests, ScenarioSource};
-use crate::cli::output::progress::StageProgress;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::files::{OutputDir, read_text};
+use crate::cli::watch::{NOTHING_WRITTEN, Watch};
 use crate::config::encoding::decode;
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
@@ -54,15 +53,9 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
                     suggested changes";
         return Err(Failure::with_help("--patch needs Kubernetes manifests, but the input is a scenario", help));
     }
-    let progress = StageProgress::new(terminal.shows_progress());
-    let on_progress = |stage: &SearchStage, done, total| progress.set_stage_progress(stage, done, total);
-    let stop = terminal.ctrl_c_flag().flag();
-    let jobs = options.jobs.unwrap_or_default() as usize;
     #[expect(clippy::disallowed_methods, reason = "--time-budget is wall-clock time")]
     let started_at = std::time::Instant::now();
     let is_over_budget = || options.time_budget.is_some_and(|budget| started_at.elapsed() >= budget);
-    let mut exec_options =
-        ExecOptions { jobs, progress: &on_progress, stop, is_out_of_time: &is_over_budget, journal: &mut NoJournal };
     let mut advise_options = AdviseOptions::default();
     advise_options.keep.clone_from(&options.keep);
     advise_options.faults = options.faults;
@@ -75,16 +68,13 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     let writes_patch = options.patch.is_some();
     let has_chosen_seeds = options.seeds.is_some();
     let mut adviser = Adviser { scenario: &scenario, manifests, writes_patch, has_chosen_seeds, deferred: Vec::new() };
-    let advice = scenario.advise_with(&advise_options, &mut exec_options)?;
-    let (patch, mut test) = adviser.tested_patch(&advice, &options.input, &mut exec_options)?;
-    if let Some((verified, patch)) = test.verdicts.as_mut().zip(patch.as_ref()).filter(|_| options.faults > 0) {
-        verified.require_fault_tolerance(patch, &advice);
-    }
-    let remainder = match options.faults {
-        0 => adviser.remainder(&advice, patch.as_ref(), &test, &mut exec_options).map_err(search_error_to_failure)?,
-        _ => None,
-    };
-    drop(progress);
+    let watch = Watch::start(terminal);
+    let found = watch.search(terminal, options.jobs, &mut NoJournal, |exec| {
+        let journal = &mut *exec.journal;
+        let mut exec = ExecOptions { is_out_of_time: &is_over_budget, journal, ..*exec };
+        adviser.search(&advise_options, &options.input, &mut exec)
+    });
+    let Advised { advice, patch, test, remainder } = watch.finish(terminal, found, NOTHING_WRITTEN)?;
     #[cfg(feature = "playground")]
     if let Some((file, diff)) = options.edits.as_ref().zip(patch.as_ref().and_then(|patch| patch.diff()))
         && test.clash.is_none()
@@ -107,7 +97,33 @@ struct Adviser<'a> {
     deferred: Vec<String>,
 }
 
+/// The results of all that `advise` simulates.
+struct Advised {
+    advice: Advice,
+    patch: Option<Patch>,
+    test: PatchTest,
+    remainder: Option<Remainder>,
+}
+
 impl Adviser<'_> {
+    fn search(
+        &mut self,
+        options: &AdviseOptions,
+        input: &ScenarioArgs,
+        exec: &mut ExecOptions<'_>,
+    ) -> Result<Advised, Failure> {
+        let advice = self.scenario.advise_with(options, exec)?;
+        let (patch, mut test) = self.tested_patch(&advice, input, exec)?;
+        if let Some((verified, patch)) = test.verdicts.as_mut().zip(patch.as_ref()).filter(|_| options.faults > 0) {
+            verified.require_fault_tolerance(patch, &advice);
+        }
+        let remainder = match options.faults {
+            0 => self.remainder(&advice, patch.as_ref(), &test, exec).map_err(search_error_to_failure)?,
+            _ => None,
+        };
+        Ok(Advised { advice, patch, test, remainder })
+    }
+
     /// Proposes patches until one makes nothing worse by itself. Each has fewer changes than the one before.
     fn tested_patch(
         &mut self,

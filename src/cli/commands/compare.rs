@@ -23,12 +23,12 @@ use crate::cli::args::simulation::{CompareArgs, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::input::runbook;
 use crate::cli::input::source::{self, ScenarioSource};
-use crate::cli::output::progress::with_progress_bar;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::files::{OutputDir, scenario_slug};
 use crate::cli::storage::shard::{self, MergedShards, ResumableProveOrCompareCommand, ShardMetadata};
 use crate::cli::storage::{earlier, index};
+use crate::cli::watch::{RESUMABLE, Watch};
 use crate::search::options::policy::Policy;
 
 /// The subdirectory of a comparison's results that holds each variant's scenario file.
@@ -65,9 +65,11 @@ pub(crate) fn run_compare_command(
         message_on_resume: "resuming an earlier comparison; runs already completed",
     };
     let (folder, mut journal) = search.open(shards, terminal)?;
+    let watch = Watch::start(terminal);
     if let Some((part, seeds)) = flags.shard.zip(seeds) {
         let simulate = |exec_options: &mut ExecOptions<'_>| run_shard(&variants, seeds, part, exec_options);
-        let runs = with_progress_bar(terminal, flags.jobs, &mut journal, simulate).map_err(search_error_to_failure)?;
+        let runs = watch.search(terminal, flags.jobs, &mut journal, simulate);
+        let runs = watch.finish(terminal, runs.map_err(search_error_to_failure), RESUMABLE)?;
         let scenarios = std::iter::once(&base).chain(variants.iter().map(|variant| &variant.plan)).collect_vec();
         let words = rerun_command(flags, seeds);
         let metadata = ShardMetadata { grid: Some(grid), ..ShardMetadata::new(part, words, &scenarios) };
@@ -78,8 +80,8 @@ pub(crate) fn run_compare_command(
     let waive: Waive<'_> = &|table| waivers(table, &policy, terms.as_ref()?);
     let waive = terms.as_ref().map(|_| waive);
     let setup = ComparisonSetup { seeds, confidence: flags.confidence, risk: risk.as_ref(), waive };
-    let mut comparison =
-        with_progress_bar(terminal, flags.jobs, &mut journal, |exec| base.rank(&variants, &grid, setup, exec))?;
+    let ranked = watch.search(terminal, flags.jobs, &mut journal, |exec| base.rank(&variants, &grid, setup, exec));
+    let mut comparison = watch.finish(terminal, ranked.map_err(Failure::from), RESUMABLE)?;
     comparison.settings.clone_from(&flags.input.overrides);
     comparison.command = rerun_command(flags, seeds.unwrap_or(comparison.seeds));
     name_replays(&mut comparison);

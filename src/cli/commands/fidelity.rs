@@ -7,7 +7,7 @@ use crate::base::Collect;
 use crate::cli::args::Args;
 use crate::cli::args::simulation::CompareWithRealClusterArgs;
 use crate::cli::exit::{Exit, Failure};
-use crate::cli::output::progress::TaskCountProgressBar;
+use crate::cli::output::progress::Progress;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result;
 use crate::cli::storage::files::{OutputDir, read_text};
@@ -44,9 +44,10 @@ pub(crate) fn run_fidelity_command(
         let help = "omit --only, or pass other files with --measured";
         return Err(Failure::with_help("there are no measurements for the selected experiment", help));
     }
-    let progress = TaskCountProgressBar::new("simulating", terminal.shows_progress());
+    let stage = "simulating";
+    let progress = Progress::start(terminal, stage);
     let jobs = options.jobs.unwrap_or_default() as usize;
-    let on_progress = |done, total| progress.set_progress(done, total);
+    let on_progress = |done, total| progress.set(&stage, done, total);
     let stop = Some(terminal.ctrl_c_flag().flag());
     let fidelity_options = FidelityOptions { seeds: options.seeds, jobs, progress: &on_progress, stop };
     // Also compare the simulator with the built-in public reports of real cluster behaviour, unless `--measured` or

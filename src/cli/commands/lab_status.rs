@@ -11,7 +11,7 @@ use crate::cli::args::OutputFormat;
 use crate::cli::exit::Failure;
 use crate::cli::input::lab_folder::{self, file_name, visible_entries};
 use crate::cli::input::student_dir::{self, LabIdInStudentDir};
-use crate::cli::output::progress::TaskCountProgressBar;
+use crate::cli::output::progress::Progress;
 use crate::cli::output::terminal::Terminal;
 use crate::lab::definition::{LAB_ID_FILE, LAB_SCENARIO_FILE_NAME, LabDefinition, RUNBOOK_FILE};
 use crate::lab::grade::LabGrader;
@@ -48,7 +48,8 @@ pub(super) fn print_class_progress(
     let labs = lab_folder::all_or_errors(loaded)?.concat();
     lab_folder::ensure_distinct_lab_names(&labs)?;
     let submissions = find_student_submissions(dir)?;
-    let bar = TaskCountProgressBar::new("checking lab directories", terminal.shows_progress());
+    let stage = "checking lab directories";
+    let bar = Progress::start(terminal, stage);
     let mut grader = LabGrader::new(terminal.ctrl_c_flag().flag());
     let mut rows = Vec::new();
     for one in &submissions {
@@ -58,7 +59,7 @@ pub(super) fn print_class_progress(
                 StudentProgressRow { problem: Some(problem.clone()), ..ungraded_status_row(dir, path) }
             }
         });
-        bar.set_progress(rows.len() as u64, submissions.len() as u64);
+        bar.set(&stage, rows.len() as u64, submissions.len() as u64);
     }
     drop(bar);
     rows.dyn_sort_by(Ord::cmp);

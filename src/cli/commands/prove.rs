@@ -24,7 +24,6 @@ use crate::search::fault_harm::risk::FailureRate;
 use crate::search::options::proof::{self, ProveOptions};
 use crate::search::options::{InjectionCoverage, SearchOptions};
 use crate::search::runs::batch::{ExecOptions, SearchFailure};
-use crate::search::runs::progress::SearchStage;
 use crate::sim::MODEL_VERSION;
 use crate::sim::result::outcome::Verdict;
 use serde_json::json;
@@ -34,8 +33,6 @@ use crate::cli::args::Args;
 use crate::cli::args::simulation::ProveArgs;
 use crate::cli::exit::{Exit, Failure, unknown_name_help};
 use crate::cli::input::source::{self, ScenarioSource};
-use crate::cli::output::progress::StageProgress;
-use crate::cli::output::stages::{CounterexampleAnnouncingJournal, ProofProgressTarget};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::baseline::BaselineGate;
@@ -43,6 +40,7 @@ use crate::cli::storage::files::OutputDir;
 use crate::cli::storage::journal::{RunCheckpointFile, SavedRunBatchResults};
 use crate::cli::storage::shard::{self, MergedShards, ResumableProveOrCompareCommand};
 use crate::cli::storage::{earlier, index};
+use crate::cli::watch::{RESUMABLE, Watch};
 
 pub(super) const CERTIFICATE_FILE: &str = "certificate.json";
 const COUNTEREXAMPLE_FILE: &str = "counterexample.toml";
@@ -236,19 +234,12 @@ fn run_proof_search(
     terminal: &Terminal,
     journal: &mut RunCheckpointFile<SavedRunBatchResults>,
 ) -> Result<Proof, Failure> {
-    let progress = StageProgress::new(terminal.shows_progress());
-    let stages = ProofProgressTarget::from_prove_options(request);
-    let on_progress = |stage: &SearchStage, done, total| {
-        let (done, total) = stages.adjust(stage, done, total);
-        progress.set_stage_progress(stage, done, total);
-    };
-    let journal = &mut CounterexampleAnnouncingJournal { journal, progress_bar: &progress };
+    let watch = Watch::of_proof(terminal, request);
     let (started_at, interrupt) = (Instant::now(), terminal.ctrl_c_flag());
     let is_over_budget =
         || !interrupt.is_set() && options.time_budget.is_some_and(|budget| started_at.elapsed() >= budget);
-    let jobs = options.jobs.unwrap_or_default() as usize;
     let (stop, done) = (AtomicBool::new(false), AtomicBool::new(false));
-    std::thread::scope(|scope| {
+    let proof = std::thread::scope(|scope| {
         // Start a thread that sets `stop` on Ctrl-C or when the wall-clock time budget ends. Simulations poll only that
         // flag. Without threads, as in WebAssembly, the search still checks the budget between batches.
         let _watcher = std::thread::Builder::new().spawn_scoped(scope, || {
@@ -258,19 +249,18 @@ fn run_proof_search(
             }
         });
         let _ends_watcher = SetOnDrop(&done);
-        let mut exec_options =
-            ExecOptions { jobs, progress: &on_progress, stop: &stop, is_out_of_time: &is_over_budget, journal };
-        scenario
-            .prove_with(request, search_mode_from_flags(options), screening, waive, &mut exec_options)
-            .map_err(proof_failure)
-    })
+        watch.search(terminal, options.jobs, journal, |exec| {
+            let journal = &mut *exec.journal;
+            let mut exec = ExecOptions { stop: &stop, is_out_of_time: &is_over_budget, journal, ..*exec };
+            scenario.prove_with(request, search_mode_from_flags(options), screening, waive, &mut exec)
+        })
+    });
+    watch.finish(terminal, proof.map_err(proof_failure), RESUMABLE)
 }
 
 fn proof_failure(error: SearchError) -> Failure {
     match error {
-        SearchError::Failed(SearchFailure::Stopped) => {
-            Failure::Interrupted("progress is saved; run the same command again to resume the proof".to_owned())
-        }
+        SearchError::Failed(SearchFailure::Stopped) => Failure::Interrupted(RESUMABLE.to_owned()),
         SearchError::Failed(_) | SearchError::InvalidArguments(_) => error.into(),
     }
 }

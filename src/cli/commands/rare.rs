@@ -5,8 +5,8 @@ use crate::cli::args::simulation::RareFailureEstimationArgs;
 use crate::cli::args::{Args, OutputFormat};
 use crate::cli::exit::{Exit, Failure, run_failure, search_error_to_failure};
 use crate::cli::input::source::load_scenario;
-use crate::cli::output::progress::with_progress_bar;
 use crate::cli::output::terminal::Terminal;
+use crate::cli::watch::{NOTHING_WRITTEN, Watch};
 use crate::config::escaped;
 use crate::prove::rare::{RareEvent, RareEventError, RareEventOptions, estimate, has_rates};
 use crate::report::terminal::rare_text;
@@ -48,9 +48,10 @@ pub(crate) fn estimate_rare_failure(
     }
     let RareFailureEstimationArgs { effort, replicates, confidence, bound, .. } = *options;
     let rare_options = RareEventOptions { distance, effort, replicates, confidence, bound };
+    let watch = Watch::start(terminal);
     let estimated =
-        with_progress_bar(terminal, options.jobs, &mut NoJournal, |work| estimate(&scenario, &rare_options, work))
-            .map_err(search_error_to_failure)?;
+        watch.search(terminal, options.jobs, &mut NoJournal, |work| estimate(&scenario, &rare_options, work));
+    let estimated = watch.finish(terminal, estimated.map_err(search_error_to_failure), NOTHING_WRITTEN)?;
     match args.output {
         OutputFormat::Json => terminal.print(&json::render(&estimated))?,
         OutputFormat::Text => {

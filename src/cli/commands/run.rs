@@ -10,12 +10,12 @@ use crate::cli::args::Args;
 use crate::cli::args::simulation::{RunArgs, ScenarioArgs};
 use crate::cli::exit::{Exit, Failure, run_failure, search_error_to_failure};
 use crate::cli::input::source::{self, ScenarioSource};
-use crate::cli::output::progress::RunSpinner;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::baseline::BaselineGate;
 use crate::cli::storage::files::OutputDir;
 use crate::cli::storage::{earlier, index};
+use crate::cli::watch::{NOTHING_WRITTEN, Watch};
 use crate::config::escaped;
 use crate::import::syntax::unrendered::SUPPLY_CHART;
 use crate::report::charts::canvas::DrawError;
@@ -27,7 +27,6 @@ use crate::scenario::loading::load::{self, Scenario};
 use crate::search::decision::Waive;
 use crate::search::options::ENUMERATED_SEED;
 use crate::search::runs::batch::{ExecOptions, NoJournal, SearchFailure};
-use crate::search::runs::progress::SearchStage;
 use crate::search::survey::Extent;
 use crate::search::survey::one_seed::{self, Concluded};
 use crate::search::table::MEASURED_CASES;
@@ -122,29 +121,32 @@ fn simulate(
         ));
         terminal.print_note("  help: pass --write markdown to turn tracing on; it needs about 2 KB of memory per pod");
     }
-    let spinner = RunSpinner::new("simulating", terminal.shows_progress());
-    let report = |seconds: f64| spinner.set_simulated_time(seconds);
-    let progress = &|stage: &SearchStage, done, total| spinner.set_stage(stage, done, total);
+    let watch = Watch::start(terminal);
+    let report = |seconds: f64| watch.set_simulated_time(seconds);
     let stop = terminal.ctrl_c_flag().flag();
     let options = RunOptions { trace, progress: Some(&report), stop: Some(stop) };
     let waive: Waive<'_> = &|table| baseline_gate?.waivers(table);
     let waive = baseline_gate.map(|_| waive);
-    if let Some(seed) = run.seed {
-        return one_seed::run_seed(scenario, seed, options, waive, progress).map_err(|it| run_failure(&it, seed));
-    }
-    let jobs = run.jobs.unwrap_or_default() as usize;
-    let mut exec = ExecOptions { jobs, progress, stop, is_out_of_time: &|| false, journal: &mut NoJournal };
     let extent = match run.runs {
         Some(runs) => Extent::Exactly(runs),
         // A comparison needs enough runs to tell a new finding from a rare one.
         None if run.gate.baseline.is_some() => Extent::AtLeast(MEASURED_CASES),
         None => Extent::Default,
     };
-    let result = worst_case::search(scenario, extent, options, waive, &mut exec);
-    result.map_err(|failure| match failure {
-        SearchFailure::Stopped => Failure::Interrupted("the search stopped; no files were written".to_owned()),
+    let search = |exec: &mut ExecOptions<'_>| match run.seed {
+        Some(seed) => one_seed::run_seed(scenario, seed, options, waive, exec.progress, &*exec.journal)
+            .map_err(|error| run_failure(&error, seed)),
+        None => worst_case::search(scenario, extent, options, waive, exec).map_err(search_failure),
+    };
+    let result = watch.search(terminal, run.jobs, &mut NoJournal, search);
+    watch.finish(terminal, result, NOTHING_WRITTEN)
+}
+
+fn search_failure(failure: SearchFailure) -> Failure {
+    match failure {
+        SearchFailure::Stopped => Failure::Interrupted(NOTHING_WRITTEN.to_owned()),
         failure => search_error_to_failure(failure),
-    })
+    }
 }
 
 /// Writes the result directory. `result.json` comes last, so that it exists only if all other files do.

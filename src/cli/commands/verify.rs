@@ -5,7 +5,6 @@ use crate::base::words::{counted, format_count, listed};
 use crate::config::escaped;
 use crate::scenario::loading::custom_definitions::Extensions;
 use crate::search::runs::batch::{ExecOptions, NoJournal};
-use crate::search::runs::progress::SearchStage;
 use crate::{CertificateFile, MODEL_VERSION};
 use serde_json::json;
 
@@ -13,10 +12,9 @@ use super::prove::CERTIFICATE_FILE;
 use crate::cli::args::simulation::VerifyCertificateArgs;
 use crate::cli::args::{Args, OutputFormat};
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
-use crate::cli::output::progress::StageProgress;
-use crate::cli::output::stages::ProofProgressTarget;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::storage::files::read_text;
+use crate::cli::watch::{NOTHING_WRITTEN, Watch};
 
 pub(crate) fn run_verify_command(
     args: &Args,
@@ -31,18 +29,11 @@ pub(crate) fn run_verify_command(
     let certificate = CertificateFile::from_json(&text).map_err(|error| unusable(error.to_string()))?;
     let (scenario, prove_options) =
         certificate.recorded_inputs(&Extensions::default()).map_err(|why| unusable(why.to_string()))?;
-    let progress = StageProgress::new(terminal.shows_progress());
-    let stages = ProofProgressTarget::from_prove_options(&prove_options);
-    let shown = |stage: &SearchStage, done, total| {
-        let (done, total) = stages.adjust(stage, done, total);
-        progress.set_stage_progress(stage, done, total);
-    };
-    let (jobs, stop) = (options.jobs.unwrap_or_default() as usize, terminal.ctrl_c_flag().flag());
-    let work = ExecOptions { jobs, progress: &shown, stop, is_out_of_time: &|| false, journal: &mut NoJournal };
-    let checked = certificate
-        .verify_runs(&scenario, &prove_options, options.every as usize, &work)
-        .map_err(search_error_to_failure)?;
-    drop(progress);
+    let watch = Watch::of_proof(terminal, &prove_options);
+    let stride = options.every as usize;
+    let verify = |exec: &mut ExecOptions<'_>| certificate.verify_runs(&scenario, &prove_options, stride, exec);
+    let checked = watch.search(terminal, options.jobs, &mut NoJournal, verify);
+    let checked = watch.finish(terminal, checked.map_err(search_error_to_failure), NOTHING_WRITTEN)?;
     match args.output {
         OutputFormat::Json => {
             let page = json!({

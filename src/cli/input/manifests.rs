@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use crate::base::Collect;
 use crate::cli::args::manifests::ManifestInputArgs;
 use crate::cli::exit::Failure;
+use crate::cli::output::progress::{Medium, Progress};
 use crate::cli::output::terminal::Terminal;
 use crate::config::escaped;
 use crate::import::message::UnusableInput;
@@ -35,7 +36,11 @@ pub(crate) fn read_manifest_files(input: &Input, mut stdin: &[u8], terminal: &Te
         terminal.print_note(&format!("reading the cluster of context `{}` with kubectl", escaped(context)));
     }
     let stop = terminal.ctrl_c_flag().flag();
+    // A bar would overwrite kubectl's prompt for credentials.
+    let is_logged = terminal.progress_medium() == Some(Medium::Log);
+    let progress = is_logged.then(|| Progress::start(terminal, "reading the input"));
     let files = input.read(&mut stdin, stop).map_err(|error| manifest_read_failure(&error, terminal))?;
+    drop(progress);
     if terminal.ctrl_c_flag().is_set() {
         return Err(interrupted());
     }

@@ -1,45 +1,71 @@
-//! Estimates a long command's remaining time from its rate of progress so far.
+//! Estimates the time left in a stage from its rate of progress so far.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The remaining time is estimated only from a period of at least this length.
-const MIN_TIME_FOR_ETA: Duration = Duration::from_secs(3);
-/// The remaining time is estimated only from at least this many completed units of work, such as simulation runs.
-const MIN_DONE_COUNT_FOR_ETA: u64 = 16;
+/// The age of a stage before which it has no estimate. An estimate.
+const MIN_AGE: Duration = Duration::from_secs(3);
+/// The fewest finished tasks that give a rate, and the fewest forecasts that must agree. An estimate.
+const MIN_SAMPLES: usize = 3;
+/// A stage has no estimate before one in this many of its tasks is done, unless it is [`LONG_STAGE`] old. The first
+/// tasks are often slower than the rest. Estimates.
+const FIRST_SHARE_DIVISOR: u64 = 20;
+const LONG_STAGE: Duration = Duration::from_secs(60);
+/// Forecasts agree if they differ by at most the stage's whole length divided by this. An estimate.
+const TOLERANCE_DIVISOR: u32 = 8;
+/// Samples are the stage's age divided by this apart, so that a few dozen cover any duration. An estimate.
+const SPACING_DIVISOR: u32 = 32;
 
-/// Estimates a task's remaining time from how many units of work, such as simulation runs, it has completed over time.
+/// The recent progress of one stage. All times are ages of the stage.
 ///
-/// Only the later half of the elapsed time counts, because early work may be slower, or loaded from saved results.
+/// Only the later half of its time counts, because early work may be slower, or loaded from saved results.
 #[derive(Debug, Default)]
-pub(crate) struct EtaEstimator {
-    /// Samples of (elapsed time, units of work completed), covering about the later half of the elapsed time.
-    samples: VecDeque<(Duration, u64)>,
-    latest_sample: (Duration, u64),
+pub(super) struct Eta {
+    samples: VecDeque<Sample>,
+    total: u64,
 }
 
-impl EtaEstimator {
-    pub(crate) fn record(&mut self, elapsed: Duration, done: u64) {
-        self.latest_sample = (elapsed, done);
-        // Store a sample only after the elapsed time has grown by about 1/32, so that a few dozen samples cover any
-        // duration.
-        if self.samples.back().is_none_or(|(last, _)| elapsed >= *last + *last / 32 + MIN_TIME_FOR_ETA / 32) {
-            self.samples.push_back(self.latest_sample);
+#[derive(Debug)]
+struct Sample {
+    at: Duration,
+    done: u64,
+    /// When the stage ends at the rate that was known then.
+    forecast: Option<Duration>,
+}
+
+impl Eta {
+    pub(super) fn record(&mut self, at: Duration, done: u64, total: u64) {
+        self.total = total;
+        let is_news = |last: &Sample| done > last.done && at >= last.at + last.at / SPACING_DIVISOR;
+        if !self.samples.back().is_none_or(is_news) {
+            return;
         }
-        while self.samples.get(1).is_some_and(|(next, _)| *next <= elapsed / 2) {
+        while self.samples.get(1).is_some_and(|next| next.at <= at / 2) {
             self.samples.pop_front();
         }
+        let forecast = self.forecast(at, done);
+        self.samples.push_back(Sample { at, done, forecast });
     }
 
-    /// Estimates the time until `total` units of work are done. `None` if there is too little data or no work remains.
-    pub(crate) fn time_left(&self, total: u64) -> Option<Duration> {
-        let (since, before) = self.samples.front()?;
-        let (elapsed, done) = self.latest_sample;
-        let (time, items_done) = (elapsed.checked_sub(*since)?, done.checked_sub(*before)?);
-        let items_left = total.checked_sub(done)?;
-        let has_enough_data = time >= MIN_TIME_FOR_ETA && items_done >= MIN_DONE_COUNT_FOR_ETA && items_left > 0;
-        has_enough_data
-            .then(|| Duration::from_secs_f64((time.as_secs_f64() * items_left as f64 / items_done as f64).min(1e9)))
+    fn forecast(&self, at: Duration, done: u64) -> Option<Duration> {
+        let first = self.samples.front()?;
+        let finished = done.checked_sub(first.done).filter(|finished| *finished >= MIN_SAMPLES as u64)?;
+        let remaining = self.total.checked_sub(done)?;
+        let task_seconds = at.checked_sub(first.at)?.as_secs_f64() / finished as f64;
+        at.checked_add(Duration::try_from_secs_f64(task_seconds * remaining as f64).ok()?)
+    }
+
+    /// `None` unless the forecasts of the last quarter of the time agree, and progress has not stalled since.
+    pub(super) fn time_left(&self, now: Duration) -> Option<Duration> {
+        let last = self.samples.back()?;
+        let end = last.forecast.filter(|end| *end > now)?;
+        let is_under_way = last.done >= self.total / FIRST_SHARE_DIVISOR || now >= LONG_STAGE;
+        let tolerance = end / TOLERANCE_DIVISOR;
+        let is_moving = now.saturating_sub(last.at) <= tolerance.min(now / 4);
+        let recent = self.samples.iter().filter(|sample| sample.at >= now - now / 4).count();
+        let mut compared = self.samples.iter().rev().take(recent.max(MIN_SAMPLES));
+        let is_stable = compared.all(|sample| sample.forecast.is_some_and(|other| other.abs_diff(end) <= tolerance));
+        (now >= MIN_AGE && is_under_way && is_moving && is_stable).then(|| end - now)
     }
 }
 
@@ -47,27 +73,41 @@ impl EtaEstimator {
 mod tests {
     use super::*;
 
-    /// Feeds `(elapsed seconds, units of work completed)` samples to an `EtaEstimator`, and returns its estimate of the
-    /// seconds left.
-    fn estimated_seconds_left(samples: impl IntoIterator<Item = (u64, u64)>, total: u64) -> Option<u64> {
-        let mut estimator = EtaEstimator::default();
-        samples.into_iter().for_each(|(second, done)| estimator.record(Duration::from_secs(second), done));
-        estimator.time_left(total).map(|left| left.as_secs())
+    /// The estimate at second `now`, if `done` gives the finished tasks at each second.
+    fn seconds_left(now: u64, total: u64, done: impl Fn(u64) -> u64) -> Option<u64> {
+        let mut eta = Eta::default();
+        for second in 0..=now {
+            eta.record(Duration::from_secs(second), done(second), total);
+        }
+        eta.time_left(Duration::from_secs(now)).map(|left| left.as_secs_f64().round() as u64)
     }
 
     #[test]
-    fn eta_uses_the_rate_of_the_later_half_of_the_elapsed_time() {
-        assert_eq!(estimated_seconds_left((0..=100).map(|second| (second, second * 10)), 2000), Some(100));
-        let known_before = |second| if second == 0 { 0 } else { 100_000 + second };
-        let after = estimated_seconds_left((0..=100).map(|second| (second, known_before(second))), 100_300);
-        assert_eq!(after, Some(200), "progress from an earlier proof must not count toward the rate");
+    fn a_steady_rate_gives_an_estimate_after_a_few_tasks() {
+        assert_eq!(seconds_left(100, 2000, |second| second * 10), Some(100));
+        assert_eq!(seconds_left(8, 40, |second| second), Some(32));
     }
 
     #[test]
-    fn no_eta_with_too_little_data_or_an_unknown_total() {
-        assert_eq!(estimated_seconds_left([(0, 0), (1, 1000)], 2000), None);
-        assert_eq!(estimated_seconds_left([(0, 0), (100, 3)], 2000), None);
-        assert_eq!(estimated_seconds_left([(0, 0), (100, 3000)], 0), None);
-        assert_eq!(estimated_seconds_left([(0, 0), (100, 2000)], 2000), None, "finished work has no time estimate");
+    fn work_from_an_earlier_command_does_not_count_toward_the_rate() {
+        assert_eq!(seconds_left(100, 100_300, |second| second.min(1) * 100_000 + second), Some(200));
+    }
+
+    #[test]
+    fn the_first_hundredth_of_a_young_stage_gives_no_estimate() {
+        assert_eq!(seconds_left(12, 3046, |second| second * 29 / 12), None);
+        assert_eq!(seconds_left(100, 10_000, |second| second), Some(9900));
+    }
+
+    #[test]
+    fn a_change_of_rate_or_a_stall_withdraws_the_estimate() {
+        assert_eq!(seconds_left(22, 200, |second| second + second.saturating_sub(20) * 20), None);
+        assert_eq!(seconds_left(30, 200, |second| second.min(20)), None);
+    }
+
+    #[test]
+    fn finished_work_and_an_unknown_total_have_no_estimate() {
+        assert_eq!(seconds_left(20, 20, |second| second), None);
+        assert_eq!(seconds_left(20, 0, |second| second), None);
     }
 }

@@ -1,213 +1,260 @@
-//! Progress indicators on stderr.
-//!
-//! A single run has no known end, so its indicator shows the simulated time instead of a bar.
+//! Progress on stderr: a bar on a terminal, and otherwise a few lines for a log.
 
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::fmt::Display;
+use std::io::{self, Write};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::base::words::clock;
-use crate::search::runs::batch::{ExecOptions, Journal};
-use crate::search::runs::progress::SearchStage;
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
 
-use super::eta::EtaEstimator;
+use super::eta::Eta;
 use super::terminal::Terminal;
+use crate::base::words::{clock, format_count};
+use crate::config::escaped;
 
-/// Delay before a run's spinner appears, and the interval at which a bar's elapsed time is refreshed.
-const PROGRESS_DISPLAY_DELAY: Duration = Duration::from_secs(1);
-const PROGRESS_REDRAW_HZ: u8 = 8;
+/// The age of a command before which it shows no bar and no early result. An estimate of a noticeable wait.
+const DISPLAY_DELAY: Duration = Duration::from_secs(1);
+/// The age of a command before which it logs no stage. Source: `docs/reference/commands.md`.
+const LOG_DELAY: Duration = Duration::from_secs(10);
+/// The longest silence in a log. Source: `docs/reference/commands.md`.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+/// The time between two updates of the display. An estimate of what looks smooth.
+const TICK: Duration = Duration::from_millis(125);
+/// The start of each line in a log.
+pub(crate) const LOG_PREFIX: &str = "progress: ";
 
-fn bar_on_stderr() -> ProgressBar {
-    ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ))
+/// Where progress is shown.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Medium {
+    Bar,
+    Log,
 }
 
-/// Tells the playground's page how far the work is. The page provides this device, and draws its own progress bar.
-fn report_to_page(stage: &SearchStage, done: u64, total: u64) {
-    if cfg!(target_family = "wasm") {
-        let _ = std::fs::write("/dev/progress", format!("{done} {total} {stage}"));
+/// Shows what a command is doing, until it is dropped. Any thread can update it.
+pub(crate) struct Progress {
+    shared: Arc<Shared>,
+    /// The thread that updates the display even if no work finishes, and the channel whose closing ends it.
+    ticker: Option<(mpsc::Sender<()>, JoinHandle<()>)>,
+}
+
+struct Shared {
+    /// When the command started.
+    started_at: Instant,
+    medium: Option<Medium>,
+    status: Mutex<Status>,
+}
+
+impl Progress {
+    /// `label` names the work until the first update.
+    pub(crate) fn start(terminal: &Terminal, label: &str) -> Progress {
+        let status = Mutex::new(Status { label: label.to_owned(), ..Status::default() });
+        let medium = terminal.progress_medium();
+        let shared = Arc::new(Shared { started_at: terminal.started_at(), medium, status });
+        let ticker = medium.and_then(|medium| start_ticker(Arc::clone(&shared), medium));
+        Progress { shared, ticker }
+    }
+
+    /// Reports that `done` of the `total` tasks of a stage are finished. `total` is 0 if it is unknown.
+    pub(crate) fn set(&self, stage: &dyn Display, done: u64, total: u64) {
+        let now = self.shared.started_at.elapsed();
+        let mut status = self.shared.status();
+        status.update(now, stage.to_string(), done, total);
+        // A stage can be shorter than a tick.
+        if self.shared.medium == Some(Medium::Log) {
+            write_log(&status.due_lines(now));
+        }
+    }
+
+    /// A single run has no known end, so it shows how far its simulation is.
+    pub(crate) fn set_simulated_time(&self, seconds: f64) {
+        self.shared.status().simulated_s = Some(seconds);
+    }
+
+    /// Shows an early result below the bar, or once in the log. It must be escaped and wrapped.
+    pub(crate) fn show_result(&self, text: String) {
+        let mut status = self.shared.status();
+        status.is_result_logged &= status.result == text;
+        status.result = text;
+    }
+
+    /// Like [`Progress::show_result`], unless one is shown already. A log has it only beside a stage.
+    pub(crate) fn show_hint(&self, hint: impl FnOnce() -> String) {
+        self.shared.status().hint.get_or_insert_with(hint);
     }
 }
 
-fn set_template(bar: &ProgressBar, template: &str) {
+impl Drop for Progress {
+    fn drop(&mut self) {
+        if let Some((channel, thread)) = self.ticker.take() {
+            drop(channel);
+            let _ = thread.join();
+        }
+    }
+}
+
+impl Shared {
+    fn status(&self) -> MutexGuard<'_, Status> {
+        self.status.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// `None` if no thread can be started.
+fn start_ticker(shared: Arc<Shared>, medium: Medium) -> Option<(mpsc::Sender<()>, JoinHandle<()>)> {
+    let (channel, closing) = mpsc::channel();
+    let tick = move || {
+        let mut bar = None;
+        while closing.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+            let now = shared.started_at.elapsed();
+            match medium {
+                Medium::Log => write_log(&shared.status().due_lines(now)),
+                Medium::Bar if now >= DISPLAY_DELAY => draw(bar.get_or_insert_with(new_bar), &shared.status(), now),
+                Medium::Bar => {}
+            }
+        }
+        bar.iter().for_each(ProgressBar::finish_and_clear);
+    };
+    Some((channel, thread::Builder::new().spawn(tick).ok()?))
+}
+
+fn write_log(lines: &[String]) {
+    for line in lines {
+        let _ = writeln!(io::stderr().lock(), "{}", format!("{LOG_PREFIX}{line}").trim_end());
+    }
+}
+
+fn new_bar() -> ProgressBar {
+    ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr())
+}
+
+fn draw(bar: &ProgressBar, status: &Status, now: Duration) {
+    let template = if status.total > 0 { "[{bar:10}] {msg}" } else { "{msg}" };
     if let Ok(style) = ProgressStyle::with_template(template) {
         bar.set_style(style);
     }
+    bar.update(|state| {
+        state.set_len(status.total.max(status.done));
+        state.set_pos(status.done);
+    });
+    bar.set_message(status.screen(now));
 }
 
-/// Calls `search` with `jobs` threads, the Ctrl-C flag and a progress bar. `journal` stores the completed runs.
-pub(crate) fn with_progress_bar<R>(
-    terminal: &Terminal,
-    jobs: Option<u32>,
-    journal: &mut dyn Journal,
-    search: impl FnOnce(&mut ExecOptions<'_>) -> R,
-) -> R {
-    let bar = StageProgress::new(terminal.shows_progress());
-    let progress = |stage: &SearchStage, done, total| bar.set_stage_progress(stage, done, total);
-    let (jobs, stop) = (jobs.unwrap_or_default() as usize, terminal.ctrl_c_flag().flag());
-    search(&mut ExecOptions { jobs, progress: &progress, stop, is_out_of_time: &|| false, journal })
-}
-
-/// A progress bar for a known number of tasks, such as simulation runs. Any thread can update it.
-pub(crate) struct TaskCountProgressBar {
-    bar: ProgressBar,
-}
-
-impl TaskCountProgressBar {
-    pub(crate) fn new(label: &'static str, is_visible: bool) -> TaskCountProgressBar {
-        let bar = if is_visible { bar_on_stderr() } else { ProgressBar::hidden() };
-        set_template(&bar, "{msg} [{bar:40}] {pos} of {len} ({elapsed} elapsed)");
-        bar.set_message(label);
-        TaskCountProgressBar { bar }
-    }
-
-    pub(crate) fn set_progress(&self, done: u64, total: u64) {
-        self.bar.set_length(total);
-        self.bar.set_position(done);
-    }
-}
-
-impl Drop for TaskCountProgressBar {
-    fn drop(&mut self) {
-        self.bar.finish_and_clear();
-    }
-}
-
-/// A progress bar for work in named stages, with an estimate of the remaining time. Any thread can update it.
-pub(crate) struct StageProgress {
-    /// The progress bar. Hidden until the first progress update.
-    bar: ProgressBar,
-    is_visible: bool,
-    stage_state: Mutex<ProgressStageState>,
-}
-
+/// What the command is doing, and what the log has said of that. All times are ages of the command.
 #[derive(Default)]
-struct ProgressStageState {
-    shown_with_template: Option<(SearchStage, &'static str)>,
-    /// When the stage began, as time since the progress bar was created.
-    started_at: Duration,
-    last_update_at: Duration,
-    eta_estimator: EtaEstimator,
-    /// An early result to show below the progress bar, such as that a failing run has already been found.
-    early_result: Option<String>,
+struct Status {
+    label: String,
+    done: u64,
+    total: u64,
+    simulated_s: Option<f64>,
+    stage_start: Duration,
+    eta: Eta,
+    hint: Option<String>,
+    result: String,
+    is_result_logged: bool,
+    logged_labels: Vec<String>,
+    logged_at: Duration,
 }
 
-impl StageProgress {
-    pub(crate) fn new(is_visible: bool) -> StageProgress {
-        StageProgress { bar: ProgressBar::hidden(), is_visible, stage_state: Mutex::default() }
+impl Status {
+    fn update(&mut self, now: Duration, label: String, done: u64, total: u64) {
+        if label != self.label || total != self.total || done < self.done {
+            self.stage_start = now;
+            self.eta = Eta::default();
+        }
+        self.eta.record(now.saturating_sub(self.stage_start), done, total);
+        self.label = label;
+        self.done = done;
+        self.total = total;
+        self.simulated_s = None;
     }
 
-    /// Updates the progress bar: `done` of `total` tasks, such as simulation runs, are complete in the stage
-    /// `current`. `total` is 0 if it is unknown.
-    pub(crate) fn set_stage_progress(&self, current: &SearchStage, done: u64, total: u64) {
-        report_to_page(current, done, total);
-        let (mut stage, elapsed) = (self.lock_state(), self.bar.elapsed());
-        let counters_template = match (done, total) {
-            (0, 0) => "",
-            (_, 0) => ": {human_pos}",
-            _ => " [{bar:10}] {human_pos} of {human_len}",
+    fn line(&self, now: Duration) -> String {
+        let count = match (self.done, self.total, self.simulated_s) {
+            (0, 0, None) => String::new(),
+            (0, 0, Some(seconds)) => format!(": simulated time {}", clock(seconds)),
+            (done, 0, _) => format!(": {}", format_count(done)),
+            (done, total, _) => format!(": {} of {}", format_count(done), format_count(total.max(done))),
         };
-        let shown = stage.shown_with_template.as_ref().map(|(shown, template)| (shown, *template));
-        let is_new_stage = shown != Some((current, counters_template));
-        if !is_new_stage && elapsed < stage.last_update_at + Duration::from_secs(1) / u32::from(PROGRESS_REDRAW_HZ) {
-            return;
-        }
-        if is_new_stage {
-            // A new stage has started. Restart the estimate of the remaining time, because each stage has its own
-            // speed.
-            (stage.started_at, stage.eta_estimator) = (elapsed, EtaEstimator::default());
-            stage.shown_with_template = Some((current.clone(), counters_template));
-            set_template(&self.bar, &format!("{current}{counters_template} ({{elapsed}} elapsed{{msg}}"));
-        }
-        stage.last_update_at = elapsed;
-        let started_at = stage.started_at;
-        stage.eta_estimator.record(elapsed.saturating_sub(started_at), done);
-        self.bar.update(|state| {
-            state.set_len(total.max(done));
-            state.set_pos(done);
-        });
-        // Set the message last. Only this call redraws the bar, so its counters and its time estimate change together.
-        self.bar.set_message(stage.eta_and_notice_text(total));
-        if self.is_visible && self.bar.is_hidden() {
-            self.bar.set_draw_target(ProgressDrawTarget::stderr_with_hz(PROGRESS_REDRAW_HZ));
-            // Redraw the progress bar on a timer, so that its elapsed time advances while no work completes.
-            self.bar.enable_steady_tick(PROGRESS_DISPLAY_DELAY);
+        let left = self.eta.time_left(now.saturating_sub(self.stage_start));
+        let left = left.map(|left| format!(", ~{:#} left", HumanDuration(left))).unwrap_or_default();
+        format!("{}{count} ({:#} elapsed{left})", escaped(&self.label), HumanDuration(now))
+    }
+
+    /// The text beside and below the bar.
+    fn screen(&self, now: Duration) -> String {
+        let line = self.line(now);
+        match &self.hint {
+            _ if !self.result.is_empty() => format!("{line}\n{}", self.result.trim_end()),
+            Some(hint) => format!("{line}\n  {hint}"),
+            None => line,
         }
     }
 
-    /// Shows a message below the bar from now on, unless one is already shown.
-    pub(crate) fn show_notice(&self, make_notice: impl FnOnce() -> String) {
-        self.lock_state().early_result.get_or_insert_with(make_notice);
-    }
-
-    fn lock_state(&self) -> MutexGuard<'_, ProgressStageState> {
-        self.stage_state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl ProgressStageState {
-    /// The end of the progress bar's text: the estimated time left, then any notice, such as that a run has failed.
-    fn eta_and_notice_text(&self, total: u64) -> String {
-        let left = self.eta_estimator.time_left(total).map(|left| format!(", ~{:#} left", HumanDuration(left)));
-        let known = self.early_result.as_ref().map(|known| format!("\n  {known}"));
-        format!("{}){}", left.unwrap_or_default(), known.unwrap_or_default())
-    }
-}
-
-impl Drop for StageProgress {
-    fn drop(&mut self) {
-        self.bar.finish_and_clear();
-    }
-}
-
-/// A spinner that shows the stage of `run`, and the simulated time of its current run. Any thread can update it.
-pub(crate) struct RunSpinner {
-    started_at: Instant,
-    bar: OnceLock<ProgressBar>,
-    label: Mutex<String>,
-    is_visible: bool,
-}
-
-impl RunSpinner {
-    /// Creates a terminal spinner that shows `label`. It is drawn only if `is_visible` is true.
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "the progress display needs the wall clock; no simulation result depends on it"
-    )]
-    pub(crate) fn new(label: &'static str, is_visible: bool) -> RunSpinner {
-        let label = Mutex::new(label.to_owned());
-        RunSpinner { started_at: Instant::now(), bar: OnceLock::new(), label, is_visible }
-    }
-
-    /// Sets the spinner's label to the stage name and the run number, `done + 1` of `total`.
-    pub(crate) fn set_stage(&self, current: &SearchStage, done: u64, total: u64) {
-        report_to_page(current, done, total);
-        let label = format!("{current}, {} of {total}", total.min(done + 1));
-        self.show(&label);
-        *self.label.lock().unwrap_or_else(PoisonError::into_inner) = label;
-    }
-
-    pub(crate) fn set_simulated_time(&self, seconds: f64) {
-        let label = self.label.lock().unwrap_or_else(PoisonError::into_inner);
-        self.show(&format!("{label}: simulated time {}", clock(seconds)));
-    }
-
-    fn show(&self, message: &str) {
-        if self.is_visible && self.started_at.elapsed() >= PROGRESS_DISPLAY_DELAY {
-            self.bar.get_or_init(|| self.start()).set_message(message.to_owned());
+    /// The lines to add to a log. A stage that recurs has a line of its own only the first time.
+    fn due_lines(&mut self, now: Duration) -> Vec<String> {
+        let mut lines = Vec::new();
+        if now >= DISPLAY_DELAY && !self.is_result_logged {
+            lines.extend(self.result.lines().map(str::to_owned));
+            self.is_result_logged = true;
         }
-    }
-
-    fn start(&self) -> ProgressBar {
-        let bar = bar_on_stderr();
-        set_template(&bar, "{spinner} {msg} ({elapsed} elapsed)");
-        bar.with_elapsed(self.started_at.elapsed())
+        let is_new = !self.logged_labels.contains(&self.label);
+        if now >= LOG_DELAY && (is_new || now >= self.logged_at + LOG_INTERVAL) {
+            lines.push(self.line(now));
+            lines.extend(self.hint.clone().filter(|_| self.result.is_empty()));
+            self.logged_labels.extend(is_new.then(|| self.label.clone()));
+            self.logged_at = now;
+        }
+        lines
     }
 }
 
-impl Drop for RunSpinner {
-    fn drop(&mut self) {
-        if let Some(bar) = self.bar.get() {
-            bar.finish_and_clear();
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The log of a command that lasts `seconds`, and reports what `report` returns for each second.
+    fn log(seconds: u64, report: impl Fn(u64) -> Option<(&'static str, u64, u64)>) -> Vec<String> {
+        let mut status = Status::default();
+        let mut lines = Vec::new();
+        for second in 0..seconds {
+            let now = Duration::from_secs(second);
+            if let Some((label, done, total)) = report(second) {
+                status.update(now, label.to_owned(), done, total);
+            }
+            lines.extend(status.due_lines(now));
         }
+        lines
+    }
+
+    #[test]
+    fn a_command_that_ends_within_ten_seconds_logs_nothing() {
+        assert_eq!(log(10, |second| Some((if second < 5 { "first" } else { "second" }, 0, 0))), [""; 0]);
+    }
+
+    #[test]
+    fn a_silent_stage_is_logged_after_ten_seconds_and_then_once_a_minute() {
+        let lines = log(180, |second| (second == 0).then_some(("simulating", 0, 0)));
+        assert_eq!(lines, ["simulating (10s elapsed)", "simulating (70s elapsed)", "simulating (2m elapsed)"]);
+    }
+
+    #[test]
+    fn each_later_stage_is_logged_when_it_starts() {
+        let lines = log(30, |second| Some(if second < 20 { ("cases", second, 20) } else { ("fixes", 1, 0) }));
+        assert_eq!(lines, ["cases: 10 of 20 (10s elapsed, ~10s left)", "fixes: 1 (20s elapsed)"]);
+    }
+
+    #[test]
+    fn stages_that_alternate_are_logged_once_each() {
+        let lines = log(70, |second| Some((if second % 2 == 0 { "even" } else { "odd" }, 0, 0)));
+        assert_eq!(lines, ["even (10s elapsed)", "odd (11s elapsed)"]);
+    }
+
+    #[test]
+    fn an_early_result_is_logged_once_after_a_second_and_stays_below_the_bar() {
+        let mut status = Status { label: "minimizing".to_owned(), result: "REFUTED\n".to_owned(), ..Status::default() };
+        let lines = [0, 1, 2].map(|second| status.due_lines(Duration::from_secs(second)));
+        assert_eq!(lines, [vec![], vec!["REFUTED"], vec![]]);
+        assert_eq!(status.screen(Duration::from_secs(2)), "minimizing (2s elapsed)\nREFUTED");
     }
 }

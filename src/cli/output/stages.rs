@@ -1,13 +1,10 @@
 //! The progress bar of `rollproof prove`: the number of runs it counts up to, and a notice as soon as a run fails.
 
-use super::progress::StageProgress;
 use crate::base::Collect;
 use crate::config::escaped;
-use crate::search::fault_harm::violations::Violations;
 use crate::search::options::proof::ProveOptions;
-use crate::search::runs::batch::Journal;
 use crate::search::runs::progress::SearchStage;
-use crate::search::runs::tally::{RefutingRun, RunTotals};
+use crate::search::runs::tally::RefutingRun;
 use crate::statistics::sequential::{RateTest, TrialCounts};
 
 pub(crate) struct ProofProgressTarget {
@@ -47,45 +44,8 @@ impl ProofProgressTarget {
     }
 }
 
-/// Wraps the file in which `rollproof prove` saves completed runs. Shows a message below the progress bar as soon as a
-/// failing run is saved.
-pub(crate) struct CounterexampleAnnouncingJournal<'a> {
-    pub(crate) journal: &'a mut dyn Journal,
-    pub(crate) progress_bar: &'a StageProgress,
-}
-
-impl CounterexampleAnnouncingJournal<'_> {
-    fn announce(&self, run_totals: &RunTotals) {
-        if let Some(first) = &run_totals.first {
-            self.progress_bar.show_notice(|| counterexample_notice(first));
-        }
-    }
-}
-
-impl Journal for CounterexampleAnnouncingJournal<'_> {
-    fn known(&self, batch: &str) -> Option<RunTotals> {
-        let known = self.journal.known(batch);
-        known.iter().for_each(|tally| self.announce(tally));
-        known
-    }
-
-    fn keep(&mut self, batch: &str, tally: &RunTotals) -> Result<(), String> {
-        self.announce(tally);
-        self.journal.keep(batch, tally)
-    }
-
-    fn known_violations(&self, batch: &str) -> Option<Violations> {
-        self.journal.known_violations(batch)
-    }
-
-    fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, violations: &Violations) -> Result<(), String> {
-        self.announce(tally);
-        self.journal.keep_with_violations(batch, tally, violations)
-    }
-}
-
 /// A one-line progress message that names the violated invariant and the injected faults of a failing run.
-fn counterexample_notice(witness: &RefutingRun) -> String {
+pub(crate) fn counterexample_notice(witness: &RefutingRun) -> String {
     let kind = |keys: &Vec<(String, String)>| {
         let kind = keys.iter().find(|(key, _)| key == "kind");
         kind.map(|(_, kind)| escaped(kind.trim_matches('"')).into_owned())

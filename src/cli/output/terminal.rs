@@ -3,6 +3,7 @@
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
 
 use crate::base::text_width::columns;
 use crate::report::layout::look::{DEFAULT_COLUMNS, Detail, SUMMARY_LINES, TerminalStyle};
@@ -10,6 +11,7 @@ use crate::report::layout::safe::wrap_verbatim;
 use crate::scenario::loading::load::Scenario;
 use anstream::{AutoStream, ColorChoice};
 
+use super::progress::Medium;
 use crate::cli::args::{Args, ColorMode};
 use crate::cli::exit::{Failure, escaped_path};
 use crate::cli::interrupt::Interrupt;
@@ -26,10 +28,12 @@ pub(crate) struct Terminal {
     /// The rows of the terminal that the notes have taken.
     noted_rows: AtomicUsize,
     interrupt: Interrupt,
+    started_at: Instant,
 }
 
 impl Terminal {
     /// Sets up the standard streams and installs the Ctrl-C handler.
+    #[expect(clippy::disallowed_methods, reason = "progress needs the wall clock; no result depends on it")]
     pub(crate) fn new(args: &Args) -> Terminal {
         let stdout = io::stdout();
         let color = match args.color {
@@ -41,7 +45,19 @@ impl Terminal {
         };
         let stdout = PipeTolerantWriter { out: stdout, closed: false };
         let noted_rows = AtomicUsize::new(0);
-        Terminal { stdout, color, quiet: args.quiet, is_full: args.full, noted_rows, interrupt: Interrupt::install() }
+        Terminal {
+            stdout,
+            color,
+            quiet: args.quiet,
+            is_full: args.full,
+            noted_rows,
+            interrupt: Interrupt::install(),
+            started_at: Instant::now(),
+        }
+    }
+
+    pub(super) const fn started_at(&self) -> Instant {
+        self.started_at
     }
 
     pub(crate) const fn ctrl_c_flag(&self) -> &Interrupt {
@@ -64,9 +80,10 @@ impl Terminal {
         text.lines().map(|line| columns(line).div_ceil(width).max(1)).sum()
     }
 
-    /// Whether to draw progress indicators: stderr is a terminal and `--quiet` is off.
-    pub(crate) fn shows_progress(&self) -> bool {
-        !self.quiet && io::stderr().is_terminal()
+    /// `None` with `--quiet`, and in the playground, whose page shows the progress.
+    pub(crate) fn progress_medium(&self) -> Option<Medium> {
+        let medium = if io::stderr().is_terminal() { Medium::Bar } else { Medium::Log };
+        (!self.quiet && cfg!(not(target_family = "wasm"))).then_some(medium)
     }
 
     /// The color and width for text output. The width is `DEFAULT_COLUMNS` if stdout is not a terminal.

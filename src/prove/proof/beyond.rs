@@ -7,6 +7,7 @@ use crate::base::Collect;
 use crate::prove::report::Proof;
 use crate::search::fault_harm::violations::Violations;
 use crate::search::runs::batch::Journal;
+use crate::search::runs::interim::Interim;
 use crate::search::runs::tally::RunTotals;
 
 /// The number of hexadecimal digits of a digest.
@@ -56,6 +57,11 @@ impl Journal for FurtherJournal<'_> {
 
     fn keep_with_violations(&mut self, batch: &str, tally: &RunTotals, violations: &Violations) -> Result<(), String> {
         self.journal.keep_with_violations(&self.name(batch), tally, violations)
+    }
+
+    /// The earlier search has refuted the plan, although this one accepts its findings.
+    fn keep_interim(&self, interim: &dyn Fn() -> Interim) {
+        self.journal.keep_interim(&|| Interim { is_refuted: true, ..interim() });
     }
 }
 

@@ -108,9 +108,11 @@ impl<'a> Prover<'a> {
         };
         let fault_free = with_objective_for(original, options, 0);
         let mut survey = past_deadline(exec, |stop| {
+            let request = Request { extent, journal: &*exec.journal, ..Request::new(stop) };
             let mut exec = ExecOptions { stop, journal: &mut NoJournal, ..*exec };
-            Survey::take(&fault_free, Request { extent, ..Request::new(stop) }, &BatchRunner::new(&mut exec)?)
+            Survey::take(&fault_free, request, &BatchRunner::new(&mut exec)?)
         })?;
+        survey.keep_interim(&*exec.journal);
         survey.table.describe_input(original);
         (0..=options.faults).for_each(|faults| survey.table.promise(record::column(faults)));
         let simulated = survey.review.scenario_to_simulate(original).into_owned();

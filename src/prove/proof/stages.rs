@@ -1,8 +1,8 @@
 //! Runs the stages of a search: runs without faults, with one fault, with two faults and with random faults. Settings
 //! that were guessed because the manifests omit them are not varied here.
 
+mod interim;
 mod standing_risks;
-
 mod undecided;
 
 use std::sync::atomic::AtomicBool;
@@ -135,13 +135,14 @@ pub(crate) fn search_for_violation(
         no_injection_reason: None,
         runner: BatchRunner::new(exec)?.with_shard(mode.options.part),
     };
-    search.run()?;
-    if mode.depth >= FaultAnalysisDepth::VulnerableWindows {
-        search.measure_vulnerable_windows()?;
+    if let Err(failure) = search.run().and_then(|()| search.measure_vulnerable_windows()) {
+        search.keep_interim(&search.fault_risks(), false);
+        return Err(failure);
     }
     // A shard runs only part of the search, so the counterexample is built later, when the shards are merged.
     let needs_counterexample = mode.options.part.is_none() && mode.depth >= FaultAnalysisDepth::Counterexample;
     let mut risks = search.fault_risks();
+    search.keep_interim(&risks, mode.options.part.is_none());
     if mode.covers_run && mode.options.part.is_none() {
         search.add_standing_risks(&mut risks)?;
     }
@@ -388,6 +389,9 @@ impl<'a> ProofSearch<'a, '_> {
     /// For each violation that single faults have caused, measures for how long during the upgrade a fault causes it.
     fn measure_vulnerable_windows(&mut self) -> Result<(), SearchFailure> {
         let (Some((_, end)), Some(setup)) = (self.upgrade_period(), self.setups.first()) else { return Ok(()) };
+        if self.mode.depth < FaultAnalysisDepth::VulnerableWindows {
+            return Ok(());
+        }
         // Skip this in a shard, which sees only some violations. The harmful periods are measured when shards are
         // merged.
         if self.mode.options.part.is_some() || self.is_cut_short() || self.is_refuted_without_faults() {

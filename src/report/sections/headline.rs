@@ -29,6 +29,11 @@ pub(crate) fn of_proof(proof: &Proof) -> Option<String> {
     Some(with_cluster_harm(counts, &proof.findings))
 }
 
+/// Like [`of_run`], for a search that has not ended, and so knows no workload to be safe.
+pub(crate) fn of_findings(findings: &[Finding]) -> Option<String> {
+    Some(with_cluster_harm(count_workloads(findings, false, 0)?, findings))
+}
+
 /// Puts the harm to the cluster itself before the `counts` of workloads.
 fn with_cluster_harm(counts: String, findings: &[Finding]) -> String {
     let open = || findings.iter().filter(|finding| !finding.accepted && finding.workload.is_none());

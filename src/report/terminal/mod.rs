@@ -7,6 +7,7 @@ pub(crate) mod explain_text;
 pub(crate) mod fidelity_text;
 pub(crate) mod findings_text;
 pub(crate) mod gate_text;
+pub(crate) mod interim_text;
 pub(crate) mod lab_readme;
 pub(crate) mod lab_text;
 pub(crate) mod patch_text;

@@ -6,6 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use rayon::prelude::*;
 
+use super::interim::Interim;
 use super::tally::{BatchResult, RunAggregator, RunSummary, RunTotals};
 use crate::base::{Collect, panic_message};
 use crate::scenario::loading::load::Scenario;
@@ -87,6 +88,8 @@ pub trait Journal {
     fn keep_run(&mut self, _run: &str, _drawn: &RunMetrics) -> Result<(), String> {
         Ok(())
     }
+    /// Stores what the search has found so far, in place of an earlier result with the same subject.
+    fn keep_interim(&self, _interim: &dyn Fn() -> Interim) {}
 }
 
 /// A store for completed batches of runs that keeps nothing, so a search cannot be resumed.
@@ -199,6 +202,10 @@ impl<'a, 'w> BatchRunner<'a, 'w> {
     /// The threads, progress callback and cancellation flag of this search, for a nested search to use.
     pub(crate) const fn exec_options(&self) -> &ExecOptions<'w> {
         self.exec
+    }
+
+    pub(crate) fn journal(&self) -> &dyn Journal {
+        self.exec.journal
     }
 
     pub(crate) fn thread_count(&self) -> usize {

@@ -2,6 +2,7 @@
 
 pub(crate) mod batch;
 pub(crate) mod cases;
+pub(crate) mod interim;
 pub(crate) mod metrics;
 pub(crate) mod placement;
 pub(crate) mod progress;

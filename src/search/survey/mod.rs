@@ -4,6 +4,7 @@
 //! Most runs are reduced to a [`Sample`]. The few that a report quotes are simulated again in full.
 
 pub(crate) mod blockers;
+mod interim;
 pub(crate) mod one_seed;
 
 use std::sync::atomic::AtomicBool;
@@ -13,7 +14,7 @@ use super::diagnosis::{Examination, add_findings, ensure_recurs, examine, violat
 use super::options::ENUMERATED_SEED;
 use super::options::policy::Policy;
 use super::remedies::scenario_index::ScenarioIndex;
-use super::runs::batch::{BatchRunner, SearchFailure, catch_enumerated_failure, catch_run_failure};
+use super::runs::batch::{BatchRunner, Journal, NoJournal, SearchFailure, catch_enumerated_failure, catch_run_failure};
 use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, none_if_unhealthy};
 use super::runs::seeds::SeedResults;
 use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
@@ -64,12 +65,19 @@ pub(crate) struct Request<'a> {
     pub(crate) options: RunOptions<'a>,
     /// Whether the cases after the first are skipped once the time budget has run out.
     pub(crate) is_timed: bool,
+    /// Receives the findings before the survey ends. A survey that only tests a change has none.
+    pub(crate) journal: &'a dyn Journal,
 }
 
 impl<'a> Request<'a> {
     /// The cases of a default `run`, without traces.
     pub(crate) fn new(stop: &'a AtomicBool) -> Request<'a> {
-        Request { extent: Extent::Default, options: RunOptions::cancellable(stop), is_timed: false }
+        Request {
+            extent: Extent::Default,
+            options: RunOptions::cancellable(stop),
+            is_timed: false,
+            journal: &NoJournal,
+        }
     }
 }
 
@@ -184,10 +192,13 @@ impl Survey {
         };
         let most_kept = MEASURED_CASES.min(CASES_PER_FINDING * first.outcome.findings.len() as u64);
         let keeps_runs = count <= most_kept && first.outcome.verdict == Verdict::Refuted;
-        runs.add_remaining(&mut tally, count, request, keeps_runs, runner)?;
+        let added = runs.add_remaining(&mut tally, count, request, keeps_runs, runner);
         let Tally { mut table, totals, failures, mut worst, kept, violated } = tally;
         table.overrides.clone_from(&runs.overrides);
         table.exposures = exposures(runs.cases.most_stressed());
+        let so_far = || interim::of_cases(&table, &first.outcome.findings, failures.lacked_nodes, original);
+        request.journal.keep_interim(&so_far);
+        added?;
         worst.closest_trigger = worst.closest.as_ref().and_then(|usage| table.usage_trigger(usage));
         let mut shown = match failures.mildest_refuted.or(failures.mildest_undecided) {
             Some(case) if case.seed != ENUMERATED_SEED => {
@@ -213,6 +224,10 @@ impl Survey {
         let replace_guess = || review.blame(&scenario, &self.shown, &self.failures.affected, monitor);
         let is_replaced = catch_run_failure(self.shown.outcome.seed, Vec::new, replace_guess)?;
         Ok(is_replaced.then_some(review))
+    }
+
+    pub(crate) fn keep_interim(&self, journal: &dyn Journal) {
+        journal.keep_interim(&|| interim::of_table(&self.table, &self.scenario));
     }
 
     /// Why nothing was tested, if the upgrade touched no node.

@@ -2,6 +2,7 @@
 //!
 //! `complete::run` simulates a scenario exactly as written.
 
+use super::interim;
 use crate::base::Collect;
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::loading::load::Scenario;
@@ -9,6 +10,7 @@ use crate::scenario::workload::objects::ObjectName;
 use crate::search::decision::{self, Waive};
 use crate::search::diagnosis::{Examination, examine};
 use crate::search::options::policy::Policy;
+use crate::search::runs::batch::{Journal, NoJournal};
 use crate::search::runs::cases::Condition;
 use crate::search::runs::progress::SearchStage;
 use crate::search::sensitivity::monitor::Monitor;
@@ -33,7 +35,7 @@ use crate::world::ids::AppId;
 /// # Errors
 /// As `complete::run`.
 pub fn run(scenario: &Scenario, seed: u64, run_options: RunOptions<'_>) -> Result<FinishedRun, RunError> {
-    Ok(run_seed(scenario, seed, run_options, None, &|_, _, _| {})?.run)
+    Ok(run_seed(scenario, seed, run_options, None, &|_, _, _| {}, &NoJournal)?.run)
 }
 
 /// A run that stands for a whole result, and the table behind it.
@@ -43,13 +45,14 @@ pub(crate) struct Concluded {
 }
 
 /// Like [`run`], and also returns the table. `waive` is given if a gate is to judge the result. `stage` is told of each
-/// run that tests an assumption.
+/// run that tests an assumption, and `journal` of the findings before those.
 pub(crate) fn run_seed(
     scenario: &Scenario,
     seed: u64,
     run_options: RunOptions<'_>,
     waive: Option<Waive<'_>>,
     stage: &dyn Fn(&SearchStage, u64, u64),
+    journal: &dyn Journal,
 ) -> Result<Concluded, RunError> {
     let monitor = Monitor::of_seed(run_options, stage);
     let (mut run, examination) = examine(scenario, scenario, seed, run_options)?;
@@ -63,6 +66,7 @@ pub(crate) fn run_seed(
         (run, examination) = examine(&effective, scenario, seed, run_options)?;
         table = table_of_one(&effective, &run.outcome, examination);
     }
+    journal.keep_interim(&|| interim::of_table(&table, &effective));
     run.outcome.findings = table.findings();
     table.overrides = review.overrides(&effective);
     run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &table.overrides));

@@ -6,6 +6,7 @@ mod report;
 use crate::cli::args::Args;
 use crate::cli::args::measure::MeasureArgs;
 use crate::cli::exit::{Exit, Failure};
+use crate::cli::output::progress::Medium;
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result::print_result;
 use crate::config::escaped;
@@ -23,7 +24,7 @@ pub(crate) fn run(args: &Args, flags: &MeasureArgs, terminal: &mut Terminal) -> 
     }
     let interrupt = terminal.ctrl_c_flag();
     interrupt.catch_termination().map_err(|error| Failure::Internal { message: error.to_string(), seed: None })?;
-    if terminal.shows_progress() {
+    if terminal.progress_medium() == Some(Medium::Bar) {
         terminal.print_note(&format!("starting the server, and waiting for it on port {}", flags.port));
     }
     let report = measure::measure(&options, interrupt.flag()).map_err(|error| match error {
