@@ -2,8 +2,13 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
 
 use super::exit::Exit;
+
+/// A signal this soon after the first is the same request: `timeout` signals both its child and its process group.
+/// An estimate, shorter than the time between two key presses.
+const REPEAT_WINDOW: Duration = Duration::from_millis(100);
 
 /// A flag that is set when the user presses Ctrl-C. Clones share the flag.
 #[derive(Clone, Debug, Default)]
@@ -16,11 +21,15 @@ pub(crate) struct Interrupt {
 
 impl Interrupt {
     /// Installs the handler for SIGINT, or Ctrl-C on Windows. If that fails, the signal ends the process as usual.
+    #[expect(clippy::disallowed_methods, reason = "signals arrive in wall-clock time")]
     pub(crate) fn install() -> Interrupt {
         let interrupt = Interrupt::default();
         let Interrupt { is_set, must_clean_up, .. } = interrupt.clone();
+        let mut first_signal = None;
         let handler = move || {
-            if is_set.swap(true, Ordering::Relaxed) && !must_clean_up.load(Ordering::Relaxed) {
+            is_set.store(true, Ordering::Relaxed);
+            let is_second = first_signal.get_or_insert_with(Instant::now).elapsed() > REPEAT_WINDOW;
+            if is_second && !must_clean_up.load(Ordering::Relaxed) {
                 std::process::exit(Exit::Interrupted as i32);
             }
         };
