@@ -24,13 +24,16 @@ impl Traffic {
         let Some(users) = self.routing_tables.groups_using_ingress(front) else { return };
         let controller = ctx.store.pods().app(front);
         let is_used_by_all = self.idle_groups.groups_of(controller).is_some_and(|all| all.count() == users.count());
-        let groups = if is_used_by_all {
+        let mut groups = if is_used_by_all {
             self.skip_interval(controller, ctx);
             self.idle_groups.awake(controller)
         } else {
             users.iter().collect()
         };
         self.count_requests(&groups, ctx);
+        // A group that can be idle must be recomputed to become so.
+        let is_woken = |id: GroupId| rerouted.contains(id) || self.idle_groups.is_eligible(id);
+        groups.retain(|id| is_woken(*id) || !self.groups[*id].ignores_other_routes(&self.backends, ctx));
         self.recompute_fronts(None, &groups, &rerouted, ctx);
     }
 

@@ -45,6 +45,21 @@ impl ClientGroup {
             // With `internalTrafficPolicy: Local`, it also matters which node each endpoint is on.
             && !ctx.spec.apps[self.app].is_node_local
     }
+    /// Whether an ingress controller's sync of other routes leaves these clients' outcomes as they are. Call it after
+    /// counting their requests, which can change a connection pool.
+    pub(crate) fn ignores_other_routes(&self, backends: &Backends, ctx: &Ctx<'_>) -> bool {
+        let is_plain = self.mode == RequestMode::Aggregated && self.addressing.is_none();
+        is_plain
+            && ctx.spec.groups[self.id].place == ClientPlacement::Outside
+            // A sync is also when a group notices that the counted nodes have changed.
+            && !backends.aggregated.contains(self.app)
+            && self.is_healthy()
+            && self.outcome_totals.is_stable()
+            && self.counted_until > Time::ZERO
+            && !self.outcome_totals_changed
+            && !backends.may_return_errors
+            && !backends.disables_shortcuts
+    }
     /// Whether a kube-proxy sync affects these clients only by changing where load balancer target nodes forward. True
     /// for external clients that open a connection per request, unless their requests are simulated one by one, pass
     /// through a proxy pod, or avoid a failing pod only through load balancer retries.
