@@ -19,26 +19,26 @@ pub(crate) fn first_pdb_blocked_eviction(
     tool: DoNotDisruptAnnotationPolicy,
     cluster: &ReportedState<'_>,
 ) -> Option<WaitReason> {
-    let mut pods = cluster.pods_on(node).iter().filter(|pod| !tool.ignores(**pod, cluster));
-    pods.find_map(|pod| pdb_eviction_block_reason(*pod, cluster))
+    let is_moved = |pod: PodId| {
+        let is_running = cluster.pod(pod).is_some_and(|object| object.is_live() && object.deleting.is_none());
+        is_running && !cluster.is_of_daemon_set(pod) && !tool.ignores(pod, cluster)
+    };
+    cluster.pods_on(node).iter().find_map(|pod| pdb_eviction_block_reason(*pod, cluster).filter(|_| is_moved(*pod)))
 }
 
 fn pdb_eviction_block_reason(pod: PodId, cluster: &ReportedState<'_>) -> Option<WaitReason> {
-    let object = cluster.pod(pod).filter(|object| object.is_live() && object.deleting.is_none())?;
-    if cluster.is_of_daemon_set(pod) {
-        return None;
-    }
-    if let Err(error) = cluster.store().check_operator_pdb(pod) {
+    let store = cluster.store();
+    if let Err(error) = store.check_operator_pdb(pod) {
         let overlaps = error == ApiError::SeveralBudgets;
         return Some(if overlaps { WaitReason::SeveralBudgets { pod } } else { WaitReason::BudgetSpent { pod } });
     }
-    match *cluster.store().budgets_of(object.app) {
+    match *store.budgets_of(store.pods().app(pod)) {
         [] => None,
+        [budget] if store.budgets().now(budget).allowed > 0 => None,
         [budget] => {
-            let is_exempt =
-                !object.ready && cluster.spec.budgets[budget.index()].unhealthy == UnhealthyEviction::AlwaysAllow;
-            let spent = cluster.store().budgets().now(budget).allowed == 0;
-            (spent && !is_exempt).then_some(WaitReason::BudgetSpent { pod })
+            let allows_unhealthy = cluster.spec.budgets[budget.index()].unhealthy == UnhealthyEviction::AlwaysAllow;
+            let is_exempt = allows_unhealthy && !cluster.pod(pod)?.ready;
+            (!is_exempt).then_some(WaitReason::BudgetSpent { pod })
         }
         [_, _, ..] => Some(WaitReason::SeveralBudgets { pod }),
     }

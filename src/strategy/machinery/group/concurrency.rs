@@ -70,23 +70,36 @@ impl NodeGroupUpgrade {
         (has_pending || !self.running_node_upgrades.is_empty()).then_some(zone)
     }
 
+    /// Whether the tool may start on the node. `zone` is the [`Self::unfinished_zone`].
+    fn admits(&self, node: NodeId, zone: Option<ZoneId>, stage: &Stage, turn: &ActorTurn<'_, '_>) -> bool {
+        if zone.is_some_and(|zone| zone != turn.seen.instance(node).zone) {
+            return false;
+        }
+        let annotations = self.options.honored_annotations;
+        let is_evictable = match stage.admits {
+            NodeAdmission::Any => true,
+            NodeAdmission::Evictable(_) => {
+                pdb_checks::first_pdb_blocked_eviction(node, annotations, turn.seen).is_none()
+            }
+        };
+        is_evictable && annotations.replacement_blocker(node, turn.seen).is_none()
+    }
+
+    /// Whether there is a [next node](Self::next_pending_node_index), without the search for the best one.
+    fn has_next_node(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> bool {
+        if matches!(stage.pace, Concurrency::Lock { .. }) {
+            return self.next_pending_node_index(stage, turn).is_some();
+        }
+        let zone = self.unfinished_zone(turn);
+        self.pending_nodes.iter().any(|node| self.admits(*node, zone, stage, turn))
+    }
+
     /// Returns the index in `pending_nodes` of the next node to upgrade. With a reboot lock, only a node whose agent
     /// tries to take the lock right now qualifies.
     pub(super) fn next_pending_node_index(&self, stage: &Stage, turn: &ActorTurn<'_, '_>) -> Option<usize> {
-        let (now, annotations) = (turn.now(), self.options.honored_annotations);
+        let now = turn.now();
         let zone = self.unfinished_zone(turn);
-        let admitted = |node: &NodeId| {
-            if zone.is_some_and(|zone| zone != turn.seen.instance(*node).zone) {
-                return false;
-            }
-            let is_evictable = match stage.admits {
-                NodeAdmission::Any => true,
-                NodeAdmission::Evictable(_) => {
-                    pdb_checks::first_pdb_blocked_eviction(*node, annotations, turn.seen).is_none()
-                }
-            };
-            is_evictable && annotations.replacement_blocker(*node, turn.seen).is_none()
-        };
+        let admitted = |node: &NodeId| self.admits(*node, zone, stage, turn);
         match (stage.pace, stage.order) {
             (Concurrency::Lock { .. }, _) => self.pending_nodes.iter().position(|node| {
                 reboot_lock_poll_schedule(*node, stage, self.options.lock_origin, turn)
@@ -103,14 +116,8 @@ impl NodeGroupUpgrade {
     }
 
     /// Registers a wake-up for when the annotations that protect pending nodes expire or the annotated pods are gone.
-    fn wake_when_unprotected(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
+    fn wake_when_unprotected(&self, turn: &mut ActorTurn<'_, '_>) {
         let annotations = self.options.honored_annotations;
-        if annotations == DoNotDisruptAnnotationPolicy::Nothing
-            || self.pending_nodes.is_empty()
-            || self.next_pending_node_index(stage, turn).is_some()
-        {
-            return;
-        }
         let cluster = turn.seen;
         let protection_of = |node: &NodeId| annotations.replacement_blocker(*node, cluster);
         let mut protections = self.pending_nodes.iter().filter_map(protection_of).peekable();
@@ -127,17 +134,20 @@ impl NodeGroupUpgrade {
     /// expires or a PodDisruptionBudget changes.
     pub(super) fn register_pending_wakeups(&self, stage: &Stage, turn: &mut ActorTurn<'_, '_>) {
         let now = turn.now();
-        self.wake_when_unprotected(stage, turn);
-        if let Some(poll) = pdb_check_schedule(stage).filter(|_| !self.pending_nodes.is_empty()) {
+        let pdb_poll = pdb_check_schedule(stage).filter(|_| !self.pending_nodes.is_empty());
+        let honors_annotations = self.options.honored_annotations != DoNotDisruptAnnotationPolicy::Nothing;
+        let is_held = (honors_annotations || pdb_poll.is_some()) && !self.has_next_node(stage, turn);
+        if is_held && honors_annotations {
+            self.wake_when_unprotected(turn);
+        }
+        if let Some(poll) = pdb_poll {
             turn.poll(poll, WatchedState::Anything);
-            match self.next_pending_node_index(stage, turn) {
-                Some(_) if !poll.ticks_at(now) => turn.until(poll.after(now)),
-                Some(_) => {}
-                None => {
-                    let (cluster, tool) = (turn.seen, self.options.honored_annotations);
-                    let blocker = |node: &NodeId| pdb_checks::first_pdb_blocked_eviction(*node, tool, cluster);
-                    self.pending_nodes.iter().filter_map(blocker).for_each(|why| turn.blocked(why));
-                }
+            if is_held {
+                let (cluster, tool) = (turn.seen, self.options.honored_annotations);
+                let blocker = |node: &NodeId| pdb_checks::first_pdb_blocked_eviction(*node, tool, cluster);
+                self.pending_nodes.iter().filter_map(blocker).for_each(|why| turn.blocked(why));
+            } else if !poll.ticks_at(now) {
+                turn.until(poll.after(now));
             }
         }
         match stage.pace {
