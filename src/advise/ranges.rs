@@ -19,7 +19,7 @@ use crate::search::runs::batch::SearchFailure;
 use crate::search::runs::progress::SearchStage;
 use crate::sim::result::outcome::{LIMIT, Verdict};
 
-/// The budget of all ranges, in the unit of `run_weight`. An estimate of half a minute of CPU time at most.
+/// The budget of all ranges, in the unit of `cases::weight`. An estimate of half a minute of CPU time at most.
 const BUDGET: u64 = 40_000_000;
 /// The part of that budget for confirming values that are not at an end of a range. An estimate.
 const INNER_BUDGET: u64 = 8_000_000;

@@ -20,9 +20,6 @@ use crate::sim::simulation::RunOptions;
 use crate::world::ids::AppId;
 use crate::world::spec::app::OnSigterm;
 
-/// The number of client groups for which a run counts once more. An estimate.
-const GROUPS_PER_WEIGHT: u64 = 16;
-
 /// Advised scenario changes that are applied and withdrawn together.
 #[derive(Clone, Debug)]
 pub(crate) struct ScenarioFixStep {
@@ -135,11 +132,9 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
         cases::cost(self.scenario, self.max_events_per_run.get())
     }
 
-    /// What the longest run so far takes from the budgets of `advise`, in events. One run tests every workload, and a
-    /// fix goes to all that are alike, so many workloads need fewer seeds and the events count several times.
+    /// The [weight](cases::weight) of the longest run so far.
     pub(crate) fn run_weight(&self) -> u64 {
-        let multiple = 1 + self.scenario.spec.groups.len() as u64 / GROUPS_PER_WEIGHT;
-        self.max_events_per_run.get().saturating_mul(multiple)
+        cases::weight(self.scenario, self.max_events_per_run.get())
     }
 
     /// The number of runs of a default `run`, going by the longest run so far.

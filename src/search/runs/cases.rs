@@ -29,8 +29,11 @@ const BUDGET: u64 = 750_000;
 const COMPARISON_BUDGET: u64 = 5 * BUDGET;
 /// The cost of setting up and evaluating a run, in events. An estimate.
 const SETUP_EVENTS: u64 = 1_000;
-/// The number of client groups at which an event takes twice as long. An estimate from the `clusters` benchmark.
-const GROUPS_PER_DOUBLING: u64 = 512;
+/// With fewer client groups than this, the size of a cluster changes no budget. An estimate.
+const FEW_GROUPS: u64 = 16;
+/// Each doubling of a cluster beyond that adds one part in this many to the time of an event. An estimate from the
+/// `clusters` benchmark.
+const PARTS_PER_EVENT: u64 = 4;
 /// The conditions of consecutive seeds. None makes another needless: packing also lengthens drains, which gives a slow
 /// pod more time.
 const ROUND: [Condition; 3] = [Condition::Packed, Condition::PackedAndSlow, Condition::Slow];
@@ -110,7 +113,23 @@ impl fmt::Display for Condition {
 
 /// The CPU cost of simulating `events` events of this scenario. Unlike a time, it is the same on every machine.
 pub(crate) fn cost(scenario: &Scenario, events: u64) -> u64 {
-    events.saturating_mul(1 + scenario.spec.groups.len() as u64 / GROUPS_PER_DOUBLING)
+    let doublings = u64::from(size_factor(scenario).ilog2());
+    events.saturating_mul(PARTS_PER_EVENT + doublings) / PARTS_PER_EVENT
+}
+
+/// What a run counts for when a change or an assumption is tested, in events. One run tests every workload, so a
+/// cluster with many needs fewer runs.
+pub(crate) fn weight(scenario: &Scenario, events: u64) -> u64 {
+    events.saturating_mul(size_factor(scenario))
+}
+
+fn size_factor(scenario: &Scenario) -> u64 {
+    1 + scenario.spec.groups.len() as u64 / FEW_GROUPS
+}
+
+/// Whether a default search tests each assumption under every condition, if its first case took `events` events.
+pub(in crate::search) fn affords_conditions(scenario: &Scenario, events: u64) -> bool {
+    BUDGET / weight(scenario, events.saturating_add(SETUP_EVENTS)) > MIN_CASES
 }
 
 /// The number of cases that fit into the budget if the first one took `events` events.
@@ -238,8 +257,10 @@ mod tests {
     #[test]
     fn a_usual_cluster_affords_more_than_the_fewest_cases_and_the_test_of_its_fixes() {
         let usual = cluster(60);
-        assert_eq!(affordable(&usual, 60_000), 12);
+        assert_eq!(affordable(&usual, 60_000), 8);
         assert!(is_within_budget(&usual, 60_000));
+        assert!(!affords_conditions(&usual, 60_000));
+        assert!(affords_conditions(&cluster(6), 60_000));
         let large = cluster(600);
         assert_eq!(affordable(&large, 300_000), MIN_CASES);
         assert!(!is_within_budget(&large, 300_000));

@@ -92,8 +92,8 @@ pub(crate) struct Survey {
     pub(crate) scenario: Scenario,
     /// The number of events of the first case.
     pub(crate) events: u64,
-    /// The number of cases that the budget or the user has chosen. A gate or a patch may have needed more.
-    chosen_cases: u64,
+    /// Whether the budget or the user allows several runs for each assumption.
+    has_cheap_runs: bool,
     pub(crate) totals: RunTotals,
     pub(crate) failures: Failures,
 }
@@ -185,10 +185,10 @@ impl Survey {
         let events = examination.events;
         tally.add(runs.summarize(&first.outcome, examination));
         let affordable = cases::affordable(original, events);
-        let (count, chosen_cases) = match request.extent {
-            Extent::Default => (affordable, affordable),
-            Extent::AtLeast(least) => (affordable.max(least), affordable),
-            Extent::Exactly(count) => (count, count),
+        let (count, has_cheap_runs) = match request.extent {
+            Extent::Default => (affordable, cases::affords_conditions(original, events)),
+            Extent::AtLeast(least) => (affordable.max(least), cases::affords_conditions(original, events)),
+            Extent::Exactly(count) => (count, true),
         };
         let most_kept = MEASURED_CASES.min(CASES_PER_FINDING * first.outcome.findings.len() as u64);
         let keeps_runs = count <= most_kept && first.outcome.verdict == Verdict::Refuted;
@@ -210,7 +210,7 @@ impl Survey {
         shown.outcome.worst = worst;
         runs.quote(&mut table, &mut shown.outcome, kept, &violated, request.options)?;
         table.add_ambiguities(&Policy::of(original));
-        Ok(Survey { table, shown, review, scenario, events, chosen_cases, totals: totals.finish(), failures })
+        Ok(Survey { table, shown, review, scenario, events, has_cheap_runs, totals: totals.finish(), failures })
     }
 
     /// The review with one more guess replaced, if that lets the shown run pass.
@@ -270,7 +270,7 @@ impl Survey {
     pub(crate) fn cases_per_assumption(&self, policy: &Policy) -> u64 {
         match self.totals.runs {
             runs if policy.tests_assumptions_fully() => runs,
-            runs if runs.min(self.chosen_cases) > MIN_CASES => FIRST_ROUND_END,
+            runs if runs > MIN_CASES && self.has_cheap_runs => FIRST_ROUND_END,
             _ => 1,
         }
     }
