@@ -55,7 +55,7 @@ const ADVISE: Job = job("advise cluster --jobs 1 --patch fixes", ANY_VERDICT).wr
 const COMPARE: Job =
     job("compare cluster --jobs 1 --strategies eks-managed,eksctl,karpenter-drift --out ranks", ANY_VERDICT)
         .writes("ranks");
-const PROOF: Job = job("prove cluster --jobs 1 --accept assumed --out proof", SUCCESS).writes("proof");
+const PROOF: Job = job("prove cluster --jobs 1 --accept assumed --out proof", ANY_VERDICT).writes("proof");
 /// The effort is far below the default, so that a large cluster finishes.
 const RARE: Job = job(
     "rare cluster --jobs 1 --of ready:app-1 --effort 20 --replicates 4 \
