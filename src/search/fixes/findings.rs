@@ -58,6 +58,7 @@ pub(crate) fn test_fixes(
     let seeds = testable.iter().filter_map(|finding| Some(finding.replay.as_ref()?.seed)).collect_set();
     let mut search = FixSearch::new(scenario, runner, &[], ENUMERATED_SEED);
     search.slows_pods = false;
+    search.trial_runner.runs_only_cases = !cases::has_cheap_runs(scenario, events);
     search.pace.allow(PACE_SEARCHES * cases::affordable(scenario, events));
     search.subjects = Some(testable.into_iter().map(subject).collect_set());
     search.seeds = seeds.iter().copied().take(runs.div_ceil(RUNS_PER_SEED) as usize).collect_vec();

@@ -119,12 +119,14 @@ pub(crate) struct CandidateFixRunner<'p, 'w> {
     scenario_toml: String,
     runner: &'p BatchRunner<'p, 'w>,
     max_events_per_run: Cell<u64>,
+    /// Whether a seed with unfavorable conditions is simulated only with them, as in a `run`.
+    pub(super) runs_only_cases: bool,
 }
 
 impl<'p, 'w> CandidateFixRunner<'p, 'w> {
     pub(crate) fn new(scenario: &'p Scenario, runner: &'p BatchRunner<'p, 'w>) -> CandidateFixRunner<'p, 'w> {
         let scenario_toml = load::document(scenario);
-        CandidateFixRunner { scenario, scenario_toml, runner, max_events_per_run: Cell::new(1) }
+        CandidateFixRunner { scenario, scenario_toml, runner, max_events_per_run: Cell::new(1), runs_only_cases: false }
     }
 
     /// The [cost](cases::cost) of the longest run so far.
@@ -170,6 +172,7 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
         let indexes = sets.iter().map(|set| ScenarioIndex::new(set.scenario)).collect_vec();
         let runs = (0..sets.len()).flat_map(|at| sets[at].seeds.iter().map(move |seed| (at, *seed))).collect_vec();
         let cases = Cases::new(sets[0].scenario);
+        let runs_only_cases = self.runs_only_cases;
         let one = |&(at, seed): &(usize, u64)| {
             // Check for cancellation here, because a short run can end before it checks the flag itself.
             if stop.load(Ordering::Relaxed) {
@@ -178,13 +181,18 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
             if is_out_of_time() {
                 return Ok((MultiSeedResults::default(), 0));
             }
-            let outcome = run_seed_with_detail(sets[at].scenario, seed, OutcomeDetailLevel::Findings, stop)?;
-            let mut results = MultiSeedResults::from_run(seed, &outcome, &indexes[at], stop);
-            if let Some(stressed) = cases.stressed(seed).filter(|_| at == 0) {
-                let outcome = run_seed_with_detail(stressed, seed, OutcomeDetailLevel::Findings, stop)?;
-                results.add_case(MultiSeedResults::from_run(seed, &outcome, &ScenarioIndex::new(stressed), stop));
+            let run = |index: &ScenarioIndex<'_>| -> Result<_, SearchFailure> {
+                let outcome = run_seed_with_detail(index.scenario, seed, OutcomeDetailLevel::Findings, stop)?;
+                Ok((MultiSeedResults::from_run(seed, &outcome, index, stop), outcome.events))
+            };
+            let Some(stressed) = cases.stressed(seed).filter(|_| at == 0) else { return run(&indexes[at]) };
+            let stressed = ScenarioIndex::new(stressed);
+            if runs_only_cases {
+                return run(&stressed);
             }
-            Ok((results, outcome.events))
+            let (mut results, events) = run(&indexes[at])?;
+            results.add_case(run(&stressed)?.0);
+            Ok((results, events))
         };
         let mut all = <[MultiSeedResults; 2]>::default();
         for ((at, _), ran) in runs.iter().zip(self.runner.map_parallel(&runs, one)) {

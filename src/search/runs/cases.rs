@@ -33,7 +33,7 @@ const SETUP_EVENTS: u64 = 1_000;
 const FEW_GROUPS: u64 = 16;
 /// Each doubling of a cluster beyond that adds one part in this many to the time of an event. An estimate from the
 /// `clusters` benchmark.
-const PARTS_PER_EVENT: u64 = 4;
+const PARTS_PER_EVENT: u64 = 3;
 /// The conditions of consecutive seeds. None makes another needless: packing also lengthens drains, which gives a slow
 /// pod more time.
 const ROUND: [Condition; 3] = [Condition::Packed, Condition::PackedAndSlow, Condition::Slow];
@@ -127,8 +127,8 @@ fn size_factor(scenario: &Scenario) -> u64 {
     1 + scenario.spec.groups.len() as u64 / FEW_GROUPS
 }
 
-/// Whether a default search tests each assumption under every condition, if its first case took `events` events.
-pub(in crate::search) fn affords_conditions(scenario: &Scenario, events: u64) -> bool {
+/// Whether a default search affords further runs for each assumption and fix, if its first case took `events` events.
+pub(in crate::search) fn has_cheap_runs(scenario: &Scenario, events: u64) -> bool {
     BUDGET / weight(scenario, events.saturating_add(SETUP_EVENTS)) > MIN_CASES
 }
 
@@ -257,10 +257,10 @@ mod tests {
     #[test]
     fn a_usual_cluster_affords_more_than_the_fewest_cases_and_the_test_of_its_fixes() {
         let usual = cluster(60);
-        assert_eq!(affordable(&usual, 60_000), 8);
+        assert_eq!(affordable(&usual, 60_000), 7);
         assert!(is_within_budget(&usual, 60_000));
-        assert!(!affords_conditions(&usual, 60_000));
-        assert!(affords_conditions(&cluster(6), 60_000));
+        assert!(!has_cheap_runs(&usual, 60_000));
+        assert!(has_cheap_runs(&cluster(6), 60_000));
         let large = cluster(600);
         assert_eq!(affordable(&large, 300_000), MIN_CASES);
         assert!(!is_within_budget(&large, 300_000));

@@ -186,8 +186,8 @@ impl Survey {
         tally.add(runs.summarize(&first.outcome, examination));
         let affordable = cases::affordable(original, events);
         let (count, has_cheap_runs) = match request.extent {
-            Extent::Default => (affordable, cases::affords_conditions(original, events)),
-            Extent::AtLeast(least) => (affordable.max(least), cases::affords_conditions(original, events)),
+            Extent::Default => (affordable, cases::has_cheap_runs(original, events)),
+            Extent::AtLeast(least) => (affordable.max(least), cases::has_cheap_runs(original, events)),
             Extent::Exactly(count) => (count, true),
         };
         let most_kept = MEASURED_CASES.min(CASES_PER_FINDING * first.outcome.findings.len() as u64);
