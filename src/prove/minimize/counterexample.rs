@@ -56,6 +56,9 @@ pub struct Counterexample {
     pub shrunk: Vec<String>,
     /// The number of runs that minimization took, including the first replay of the failing run.
     pub tries: u64,
+    /// Whether minimization stopped at its limit, so that a smaller scenario may fail too.
+    #[serde(skip)]
+    pub(crate) is_at_limit: bool,
     /// Hash of all trace events of the run, to check that a replay reproduces it.
     pub digest: String,
     /// The failing run of the original scenario, before minimization.
@@ -139,7 +142,8 @@ pub(in crate::prove) fn build_counterexample(
     // `chain` is `None` if the replayed run no longer violates the invariant. That should never happen, and would leave
     // nothing to minimize.
     if chain.is_some() && minimize && !is_accepted {
-        match minimizer.minimize() {
+        let searched = runner.batches.iter().map(|(_, batch)| batch.tally.events).fold(0, u64::saturating_add);
+        match minimizer.minimize(searched) {
             Err(SearchFailure::Stopped) if is_out_of_time() => {}
             ended => ended?,
         }
@@ -271,6 +275,7 @@ fn assemble_counterexample(
         transcript: trace_lines_around_time(finished, reason.at_s),
         shrunk: minimizer.applied_steps.clone(),
         tries: minimizer.run_count,
+        is_at_limit: minimizer.is_run_budget_spent(),
         digest: finished.outcome.digest.clone(),
         plans_own: original_failure,
         overrides: Vec::new(),

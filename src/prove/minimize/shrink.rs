@@ -26,8 +26,11 @@ use crate::sim::result::commands::RunbookLine;
 use crate::sim::result::outcome::{Outcome, Reason, Verdict};
 
 const MAX_MINIMIZATION_RUNS: u64 = 600;
-/// The budget of all minimization runs, in the unit of [`cases::cost`]. An estimate of a second of CPU time.
-const MINIMIZATION_BUDGET: u64 = 1_000_000;
+/// The least budget of all minimization runs, in the unit of [`cases::cost`]. An estimate of a second of CPU time.
+const MIN_BUDGET: u64 = 1_000_000;
+/// After a long search, the budget is the search's events divided by this number, up to [`MAX_BUDGET`]. Estimates.
+const BUDGET_DIVISOR: u64 = 2;
+const MAX_BUDGET: u64 = 12_000_000;
 /// The cost of loading one workload of a smaller scenario, in events. An estimate from the `clusters` benchmark.
 const LOAD_COST_PER_WORKLOAD: u64 = 150;
 /// Above this number of workloads, minimization removes them in chunks rather than one by one.
@@ -66,7 +69,8 @@ pub(crate) struct Minimizer<'s> {
     /// The smallest failing scenario so far, including the faults that the proof injected.
     pub(super) table: Table,
     pub(super) run_count: u64,
-    /// The part of [`MINIMIZATION_BUDGET`] that is spent.
+    budget: u64,
+    /// The part of the budget that is spent.
     cost: u64,
     pub(super) applied_steps: Vec<String>,
     /// How many entries of `applied_steps` were merged into an earlier entry for the same scenario key.
@@ -123,6 +127,7 @@ impl<'s> Minimizer<'s> {
             original,
             table,
             run_count: 0,
+            budget: MIN_BUDGET,
             cost: 0,
             applied_steps: Vec::new(),
             merged_step_count: 0,
@@ -146,8 +151,8 @@ impl<'s> Minimizer<'s> {
         edit::child_paths(&self.table, &key_path(&["fault"])).len() - self.original.scenario_faults
     }
 
-    fn is_run_budget_spent(&self) -> bool {
-        self.run_count >= MAX_MINIMIZATION_RUNS || self.cost >= MINIMIZATION_BUDGET
+    pub(super) fn is_run_budget_spent(&self) -> bool {
+        self.run_count >= MAX_MINIMIZATION_RUNS || self.cost >= self.budget
     }
 
     /// Records the original failing run, which must have a trace. Returns its causal chain, or `None` if it does not
@@ -301,8 +306,10 @@ impl<'s> Minimizer<'s> {
         }
     }
 
-    /// Applies all minimization passes until none makes progress or the budget is spent.
-    pub(crate) fn minimize(&mut self) -> Result<(), SearchFailure> {
+    /// Applies all minimization passes until none makes progress or the budget is spent. `searched` is the number of
+    /// events that it took to find the failing run.
+    pub(crate) fn minimize(&mut self, searched: u64) -> Result<(), SearchFailure> {
+        self.budget = (searched / BUDGET_DIVISOR).clamp(MIN_BUDGET, MAX_BUDGET);
         self.original_holds_without_faults =
             self.injected_fault_count() > 0 && self.passes_without_faults(&self.table.clone())?;
         self.remove_faults()?;
@@ -565,6 +572,6 @@ at = "workers-1:gate"
     fn minimization_stops_when_cancelled() {
         let (extensions, stop) = (Extensions::new(), AtomicBool::new(true));
         let mut minimizer = new_minimizer(&extensions, &stop);
-        assert!(matches!(minimizer.minimize(), Err(SearchFailure::Stopped)));
+        assert!(matches!(minimizer.minimize(0), Err(SearchFailure::Stopped)));
     }
 }

@@ -202,9 +202,12 @@ fn print_counterexample(page: &mut Page, counterexample: &Counterexample) {
     let summary = format!("{how}: violates {} at {}", counterexample.invariant, instant(counterexample.at_s));
     page.heading("COUNTEREXAMPLE", &summary);
     match counterexample.shrunk.len() {
-        0 if is_original => {}
+        0 if is_original || counterexample.is_at_limit => {}
         0 => page.paragraph("  ", "the scenario could not be reduced any further"),
         _ => page.paragraph("  reduced: ", &counterexample.shrunk.join("; ")),
+    }
+    if counterexample.is_at_limit {
+        page.paragraph("  ", "minimizing stopped at its limit, so a smaller scenario may fail too");
     }
     page.paragraph("  violation: ", &counterexample.message);
     counterexample.runbook.iter().for_each(|line| page.paragraph("  runbook: ", &line.to_string()));
