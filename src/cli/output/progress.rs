@@ -79,7 +79,7 @@ impl Progress {
         status.result = text;
     }
 
-    /// Like [`Progress::show_result`], unless one is shown already. A log has it only beside a stage.
+    /// Like [`Progress::show_result`], unless one is shown already. A log has it only once it has stages.
     pub(crate) fn show_hint(&self, hint: impl FnOnce() -> String) {
         self.shared.status().hint.get_or_insert_with(hint);
     }
@@ -150,6 +150,7 @@ struct Status {
     stage_start: Duration,
     eta: Eta,
     hint: Option<String>,
+    is_hint_logged: bool,
     result: String,
     is_result_logged: bool,
     logged_labels: Vec<String>,
@@ -177,8 +178,11 @@ impl Status {
             (done, total, _) => format!(": {} of {}", format_count(done), format_count(total.max(done))),
         };
         let left = self.eta.time_left(now.saturating_sub(self.stage_start));
-        let left = left.map(|left| format!(", ~{:#} left", HumanDuration(left))).unwrap_or_default();
-        format!("{}{count} ({:#} elapsed{left})", escaped(&self.label), HumanDuration(now))
+        let time = match left {
+            Some(left) => format!("~{:#} left", HumanDuration(left)),
+            None => format!("{:#} elapsed", HumanDuration(now)),
+        };
+        format!("{}{count} ({time})", escaped(&self.label))
     }
 
     /// The text beside and below the bar.
@@ -201,9 +205,12 @@ impl Status {
         let is_new = !self.logged_labels.contains(&self.label);
         if now >= LOG_DELAY && (is_new || now >= self.logged_at + LOG_INTERVAL) {
             lines.push(self.line(now));
-            lines.extend(self.hint.clone().filter(|_| self.result.is_empty()));
             self.logged_labels.extend(is_new.then(|| self.label.clone()));
             self.logged_at = now;
+        }
+        if now >= LOG_DELAY && self.result.is_empty() {
+            lines.extend(self.hint.clone().filter(|_| !self.is_hint_logged));
+            self.is_hint_logged = self.hint.is_some();
         }
         lines
     }
@@ -241,13 +248,22 @@ mod tests {
     #[test]
     fn each_later_stage_is_logged_when_it_starts() {
         let lines = log(30, |second| Some(if second < 20 { ("cases", second, 20) } else { ("fixes", 1, 0) }));
-        assert_eq!(lines, ["cases: 10 of 20 (10s elapsed, ~10s left)", "fixes: 1 (20s elapsed)"]);
+        assert_eq!(lines, ["cases: 10 of 20 (~10s left)", "fixes: 1 (20s elapsed)"]);
     }
 
     #[test]
     fn stages_that_alternate_are_logged_once_each() {
         let lines = log(70, |second| Some((if second % 2 == 0 { "even" } else { "odd" }, 0, 0)));
         assert_eq!(lines, ["even (10s elapsed)", "odd (11s elapsed)"]);
+    }
+
+    #[test]
+    fn a_failure_in_the_middle_of_a_stage_is_logged_at_once() {
+        let mut status = Status::default();
+        status.due_lines(Duration::from_secs(10));
+        status.hint = Some("already refuted".to_owned());
+        let lines = [24, 25].map(|second| status.due_lines(Duration::from_secs(second)));
+        assert_eq!(lines, [vec!["already refuted"], vec![]]);
     }
 
     #[test]
