@@ -55,10 +55,11 @@ impl World {
     pub(super) fn reconcile_affected_apps(&mut self) {
         use ModifiedObject::{Budget, Deployment, Endpoint, Lease, Node, Pod, Set, Volume};
         let operators = &self.spec.operators;
-        let mut affected = Vec::new();
+        let watchers = self.operators.as_ref().map_or(&[][..], |running| &running.watchers);
+        let mut affected: Vec<usize> = Vec::new();
         for touched in self.store.objects_in_last_write() {
             match touched {
-                Node(_) => affected.extend(0..operators.applications.len()),
+                Node(_) => affected.extend(watchers),
                 Pod(pod) => {
                     let app = self.store.pods().app(pod);
                     let mounts_storage = |index: &usize| {
@@ -68,7 +69,7 @@ impl World {
                             .is_some_and(|it| it.mounted_by.contains(&app))
                     };
                     affected.extend(operators.application_index.get(&app));
-                    affected.extend((0..operators.applications.len()).filter(mounts_storage));
+                    affected.extend(watchers.iter().copied().filter(mounts_storage));
                 }
                 Endpoint(_) | Budget(_) | Set(_) | Deployment(_) | Lease(_) | Volume(_) => {}
             }

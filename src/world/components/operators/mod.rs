@@ -12,6 +12,7 @@ mod members;
 mod volumes;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::base::{Name, Span, Time};
 use crate::engine::dist::Dist;
@@ -22,7 +23,7 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::spec::layout::PodHealth;
-use crate::world::spec::operators::{EvictionHook, EvictionHookResponse, ReplicatedApp};
+use crate::world::spec::operators::{EvictionHook, EvictionHookResponse, OperatorPdbPolicy, ReplicatedApp};
 use crate::world::store::change::ApiError;
 use application::ReplicatedAppState;
 
@@ -73,6 +74,11 @@ fn is_pod_reachable(pod: PodId, ctx: &Ctx<'_>) -> bool {
         && ctx.store.pod_health(pod) == PodHealth::Ready
 }
 
+/// Whether the application's leader, volumes or PodDisruptionBudgets depend on Nodes or on the API.
+fn watches_cluster(application: &ReplicatedApp) -> bool {
+    application.leader.is_some() || application.node_storage.is_some() || application.pdb != OperatorPdbPolicy::None
+}
+
 /// Chooses the pod that leads a replicated application at the start of a run. `None` if the application does not elect
 /// a leader or has no Ready pod.
 pub(crate) fn initial_leader_pod(application: &ReplicatedApp, ctx: &Ctx<'_>) -> Option<PodId> {
@@ -88,6 +94,8 @@ pub(crate) fn initial_leader_pod(application: &ReplicatedApp, ctx: &Ctx<'_>) -> 
 #[derive(Clone, Debug)]
 pub(crate) struct Operators {
     pub(crate) applications: Vec<ReplicatedAppState>,
+    /// The indices of the applications that a write to another object than their own pods can affect.
+    pub(crate) watchers: Arc<[usize]>,
     /// For each eviction webhook, the pods whose eviction it has seen, oldest first.
     intercepted_pods: Vec<Vec<PodId>>,
     /// The pod evictions that admission webhooks have denied, as (webhook, pod).
@@ -101,7 +109,10 @@ impl Operators {
     /// start of the simulation are serving requests.
     pub(crate) fn new(ctx: &mut Ctx<'_>) -> Operators {
         let operators = &ctx.spec.operators;
+        let watchers =
+            (0..operators.applications.len()).filter(|index| watches_cluster(&operators.applications[*index]));
         Operators {
+            watchers: watchers.collect(),
             applications: operators.applications.iter().map(|it| ReplicatedAppState::new(it, ctx)).collect(),
             intercepted_pods: vec![Vec::new(); operators.eviction_hooks.len()],
             denied_evictions: BTreeSet::new(),
