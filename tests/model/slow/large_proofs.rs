@@ -226,7 +226,7 @@ fn a_fix_names_the_ingress_controller_if_that_is_what_must_change() {
 
 #[test]
 fn the_counterexample_of_many_workloads_takes_few_runs_and_still_replays() {
-    let scenario = cluster(120, &POOLS, &["app.w7.pdb={ min_available = 4 }"]);
+    let scenario = cluster(120, &POOLS, &["app.*.cpu=10", "app.*.memory=10", "app.w7.pdb={ min_available = 4 }"]);
     let found = proof(&scenario, "pod-crash", 2).counterexample.expect("the PDB blocks the upgrade");
     assert!(found.tries < 120, "{} runs", found.tries);
     let smaller = parse("counterexample.toml", &found.scenario, &[]);
