@@ -286,12 +286,6 @@ impl Patch {
         Ok(PatchVerdicts { patch_only, with_manual })
     }
 
-    /// The fewest seeds for [`Patch::verify`]. If the patch makes all changes and no seed has failed with them, the seeds
-    /// beyond those of a default `run` would only repeat that test.
-    pub(crate) fn seeds_to_verify(&self, advice: &Advice) -> u64 {
-        if self.manual.is_empty() && advice.after.failing == 0 { 1 } else { advice.after.seeds }
-    }
-
     /// `None` if there are none, or if they would make the scenario invalid.
     pub(crate) fn with_manual_changes(&self, patched: &Scenario) -> Option<Scenario> {
         if self.manual.is_empty() {

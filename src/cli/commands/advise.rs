@@ -66,8 +66,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
     }
     let writes_patch = options.patch.is_some();
-    let has_chosen_seeds = options.seeds.is_some();
-    let mut adviser = Adviser { scenario: &scenario, manifests, writes_patch, has_chosen_seeds, deferred: Vec::new() };
+    let mut adviser = Adviser { scenario: &scenario, manifests, writes_patch, deferred: Vec::new() };
     let watch = Watch::start(terminal);
     let found = watch.search(terminal, options.jobs, &mut NoJournal, |exec| {
         let journal = &mut *exec.journal;
@@ -91,8 +90,6 @@ struct Adviser<'a> {
     scenario: &'a Scenario,
     manifests: Option<&'a ImportedManifests>,
     writes_patch: bool,
-    /// Whether `--seeds` is given.
-    has_chosen_seeds: bool,
     /// The scenario keys of the changes that the patch leaves out, because they do harm before the manual steps.
     deferred: Vec<String>,
 }
@@ -139,7 +136,7 @@ impl Adviser<'_> {
             let Some((patch, manifests)) = proposed.as_ref().zip(to_verify) else {
                 return Ok((proposed, PatchTest::default()));
             };
-            let seeds = if self.has_chosen_seeds { advice.after.seeds } else { patch.seeds_to_verify(advice) };
+            let seeds = advice.after.seeds;
             let test = patch::simulate_patched_manifests(patch, self.scenario, manifests, input, seeds, exec)?;
             let premature = match test.verdicts.as_ref().filter(|_| test.clash.is_none()) {
                 Some(verdicts) => {
