@@ -137,6 +137,17 @@ fn the_fixes_of_one_environment_leave_the_others_alone() {
 
 #[test]
 #[ignore = "needs helm"]
+fn a_schema_that_allows_no_new_value_does_not_move_the_fix_to_other_environments() {
+    let dir = chart(&single(), "image: web:1\nreplicaCount: 1\n");
+    let schema = r#"{"additionalProperties": false, "properties": {"image": {}, "replicaCount": {}}}"#;
+    dir.write("chart/values.schema.json", schema);
+    dir.write("prod.yaml", "replicaCount: 2\n");
+    advise(&dir, "chart --values prod.yaml --full").assert_code(1).assert_says("No value sets");
+    assert!(!dir.join("fixes/fixes.diff").exists());
+}
+
+#[test]
+#[ignore = "needs helm"]
 fn a_loop_or_a_helper_gets_a_value_for_only_the_workload_that_needs_it() {
     let unserved =
         |settings: &str, name: &str| optional_server(name, settings, &format!("{{{{ {settings}.replicas }}}}"));

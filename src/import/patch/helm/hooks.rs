@@ -58,8 +58,9 @@ pub(super) fn candidates(
     if let Some(splice) = stated.as_mut().filter(|_| needs_name) {
         splice.text = splice.text.replace(PLACEHOLDER_NAME, "{{ $.Release.Name }}");
     }
-    let position = if has_own_values && !needs_name { all.len() } else { 0 };
-    all.splice(position..position, stated.map(|splice| Candidate { splice: Some(splice), ..Candidate::default() }));
+    // The chart's other releases, which may not be in the input, would get a stated field too.
+    let stated = stated.filter(|_| !has_own_values || needs_name);
+    all.splice(..0, stated.map(|splice| Candidate { splice: Some(splice), ..Candidate::default() }));
     Some(all)
 }
 
