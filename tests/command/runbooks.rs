@@ -79,6 +79,18 @@ fn a_saved_shell_session_gives_the_same_results_as_running_its_runbook() {
 }
 
 #[test]
+fn the_shell_starts_after_the_upgrade_of_a_managed_control_plane_as_its_runbook_does() {
+    let folder = temp_dir_with_runbook("kubectl version\n");
+    let cluster = "schema = 1\ncluster.version = { from = '1.34.0', to = '1.35.0' }\nstrategy.name = 'eks-managed'\n\
+                   node_pool = [{ name = 'workers', count = 2 }]\n";
+    folder.write("eks.toml", cluster);
+    let run = folder.run("run eks.toml --seed 1 --runbook r.sh -o json --no-out").json();
+    assert_eq!(run["upgrade"]["commands"][0]["output"], "Server Version: v1.35.0\n");
+    let shell = folder.run_with_stdin("shell eks.toml", "kubectl version\nkubectl cordon workers-1\nkubectl version\n");
+    assert_eq!(shell.stdout.matches("Server Version: v1.35.0").count(), 2, "{}", shell.stdout);
+}
+
+#[test]
 fn a_saved_scenario_does_not_need_the_runbook_file() {
     let scenario = common::load("book-ch18", &[]).with_runbook("r.sh", KUBEADM_RUNBOOK).unwrap();
     let saved = parse("saved.toml", &rollproof::internals::scenario::document(&scenario), &[]);

@@ -168,11 +168,10 @@ impl ToolAndControllerRunners {
         self.runbook().map_or(&[], RunbookRun::retired_pools)
     }
 
-    /// See [`RunbookRun::with_runbook`].
+    /// See [`RunbookRun::extend`].
     pub(in crate::sim) fn extend_runbook(&mut self, loaded: &LoadedRunbook) {
-        if let Some(run) = self.runbook() {
-            self.runners[0].actor =
-                Box::new(run.with_runbook(Arc::clone(&loaded.runbook), Arc::clone(&loaded.prepared)));
+        if let Some(run) = self.runners.first_mut().and_then(|tool| tool.actor.as_runbook_mut()) {
+            run.extend(Arc::clone(&loaded.runbook), Arc::clone(&loaded.prepared));
         }
     }
 

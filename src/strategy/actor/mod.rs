@@ -173,6 +173,11 @@ pub trait Actor: Debug + Send + Sync {
         None
     }
 
+    #[doc(hidden)]
+    fn as_runbook_mut(&mut self) -> Option<&mut RunbookRun> {
+        None
+    }
+
     /// Returns the actor itself if it executes a plan.
     #[doc(hidden)]
     fn as_plan(&self) -> Option<&PlanExecutor> {

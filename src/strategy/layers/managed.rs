@@ -94,4 +94,8 @@ impl Actor for WorkerOnlyUpgradeWrapper {
     fn as_runbook(&self) -> Option<&RunbookRun> {
         self.worker_upgrade_actor().as_runbook()
     }
+
+    fn as_runbook_mut(&mut self) -> Option<&mut RunbookRun> {
+        self.pending_worker_upgrade.as_mut().unwrap_or(&mut self.sequence.current_tool).as_runbook_mut()
+    }
 }

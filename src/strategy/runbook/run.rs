@@ -35,7 +35,7 @@ const UNUSED_RESTORE_NOTE: &str = "; etcd reads /var/lib/etcd, so the restore ha
 
 /// A simulated operator who executes a runbook (a shell script of upgrade commands), one command at a time.
 #[derive(Clone, Debug)]
-#[expect(unnameable_types, reason = "only the hidden method `Actor::as_runbook` returns it")]
+#[expect(unnameable_types, reason = "only hidden methods of `Actor` return it")]
 pub struct RunbookRun {
     runbook: Arc<Runbook>,
     config: Arc<RunbookConfig>,
@@ -130,6 +130,10 @@ impl Actor for RunbookRun {
     fn as_runbook(&self) -> Option<&RunbookRun> {
         Some(self)
     }
+
+    fn as_runbook_mut(&mut self) -> Option<&mut RunbookRun> {
+        Some(self)
+    }
 }
 
 impl RunbookRun {
@@ -181,11 +185,12 @@ impl RunbookRun {
         &self.state.workload_commands
     }
 
-    /// This run, continued with a runbook that has the same steps up to and including the present one, and
-    /// the same results for them in `prepared`.
-    pub(crate) fn with_runbook(&self, runbook: Arc<Runbook>, prepared: Arc<Prepared>) -> RunbookRun {
+    /// Continues with a runbook that has the same steps up to and including the present one, and the same results for
+    /// them in `prepared`.
+    pub(crate) fn extend(&mut self, runbook: Arc<Runbook>, prepared: Arc<Prepared>) {
         let config = RunbookConfig { slots: prepared.slots(&runbook), prepared, ..(*self.config).clone() };
-        RunbookRun { runbook, config: Arc::new(config), ..self.clone() }
+        self.config = Arc::new(config);
+        self.runbook = runbook;
     }
 
     pub(crate) fn command_log(&self) -> &[RunbookCommandLogEntry] {

@@ -206,6 +206,9 @@ impl Shell<'_> {
             format!(", to be upgraded to {}", control_plane.to)
         };
         self.print(&format!("Simulated cluster {}: Kubernetes {}{goal}.", cluster.name, control_plane.from))?;
+        if control_plane.managed && control_plane.from != control_plane.to {
+            self.print("The provider has upgraded the control plane, and the nodes are left.")?;
+        }
         self.print("Nothing that you type is executed. Try `kubectl get nodes`, or `help`.")?;
         if let Some(id) = self.lab.as_ref().map(|lab| lab.definition.id()) {
             self.print(&format!("This is lab {id}. Type `check` to test your solution, or `hint`."))?;
