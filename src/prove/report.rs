@@ -97,6 +97,9 @@ pub struct Proof {
     /// Suggested next steps, one per line, such as changes that were tested on the failing run. May be empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub next: Vec<String>,
+    /// The suggested next command as separate words, so that a report can wrap it to its own width.
+    #[serde(skip)]
+    pub(crate) next_command: Vec<String>,
     /// Why the search is incomplete, one line each. The verdict can also be undecided for the reasons in `caveats`.
     pub undecided: Vec<String>,
     /// Limits of the verdict: manifest contents that could not be simulated, and omitted settings that were guessed.

@@ -84,13 +84,17 @@ pub(crate) fn run_prove_command(
     if let Some(part) = options.shard {
         let mut words = prove_command_line(&source::to_argv(&options.input), options);
         words.extend(options.write.iter().map(|format| format!("--write={}", format.name)));
-        let done = format!("{} batches of runs", proof.batches.len());
+        let done = match proof.batches.len() {
+            1 => "1 batch of runs".to_owned(),
+            count => format!("{count} batches of runs"),
+        };
         return shard::finish_shard(&folder?, &shard::ShardMetadata::new(part, words, &[&scenario]), &done, terminal);
     }
     if let Some(mtbf) = options.mtbf {
         proof.risks.assume(FailureRate::MtbfS(mtbf.as_secs_f64()));
     }
     if proof.verdict == Verdict::Refuted && advise::can_help(&proof.findings) {
+        proof.next_command = advise::suggested_command(&options.input);
         proof.next = vec![advise::next_step(&options.input, proof.minor)];
     }
     let input: Arc<[String]> = source::to_argv(&options.input).into();

@@ -550,6 +550,7 @@ impl<'a> ProofSearch<'a, '_> {
             risks,
             without_upgrade: NoUpgradeComparison::per_combination(&self.stages),
             next: Vec::new(),
+            next_command: Vec::new(),
             undecided: if verdict == Verdict::Undecided { undecided } else { Vec::new() },
             caveats: Caveats::default(),
             existing_problems: Vec::new(),

@@ -66,7 +66,8 @@ fn print_report(page: &mut Page, proof: &Proof, command: &[String]) {
     }
     match &proof.caveats.prompt {
         Some(prompt) => assumptions::print_prompt(page, prompt),
-        None => page.next_steps(&proof_next_steps(proof), &[]),
+        None if proof.next_command.is_empty() => page.next_steps(&proof_next_steps(proof), &[]),
+        None => page.next_steps(&[hints::before_advice(proof.minor)], &proof.next_command),
     }
     if !page.is_full() {
         return;

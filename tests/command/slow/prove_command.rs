@@ -34,6 +34,13 @@ fn prove_exit_code_reflects_the_verdict_or_error() {
 }
 
 #[test]
+fn the_command_that_a_refuted_proof_suggests_can_be_pasted() {
+    let proof = TestDir::new().run("prove shop --to 1.36 --strategy eks --fail-fast").assert_code(1);
+    let command = "    rollproof advise shop --to 1.36 --strategy eks-managed --patch fixes/";
+    assert!(proof.stdout.lines().any(|line| line == command), "{}", proof.stdout);
+}
+
+#[test]
 fn a_failed_proof_can_be_replayed_verified_and_explained() {
     let folder = dir_with_control_plane_scenario();
     let page = folder.run(&format!("{QUORUM_PROOF_COMMAND} --kinds etcd-member-stop --full")).stdout;
