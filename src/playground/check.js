@@ -1,7 +1,7 @@
 // The Check tab: `rollproof run` whenever the input changes, and `rollproof advise` on request.
 import { join } from "shlex";
 import { $, element, styled, unstyled } from "./dom.js";
-import { below, download, downloadZip, text } from "./files.js";
+import { FACTS_FILE, below, download, downloadZip, text } from "./files.js";
 import { cards, readReport, verdict } from "./findings.js";
 import { PARTS, showReport } from "./frame.js";
 import { Inputs } from "./inputs.js";
@@ -187,7 +187,9 @@ export class Check {
     const folder = new Map([...below(PATCH_FOLDER, written)].map(([name, content]) => [name, text(content)]));
     if (!folder.has(REPORT_FILE)) return folder;
     const shorten = (report, path) => report.replaceAll(path, () => inputs.fileAt(path));
-    return folder.set(REPORT_FILE, inputs.files.keys().reduce(shorten, folder.get(REPORT_FILE)));
+    // The report may ask for a facts file that does not exist yet.
+    const paths = [...inputs.files.keys(), `${inputs.folder}/${FACTS_FILE}`];
+    return folder.set(REPORT_FILE, paths.reduce(shorten, folder.get(REPORT_FILE)));
   }
 
   #editedFiles(written) {
