@@ -92,8 +92,8 @@ pub(crate) struct Survey {
     pub(crate) scenario: Scenario,
     /// The number of events of the first case.
     pub(crate) events: u64,
-    /// Whether the budget or the user allows several runs for each assumption.
-    has_cheap_runs: bool,
+    /// Whether each assumption gets several runs, because they are cheap or the caller has asked for a longer search.
+    is_thorough: bool,
     pub(crate) totals: RunTotals,
     pub(crate) failures: Failures,
 }
@@ -185,9 +185,10 @@ impl Survey {
         let events = examination.events;
         tally.add(runs.summarize(&first.outcome, examination));
         let affordable = cases::affordable(original, events);
-        let (count, has_cheap_runs) = match request.extent {
-            Extent::Default => (affordable, cases::has_cheap_runs(original, events)),
-            Extent::AtLeast(least) => (affordable.max(least), cases::has_cheap_runs(original, events)),
+        let is_cheap = cases::has_cheap_runs(original, events);
+        let (count, is_thorough) = match request.extent {
+            Extent::Default => (affordable, is_cheap),
+            Extent::AtLeast(least) => (affordable.max(least), least > MIN_CASES || is_cheap),
             Extent::Exactly(count) => (count, true),
         };
         let most_kept = MEASURED_CASES.min(CASES_PER_FINDING * first.outcome.findings.len() as u64);
@@ -210,7 +211,7 @@ impl Survey {
         shown.outcome.worst = worst;
         runs.quote(&mut table, &mut shown.outcome, kept, &violated, request.options)?;
         table.add_ambiguities(&Policy::of(original));
-        Ok(Survey { table, shown, review, scenario, events, has_cheap_runs, totals: totals.finish(), failures })
+        Ok(Survey { table, shown, review, scenario, events, is_thorough, totals: totals.finish(), failures })
     }
 
     /// The review with one more guess replaced, if that lets the shown run pass.
@@ -266,11 +267,11 @@ impl Survey {
         catch_enumerated_failure(|| self.review.caveats(&self.scenario, pass.as_ref(), &mut self.table, trial, monitor))
     }
 
-    /// Each condition once if runs are cheap, and otherwise only the first case.
+    /// Each condition once if the survey is thorough, and otherwise only the first case.
     pub(crate) fn cases_per_assumption(&self, policy: &Policy) -> u64 {
         match self.totals.runs {
             runs if policy.tests_assumptions_fully() => runs,
-            runs if runs > MIN_CASES && self.has_cheap_runs => FIRST_ROUND_END,
+            runs if runs > MIN_CASES && self.is_thorough => FIRST_ROUND_END,
             _ => 1,
         }
     }
@@ -529,4 +530,31 @@ fn unproxied_workloads(scenario: &Scenario) -> VecSet<AppId> {
     let (direct, proxied): (Vec<_>, Vec<_>) = groups.partition(|(_, group)| group.dns_cache_settings().is_some());
     let proxied = proxied.into_iter().map(|(_, group)| group.app).collect_set();
     direct.into_iter().map(|(_, group)| group.app).filter(|app| !proxied.contains(app)).collect_set()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::scenario::loading::load;
+    use crate::search::runs::batch::ExecOptions;
+
+    #[test]
+    fn a_longer_search_tests_the_assumptions_of_a_large_cluster_under_each_condition() {
+        let text = "schema = 1\ncluster.version = { from = '1.33.4', to = '1.34.2' }\nstrategy.name = 'gke-surge'\n\
+                    node_pool = [{ name = 'workers', count = 12 }]\n\
+                    app.web = { count = 160, replicas = 1, traffic.users = { from = 'pool:workers', rps = 1 } }";
+        let scenario = load::parse("plan.toml", text, &[], None).unwrap();
+        let stop = AtomicBool::new(false);
+        let mut exec = ExecOptions {
+            jobs: 1,
+            progress: &|_, _, _| {},
+            stop: &stop,
+            is_out_of_time: &|| false,
+            journal: &mut NoJournal,
+        };
+        let request = Request { extent: Extent::AtLeast(FIRST_ROUND_END), ..Request::new(&stop) };
+        let survey = Survey::take(&scenario, request, &BatchRunner::new(&mut exec).unwrap()).unwrap();
+        assert!(!cases::has_cheap_runs(&scenario, survey.events));
+        assert_eq!(survey.cases_per_assumption(&Policy::of(&scenario)), FIRST_ROUND_END);
+    }
 }
