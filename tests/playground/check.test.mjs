@@ -58,7 +58,7 @@ test("shop is refuted as by the command, and holds with the advice and the facts
   await unzip(page, "Download the patch", downloaded);
   native(["advise", ...SHOP, "--patch", "fixes"], dir);
   const contents = (root) => readdirSync(join(root, "fixes")).map((name) => [name, readFileSync(join(root, "fixes", name), "utf8")]);
-  const withoutFolder = ([name, text]) => [name, text.replaceAll(/shop\/(\w+\.yaml)/g, "$1")];
+  const withoutFolder = ([name, text]) => [name, text.replaceAll(/shop\/(\w+\.yaml|rollproof-facts\.toml)/g, "$1")];
   // Two equivalent diffs can add a `---` before or after the one that the file has.
   const comparable = ([name, text]) => [name, name === "fixes.diff" ? text.split("\n").sort() : text];
   assert.deepEqual(contents(downloaded).map(comparable), contents(dir).map(withoutFolder).map(comparable));
