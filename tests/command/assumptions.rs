@@ -144,6 +144,18 @@ mod slow {
     }
 
     #[test]
+    fn a_large_cluster_does_not_hold_on_a_guess_that_harms_only_packed_pods() {
+        let others = (0..112).map(|index| Server::sound(&format!("a{index}")));
+        let dir = project(&others.collect::<Vec<_>>());
+        let web = Server { replicas: 4, ..Server::sound("web") }.yaml();
+        dir.write("apps/web.yaml", web.replace("readinessProbe: {httpGet: {port: 8080}, periodSeconds: 2}, ", ""));
+        dir.write(FACTS, "[pool.workers]\ncount = 8\n");
+        let accepted = "errors:shop/web,assumed:keep-alive,assumed:latency";
+        let report = dir.run(&format!("run apps --to 1.35 --strategy eks --no-out --accept {accepted}"));
+        report.assert_code(3).assert_has("start_up = ");
+    }
+
+    #[test]
     fn accepting_or_allowing_the_harm_closes_an_assumption() {
         let dir = sound();
         dir.run(&format!("{RUN} --accept assumed")).assert_code(0).assert_has("HOLDS").assert_has("ASSUMED");

@@ -233,11 +233,15 @@ impl AssumptionReview {
         let stakes = stakes(pass, table);
         let mut assumptions = self.test(scenario, &entries, &stakes, trial, monitor)?;
         let is_open = assumptions.iter().any(|it| it.consequence.is_some() && !policy.accepts(it.topic));
+        let is_pass = pass.is_some_and(|pass| pass.kind != PassKind::Minor);
+        let counted = entries.iter().filter(|entry| !policy.accepts(entry.topic)).cloned();
+        let (moving, others): (Vec<_>, Vec<_>) = counted.partition(|entry| entry.topic.row().moves_pods);
         let further_cases = trial.extended(table.totals.cases, is_open);
-        for topic in entries.chunk_by(|one, next| one.topic == next.topic) {
-            if topic[0].topic.row().moves_pods && !policy.accepts(topic[0].topic) {
-                self.retest(scenario, topic, &mut assumptions, (&stakes, further_cases), monitor)?;
-            }
+        self.retest(scenario, moving, &mut assumptions, (&stakes, further_cases), monitor)?;
+        // One case is enough to ask a question, but not to let a plan hold.
+        if is_pass && !is_open {
+            let conditions = trial.rest_of_first_round(table.totals.cases);
+            self.retest(scenario, others, &mut assumptions, (&stakes, conditions), monitor)?;
         }
         if table.totals.most_faults > 0 {
             assumptions.iter_mut().for_each(varied::doubt_under_faults);
@@ -250,7 +254,6 @@ impl AssumptionReview {
         for assumption in &mut assumptions {
             assumption.accepted = policy.accepts(assumption.topic);
         }
-        let is_pass = pass.is_some_and(|pass| pass.kind != PassKind::Minor);
         table.add_assumptions(&assumptions, is_pass.then(|| trial.seeds().count() as u64));
         Ok(Caveats {
             gaps: table.gaps.iter().chain(&table.open_assumptions).cloned().collect_vec(),
@@ -296,20 +299,21 @@ impl AssumptionReview {
         Ok(assumptions)
     }
 
-    /// Gives a topic that has done no harm so far the runs of `trial` too. `entries` are those of that topic.
+    /// Gives the topics of `entries` that have done no harm so far the runs of `trial` too.
     fn retest(
         &self,
         scenario: &Scenario,
-        entries: &[Assumed],
+        mut entries: Vec<Assumed>,
         assumptions: &mut [Assumption],
         (stakes, trial): (&Stakes, Trial),
         monitor: Monitor<'_, '_>,
     ) -> Result<(), RunError> {
-        let own = assumptions.iter_mut().filter(|it| it.topic == entries[0].topic).collect_vec();
-        if trial.seeds().is_empty() || own.iter().any(|it| it.flips_verdict != Some(false)) {
+        if trial.seeds().is_empty() {
             return Ok(());
         }
-        for (earlier, later) in own.into_iter().zip(self.test(scenario, entries, stakes, trial, monitor)?) {
+        entries.retain(|entry| assumptions.iter().all(|it| it.topic != entry.topic || it.flips_verdict == Some(false)));
+        let own = assumptions.iter_mut().filter(|it| entries.iter().any(|entry| entry.topic == it.topic));
+        for (earlier, later) in own.zip(self.test(scenario, &entries, stakes, trial, monitor)?) {
             if later.flips_verdict == Some(true) {
                 *earlier = later;
             }

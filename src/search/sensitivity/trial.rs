@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use crate::scenario::loading::load::Scenario;
-use crate::search::runs::cases::{Cases, SECOND_ROUND_END, SECOND_ROUND_START};
+use crate::search::runs::cases::{Cases, FIRST_ROUND_END, SECOND_ROUND_END, SECOND_ROUND_START};
 use crate::search::table::MEASURED_CASES;
 use crate::sim::drivers::complete::{self, FinishedRun, OutcomeDetailLevel};
 use crate::sim::result::outcome::Outcome;
@@ -32,6 +32,14 @@ impl Trial {
             false => (1, MEASURED_CASES),
         };
         Trial::Between(first.max(self.seeds().end() + 1), last.min(searched))
+    }
+
+    /// The cases after this trial's, among the `searched` ones, that have each remaining condition once.
+    pub(super) fn rest_of_first_round(self, searched: u64) -> Trial {
+        match self {
+            Trial::Cases(last) | Trial::Between(_, last) => Trial::Between(last + 1, FIRST_ROUND_END.min(searched)),
+            Trial::Seed(_) => Trial::Cases(0),
+        }
     }
 
     pub(super) const fn seeds(self) -> RangeInclusive<u64> {
