@@ -74,20 +74,27 @@ export async function shot(page, name) {
   await page.screenshot({ path: join(process.env.SHOTS, `${name}.png`) });
 }
 
+/** Waits for the latest reports first, because each removes the frame before it once it has loaded. */
+async function visibleFrames(page) {
+  await page.waitForFunction(() => !document.querySelector("iframe.loading"));
+  const iframes = await page.$$("iframe:visible");
+  return Promise.all(iframes.map((iframe) => iframe.contentFrame()));
+}
+
 /** Saves a picture of the whole page. Chromium does not paint frames outside the window, so that is enlarged. */
 export async function longShot(page, name) {
   const size = page.viewportSize();
   await page.setViewportSize({ ...size, height: await page.evaluate(() => document.documentElement.scrollHeight) });
   // A hidden frame is never painted.
-  for (const iframe of await page.$$("iframe:visible")) {
-    await (await iframe.contentFrame()).evaluate(() => new Promise(requestAnimationFrame));
+  for (const report of await visibleFrames(page)) {
+    await report.evaluate(() => new Promise(requestAnimationFrame));
   }
   await shot(page, name);
   await page.setViewportSize(size);
 }
 
 /** The page and its visible frames. */
-const documents = async (page) => [page, ...(await Promise.all((await page.$$("iframe:visible")).map((it) => it.contentFrame())))];
+const documents = async (page) => [page, ...(await visibleFrames(page))];
 
 /** Fails if anything is wider than the window, or scrolls sideways. */
 export async function assertNothingCutOff(page) {
