@@ -148,6 +148,23 @@ fn a_schema_that_allows_no_new_value_does_not_move_the_fix_to_other_environments
 
 #[test]
 #[ignore = "needs helm"]
+fn a_spread_that_selects_by_the_name_of_the_release_stays_in_its_environment() {
+    for (name, is_patched) in [("", false), (" --release-name shop", true)] {
+        let dir = chart(&single(), "image: web:1\nreplicaCount: 1\n");
+        dir.write("prod.yaml", "replicaCount: 1\n");
+        let defaults = tool(&dir, "helm template chart");
+        let input = format!("chart --render --values prod.yaml{name}");
+        dir.run(&format!(
+            "advise {input} --to 1.36 --strategy in-place-no-drain --keep strategy --seeds 4 --patch fixes"
+        ));
+        tool(&dir, "git apply fixes/fixes.diff");
+        assert_eq!(tool(&dir, "helm template chart"), defaults);
+        assert_eq!(dir.read("prod.yaml").contains("maxSkew"), is_patched);
+    }
+}
+
+#[test]
+#[ignore = "needs helm"]
 fn a_loop_or_a_helper_gets_a_value_for_only_the_workload_that_needs_it() {
     let unserved =
         |settings: &str, name: &str| optional_server(name, settings, &format!("{{{{ {settings}.replicas }}}}"));

@@ -55,11 +55,13 @@ pub(super) fn candidates(
     let is_unnamed = release.chart.release.name.is_none();
     // A value cannot refer to the release's real name.
     let needs_name = is_unnamed && stated.as_ref().is_some_and(|splice| splice.text.contains(PLACEHOLDER_NAME));
+    // The chart's other releases, which may not be in the input, would get a stated field too.
+    if has_own_values {
+        return (!needs_name).then_some(all);
+    }
     if let Some(splice) = stated.as_mut().filter(|_| needs_name) {
         splice.text = splice.text.replace(PLACEHOLDER_NAME, "{{ $.Release.Name }}");
     }
-    // The chart's other releases, which may not be in the input, would get a stated field too.
-    let stated = stated.filter(|_| !has_own_values || needs_name);
     all.splice(..0, stated.map(|splice| Candidate { splice: Some(splice), ..Candidate::default() }));
     Some(all)
 }
