@@ -1,6 +1,8 @@
 //! Ctrl-C prints what a command knows, never as a pass, and leaves no result behind.
 
 use std::process::Stdio;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -50,6 +52,8 @@ fn sound() -> TestDir {
 /// Interrupts a very long command later and later, until its output `is_wanted`. No attempt may pass or leave a result.
 #[track_caller]
 fn interrupt_until(dir: &TestDir, line: &str, is_wanted: impl Fn(&CommandOutput) -> bool) -> CommandOutput {
+    // A background job ignores SIGINT, and its children would lose an early one. They do not inherit a handler.
+    signal_hook::flag::register_conditional_default(Signal::SIGINT as i32, Arc::new(AtomicBool::new(true))).unwrap();
     let mut wait = Duration::from_millis(25);
     loop {
         let mut command = dir.command(line);
