@@ -21,7 +21,8 @@ const MODULE_LAYERS: &[&[&str]] = &[
     &["api", "lab", "guide"],
     &["report", "measure"],
     &["cli"],
-    &["main", "internals"],
+    &["manual", "internals"],
+    &["main"],
 ];
 
 const FUNCTION_LINES_MAX: usize = 70;

@@ -9,6 +9,7 @@ mod exit;
 mod input;
 mod interrupt;
 mod output;
+mod pages;
 mod panic_guard;
 mod result;
 mod storage;
@@ -26,9 +27,10 @@ use commands::{
 use environment::{ParsedCliArgs, UsageError};
 use exit::{Exit, Failure};
 use output::terminal::Terminal;
+pub use pages::Page;
 
-/// Parses the arguments, runs the command and returns its exit code.
-pub fn main() -> ExitCode {
+/// Parses the arguments, runs the command and returns its exit code. `pages` are those of the manual.
+pub fn main(pages: &[Page]) -> ExitCode {
     let ParsedCliArgs { args, env_vars_affecting_scenario: scenario_variables } = match environment::parse_cli_args() {
         Ok(parsed) => parsed,
         Err(error) => return print_usage(&error).into(),
@@ -60,7 +62,7 @@ pub fn main() -> ExitCode {
         | Command::Completions { .. }
         | Command::Man { .. } => None,
     };
-    let result = panic_guard::catch_panic(seed, || run_subcommand(&args, &mut terminal));
+    let result = panic_guard::catch_panic(seed, || run_subcommand(&args, pages, &mut terminal));
     let exit = match result {
         // A command without a search may finish although Ctrl-C was pressed.
         Ok(_) if terminal.ctrl_c_flag().is_set() => Exit::Interrupted,
@@ -81,7 +83,7 @@ pub fn main() -> ExitCode {
     exit.into()
 }
 
-fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure> {
+fn run_subcommand(args: &Args, pages: &[Page], terminal: &mut Terminal) -> Result<Exit, Failure> {
     match &args.command {
         Command::Init(init) => init::run_init_command(init, terminal),
         Command::Run(run) => run::run(args, run, terminal),
@@ -104,9 +106,9 @@ fn run_subcommand(args: &Args, terminal: &mut Terminal) -> Result<Exit, Failure>
             "run it on Linux, on macOS or in WSL",
         )),
         Command::Lab(asked) => lab::run_lab_command(args, asked, terminal),
-        Command::List(list) => catalogue::run_list_command(args, list, terminal),
+        Command::List(list) => catalogue::run_list_command(args, list, pages, terminal),
         Command::Show(show) => catalogue::run_show_command(args, show, terminal),
-        Command::Guide(flags) => guide::run(flags, terminal),
+        Command::Guide(flags) => guide::run(flags, pages, terminal),
         Command::Schema { of } => catalogue::print_schema(*of, terminal),
         Command::Completions { shell } => manual::print_completion_script(*shell, terminal),
         Command::Man { command } => manual::print_man_page(command.as_deref(), terminal),

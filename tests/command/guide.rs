@@ -13,7 +13,6 @@ use std::path::Path;
 use std::process::Command;
 
 use rayon::prelude::*;
-use rollproof::guide::find;
 
 use crate::common::{TestDir, repository_root};
 use crate::measure::server;
@@ -49,7 +48,13 @@ fn split_markdown(text: &str) -> (Vec<CodeBlock<'_>>, Vec<&str>) {
     (blocks, prose)
 }
 
-/// Reads a file of the repository. The embedded pages would need a build after each edit.
+/// What `rollproof guide LINK` prints, if it knows the link.
+pub fn printed(link: &str) -> Option<String> {
+    let output = TestDir::new().run(&format!("guide {link}"));
+    (output.code == Some(0)).then_some(output.stdout)
+}
+
+/// Reads a file of the repository. Embedding it would rebuild this program after each edit.
 fn read(path: &str) -> String {
     fs::read_to_string(repository_root().join(path)).expect("the page is readable")
 }
@@ -269,8 +274,16 @@ fn every_page_is_linked_from_the_readme_and_served_by_the_guide() {
     let readme = read("README.md");
     for (name, text) in readme_and_manual_pages().iter().filter(|(name, _)| name != "README.md") {
         assert!(readme.contains(&format!("]({name})")), "the README does not link to {name}");
-        let title = find(name).and_then(|page| page.text.lines().next());
-        assert_eq!(title, text.lines().next(), "src/guide/mod.rs does not list {name}");
+        assert!(printed(name).as_ref() == Some(text), "src/manual.rs does not list {name}");
+    }
+}
+
+#[test]
+fn every_page_with_rust_examples_is_given_to_rustdoc() {
+    let modules = read("src/guide.rs");
+    for (path, text) in readme_and_manual_pages() {
+        let has_rust = split_markdown(&text).0.iter().any(|block| block.language.starts_with("rust"));
+        assert!(!has_rust || modules.contains(&format!("../{path}")), "src/guide.rs does not list {path}");
     }
 }
 

@@ -7,18 +7,18 @@ use crate::cli::args::GuideArgs;
 use crate::cli::exit::{Exit, Failure};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::output::{markdown, pager};
+use crate::cli::pages::{self, Page, sections};
 use crate::config::{escaped, nearest};
-use crate::guide::{self, PAGES, sections};
 use crate::report::layout::safe::fit;
 
-pub(crate) fn run(flags: &GuideArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run(flags: &GuideArgs, manual: &[Page], terminal: &mut Terminal) -> Result<Exit, Failure> {
     let look = terminal.color_and_width();
     let is_terminal = io::stdout().is_terminal();
     let text = match &flags.page {
-        Some(link) if is_terminal || look.color => markdown::render(read(link)?, look.clamped_columns(), look.color),
-        Some(link) => read(link)?.to_owned(),
-        None if flags.search.is_empty() => contents(),
-        None => search_results(&flags.search, look.clamped_columns()),
+        Some(link) if is_terminal || look.color => markdown::render(read(manual, link)?, manual, look.clamped_columns(), look.color),
+        Some(link) => read(manual, link)?.to_owned(),
+        None if flags.search.is_empty() => contents(manual),
+        None => search_results(manual, &flags.search, look.clamped_columns()),
     };
     if text.is_empty() {
         terminal.print_note(&format!("no section of the manual contains `{}`", escaped(&flags.search.join(" "))));
@@ -30,16 +30,16 @@ pub(crate) fn run(flags: &GuideArgs, terminal: &mut Terminal) -> Result<Exit, Fa
     Ok(Exit::Success)
 }
 
-fn contents() -> String {
-    let width = PAGES.iter().map(|page| page.name.len()).max().unwrap_or_default();
-    let rows = PAGES.iter().map(|page| format!("  {:<width$}  {}\n", page.name, page.about)).collect_vec();
+fn contents(manual: &[Page]) -> String {
+    let width = manual.iter().map(|page| page.name.len()).max().unwrap_or_default();
+    let rows = manual.iter().map(|page| format!("  {:<width$}  {}\n", page.name, page.about)).collect_vec();
     rows.concat() + "\nRead a page with `rollproof guide PAGE`, or `rollproof guide --search WORD...`.\n"
 }
 
 /// The Markdown of a page or a section.
-fn read(link: &str) -> Result<&'static str, Failure> {
-    let Some((page, anchor)) = guide::locate(link) else {
-        let help = match nearest(link, guide::names()) {
+pub(super) fn read(manual: &[Page], link: &str) -> Result<&'static str, Failure> {
+    let Some((page, anchor)) = pages::locate(manual, link) else {
+        let help = match nearest(link, pages::names(manual)) {
             Some(meant) => format!("did you mean `{meant}`?"),
             None => "run `rollproof guide` to list the pages, or add --search to look for the word".to_owned(),
         };
@@ -58,9 +58,9 @@ fn read(link: &str) -> Result<&'static str, Failure> {
     })
 }
 
-fn search_results(words: &[String], columns: usize) -> String {
+fn search_results(manual: &[Page], words: &[String], columns: usize) -> String {
     let entry = |(line, section): (&str, sections::Section)| {
         format!("{}\n    {}\n", section.link(), fit(line.trim_start_matches(['#', ' ']), columns - 4))
     };
-    sections::search(words).into_iter().map(entry).collect_vec().concat()
+    sections::search(manual, words).into_iter().map(entry).collect_vec().concat()
 }

@@ -6,7 +6,7 @@ use anstyle::{AnsiColor, Style};
 use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 
 use crate::base::Collect;
-use crate::guide;
+use crate::cli::pages::{self, Page};
 
 const CODE_INDENT: &str = "    ";
 const COLUMN_GAP: usize = 2;
@@ -14,8 +14,8 @@ const COLUMN_GAP: usize = 2;
 const MIN_LAST_COLUMN: usize = 28;
 
 /// Renders `text` with prose wrapped at `columns`. Code blocks are not wrapped, so that commands can be copied.
-pub(crate) fn render(text: &str, columns: usize, color: bool) -> String {
-    let mut renderer = Renderer { columns, color, ..Renderer::default() };
+pub(crate) fn render(text: &str, manual: &[Page], columns: usize, color: bool) -> String {
+    let mut renderer = Renderer { manual, columns, color, ..Renderer::default() };
     for event in Parser::new_ext(text, Options::ENABLE_TABLES) {
         match event {
             Event::Start(tag) => renderer.start(&tag),
@@ -43,7 +43,9 @@ struct Styled {
 type Words = Vec<Styled>;
 
 #[derive(Default)]
-struct Renderer {
+struct Renderer<'a> {
+    /// The pages that links can lead to.
+    manual: &'a [Page],
     columns: usize,
     color: bool,
     page: String,
@@ -62,7 +64,7 @@ struct Renderer {
     in_code_block: bool,
 }
 
-impl Renderer {
+impl Renderer<'_> {
     fn start(&mut self, tag: &Tag<'_>) {
         match tag {
             Tag::Heading { level, .. } => {
@@ -83,7 +85,7 @@ impl Renderer {
                 self.marker = number.map_or("- ".to_owned(), |number| format!("{number}. "));
                 self.indents.push(self.indents.last().unwrap_or(&0) + self.marker.len());
             }
-            Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. } => self.link_target = link_target(dest_url),
+            Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. } => self.link_target = link_target(self.manual, dest_url),
             _ => {}
         }
         if matches!(tag, Tag::TableHead | Tag::TableRow) {
@@ -206,8 +208,8 @@ fn wrap(words: &[Styled], room: usize) -> Vec<Styled> {
 }
 
 /// Where a link leads: for another page of the manual, the argument of `rollproof guide`. Empty within a page.
-fn link_target(url: &str) -> String {
-    match guide::locate(url) {
+fn link_target(manual: &[Page], url: &str) -> String {
+    match pages::locate(manual, url) {
         Some((page, "")) => format!(" [{}]", page.name),
         Some((page, anchor)) => format!(" [{}#{anchor}]", page.name),
         None if url.starts_with('#') => String::new(),

@@ -1,9 +1,24 @@
 //! Tests `rollproof guide`.
 
-use rollproof::guide::{PAGES, find};
+use std::collections::BTreeSet;
 
-use super::split_markdown;
+use super::{printed, read, split_markdown};
 use crate::common::TestDir;
+
+struct Page {
+    name: String,
+    about: String,
+    text: String,
+}
+
+/// The rows of the table in `src/manual.rs`, each with the text of its file.
+fn pages() -> Vec<Page> {
+    let source = read("src/manual.rs");
+    let (_, table) = source.split_once("\npages! {").expect("the table exists");
+    let cells: Vec<&str> = table.split('"').skip(1).step_by(2).collect();
+    assert!(cells.len() > 100, "{cells:?}");
+    cells.chunks(3).map(|row| Page { name: row[1].to_owned(), about: row[2].to_owned(), text: read(row[0]) }).collect()
+}
 
 fn without_styles(text: &str) -> String {
     let mut parts = text.split('\u{1b}');
@@ -28,7 +43,7 @@ fn page_names_of_earlier_releases_still_resolve() {
                     stability commands glossary architecture measuring.md common-tasks.md objectives.md \
                     editor-setup.md writing-labs.md docs/compatibility.md";
     for name in released.split(' ') {
-        assert!(find(name).is_some(), "{name}");
+        assert!(printed(name).is_some(), "{name}");
     }
 }
 
@@ -50,10 +65,13 @@ fn search_lists_sections_with_matching_headings_first() {
 
 #[test]
 fn no_link_to_another_page_leads_out_of_the_guide() {
-    for page in PAGES {
-        let links = page.text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-        for link in links.filter(|link| link.contains(".md") && !link.contains("://")) {
-            assert!(find(link).is_some(), "{}: {link}", page.name);
+    let mut checked = BTreeSet::new();
+    for page in pages() {
+        let files = page.text.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
+        for file in files.filter(|file| file.contains(".md") && !file.contains("://")) {
+            if checked.insert(file.to_owned()) {
+                assert!(printed(file).is_some(), "{}: {file}", page.name);
+            }
         }
     }
     TestDir::new().run("guide --search postBuild").assert_stdout_has("import-rules#argo-cd-and-flux");
@@ -73,8 +91,8 @@ mod slow {
         let dir = TestDir::new();
         let list = dir.run("guide").stdout;
         assert!(list.lines().all(|line| line.len() <= 80), "{list}");
-        for page in PAGES {
-            assert!(list.contains(page.about), "{list}");
+        for page in pages() {
+            assert!(list.contains(&page.about), "{list}");
             assert_eq!(dir.run(&format!("guide docs/{}.md", page.name)).stdout, page.text);
         }
         dir.run("guide scenario-reference").assert_stdout_has("pre_stop");
@@ -84,8 +102,8 @@ mod slow {
 
     #[test]
     fn every_topic_leads_to_a_page_or_section() {
-        let (_, table) =
-            include_str!("../../../src/guide/mod.rs").split_once("const TOPICS").expect("the table exists");
+        let source = read("src/cli/pages/mod.rs");
+        let (_, table) = source.split_once("const TOPICS").expect("the table exists");
         let rows = table.lines().skip(1).take_while(|line| *line != "];");
         let dir = TestDir::new();
         for names in rows.map(|row| row.split('"').skip(1).step_by(2).collect::<Vec<_>>()) {
@@ -97,9 +115,9 @@ mod slow {
     #[test]
     fn rendered_pages_fit_80_columns_and_keep_code_verbatim() {
         let dir = TestDir::new();
-        for page in PAGES {
+        for page in pages() {
             let rendered = without_styles(&dir.run(&format!("guide {} --color always", page.name)).stdout);
-            let (blocks, _) = split_markdown(page.text);
+            let (blocks, _) = split_markdown(&page.text);
             let code: Vec<String> = blocks.iter().flat_map(|it| &it.lines).map(|line| format!("    {line}")).collect();
             assert!(code.iter().all(|line| rendered.contains(line.trim_end())), "{}", page.name);
             for line in rendered.lines().filter(|line| !code.iter().any(|code| code == line)) {

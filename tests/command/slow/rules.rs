@@ -82,7 +82,7 @@ fn every_rule_is_shown_within_80_columns_and_cites_a_source() {
         assert!(manual.starts_with(id) && manual.lines().all(|line| line.chars().count() <= 80), "{manual}");
         let source = column(&shown["rules"], "source")[0];
         if let Some((page, heading)) = source.strip_prefix("rollproof guide ").and_then(|it| it.split_once(", ")) {
-            let text = rollproof::guide::find(page).expect("the page exists").text;
+            let text = crate::guide::printed(page).expect("the page exists");
             assert!(text.contains(&format!("# {}\n", heading.trim_matches('"'))), "{id}: {source}");
         }
     }
