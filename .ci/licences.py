@@ -47,7 +47,8 @@ def main() -> None:
     elif sys.platform == "linux":
         print_glibc()
     target = ["--target", "wasm32-unknown-emscripten"] if emscripten else []
-    tree = cargo("tree", "--edges", "normal,no-proc-macro", "--prefix", "none", *target)
+    features = ["--no-default-features", "--features", "cli"]
+    tree = cargo("tree", *features, "--edges", "normal,no-proc-macro", "--prefix", "none", *target)
     printed: dict[str, str] = {}
     linked = {tuple(line.split()[:2]) for line in tree.splitlines()[1:]}
     for package in json.loads(cargo("metadata", "--format-version", "1"))["packages"]:

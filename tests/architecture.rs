@@ -29,8 +29,12 @@ const FUNCTION_LINES_MAX: usize = 70;
 const FILE_LINES_MAX: usize = 600;
 
 fn read_source_files() -> Vec<(PathBuf, String)> {
+    read_rust_files("src")
+}
+
+fn read_rust_files(folder: &str) -> Vec<(PathBuf, String)> {
     fn collect_rust_files(folder: &Path, found: &mut Vec<PathBuf>) {
-        for entry in fs::read_dir(folder).expect("src is readable") {
+        for entry in fs::read_dir(folder).expect("the folder is readable") {
             let path = entry.expect("entry is readable").path();
             if path.is_dir() {
                 collect_rust_files(&path, found);
@@ -39,12 +43,12 @@ fn read_source_files() -> Vec<(PathBuf, String)> {
             }
         }
     }
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let mut found = Vec::new();
     collect_rust_files(&root, &mut found);
     found.sort();
     let text = |path: &PathBuf| fs::read_to_string(path).expect("source is UTF-8");
-    found.iter().map(|path| (path.strip_prefix(&root).expect("under src").to_owned(), text(path))).collect()
+    found.iter().map(|path| (path.strip_prefix(&root).expect("under the folder").to_owned(), text(path))).collect()
 }
 
 /// The part of a file before its inline unit tests. A declaration such as `mod tests;` does not end it.
@@ -262,12 +266,26 @@ fn settings_are_read_through_their_handles() {
     }
 }
 
-/// `.ci/test` skips these modules, and `.ci/test --slow` builds no unit test.
+/// `cargo test-slow` builds no unit test.
 #[test]
 fn no_unit_test_is_marked_as_slow() {
     for (path, text) in read_source_files() {
         let mut modules = text.lines().filter_map(|line| line.split_once("mod ")?.1.split([' ', ';']).next());
         assert!(!modules.any(|name| name.ends_with("slow")), "{}: use an integration test", path.display());
+    }
+}
+
+#[test]
+fn the_feature_slow_selects_exactly_the_modules_named_slow() {
+    const GATE: &str = "#[cfg(feature = \"slow\")]";
+    for (path, text) in read_rust_files("tests/command").into_iter().chain(read_rust_files("tests/model")) {
+        let lines: Vec<&str> = text.lines().map(str::trim).collect();
+        for pair in lines.windows(2) {
+            let is_slow = pair[1].ends_with("mod slow {") || pair[1].ends_with("mod slow;");
+            let is_other_module = !is_slow && pair[1].starts_with("mod ");
+            assert!(!is_slow || pair[0] == GATE, "{}: `mod slow` needs {GATE}", path.display());
+            assert!(!is_other_module || pair[0] != GATE, "{}: name the module `slow`", path.display());
+        }
     }
 }
 

@@ -32,6 +32,7 @@ fn pods_that_the_liveness_probe_keeps_from_starting_get_a_startup_probe() {
     report.assert_says("The liveness probe can restart a container").assert_says("Fix: a startup probe");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -134,6 +134,7 @@ fn the_printed_proof_command_has_each_gate_option_once() {
     assert_eq!(command.matches("--fail-on").count(), 1, "{command}");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -176,6 +176,7 @@ fn pipes_and_devices_are_refused_without_being_read() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -353,6 +353,7 @@ fn an_affinity_to_a_later_deployment_does_not_bind_old_pods() {
     assert_eq!(run_in(&dir, &runbook, "--seed 1")["requests"]["lost"], 0);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

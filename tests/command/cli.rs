@@ -186,6 +186,7 @@ fn as_a_kubectl_plugin_the_usage_says_kubectl_rollproof() {
     output_of(Command::new(plugin).args(["run", "--help"])).assert_stdout_has("Usage: kubectl rollproof run ");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

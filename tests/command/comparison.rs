@@ -108,6 +108,7 @@ fn runbooks_that_install_nothing_are_not_blamed_for_an_assumed_target() {
     assert_eq!([&result["rows"][0]["refuted"], &result["rows"][1]["refuted"]], [0, 0]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

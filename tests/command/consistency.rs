@@ -53,6 +53,7 @@ fn another_strategy_keeps_the_pool_settings_that_it_has_and_names_the_others() {
 const WINDOW: &str = "schema = 1\ncluster.version = { from = '1.35', to = '1.36' }\nstrategy.name = 'gke-surge'\n\
     node_pool = [{ name = 'workers', count = 6 }]\nobjective.max_duration = '50m'\n";
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -79,6 +79,7 @@ fn an_impossible_count_is_refused_with_a_remedy() {
     assert_eq!(mistake.stderr.matches("error[").count(), 1, "{}", mistake.stderr);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -130,6 +130,7 @@ fn a_facts_file_states_the_pace_and_impossible_values_are_refused() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

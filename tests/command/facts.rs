@@ -227,6 +227,7 @@ fn a_finding_names_the_assumed_port_until_the_facts_state_the_clients() {
     assert!(!stated.text().contains("No Service"), "{}", stated.text());
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

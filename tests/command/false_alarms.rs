@@ -134,6 +134,7 @@ fn an_autoscaler_of_unknown_limits_may_add_a_node_during_the_upgrade() {
     run("--nodes=3:3:ng", "").assert_code(1);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::{PDB, WEB, autoscaler, input};
 

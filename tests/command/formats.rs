@@ -184,6 +184,7 @@ fn all_strings_in(value: &serde_json::Value) -> Vec<&str> {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

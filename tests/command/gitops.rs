@@ -720,6 +720,7 @@ fn a_manifest_that_is_also_a_values_file_keeps_its_objects() {
     run(&dir, "run apps --render --seed 1 --no-out --full").assert_says("Deployment default/web");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -3,7 +3,6 @@
 //! CONTRIBUTING.md describes how each kind of code block is treated.
 
 mod command;
-#[cfg(feature = "proptest")]
 mod library;
 mod reference;
 
@@ -334,6 +333,7 @@ fn written_pages_fit_80_columns() {
     assert_no_failures(&failures);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -117,6 +117,7 @@ fn a_comparison_is_undecided_and_names_its_refuted_variant() {
     assert!(text.starts_with("? UNDECIDED: interrupted") && text.contains("  ✗ REFUTED "), "{text}");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

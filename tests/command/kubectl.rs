@@ -283,6 +283,7 @@ fn the_labels_of_nodes_in_the_input_select_them_in_the_shell_and_in_a_runbook() 
     assert_eq!(result["upgrade"]["commands"][0]["exit_code"], 0, "{}", result["upgrade"]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -107,6 +107,7 @@ fn syntax_error_in_answers_file_is_reported_with_its_line() {
     home.run("lab check flow").assert_code(2).assert_has("flow/answers.toml:1:");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

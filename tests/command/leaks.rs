@@ -54,6 +54,7 @@ fn no_marker_reaches_a_file_of_run() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

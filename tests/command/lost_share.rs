@@ -68,6 +68,7 @@ fn a_tolerated_loss_names_the_workload_that_lost_the_largest_share() {
     run.assert_code(0).assert_says("most affected: quiet lost");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -2,7 +2,7 @@
 //!
 //! They form one binary, so that shared code is compiled once and no core idles while the slowest test of a file
 //! finishes.
-#![cfg(feature = "cli")]
+#![cfg_attr(not(feature = "slow"), allow(dead_code, unused_imports, reason = "the slow tests use the rest"))]
 
 #[path = "../common/mod.rs"]
 mod common;
@@ -54,6 +54,7 @@ mod second_cluster;
 mod settling;
 mod sigterm;
 mod skipped;
+#[cfg(feature = "slow")]
 mod slow;
 mod unused_input;
 mod walkthroughs;

@@ -179,6 +179,7 @@ fn a_daemon_that_left_the_process_group_is_killed() {
     assert!(!bench.has_process());
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

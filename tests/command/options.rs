@@ -305,6 +305,7 @@ fn run_writes_its_result_files_reproducibly() {
     assert!(first[2].starts_with(b"<svg") && first[3].starts_with(b"\x89PNG"));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

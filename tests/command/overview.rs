@@ -44,6 +44,7 @@ fn a_timeline_draws_the_limit_and_no_panel_for_absent_requests() {
     assert_contains(&result_of(&format!("run pools.toml --seed 1 {TRAFFIC}"))("timeline.svg"), "requests per second");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

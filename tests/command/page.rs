@@ -140,6 +140,7 @@ fn a_rejected_eviction_names_its_pdb() {
     assert_eq!(refused.expect("an eviction is rejected")[3], "PDB search");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

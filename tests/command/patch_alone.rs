@@ -58,6 +58,7 @@ fn a_port_that_no_service_targets_gets_no_probe() {
     assert!(files.values().all(|bytes| !String::from_utf8_lossy(bytes).contains("tcpSocket")));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use rand::seq::IndexedRandom;
     use rand::{RngExt, SeedableRng};

@@ -53,6 +53,7 @@ fn imports_keep_their_output() {
     assert_pins("import", &lines);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -336,6 +336,7 @@ fn a_backend_port_that_the_service_lacks_is_a_warning() {
     assert_eq!(["number: 80", "name: http", "number: 8080"].map(warns), [false; 3]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

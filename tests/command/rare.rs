@@ -100,6 +100,7 @@ fn quorum_loss_estimate_is_rejected_for_a_managed_control_plane() {
     assert!(refused.to_string().contains("etcd is not observable"), "{refused}");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -276,6 +276,7 @@ fn a_canary_loses_its_share_of_the_errors_until_the_rollback() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -241,6 +241,7 @@ fn the_unread_blocks_of_a_markdown_runbook_are_listed() {
     output.assert_stderr_has("steps.md: code that is not shell is not read: line 5");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -250,6 +250,7 @@ fn a_session_that_keeps_its_scenario_replies_as_one_that_loads_it_for_each_comma
     assert_eq!(loads, COMMANDS_AND_LOADS);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -208,6 +208,7 @@ fn the_figures_are_those_of_the_workers_until_the_old_cluster_is_deleted() {
     assert!(!report.text().contains("etcd failure") && !report.text().contains("ETCD"), "{}", report.text());
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

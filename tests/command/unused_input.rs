@@ -132,6 +132,7 @@ fn nothing_is_quoted_from_a_file_of_another_kind() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -40,6 +40,7 @@ fn a_tool_whose_cluster_definition_is_in_the_input_is_not_assumed() {
     assert!(strategy_line(kind).contains("assumed"));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::{CLUSTER, project};
     use crate::common::files_under;

@@ -126,6 +126,7 @@ fn copies_without_a_minimum_in_sync_get_a_warning() {
     assert!(!warnings("quorum = 'majority', copies = 3, min_in_sync = 2").contains("min_in_sync"));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

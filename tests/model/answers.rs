@@ -174,6 +174,7 @@ fn a_pod_starts_where_its_load_balancer_reaches_it() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

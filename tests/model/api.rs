@@ -153,6 +153,7 @@ fn an_alias_does_not_hide_a_custom_strategy() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

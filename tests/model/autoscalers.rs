@@ -86,6 +86,7 @@ fn a_partly_stated_load_scales_up_but_not_below_the_initial_size() {
     assert_eq!(scaled_to(&idle(&text, &["app.api.replicas=6", batch, "app.api.traffic.users.rps=5"])), Some(4));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -85,6 +85,7 @@ fn more_members_are_not_advised_against_the_loss_of_all_nodes() {
     assert_eq!(finding(&plan, "outage:db").cause, "injected-fault");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

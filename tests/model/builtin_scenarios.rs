@@ -216,6 +216,7 @@ fn schema_rejects_misspelled_keys_and_invalid_values_at_any_depth() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

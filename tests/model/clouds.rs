@@ -184,6 +184,7 @@ fn a_runbook_upgrades_etcd_in_a_loop_over_listed_nodes_too() {
     assert_contains(&format!("{warnings:?}"), "to 3.7.0 is not supported");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -254,6 +254,7 @@ fn containers_survive_resolving_and_contradictions_are_errors() {
     assert_contains(&error("app.web.container.other.role=proxy"), "has the same `role`");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -229,6 +229,7 @@ fn restarted_tool_finishes_removing_a_node_that_has_left_etcd() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

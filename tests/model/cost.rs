@@ -38,6 +38,7 @@ fn idle_time_after_an_upgrade_adds_no_events() {
     assert!(month.sim_seconds - hour.sim_seconds == 719.0 * 3600.0);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

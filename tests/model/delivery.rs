@@ -332,6 +332,7 @@ fn canary_rollout_completes_during_a_node_upgrade() {
     assert!(time_of_stage(&finished, RolloutStage::Completed).is_some(), "{:?}", rollout_stages(&finished));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -50,6 +50,7 @@ fn an_accepted_blocker_does_not_hide_that_gke_deletes_its_pods_with_the_blue_poo
     assert_eq!(status(&deleted, "shop/orders"), WorkloadStatus::Harmed);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

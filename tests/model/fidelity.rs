@@ -332,7 +332,6 @@ fn invalid_experiment_parameters_are_reported_with_their_line() {
     }
 }
 
-#[cfg(feature = "cli")]
 mod page {
     use super::{compare_with_measurements, read_measurements};
     use crate::common::assert_contains;
@@ -414,6 +413,7 @@ mod page {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 
@@ -499,7 +499,6 @@ mod slow {
         assert!((0.02..0.08).contains(&term[0]) && term[1] <= 1.0, "{term:?}");
     }
 
-    #[cfg(feature = "cli")]
     #[test]
     fn fidelity_report_fits_80_columns_without_truncation() {
         let all =

@@ -188,6 +188,7 @@ fn a_workloads_outage_limit_accepts_its_outage_only_up_to_that_duration() {
     assert!(overruled.unwrap_err().to_string().contains("`app.cache.max_exposed` has no effect"));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -288,6 +288,7 @@ fn a_call_to_the_only_read_replica_is_a_gap() {
     assert_eq!(ids(&with(2, "db-rw"), "gap"), [""; 0]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -170,6 +170,7 @@ fn a_new_ingress_pod_is_ready_only_after_its_first_sync() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

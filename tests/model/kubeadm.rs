@@ -352,6 +352,7 @@ fn a_scale_up_during_the_control_plane_upgrade_is_tested_as_an_assumption() {
     assert_eq!(flips("minSize: 3, maxSize: 3", ""), None);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

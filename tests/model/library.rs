@@ -129,6 +129,7 @@ fn the_builder_and_the_import_take_the_aliases_of_the_command() {
     assert_eq!(imported.strategy().name(), "gke-surge");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 
@@ -238,7 +239,6 @@ mod slow {
         assert!(certificate.verify_with(scenario.own()).unwrap().is_valid());
     }
 
-    #[cfg(feature = "proptest")]
     mod variations {
         use proptest::strategy::{Strategy, ValueTree};
         use proptest::test_runner::TestRunner;

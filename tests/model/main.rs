@@ -2,6 +2,7 @@
 //!
 //! They form one binary, so that shared code is compiled once and no core idles while the slowest test of a file
 //! finishes.
+#![cfg_attr(not(feature = "slow"), allow(dead_code, unused_imports, reason = "the slow tests use the rest"))]
 
 #[path = "../common/mod.rs"]
 mod common;
@@ -33,7 +34,6 @@ mod downtime;
 mod end_state;
 mod exemptions;
 mod faults;
-#[cfg(feature = "cli")]
 mod fidelity;
 mod findings;
 mod hidden_risks;
@@ -52,11 +52,8 @@ mod pins;
 mod platforms;
 mod pool_strategies;
 mod probes;
-#[cfg(feature = "proptest")]
 mod property_tests;
-#[cfg(feature = "cli")]
 mod public_case_catalog;
-#[cfg(feature = "cli")]
 mod public_cases;
 mod recovery;
 mod risks;
@@ -67,6 +64,7 @@ mod self_hosted;
 mod sets;
 mod shared_services;
 mod shipped;
+#[cfg(feature = "slow")]
 mod slow;
 mod slow_start;
 mod stated;
@@ -84,18 +82,13 @@ mod worst_case;
 
 // The example crate in `tests/outside` is compiled into this test binary under its own crate name, so its tests need no
 // separate build. `.ci/package` compiles it against the packaged crate.
-#[cfg(feature = "proptest")]
 extern crate self as outside;
-#[cfg(feature = "proptest")]
 #[path = "../outside/src/lib.rs"]
 mod outside_library;
-#[cfg(feature = "proptest")]
 #[path = "../outside/tests/shop.rs"]
 mod outside_tests;
-#[cfg(feature = "proptest")]
 pub use outside_library::*;
 
 /// Use the same allocator as the `rollproof` binary, because it makes simulations faster.
-#[cfg(feature = "cli")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -63,6 +63,7 @@ fn the_users_quota_does_not_fail_the_providers_upgrade() {
     assert_eq!(outcome.upgrade.result, UpgradeResult::Completed);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

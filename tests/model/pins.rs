@@ -1,12 +1,9 @@
 //! Pins the results of all shipped scenarios and of generated ones. A refactoring moves no pin, and a commit that moves
 //! one says why. Update them with `INSTA_UPDATE=always .ci/test --slow pins`.
 
-use proptest::strategy::{Strategy, ValueTree};
-use proptest::test_runner::TestRunner;
 use rollproof::{Outcome, RunError, Scenario};
 
 use crate::common::{load, parse, scenario_names_on_disk, short_hash};
-use crate::slow::properties::plans::any_scenario;
 
 const GENERATED_PLANS: usize = 200;
 const PLANS_PER_LINE: usize = 8;
@@ -38,8 +35,13 @@ fn shipped_scenarios_keep_their_results() {
     assert_pins("shipped", &lines);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
+    use proptest::strategy::{Strategy, ValueTree};
+    use proptest::test_runner::TestRunner;
+
     use super::*;
+    use crate::slow::properties::plans::any_scenario;
 
     #[test]
     fn generated_plans_keep_their_results() {

@@ -210,6 +210,7 @@ fn synthetic_probes_are_part_of_the_run_digest() {
     assert_ne!(one.probes, empty);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

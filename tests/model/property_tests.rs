@@ -332,6 +332,7 @@ rollproof::check! {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -67,6 +67,7 @@ fn a_status_that_waited_in_an_overloaded_api_server_does_not_stay() {
     assert!(assert_recovers("delete-drain", "api-overload", "cordoned", "8m", 291_471_049));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use rayon::prelude::*;
 

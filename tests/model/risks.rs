@@ -31,6 +31,7 @@ fn pdb_violations_are_attributed_to_the_upgrade_only_not_to_faults() {
     assert_eq!((outcome.pods.min_ready["web"], outcome.pdb_violations), (1, 0));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -385,6 +385,7 @@ fn the_fault_tolerant_scenario_always_has_a_spare_pod_and_a_spare_etcd_member() 
     );
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

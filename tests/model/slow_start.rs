@@ -44,6 +44,7 @@ fn a_closure_slows_even_a_workload_that_its_pdb_protects() {
     assert!(has_slow_workload(&searched.with_invariant(sum)));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -67,6 +67,7 @@ fn a_fault_that_fires_in_no_run_is_a_gap() {
     assert_eq!(with_fault("1m").search_runs(2).unwrap().verdict, Verdict::Holds);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -187,6 +187,7 @@ fn a_task_time_makes_a_job_run_and_its_later_pods_are_a_gap() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -117,6 +117,7 @@ fn the_hours_outside_a_window_add_nothing_to_an_error_budget() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -83,6 +83,7 @@ fn the_manual_states_the_current_model_version() {
     TestDir::new().run("guide compatibility").assert_says(&sentence);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -55,6 +55,7 @@ fn the_compiled_examples_are_those_of_the_guide() {
     assert_eq!(shown, compiled, "copy each Rust block to its file in tests/command/guide/library/");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -164,6 +164,7 @@ prop_compose! {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -29,6 +29,7 @@ fn write_sample_timelines() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -127,6 +127,7 @@ fn a_proof_that_fails_without_faults_has_the_causes_and_fixes_of_a_search() {
     assert!(refuted > 0 || is_sample());
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -138,6 +138,7 @@ fn a_pdb_protects_a_workload_that_the_runbook_scales_up() {
     assert!(report.contains("HOLDS") && !report.contains("a slow start risks"), "{report}");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -203,6 +203,7 @@ fn a_forced_detach_is_the_worst_case_until_the_stop_delay_is_stated() {
     assert!(downtime(&["node_pool.workers.stop_delay=0s"]).usual > FORCED_DETACH_S);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

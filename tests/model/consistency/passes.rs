@@ -69,6 +69,7 @@ fn a_node_measure_is_incomplete_only_if_its_own_nodes_are_off_without_a_control_
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -126,6 +126,7 @@ fn an_imported_file_that_does_not_say_how_a_worker_stops_has_a_gap() {
     assert!(parse("old.toml", text, &["app.worker.on_sigterm=drain"]).gaps.is_empty());
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -60,6 +60,7 @@ fn advised_replicas(stable: u32, more_yaml: &str) -> Vec<u32> {
     parse("advised.toml", &advice.document, &[]).spec().apps.iter().map(|app| app.replicas).collect()
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -43,7 +43,6 @@ fn compare(named: &[(String, Scenario)], seeds: u64) -> Comparison {
 }
 
 /// A listed finding names no variant that has another figure.
-#[cfg(feature = "cli")]
 fn assert_findings_name_their_variant(comparison: &Comparison) {
     use rollproof::internals::compare_formats;
     let page =
@@ -99,7 +98,6 @@ fn assert_figures_cover_seeds(set: &ManifestSet, context: &str) {
             assert_covers(&worst, &scenario.run(seed).expect("a run"), &format!("{context}, {}", row.name));
         }
     }
-    #[cfg(feature = "cli")]
     assert_findings_name_their_variant(&comparison);
 }
 
@@ -122,6 +120,7 @@ fn small_set() -> ManifestSet {
     set
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -87,6 +87,7 @@ fn a_workload_has_the_downtime_of_its_worst_clients_and_none_without_clients() {
     assert_eq!(outcome.workload("idle").expect("it is listed").downtime_s, None);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -2,6 +2,7 @@
 
 mod closed_forms;
 
+#[cfg(feature = "slow")]
 mod slow {
     mod allowance;
     mod generated;

@@ -319,6 +319,7 @@ fn a_port_without_a_service_gets_no_clients_if_no_request_can_be_lost() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -266,6 +266,7 @@ fn a_dangling_link_to_a_manifest_is_refused() {
     assert!(import_path(root.path(), &[]).is_err_and(|error| error.starts_with("pdb.yaml: error[E0101]")));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -18,6 +18,7 @@ mod roles;
 mod scale;
 mod traffic;
 
+#[cfg(feature = "slow")]
 mod slow {
     mod patch;
 }

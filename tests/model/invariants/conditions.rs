@@ -143,6 +143,7 @@ fn the_debug_form_of_each_state_fits_on_a_line() {
     platform(&[]).with_invariant(short).run(1).unwrap().ensure_holds().unwrap();
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

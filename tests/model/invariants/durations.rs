@@ -65,6 +65,7 @@ fn a_duration_that_an_estimate_decides_says_so_either_way() {
     assert_eq!(run(longest + 5.0, &["node_pool.workers.node_time=3m"]).invariants[0].warnings, [""; 0]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -127,6 +127,7 @@ fn a_rollout_moves_a_replica_but_scaling_and_new_nodes_do_not() {
     assert_eq!(moves(&platform(&agent)), Some(0));
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -7,6 +7,7 @@ mod limits;
 mod serving;
 mod wishes;
 
+#[cfg(feature = "slow")]
 mod slow {
     mod recount;
     mod shortcuts;

@@ -45,6 +45,7 @@ fn the_pool_keeps_its_ready_nodes() {
     check(limit, full, &["strategy.name=karpenter-drift"], &["strategy.name=gke-blue-green"]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

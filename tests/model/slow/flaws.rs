@@ -112,7 +112,6 @@ fn flaws_folder_contains_exactly_the_flawed_and_repaired_pairs() {
 
 /// Property tests that mutate a correct scenario at random until it has a given misconfiguration, then shrink it to a
 /// short scenario with no other.
-#[cfg(feature = "proptest")]
 mod shrinking {
     use super::*;
     use proptest::prelude::Strategy;

@@ -83,7 +83,6 @@ fn a_cut_link_is_no_flaw_of_a_sound_cluster() {
     assert!(proof.levels[1].reduced && proof.stages[2].tally.stopped_early > 0, "the search is a large one");
 }
 
-#[cfg(feature = "cli")]
 #[test]
 fn weak_workloads_among_sound_ones_are_named_and_share_one_tested_fix() {
     let scenario = sound_cluster(&["app.w7.replicas=2", "app.w12.replicas=2"]);
@@ -203,7 +202,6 @@ fn a_flaw_that_needs_packed_replicas_says_so_and_has_a_counterexample_and_a_test
     assert_eq!(verdict(&[]), Verdict::Refuted, "some orders of the drains gather the replicas too");
 }
 
-#[cfg(feature = "cli")]
 #[test]
 fn a_proof_says_so_if_a_limit_on_lost_requests_leaves_those_under_faults_unjudged() {
     let text = |overrides: &[&str]| {

@@ -6,11 +6,9 @@ mod coverage;
 mod flaws;
 mod kubeadm_recording;
 mod large_proofs;
-#[cfg(feature = "proptest")]
 mod planted;
 mod progress;
 pub mod properties;
-#[cfg(feature = "cli")]
 mod scorecard;
 mod services;
 mod shortcuts;

@@ -195,6 +195,7 @@ fn custom_plan_passes_and_invalid_edits_of_it_are_rejected() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     mod advice;
 

@@ -67,6 +67,7 @@ fn each_strategy_has_a_best_case_and_a_worst_case_scenario() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -293,6 +293,7 @@ fn render_strategy_comparison_page(rows: &[StrategyRow]) -> String {
     page.lines().fold(String::new(), |page, line| page + line.trim_end() + "\n")
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

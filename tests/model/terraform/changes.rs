@@ -123,6 +123,7 @@ fn a_change_that_gke_makes_in_place_says_that_it_is_simulated_as_a_replacement()
     assert_imports(&gke_change("node_config", old, new), &["`node_config.labels`", "changes it in place"]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -279,6 +279,7 @@ fn check_formats(count: u64) {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
     #[test]

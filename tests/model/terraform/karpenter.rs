@@ -62,6 +62,7 @@ fn a_selector_that_no_node_pool_satisfies_is_a_gap() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -45,6 +45,7 @@ fn eksctl_kops_and_karpenter_state_the_limit() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

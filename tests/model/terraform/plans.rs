@@ -136,6 +136,7 @@ fn a_two_step_upgrade_of_gke_is_a_gap() {
     assert_imports(&plan_json(&gke("1.33", "1.33", false), &after), &["upgrades its control plane in two steps"]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -91,6 +91,7 @@ fn an_aks_change_that_recreates_a_pool_is_a_gap() {
     assert_imports(&plan_json(&before, &after), &["[[gap]]", "changing `vm_size` deletes and recreates"]);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -210,6 +210,7 @@ fn a_runbook_that_stops_the_node_autoscaler_has_a_gap() {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -140,6 +140,7 @@ fn a_pdb_that_also_counts_daemon_set_pods_is_named_as_the_problem() {
     assert!(outcome.findings[0].fix.contains("selector"), "{:?}", outcome.findings);
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

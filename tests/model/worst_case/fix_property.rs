@@ -203,6 +203,7 @@ fn the_fixes_of_a_set_without_a_pdb_bring_no_outage() {
     assert_fixes_of_one_run_work(sets.into_iter());
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

@@ -131,6 +131,7 @@ fn a_service_that_selects_a_queue_worker_beside_a_server_is_a_gap() {
     assert_contains(&scenario, "requests that it refuses");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

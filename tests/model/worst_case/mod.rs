@@ -53,6 +53,7 @@ fn assert_replays(scenario: &Scenario, outcome: &Outcome, context: &str) {
     }
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     mod orders;
 

@@ -141,6 +141,7 @@ fn no_fix_deletes_a_databases_empty_dir_until_the_loss_is_accepted() {
     assert_contains(&accepted.run(1).unwrap().findings[0].fix, "--delete-emptydir-data");
 }
 
+#[cfg(feature = "slow")]
 mod slow {
     use super::*;
 

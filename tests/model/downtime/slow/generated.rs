@@ -40,7 +40,6 @@ fn place(finding: &Finding) -> u8 {
     }
 }
 
-#[cfg(feature = "cli")]
 fn assert_printed_in_order(outcome: &Outcome, index: u64) {
     let window = rollproof::internals::ReportDestination::Window(80);
     let report = rollproof::internals::text::render_for(outcome, None, &Default::default(), window);
@@ -66,7 +65,6 @@ fn minor_results_and_allowances_agree_with_the_measured_downtime() {
         refuted += 1;
         minor += u64::from(outcome.minor);
         assert!(outcome.findings.is_sorted_by_key(place), "set {index}");
-        #[cfg(feature = "cli")]
         assert_printed_in_order(&outcome, index);
 
         let allowed = search(&set, Some(5.0));

@@ -159,7 +159,6 @@ fn a_risk_budget_accepts_a_flaw_only_if_its_chance_was_measured_in_the_order_tha
     assert!(stated.verdict == Verdict::Holds && stated.risks.budget.expect("a budget").accepted);
 }
 
-#[cfg(feature = "cli")]
 #[test]
 fn a_risk_budget_that_accepts_a_flaw_names_the_order_that_it_did_not_measure() {
     use rollproof::internals::Style;
