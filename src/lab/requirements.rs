@@ -10,7 +10,6 @@ use crate::sim::drivers::complete::{self, FinishedRun};
 use crate::sim::result::outcome::Outcome;
 use crate::world::ids::{AppId, NodeId};
 use crate::world::messages::fact::Fact;
-use crate::world::spec::app::PdbRule;
 
 /// Checks the rules that all labs share, such as that every node is upgraded, and describes the first that the
 /// student's `scenario` breaks. `start` is the scenario that the student was given. `run` must have a trace.
@@ -107,12 +106,8 @@ fn check_pdb_protection(start: &Scenario, scenario: &Scenario) -> Option<String>
 /// Returns the number of the workload's pods that its PodDisruptionBudgets keep available.
 fn pods_protected_by_pdbs(scenario: &Scenario, app: AppId) -> u32 {
     let pods = scenario.spec.apps[app].replicas;
-    let kept_by = |rule| match rule {
-        PdbRule::MinAvailable(least) => least.of_rounding_up(pods),
-        PdbRule::MaxUnavailable(most) => pods.saturating_sub(most.of_rounding_up(pods)),
-    };
     let budgets = scenario.spec.budgets.iter().filter(|budget| budget.apps.contains(&app));
-    budgets.map(|budget| kept_by(budget.rule)).max().unwrap_or(0)
+    budgets.map(|budget| budget.rule.counts(pods).required).max().unwrap_or(0)
 }
 
 /// Rejects a preStop hook that the kubelet would cut short at the end of the termination grace period.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::base::{IdVec, IntOrPercent, Name, Ratio, Span, Time, debug_as_display};
+use crate::base::{IdVec, Name, Ratio, Span, Time, debug_as_display};
 use crate::engine::dist::Dist;
 use crate::observe::ObservedEvent;
 use crate::observe::digest::{Digest, StableNames};
@@ -31,7 +31,7 @@ use crate::world::ids::{ActorId, AppId, GroupId, NodeId, PodId, PoolId, ProbeId}
 use crate::world::messages::disturbance::Disturbance;
 use crate::world::messages::fact::Fact;
 use crate::world::spec::Spec;
-use crate::world::spec::app::{AppSpec, PdbRule, PdbSpec};
+use crate::world::spec::app::{AppSpec, PdbSpec};
 use crate::world::spec::cluster::{MachineSpec, NodeGroupSpec};
 use crate::world::spec::traffic::ClientGroupSpec;
 
@@ -560,9 +560,8 @@ pub(super) fn observes_until_limit(scenario: &Scenario) -> bool {
 fn pdb_demands(spec: &Spec, has_runbook: bool) -> Arc<[PdbDemand]> {
     let demand = |budget: &PdbSpec| {
         let replicas: u32 = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
-        let is_relative = !matches!(budget.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)));
-        let scaled = has_runbook && is_relative || budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());
-        let healthy = PdbDemand::of(budget.rule, replicas);
+        let scaled = has_runbook && budget.rule.needs_scale() || budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());
+        let healthy = budget.rule.counts(replicas).required;
         PdbDemand { apps: budget.apps.clone(), healthy, rule: scaled.then_some(budget.rule) }
     };
     spec.budgets.iter().map(demand).collect()

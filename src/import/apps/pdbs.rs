@@ -5,7 +5,7 @@ use super::label_index::WorkloadLabelIndex;
 use super::operator_workloads::targets_resource;
 use super::pdb_jobs::{cron_job_gap, running_job_gap, set_pdb_jobs};
 use super::{App, SelectedPodCount};
-use crate::base::Collect;
+use crate::base::{Collect, IntOrPercent};
 use crate::config::Value;
 use crate::config::selector::Selector;
 use crate::import::objects::Object;
@@ -16,6 +16,7 @@ use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Header, LineValue, Origin, ScenarioTable, toml_int_or_percent, toml_table};
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::tree::YamlRef;
+use crate::world::spec::app::PdbRule;
 
 const MIN_AVAILABLE_KEY: &str = "min_available";
 const MAX_UNAVAILABLE_KEY: &str = "max_unavailable";
@@ -119,8 +120,8 @@ fn operator_pdb_gap(
     let [(index, SelectedPodCount::All)] = selected else { return None };
     let app = &apps[*index];
     let owner = unknown_owner(pdb, profiles).or_else(|| unknown_owner(app.pods.first()?, profiles))?;
-    let (replicas, bound) = (u64::from(app.replicas.value), |path| pdb_bound(pdb, path, app));
-    let allows_none = bound("spec.maxUnavailable") == Some(0) || bound("spec.minAvailable") >= Some(replicas);
+    let replicas = app.replicas.value;
+    let allows_none = stated_rules(pdb.yaml).any(|rule| rule.counts(replicas).evictable == 0);
     if !allows_none || replicas == 0 || profiles.models_replication(app) {
         return None;
     }
@@ -142,8 +143,7 @@ pub(crate) fn unread_pod_gaps(
     let idle = cluster.idle_objects.iter().map(|(object, _)| *object).collect_set();
     let may_block = |pdb: &&Object<'_>| {
         let is_near = unread.contains(&None) || unread.contains(&Some(pdb.namespace.to_owned()));
-        let allows_one = pdb_bound_of(pdb.yaml, "spec.maxUnavailable", 1) > Some(0)
-            || pdb_bound_of(pdb.yaml, "spec.minAvailable", 1) == Some(0);
+        let allows_one = stated_rules(pdb.yaml).any(|rule| rule.counts(1).evictable > 0);
         is_near && !allows_one && pdb.yaml.get("spec.selector").is_some()
     };
     let gap = |pdb: &Object<'_>| {
@@ -197,7 +197,10 @@ fn states_limit(pdb: &Object<'_>) -> bool {
 
 /// Whether a PodDisruptionBudget allows no eviction, however many pods it selects.
 pub(super) fn never_opens(pdb: &Object<'_>) -> bool {
-    pdb_bound_of(pdb.yaml, "spec.maxUnavailable", 1) == Some(0) || pdb.yaml.text_at("spec.minAvailable") == Some("100%")
+    stated_rules(pdb.yaml).any(|rule| match rule {
+        PdbRule::MinAvailable(least) => least == IntOrPercent::Percent(100),
+        PdbRule::MaxUnavailable(_) => rule.counts(1).evictable == 0,
+    })
 }
 
 /// A PDB that selects no pods and allows no eviction usually protects pods that a controller creates for each task.
@@ -312,36 +315,36 @@ fn budget_table(pdb: &Object<'_>, name: &str, apps: Value) -> ScenarioTable {
     table
 }
 
-/// A PodDisruptionBudget's limit as a number of the workload's pods. The disruption controller rounds a percentage up.
-fn pdb_bound(pdb: &Object<'_>, path: &str, app: &App<'_>) -> Option<u64> {
-    pdb_bound_of(pdb.yaml, path, app.replicas.value)
+/// The rules that a PodDisruptionBudget states. The API server accepts at most one.
+fn stated_rules(pdb: YamlRef<'_>) -> impl Iterator<Item = PdbRule> {
+    let least = pdb.get("spec.minAvailable").and_then(amount).map(PdbRule::MinAvailable);
+    let most = pdb.get("spec.maxUnavailable").and_then(amount).map(PdbRule::MaxUnavailable);
+    least.into_iter().chain(most)
 }
 
-/// How many of this number of Ready pods a PodDisruptionBudget lets a drain evict at once.
-pub(crate) fn evictions_allowed(pdb: YamlRef<'_>, replicas: u32) -> Option<u64> {
-    let kept = pdb_bound_of(pdb, "spec.minAvailable", replicas);
-    kept.map(|kept| u64::from(replicas).saturating_sub(kept)).xor(pdb_bound_of(pdb, "spec.maxUnavailable", replicas))
-}
-
-fn pdb_bound_of(pdb: YamlRef<'_>, path: &str, replicas: u32) -> Option<u64> {
-    let at = pdb.get(path)?;
-    match at.text()?.strip_suffix('%') {
-        Some(percent) => Some(percent.parse::<u64>().ok()?.saturating_mul(replicas.into()).div_ceil(100)),
-        None => u64::try_from(at.as_int()?).ok(),
+fn amount(field: YamlRef<'_>) -> Option<IntOrPercent> {
+    match field.text()?.strip_suffix('%') {
+        Some(percent) => percent.parse().ok().map(IntOrPercent::Percent),
+        None => field.as_u32().map(IntOrPercent::Int),
     }
 }
 
-/// Whether the workload's own PodDisruptionBudget would allow no eviction if it had this many replicas.
+/// How many of this number of Ready pods a PodDisruptionBudget lets a drain evict at once.
+pub(crate) fn evictions_allowed(pdb: YamlRef<'_>, replicas: u32) -> Option<u32> {
+    let [rule] = stated_rules(pdb).collect_vec()[..] else { return None };
+    Some(rule.counts(replicas).evictable)
+}
+
+/// Whether the `minAvailable` of the workload's own PodDisruptionBudget would allow no eviction if it had this many
+/// replicas.
 pub(super) fn needs_all_of(app: &App<'_>, replicas: u32) -> bool {
-    app.pdb.is_some_and(|budget| pdb_bound_of(budget.yaml, "spec.minAvailable", replicas) >= Some(replicas.into()))
+    let Some(pdb) = app.pdb else { return false };
+    stated_rules(pdb.yaml).any(|rule| matches!(rule, PdbRule::MinAvailable(_)) && rule.counts(replicas).evictable == 0)
 }
 
 /// Whether the workload has several replicas and its own PodDisruptionBudget keeps at least one replica Ready.
 pub(super) fn pdb_keeps_a_pod_ready(app: &App<'_>) -> bool {
-    let replicas = u64::from(app.replicas.value);
-    let keeps = |budget: Object<'_>| {
-        let bound = |path| pdb_bound(&budget, path, app);
-        bound("spec.minAvailable") > Some(0) || bound("spec.maxUnavailable").is_some_and(|most| most < replicas)
-    };
-    replicas > 1 && app.pdb.is_some_and(keeps)
+    let Some(pdb) = app.pdb else { return false };
+    let replicas = app.replicas.value;
+    replicas > 1 && stated_rules(pdb.yaml).any(|rule| rule.counts(replicas).required > 0)
 }

@@ -18,17 +18,9 @@ pub(crate) struct PdbDemand {
 }
 
 impl PdbDemand {
-    /// Returns the number of healthy pods that `rule` requires out of `replicas`. Percentages round up.
-    pub(crate) fn of(rule: PdbRule, replicas: u32) -> u32 {
-        match rule {
-            PdbRule::MinAvailable(least) => least.of_rounding_up(replicas),
-            PdbRule::MaxUnavailable(most) => replicas.saturating_sub(most.of_rounding_up(replicas)),
-        }
-    }
-
     pub(super) fn required_healthy_pods(&self, store: &Store) -> u32 {
         let wanted = || self.apps.iter().map(|app| store.deployments().now(*app).replicas).sum();
-        self.rule.map_or(self.healthy, |rule| PdbDemand::of(rule, wanted()).min(wanted()))
+        self.rule.map_or(self.healthy, |rule| rule.counts(wanted()).required.min(wanted()))
     }
 }
 

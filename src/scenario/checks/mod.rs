@@ -8,7 +8,7 @@ use super::platform::pool::ParsedPool;
 use super::upgrade::strategy::SelectedStrategy;
 use super::workload::parsed::ParsedWorkload;
 use super::workload::{apis, app_records as keys, count};
-use crate::base::{Collect, IntOrPercent, VecSet};
+use crate::base::{Collect, VecSet};
 use crate::config::{Diagnostic, Diagnostics, InputLocation, SettingValues, Table, code};
 use crate::strategy::catalog::check_settings;
 use crate::strategy::checks::setting_checks::is_zero;
@@ -16,7 +16,7 @@ use crate::strategy::entry::TargetVersionUse;
 use crate::strategy::self_hosted::cluster_api::webhook_error;
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::spec::Spec;
-use crate::world::spec::app::{PdbRule, PodController, Spread, WorkloadKind};
+use crate::world::spec::app::{PodController, Spread, WorkloadKind};
 use crate::world::spec::layout::ClusterLayout;
 use crate::world::spec::probe::ProbeKind;
 
@@ -300,7 +300,7 @@ fn check_kind_settings(app: &ParsedWorkload<'_>, problems: &Diagnostics) {
     }
     // A DaemonSet has no scale subresource, so its PDB works only with an integer minAvailable. Source: kubernetes
     // pkg/controller/disruption/disruption.go, getExpectedScale.
-    if app.pdb.as_ref().is_some_and(|pdb| !matches!(pdb.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))) {
+    if app.pdb.as_ref().is_some_and(|pdb| pdb.rule.needs_scale()) {
         let message = format!(
             "the PodDisruptionBudget of DaemonSet `{}` allows no disruptions: a DaemonSet has no scale subresource, \
              so only an integer min_available works (drains skip DaemonSet pods anyway)",

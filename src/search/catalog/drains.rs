@@ -143,7 +143,7 @@ fn pdb_details(index: &ScenarioIndex<'_>, app: AppId) -> Option<String> {
     let budget = index.pdbs(app).first()?;
     let name = index.scenario.pdb_name(budget);
     let peers = index.unscalable_peers(app);
-    if budget.needs_scale() && !peers.is_empty() {
+    if budget.rule.needs_scale() && !peers.is_empty() {
         let peers = listed(&peers.iter().map(String::as_str).collect_vec());
         return Some(format!(
             "PDB {name} also selects the pods of {peers}, for which Kubernetes finds no replica count."

@@ -110,7 +110,7 @@ impl ScenarioIndex<'_> {
         let mut changes = Vec::new();
         for &pdb in self.pdbs(app) {
             let pods: u32 = pdb.apps.iter().map(|app| self.app(*app).replicas).sum();
-            if pdb.max_disruptions(pods + added) <= 1 {
+            if pdb.rule.counts(pods + added).evictable <= 1 {
                 continue;
             }
             match self.is_inline_pdb(app, pdb) {

@@ -67,7 +67,7 @@ impl ScenarioIndex<'_> {
         let replicas = if changes.is_empty() { spec.replicas } else { spec.replicas.max(2) };
         let takes_pdb = replicas > 1 && spec.controller == PodController::Controller && !spec.is_daemon();
         let takes_pdb = takes_pdb && !self.shares_volume(app);
-        let allows_none_or_all = |pdb: &PdbSpec| !(1..replicas).contains(&pdb.max_disruptions(replicas));
+        let allows_none_or_all = |pdb: &PdbSpec| !(1..replicas).contains(&pdb.rule.counts(replicas).evictable);
         match *self.pdbs(app) {
             [] if takes_pdb => changes.extend(self.inline_pdb_change(app, None)),
             [own] if takes_pdb && self.is_inline_pdb(app, own) && allows_none_or_all(own) => {

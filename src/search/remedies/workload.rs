@@ -235,7 +235,7 @@ impl ScenarioIndex<'_> {
             true => "",
             false => ", as the expression `{key: job-name, operator: DoesNotExist}` does",
         };
-        let rule = match pdb.needs_scale() && pdb.max_disruptions(self.app(app).replicas) > 0 {
+        let rule = match pdb.rule.needs_scale() && pdb.rule.counts(self.app(app).replicas).evictable > 0 {
             true => "",
             false => ", and set maxUnavailable: 1",
         };

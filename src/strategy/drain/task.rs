@@ -73,7 +73,7 @@ impl EvictionTask {
         }
         let store = cluster.store();
         let app = store.pods().app(self.pod);
-        let needs_scale = store.budgets_of(app).iter().any(|pdb| cluster.spec.budgets[pdb.index()].needs_scale());
+        let needs_scale = store.budgets_of(app).iter().any(|pdb| cluster.spec.budgets[pdb.index()].rule.needs_scale());
         let is_late = needs_scale && cluster.spec.apps[app].completes();
         if is_late { deadline.next_tick(self.first_attempt_at, UNSYNCED_ATTEMPT) } else { deadline }
     }

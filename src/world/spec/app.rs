@@ -96,16 +96,6 @@ pub struct PdbSpec {
     pub unhealthy: UnhealthyEviction,
 }
 
-impl PdbSpec {
-    /// How many of `replicas` Ready pods may be evicted. Percentages round up.
-    pub(crate) fn max_disruptions(&self, replicas: u32) -> u32 {
-        match self.rule {
-            PdbRule::MinAvailable(least) => replicas.saturating_sub(least.of_rounding_up(replicas)),
-            PdbRule::MaxUnavailable(most) => most.of_rounding_up(replicas),
-        }
-    }
-}
-
 /// The type of a workload's Service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServiceKind {

@@ -7,12 +7,37 @@ use super::app::{PdbRule, PdbSpec, PodController};
 use crate::base::IntOrPercent;
 use crate::world::ids::AppId;
 
-impl PdbSpec {
-    /// Whether the rule refers to the replica counts of the pods' controllers.
-    pub(crate) const fn needs_scale(&self) -> bool {
-        !matches!(self.rule, PdbRule::MinAvailable(IntOrPercent::Int(_)))
+/// A [`PdbRule`] in numbers of pods. The number that the rule states can exceed the replica count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct PdbCounts {
+    /// The pods that must stay healthy: the status field `desiredHealthy`.
+    pub(crate) required: u32,
+    /// The pods that may be evicted at once.
+    pub(crate) evictable: u32,
+}
+
+impl PdbRule {
+    /// Applies the rule to this many Ready pods. A percentage rounds up, for either field.
+    pub(crate) fn counts(self, replicas: u32) -> PdbCounts {
+        match self {
+            PdbRule::MinAvailable(least) => {
+                let required = least.of_rounding_up(replicas);
+                PdbCounts { required, evictable: replicas.saturating_sub(required) }
+            }
+            PdbRule::MaxUnavailable(most) => {
+                let evictable = most.of_rounding_up(replicas);
+                PdbCounts { required: replicas.saturating_sub(evictable), evictable }
+            }
+        }
     }
 
+    /// Whether the rule refers to the replica counts of the pods' controllers.
+    pub(crate) const fn needs_scale(self) -> bool {
+        !matches!(self, PdbRule::MinAvailable(IntOrPercent::Int(_)))
+    }
+}
+
+impl PdbSpec {
     pub(crate) const fn has_zero_max_unavailable(&self) -> bool {
         matches!(self.rule, PdbRule::MaxUnavailable(IntOrPercent::Int(0) | IntOrPercent::Percent(0)))
     }
@@ -26,10 +51,11 @@ impl PdbSpec {
 
 impl Spec {
     pub(crate) fn evictions_allowed(&self, pdb: &PdbSpec) -> u32 {
-        if pdb.needs_scale() && !self.has_expected_pods(pdb) {
+        if pdb.rule.needs_scale() && !self.has_expected_pods(pdb) {
             return 0;
         }
-        pdb.max_disruptions(pdb.apps.iter().map(|app| self.apps[*app].replicas).sum())
+        let replicas = pdb.apps.iter().map(|app| self.apps[*app].replicas).sum();
+        pdb.rule.counts(replicas).evictable
     }
 
     /// Whether the disruption controller can compute `expectedPods` from replica counts. Bare pods count as zero.

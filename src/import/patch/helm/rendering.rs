@@ -58,7 +58,7 @@ fn can_replace(pdb: YamlRef<'_>, wanted: YamlRef<'_>, kind: &str, replicas: Opti
         |key: &str| leaves_of(pdb.get(&format!("spec.{key}"))) == leaves_of(wanted.get(&format!("spec.{key}")));
     let serves = |replicas: u32| {
         let Some(allowed) = evictions_allowed(pdb, replicas) else { return false };
-        (1..replicas.into()).contains(&allowed)
+        (1..replicas).contains(&allowed)
             && (kind == "Deployment" || Some(allowed) == evictions_allowed(wanted, replicas))
     };
     let mut others = wanted.entries_at("spec").map(|(key, _)| key).filter(|key| !PDB_LIMITS.contains(key));

@@ -7,7 +7,7 @@ use super::cache::PodCache;
 use super::context::ControllerContext;
 use super::workqueue::Workqueue;
 use super::{ControllersEvent, ReconcileKey};
-use crate::base::{Id, IntOrPercent, Span, Time};
+use crate::base::{Id, Span, Time};
 use crate::world::ids::BudgetId;
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
@@ -31,12 +31,8 @@ pub(super) struct PdbPodCounts {
 
 /// Computes a PDB's status as (`expectedPods`, `desiredHealthy`, `disruptionsAllowed`).
 pub(super) fn compute_pdb_status(rule: PdbRule, counts: PdbPodCounts) -> (u32, u32, u32) {
-    let scale = counts.expected_replicas;
-    let (expected, desired) = match rule {
-        PdbRule::MaxUnavailable(most) => (scale, scale.saturating_sub(most.of_rounding_up(scale))),
-        PdbRule::MinAvailable(IntOrPercent::Int(least)) => (counts.pods, least),
-        PdbRule::MinAvailable(least @ IntOrPercent::Percent(_)) => (scale, least.of_rounding_up(scale)),
-    };
+    let expected = if rule.needs_scale() { counts.expected_replicas } else { counts.pods };
+    let desired = rule.counts(expected).required;
     let allowed = if expected == 0 { 0 } else { counts.healthy.saturating_sub(desired) };
     (expected, desired, allowed)
 }
@@ -64,7 +60,7 @@ pub(super) fn desired_pdb_status(
     }
     let recheck = disrupted.iter().map(|entry| entry.at + EVICTED_POD_DELETE_TIMEOUT).min();
     let (expected, desired, allowed) = compute_pdb_status(pdb.rule, counts);
-    let sync_fails = pdb.needs_scale() && ctx.spec.lacks_scale(pdb);
+    let sync_fails = pdb.rule.needs_scale() && ctx.spec.lacks_scale(pdb);
     let allowed = if sync_fails { 0 } else { allowed };
     Some((PdbObject { allowed, healthy: counts.healthy, desired, expected, disrupted }, recheck))
 }
@@ -135,6 +131,7 @@ pub(super) fn build_pdb_status_update(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::IntOrPercent;
 
     /// Reference implementation of `compute_pdb_status`, written from the PodDisruptionBudget documentation.
     fn reference_pdb_status(rule: PdbRule, pods: u32, scale: u32, healthy: u32) -> (u32, u32, u32) {
