@@ -5,7 +5,8 @@ use serde::Serialize;
 use super::result::Advice;
 use crate::base::{Collect, IntOrPercent, VecMap};
 use crate::scenario::guesses::row::Guess;
-use crate::search::catalog::rule::RootCause;
+use crate::search::catalog;
+use crate::search::catalog::rule::Property;
 use crate::search::diagnosis::problems::DiagnosedProblem;
 use crate::search::diagnosis::wording::describe_problem;
 use crate::search::fixes::confirm::SHORT_RUN;
@@ -23,9 +24,6 @@ use crate::sim::result::outcome::{LIMIT, Verdict};
 const BUDGET: u64 = 40_000_000;
 /// The part of that budget for confirming values that are not at an end of a range. An estimate.
 const INNER_BUDGET: u64 = 8_000_000;
-/// The causes of problems that another pace can remove.
-const PACE_CAUSES: [RootCause; 5] =
-    [RootCause::TooSlow, RootCause::CloudQuota, RootCause::SubnetFull, RootCause::DrainQueue, RootCause::NodeLimit];
 /// The `cause` of a value that the upgrade tool refuses or ignores.
 const REJECTED: &str = "setting";
 
@@ -141,7 +139,7 @@ impl FixSearch<'_, '_> {
     /// Whether ranges can be right, and are worth their runs.
     fn needs_ranges(&self, advice: &Advice) -> bool {
         let scenario = self.index.scenario;
-        let is_pace_cause = |cause: &str| PACE_CAUSES.iter().any(|it| it.rule().id() == cause);
+        let is_pace_cause = |cause: &str| catalog::id_has(cause, Property::DependsOnPace);
         let is_limited = scenario.criteria.max_duration.is_some()
             || scenario.spec.quota.is_some()
             || self.index.paces().iter().any(|pace| advice.changes.iter().any(|change| change.path == pace.path()));

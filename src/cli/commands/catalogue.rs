@@ -20,8 +20,8 @@ use crate::strategy::{catalog, delivery};
 use serde_json::json;
 
 use crate::cli::args::{Args, ListArgs, ListCategory, OutputFormat, SchemaKind, ShowArgs};
-use crate::cli::commands::{rules, scenarios};
 use crate::cli::commands::guide;
+use crate::cli::commands::{rules, scenarios};
 use crate::cli::exit::{Exit, Failure, unknown_name_help};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::pages::Page;
@@ -131,7 +131,12 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
     ]
 }
 
-pub(crate) fn run_list_command(args: &Args, list: &ListArgs, manual: &[Page], terminal: &mut Terminal) -> Result<Exit, Failure> {
+pub(crate) fn run_list_command(
+    args: &Args,
+    list: &ListArgs,
+    manual: &[Page],
+    terminal: &mut Terminal,
+) -> Result<Exit, Failure> {
     let is_requested = |category: &CategoryListing| list.kind.is_none_or(|kind| kind == category.kind);
     let columns = output_width(args, terminal);
     let listed = all_category_listings(columns).into_iter().filter(is_requested).collect_vec();

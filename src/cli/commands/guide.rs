@@ -15,7 +15,9 @@ pub(crate) fn run(flags: &GuideArgs, manual: &[Page], terminal: &mut Terminal) -
     let look = terminal.color_and_width();
     let is_terminal = io::stdout().is_terminal();
     let text = match &flags.page {
-        Some(link) if is_terminal || look.color => markdown::render(read(manual, link)?, manual, look.clamped_columns(), look.color),
+        Some(link) if is_terminal || look.color => {
+            markdown::render(read(manual, link)?, manual, look.clamped_columns(), look.color)
+        }
         Some(link) => read(manual, link)?.to_owned(),
         None if flags.search.is_empty() => contents(manual),
         None => search_results(manual, &flags.search, look.clamped_columns()),

@@ -85,7 +85,9 @@ impl Renderer<'_> {
                 self.marker = number.map_or("- ".to_owned(), |number| format!("{number}. "));
                 self.indents.push(self.indents.last().unwrap_or(&0) + self.marker.len());
             }
-            Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. } => self.link_target = link_target(self.manual, dest_url),
+            Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. } => {
+                self.link_target = link_target(self.manual, dest_url)
+            }
             _ => {}
         }
         if matches!(tag, Tag::TableHead | Tag::TableRow) {

@@ -16,7 +16,7 @@ use crate::prove::explore::alike;
 use crate::prove::minimize::counterexample::with_faults;
 use crate::prove::report::Proof;
 use crate::scenario::loading::load::{self, Scenario};
-use crate::search::catalog::rule::RootCause;
+use crate::search::catalog::rule::{Property, RootCause};
 use crate::search::diagnosis::blame::Blame;
 use crate::search::diagnosis::problems::{AffectedObject, DiagnosedProblem, diagnose_problems};
 use crate::search::fault_harm::objective::with_objective_for;
@@ -153,10 +153,9 @@ fn problem_explaining_flaw(
 /// Replaces the `diagnosed` causes with `overriding`, or else removes those that only describe the injected fault,
 /// because they also occur without an upgrade. An overridden drain is the tool's doing, so it always stays.
 fn fixable_causes(diagnosed: &[RootCause], overriding: Option<RootCause>) -> Vec<RootCause> {
-    const DIRECT: [RootCause; 3] = [RootCause::InjectedFault, RootCause::NotEvicted, RootCause::EarlyReadiness];
     let stays = |cause: &&RootCause| match overriding {
         Some(main) => **cause == RootCause::DrainOverridden && **cause != main,
-        None => !DIRECT.contains(cause),
+        None => !cause.has(Property::DescribesFault),
     };
     let causes = overriding.into_iter().chain(diagnosed.iter().filter(stays).copied()).collect_vec();
     if causes.is_empty() { vec![RootCause::SlowRecovery] } else { causes }

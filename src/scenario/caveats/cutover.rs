@@ -15,8 +15,6 @@ const GAP_PREFIX: &str = "cutover:";
 const CLIENTS: &str = "clients";
 const REMOVED_API: &str = "removed-api";
 const SUBNETS: &str = "subnets";
-/// The pre-flight rules that find data which no `volume` describes.
-const DATA_RULES: [PreflightRule; 2] = [PreflightRule::SharedClaim, PreflightRule::DataLoss];
 
 impl Scenario {
     /// The schedule of the cut-over, with its rollback if there can be one. `None` for any other strategy.
@@ -41,7 +39,7 @@ impl Scenario {
     fn data_gaps(&self) -> Vec<Gap> {
         let workloads =
             self.spec.apps.ids().filter(|app| self.has_data(*app)).map(|app| self.workload_object_name(app));
-        let problems = self.origin.preflight.iter().filter(|problem| DATA_RULES.contains(&problem.rule));
+        let problems = self.origin.preflight.iter().filter(|problem| problem.rule.finds_data());
         let objects = workloads.chain(problems.map(|problem| &problem.object)).collect_set();
         let describe = |object: &ObjectName| {
             let message = format!("{object} has data, whose move to the second cluster is not simulated");

@@ -4,7 +4,7 @@ use super::edit::Edit;
 use super::estimates;
 use super::row::Clause::{Text, Worded};
 use super::row::Worse::Edited;
-use super::row::{Assumed, Better, Fact, Guess, Harm, OF_CAPACITY, OF_ONE_REPLICA, Question, Words, guesses};
+use super::row::{Assumed, Better, Dependence, Fact, Guess, Harm, Question, Words, guesses};
 use super::subject::Subject;
 use crate::base::{Collect, Span};
 use crate::config::Value;
@@ -190,7 +190,7 @@ fn state_zones(question: &Question<'_>) -> Vec<(&'static str, String)> {
 }
 
 fn explain_nodes(harm: &Harm<'_>) -> Option<String> {
-    let lacks_node = harm.has_cause(OF_CAPACITY) || harm.has_cause(OF_ONE_REPLICA) && harm.has_pending_pod;
+    let lacks_node = harm.depends_on(Dependence::Capacity) || harm.lacks_replica() && harm.has_pending_pod;
     let text =
         "The input has no Nodes, so their number, size and zones are assumed; state them in rollproof-facts.toml.";
     (lacks_node && harm.scenario.assumes(Guess::NodeCount)).then(|| text.to_owned())
@@ -234,7 +234,7 @@ fn describe_worst_balancer(scenario: &Scenario, assumed: &Assumed) -> String {
 fn explain_balancer(harm: &Harm<'_>) -> Option<String> {
     let checks_nodes = harm.spec().balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
     let text = "A load balancer that notices within 20 s is assumed; state `load_balancer` in rollproof-facts.toml.";
-    harm.explain(&["no-pre-stop", "short-pre-stop", "no-targets", "node-in-path", "daemon-set"], text)
+    harm.explain(Dependence::BalancerDelay, text)
         .filter(|_| checks_nodes && harm.balancer_preset == Some(GENERIC_PRESET))
 }
 

@@ -3,7 +3,7 @@
 use super::edit::Edit;
 use super::estimates;
 use super::row::Clause::Text;
-use super::row::{Fact, Harm, Words, Worse, guesses};
+use super::row::{Dependence, Fact, Harm, Words, Worse, guesses};
 use super::subject::Subject;
 use crate::base::Span;
 use crate::config::{Table, Value};
@@ -24,7 +24,7 @@ guesses! {
         worse: Worse::Text("10m"),
         explains: |harm| {
             let text = "If its pods do not vote, state `replication.quorum = \"none\"` in rollproof-facts.toml.";
-            harm.explain(&["quorum-too-small", "quorum-unprotected"], text)
+            harm.explain(Dependence::Quorum, text)
         },
         label: Some((8, "a quorum")),
         premise: Some((7, "that Ready members are in sync")),
@@ -156,6 +156,5 @@ fn keep_one_pod(edit: &mut Edit<'_>) -> bool {
 
 fn explain_catch_up(harm: &Harm<'_>) -> Option<String> {
     let text = format!("State the real catch-up time with --set app.{}.replication.catch_up=TIME.", harm.spec().name);
-    harm.explain(&["ready-before-in-sync", "operator-pdb-waits"], &text)
-        .filter(|_| harm.scenario.spec.layout.unready_pod(harm.app).is_none())
+    harm.explain(Dependence::CatchUp, &text).filter(|_| harm.scenario.spec.layout.unready_pod(harm.app).is_none())
 }

@@ -214,8 +214,8 @@ pub(crate) struct Harm<'a> {
     pub(crate) app: AppId,
     /// The entry of the row's guess that applies to the workload.
     pub(crate) assumed: Option<&'a Assumed>,
-    /// The ids of its rules, main cause first.
-    pub(crate) causes: &'a [&'static str],
+    /// What each of its causes depends on, main cause first.
+    pub(crate) causes: &'a [&'static [Dependence]],
     pub(crate) balancer_preset: Option<&'a str>,
     pub(crate) has_pending_pod: bool,
     pub(crate) cannot_spare_a_pod: bool,
@@ -232,20 +232,40 @@ impl Harm<'_> {
         &self.scenario.spec.apps[self.app]
     }
 
-    pub(super) fn has_cause(&self, causes: &[&str]) -> bool {
-        self.causes.iter().any(|cause| causes.contains(cause))
+    pub(super) fn depends_on(&self, dependence: Dependence) -> bool {
+        self.causes.iter().any(|cause| cause.contains(&dependence))
     }
 
-    /// `sentence`, if the workload has the guess and the problem has one of `causes`.
-    pub(super) fn explain(&self, causes: &[&str], sentence: &str) -> Option<String> {
-        (self.assumed.is_some() && self.has_cause(causes)).then(|| sentence.to_owned())
+    /// Whether a second replica would remove one of its causes.
+    pub(super) fn lacks_replica(&self) -> bool {
+        self.depends_on(Dependence::OwnReplicas) || self.depends_on(Dependence::BackendReplicas)
+    }
+
+    /// `sentence`, if the workload has the guess and the problem has the dependence.
+    pub(super) fn explain(&self, dependence: Dependence, sentence: &str) -> Option<String> {
+        (self.assumed.is_some() && self.depends_on(dependence)).then(|| sentence.to_owned())
     }
 }
 
-/// The rules whose problems a second replica would remove.
-pub(super) const OF_ONE_REPLICA: &[&str] = &["single-replica", "pdb-allows-none", "webhook-down"];
-/// The rules whose problems depend on the number, size and zones of the nodes.
-pub(super) const OF_CAPACITY: &[&str] = &["unschedulable", "pdb-awaits-pending"];
+/// What a rule's problem can depend on that the import may have guessed. The rule table has a column of these.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Dependence {
+    /// The workload has one replica, and is down or cannot be evicted for that reason.
+    OwnReplicas,
+    /// The workload has one replica, and the cluster needs it as a webhook's backend.
+    BackendReplicas,
+    /// The number, size and zones of the nodes.
+    Capacity,
+    /// Whether several nodes can mount its volume.
+    VolumeAccess,
+    SigtermHandler,
+    /// How soon a load balancer notices that a node has no pod to serve.
+    BalancerDelay,
+    /// Whether its pods vote.
+    Quorum,
+    /// How long a new member takes to get in sync.
+    CatchUp,
+}
 
 /// Defines `ROWS`, and a `Guess` constant for each. A row has the constant's name, the id and the fields of [`Row`].
 macro_rules! guesses {

@@ -2,7 +2,7 @@
 
 use super::edit::Edit;
 use super::row::Clause::Text;
-use super::row::{Fact, Guess, Harm, Question, Worse, guesses};
+use super::row::{Dependence, Fact, Guess, Harm, Question, Worse, guesses};
 use super::subject::Subject;
 use crate::base::Span;
 use crate::world::spec::network::CONTROLLER_TAKEOVER;
@@ -96,7 +96,7 @@ guesses! {
         keys: &["on_sigterm"],
         explains: |harm| {
             let text = "If it has no SIGTERM handler, state `on_sigterm = \"ignore\"` in rollproof-facts.toml.";
-            harm.explain(&["no-pre-stop"], text)
+            harm.explain(Dependence::SigtermHandler, text)
         },
         label: Some((7, "a SIGTERM handler")),
         about: "that a Node.js program handles SIGTERM",

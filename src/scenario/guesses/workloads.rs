@@ -5,7 +5,7 @@
 
 use super::edit::Edit;
 use super::row::Clause::{Text, Worded};
-use super::row::{Assumed, Fact, Harm, OF_CAPACITY, OF_ONE_REPLICA, Worse, guesses};
+use super::row::{Assumed, Dependence, Fact, Harm, Worse, guesses};
 use super::subject::Subject;
 use crate::base::Span;
 use crate::config::Table;
@@ -19,7 +19,7 @@ const DEFAULT_START_UP_MAX: Span = Span::secs(2);
 guesses! {
     Replicas "replicas" {
         keys: &["replicas"],
-        explains: |harm| harm.explain(OF_ONE_REPLICA, "The manifest has no `replicas`."),
+        explains: explain_replicas,
         label: Some((1, "1 replica")),
         about: "the number of a workload's replicas",
         claim: "An unstated replica count is 1",
@@ -179,9 +179,14 @@ fn describe_slow_start(scenario: &Scenario, assumed: &Assumed) -> String {
     }
 }
 
+fn explain_replicas(harm: &Harm<'_>) -> Option<String> {
+    (harm.lacks_replica() && harm.assumed.is_some()).then(|| "The manifest has no `replicas`.".to_owned())
+}
+
 fn explain_missing_pvc(harm: &Harm<'_>) -> Option<String> {
-    let stays_single = harm.has_cause(OF_ONE_REPLICA) && harm.cannot_spare_a_pod;
-    let needs_volume = stays_single || harm.has_cause(&["shared-volume"]) || harm.has_cause(OF_CAPACITY);
+    let stays_single = harm.lacks_replica() && harm.cannot_spare_a_pod;
+    let needs_volume =
+        stays_single || harm.depends_on(Dependence::VolumeAccess) || harm.depends_on(Dependence::Capacity);
     let text = "Its PersistentVolumeClaim is not in the input.";
     (needs_volume && harm.assumed.is_some()).then(|| text.to_owned())
 }
@@ -190,7 +195,7 @@ fn explain_missing_pvc(harm: &Harm<'_>) -> Option<String> {
 fn explain_role(harm: &Harm<'_>) -> Option<String> {
     const STATELESS: &str = "`role = \"stateless\"` in rollproof-facts.toml";
     let role = harm.scenario.workload_role(harm.app);
-    let needs_replica = matches!(*harm.causes.first()?, "single-replica" | "pdb-allows-none");
+    let needs_replica = harm.causes.first()?.contains(&Dependence::OwnReplicas);
     let is_guess = matches!(role, WorkloadRole::Singleton | WorkloadRole::DataStore)
         && harm.spec().volume.is_none()
         && harm.spec().controller == PodController::Controller

@@ -1,9 +1,10 @@
 //! Rules for a workload that is left without a Ready pod.
 
 use super::rule::Check::{Pool, Scenario, Served, Workload};
-use super::rule::{Fix, Hit, rules};
+use super::rule::{Fix, Hit, Property, rules};
 use crate::base::words::counted;
 use crate::base::{Collect, IntOrPercent};
+use crate::scenario::guesses::row::Dependence;
 use crate::search::remedies::BARE_POD_FIX;
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::strategy::entry::descriptor::Role;
@@ -25,6 +26,14 @@ rules! {
         checks: &[("single-replica", Served(single_replica))],
         remedy: Fix::Workload(|index, app| index.single_replica_remedy(app)),
         inherent: |index, app| index.is_stuck_below(app, 2),
+        properties: &[
+            Property::OutlastsWebhook,
+            Property::TooFewReplicas,
+            Property::MimickedByTaint,
+            Property::Static,
+        ],
+        keys: &["replicas"],
+        depends_on: &[Dependence::OwnReplicas],
     }
     NoPdb "no-pdb" Outage {
         explanation: "Drains can evict all pods at once.",
@@ -34,12 +43,15 @@ rules! {
         remedy: Fix::Workload(|index, app| index.missing_pdb_remedy(app)),
         inherent: |index, app| index.shares_pdb_with_daemons(app),
         details: describe_open_pdb,
+        properties: &[Property::MimickedByTaint],
+        keys: &["pdb"],
     }
     PdbBypassed "pdb-bypassed" Violation {
         explanation: "Pods are deleted in violation of their PodDisruptionBudget.",
         fix: "drain nodes through the Eviction API, and give replacement pods time and capacity",
         source: "rollproof guide scenarios, \"Invariants\"",
         remedy: Fix::Workload(|index, app| index.bypassed_pdb_remedy(app)),
+        properties: &[Property::FollowsWebhook, Property::MimickedByTaint],
     }
     StalePdbStatus "stale-pdb-status" Violation {
         explanation: "An eviction is admitted because the status of the PodDisruptionBudget does not yet show that \
@@ -77,6 +89,7 @@ rules! {
         source: "kubernetes pkg/scheduler/framework/plugins/interpodaffinity",
         checks: &[("all-on-one-node", Served(same_node))],
         remedy: Fix::Workload(|index, app| index.colocated_pods_remedy(app)),
+        keys: &["node_selector", "spread", "rules"],
     }
     SharedNode "shared-node" Outage {
         explanation: "No required constraint spreads the replicas, so all can be on a node that stops without a drain.",
@@ -85,6 +98,7 @@ rules! {
         remedy: Fix::Workload(|index, app| {
             index.undrained_node_remedy().with_best_practice_changes(index.node_spread_change(app))
         }),
+        properties: &[Property::MimickedByTaint],
     }
     NotEvicted "not-evicted" Outage {
         explanation: "Pods stop without being evicted, because they or their nodes fail or are not drained.",
@@ -95,6 +109,7 @@ rules! {
             let fix = "let each drain finish before its node stops. Only client retries can hide a sudden failure";
             index.drains_nodes_of(app?).then_some(fix)
         },
+        properties: &[Property::DescribesFault, Property::SuddenStop, Property::MimickedByTaint],
     }
     InjectedFault "injected-fault" Errors {
         explanation: "Pods or nodes stop without warning, because of a fault that the scenario injects.",
@@ -102,6 +117,7 @@ rules! {
         source: "rollproof guide faults",
         remedy: Fix::Workload(|index, app| index.injected_fault_remedy(app)),
         inherent: |_, _| true,
+        properties: &[Property::DescribesFault],
     }
     SharedVolume "shared-volume" Outage {
         explanation: "The replicas share a ReadWriteOnce volume, so no pod can start on a new node while another runs \
@@ -110,11 +126,14 @@ rules! {
         source: "kubernetes pkg/controller/volume/attachdetach/reconciler/reconciler.go",
         checks: &[("shared-volume", Workload(shared_volume))],
         inherent: |_, _| true,
+        keys: &["volume"],
+        depends_on: &[Dependence::VolumeAccess],
     }
     Recreate "recreate" Outage {
         explanation: "The Recreate strategy deletes all old pods before it creates new ones.",
         fix: "use the RollingUpdate strategy, if two versions can run at the same time",
         source: "kubernetes pkg/controller/deployment/recreate.go",
+        keys: &["rollout"],
     }
     MaxUnavailable "rollout-too-fast" Outage {
         explanation: "The rollout's maxUnavailable lets it stop too many old pods before new ones are Ready. A \
@@ -136,6 +155,7 @@ rules! {
         explanation: "The runbook sets the replicas to zero, which no PodDisruptionBudget prevents.",
         fix: "do not scale the workload to zero, because no pod is left to serve",
         source: "rollproof guide kubectl, \"Commands\"",
+        properties: &[Property::TooFewReplicas],
     }
     NoExecute "no-execute-taint" Outage {
         explanation: "A NoExecute taint deletes the pods that do not tolerate it, which no PodDisruptionBudget prevents.",
@@ -174,6 +194,7 @@ rules! {
         source: "kubernetes pkg/scheduler/framework/plugins/volumebinding",
         checks: &[("volume-on-one-node", Workload(local_volume))],
         inherent: |_, _| true,
+        keys: &["volume"],
     }
     Unschedulable "unschedulable" Outage {
         explanation: "Replacement pods cannot be scheduled.",
@@ -181,6 +202,9 @@ rules! {
         source: "kubernetes pkg/scheduler/schedule_one.go",
         checks: &[("one-node-less", Pool(|index, pool| full_pool(index, pool, false)))],
         remedy: Fix::Workload(|index, app| index.unschedulable_pods_remedy(app)),
+        properties: &[Property::MimickedByTaint],
+        keys: &["node_selector", "spread", "rules"],
+        depends_on: &[Dependence::Capacity],
     }
     OverQuota "over-quota" Outage {
         explanation: "The namespace's limits reject replacement pods.",
@@ -194,6 +218,8 @@ rules! {
         remedy: Fix::Workload(|index, app| index.unready_remedy(app)),
         details: |index, app| index.describe_early_restart(app),
         inherent: |_, _| true,
+        properties: &[Property::MimickedByTaint],
+        keys: &["readiness"],
     }
     NoSpareReplica "no-spare-replica" Outage {
         explanation: "Drains leave so few pods, or so few nodes with pods, that one fault stops all.",

@@ -2,7 +2,7 @@
 
 use super::rule::Check::{Preflight, Scenario};
 use super::rule::Signal::{Stop, Violation};
-use super::rule::{Fix, Hit, rules};
+use super::rule::{Fix, Hit, Property, rules};
 use crate::base::Collect;
 use crate::observe::invariants;
 use crate::search::remedies::scenario_index::ScenarioIndex;
@@ -97,6 +97,7 @@ rules! {
         source: "rollproof guide import-reference, \"Subnets\"",
         signal: Stop(|causes| causes.full_subnet.is_some()),
         remedy: Fix::Cluster(|index| index.full_subnet_remedy()),
+        properties: &[Property::DependsOnPace],
     }
     CloudQuota "cloud-quota" Blocks {
         explanation: "The cloud account has no quota for the new nodes.",
@@ -105,6 +106,7 @@ rules! {
         signal: Stop(|causes| causes.lacks_quota),
         remedy: Fix::Cluster(|index| index.fewer_nodes_remedy()),
         remaining_fix: |index, _| index.upgrades_one_at_a_time().then_some("raise the cloud account's instance quota"),
+        properties: &[Property::DependsOnPace],
     }
     PdbCheckFailed "pdb-check-failed" Blocks {
         explanation: "The upgrade tool rejects any PodDisruptionBudget with maxUnavailable: 0, whatever it selects.",
@@ -125,6 +127,7 @@ rules! {
               objective.max_duration",
         source: "rollproof guide scenarios, \"Completion\"",
         signal: Violation(|_, reason| reason.invariant == DURATION),
+        properties: &[Property::DependsOnPace],
     }
     RolloutStalled "rollout-stalled" Violation {
         explanation: "The new pods do not become Ready, so the rollout does not finish.",

@@ -21,6 +21,7 @@ rules! {
         }),
         remedy: Fix::Workload(|index, app| index.early_exit_remedy(app)),
         derives: change::SHUTDOWN_SETTINGS,
+        keys: &["shutdown_timeout"],
     }
     ContainerStopsFirst "container-first" Errors {
         explanation: "One container stops while the pod still gets requests that need it.",

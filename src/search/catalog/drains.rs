@@ -1,11 +1,12 @@
 //! Rules for pods that block a drain.
 
 use super::rule::Check::{Application, Pool, Scenario, Workload};
-use super::rule::{Fix, Hit, rules};
+use super::rule::{Fix, Hit, Property, rules};
 use super::{availability, operators};
 use crate::base::Collect;
 use crate::base::words::{counted, listed};
 use crate::observe::invariants::{self, Completion};
+use crate::scenario::guesses::row::Dependence;
 use crate::scenario::guesses::row::Guess;
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::search::remedies::{BARE_POD_FIX, change};
@@ -27,6 +28,9 @@ rules! {
         derives: &[change::PDB_SETTING, change::STANDALONE_PDB_SETTING],
         inherent: |index, app| index.cannot_spare_a_pod(app),
         details: pdb_details,
+        properties: &[Property::TooFewReplicas, Property::Static],
+        keys: &["pdb"],
+        depends_on: &[Dependence::OwnReplicas],
     }
     PdbOverlap "pdb-overlap" Blocks {
         explanation: "The Eviction API rejects a pod that more than one PodDisruptionBudget selects.",
@@ -34,6 +38,8 @@ rules! {
         source: EVICTION,
         checks: &[("operator-blocks-drain", Application(operators::drain_block, operators::BLOCKS))],
         details: overlap_details,
+        properties: &[Property::Static],
+        keys: &["pdb"],
     }
     PdbAwaitsPending "pdb-awaits-pending" Blocks {
         explanation: "The PodDisruptionBudget waits for a pod that cannot be scheduled.",
@@ -41,11 +47,14 @@ rules! {
         source: DISRUPTION,
         checks: &[("one-node-less", Pool(|index, pool| availability::full_pool(index, pool, true)))],
         remedy: Fix::Workload(|index, app| index.unschedulable_pods_remedy(app)),
+        keys: &["pdb"],
+        depends_on: &[Dependence::Capacity],
     }
     PdbAwaitsQuota "pdb-awaits-quota" Blocks {
         explanation: "The PodDisruptionBudget waits for a pod that the namespace's limits reject.",
         fix: availability::RAISE_QUOTA,
         source: availability::QUOTA,
+        keys: &["pdb"],
     }
     PdbAwaitsLocalVolume "pdb-awaits-local-volume" Blocks {
         explanation: "The PodDisruptionBudget waits for a pod that a local volume ties to a drained node.",
@@ -53,6 +62,7 @@ rules! {
               volume that other nodes can attach",
         source: DISRUPTION,
         inherent: |_, _| true,
+        keys: &["volume"],
     }
     PdbAwaitsReady "pdb-awaits-ready" Blocks {
         explanation: "The PodDisruptionBudget waits for a pod that does not become Ready.",
@@ -65,6 +75,7 @@ rules! {
             let evicts_unready = index.pdbs(app?).iter().all(|pdb| pdb.unhealthy == UnhealthyEviction::AlwaysAllow);
             evicts_unready.then_some("find out why the pods do not become Ready, and correct that before the upgrade")
         },
+        keys: &["pdb"],
     }
     DrainTimeout "drain-timeout" Blocks {
         explanation: "The drain times out while the PodDisruptionBudget paces the evictions.",
@@ -81,6 +92,7 @@ rules! {
         fix: "upgrade fewer nodes at a time in the workload's node pool, or give drains more time",
         source: "kubectl pkg/drain/drain.go",
         remedy: Fix::Workload(|index, app| index.drain_queue_remedy(app)),
+        properties: &[Property::DependsOnPace],
     }
     EmptyDir "empty-dir" Blocks {
         explanation: "`kubectl drain` refuses pods with an emptyDir volume.",
@@ -88,6 +100,8 @@ rules! {
         source: FILTERS,
         checks: &[("drain-refuses-pods", Workload(empty_dir))],
         remedy: Fix::Cluster(|index| index.empty_dir_remedy()),
+        properties: &[Property::RefusedByTool],
+        keys: &["local_data"],
     }
     BarePod "bare-pod" Blocks {
         explanation: "`kubectl drain` refuses pods that have no controller.",
@@ -95,16 +109,21 @@ rules! {
         source: FILTERS,
         checks: &[("drain-refuses-pods", Workload(bare_pod))],
         inherent: |_, _| true,
+        properties: &[Property::RefusedByTool],
     }
     DoNotDisrupt "do-not-disrupt" Blocks {
         explanation: "An annotation forbids the upgrade tool to evict the pods.",
         fix: "remove the annotation for the upgrade, or move the pods by hand",
         source: "karpenter pkg/utils/pod/scheduling.go; GKE documentation, \"Extend the run time of Autopilot Pods\"",
+        properties: &[Property::RefusedByTool],
+        keys: &["do_not_disrupt", "safe_to_evict"],
     }
     ToleratesCordon "tolerates-cordon" Blocks {
         explanation: "A pod that tolerates the cordon can return to the drained node, which EKS needs to be empty.",
         fix: "remove `nodeName`, and any toleration without a key or for node.kubernetes.io/unschedulable",
         source: "EKS user guide, \"Understand each phase of node updates\", PodEvictionFailure",
+        properties: &[Property::RefusedByTool],
+        keys: &["tolerate_all", "tolerations"],
     }
     WebhookDown "webhook-down" Blocks {
         explanation: "An admission webhook with failurePolicy: Fail has no backend, so API writes fail.",
@@ -116,12 +135,14 @@ rules! {
             let fix = "keep a pod of the webhook's backend on a node that stays up, or set failurePolicy: Ignore";
             index.pdb_protects_a_pod(app?).then_some(fix)
         },
+        depends_on: &[Dependence::BackendReplicas],
     }
     PodsRejected "pods-rejected" Outage {
         explanation: "An admission webhook with failurePolicy: Fail has no backend, so it rejects replacement pods.",
         fix: "keep the webhook's backend available, or exempt this workload from the webhook",
         source: "k8s.io/apiserver pkg/admission/plugin/webhook/validating/dispatcher.go",
         inherent: |_, _| true,
+        properties: &[Property::FollowsWebhook],
     }
     ManualEviction "manual-eviction" Blocks {
         explanation: "The simulation assumes that you move the pods by hand, one at a time.",

@@ -1,6 +1,6 @@
 //! Rules for the invariants that a user states.
 
-use super::rule::{Fix, RootCause, rules};
+use super::rule::{Fix, Property, RootCause, rules};
 use crate::observe::own::limit::{Limit, Side};
 use crate::observe::own::measure::Measure;
 use crate::sim::result::invariants::Breach;
@@ -68,6 +68,7 @@ rules! {
             let fix = "choose another strategy with `rollproof compare`, or raise the limit";
             index.upgrades_one_at_a_time().then_some(fix)
         },
+        properties: &[Property::DependsOnPace],
     }
     ChangeLimit "change-limit" Violation {
         explanation: "A pod or leader that moves to a node that is not yet upgraded has to move again.",

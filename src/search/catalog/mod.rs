@@ -29,7 +29,7 @@ use crate::world::behaviour::preflight::{PreflightRule, Trigger};
 use crate::world::ids::AppId;
 use crate::world::spec::operators::ReplicatedApp;
 use crate::world::spec::revisions::WorkloadPart;
-use rule::{Check, Fix, Help, Hit, RootCause, Rule, Signal};
+use rule::{Check, Fix, Help, Hit, Property, RootCause, Rule, Signal};
 
 pub(super) static TABLE: &[&[Rule]] = &[
     drains::RULES,
@@ -80,7 +80,7 @@ pub(super) fn for_preflight(rule: PreflightRule) -> &'static Rule {
 fn preflight_hits(index: &ScenarioIndex<'_>, rule: PreflightRule) -> Vec<Option<Hit>> {
     let replaces_nodes = index.scenario.plan.strategy.entry.replaces_machines();
     let applies = match rule.trigger() {
-        Trigger::Always | Trigger::RecreatesPods => true,
+        Trigger::Always | Trigger::KeepsCluster | Trigger::RecreatesPods => true,
         Trigger::KeepsNodes => !replaces_nodes || index.scenario.has_default_strategy(),
         Trigger::ReplacesNodes => replaces_nodes,
         Trigger::CopiesCluster => index.scenario.plan.strategy.is_calculated(),
@@ -98,6 +98,15 @@ impl RootCause {
     pub(crate) fn rule(self) -> &'static Rule {
         all().find(|rule| rule.cause == self).expect("each constant has a row, and `TABLE` lists every subject")
     }
+
+    pub(crate) fn has(self, property: Property) -> bool {
+        self.rule().properties.contains(&property)
+    }
+}
+
+/// Whether a rule has this id and the property.
+pub(crate) fn id_has(id: &str, property: Property) -> bool {
+    all().any(|rule| rule.id() == id && rule.properties.contains(&property))
 }
 
 /// A problem that one of a rule's checks found in a scenario.

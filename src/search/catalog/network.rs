@@ -2,7 +2,7 @@
 
 use super::rule::Check::Served;
 use super::rule::Signal::Failure;
-use super::rule::{Fix, rules};
+use super::rule::{Fix, Property, rules};
 use crate::observe::figures::harm::RequestFailureSymptom;
 use crate::search::remedies::change;
 use crate::search::remedies::scenario_index::ScenarioIndex;
@@ -35,6 +35,8 @@ rules! {
         }),
         remedy: Fix::Workload(|index, app| index.short_lameduck_remedy(app)),
         derives: change::SHUTDOWN_SETTINGS,
+        properties: &[Property::ShortShutdown],
+        keys: &["lameduck"],
     }
     StaleDnsConntrack "stale-dns-conntrack" Errors {
         explanation: "Pods exit while still Ready, so conntrack keeps sending queries to them.",
@@ -53,6 +55,7 @@ rules! {
         checks: &[("cached-addresses", Served(cached_addresses))],
         remedy: Fix::Workload(|index, app| index.stale_pod_ip_cache_remedy(app)),
         derives: change::SHUTDOWN_SETTINGS,
+        properties: &[Property::CallsOldPod],
     }
     L2AnnouncedWithoutPod "l2-without-pod" Errors {
         explanation: "With externalTrafficPolicy: Local, a node without a pod announces the address.",

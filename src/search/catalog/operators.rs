@@ -4,6 +4,7 @@ use super::rule::Check::{Application, Scenario};
 use super::rule::{Fix, Hit, RootCause, rules};
 use crate::base::words::abbreviated_list;
 use crate::base::{Collect, Span};
+use crate::scenario::guesses::row::Dependence;
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::world::ids::{AppId, WebhookId};
 use crate::world::spec::operators::{
@@ -59,6 +60,7 @@ rules! {
         source: "cloud-on-k8s pkg/controller/elasticsearch/pdb; rook design/ceph/ceph-managed-disruptionbudgets.md",
         remedy: Fix::Workload(|index, app| index.waiting_operator_remedy(app)),
         details: describe_unready_member,
+        depends_on: &[Dependence::CatchUp],
     }
     LastVolumeCopy "last-copy" Blocks {
         explanation: "The operator's PDB protects the node that holds the last healthy copy of a volume.",
@@ -79,6 +81,8 @@ rules! {
         source: QUORUM,
         checks: &[("quorum-at-risk", Application(quorum_risk, AT_RISK))],
         remedy: Fix::Application(|index, _, application| index.small_quorum_remedy(application)),
+        keys: &["replicas"],
+        depends_on: &[Dependence::Quorum],
     }
     QuorumUnprotected "quorum-unprotected" Outage {
         explanation: "Drains may evict more members at once than the quorum tolerates.",
@@ -86,6 +90,8 @@ rules! {
         source: QUORUM,
         checks: &[("quorum-at-risk", Application(quorum_risk, AT_RISK))],
         remedy: Fix::Application(|index, _, application| index.unprotected_quorum_remedy(application)),
+        keys: &["pdb"],
+        depends_on: &[Dependence::Quorum],
     }
     ReadyBeforeInSync "ready-before-in-sync" Outage {
         explanation: "A member is Ready before it is in sync, so the next one goes too early.",
@@ -93,6 +99,7 @@ rules! {
         source: QUORUM,
         checks: &[("quorum-at-risk", Application(quorum_risk, AT_RISK))],
         remedy: Fix::Application(|index, _, application| index.catch_up_remedy(application)),
+        depends_on: &[Dependence::CatchUp],
     }
     LeaderChange "leader-change" Errors {
         explanation: "Requests fail while another member takes over from the leader.",

@@ -2,6 +2,7 @@
 
 use crate::observe::figures::harm::RequestFailureSymptom;
 use crate::scenario::caveats::accepted::Severity;
+use crate::scenario::guesses::row::Dependence;
 use crate::search::remedies::Remedy;
 use crate::search::remedies::change::TunableSetting;
 use crate::search::remedies::scenario_index::ScenarioIndex;
@@ -41,6 +42,38 @@ pub(crate) struct Rule {
     pub(super) inherent: fn(&ScenarioIndex<'_>, AppId) -> bool,
     /// What a finding says about this workload after the explanation.
     pub(crate) details: fn(&ScenarioIndex<'_>, AppId) -> Option<String>,
+    /// The keys of a workload's table that can hold the mistake, likeliest first. A missing field has none.
+    pub(crate) keys: &'static [&'static str],
+    pub(crate) properties: &'static [Property],
+    /// What the problem depends on that the import may have guessed.
+    pub(crate) depends_on: &'static [Dependence],
+}
+
+/// What several rules have in common, for the code that weighs one cause against another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Property {
+    /// It follows from the workload's own settings, whatever the cluster's speed, size and load balancer.
+    Static,
+    /// Upgrading another number of nodes at a time can remove it.
+    DependsOnPace,
+    /// It is the lack of replicas, which a runbook can have removed.
+    TooFewReplicas,
+    /// The upgrade tool refuses to drain the node. The cluster denies no eviction.
+    RefusedByTool,
+    /// Clients still call a pod that has stopped, so they may not see that the Service is empty.
+    CallsOldPod,
+    /// A pod has too little time to shut down, which a command's `--grace-period` can also cause.
+    ShortShutdown,
+    /// It only says that a pod or node stopped, so an injected fault or an overridden drain can be the reason.
+    SuddenStop,
+    /// In a run with a fault it only describes that fault, and would also occur without an upgrade.
+    DescribesFault,
+    /// It concerns drains, but a NoExecute taint has the same symptoms.
+    MimickedByTaint,
+    /// A webhook that rejects the workload's pods is enough to cause it.
+    FollowsWebhook,
+    /// It remains when such a webhook is fixed.
+    OutlastsWebhook,
 }
 
 impl Rule {
@@ -59,6 +92,9 @@ impl Rule {
         derives: &[],
         inherent: |_, _| false,
         details: |_, _| None,
+        keys: &[],
+        properties: &[],
+        depends_on: &[],
     };
 
     /// The stable name, such as `no-pdb`.

@@ -1,7 +1,7 @@
 //! Rules for long tasks and long shutdowns.
 
 use super::rule::Check::Workload;
-use super::rule::{Fix, rules};
+use super::rule::{Fix, Property, rules};
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::world::ids::AppId;
 use crate::world::spec::containers::MIN_SIGTERM_GRACE;
@@ -17,16 +17,19 @@ rules! {
         source: KILL,
         checks: &[("task-outlasts-grace", Workload(outlasts_grace))],
         remedy: Fix::Workload(|index, app| index.task_grace_remedy(app)),
+        keys: &["grace", "pre_stop"],
     }
     TaskAbandoned "task-abandoned" Violation {
         explanation: "After SIGTERM, the process exits before its task is done.",
         fix: "make the process wait for its task: on_sigterm must not be exit, and shutdown_timeout must cover the task",
         source: GUIDE,
+        keys: &["shutdown_timeout", "on_sigterm"],
     }
     TaskIgnoresSigterm "task-ignores-sigterm" Violation {
         explanation: "The process does not act on SIGTERM, so it takes new tasks until it is killed.",
         fix: "start it with `exec`, and take no new task after SIGTERM; then state on_sigterm = \"drain\"",
         source: KILL,
+        keys: &["on_sigterm"],
     }
     TaskOutlastsDrain "task-outlasts-drain" Blocks {
         explanation: "The drain times out before a pod has finished its task or its shutdown.",
@@ -57,6 +60,7 @@ rules! {
         source: DRAIN,
         remedy: Fix::Workload(|index, app| index.own_grace_remedy(app)),
         details: ignored_sigterm,
+        properties: &[Property::ShortShutdown],
     }
     JobEvicted "job-evicted" Violation {
         explanation: "The drain evicts a running pod of the Job, whose work so far is lost.",

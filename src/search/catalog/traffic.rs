@@ -2,10 +2,11 @@
 
 use super::rule::Check::{Scenario, Served, Workload};
 use super::rule::Signal::Failure;
-use super::rule::{Fix, Hit, rules};
+use super::rule::{Fix, Hit, Property, rules};
 use crate::observe::figures::harm::RequestFailureSymptom::{
     ConnectionsClosed, DeletedPodStopped, NodeOrLoadBalancer, PodNotListening,
 };
+use crate::scenario::guesses::row::Dependence;
 use crate::search::remedies::change;
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::world::ids::AppId;
@@ -28,6 +29,8 @@ rules! {
         remedy: KEEP_SERVING,
         derives: change::SHUTDOWN_SETTINGS,
         details: deregistration_details,
+        properties: &[Property::CallsOldPod, Property::OutlastsWebhook],
+        depends_on: &[Dependence::SigtermHandler, Dependence::BalancerDelay],
     }
     ShortPreStop "short-pre-stop" Errors {
         explanation: "The preStop hook ends while traffic is still routed to the terminating pod.",
@@ -36,6 +39,9 @@ rules! {
         remedy: KEEP_SERVING,
         derives: change::SHUTDOWN_SETTINGS,
         details: deregistration_details,
+        properties: &[Property::CallsOldPod, Property::ShortShutdown],
+        keys: &["pre_stop", "pre_stop_kind"],
+        depends_on: &[Dependence::BalancerDelay],
     }
     PreStopUsesUpGracePeriod "pre-stop-fills-grace" Errors {
         explanation: "The preStop hook uses up the termination grace period, so pods are killed.",
@@ -44,6 +50,7 @@ rules! {
         checks: &[("pre-stop-fills-grace", Workload(fills_grace))],
         remedy: KEEP_SERVING,
         derives: change::SHUTDOWN_SETTINGS,
+        keys: &["grace", "pre_stop"],
     }
     ShortGrace "short-grace" Errors {
         explanation: "The termination grace period ends before slow requests do, so SIGKILL cuts them.",
@@ -57,6 +64,8 @@ rules! {
         }),
         derives: change::SHUTDOWN_SETTINGS,
         details: late_request_details,
+        properties: &[Property::ShortShutdown],
+        keys: &["grace", "pre_stop"],
     }
     UnreadyPublished "unready-published" Errors {
         explanation: "With publishNotReadyAddresses, the Service sends requests to pods that are starting or have \
@@ -68,6 +77,7 @@ rules! {
         }),
         remedy: Fix::Workload(|index, app| index.ready_only_remedy(app)),
         derives: &[change::PUBLISH_UNREADY_SETTING],
+        keys: &["publish_not_ready"],
     }
     NoLocalPod "no-local-pod" Errors {
         explanation: "With internalTrafficPolicy: Local, requests fail on a node that has none of the pods.",
@@ -76,6 +86,7 @@ rules! {
         signal: Failure(|index, app, symptom| symptom == NodeOrLoadBalancer && index.scenario.spec.apps[app].is_node_local),
         remedy: Fix::Workload(|index, app| index.cluster_wide_remedy(app)),
         derives: &[change::INTERNAL_POLICY_SETTING],
+        keys: &["internal_traffic_policy"],
     }
     SidecarStopsFirst "sidecar-first" Errors {
         explanation: "The sidecar proxy stops before the application container.",
@@ -93,6 +104,8 @@ rules! {
             let fix = "make clients retry or reconnect when a connection closes, or allow that with `max_downtime`";
             (index.app(app?).on_sigterm == OnSigterm::Drain).then_some(fix)
         },
+        properties: &[Property::ShortShutdown],
+        keys: &["on_sigterm"],
     }
     IgnoresSigterm "ignores-sigterm" Errors {
         explanation: "The process ignores SIGTERM, so SIGKILL cuts its open connections.",
@@ -100,6 +113,7 @@ rules! {
         source: KILL,
         checks: &[("ignores-sigterm", Served(ignores_sigterm))],
         remedy: CLOSE_GRACEFULLY,
+        keys: &["on_sigterm"],
     }
     NoReadinessProbe "no-readiness" Errors {
         explanation: "Without a readiness probe, new pods get traffic before they listen.",
@@ -114,12 +128,16 @@ rules! {
         fix: "use a readiness probe that passes only once the application can serve",
         source: PROBER,
         checks: &[("ready-before-warm", Served(early_readiness))],
+        properties: &[Property::DescribesFault, Property::SuddenStop],
+        keys: &["readiness"],
     }
     DaemonSetPod "daemon-set" Errors {
         explanation: "Drains skip DaemonSet pods, so each pod still gets traffic when its node stops.",
         fix: "run the server as a Deployment, or remove each node from its load balancers before it stops",
         source: "kubectl pkg/drain/filters.go",
         remedy: Fix::Workload(|index, app| index.stopped_node_remedy(app)),
+        properties: &[Property::SuddenStop],
+        depends_on: &[Dependence::BalancerDelay],
     }
     DaemonSetRollout "daemon-set-rollout" Errors {
         explanation: "A rollout of the DaemonSet stops each pod while its node still gets traffic.",
@@ -133,6 +151,8 @@ rules! {
               or deregister each node and wait before it stops",
         source: HEALTH,
         remedy: Fix::Workload(|index, app| index.transit_node_remedy(app)),
+        properties: &[Property::SuddenStop],
+        depends_on: &[Dependence::BalancerDelay],
     }
     NoLoadBalancerTargets "no-targets" Outage {
         explanation: "The load balancer loses its old targets before the new ones are healthy.",
@@ -144,6 +164,7 @@ rules! {
             let fix = "keep each old target serving until the load balancer reports a new one healthy";
             index.upgrades_one_at_a_time().then_some(fix)
         },
+        depends_on: &[Dependence::BalancerDelay],
     }
     Overload "overload" Errors {
         explanation: "The remaining pods cannot handle the load while others are replaced.",

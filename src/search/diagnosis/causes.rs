@@ -5,7 +5,7 @@ use crate::base::{Collect, Span};
 use crate::observe::ObservedEvent;
 use crate::observe::figures::harm::{RequestFailureSymptom, UnreadyPeriod};
 use crate::search::catalog;
-use crate::search::catalog::rule::RootCause;
+use crate::search::catalog::rule::{Property, RootCause};
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::sim::result::outcome::{Outcome, UpgradeResult};
 use crate::sim::result::workloads::{ObservedWorkloadProblems, WorkloadStateAtRunEnd};
@@ -156,9 +156,8 @@ pub(super) fn hides_single_replica(
     evidence: &ObservedWorkloadProblems,
     causes: &[RootCause],
 ) -> bool {
-    const OF_OLD_POD: [RootCause; 3] = [RootCause::NoPreStop, RootCause::ShortPreStop, RootCause::CachedAddresses];
     let is_hidden =
-        causes.first().is_some_and(|it| OF_OLD_POD.contains(it)) && !causes.contains(&RootCause::SingleReplica);
+        causes.first().is_some_and(|it| it.has(Property::CallsOldPod)) && !causes.contains(&RootCause::SingleReplica);
     let lacked_pods = evidence.unready.is_some() && has_caching_clients(index, evidence);
     is_hidden && lacked_pods && no_endpoints_cause(index, app, evidence) == RootCause::SingleReplica
 }

@@ -20,7 +20,7 @@ pub(super) fn find(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
         scenario: index.scenario,
         app,
         assumed: None,
-        causes: &problem.causes.iter().map(|cause| cause.rule().id()).collect_vec(),
+        causes: &problem.causes.iter().map(|cause| cause.rule().depends_on).collect_vec(),
         balancer_preset: index.balancer_preset(app),
         has_pending_pod: evidence.pending_reason.is_some(),
         cannot_spare_a_pod: index.cannot_spare_a_pod(app),

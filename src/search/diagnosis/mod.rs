@@ -22,7 +22,7 @@ pub(crate) mod wording;
 use std::cmp::Reverse;
 
 use super::catalog;
-use super::catalog::rule::RootCause;
+use super::catalog::rule::{Property, RootCause};
 use super::remedies::scenario_index::ScenarioIndex;
 use crate::base::{Collect, DynSort, Span, Time, VecSet};
 use crate::observe::invariants;
@@ -207,12 +207,10 @@ struct Blockers {
 impl Blockers {
     /// Adds the unaccepted blockers among `problems`, and returns whether any was new.
     fn extend(&mut self, problems: &[DiagnosedProblem]) -> bool {
-        const REFUSALS: [RootCause; 4] =
-            [RootCause::EmptyDir, RootCause::BarePod, RootCause::DoNotDisrupt, RootCause::ToleratesCordon];
         let mut is_new = false;
         // A rerun would wait just as long for a task.
         for problem in problems.iter().filter(|it| !it.accepted && it.causes != [RootCause::TaskOutlastsDrain]) {
-            let is_refusal = problem.causes.iter().all(|cause| REFUSALS.contains(cause));
+            let is_refusal = problem.causes.iter().all(|cause| cause.has(Property::RefusedByTool));
             let kind = if is_refusal { &mut self.refused } else { &mut self.held };
             is_new |= problem.workload_blocking_upgrade().is_some_and(|app| kind.insert(app));
         }

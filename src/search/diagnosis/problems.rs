@@ -13,17 +13,13 @@ use crate::base::{Collect, DynSort};
 use crate::observe::figures::harm::RequestFailureSymptom;
 use crate::observe::{ObservedEvent, invariants};
 use crate::scenario::caveats::accepted::Severity;
-use crate::search::catalog::rule::RootCause;
+use crate::search::catalog::rule::{Property, RootCause};
 use crate::search::catalog::{self, limits};
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::sim::result::invariants::{Breach, Claim};
 use crate::sim::result::outcome::{LIMIT, Outcome, PREFLIGHT, Reason, RestoreFigures, UpgradeResult, Verdict};
 use crate::sim::result::workloads::ObservedWorkloadProblems;
 use crate::world::ids::AppId;
-
-/// The causes that only say that a pod or node stopped, so that an injected fault can be the reason.
-const SUDDEN_STOPS: [RootCause; 4] =
-    [RootCause::NotEvicted, RootCause::TransitNodeDown, RootCause::EarlyReadiness, RootCause::DaemonSetPod];
 
 /// The workload, or the cluster-wide invariant, that a problem concerns.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -218,8 +214,6 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome, blame: &Blame<'_>) -> 
 /// Lists the workloads whose pods a webhook rejects in the problem of its backend, which takes over their harm. A
 /// problem that would occur without the webhook stays too.
 fn merge_webhook_rejections(problems: &mut Vec<DiagnosedProblem>) {
-    const CONSEQUENCES: [RootCause; 2] = [RootCause::PodsRejected, RootCause::PdbBypassed];
-    const INDEPENDENT: [RootCause; 2] = [RootCause::SingleReplica, RootCause::NoPreStop];
     for position in (0..problems.len()).rev() {
         let problem = &problems[position];
         let Some((app, backend)) = problem.subject.workload().zip(problem.evidence.rejected_by) else { continue };
@@ -236,8 +230,8 @@ fn merge_webhook_rejections(problems: &mut Vec<DiagnosedProblem>) {
         }
         root.evidence.downtime = root.evidence.downtime.max(rejected.evidence.downtime);
         root.evidence.client_groups_at_risk.extend(&rejected.evidence.client_groups_at_risk);
-        let follows = rejected.causes.first().is_some_and(|cause| CONSEQUENCES.contains(cause));
-        if follows && !rejected.causes.iter().any(|cause| INDEPENDENT.contains(cause)) {
+        let follows = rejected.causes.first().is_some_and(|cause| cause.has(Property::FollowsWebhook));
+        if follows && !rejected.causes.iter().any(|cause| cause.has(Property::OutlastsWebhook)) {
             root.evidence.lost_requests += rejected.evidence.lost_requests;
             root.evidence.time_at_risk = root.evidence.time_at_risk.max(rejected.evidence.time_at_risk);
             problems.remove(position);
@@ -399,12 +393,12 @@ fn traffic_causes<'b>(
         }
         if let Some(of_quorum) = of_quorum.filter(|_| Some(cause) == of_run && of_quorum != of_run) {
             cause = of_quorum;
-        } else if SUDDEN_STOPS.contains(&cause)
+        } else if cause.has(Property::SuddenStop)
             && evidence.pdb_violation.is_none()
             && follows_override(evidence, &began)
         {
             cause = RootCause::DrainOverridden;
-        } else if SUDDEN_STOPS.contains(&cause) && follows_fault(outcome, &began) {
+        } else if cause.has(Property::SuddenStop) && follows_fault(outcome, &began) {
             let own = blame.culprits(Harm::Symptom(app, symptom), began.at.secs_f64());
             if !own.is_empty() {
                 cause = RootCause::InjectedFault;

@@ -5,7 +5,7 @@ use super::wording::problem_start_event;
 use crate::base::{Span, Time};
 use crate::observe::figures::harm::RequestFailureSymptom;
 use crate::scenario::caveats::accepted::Severity;
-use crate::search::catalog::rule::RootCause;
+use crate::search::catalog::rule::{Property, RootCause};
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::sim::result::commands::RunbookLine;
 use crate::sim::result::outcome::{Outcome, Upgrade};
@@ -92,13 +92,11 @@ impl ResponsibleRunbookLine {
 impl DiagnosedProblem {
     /// When the runbook took away the replicas whose lack is the main cause. No patch of the input brings them back.
     pub(crate) fn harmful_scale_down(&self) -> Option<Time> {
-        const TOO_FEW_REPLICAS: [RootCause; 3] =
-            [RootCause::ScaledToZero, RootCause::SingleReplica, RootCause::PdbAllowsNoEviction];
         let state = self.evidence.revised.as_ref().filter(|state| state.is_scaled_down || state.replicas == Some(0))?;
         let at = state.scaled_at?;
         let cause = self.causes.first()?;
         let breaks_pdb = self.evidence.pdb_violation.is_some_and(|event| (at..=at + SCALE_LAG).contains(&event.at));
-        (TOO_FEW_REPLICAS.contains(cause) || *cause == RootCause::PdbBypassed && breaks_pdb).then_some(at)
+        (cause.has(Property::TooFewReplicas) || *cause == RootCause::PdbBypassed && breaks_pdb).then_some(at)
     }
 }
 
@@ -111,19 +109,10 @@ fn ignores_cordons(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> boo
 
 /// Replaces a cause that concerns drains, if the problem began as a command added a NoExecute taint.
 pub(super) fn blame_taint(problem: &mut DiagnosedProblem, upgrade: &Upgrade) {
-    const DRAIN_CAUSES: [RootCause; 7] = [
-        RootCause::NeverReady,
-        RootCause::SingleReplica,
-        RootCause::NoPdb,
-        RootCause::NotEvicted,
-        RootCause::PdbBypassed,
-        RootCause::SharedNode,
-        RootCause::Unschedulable,
-    ];
     let Some(start) = problem_start_event(problem) else { return };
     let mut taints = upgrade.commands.iter().filter(|command| command.overrides.taints);
     let is_tainted = taints.any(|command| command.end_s == Some(start.at.secs_f64()));
-    if is_tainted && problem.causes.first().is_some_and(|cause| DRAIN_CAUSES.contains(cause)) {
+    if is_tainted && problem.causes.first().is_some_and(|cause| cause.has(Property::MimickedByTaint)) {
         problem.causes = vec![RootCause::NoExecute];
     }
 }
@@ -148,16 +137,9 @@ fn override_fix(
     overrides: PodOverrides,
     problem: &DiagnosedProblem,
 ) -> Option<&'static str> {
-    const SHORT_SHUTDOWN_CAUSES: [RootCause; 5] = [
-        RootCause::ShortPreStop,
-        RootCause::ShortGrace,
-        RootCause::CutConnections,
-        RootCause::ShortLameduck,
-        RootCause::GraceOverridden,
-    ];
     let grace = index.app(problem.subject.target()?).grace;
     let skips_pdb = problem.evidence.pdb_violation.is_some();
-    let is_cut_short = problem.causes.iter().any(|cause| SHORT_SHUTDOWN_CAUSES.contains(cause));
+    let is_cut_short = problem.causes.iter().any(|cause| cause.has(Property::ShortShutdown));
     match overrides {
         PodOverrides { disables_eviction: true, .. } if skips_pdb => {
             Some("remove --disable-eviction, so that the drain respects PodDisruptionBudgets")

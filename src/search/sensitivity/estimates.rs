@@ -9,16 +9,14 @@ use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::guesses;
 use crate::scenario::guesses::estimates::{End, Estimate, Scope};
 use crate::scenario::loading::load::Scenario;
-use crate::search::catalog::rule::RootCause;
+use crate::search::catalog;
+use crate::search::catalog::rule::Property;
 use crate::search::diagnosis::examine;
 use crate::search::runs::cases::MIN_CASES;
 use crate::sim::result::caveats::{Caveats, DecisiveEstimate};
 use crate::sim::result::findings::Finding;
 use crate::sim::result::outcome::{DURATION, Outcome, UpgradeResult};
 use crate::sim::simulation::{RunError, RunOptions};
-
-/// The causes that follow from a workload's own settings, however fast the cluster is.
-const STATIC_CAUSES: [RootCause; 3] = [RootCause::SingleReplica, RootCause::PdbAllowsNoEviction, RootCause::PdbOverlap];
 
 /// Each estimate that applies to the scenario, once for each end of its range that is not the default.
 pub(crate) fn all(scenario: &Scenario) -> Vec<Estimate> {
@@ -59,8 +57,7 @@ fn is_late(finding: &Finding) -> bool {
 
 fn depends_on_timing(finding: &Finding) -> bool {
     let is_severe = matches!(finding.severity, Severity::Blocks | Severity::Outage) && finding.workload.is_some();
-    let is_timed =
-        is_severe && !finding.is_preflight() && STATIC_CAUSES.iter().all(|cause| cause.rule().id() != finding.cause);
+    let is_timed = is_severe && !finding.is_preflight() && !catalog::id_has(&finding.cause, Property::Static);
     !finding.accepted && (is_late(finding) || is_timed)
 }
 

@@ -3,7 +3,8 @@
 use crate::base::Collect;
 use crate::scenario::guesses::row::Guess;
 use crate::scenario::loading::load::Scenario;
-use crate::search::catalog::rule::RootCause;
+use crate::search::catalog;
+use crate::search::catalog::rule::Property;
 use crate::search::decision;
 use crate::search::options::policy::Policy;
 use crate::search::runs::interim::Interim;
@@ -11,10 +12,6 @@ use crate::search::sensitivity::guesses_infrastructure;
 use crate::search::table::Table;
 use crate::search::table::harm::{Harm, Key, Origin};
 use crate::sim::result::findings::Finding;
-
-/// Causes that neither more nodes nor connection draining remove.
-const INHERENT_CAUSES: [RootCause; 3] =
-    [RootCause::PdbAllowsNoEviction, RootCause::PdbOverlap, RootCause::SingleReplica];
 
 pub(super) fn of_table(table: &Table, scenario: &Scenario) -> Interim {
     let findings = table.findings().into_iter().map(|finding| Finding { replay: None, ..finding }).collect_vec();
@@ -42,6 +39,6 @@ pub(super) fn of_cases(table: &Table, first: &[Finding], lacked_nodes: bool, sce
 }
 
 fn is_inherent(harm: &Harm) -> bool {
-    let has_cause = INHERENT_CAUSES.iter().any(|cause| harm.causes.contains_key(&cause.rule().id()));
+    let has_cause = harm.causes.keys().any(|cause| catalog::id_has(cause, Property::Static));
     harm.is_real() && (has_cause || harm.origin == Origin::Preflight)
 }

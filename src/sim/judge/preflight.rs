@@ -6,11 +6,8 @@ use crate::scenario::caveats::preflight::PreflightProblem;
 use crate::scenario::loading::load::Scenario;
 use crate::sim::result::outcome::{PREFLIGHT, Reason};
 use crate::sim::simulation::Simulation;
-use crate::world::behaviour::preflight::{Level, PreflightRule, Trigger};
+use crate::world::behaviour::preflight::{Level, Trigger};
 use crate::world::cluster::World;
-
-/// The problems of components that are upgraded from their old version, which a second cluster does not have.
-const NEED_THE_OLD_CLUSTER: [PreflightRule; 2] = [PreflightRule::EtcdVersion, PreflightRule::KubeProxySkew];
 
 /// Returns the problems that the upgrade runs into, and adds the failures among them to `reasons`.
 pub(in crate::sim) fn judge(
@@ -37,7 +34,8 @@ fn encountered_problems(scenario: &Scenario, run: &Simulation, ending: &UpgradeE
             || is_unfinished && !(scenario.spec.apps[app].is_daemon() && keeps_nodes())
     };
     let is_encountered = |problem: &PreflightProblem| match problem.rule.trigger() {
-        Trigger::Always => !(is_new_cluster && NEED_THE_OLD_CLUSTER.contains(&problem.rule)),
+        Trigger::Always => true,
+        Trigger::KeepsCluster => !is_new_cluster,
         Trigger::RecreatesPods => problem.app.is_none_or(recreates_pods),
         Trigger::KeepsNodes => keeps_nodes() || scenario.has_default_strategy() || has_upgraded_in_place(&run.world),
         Trigger::ReplacesNodes => !keeps_nodes(),

@@ -64,6 +64,11 @@ impl PreflightRule {
         Self::ALL[self as usize].0
     }
 
+    /// Whether the rule finds data that no `volume` describes.
+    pub(crate) const fn finds_data(self) -> bool {
+        matches!(self, Self::SharedClaim | Self::DataLoss)
+    }
+
     /// What an upgrade must do for the problem to matter.
     pub(crate) const fn trigger(self) -> Trigger {
         match self {
@@ -76,6 +81,7 @@ impl PreflightRule {
             | Self::ProxyController => Trigger::RecreatesPods,
             Self::RetiredPool => Trigger::RetiresPool,
             Self::SharedClaim => Trigger::CopiesCluster,
+            Self::EtcdVersion | Self::KubeProxySkew => Trigger::KeepsCluster,
             Self::NodeRequirements => Trigger::KeepsNodes,
             Self::NodeDataLoss | Self::RetiredNodeImage | Self::PinnedNodeImage | Self::VolumeZone => {
                 Trigger::ReplacesNodes
@@ -83,12 +89,10 @@ impl PreflightRule {
             Self::DroppedNodeLabel
             | Self::BackendPort
             | Self::BalancerZones
-            | Self::EtcdVersion
             | Self::SystemWebhook
             | Self::AddonRollout
             | Self::RemovedFeature
             | Self::ToolRequirements
-            | Self::KubeProxySkew
             | Self::RemovedApi
             | Self::AddonVersion => Trigger::Always,
         }
@@ -117,6 +121,8 @@ impl Level {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trigger {
     Always,
+    /// It upgrades the cluster's components from their old version, which a second cluster does not have.
+    KeepsCluster,
     /// It makes the workload's controller create a pod.
     RecreatesPods,
     /// It installs the new kubelet on the nodes' present operating system.
