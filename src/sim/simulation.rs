@@ -560,7 +560,8 @@ pub(super) fn observes_until_limit(scenario: &Scenario) -> bool {
 fn pdb_demands(spec: &Spec, has_runbook: bool) -> Arc<[PdbDemand]> {
     let demand = |budget: &PdbSpec| {
         let replicas: u32 = budget.apps.iter().map(|app| spec.apps[*app].replicas).sum();
-        let scaled = has_runbook && budget.rule.needs_scale() || budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());
+        let scaled =
+            has_runbook && budget.rule.needs_scale() || budget.apps.iter().any(|app| spec.apps[*app].hpa.is_some());
         let healthy = budget.rule.counts(replicas).required;
         PdbDemand { apps: budget.apps.clone(), healthy, rule: scaled.then_some(budget.rule) }
     };

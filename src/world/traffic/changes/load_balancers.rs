@@ -186,10 +186,10 @@ impl ClientGroup {
         ledger: &mut RequestTotals,
         ctx: &mut Ctx<'_>,
     ) {
-        let open = self.clients.iter().flat_map(|client| &client.pool.open);
+        let open = self.clients.iter().flat_map(|client| &client.pool.open().groups);
         let cut: u64 = open.filter(|open| open.path.goes_through_lb_target(target)).map(|open| open.count).sum();
         for client in &mut self.clients {
-            client.pool.open.retain(|open| !open.path.goes_through_lb_target(target));
+            client.pool.open_mut().groups.retain(|open| !open.path.goes_through_lb_target(target));
         }
         match self.mode {
             RequestMode::Streams => self.end_streams(None, cut, cut, ledger, ctx),

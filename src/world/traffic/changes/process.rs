@@ -117,7 +117,7 @@ impl Traffic {
         for id in &self.groups_by_target_app[app] {
             let group = &mut self.groups[*id];
             if group.connects_to(app) {
-                group.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, &self.backends));
+                group.clients.iter_mut().for_each(|client| client.pool.open_mut().close_to(pod, &self.backends));
             }
         }
     }

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::connections::ConnectionPool;
 use super::conntrack::StaleConntrack;
+use super::pool::ConnectionPool;
 use crate::base::{Name, Time};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::fact::LossCause;
@@ -125,15 +125,14 @@ impl ClientRequestOutcomeProbabilities {
         let streams = mode == RequestMode::Streams;
         let pool_changes = !streams && !client.pool.is_full_and_healthy(backends);
         let cannot_fail =
-            client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.has_broken_connection(backends);
+            client.connect_outcomes.failures.is_empty() && !has_stale && !client.pool.open().has_broken(backends);
         let refills = pool_changes && cannot_fail;
         let odds_change = has_stale || creates_stale || pool_changes && !cannot_fail;
         Self {
             request_shares: request_fractions_by_pod(client, backends),
             failures: if odds_change || cannot_fail { Vec::new() } else { client.connect_outcomes.failures.clone() },
             risks: possible_losses(client, streams, idempotent, now, backends),
-            all_requests_fail: client.connect_outcomes.successes.is_empty()
-                && !client.pool.has_live_connection(backends),
+            all_requests_fail: client.connect_outcomes.successes.is_empty() && !client.pool.open().has_live(backends),
             can_connect: !client.connect_outcomes.successes.is_empty(),
             has_changing_odds: odds_change && !streams,
             is_refilling_pool: refills,
@@ -149,7 +148,7 @@ pub(crate) fn request_fractions_by_pod(client: &Client, backends: &Backends) -> 
     };
     let new_fraction = client.pool.new_connection_fraction();
     let new_paths = if new_fraction > 0.0 { client.connect_outcomes.successes.len() } else { 0 };
-    let mut shares: Vec<PackedPodRequestFraction> = Vec::with_capacity(new_paths + client.pool.open.len());
+    let mut shares: Vec<PackedPodRequestFraction> = Vec::with_capacity(new_paths + client.pool.open().groups.len());
     if new_fraction > 0.0 {
         for (via, paths) in client.connect_outcomes.successes_by_lb_target() {
             for (path, part) in paths {
@@ -178,7 +177,7 @@ fn possible_losses(
     if !streams || client.connect_outcomes.successes.is_empty() {
         risks.extend(client.connect_outcomes.failures.iter().map(|(risk, _)| *risk));
     }
-    for open in &client.pool.open {
+    for open in &client.pool.open().groups {
         risks.extend(open.health(backends).loss_cause(idempotent).map(|loss| (Some(open.path.pod), loss)));
     }
     if streams || risks.is_empty() && client.stale_conntrack.is_empty() {

@@ -7,4 +7,6 @@ pub(super) mod client;
 pub(super) mod connections;
 pub(super) mod conntrack;
 pub(super) mod dns_queries;
+mod fixed_pool;
 mod mru_pool;
+pub(super) mod pool;

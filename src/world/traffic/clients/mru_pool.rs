@@ -10,10 +10,12 @@
 //! use. Each request finds an independent number, which overstates how many need a new connection. In both modes, an
 //! oversized pool shrinks at the end of an interval.
 
+use std::sync::Arc;
+
 use super::busy_connections::BusyConnectionCountDistribution;
 use super::connections::{
-    ConnectAttempts, ConnectionCheckoutResult, ConnectionHealth, ConnectionPool, ConnectionPoolLosses,
-    OpenConnectionGroup, SampledAndExpectedRequestCount, assign_failure_causes,
+    Checkout, ConnectAttempts, ConnectionCheckoutResult, ConnectionHealth, ConnectionPoolLosses, OpenConnectionGroup,
+    OpenConnections, PoolLoss, SampledAndExpectedRequestCount, assign_failure_causes,
 };
 use crate::engine::draws::Draw;
 use crate::world::messages::fact::LossCause;
@@ -31,34 +33,43 @@ const MAX_ASSIGNMENT_ROUNDS: u64 = 32;
 /// use. Older entries with the same destination are merged.
 const MAX_ORDERED_ENTRIES: usize = 256;
 
-impl ConnectionPool {
-    /// Returns each group of connections with the fraction of requests that it carries, most recently used first.
-    pub(crate) fn fractions_by_recency<'a>(
-        &'a self,
-        busy: &'a BusyConnectionCountDistribution,
-    ) -> impl Iterator<Item = (&'a OpenConnectionGroup, f64)> + 'a {
-        self.open.iter().scan(0, |before, open| {
-            let share = busy.fraction_on_newest(*before + open.count) - busy.fraction_on_newest(*before);
-            *before += open.count;
-            Some((open, share))
-        })
+#[derive(Clone, Debug)]
+pub(crate) struct MruPool {
+    pub(super) busy: Arc<BusyConnectionCountDistribution>,
+    /// Most recently used first.
+    pub(super) open: OpenConnections,
+}
+
+impl MruPool {
+    /// The fraction of requests on the `count` connections that come after the `newer` most recently used.
+    pub(super) fn fraction_on(&self, newer: u64, count: u64) -> f64 {
+        self.busy.fraction_on_newest(newer + count) - self.busy.fraction_on_newest(newer)
     }
 
-    pub(crate) fn send_unbounded(
+    /// Gives an empty pool the connections that it has in the steady state.
+    pub(super) fn fill(&mut self, connect_odds: &ConnectOutcomes, backends: &Backends, draw: &mut Draw) {
+        if self.open.groups.is_empty() {
+            let size = self.busy.sample_pool_size(draw.unit());
+            self.open_as_newest(size, connect_odds, backends, draw);
+        }
+    }
+
+    pub(super) fn send_requests(
         &mut self,
         requests: SampledAndExpectedRequestCount,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
-        busy: &BusyConnectionCountDistribution,
         draw: &mut Draw,
     ) -> ConnectionPoolLosses {
         let SampledAndExpectedRequestCount { sent, expected: mean } = requests;
         let mut losses = ConnectionPoolLosses::default();
         let mut left = sent;
-        let shares: Vec<f64> =
-            self.fractions_by_recency(busy).map(|(open, share)| share / open.count.max(1) as f64).collect();
-        for (open, share) in self.open.iter_mut().zip(shares) {
+        let mut newer = 0;
+        for index in 0..self.open.groups.len() {
+            let open = self.open.groups[index];
+            let share = self.fraction_on(newer, open.count) / open.count.max(1) as f64;
+            newer += open.count;
             let health = open.health(backends);
             if health == ConnectionHealth::Live {
                 continue;
@@ -68,15 +79,15 @@ impl ConnectionPool {
             let chance_of_use = |requests: f64| -libm::expm1(-requests * share);
             let count = draw.binomial(open.count, chance_of_use(sent as f64)).min(left);
             let expected = open.count as f64 * chance_of_use(mean);
-            open.count -= count;
+            self.open.groups[index].count -= count;
             if let Some(loss) = health.loss_cause(idempotent) {
                 left -= count;
-                losses.lost.push(((Some(open.path.pod), loss), count, expected));
+                losses.lost.push(PoolLoss { cause: (Some(open.path.pod), loss), count, expected });
             }
         }
-        self.open.retain(|open| open.count > 0);
-        self.open_needed_connections(left, connect_odds, backends, busy, draw, &mut losses);
-        self.close_idle_connections(mean, busy, draw);
+        self.open.remove_empty_groups();
+        self.open_needed_connections(left, connect_odds, backends, draw, &mut losses);
+        self.close_idle_connections(mean, draw);
         losses
     }
 
@@ -89,17 +100,16 @@ impl ConnectionPool {
         requests: u64,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
-        busy: &BusyConnectionCountDistribution,
         draw: &mut Draw,
         outcome: &mut ConnectionPoolLosses,
     ) {
         let stays_open = connect_odds.stay_open_probability(backends);
         let mut attempts = ConnectAttempts::default();
-        let mut open: u64 = self.open_count();
+        let mut open: u64 = self.open.count();
         let had_no_connection = open == 0;
-        let mut left = self.open_connections_in_bulk(requests, stays_open, &mut open, busy, draw, &mut attempts);
-        while left > 0 && busy.new_connection_fraction(open) > 0.0 {
-            let all_busy_chance = busy.new_connection_fraction(open);
+        let mut left = self.open_connections_in_bulk(requests, stays_open, &mut open, draw, &mut attempts);
+        while left > 0 && self.busy.new_connection_fraction(open) > 0.0 {
+            let all_busy_chance = self.busy.new_connection_fraction(open);
             let (succeeds, fails) = (all_busy_chance * stays_open, all_busy_chance * (1.0 - stays_open));
             let until_success = failures_before_success(succeeds, left, || draw.open_unit());
             attempts.not_added_to_pool +=
@@ -118,7 +128,7 @@ impl ConnectionPool {
             // If the client has an open connection, a request whose new connection gets no response is not lost. It
             // waits for the open one to become idle.
             let tried = outcome.lost.split_off(first_new_loss);
-            outcome.lost.extend(tried.into_iter().filter(|((_, loss), ..)| *loss != LossCause::BlackHole));
+            outcome.lost.extend(tried.into_iter().filter(|loss| loss.cause.1 != LossCause::BlackHole));
         }
         outcome.expected_attempts = attempts.expected_total;
         self.open_as_newest(attempts.added_to_pool, connect_odds, backends, draw);
@@ -130,11 +140,10 @@ impl ConnectionPool {
         requests: u64,
         success_probability: f64,
         open_count: &mut u64,
-        busy: &BusyConnectionCountDistribution,
         draw: &mut Draw,
         attempts: &mut ConnectAttempts,
     ) -> u64 {
-        let missing = busy.sample_pool_size(0.0).saturating_sub(*open_count + MAX_SINGLE_OPENS);
+        let missing = self.busy.sample_pool_size(0.0).saturating_sub(*open_count + MAX_SINGLE_OPENS);
         if missing == 0 || success_probability <= 0.0 || requests == 0 {
             return requests;
         }
@@ -148,13 +157,7 @@ impl ConnectionPool {
         (attempts.added_to_pool, attempts.not_added_to_pool, *open_count) = (missing, fails, *open_count + missing);
         requests - missing - fails
     }
-    pub(crate) fn open_as_newest(
-        &mut self,
-        count: u64,
-        connect_odds: &ConnectOutcomes,
-        backends: &Backends,
-        draw: &mut Draw,
-    ) {
+    fn open_as_newest(&mut self, count: u64, connect_odds: &ConnectOutcomes, backends: &Backends, draw: &mut Draw) {
         if count == 0 {
             return;
         }
@@ -164,69 +167,64 @@ impl ConnectionPool {
         let mut mixed: Vec<OpenConnectionGroup> = Vec::new();
         let mut left = count;
         while left > 0 {
-            let mut opened = ConnectionPool::default();
-            opened.open_connections(portion.min(left), connect_odds, backends, draw);
+            let mut opened = OpenConnections::default();
+            opened.connect(portion.min(left), connect_odds, backends, draw);
             left -= portion.min(left);
-            mixed.append(&mut opened.open);
+            mixed.append(&mut opened.groups);
         }
-        mixed.append(&mut self.open);
+        mixed.append(&mut self.open.groups);
         let rest = mixed.split_off(mixed.len().min(MAX_ORDERED_ENTRIES));
-        self.open = mixed;
+        self.open.groups = mixed;
         for OpenConnectionGroup { path, count, is_half_open } in rest {
-            match self.open.iter_mut().rfind(|open| (open.path, open.is_half_open) == (path, is_half_open)) {
+            match self.open.groups.iter_mut().rfind(|open| (open.path, open.is_half_open) == (path, is_half_open)) {
                 Some(open) => open.count += count,
-                None => self.open.push(OpenConnectionGroup { path, count, is_half_open }),
+                None => self.open.groups.push(OpenConnectionGroup { path, count, is_half_open }),
             }
         }
     }
     /// Closes connections that reached the idle timeout during an interval with `expected_requests` expected requests.
-    pub(crate) fn close_idle_connections(
-        &mut self,
-        expected_requests: f64,
-        busy: &BusyConnectionCountDistribution,
-        draw: &mut Draw,
-    ) {
-        let mut open: u64 = self.open_count();
-        if open < 2 || draw.unit() >= busy.idle_timeouts_to_send(expected_requests) {
+    pub(crate) fn close_idle_connections(&mut self, expected_requests: f64, draw: &mut Draw) {
+        let mut open: u64 = self.open.count();
+        if open < 2 || draw.unit() >= self.busy.idle_timeouts_to_send(expected_requests) {
             return;
         }
-        let enough = busy.sample_pool_size(draw.unit()).max(1);
+        let enough = self.busy.sample_pool_size(draw.unit()).max(1);
         while open > enough
-            && let Some(last) = self.open.last_mut()
+            && let Some(last) = self.open.groups.last_mut()
         {
             let closed = last.count.min(open - enough);
             (last.count, open) = (last.count - closed, open - closed);
-            self.open.retain(|open| open.count > 0);
+            self.open.remove_empty_groups();
         }
     }
 
-    /// Takes a connection for one request, which holds it until the response. Also returns the probability of losing
-    /// the request. `others_hold_connections` says whether other requests hold connections.
-    pub(crate) fn check_out_connection(
+    /// Takes a connection for one request, which holds it until the response.
+    pub(super) fn check_out(
         &mut self,
         connect_odds: &ConnectOutcomes,
         backends: &Backends,
         idempotent: bool,
         others_hold_connections: bool,
         draw: &mut Draw,
-    ) -> (ConnectionCheckoutResult, f64) {
-        while let Some(health) = self.open.first().map(|open| open.health(backends))
+    ) -> Checkout {
+        while let Some(health) = self.open.groups.first().map(|open| open.health(backends))
             && let Some(path) = self.pop_most_recent()
         {
             if health.answers_next_request() {
-                return (ConnectionCheckoutResult::Acquired(path), 0.0);
+                return Checkout { result: ConnectionCheckoutResult::Acquired(path), loss_chance: 0.0 };
             }
             if let Some(loss) = health.loss_cause(idempotent) {
-                return (ConnectionCheckoutResult::Failed((Some(path.pod), loss)), 1.0);
+                return Checkout { result: ConnectionCheckoutResult::Failed((Some(path.pod), loss)), loss_chance: 1.0 };
             }
         }
         let waits = |(_, loss): PodAndLossCause| others_hold_connections && loss == LossCause::BlackHole;
-        let lost: f64 = connect_odds.failures.iter().filter(|(risk, _)| !waits(*risk)).map(|(_, share)| share).sum();
-        match connect_odds.sample_outcome(draw.unit()) {
-            Ok(path) => (ConnectionCheckoutResult::Acquired(path), lost),
-            Err(risk) if waits(risk) => (ConnectionCheckoutResult::WaitsForIdle(risk), lost),
-            Err(risk) => (ConnectionCheckoutResult::Failed(risk), lost),
-        }
+        let loss_chance = connect_odds.failures.iter().filter(|(risk, _)| !waits(*risk)).map(|(_, share)| share).sum();
+        let result = match connect_odds.sample_outcome(draw.unit()) {
+            Ok(path) => ConnectionCheckoutResult::Acquired(path),
+            Err(risk) if waits(risk) => ConnectionCheckoutResult::WaitsForIdle(risk),
+            Err(risk) => ConnectionCheckoutResult::Failed(risk),
+        };
+        Checkout { result, loss_chance }
     }
     /// Returns a connection to the pool after a response. Returns `false` if the connection closes instead.
     pub(crate) fn try_return_to_pool(&mut self, path: ConnectionPath, backends: &Backends) -> bool {
@@ -234,17 +232,17 @@ impl ConnectionPool {
         if !accepts || backends.is_announcing_shutdown(path.pod) {
             return false;
         }
-        match self.open.first_mut() {
+        match self.open.groups.first_mut() {
             Some(open) if open.path == path && !open.is_half_open => open.count += 1,
-            Some(_) | None => self.open.insert(0, OpenConnectionGroup { path, count: 1, is_half_open: false }),
+            Some(_) | None => self.open.groups.insert(0, OpenConnectionGroup { path, count: 1, is_half_open: false }),
         }
         true
     }
     pub(crate) fn pop_most_recent(&mut self) -> Option<ConnectionPath> {
-        let open = self.open.first_mut()?;
+        let open = self.open.groups.first_mut()?;
         let path = open.path;
         open.count -= 1;
-        self.open.retain(|open| open.count > 0);
+        self.open.remove_empty_groups();
         Some(path)
     }
 }

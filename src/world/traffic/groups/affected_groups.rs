@@ -120,7 +120,7 @@ impl ClientGroup {
         }
         self.clients.iter().any(|client| {
             client.connect_outcomes.can_route_to(pod)
-                || client.pool.open.iter().any(|open| open.path.pod == pod)
+                || client.pool.open().groups.iter().any(|open| open.path.pod == pod)
                 || client.stale_conntrack.has_entry_for_pod(pod)
         }) || self.proxy_tier.as_ref().is_some_and(|tier| tier.routes_to_backend(pod))
             || self.single_requests.any_in_flight_at_pod(pod)

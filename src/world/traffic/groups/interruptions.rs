@@ -84,7 +84,7 @@ impl ClientGroup {
             self.forget_requests_to(pod, ctx.now);
         }
         if !is_behind_proxy && !matches!(interruption, BlackHole | AnnounceClose | FailRequests) {
-            self.clients.iter_mut().for_each(|client| client.pool.close_connections_to(pod, backends));
+            self.clients.iter_mut().for_each(|client| client.pool.open_mut().close_to(pod, backends));
         }
     }
 
@@ -357,7 +357,7 @@ impl ClientGroup {
             AnnounceClose | CloseAnnounced => 0,
         };
         for client in &mut self.clients {
-            client.pool.open.retain(|open| open.path.pod != pod);
+            client.pool.open_mut().groups.retain(|open| open.path.pod != pod);
         }
         self.end_streams(Some(pod), streams, lost, ledger, ctx);
     }

@@ -13,6 +13,7 @@ use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::purpose::Purpose;
 use crate::world::spec::traffic::Connections;
 use crate::world::traffic::clients::connections::SampledAndExpectedRequestCount;
+use crate::world::traffic::clients::pool::ConnectionPool;
 use crate::world::traffic::numeric::sum_adjacent_duplicates;
 use crate::world::traffic::requests::batches::{InFlightRequestBatch, RequestBatch, sample_losses_by_cause};
 use crate::world::traffic::requests::downtime::{DowntimePart, gap_s};
@@ -108,15 +109,18 @@ impl ClientGroup {
     /// Applies the idle timeout to unbounded pools whose requests are simulated individually. A connection that is
     /// rarely needed would otherwise stay a risk long after its pod has gone.
     fn shrink_pools(&mut self, from: Time, to: Time, backends: &Backends, ctx: &Ctx<'_>) {
-        let Some(busy) = self.clients.first().and_then(|client| client.pool.busy_distribution.clone()) else { return };
+        if !self.clients.first().is_some_and(|client| matches!(client.pool, ConnectionPool::Mru(_))) {
+            return;
+        }
         self.interval_count += 1;
         let mut draw = ctx.draw(Purpose::Connections, self.name, self.interval_count);
         let requests = self.arrival_process.expected_request_count(from, to) / self.clients.len() as f64;
         for index in 0..self.clients.len() {
-            let pool = &mut self.clients[index].pool;
-            let before = pool.open_count();
-            pool.close_idle_connections(requests, &busy, &mut draw);
-            if pool.open_count() < before {
+            let before = self.clients[index].pool.open().count();
+            if let ConnectionPool::Mru(pool) = &mut self.clients[index].pool {
+                pool.close_idle_connections(requests, &mut draw);
+            }
+            if self.clients[index].pool.open().count() < before {
                 self.update_client_outcomes(index, backends, ctx);
             }
         }
@@ -264,7 +268,7 @@ impl ClientGroup {
                 idempotent,
                 &mut rngs.connections,
             );
-            lost.extend(losses.lost);
+            lost.extend(losses.lost.iter().map(|loss| (loss.cause, loss.count, loss.expected)));
             client.record_black_holed(batch, losses.expected_attempts);
             self.update_client_outcomes(index, backends, ctx);
         }

@@ -24,8 +24,8 @@ use crate::world::traffic::TrafficEvent;
 use crate::world::traffic::clients::addressing::ClientDnsState;
 use crate::world::traffic::clients::busy_connections::BusyConnectionCountDistribution;
 use crate::world::traffic::clients::client::{Client, ClientLocation, ClientRequestOutcomeProbabilities};
-use crate::world::traffic::clients::connections::ConnectionPool;
 use crate::world::traffic::clients::conntrack::StaleConntrack;
+use crate::world::traffic::clients::pool::ConnectionPool;
 use crate::world::traffic::requests::arrivals::ArrivalProcess;
 use crate::world::traffic::requests::batches::{InFlightRequestBatch, RequestBatch};
 use crate::world::traffic::requests::downtime::GroupDowntime;
@@ -262,7 +262,7 @@ impl ClientGroup {
         let time = time.with_added_delay(self.proxy_pod_latency(ctx));
         let (rate, clients, delay) = (self.arrival_process.rate, self.clients.len(), Self::network_delay(ctx));
         let busy = Arc::new(BusyConnectionCountDistribution::new(spec.arrivals, rate, clients, time, delay));
-        self.clients.iter_mut().for_each(|client| client.pool.busy_distribution = Some(busy.clone()));
+        self.clients.iter_mut().for_each(|client| client.pool.make_unbounded(busy.clone()));
         self.cached_busy_distribution = Some((key, busy));
         true
     }
@@ -384,13 +384,16 @@ impl ClientGroup {
             Connections::KeptAlive { pool } => u64::from(pool.max(1)),
             Connections::New | Connections::LastUsed | Connections::Stream { .. } => 0,
         };
-        let busy_distribution = self.cached_busy_distribution.as_ref().map(|(_, busy)| busy.clone());
+        let mut pool = ConnectionPool::fixed(size);
+        if let Some((_, busy)) = &self.cached_busy_distribution {
+            pool.make_unbounded(busy.clone());
+        }
         let client = Client {
             location,
             name,
             connect_outcomes: ConnectOutcomes::default(),
             black_holed_pods: Arc::new([]),
-            pool: ConnectionPool { size, open: Vec::new(), busy_distribution },
+            pool,
             stale_conntrack: StaleConntrack::default(),
             counted_conntrack_version: 0,
             contribution: ClientRequestOutcomeProbabilities::default(),
@@ -454,7 +457,7 @@ impl ClientGroup {
         let client = self.clients.remove(index);
         self.outcome_totals.remove_client(location, &client.contribution);
         if self.mode == RequestMode::Streams {
-            let streams: u64 = client.pool.open_count();
+            let streams: u64 = client.pool.open().count();
             ledger.in_flight -= streams;
             if is_graceful { ledger.ok += streams } else { ledger.abandoned += streams }
         }
@@ -480,7 +483,7 @@ impl ClientGroup {
             let opened = draw.binomial(left, 1.0 / clients_left as f64);
             (left, clients_left) = (left - opened, clients_left - 1);
             let client = &mut self.clients[index];
-            client.pool.size = client.pool.open_count() + opened;
+            client.pool.make_room(opened);
             client.pool.open_initial_connections(&client.connect_outcomes, backends, &mut draw);
         }
         ledger.sent += missing;
@@ -541,10 +544,10 @@ impl ClientGroup {
         if self.mode != RequestMode::Streams {
             return 0;
         }
-        self.clients.iter().map(|client| client.pool.connection_count_to(pod)).sum()
+        self.clients.iter().map(|client| client.pool.open().count_to(pod)).sum()
     }
     pub(crate) fn open_connection_count(&self) -> u64 {
-        self.clients.iter().map(|client| client.pool.open_count()).sum()
+        self.clients.iter().map(|client| client.pool.open().count()).sum()
     }
     pub(crate) fn network_delay(ctx: &Ctx<'_>) -> Span {
         ctx.spec.timings.network.median()

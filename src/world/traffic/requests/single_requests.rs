@@ -23,7 +23,8 @@ use crate::world::spec::traffic::Connections;
 use crate::world::tables::targets::LbTarget;
 use crate::world::traffic::TrafficEvent;
 use crate::world::traffic::clients::client::ClientLocation;
-use crate::world::traffic::clients::connections::ConnectionCheckoutResult;
+use crate::world::traffic::clients::connections::{Checkout, ConnectionCheckoutResult};
+use crate::world::traffic::clients::pool::ConnectionPool;
 use crate::world::traffic::groups::ClientGroup;
 use crate::world::traffic::routing::backends::Backends;
 use crate::world::traffic::routing::connect_outcomes::ConnectionPath;
@@ -122,8 +123,8 @@ impl ClientGroup {
         // Only requests on unbounded connection pools hold a connection, so skip the search for other pools.
         let is_unbounded = ctx.spec.groups[self.id].connections == Connections::LastUsed;
         let others_hold = is_unbounded && self.single_requests.holds_connection(location);
-        let (checkout, loss_chance) =
-            client.pool.send_one_request(&outcomes, backends, idempotent, others_hold, &mut draw);
+        let Checkout { result: checkout, loss_chance } =
+            client.pool.check_out(&outcomes, backends, idempotent, others_hold, &mut draw);
         // Only attempts that the current rules send to an unreachable pod create a conntrack entry. An attempt that a
         // stale entry misroutes reuses that entry.
         if let ConnectionCheckoutResult::Failed(failure) | ConnectionCheckoutResult::WaitsForIdle(failure) = checkout
@@ -271,11 +272,12 @@ impl ClientGroup {
         ledger.in_flight -= 1;
         ledger.ok += 1;
         let (Some(path), Ok(client)) = (call.path, self.find_client(call.location)) else { return };
-        if !self.clients[client].pool.try_return_to_pool(path, backends) {
+        let ConnectionPool::Mru(pool) = &mut self.clients[client].pool else { return };
+        if !pool.try_return_to_pool(path, backends) {
             return;
         }
         if let Some(waiting) = self.single_requests.take_oldest_connecting(call.location)
-            && let Some(path) = self.clients[client].pool.pop_most_recent()
+            && let Some(path) = pool.pop_most_recent()
         {
             let name = self.name.part(u64::from(waiting.retries_left)).part(1);
             let mut draw = ctx.draw(Purpose::Outcomes, name, waiting.sequence_number);

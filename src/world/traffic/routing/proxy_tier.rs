@@ -61,7 +61,7 @@ impl ReverseProxyWorkload {
     ) {
         let selectable =
             clients.iter().flat_map(|client| client.connect_outcomes.successes.iter().map(|(path, _)| path.pod));
-        let connected = clients.iter().flat_map(|client| client.pool.open.iter().map(|open| open.path.pod));
+        let connected = clients.iter().flat_map(|client| client.pool.open().groups.iter().map(|open| open.path.pod));
         let mut proxy_pods: Vec<PodId> = selectable.chain(connected).collect();
         proxy_pods.sort_unstable();
         proxy_pods.dedup();
