@@ -252,6 +252,37 @@ fn no_decision_depends_on_the_wording_of_a_message() {
     assert!(wrong.is_empty(), "carry the cause as a value, such as `StepFailure`:\n{}", wrong.join("\n"));
 }
 
+/// Whether the code has `a.or(b)` and a further fallback, or `a.or_else(f)` and a last one.
+fn chains_fallbacks(code: &str) -> bool {
+    let follows = |call: &str, next: &[&str]| {
+        code.match_indices(call).any(|(at, _)| {
+            let mut depth = 1;
+            let arguments = &code[at + call.len()..];
+            let end = arguments.find(|c| {
+                depth += i32::from(c == '(') - i32::from(c == ')');
+                depth == 0
+            });
+            end.is_some_and(|end| next.iter().any(|it| arguments[end + 1..].trim_start().starts_with(it)))
+        })
+    };
+    follows(".or(", &[".or(", ".or_else(", ".unwrap_or", ".map_or"])
+        || follows(".or_else(", &[".or(", ".unwrap_or", ".map_or"])
+}
+
+#[test]
+fn no_expression_has_the_shape_that_rust_miscompiles() {
+    assert!(chains_fallbacks("a.or(b.last().map(|it| it.at))\n    .unwrap_or(c)"));
+    assert!(!chains_fallbacks("f(a.or(b)).unwrap_or(c)"));
+    let mut wrong = Vec::new();
+    for (path, text) in read_source_files() {
+        let code: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+        if chains_fallbacks(&code.join("\n")) {
+            wrong.push(path.display().to_string());
+        }
+    }
+    assert!(wrong.is_empty(), "use `base::first_some` instead of `or` before a fallback:\n{}", wrong.join("\n"));
+}
+
 #[test]
 fn settings_are_read_through_their_handles() {
     let files = read_source_files();

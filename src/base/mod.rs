@@ -3,6 +3,7 @@
 mod collect;
 mod copy_on_write;
 mod error;
+mod fallback;
 pub(crate) mod id;
 pub(crate) mod id_set;
 pub(crate) mod json;
@@ -23,6 +24,7 @@ pub(crate) mod words;
 pub(crate) use collect::Collect;
 pub(crate) use copy_on_write::CopyOnWrite;
 pub(crate) use error::{debug_as_display, panic_message};
+pub(crate) use fallback::first_some;
 pub(crate) use id::{Id, IdVec};
 pub(crate) use id_set::IdSet;
 pub(crate) use name::Name;

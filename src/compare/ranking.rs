@@ -14,7 +14,7 @@ use serde::Serialize;
 use super::PairedComparison;
 use super::risk::VariantRisk;
 use super::row::VariantResult;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, first_some};
 use crate::search::fault_harm::cost::to_nanos;
 use crate::search::fault_harm::risk::Chance;
 use crate::search::runs::metrics::RunMetrics;
@@ -400,7 +400,7 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
         if index == ranking.no_effect.len() && !is_copy {
             let counts_seeds =
                 |it: &Difference| matches!(it.figure.per_run_accessor(), PerRunMetricAccessor::Success(_));
-            ranking.lead_over_second = ranked_by.filter(counts_seeds).or(beaten_by).or(ranked_by);
+            ranking.lead_over_second = first_some([ranked_by.filter(counts_seeds), beaten_by, ranked_by]);
         }
         if is_copy {
             ranking.no_effect.push(other.name.clone());

@@ -1,5 +1,7 @@
 //! Parses Kubernetes CPU and memory quantities, such as `500m`, `0.5`, `1Gi`, `1e9` and `128974848000m`.
 
+use crate::base::first_some;
+
 /// A compute resource that nodes provide and pods request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -59,8 +61,8 @@ fn parse_milli_units(text: &str) -> Option<u128> {
     let binary =
         QUANTITY_BINARY_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, *power, 0)));
     let decimal =
-        || QUANTITY_DECIMAL_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, 0, *power)));
-    let (number, power_of_two, power_of_ten) = binary.or_else(decimal).unwrap_or((text, 0, 0));
+        QUANTITY_DECIMAL_SUFFIXES.iter().find_map(|(suffix, power)| Some((text.strip_suffix(suffix)?, 0, *power)));
+    let (number, power_of_two, power_of_ten) = first_some([binary, decimal]).unwrap_or((text, 0, 0));
     let (mantissa, exponent) = match number.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, i32::from(exponent.parse::<i8>().ok()?)),
         None => (number, 0),

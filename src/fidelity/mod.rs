@@ -18,7 +18,7 @@ pub(crate) mod simulate;
 mod width;
 
 use self::UnusableMeasurement::{Invalid, UnknownExperimentOrParam};
-use crate::base::{Collect, VecMap, VecSet};
+use crate::base::{Collect, VecMap, VecSet, first_some};
 use crate::config::nearest;
 use crate::sim::MODEL_VERSION;
 use experiments::{CATALOG, Experiment, ExperimentScenario, cluster};
@@ -266,7 +266,7 @@ fn build_fidelity_report(
         model_version: MODEL_VERSION,
         seeds,
         fits,
-        first: unjudged.or(worst.map(|(_, description)| description)).or(uncovered).or(failed_public_case),
+        first: first_some([unjudged, worst.map(|(_, description)| description), uncovered, failed_public_case]),
         rows: totals,
         coverage: judgement.coverage,
         families,

@@ -13,7 +13,7 @@ use super::self_hosted::{
     cluster_api, k0s_autopilot, kops, kubeadm, kubeone, kubespray, kured, microk8s, openshift_mco, rancher,
     system_upgrade_controller, talos,
 };
-use crate::base::{Collect, DynSort, debug_as_display};
+use crate::base::{Collect, DynSort, debug_as_display, first_some};
 use crate::config::{SettingValues, nearest};
 
 /// The built-in strategies that upgrade the simulated cluster, in the order in which the documentation lists them.
@@ -182,8 +182,8 @@ impl Descriptor {
 impl Platform {
     /// The platform of the built-in or custom strategy `name`.
     pub(crate) fn of(name: &str) -> Platform {
-        let custom = || CUSTOM_PLATFORMS.into_iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, it)| it);
-        Descriptor::find(name).map(|it| it.platform).or_else(custom).unwrap_or(Platform::Own)
+        let custom = CUSTOM_PLATFORMS.into_iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, it)| it);
+        first_some([Descriptor::find(name).map(|it| it.platform), custom]).unwrap_or(Platform::Own)
     }
 }
 

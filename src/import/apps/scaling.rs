@@ -6,7 +6,7 @@
 
 use super::network::services::Service;
 use super::{App, pdbs};
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, VecMap, first_some};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, has_live_pods};
@@ -225,7 +225,8 @@ fn cpu_and_rps_targets(autoscaler: &Object<'_>) -> Option<(LineValue, Option<u32
         return Some((share(metric.get("resource.target.averageUtilization").or(old)?)?, None));
     }
     let is_rate = |metric: &&YamlRef<'_>| {
-        let name = metric.text_at("pods.metric.name").or(metric.text_at("pods.metricName")).unwrap_or_default();
+        let name =
+            first_some([metric.text_at("pods.metric.name"), metric.text_at("pods.metricName")]).unwrap_or_default();
         name.contains("request") && name.contains("per_second")
     };
     if let Some(metric) = metrics.iter().find(is_rate) {

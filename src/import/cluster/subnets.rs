@@ -3,7 +3,7 @@
 //! Source: AKS documentation, "IP address planning" (concepts-network-ip-address-planning).
 
 use super::Cluster;
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::import::objects::Object;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Header, LineValue, ScenarioTable};
@@ -73,7 +73,9 @@ pub(crate) fn build_subnet_toml_tables(cluster: &Cluster) -> Vec<ScenarioTable> 
             let live = pool.max_pods.as_ref().map(|max_pods| max_pods.value);
             let addresses = match own.per_node {
                 IpAddressesPerNode::Fixed(addresses) => addresses,
-                IpAddressesPerNode::NodeAndPods(given) => 1 + u64::from(given.or(live).unwrap_or(AZURE_CNI_MAX_PODS)),
+                IpAddressesPerNode::NodeAndPods(given) => {
+                    1 + u64::from(first_some([given, live]).unwrap_or(AZURE_CNI_MAX_PODS))
+                }
             };
             Some((pool.name.clone(), addresses.into()))
         };

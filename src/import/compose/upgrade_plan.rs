@@ -1,6 +1,6 @@
 //! Determines the scenario's name, the start and target versions of the upgrade, and the upgrade strategy.
 
-use crate::base::{Collect, Version};
+use crate::base::{Collect, Version, first_some};
 use crate::import::cluster::pool_tools::{self, DetectedAndChosenUpgradeStrategy};
 use crate::import::cluster::stated::{Stated, Statements};
 use crate::import::cluster::{Cluster, UpgradeTool};
@@ -150,7 +150,7 @@ pub(in crate::import) fn choose_strategy<'o>(
     }
     let detected = detected_tool(cluster).name;
     let defining = cluster.defining_tool.clone().filter(|tool| tool.value == detected.value);
-    let name = cluster.stated_strategy.clone().or(defining).unwrap_or(detected);
+    let name = first_some([cluster.stated_strategy.clone(), defining]).unwrap_or(detected);
     match &name.origin {
         Origin::Guessed(evidence) => {
             ValueWithOrigin::assumed(name.value, format!("this upgrade tool, because {evidence}"))

@@ -18,7 +18,7 @@ use super::message::{Message, code};
 use super::objects::ObjectFilter;
 use super::output::tables::{Header, ScenarioTable, TomlLine};
 use super::syntax::tree::Location;
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::config::printed::printed_key;
 use crate::config::{Value, nearest};
 use crate::observe::own::limit::location_key;
@@ -157,6 +157,6 @@ impl FactsFile {
 fn did_you_mean_hint<'k>(name: &str, mut known_names: impl Iterator<Item = &'k str> + Clone) -> Option<String> {
     let same_name = |known: &&str| known.rsplit('/').next() == name.rsplit('/').next();
     let similar = nearest(name, known_names.clone());
-    let meant = similar.filter(same_name).or_else(|| known_names.find(same_name)).or(similar)?;
+    let meant = first_some([similar.filter(same_name), known_names.find(same_name), similar])?;
     Some(format!("did you mean \"{meant}\"?"))
 }

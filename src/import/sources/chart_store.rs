@@ -12,7 +12,7 @@ use super::disk::{list, read_text};
 use super::helm::{helm_command, local_path};
 use super::render::RENDER_TIMEOUT;
 use super::subprocess::run_with_timeout;
-use crate::base::{Collect, VecMap, VecSet, temporary};
+use crate::base::{Collect, VecMap, VecSet, first_some, temporary};
 
 /// The most characters of helm's error that a gap quotes. An estimate of three lines.
 const MAX_REASON_CHARS: usize = 240;
@@ -234,7 +234,8 @@ fn download(reference: &[String], version: &str, directory: &Path, stop: &Atomic
 
 /// helm's error, without the credentials and queries of the URLs in it.
 fn reason(stderr: &str) -> String {
-    let line = stderr.lines().find(|line| line.starts_with("Error")).or(stderr.lines().last()).unwrap_or_default();
+    let line =
+        first_some([stderr.lines().find(|line| line.starts_with("Error")), stderr.lines().last()]).unwrap_or_default();
     let words = line.trim_start_matches("Error: ").split(' ').map(without_secrets).collect_vec();
     words.join(" ").chars().take(MAX_REASON_CHARS).collect()
 }

@@ -9,7 +9,7 @@ use std::sync::atomic::AtomicBool;
 
 use super::config::{FaultAnalysisDepth, FaultSearchConfig};
 use super::summary::summary_sentence;
-use crate::base::{Collect, Time};
+use crate::base::{Collect, Time, first_some};
 use crate::fault::entry::{FaultEntry, FaultSet};
 use crate::prove::explore::forks::{FaultSearchInputs, SingleFaultSearchContext};
 use crate::prove::explore::sampled::{Branches, RandomFaultSamplingOptions, SeedSampler};
@@ -430,8 +430,8 @@ impl<'a> ProofSearch<'a, '_> {
         // Unless the seed decides, all runs of a batch have the same conditions.
         let batch = self.runner.batches.iter().find(|(_, batch)| batch.tally.first.as_ref() == Some(run));
         let violation = batch.and_then(|(_, batch)| batch.violations.groups.first());
-        let stress =
-            stage.stress(run.seed, self.scenario).or(violation.map(|it| it.worst.stress)).unwrap_or(Stress::NONE);
+        let stress = first_some([stage.stress(run.seed, self.scenario), violation.map(|it| it.worst.stress)])
+            .unwrap_or(Stress::NONE);
         let faults = stage.faults;
         let minimize = !self.runner.has_timed_out() && !self.mode.options.fail_fast;
         if minimize {
@@ -474,7 +474,9 @@ impl<'a> ProofSearch<'a, '_> {
         };
         let mut risks = Risks::new(&found, &enumerated, self.windows.as_ref(), map, self.options.confidence);
         let mtbf = self.scenario.criteria.risk_budget.mtbf.map(|mtbf| FailureRate::MtbfS(mtbf.as_secs_f64()));
-        risks.assume(self.options.faults_per_hour.map(FailureRate::FaultsPerHour).or(mtbf).unwrap_or_default());
+        risks.assume(
+            first_some([self.options.faults_per_hour.map(FailureRate::FaultsPerHour), mtbf]).unwrap_or_default(),
+        );
         let is_complete = !self.is_refuted_without_faults() && !self.runner.has_timed_out();
         if self.has_risk_budget() && is_complete {
             risks.budget = self.policy.weigh(&risks);

@@ -1,5 +1,6 @@
 //! Students' lab progress as CSV, with one row for each lab folder.
 
+use crate::base::first_some;
 use crate::lab::progress::{LabProgress, LabState, StudentProgressRow};
 use crate::report::formats::table::{CsvCell, csv_text};
 
@@ -14,7 +15,9 @@ pub(crate) fn lab_status_csv(rows: &[StudentProgressRow]) -> String {
         let LabProgress { student, lab, folder, state, hints } = &row.progress;
         [
             csv_cell_for_name(student),
-            csv_cell_for_name(&lab.map(|number| number.to_string()).or_else(|| row.name.clone()).unwrap_or_default()),
+            csv_cell_for_name(
+                &first_some([lab.map(|number| number.to_string()), row.name.clone()]).unwrap_or_default(),
+            ),
             CsvCell::text(&row.title),
             CsvCell::text(lab_state_label(*state)),
             CsvCell::count(*hints as u64),

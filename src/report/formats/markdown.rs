@@ -1,8 +1,8 @@
 //! A summary for a pull request, in GitHub's Markdown.
 
 use super::{Format, RenderedResult, ResultOrigin, reproduce};
-use crate::base::Collect;
 use crate::base::words::{format_count, format_duration, instant};
+use crate::base::{Collect, first_some};
 use crate::config::escaped;
 use crate::observe::chain::ChainLine;
 use crate::prove::report::Proof;
@@ -75,7 +75,7 @@ impl<'a> Summary<'a> {
             name: outcome.title(),
             verdict: outcome.verdict,
             is_minor: outcome.minor,
-            sentence: headline::of_run(outcome).or(margin).or(unknowns).map(|sentence| format!("{sentence}.")),
+            sentence: first_some([headline::of_run(outcome), margin, unknowns]).map(|sentence| format!("{sentence}.")),
             scorecard: Vec::new(),
             rows: Rows::of_run(outcome),
             caveats: fitted(caveat_lines(&outcome.caveats, outcome.verdict), PART_BYTES),

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::config::{
     Diagnostic, Diagnostics, InputLocation, Key, Override, Reader, SettingValues, SourceId, Sources, Table, TextSpan,
     Value, ValueKind, code,
@@ -233,7 +233,7 @@ fn parse_fault_command(
     let value = |text: &str| {
         let number = text.parse().ok().filter(|number: &f64| number.is_finite() && *number > 0.0);
         let scalar = text.parse().ok().map(ValueKind::Integer).or(text.parse().ok().map(ValueKind::Bool));
-        scalar.or(number.map(ValueKind::Float)).map_or_else(|| text.into(), Value::from)
+        first_some([scalar, number.map(ValueKind::Float)]).map_or_else(|| text.into(), Value::from)
     };
     let keys = command.key_values.iter().map(|(name, text)| (name.as_str(), text.as_str())).chain([("at", "0s")]);
     let table = Table::of(keys.map(|(name, text)| (name, value(text))));

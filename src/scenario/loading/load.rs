@@ -9,7 +9,7 @@ use super::hash::table_hash_hex;
 use super::ineffective;
 use super::problems::{ScenarioError, Warnings};
 use super::read_tables::{self, ParsedScenarioTables};
-use crate::base::{Collect, IdVec, Ratio, Span, VecMap};
+use crate::base::{Collect, IdVec, Ratio, Span, VecMap, first_some};
 use crate::config::{
     Diagnostics, InputLocation, Key, Origin, Override, SourceId, Sources, Table, Value, parse as parse_text,
 };
@@ -170,8 +170,8 @@ impl Scenario {
     fn build_forward_tool(&self) -> Box<dyn Actor> {
         let pools = Some(&self.plan.pool_strategies).filter(|pools| !pools.is_empty());
         let per_pool = pools.and_then(|pools| self.plan.strategy.descriptor().build(&self.plan.strategy.values, pools));
-        let tool =
-            per_pool.or_else(|| self.build_runbook_executor()).unwrap_or_else(|| self.plan.strategy.single_hop_actor());
+        let runbook = if per_pool.is_none() { self.build_runbook_executor() } else { None };
+        let tool = first_some([per_pool, runbook]).unwrap_or_else(|| self.plan.strategy.single_hop_actor());
         self.plan.strategy.repeat_for_each_version(match self.plan.control_plane_hosting {
             ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
             ControlPlaneHosting::UpgradedBeforeStrategy(_)

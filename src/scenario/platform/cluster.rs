@@ -126,7 +126,8 @@ fn read_versions(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> Versions {
     let states_patch = target.states_patch();
     version.finish();
     let are_valid = from.is_some() && to.is_some();
-    let (from, to) = (from.unwrap_or(PLACEHOLDER_VERSION), to.or(from).unwrap_or(PLACEHOLDER_VERSION));
+    let from = from.unwrap_or(PLACEHOLDER_VERSION);
+    let to = to.unwrap_or(from);
     if (to.major, to.minor) > (1, NEWEST_MINOR) {
         let message = format!(
             "Kubernetes {}.{} is newer than the versions that rollproof knows; it is simulated as 1.{NEWEST_MINOR}",

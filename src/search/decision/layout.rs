@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::baseline::BaselineFile;
 use super::snapshot::subject_of;
-use crate::base::{Collect, VecMap, VecSet};
+use crate::base::{Collect, VecMap, VecSet, first_some};
 
 const INDENT: &str = "  ";
 
@@ -42,7 +42,7 @@ impl Section {
         }
         for item in section.as_array().into_iter().flatten() {
             let key = item.get("key").or(item.get("id")).and_then(Value::as_str);
-            let name = key.map(subject_of).or(item.as_str()).unwrap_or_default();
+            let name = first_some([key.map(subject_of), item.as_str()]).unwrap_or_default();
             groups.entry(name.to_owned()).or_default().extend(key.map(|_| inline(item)));
         }
         groups

@@ -3,6 +3,7 @@
 use super::blame::Culprits;
 use super::causes::{follows_override, pending_cause, violation_cause};
 use super::problems::DiagnosedProblem;
+use crate::base::first_some;
 use crate::base::words::{counted, format_duration};
 use crate::observe::figures::harm::RequestFailureSymptom;
 use crate::scenario::caveats::accepted::Severity;
@@ -128,10 +129,12 @@ pub(super) fn request_failure_cause(
         ServerError if evidence.unready.is_some() && evidence.quorum_loss.is_none() => {
             Some(if index.pdb_protects_a_pod(app) { RootCause::NotEvicted } else { RootCause::NoPdb })
         }
-        ServerError => quorum_loss_cause(index, app, evidence)
-            .or(leader_change)
-            .or_else(|| quorum_risk(index, application))
-            .or(Some(RootCause::NotEvicted)),
+        ServerError => first_some([
+            quorum_loss_cause(index, app, evidence),
+            leader_change,
+            quorum_risk(index, application),
+            Some(RootCause::NotEvicted),
+        ]),
         NoEndpoints | NoHealthyTargets | DeletedPodStopped | ConnectionsClosed => leader_change.filter(|_| {
             application.roles_selected_by_service() == PodsSelectedByService::Leader && evidence.unready.is_none()
         }),

@@ -3,7 +3,7 @@
 use super::causes::has_caching_clients;
 use super::problems::{AffectedObject, DiagnosedProblem};
 use crate::base::words::{counted, format_duration, listed};
-use crate::base::{Collect, Span};
+use crate::base::{Collect, Span, first_some};
 use crate::observe::causes::text;
 use crate::observe::chain::ChainLine;
 use crate::observe::figures::harm::{PodStartupStage, RequestFailureSymptom, UnreadyPeriod};
@@ -77,7 +77,7 @@ fn build_finding(
         object,
         workload: app.map(|app| index.app(app).name.clone()),
         group: app.and_then(|app| scenario.workload_group(app)),
-        cause_location: runbook_location.clone().or(field).or_else(|| own_location.clone()),
+        cause_location: first_some([runbook_location.clone(), field, own_location.clone()]),
         location: runbook_location.or(own_location),
         runbook: runbook_line.map(|runbook_line| runbook_line.line.clone()),
         problem: headline(index, problem),
@@ -236,7 +236,7 @@ fn harm_duration(problem: &DiagnosedProblem) -> Span {
     }
     let without_quorum = problem.evidence.quorum_loss.map(|(_, lost)| lost);
     let without_pods = unserved_period(problem).map(|down| down.duration);
-    without_quorum.or(without_pods).unwrap_or(problem.evidence.time_at_risk)
+    first_some([without_quorum, without_pods]).unwrap_or(problem.evidence.time_at_risk)
 }
 
 /// Unlike [`harm_duration`], this includes the time in which a Ready pod did not listen.
@@ -281,9 +281,11 @@ pub(super) fn problem_start_event(problem: &DiagnosedProblem) -> Option<Observed
         Severity::Blocks => evidence.at_stop.first_refused_eviction.or(evidence.pdb_violation),
         Severity::Outage | Severity::Errors => {
             let quorum_loss = evidence.quorum_loss.map(|(state, _)| state.trace_event);
-            quorum_loss
-                .or(unserved_period(problem).map(|down| down.start_event))
-                .or(evidence.symptoms.first().map(|(_, first)| *first))
+            first_some([
+                quorum_loss,
+                unserved_period(problem).map(|down| down.start_event),
+                evidence.symptoms.first().map(|(_, first)| *first),
+            ])
         }
         Severity::Violation => evidence.pdb_violation.or(evidence.kills.map(|kills| kills.first)),
         Severity::Warning => None,

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::base::{Collect, Span, Time};
+use crate::base::{Collect, Span, Time, first_some};
 use crate::scenario::loading::load::Scenario;
 use crate::sim::result::workloads::{ObservedWorkloadProblems, ProblemsByWorkload, RevisedState};
 use crate::sim::simulation::Simulation;
@@ -38,7 +38,7 @@ pub(in crate::sim) fn state_at_harm(
         return None;
     }
     let outage = evidence.unready.as_ref().map(|period| period.start_event);
-    let first = outage.or(evidence.symptoms.first().map(|(_, first)| *first)).or(evidence.pdb_violation);
+    let first = first_some([outage, evidence.symptoms.first().map(|(_, first)| *first), evidence.pdb_violation]);
     let lasts_to_end = evidence.at_stop.is_held_by_pdb || evidence.ready_pods_if_unavailable.is_some();
     let first = first.filter(|_| !lasts_to_end);
     let at = first.map_or(Time::NEVER, |event| event.at);

@@ -2,7 +2,7 @@
 
 use super::DrainError;
 use super::settings::DrainSettings;
-use crate::base::{Id, Span, Time};
+use crate::base::{Id, Span, Time, first_some};
 use crate::strategy::actor::turn::ActorTurn;
 use crate::strategy::actor::wait::{Poll, TaskWakeupConditions, WaitReason};
 use crate::strategy::checks::annotations::ActiveDoNotDisruptAnnotation;
@@ -296,7 +296,7 @@ pub(super) fn evict_or_delete_pod(
     let forced = settings.forced_grace.filter(|_| bypass_pdbs);
     let own = turn.seen.spec.apps[turn.seen.store().pods().template(pod)].grace;
     let shorter = settings.grace_max.filter(|most| own > *most);
-    let grace = forced.or(settings.grace).or(shorter);
+    let grace = first_some([forced, settings.grace, shorter]);
     let command_id =
         turn.give(if bypass_pdbs { Command::Delete { pod, grace } } else { Command::Evict { pod, grace } });
     let seen_revision = turn.seen.store().revision();

@@ -125,7 +125,6 @@ impl Cutover {
 
     /// From when on every new connection goes to the cluster that stays.
     pub(crate) fn settled_at(&self) -> Time {
-        // Rust 1.100.1 miscompiles `or` and `unwrap_or` here, in crates that lack the option in `.cargo/config.toml`.
         let changes = self.shifts.iter().map(|shift| shift.at).chain(self.rollback_at);
         changes.fold(self.start, Time::max) + self.lag.of_lookups()
     }

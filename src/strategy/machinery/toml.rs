@@ -4,7 +4,7 @@ use super::condition::Condition;
 use super::parts::{CLIENT_GO_RATE, FORCED_DELETION_WAIT, SCRIPT_POLL, WATCH_POLL, untimed_drain};
 use super::plan::*;
 use super::settings::{PERIOD, setting};
-use crate::base::{Collect, IntOrPercent, Span};
+use crate::base::{Collect, IntOrPercent, Span, first_some};
 use crate::config::constructors::bool_setting;
 use crate::config::{Diagnostic, Item, Reader, SettingValues, code, settings};
 use crate::strategy::drain::settings::{DrainAttempts, DrainSettings, PdbBypass, SkipWait};
@@ -236,7 +236,7 @@ fn parse_node_selection(reader: &mut Reader<'_>) -> NodeSelection {
         let warning = Diagnostic::warning(code::NO_EFFECT, text, item.place());
         reader.problems().report(warning.help("remove `first` to select all nodes, or remove `select`"));
     }
-    first.or(chosen).unwrap_or(NodeSelection::Outdated)
+    first_some([first, chosen]).unwrap_or(NodeSelection::Outdated)
 }
 
 fn parse_concurrency(reader: &mut Reader<'_>) -> Concurrency {

@@ -6,7 +6,7 @@
 
 use std::sync::LazyLock;
 
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 
 /// An API group, version and kind that Kubernetes no longer serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,7 +90,11 @@ pub(crate) static ALL_REMOVED_APIS: LazyLock<Vec<RemovedApi>> = LazyLock::new(||
         let mut words = line.split(' ');
         let (minor, name) = (words.next()?.parse().ok()?, words.next()?);
         let listed = REMOVED_APIS.iter().find(|api| api.name == name).map(|api| api.instead);
-        Some(RemovedApi { name, minor, instead: listed.or(words.next()).unwrap_or("a newer version of the API") })
+        Some(RemovedApi {
+            name,
+            minor,
+            instead: first_some([listed, words.next()]).unwrap_or("a newer version of the API"),
+        })
     };
     include_str!("removed_apis.txt").lines().filter_map(parse).collect_vec()
 });

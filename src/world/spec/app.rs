@@ -4,7 +4,7 @@
 use super::cluster::OnDown;
 use super::containers::Container;
 use super::network::{L2Announcement, Lameduck};
-use crate::base::{IntOrPercent, Rate, Ratio, Span};
+use crate::base::{IntOrPercent, Rate, Ratio, Span, first_some};
 use crate::engine::dist::Dist;
 use crate::world::behaviour::removed_apis::RemovedApi;
 use crate::world::ids::{AppId, PoolId};
@@ -487,7 +487,7 @@ impl AppSpec {
     }
     /// Limits a start-up time to one second less than the time after which a probe would restart the container.
     pub(crate) fn within_probe_limit(&self, start_up: Span) -> Span {
-        self.startup.or(self.liveness).map_or(start_up, |probe| {
+        first_some([self.startup, self.liveness]).map_or(start_up, |probe| {
             let retries = probe.period.as_nanos().saturating_mul(probe.failures.saturating_sub(1).into());
             let restart = Span::nanos(probe.initial_delay.as_nanos().saturating_add(retries));
             start_up.min(restart.saturating_sub(Span::secs(1)))

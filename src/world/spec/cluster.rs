@@ -2,7 +2,7 @@
 
 use super::pace::PoolPace;
 use super::plane::Packaging;
-use crate::base::{Span, Version};
+use crate::base::{Span, Version, first_some};
 use crate::engine::dist::Dist;
 use crate::world::ids::{AppId, MasterId, ZoneId};
 
@@ -70,7 +70,7 @@ impl ControlPlaneSpec {
         // A custom upgrade may install an unplanned patch release, so fall back to a release of the same minor version.
         let same_minor =
             planned.clone().find(|(known, _)| known.minor == version.minor && version.minor != self.from.minor);
-        planned.find(|(known, _)| *known == version).or(same_minor).map_or(self.etcd.from, |(_, etcd)| etcd)
+        first_some([planned.find(|(known, _)| *known == version), same_minor]).map_or(self.etcd.from, |(_, etcd)| etcd)
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Spec;
 use super::layout::{ClusterLayout, EditedNode, NodeEligibility, NodeLocation, NodeSchedulingProfile};
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::config::selector::{HOSTNAME_LABEL, NODE_NAME_SELECTOR_KEY};
 use crate::config::taint::{Taint, Toleration};
 use crate::world::ids::AppId;
@@ -31,7 +31,7 @@ impl ClusterLayout {
     pub(crate) fn node_labels(&self, at: NodeLocation) -> Option<&BTreeMap<String, String>> {
         let edited = at.node.and_then(|node| self.edited.get(&node)).map(|node| &node.labels);
         let declared = at.node.and_then(|node| self.initial_node_by_id(at.pool, node)).map(|node| &node.labels);
-        edited.or(declared).or(self.node_group(at.pool).map(|group| &group.labels))
+        first_some([edited, declared, self.node_group(at.pool).map(|group| &group.labels)])
     }
 
     /// The node's taints, without those that follow from its state.

@@ -7,7 +7,7 @@ use super::aws_controller::{self, AUTO_MODE_GATE_LABEL, AwsController, CONTROLLE
 use super::clouds::Cloud;
 use super::health_checks;
 use super::services::Service;
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::import::apps::App;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -205,11 +205,8 @@ impl LoadBalancer {
             true => ("nlb", BalancerTargetType::Nodes),
             false => ("elb-classic", BalancerTargetType::Nodes),
         };
-        let origin = class
-            .or(kind)
-            .map(YamlRef::location)
-            .or(claim)
-            .or(hint.map(YamlRef::location))
+        let stated = first_some([class, kind]);
+        let origin = first_some([stated.map(YamlRef::location), claim, hint.map(YamlRef::location)])
             .map_or(cloud.origin, Origin::Taken);
         let mut balancer = Self::new(preset, targets, origin, location);
         balancer.is_auto_mode = auto_mode && claim.is_none();

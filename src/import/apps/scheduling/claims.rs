@@ -2,7 +2,7 @@
 //!
 //! Source: Kubernetes documentation, "Persistent Volumes", on binding.
 
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::config::selector::Selector;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
@@ -71,7 +71,7 @@ fn reserved_volume<'a>(namespace: &str, name: &str, index: &ObjectIndex<'a>) -> 
 /// The smallest volume of the claim's class that fits it, and that no other claim has.
 fn free_volume<'a>(claim: YamlRef<'a>, index: &ObjectIndex<'a>) -> Option<Object<'a>> {
     let (name, class) = storage_class_of(claim, index);
-    let wanted = name.or(class.map(|class| class.name)).unwrap_or_default();
+    let wanted = first_some([name, class.map(|class| class.name)]).unwrap_or_default();
     let is_named =
         |volume: &str| index.all_of_kind(CLAIM_KIND).any(|it| it.yaml.text_at("spec.volumeName") == Some(volume));
     let is_free = |volume: &Object<'_>| {

@@ -5,6 +5,7 @@
 //! Source: kubernetes `plugin/pkg/admission/limitranger/admission.go`, `PodValidateLimitFunc`, and
 //! `pkg/apis/core/v1/defaults.go`, `SetDefaults_LimitRangeItem`.
 
+use crate::base::first_some;
 use crate::import::objects::Object;
 use crate::import::syntax::quantity::{parse_mebibytes, parse_millicores};
 use crate::import::syntax::tree::YamlRef;
@@ -42,7 +43,7 @@ pub(crate) fn with_limit_range_defaults(
     let request = millicores_or_mib_at(container, "resources.requests", resource);
     let limit = millicores_or_mib_at(container, "resources.limits", resource);
     RequestAndLimit {
-        request: request.or(limit).or_else(|| default(&["defaultRequest", "default", "max", "min"])),
+        request: first_some([request, limit]).or_else(|| default(&["defaultRequest", "default", "max", "min"])),
         limit: limit.or_else(|| default(&["default", "max"])),
     }
 }

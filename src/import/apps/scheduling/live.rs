@@ -1,7 +1,7 @@
 //! Imports the pods of a live cluster as the initial state: the node of each pod, and whether it is Ready.
 
 use crate::base::words::counted;
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, first_some};
 use crate::import::apps::scheduling::inventory::NodeInventory;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
@@ -80,7 +80,8 @@ pub(crate) fn add_initial_pods(app: &mut App<'_>, inventory: &NodeInventory, has
     }
     pods.truncate(wanted);
     if pods.iter().any(|pod| pod.node.is_some() || pod.state != PodState::Ready) {
-        let at = app.pods.first().map(|pod| pod.yaml).or(app.object.yaml.field("status")).unwrap_or(app.object.yaml);
+        let at = first_some([app.pods.first().map(|pod| pod.yaml), app.object.yaml.field("status")])
+            .unwrap_or(app.object.yaml);
         app.table.add_from_input("pods", toml_array(pods.iter().map(|pod| pod.to_toml())), at.location());
     }
 }

@@ -1,7 +1,7 @@
 //! Which nodes a workload's pods may run on: node selectors, required node affinity, `nodeName` and tolerations.
 
 use super::constraints::node_terms;
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, NODE_NAME_SELECTOR_KEY, Selector, SelectorOperator};
 use crate::config::taint::{KARPENTER_TAINT_KEY, Taint, Toleration};
 use crate::import::apps::scheduling::inventory::NodeInventory;
@@ -25,7 +25,7 @@ pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory
     let fits_no_pool = !inventory.has_real_labels && !inventory.any_pool_admits_pod(&[], &tolerations);
     // A DaemonSet that no pool admits has no pods, so it needs no assumed tolerations.
     let assumes_tolerations = fits_no_pool && app.workload_kind != WorkloadKind::DaemonSet;
-    let location = pinned_node.or(app.pod_spec.field("tolerations")).unwrap_or(app.pod_spec).location();
+    let location = first_some([pinned_node, app.pod_spec.field("tolerations")]).unwrap_or(app.pod_spec).location();
     if app.table.has_key("addon") && tolerations.iter().any(|it| it.key.is_none()) {
         app.table.add_from_input("tolerate_all", true, location);
     } else if assumes_tolerations {
@@ -103,7 +103,8 @@ fn import_node_selector(
         let requirement = LabelRequirement { key: NODE_NAME_SELECTOR_KEY.to_owned(), operator };
         terms = vec![Selector { requirements: vec![requirement] }];
     }
-    let selector = pinned_node_name.or(app.pod_spec.field("nodeSelector")).or(app.pod_spec.get(NODE_AFFINITY_PATH));
+    let selector =
+        first_some([pinned_node_name, app.pod_spec.field("nodeSelector"), app.pod_spec.get(NODE_AFFINITY_PATH)]);
     let location = selector.unwrap_or(app.pod_spec).location();
     let is_unknown = |key: &&str| !inventory.has_node_data_for_label(key) && !is_os_or_arch_label(key);
     let unknown = terms.iter().flat_map(Selector::keys).find(is_unknown).map(str::to_owned);

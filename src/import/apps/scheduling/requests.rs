@@ -1,6 +1,7 @@
 //! The CPU and memory that the scheduler reserves for a pod.
 
 use super::limit_ranges::{limit_range_items, millicores_or_mib_at};
+use crate::base::first_some;
 use crate::import::apps::App;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::tree::YamlRef;
@@ -38,7 +39,8 @@ pub(crate) fn import_resource_requests(app: &mut App<'_>, lookup: &ObjectIndex<'
 /// Sources: kubernetes `staging/src/k8s.io/component-helpers/resource/helpers.go`, `PodRequests`;
 /// `pkg/apis/core/v1/defaults.go`, `defaultPodRequests`.
 fn effective_pod_request(resource: &str, pod: YamlRef<'_>, container_default: Option<u32>) -> u32 {
-    let request = |container: YamlRef<'_>| request_or_limit_of(container, resource).or(container_default).unwrap_or(0);
+    let request =
+        |container: YamlRef<'_>| first_some([request_or_limit_of(container, resource), container_default]).unwrap_or(0);
     // Each init container runs beside the native sidecars that are declared before it, so their requests add up.
     let (mut sidecar_requests, mut init_peak) = (0_u32, 0_u32);
     for container in pod.items_at("initContainers") {

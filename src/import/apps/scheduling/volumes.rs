@@ -2,7 +2,7 @@
 
 use super::claims::{Claim, storage_class_of};
 use super::volume_affinity::{Reach, is_zone_label, reach_of};
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, VecMap, first_some};
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
@@ -255,7 +255,7 @@ fn placement_of_claim(Claim { yaml: claim, volume }: Claim<'_>, lookup: &ObjectI
     }
     let (name, class) = storage_class_of(claim, lookup);
     let provisioner = class.and_then(|class| class.yaml.field("provisioner"));
-    let text = provisioner.and_then(YamlRef::text).or(name).unwrap_or_default();
+    let text = first_some([provisioner.and_then(YamlRef::text), name]).unwrap_or_default();
     let binding = match text {
         _ if contains_any_substring(text, &NODE_LOCAL_PROVISIONERS) => VolumePlacement::SameNode,
         _ if class.is_some_and(|class| is_strictly_local(&class)) => VolumePlacement::SameNode,

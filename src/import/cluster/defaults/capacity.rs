@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use serde::Deserialize;
 
 use super::instance_types::{InstanceCapacity, ec2_instance_capacity, non_ec2_instance_capacity};
-use crate::base::{VecMap, Version};
+use crate::base::{VecMap, Version, first_some};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::syntax::quantity::CpuAndMemory;
@@ -147,7 +147,7 @@ impl NodeProvider {
             NodeProvider::Other if ec2.is_some() => (&reserved.ec2, None),
             NodeProvider::Other => (&reserved.other, None),
         };
-        let size = reservation.subtract(name, capacity, max_pods.or(pods).unwrap_or(DEFAULT_MAX_PODS));
+        let size = reservation.subtract(name, capacity, first_some([max_pods, pods]).unwrap_or(DEFAULT_MAX_PODS));
         Some(Allocatable { size, pods })
     }
 }

@@ -3,7 +3,7 @@
 
 use super::cluster_class::{Class, find_template, reference};
 use super::{flags, to_owned_pairs};
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::config::taint::Taint;
 use crate::import::cluster::pool::{Format, Limits, Machine, NodePool, RESERVED_NODE_POOL_NAMES};
 use crate::import::cluster::upgrade_tools::{toml_duration, toml_percentage};
@@ -89,7 +89,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         let of_pools = cluster.pools.iter().find_map(|pool| pool.upgrade_tool.clone().filter(is_managed));
         let plane = definition.and_then(|it| it.yaml.text_at("spec.controlPlaneRef.kind"));
         let of_plane = plane.and_then(managed_tool).filter(|_| cluster.pools.is_empty());
-        let name = of_pools.or(of_plane).unwrap_or_else(cluster_api_strategy).name;
+        let name = first_some([of_pools, of_plane]).unwrap_or_else(cluster_api_strategy).name;
         let tool = UpgradeTool { name, setting_lines: rows };
         cluster.defining_tool = definition.map(|object| tool.defined_by(object));
         cluster.strategy = Some(tool);

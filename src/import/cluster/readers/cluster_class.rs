@@ -1,6 +1,7 @@
 //! The ClusterClass from which a Cluster's topology takes its defaults and templates.
 //! Source: cluster-api `api/core/v1beta2/clusterclass_types.go`, and `clusterclass-quick-start.yaml` for v1beta1.
 
+use crate::base::first_some;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::syntax::tree::YamlRef;
@@ -46,7 +47,7 @@ pub(super) fn reference<'a>(parent: YamlRef<'a>, part: &str) -> Option<YamlRef<'
 }
 
 pub(in crate::import::cluster) fn class_name(topology: YamlRef<'_>) -> &str {
-    topology.text_at("class").or(topology.text_at("classRef.name")).unwrap_or_default()
+    first_some([topology.text_at("class"), topology.text_at("classRef.name")]).unwrap_or_default()
 }
 
 impl<'a> Class<'a> {

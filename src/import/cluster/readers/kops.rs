@@ -1,7 +1,7 @@
 //! Reads a kOps Cluster and its InstanceGroups. Source: kops `pkg/apis/kops/v1alpha2/cluster.go`, `instancegroup.go`.
 
 use super::{as_aws_zone, flags, max_pods, read_version, to_owned_pairs};
-use crate::base::{Collect, VecSet};
+use crate::base::{Collect, VecSet, first_some};
 use crate::config::taint::Taint;
 use crate::import::cluster::pool::{Format, Limits, Machine, NodePool, RESERVED_NODE_POOL_NAMES};
 use crate::import::cluster::upgrade_tools::KARPENTER_STRATEGY_NAME;
@@ -94,7 +94,7 @@ fn read_kops_cluster_spec(cluster: &mut Cluster, object: &Object<'_>) {
         // The kOps Cluster has no API server load balancer, so API clients find the control-plane nodes through DNS.
         None => "none",
     };
-    let location = balancer.or(at.get("spec")).unwrap_or(at).location();
+    let location = first_some([balancer, at.get("spec")]).unwrap_or(at).location();
     cluster.add_cluster_table_key("control_plane.load_balancer", preset, location);
     for component in ["kubeControllerManager", "kubeAPIServer"] {
         flags::record(cluster, component, flags::of_kops_fields(at.get(&format!("spec.{component}"))));

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::base::first_some;
 use crate::import::objects::Object;
 use crate::import::sources::disk::read_text;
 use crate::import::sources::kustomize::KUSTOMIZATION_FILE_NAMES;
@@ -34,7 +35,7 @@ fn patch_comment(folder: &Path, entry: YamlRef<'_>, object: &Object<'_>) -> Opti
     if !may_name(entry.text_at("target.name"), object) {
         return None;
     }
-    let source = entry.text_at("patch").or(entry.text_at("path")).or(entry.text())?;
+    let source = first_some([entry.text_at("patch"), entry.text_at("path"), entry.text()])?;
     let text = read_text(&folder.join(source)).unwrap_or_else(|| source.to_owned());
     let (documents, _) = parse_whole(&text)?;
     let mut counts = Vec::new();

@@ -8,8 +8,8 @@ use super::draft::{Delta, Effect};
 use super::images::is_release_of;
 use super::json::{SERVICE, containers, pod_labels, pod_spec, selects, services_of};
 use super::snapshot::id_of;
-use crate::base::Collect;
 use crate::base::json::{items, text};
+use crate::base::{Collect, first_some};
 use crate::config::Value;
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
 use crate::import::cluster::readers::node_sources::launches_nodes;
@@ -218,7 +218,7 @@ fn probe_targets(workload: &Json, kind: &str) -> impl Iterator<Item = String> {
     containers(workload).map(move |container| &container[kind]).filter_map(|probe| {
         let http = probe.get("httpGet").map(|get| format!("{} {}", text(get, "scheme"), text(get, "path")));
         let grpc = probe.get("grpc").map(|grpc| format!("gRPC {:?}", text(grpc, "service")));
-        http.or(grpc).or(probe.pointer("/exec/command").map(Json::to_string))
+        first_some([http, grpc, probe.pointer("/exec/command").map(Json::to_string)])
     })
 }
 

@@ -4,7 +4,7 @@ use super::plan::{self, Plan};
 use super::repository::{Refusal, Repository};
 use super::source::{Located, Sources};
 use super::{Follower, flux, releases};
-use crate::base::{Collect, VecSet};
+use crate::base::{Collect, VecSet, first_some};
 use crate::import::message::{Message, code};
 use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::sources::files::InputFiles;
@@ -36,7 +36,7 @@ pub(super) struct Pending {
 fn locate(resource: &Resource, resources: &[&Resource], repository: &Repository) -> Option<Result<Located, Refusal>> {
     let root = resource.node.root();
     let of_chart = root.get("spec.chart.spec.sourceRef").filter(|it| it.text_at("kind") != Some("HelmRepository"));
-    let path = resource.text("spec.path").or(resource.text("spec.chart.spec.chart")).unwrap_or_default();
+    let path = first_some([resource.text("spec.path"), resource.text("spec.chart.spec.chart")]).unwrap_or_default();
     Some(Sources { resources, repository }.locate(resource, root.get("spec.sourceRef").or(of_chart)?, path))
 }
 

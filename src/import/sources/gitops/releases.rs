@@ -7,6 +7,7 @@ use sha2::{Digest, Sha256};
 use super::plan::{ChartSource, Deployment, Part, Plan, check_fields};
 use super::repository::{Refusal, Repository, relative};
 use super::source::Sources;
+use crate::base::first_some;
 use crate::import::objects::Object;
 use crate::import::sources::chart_store::RemoteChart;
 use crate::import::sources::disk::read_text;
@@ -185,7 +186,8 @@ fn oci_chart(source: &Resource) -> Result<ChartSource, Refusal> {
     // A digest beside a tag is taken to pin that tag.
     let known = if source.text("spec.ref.tag").is_some() { "tag semver digest" } else { "semver" };
     check_fields(source.node.root(), "spec.ref", known).map_err(|it| format!("{it} of the OCIRepository"))?;
-    let version = source.text("spec.ref.semver").or(source.text("spec.ref.tag")).unwrap_or_default().to_owned();
+    let version =
+        first_some([source.text("spec.ref.semver"), source.text("spec.ref.tag")]).unwrap_or_default().to_owned();
     let chart = source.text("spec.url").and_then(|url| RemoteChart::in_registry(url, version));
     Ok(ChartSource::Remote(chart.ok_or("its OCIRepository has no URL")?))
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::plan::check_fields;
 use super::repository::{Refusal, Repository, relative};
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::import::sources::gitops_resource::Resource;
 use crate::import::sources::kustomize::normalize_path;
 use crate::import::syntax::tree::YamlRef;
@@ -108,7 +108,9 @@ impl Sources<'_> {
                 if source.kind == GIT_REPOSITORY {
                     check_git_repository(resource.node.root(), self.repository)?;
                 }
-                addresses.push(resource.text("spec.url").or(resource.text("spec.bucketName")).unwrap_or_default());
+                addresses.push(
+                    first_some([resource.text("spec.url"), resource.text("spec.bucketName")]).unwrap_or_default(),
+                );
             } else if source.is_created_by(resource) {
                 let url = resource.text("spec.sync.url").unwrap_or_default();
                 if source.kind == GIT_REPOSITORY {

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::RunbookCommandKind;
 use super::arguments::{CommandArguments, UsageError, parse_version};
-use crate::base::{Collect, Span, Time, Version};
+use crate::base::{Collect, Span, Time, Version, first_some};
 use crate::strategy::actor::wait::WaitReason;
 use crate::strategy::checks::validation::{ValidatedInstanceGroups, first_validation_failure};
 use crate::strategy::checks::version_skew::{VersionSkewError, check_version_skew};
@@ -166,7 +166,7 @@ impl KopsCommand {
             Self::SetVersion(version) => set_cluster_spec_version(*version, state, context)?,
             Self::Upgrade { version, has_yes_flag } => {
                 let next = each_minor(state.cluster_spec_version.min(plane.to), plane.to).first().copied();
-                run_upgrade_cluster(version.or(next).unwrap_or(plane.to), *has_yes_flag, state, context)?;
+                run_upgrade_cluster(first_some([*version, next]).unwrap_or(plane.to), *has_yes_flag, state, context)?;
             }
             Self::Update { has_yes_flag, ignores_skew } => {
                 // Since 1.31, kOps leaves the worker launch templates unchanged until the control plane runs the new

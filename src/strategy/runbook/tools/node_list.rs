@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::arguments::{CommandArguments, UsageError};
 use super::filters::{self, Filter};
-use crate::base::{Collect, DynSort, Version};
+use crate::base::{Collect, DynSort, Version, first_some};
 use crate::config::selector::{HOSTNAME_LABEL, LabelRequirement, Selector, SelectorOperator, ZONE_LABEL};
 use crate::config::taint::{CONTROL_PLANE_TAINT_KEY as CONTROL_PLANE_LABEL, MASTER_TAINT_KEY};
 use crate::strategy::runbook::cluster::{is_listed_group, kubectl_visible_nodes};
@@ -47,7 +47,7 @@ impl ListedNode<'_> {
         let role = role.or((key == CONTROL_PLANE_LABEL && self.pool.is_none()).then_some(""));
         // The import states the hostname only if it differs from the name.
         let hostname = (key == HOSTNAME_LABEL).then_some(self.name.as_str());
-        self.stated.and_then(|labels| labels.get(key)).map(String::as_str).or(role).or(hostname)
+        first_some([self.stated.and_then(|labels| labels.get(key)).map(String::as_str), role, hostname])
     }
 
     /// The role labels that kubectl shows. [`CONTROL_PLANE_LABEL`] selects the control plane of any version.

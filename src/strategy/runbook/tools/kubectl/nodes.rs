@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::kinds::ResourceKind;
 use super::selection::ObjectSelection;
-use crate::base::Collect;
+use crate::base::{Collect, first_some};
 use crate::config::labels::{EXCLUSION_LABEL, is_label_key, is_label_value};
 use crate::config::selector::{HOSTNAME_LABEL, ZONE_LABEL};
 use crate::config::taint::{Taint, Toleration};
@@ -146,7 +146,7 @@ impl NodeCommand {
             (Some(rejected), Some(missing)) => {
                 Err(CommandError { message: format!("{}\n{}", rejected.message, missing.message), ..missing })
             }
-            (rejected, missing) => rejected.or(missing).map_or(Ok(None), Err),
+            (rejected, missing) => first_some([rejected, missing]).map_or(Ok(None), Err),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 
+use crate::base::first_some;
 use crate::base::json::{entries, items};
 
 /// Stands for what is not simulated: a value, a list's other items, or as a key, an object's other fields.
@@ -17,7 +18,7 @@ pub(super) fn has_gap(value: &Json) -> bool {
 
 /// Whether it is known what an object has under `key`, which may be nothing.
 pub(super) fn knows(object: &Json, key: &str) -> bool {
-    !is_gap(object.get(key).or(object.get(GAP)).unwrap_or(object))
+    !is_gap(first_some([object.get(key), object.get(GAP)]).unwrap_or(object))
 }
 
 pub(super) fn children(value: &Json) -> impl Iterator<Item = &Json> {
