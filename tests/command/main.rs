@@ -10,6 +10,7 @@ mod common;
 mod advice;
 mod assumptions;
 mod bad_inputs;
+mod cases;
 mod changes;
 mod cli;
 mod cluster_facts;
