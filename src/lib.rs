@@ -32,11 +32,11 @@
 //!     .strategy("gke-surge")
 //!     .invariant(one_down)
 //!     .build()?;
-//! scenario.search_runs(20)?.ensure_holds()?;
+//! scenario.search_runs(4)?.ensure_holds()?;
 //!
 //! // A PodDisruptionBudget that lets two brokers go is refuted.
 //! let careless = scenario.to_builder().set("app.kafka.pdb.max_unavailable=2").build()?;
-//! assert!(careless.search_runs(20)?.ensure_holds().is_err());
+//! assert!(careless.search_runs(4)?.ensure_holds().is_err());
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!

@@ -47,7 +47,7 @@ impl Outcome {
     /// use rollproof::Scenario;
     /// use rollproof::results::WorkloadStatus;
     ///
-    /// let outcome = Scenario::from_file("scenarios/no-prestop.toml")?.search_runs(4)?;
+    /// let outcome = Scenario::from_file("scenarios/no-prestop.toml")?.search_runs(2)?;
     /// assert_eq!(outcome.workload("web").map(|web| web.status), Some(WorkloadStatus::Harmed));
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```

@@ -56,9 +56,11 @@ impl Scenario {
     /// workload starts slowly only with `cluster.slow_start = true`.
     ///
     /// ```
-    /// use rollproof::{Scenario, Verdict};
+    /// use rollproof::{App, Pool, Scenario, Verdict};
     ///
-    /// let scenario = Scenario::from_file("scenarios/no-prestop.toml")?;
+    /// let cluster = Scenario::builder("drain").version("1.35.4", "1.35.4").pool(Pool::new("workers", 2));
+    /// let web = App::new("web").replicas(2).max_unavailable(0);
+    /// let scenario = cluster.control_plane_nodes(1).app(web).strategy("kubectl-drain").build()?;
     /// let outcome = scenario.search()?;
     /// let replay = outcome.findings[0].replay.as_ref().ok_or("a search names a run for each finding")?;
     /// assert_eq!(scenario.replay(replay)?.verdict, Verdict::Refuted);
@@ -132,10 +134,12 @@ impl Scenario {
     /// Searches for the fewest changes with which the scenario holds, and tests them, using all CPU cores.
     ///
     /// ```
-    /// use rollproof::{AdviseOptions, Scenario};
+    /// use rollproof::{AdviseOptions, App, Pool, Scenario};
     ///
-    /// let options = AdviseOptions::default().seeds(5);
-    /// let advice = Scenario::from_file("scenarios/no-prestop.toml")?.advise(&options)?;
+    /// let cluster = Scenario::builder("drain").version("1.35.4", "1.35.4").pool(Pool::new("workers", 2));
+    /// let web = App::new("web").replicas(2).max_unavailable(0);
+    /// let scenario = cluster.control_plane_nodes(1).app(web).strategy("kubectl-drain").build()?;
+    /// let advice = scenario.advise(&AdviseOptions::default().seeds(5))?;
     /// Scenario::from_toml(&advice.document)?.run(1)?.ensure_holds()?;
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
@@ -223,7 +227,7 @@ impl Scenario {
     /// ```
     /// use rollproof::{CompareOptions, Pool, Scenario, Variant};
     ///
-    /// let cluster = Scenario::builder("compare").version("1.14.10", "1.15.7").pool(Pool::new("workers", 3));
+    /// let cluster = Scenario::builder("compare").version("1.14.10", "1.15.7").pool(Pool::new("workers", 1));
     /// let kops = cluster.clone().strategy("kops-1.15").build()?;
     /// let parallel = cluster.strategy("masters-parallel").build()?;
     /// let variants = [Variant::new("parallel", parallel), Variant::new("kops", kops.clone())];

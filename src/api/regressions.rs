@@ -60,14 +60,16 @@ impl BaselineFile {
     /// use [`Scenario::prove_past_findings`](crate::Scenario::prove_past_findings) for such a plan.
     ///
     /// ```
-    /// use rollproof::{BaselineFile, ProveOptions, Scenario, Verdict};
+    /// use rollproof::{App, BaselineFile, Pool, ProveOptions, Scenario, Verdict};
     ///
     /// let options = ProveOptions::default().faults(0).bound(0.2);
-    /// let scenario = Scenario::from_file("scenarios/book-ch18.toml")?;
+    /// let cluster = Scenario::builder("drain").version("1.35.4", "1.35.4").pool(Pool::new("workers", 2));
+    /// let web = App::new("web").replicas(2).max_unavailable(1);
+    /// let scenario = cluster.control_plane_nodes(1).app(web).strategy("kubectl-drain").build()?;
     /// let mut baseline = BaselineFile::default();
     /// baseline.accept(&scenario.prove(&options)?);
     ///
-    /// let worse = scenario.to_builder().set("app.web.pre_stop=0s").set("app.web.on_sigterm=exit").build()?;
+    /// let worse = scenario.to_builder().set("app.web.pdb.max_unavailable=0").build()?;
     /// assert_eq!(baseline.check(&worse.prove(&options)?)?.verdict, Verdict::Refuted);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```

@@ -52,7 +52,8 @@ impl CertificateFile {
     /// ```
     /// use rollproof::{CertificateFile, ProveOptions, Scenario};
     ///
-    /// let scenario = Scenario::from_file("scenarios/book-ch18.toml")?;
+    /// let cluster = Scenario::builder("idle").version("1.35.4", "1.35.4").control_plane_nodes(1);
+    /// let scenario = cluster.strategy("none").build()?;
     /// let options = ProveOptions::default().faults(0).bound(0.2);
     /// let json = rollproof::to_json(&CertificateFile::new(&scenario, &options, &scenario.prove(&options)?));
     /// assert!(CertificateFile::from_json(&json)?.verify()?.is_valid());

@@ -2,6 +2,8 @@
 
 mod collect;
 mod copy_on_write;
+#[cfg(test)]
+pub(crate) mod effort;
 mod error;
 mod fallback;
 pub(crate) mod id;

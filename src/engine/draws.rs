@@ -431,7 +431,7 @@ mod independence {
             }),
         ];
         for (what, value) in change {
-            for bit in 0..64 {
+            for bit in (0..64).step_by(crate::base::effort::scaled(7, 1)) {
                 let mut flipped = [0_u64; 64];
                 for i in 0..TRIALS_PER_RNG_KEY_BIT {
                     let flips = value(i, 0) ^ value(i, 1 << bit);

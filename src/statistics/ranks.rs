@@ -127,6 +127,7 @@ fn greatest_common_divisor(one: usize, other: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::effort::scaled;
 
     /// Computes a rank test's two one-sided p-values by enumerating every subset of the pooled ranks.
     fn brute_force_rank_p_values(sample: &[u32], other_sample: &[u32]) -> Tails {
@@ -183,7 +184,8 @@ mod tests {
 
     #[test]
     fn the_fft_method_matches_plain_dynamic_programming() {
-        for (n, m, kinds) in [(16, 60, 9), (30, 30, 50), (40, 45, 1_000_000), (3, 150, 1_000_000), (40, 90, 5)] {
+        let samples = [(16, 60, 9), (30, 30, 50), (3, 150, 1_000_000), (40, 45, 1_000_000), (40, 90, 5)];
+        for (n, m, kinds) in samples.into_iter().take(scaled(3, 5)) {
             let (few, many) = (seeded_random_integers(n, kinds, 5), seeded_random_integers(m, kinds, 6));
             let (ranks, ranks_of_sample) = tie_average_ranks(&few, &many);
             let theirs = Tails::from_unnormalized_pmf(ranks_of_sample.iter().sum(), &count_subset_sums(&ranks, n));

@@ -33,64 +33,13 @@ fn reports(dir: &TestDir, options: &str) -> [String; 3] {
 }
 
 #[test]
-fn work_after_the_window_closes_is_an_overrun_and_not_one_window() {
-    let dir = plan(PDB);
-    let input = "--strategy gke-blue-green --set strategy.maintenance_window_duration=4h";
-    let run = format!("run plan.toml --seed 1 --no-out {input}");
-    assert!(!dir.run(&run).stdout.contains("overrun"));
-    let late = format!("{run} --set strategy.node_pool_soak_duration=6h");
-    dir.run(&late).assert_code(0).assert_says("overrun: the upgrade runs 2 h");
-    let upgrade = &dir.run(&format!("{late} -o json")).json()["upgrade"];
-    let beyond = 60.0 + upgrade["seconds"].as_f64().unwrap() - 4.0 * 3600.0;
-    assert!((upgrade["window_overrun_s"].as_f64().unwrap() - beyond).abs() < 1.0, "{upgrade}");
-    for report in reports(&dir, &format!("--seeds 1 {input} --vary strategy.node_pool_soak_duration=6h,7h")) {
-        assert_contains(&report, "past its maintenance window");
-        assert_contains(&report, "m over");
-        assert!(!report.contains("1 maintenance window") && !report.contains("indows 1"), "{report}");
-    }
-}
-
-#[test]
-fn an_undecided_variant_gives_its_reason_and_is_not_called_failed() {
-    for report in reports(&plan(PDB), "--seeds 1 --set rollback.at=1s --vary strategy.max_surge=1,2") {
-        assert_contains(&report, "no winner among 2 variants: 2 are undecided");
-        assert_contains(&report, "are undecided: the rollback began before any worker had the new image");
-        assert!(!report.contains("meets the objectives"), "{report}");
-    }
-}
-
-#[test]
-fn a_comparison_of_rollbacks_states_their_premise() {
-    let dir = plan(&format!("{PDB}traffic.users = {{ from = 'pool:clients', rps = 10 }}\n"));
-    let rollback = "--set rollback.after=2m --set rollback.error_rate=5% --set objective.max_lost=any";
-    for report in reports(&dir, &format!("--seeds 1 {rollback} --vary strategy.max_surge=1,2")) {
-        assert_contains(&report, "pods on new nodes fail 5% of requests, and the rollback begins 2 min after");
-    }
-}
-
-#[test]
-fn an_undecided_variant_is_not_called_tied() {
-    let report = plan(PDB).run("compare plan.toml --seeds 1 --out out --vary limits.horizon=5m,6h").assert_code(3);
-    let report = report.assert_says("2 variants: 1 is undecided").assert_says("horizon 5m is undecided: a run reached");
-    assert!(!report.stdout.contains("tied") && !report.stdout.contains("More seeds"), "{}", report.stdout);
-}
-
-#[test]
 fn reports_name_a_variant_in_words_and_json_by_its_key() {
     let dir = plan(PDB);
-    for report in reports(&dir, "--vary app.web.replicas=2,3 --seeds 1") {
+    for report in reports(&dir, "--strategy none --vary app.web.replicas=2,3 --seeds 1") {
         assert_contains(&report, "3 web replicas");
     }
     let folder = first_subdirectory(&first_subdirectory(&dir.join("out")));
     assert_contains(&dir.read(folder.join("result.json")), "\"app.web.replicas=3\"");
-}
-
-#[test]
-fn the_winner_has_its_drawback_in_capacity() {
-    let options = "--set app.web.replicas=6 --set app.web.start_up=1m --set strategy.max_surge=3 --seeds 6";
-    for report in reports(&plan(PDB), &format!("{options} --vary app.web.pdb.max_unavailable=1,4")) {
-        assert_contains(&report, "of web is Ready, against 83% with web PDB max unavailable 1");
-    }
 }
 
 #[test]
@@ -164,5 +113,57 @@ mod slow {
         let single =
             dir.run("compare plan.toml --seeds 1 --out out --set app.web.replicas=1 --vary strategy.max_surge=1,2");
         assert!(!single.stdout.contains("s, worst "), "the usual downtime refutes: {}", single.stdout);
+    }
+
+    #[test]
+    fn work_after_the_window_closes_is_an_overrun_and_not_one_window() {
+        let dir = plan(PDB);
+        let input = "--strategy gke-blue-green --set strategy.maintenance_window_duration=4h";
+        let run = format!("run plan.toml --seed 1 --no-out {input}");
+        assert!(!dir.run(&run).stdout.contains("overrun"));
+        let late = format!("{run} --set strategy.node_pool_soak_duration=6h");
+        dir.run(&late).assert_code(0).assert_says("overrun: the upgrade runs 2 h");
+        let upgrade = &dir.run(&format!("{late} -o json")).json()["upgrade"];
+        let beyond = 60.0 + upgrade["seconds"].as_f64().unwrap() - 4.0 * 3600.0;
+        assert!((upgrade["window_overrun_s"].as_f64().unwrap() - beyond).abs() < 1.0, "{upgrade}");
+        for report in reports(&dir, &format!("--seeds 1 {input} --vary strategy.node_pool_soak_duration=6h,7h")) {
+            assert_contains(&report, "past its maintenance window");
+            assert_contains(&report, "m over");
+            assert!(!report.contains("1 maintenance window") && !report.contains("indows 1"), "{report}");
+        }
+    }
+
+    #[test]
+    fn an_undecided_variant_gives_its_reason_and_is_not_called_failed() {
+        for report in reports(&plan(PDB), "--seeds 1 --set rollback.at=1s --vary strategy.max_surge=1,2") {
+            assert_contains(&report, "no winner among 2 variants: 2 are undecided");
+            assert_contains(&report, "are undecided: the rollback began before any worker had the new image");
+            assert!(!report.contains("meets the objectives"), "{report}");
+        }
+    }
+
+    #[test]
+    fn a_comparison_of_rollbacks_states_their_premise() {
+        let dir = plan(&format!("{PDB}traffic.users = {{ from = 'pool:clients', rps = 10 }}\n"));
+        let rollback = "--set rollback.after=2m --set rollback.error_rate=5% --set objective.max_lost=any";
+        for report in reports(&dir, &format!("--seeds 1 {rollback} --vary strategy.max_surge=1,2")) {
+            assert_contains(&report, "pods on new nodes fail 5% of requests, and the rollback begins 2 min after");
+        }
+    }
+
+    #[test]
+    fn an_undecided_variant_is_not_called_tied() {
+        let report = plan(PDB).run("compare plan.toml --seeds 1 --out out --vary limits.horizon=5m,6h").assert_code(3);
+        let report =
+            report.assert_says("2 variants: 1 is undecided").assert_says("horizon 5m is undecided: a run reached");
+        assert!(!report.stdout.contains("tied") && !report.stdout.contains("More seeds"), "{}", report.stdout);
+    }
+
+    #[test]
+    fn the_winner_has_its_drawback_in_capacity() {
+        let options = "--set app.web.replicas=6 --set app.web.start_up=1m --set strategy.max_surge=3 --seeds 6";
+        for report in reports(&plan(PDB), &format!("{options} --vary app.web.pdb.max_unavailable=1,4")) {
+            assert_contains(&report, "of web is Ready, against 83% with web PDB max unavailable 1");
+        }
     }
 }

@@ -50,7 +50,7 @@ fn junit_cases_have_distinct_names_and_their_message_in_their_text() {
                spec: {containers: [{name: web, image: web, ports: [{containerPort: 80}]}]}}}}\n---\n\
                {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}";
     let home = TestDir::with_files(&[("web.yaml", web)]);
-    home.run("run web.yaml --seeds 2 --write junit --out out").assert_code(1);
+    home.run("run web.yaml --strategy kubectl-drain --seeds 2 --write junit --out out").assert_code(1);
     let xml = home.read(first_subdirectory(&first_subdirectory(&home.join("out"))).join("junit.xml"));
     let read = junit_parser::from_reader(xml.as_bytes()).expect("the output is JUnit XML");
     assert_eq!(read.suites[1].failures, 2, "{xml}");

@@ -14,6 +14,8 @@ pub fn rollproof(arguments: &[&str]) -> Command {
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"ROLLPROOF_")) {
         command.env_remove(name);
     }
+    // Most of these processes are so short that zeroing huge pages would be a tenth of their time.
+    command.env("MIMALLOC_ALLOW_THP", "0");
     command.env_remove("NO_COLOR").env_remove("CLICOLOR_FORCE").args(arguments);
     command
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::common::servers::{APART, SPREAD, Server, manifests};
-use crate::common::{TestDir, flow_style_manifest, scaled, set_indices};
+use crate::common::{TestDir, by_tier, flow_style_manifest, scaled, set_indices};
 
 const SEVERITIES: [&str; 4] = ["blocks", "outage", "errors", "violation"];
 const SHUNS_DB: &str = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: \
@@ -41,19 +41,15 @@ fn assert_no_worse(servers: &[Server], nodes: u64, strategy: &str) -> String {
 }
 
 #[test]
-fn replicas_that_need_another_node_wait_for_it() {
-    let servers = [Server { placement: SHUNS_DB, ..Server::single("api") }, Server::single("db")];
-    let report = assert_no_worse(&servers, 2, "kubeadm");
-    assert!(report.contains("Left out: "), "{report}");
-}
-
-#[test]
 fn a_port_that_no_service_targets_gets_no_probe() {
     let pod =
         "{metadata: {labels: {app: queue}}, spec: {containers: [{name: q, image: q, ports: [{containerPort: 80}]}]}}";
     let spec = format!("spec: {{replicas: 2, selector: {{matchLabels: {{app: queue}}}}, template: {pod}}}");
     let dir = TestDir::with_files(&[("all.yaml", &flow_style_manifest("apps/v1", "Deployment", "name: queue", &spec))]);
-    dir.run("advise all.yaml --strategy eks --seeds 2 --patch fixes").assert_says("if it really serves requests");
+    dir.write("small.toml", "pool.workers = { count = 2, zones = 1 }\ncluster.control_plane.replicas = 1\n");
+    let plan =
+        by_tier("--facts small.toml --strategy kubectl-drain --from 1.35 --to 1.35 --accept assumed", "--strategy eks");
+    dir.run(&format!("advise all.yaml {plan} --seeds 2 --patch fixes")).assert_says("if it really serves requests");
     let files = crate::harness::read_tree(&dir.join("fixes"));
     assert!(files.values().all(|bytes| !String::from_utf8_lossy(bytes).contains("tcpSocket")));
 }
@@ -87,6 +83,13 @@ mod slow {
     #[test]
     fn a_replica_that_would_stay_pending_waits_too() {
         let report = assert_no_worse(&[Server { placement: APART, ..Server::single("web") }], 1, "eks-managed");
+        assert!(report.contains("Left out: "), "{report}");
+    }
+
+    #[test]
+    fn replicas_that_need_another_node_wait_for_it() {
+        let servers = [Server { placement: SHUNS_DB, ..Server::single("api") }, Server::single("db")];
+        let report = assert_no_worse(&servers, 2, "kubeadm");
         assert!(report.contains("Left out: "), "{report}");
     }
 }

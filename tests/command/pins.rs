@@ -40,19 +40,6 @@ fn assert_pins(name: &str, lines: &[String]) {
     insta::assert_snapshot!(name, lines.join("\n"));
 }
 
-#[test]
-fn imports_keep_their_output() {
-    let mut manifests = vec!["scenarios/shop".to_owned(), "scenarios/shop-fixed".to_owned()];
-    manifests.extend(inputs("tests/conformance/patch_cases", ".yaml").into_iter().filter(|it| !it.contains("kustom")));
-    let mut lines: Vec<_> = manifests.iter().map(|path| pin(&format!("import {path} --to 1.35"))).collect();
-    for dump in inputs("tests/conformance/recorded/dumps", ".json.gz") {
-        let (file, mut json) = (std::fs::File::open(repository_root().join(&dump)).expect("a dump"), Vec::new());
-        flate2::read::GzDecoder::new(file).read_to_end(&mut json).expect("the dump is gzip");
-        lines.push(format!("{} import {dump}", short_hash(output("import -", &json))));
-    }
-    assert_pins("import", &lines);
-}
-
 #[cfg(feature = "slow")]
 mod slow {
     use super::*;
@@ -151,5 +138,19 @@ mod slow {
             }
         }
         assert_pins("exports", &lines);
+    }
+
+    #[test]
+    fn imports_keep_their_output() {
+        let mut manifests = vec!["scenarios/shop".to_owned(), "scenarios/shop-fixed".to_owned()];
+        manifests
+            .extend(inputs("tests/conformance/patch_cases", ".yaml").into_iter().filter(|it| !it.contains("kustom")));
+        let mut lines: Vec<_> = manifests.iter().map(|path| pin(&format!("import {path} --to 1.35"))).collect();
+        for dump in inputs("tests/conformance/recorded/dumps", ".json.gz") {
+            let (file, mut json) = (std::fs::File::open(repository_root().join(&dump)).expect("a dump"), Vec::new());
+            flate2::read::GzDecoder::new(file).read_to_end(&mut json).expect("the dump is gzip");
+            lines.push(format!("{} import {dump}", short_hash(output("import -", &json))));
+        }
+        assert_pins("import", &lines);
     }
 }

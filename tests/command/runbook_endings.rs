@@ -32,19 +32,6 @@ fn no_option_passes_a_runbook_that_stopped_at_such_a_command() {
 }
 
 #[test]
-fn no_other_command_passes_such_a_runbook() {
-    let dir = cluster();
-    dir.write("steps.sh", format!("{UNSIMULATED}\n{DRAIN}"));
-    dir.write("harm.sh", format!("kubectl delete pod -l app=web\n{UNSIMULATED}\n"));
-    let proof = dir.run(&format!("prove {INPUT} --runbook steps.sh")).assert_code(3).assert_has("steps.sh:1");
-    assert!(!proof.stdout.contains("--seeds"), "{}", proof.stdout);
-    dir.run(&format!("advise {INPUT} --runbook steps.sh --seeds 2")).assert_code(3);
-    dir.run(&format!("compare {INPUT} --runbook harm.sh --seeds 2 --vary app.web.replicas=2,3")).assert_code(3);
-    dir.write("rare.toml", format!("{POOLS}{}", fault_toml("node-power-off", "target = \"each\"\nevery = \"90d\"")));
-    dir.run("rare rare.toml --runbook steps.sh --of ready:web --bound 0.5").assert_code(3).assert_has("steps.sh:1");
-}
-
-#[test]
 fn only_harm_before_such_a_command_refutes() {
     let dir = cluster();
     run(&dir, &format!("kubectl delete pod -l app=web\nsleep 10\n{UNSIMULATED}\n"), "")
@@ -146,4 +133,25 @@ fn a_pool_is_not_retired_while_an_autoscaler_refills_it() {
     dir.write("pools.toml", format!("{apart}[[actor]]\nname = \"cluster-autoscaler\"\n"));
     let output = dir.run("run pools.toml --runbook retire.sh --seed 1 --no-out").assert_code(1);
     assert!(!output.stdout.contains("WARNING"), "{}", output.stdout);
+}
+
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn no_other_command_passes_such_a_runbook() {
+        let dir = cluster();
+        dir.write("steps.sh", format!("{UNSIMULATED}\n{DRAIN}"));
+        dir.write("harm.sh", format!("kubectl delete pod -l app=web\n{UNSIMULATED}\n"));
+        let proof = dir.run(&format!("prove {INPUT} --runbook steps.sh")).assert_code(3).assert_has("steps.sh:1");
+        assert!(!proof.stdout.contains("--seeds"), "{}", proof.stdout);
+        dir.run(&format!("advise {INPUT} --runbook steps.sh --seeds 2")).assert_code(3);
+        dir.run(&format!("compare {INPUT} --runbook harm.sh --seeds 2 --vary app.web.replicas=2,3")).assert_code(3);
+        dir.write(
+            "rare.toml",
+            format!("{POOLS}{}", fault_toml("node-power-off", "target = \"each\"\nevery = \"90d\"")),
+        );
+        dir.run("rare rare.toml --runbook steps.sh --of ready:web --bound 0.5").assert_code(3).assert_has("steps.sh:1");
+    }
 }

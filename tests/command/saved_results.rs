@@ -4,8 +4,9 @@ use crate::common::{TestDir, files_under};
 use crate::harness::first_subdirectory;
 
 const PLAN: &str = "schema = 1
-cluster.version = { from = '1.35.4', to = '1.36.2' }
-strategy.name = 'kubeadm'
+cluster.version = { from = '1.35.4', to = '1.35.4' }
+cluster.control_plane.replicas = 1
+strategy.name = 'none'
 node_pool = [{ name = 'workers', count = 1 }]
 ";
 const PROVE: &str = "prove plan.toml --faults 0 --bound 0.5";

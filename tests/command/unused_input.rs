@@ -209,6 +209,22 @@ mod slow {
             run(group, kind, spec).assert_code(0).assert_says(kind);
         }
     }
+
+    #[test]
+    fn a_set_that_one_variant_uses_is_accepted() {
+        let surges = "--strategy aks-rolling --set strategy.max_unavailable=1 --vary strategy.max_surge=0,1";
+        web_with(&[]).run(&format!("compare app --seeds 1 {surges}")).assert_code(0);
+    }
+
+    #[test]
+    fn a_proof_finds_a_node_whose_failure_is_noticed_during_an_eviction() {
+        let plan = "schema = 1\ncluster.version = { from = '1.35.4', to = '1.36.2' }\nstrategy.name = 'gke-surge'\n\
+                    node_pool = [{ name = 'workers', count = 4 }]\n\
+                    app.api = { replicas = 2, spread = 'one-per-host', start_up = '30s', pdb.min_available = 1 }\n\
+                    invariant.serves = { measure = 'ready-pods', of = 'api', min = 1 }\n";
+        let dir = TestDir::with_files(&[("plan.toml", plan)]);
+        dir.run("prove plan.toml --kinds node-power-off --bound 0.3 --fail-fast").assert_code(1).assert_has("serves");
+    }
 }
 
 #[test]
@@ -245,7 +261,6 @@ fn a_set_that_no_variant_uses_is_refused() {
         .assert_says("no variant");
     let surges = "--strategy aks-rolling --set strategy.max_unavailable=1 --vary strategy.max_surge=";
     dir.run(&format!("{compare} {surges}1,2")).assert_code(2).assert_says("has no effect");
-    dir.run(&format!("{compare} {surges}0,1")).assert_code(0);
 }
 
 #[test]
@@ -258,14 +273,4 @@ fn a_fact_that_is_not_used_and_could_refute_the_plan_is_a_gap() {
     ] {
         web_with(&[("app/rollproof-facts.toml", facts)]).run(&format!("{RUN} app")).assert_code(3).assert_says(id);
     }
-}
-
-#[test]
-fn a_proof_finds_a_node_whose_failure_is_noticed_during_an_eviction() {
-    let plan = "schema = 1\ncluster.version = { from = '1.35.4', to = '1.36.2' }\nstrategy.name = 'gke-surge'\n\
-                node_pool = [{ name = 'workers', count = 4 }]\n\
-                app.api = { replicas = 2, spread = 'one-per-host', start_up = '30s', pdb.min_available = 1 }\n\
-                invariant.serves = { measure = 'ready-pods', of = 'api', min = 1 }\n";
-    let dir = TestDir::with_files(&[("plan.toml", plan)]);
-    dir.run("prove plan.toml --kinds node-power-off --bound 0.3 --fail-fast").assert_code(1).assert_has("serves");
 }

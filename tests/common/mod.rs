@@ -51,6 +51,11 @@ pub fn scaled<T>(usual: T, thorough: T) -> T {
     if std::env::var_os("THOROUGH").is_some() { thorough } else { usual }
 }
 
+/// Chooses how much work a quick test does: `unoptimised` in `cargo test`, and `optimised` in `cargo test-slow`.
+pub const fn by_tier<T: Copy>(unoptimised: T, optimised: T) -> T {
+    if cfg!(feature = "slow") { optimised } else { unoptimised }
+}
+
 /// The number in the environment variable `name`, if it is set.
 fn env_number(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;

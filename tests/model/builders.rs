@@ -123,15 +123,6 @@ fn compare_surges(surges: &[(&str, u32)]) -> Comparison {
 }
 
 #[test]
-fn a_comparison_of_refuted_variants_is_refuted() {
-    let compared = compare_surges(&[("fast", 2), ("faster", 3)]);
-    assert_eq!(compared.verdict(), Verdict::Refuted);
-    let error = compared.ensure_holds().unwrap_err();
-    assert_eq!(error.verdict(), Verdict::Refuted);
-    assert!(error.to_string().contains("variant `faster` is REFUTED\n  quota: violated on 8 seeds"), "{error}");
-}
-
-#[test]
 fn a_comparison_passes_with_a_winner_that_holds() {
     let compared = compare_surges(&[("fast", 3), ("slow", 1)]);
     assert_eq!(compared.verdict(), Verdict::Holds);
@@ -141,11 +132,25 @@ fn a_comparison_passes_with_a_winner_that_holds() {
     assert!(compared.variant("fats").is_none());
 }
 
-#[test]
-fn a_comparison_without_a_winner_does_not_pass() {
-    let compared = compare_surges(&[("one", 1), ("same", 1)]);
-    assert_eq!(compared.verdict(), Verdict::Holds);
-    let error = compared.ensure_holds().unwrap_err();
-    assert_eq!(error.verdict(), Verdict::Undecided);
-    assert!(error.to_string().contains("no winner"), "{error}");
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_comparison_of_refuted_variants_is_refuted() {
+        let compared = compare_surges(&[("fast", 2), ("faster", 3)]);
+        assert_eq!(compared.verdict(), Verdict::Refuted);
+        let error = compared.ensure_holds().unwrap_err();
+        assert_eq!(error.verdict(), Verdict::Refuted);
+        assert!(error.to_string().contains("variant `faster` is REFUTED\n  quota: violated on 8 seeds"), "{error}");
+    }
+
+    #[test]
+    fn a_comparison_without_a_winner_does_not_pass() {
+        let compared = compare_surges(&[("one", 1), ("same", 1)]);
+        assert_eq!(compared.verdict(), Verdict::Holds);
+        let error = compared.ensure_holds().unwrap_err();
+        assert_eq!(error.verdict(), Verdict::Undecided);
+        assert!(error.to_string().contains("no winner"), "{error}");
+    }
 }

@@ -4,7 +4,9 @@ use rollproof::internals::Fact;
 use rollproof::results::UpgradeResult;
 use rollproof::{Proof, ProveOptions, Scenario};
 
-use crate::common::{GRACEFUL_WEB_TOML, client_pool_toml, event_times, exec_options, parse, prove, run, run_traced};
+use crate::common::{
+    GRACEFUL_WEB_TOML, by_tier, client_pool_toml, event_times, exec_options, parse, prove, run, run_traced,
+};
 
 const ZONAL: &str = "cluster.control_plane.replicas=1";
 
@@ -31,7 +33,7 @@ fn proof(scenario: &Scenario, kind: &str) -> Proof {
 fn a_regional_control_plane_survives_a_zone_failure_during_its_upgrade() {
     for strategy in ["eks-managed", "gke-surge", "aks-rolling", "gardener-mcm"] {
         for (kind, minute) in [("zone-outage", 3), ("zone-outage", 4), ("zone-cut", 7)] {
-            for zone in 1..=3 {
+            for zone in 1..=by_tier(1, 3) {
                 let outcome = run(&cluster(strategy, &[&zone_fault(kind, zone, minute)]), 1);
                 assert!(outcome.api.longest_gap_s < 1.0, "{strategy}, {kind} of zone {zone}: {:?}", outcome.api);
             }

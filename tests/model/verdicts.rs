@@ -64,7 +64,8 @@ fn a_proof_whose_runs_reach_a_simulation_limit_is_undecided() {
 #[test]
 fn a_proof_with_a_gap_is_undecided_until_the_gap_is_accepted() {
     let gap = r#"gap = [{ id = "unrendered", message = "the overlay was not rendered", fix = "render it" }]"#;
-    let scenario = parse("plan.toml", &format!("{CLUSTER}{gap}"), &[]);
+    let scenario =
+        parse("plan.toml", &format!("{CLUSTER}{gap}"), &["strategy.name=none", "cluster.version.to='1.34.0'"]);
     assert_eq!(scenario.prove(&short_proof()).expect("a proof").verdict, Verdict::Undecided);
     let accepted = scenario.accepting(&["unrendered".to_owned()]).expect("a known id");
     assert_eq!(accepted.prove(&short_proof()).expect("a proof").verdict, Verdict::Holds);

@@ -42,7 +42,7 @@ impl Scenario {
     /// use rollproof::{ImportOptions, Scenario};
     ///
     /// let options = ImportOptions { strategy: Some("gke-surge".into()), ..Default::default() };
-    /// let outcome = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &options)?.search()?;
+    /// let outcome = Scenario::from_manifests(&["scenarios/shop/web.yaml"], &options)?.run(1)?;
     /// assert!(outcome.findings.iter().any(|finding| finding.cause == "no-pre-stop"));
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```

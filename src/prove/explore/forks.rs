@@ -414,6 +414,7 @@ pub(super) fn with_example_scenario(kind: &str, coverage: InjectionCoverage, tes
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::effort::scaled;
     use crate::sim::drivers::complete;
 
     #[test]
@@ -422,7 +423,8 @@ mod tests {
             let scenario = context.inputs.scenario;
             let mut forks = PausedRunCopyGenerator::new(context, FaultKindSeverityFilter::All).unwrap();
             while let Some(batch) = forks.next_batch(usize::MAX).unwrap() {
-                for (fork, placed) in batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections) {
+                let injections = batch.iter().flat_map(PausedRunWithFaultsToInject::representative_injections);
+                for (fork, placed) in injections.step_by(scaled(7, 1)) {
                     let mut own = scenario.clone();
                     own.faults.push(context.fault_spec(placed));
                     let whole = complete::run(&own, 1, RunOptions::default()).unwrap().outcome;

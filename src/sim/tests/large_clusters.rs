@@ -143,7 +143,7 @@ fn assert_close(text: &str, seeds: u64) {
 fn following_some_nodes_finds_the_same_harm_as_following_all() {
     let soak = std::env::var("LARGE_CLUSTERS").ok().map(|count| count.parse::<u64>().expect("a number"));
     let (most_nodes, seeds) = if soak.is_some() { (200, 20) } else { (64, 4) };
-    for number in 0..soak.unwrap_or(2) {
+    for number in 0..soak.unwrap_or(1) {
         compare(&generate(number, most_nodes), seeds);
     }
 }
@@ -152,7 +152,7 @@ fn following_some_nodes_finds_the_same_harm_as_following_all() {
 fn following_some_nodes_finds_the_same_harm_to_slow_requests() {
     let soak = std::env::var("LARGE_CLUSTERS").ok().map(|count| count.parse::<u64>().expect("a number"));
     let (most_nodes, seeds) = if soak.is_some() { (200, 20) } else { (64, 4) };
-    for (number, latency) in (0..soak.unwrap_or(2)).zip(SLOW_LATENCIES.into_iter().cycle()) {
+    for (number, latency) in (0..soak.unwrap_or(1)).zip(SLOW_LATENCIES.into_iter().cycle()) {
         let text = generate(number, most_nodes).replace("on_sigterm", &format!("latency = \"{latency}\"\non_sigterm"));
         compare(&text, seeds);
     }

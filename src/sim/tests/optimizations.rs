@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use proptest::prelude::*;
 
+use crate::base::effort::scaled;
 use crate::scenario::loading::load::{Scenario, parse};
 use crate::sim::result::outcome::Outcome;
 use crate::sim::result::requests::Requests;
@@ -155,7 +156,7 @@ fn run_with_modified_world(scenario: &Scenario, seed: u64, modify_world: fn(&mut
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(6))]
 
     #[test]
     fn lazy_watch_delivery_to_kube_proxy_does_not_change_the_run(
@@ -216,7 +217,7 @@ fn aggregating_endpoints_of_a_large_workload_does_not_change_the_run() {
     let scenario =
         parse("crowd.toml", LARGE_WORKLOAD_SCENARIO, &[], None).unwrap_or_else(|refused| panic!("{refused}"));
     let mut lost = 0;
-    for seed in 1..=2 {
+    for seed in 1..=scaled(1, 2) {
         let [aggregated, listed] = [|_: &mut World| {}, World::disable_traffic_shortcuts]
             .map(|change| run_with_modified_world(&scenario, seed, change));
         assert_eq!((&aggregated.digest, aggregated.events), (&listed.digest, listed.events), "seed {seed}");

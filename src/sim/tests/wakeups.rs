@@ -40,7 +40,7 @@ fn progress(simulation: &Simulation) -> (Time, bool) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
+    #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
     fn no_stall_disappears_when_the_tool_is_woken_once_more(

@@ -4,7 +4,7 @@ use rollproof::internals::scenario::resolved;
 use rollproof::{Finding, ProveOptions, Scenario, Verdict};
 
 use super::{search, sets};
-use crate::common::is_sample;
+use crate::common::{by_tier, is_sample};
 use crate::sets::ManifestSet;
 
 /// Each with its target, in which `APP` is the first workload.
@@ -44,7 +44,7 @@ fn faults(index: u64, scenario: &Scenario) -> [(String, String); 2] {
 fn without_a_blamed_fault_the_same_seed_lacks_that_harm() {
     let (mut blamed, mut cleared) = (0, 0);
     // In the last set, a fault drops requests of a workload whose pods stay Pending anyway.
-    for index in sets(6).chain([826_048_939]) {
+    for index in sets(by_tier(2, 6)).chain([826_048_939]) {
         let set = ManifestSet::generate(index);
         // Every second set is too slow, with or without faults.
         let limit = if index % 2 == 0 { "objective.max_duration='10h'" } else { "objective.max_duration='2m'" };
@@ -106,7 +106,7 @@ fn a_proof_that_fails_without_faults_has_the_causes_and_fixes_of_a_search() {
         let mut set = ManifestSet::generate(index * 3 + 1).without_sleeps();
         // The quick version has the shortest runs.
         if index == 0 {
-            set.strategy = "gke-surge";
+            set.strategy = by_tier("kubectl-drain", "gke-surge");
             set.workloads.truncate(1);
         }
         let scenario = set.scenario(&[]);

@@ -5,7 +5,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use super::{pdb, service, sets, workload};
-use crate::common::{TestDir, assert_contains, is_sample, scaled};
+use crate::common::{TestDir, assert_contains, by_tier, is_sample, scaled};
 use crate::sets::ManifestSet;
 
 /// The downtime above which a report gives the worst case of a workload without an allowance, in seconds.
@@ -26,7 +26,9 @@ fn json(dir: &TestDir, command: &str) -> Value {
 }
 
 fn report(yaml: &str, options: &str) -> String {
-    output(&TestDir::with_files(&[("apps.yaml", yaml)]), &format!("run apps.yaml --to 1.35 --seeds 5{options}"))
+    let dir = TestDir::with_files(&[("apps.yaml", yaml), ("two-nodes.toml", "pool.workers.count = 2")]);
+    let cluster = by_tier(" --strategy gke --facts two-nodes.toml", "");
+    output(&dir, &format!("run apps.yaml --to 1.35 --seeds 5{cluster}{options}"))
 }
 
 fn assert_reasons(report: &str) {
@@ -120,8 +122,8 @@ fn a_service_that_selects_the_leader_is_empty_during_a_failover() {
     let store = SERVER.replace("example.com/web:1", "patroni-postgres:16");
     let leader = service("db").replace("{app: db}", "{app: db, role: master}");
     let yaml = workload("StatefulSet", "db", 3, &store) + &leader + &pdb("db", "maxUnavailable: 1");
-    let result =
-        json(&TestDir::with_files(&[("apps.yaml", &yaml)]), "run apps.yaml --to 1.35 --strategy gke --seeds 3");
+    let command = format!("run apps.yaml --to 1.35 --strategy gke {}", by_tier("--seed 1", "--seeds 3"));
+    let result = json(&TestDir::with_files(&[("apps.yaml", &yaml)]), &command);
     let mut findings = result["findings"].as_array().expect("a list").iter();
     assert_eq!(findings.find(|it| it["downtime_s"].is_f64()).expect("a loss")["cause"], "leader-change");
 }

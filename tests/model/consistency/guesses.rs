@@ -3,7 +3,7 @@
 use rollproof::{Outcome, Scenario, Verdict};
 
 use super::{import_as_is as import, pdb, search, service, sets, workload};
-use crate::common::{assert_contains, flow_style_manifest, is_sample, owned_strings};
+use crate::common::{assert_contains, by_tier, flow_style_manifest, is_sample, owned_strings};
 use crate::sets::ManifestSet;
 
 /// Enough for a search to test each assumption under each condition.
@@ -42,7 +42,7 @@ fn answers(outcome: &Outcome) -> toml::Table {
 
 #[test]
 fn the_guesses_as_facts_make_a_sound_set_hold() {
-    for index in sets(2) {
+    for index in sets(by_tier(1, 2)) {
         // Every third set is sound.
         let set = ManifestSet::generate(index * 3);
         let outcome = search(&import(&set.yaml(), "", set.strategy, &[]), RUNS);
@@ -63,7 +63,7 @@ fn a_pattern_equals_its_facts_for_each_workload_whose_value_was_guessed() {
         ("load-balancer", "load_balancer.preset = 'nlb'"),
     ];
     let idle = workload("Deployment", "idle", 2, "containers: [{name: main, image: example.com/idle:1}]");
-    for index in sets(6) {
+    for index in sets(by_tier(2, 6)) {
         let set = ManifestSet::generate(index);
         let scenario = |facts: &str| import(&(set.yaml() + &idle), facts, set.strategy, &[]);
         let guesses = scenario("").run(1).expect("the run ends").caveats.assumptions;

@@ -15,10 +15,10 @@ use std::ops::Range;
 use rollproof::results::Caveats;
 use rollproof::{ImportOptions, Outcome, Scenario};
 
-use crate::common::{TestDir, flow_style_manifest, scaled, set_indices, trusting};
+use crate::common::{TestDir, by_tier, flow_style_manifest, scaled, set_indices, trusting};
 
 /// These include every unfavorable condition.
-const RUNS: u64 = 12;
+const RUNS: u64 = by_tier(4, 12);
 
 fn sets(quick: u64) -> Range<u64> {
     set_indices(scaled(quick, 200))

@@ -3,6 +3,7 @@
 use rollproof::{ClusterState, Invariant, ProveOptions, Scenario, Verdict};
 
 use super::platform;
+use crate::common::by_tier;
 
 /// `flawed` and `sound` are overrides of the platform.
 #[track_caller]
@@ -12,7 +13,7 @@ fn check(limit: &str, condition: fn(&ClusterState<'_>) -> bool, flawed: &[&str],
         let in_toml = platform(&[overrides, &[&stated]].concat());
         let in_rust = platform(overrides).with_invariant(Invariant::always("wish", condition));
         for scenario in [in_toml, in_rust] {
-            let outcome = scenario.search_runs(8).expect("the search runs");
+            let outcome = scenario.search_runs(by_tier(4, 8)).expect("the search runs");
             let ids: Vec<_> = outcome.findings.iter().map(|finding| &finding.id).collect();
             assert_eq!(ids, expected, "{:?}", outcome.ensure_holds());
             assert_eq!(outcome.verdict == Verdict::Holds, expected.is_empty());

@@ -5,7 +5,7 @@ use rollproof::extend::NodeId;
 use rollproof::internals::{Fact, Trace};
 use rollproof::results::UpgradeResult;
 
-use crate::common::{load_with_strategy, run, run_traced};
+use crate::common::{by_tier, load_with_strategy, run, run_traced};
 
 /// The blue-green strategies, each with its setting for the soak time before the old pool is deleted.
 const BLUE_GREEN_STRATEGIES: [(&str, &str); 3] = [
@@ -115,7 +115,7 @@ fn crashed_upgrade_tool_resumes_and_loses_no_requests() {
         "gardener-mcm",
         "blue-green-manual",
     ];
-    for name in names {
+    for name in names.into_iter().step_by(by_tier(3, 1)) {
         for moment in ["3m", "workers-2:draining", "workers-2:transition", "master-2:transition"] {
             let crash = format!("fault=[{{ kind = \"orchestrator-crash\", at = \"{moment}\", offset = \"1s\" }}]");
             let outcome = run(&load_with_strategy("book-ch18", name, &[&crash]), 1);

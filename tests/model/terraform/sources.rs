@@ -4,7 +4,7 @@ use rollproof::Verdict::{self, Holds, Refuted, Undecided};
 
 use super::plans::eks;
 use super::*;
-use crate::common::assert_contains;
+use crate::common::{assert_contains, by_tier};
 
 const LARGE: &str = "resources: {requests: {cpu: 1200m}}";
 const APART: &str = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: \
@@ -180,7 +180,12 @@ fn karpenter_keeps_working_beside_a_runbook() {
         let options = ImportOptions { to: Some("1.34.1".to_owned()), ..ImportOptions::default() };
         let scenario = crate::common::import_with_options(&input, &options).scenario;
         let scenario = crate::common::trusting(parse("imported.toml", &scenario, &["accept=['unread:NodePool']"]));
-        scenario.with_runbook("a.sh", runbook).expect("a runbook").search().expect("the search ends").verdict
+        scenario
+            .with_runbook("a.sh", runbook)
+            .expect("a runbook")
+            .search_runs(by_tier(4, 200))
+            .expect("the search ends")
+            .verdict
     };
     let restart = "kubectl rollout restart deployment/web\nkubectl rollout status deployment/web --timeout=15m\n";
     assert_eq!(verdict("karpenter.sh/nodepool: default", restart), Holds);

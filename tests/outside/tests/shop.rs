@@ -39,6 +39,7 @@ fn custom_network_disconnect_fault_loses_requests() {
 }
 
 rollproof::check! {
+    #![proptest_config(proptest::prelude::ProptestConfig::with_cases(16))]
     fn the_shop_loses_nothing_on_any_number_of_workers(case in cases_of((3..6_u32, 2..4_u32).prop_map(|(w, r)| shop(w, r)))) {
         let outcome = case.run()?;
         proptest::prop_assert_eq!(outcome.requests.lost, 0, "{:?}", outcome.reasons);

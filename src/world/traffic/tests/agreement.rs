@@ -2,6 +2,7 @@
 
 use super::harness::{Harness, spec_with_sigterm_behavior, use_keep_alive};
 use crate::base::Span;
+use crate::base::effort::scaled;
 use crate::engine::dist::Dist;
 use crate::world::ids::AppId;
 use crate::world::messages::fact::LossCause;
@@ -10,7 +11,6 @@ use crate::world::spec::app::OnSigterm;
 use crate::world::spec::traffic::{Arrivals, ClientGroupSpec, Connections, RequestModel};
 use crate::world::testkit::at_ms;
 
-const SEEDS_PER_REQUEST_SIMULATION_MODE: u32 = 300;
 /// When the pod is deleted. The requests before that only open connections, and each of them costs an event.
 const DELETION_MS: u64 = 500;
 
@@ -52,13 +52,11 @@ fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut S
             change(spec, group);
         })
     };
-    let counts = request_count_means_and_variances(&spec(RequestModel::Interval), 0..SEEDS_PER_REQUEST_SIMULATION_MODE);
-    let calls = request_count_means_and_variances(
-        &spec(RequestModel::PerRequest),
-        SEEDS_PER_REQUEST_SIMULATION_MODE..2 * SEEDS_PER_REQUEST_SIMULATION_MODE,
-    );
+    let seeds = scaled(80, 300);
+    let counts = request_count_means_and_variances(&spec(RequestModel::Interval), 0..seeds);
+    let calls = request_count_means_and_variances(&spec(RequestModel::PerRequest), seeds..2 * seeds);
     for (index, (counted, simulated)) in counts.into_iter().zip(calls).enumerate() {
-        let error = libm::sqrt((counted.1 + simulated.1) / f64::from(SEEDS_PER_REQUEST_SIMULATION_MODE));
+        let error = libm::sqrt((counted.1 + simulated.1) / f64::from(seeds));
         let z_score = (counted.0 - simulated.0) / error.max(1e-9);
         // Counting requests per time interval and simulating each one may give means that differ by 3.5 standard
         // errors. With 24 such comparisons, one test run in 90 fails by chance.
@@ -71,10 +69,7 @@ fn assert_simulation_modes_agree(compare_variances: bool, change: impl Fn(&mut S
         // that for heavier tails.
         let variance_ratio = counted.1.max(0.05) / simulated.1.max(0.05);
         let of_one = |mean: f64| 1.0 / mean.max(0.05) + 2.0;
-        let tolerance = 3.5
-            * libm::sqrt(
-                2.0 * (of_one(counted.0) + of_one(simulated.0)) / f64::from(SEEDS_PER_REQUEST_SIMULATION_MODE),
-            );
+        let tolerance = 3.5 * libm::sqrt(2.0 * (of_one(counted.0) + of_one(simulated.0)) / f64::from(seeds));
         assert!(
             (libm::log(variance_ratio)).abs() < tolerance,
             "variances of {index}: {counted:?} against {simulated:?}"

@@ -1,6 +1,7 @@
 //! Checks the race between a listener closing and its endpoint's removal against a closed-form result.
 
 use super::harness::{Harness, spec_with_sigterm_behavior};
+use crate::base::effort::scaled;
 use crate::base::{Name, Span};
 use crate::engine::dist::Dist;
 use crate::engine::draws::Draws;
@@ -54,9 +55,11 @@ fn expected_refused_requests() -> f64 {
 
 #[test]
 fn refusals_before_endpoint_removal_match_the_closed_form() {
-    let (expected, (mean, half)) = (expected_refused_requests(), simulated_refused_requests(40_000));
+    let (trials, widest) = scaled((6_400, 0.1), (40_000, 0.04));
+    let expected = expected_refused_requests();
+    let (mean, half) = simulated_refused_requests(trials);
     assert!((mean - expected).abs() < half, "expected {expected}, simulated {mean} +- {half}");
-    assert!(half < 0.04 * expected, "the confidence interval is too wide: +- {half}");
+    assert!(half < widest * expected, "the confidence interval is too wide: +- {half}");
 }
 
 #[test]

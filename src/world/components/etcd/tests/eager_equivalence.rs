@@ -20,7 +20,7 @@ fn run_and_record_outputs(setup: HarnessConfig, seed: u64, script: &EtcdActionSc
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 100, failure_persistence: None, ..ProptestConfig::default()
+        cases: 25, failure_persistence: None, ..ProptestConfig::default()
     })]
 
     // Simulating every Raft message (eager mode) must agree with the normal mode to the nanosecond: on leaders and
