@@ -6,11 +6,11 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
-use crate::common::{TestDir, files_under};
+use crate::common::{TestDir, files_under, program};
 
 /// A command for the `rollproof` binary that ignores the `ROLLPROOF_*` and colour variables of the test environment.
 pub fn rollproof(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rollproof"));
+    let mut command = Command::new(program());
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.as_encoded_bytes().starts_with(b"ROLLPROOF_")) {
         command.env_remove(name);
     }

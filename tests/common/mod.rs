@@ -74,6 +74,11 @@ pub fn is_sample() -> bool {
     env_number("FIRST_SET").is_some()
 }
 
+/// The command under test. `.ci/package` sets `INSTALLED` to one that was built as a user builds it.
+pub fn program() -> PathBuf {
+    std::env::var_os("INSTALLED").map_or_else(|| env!("CARGO_BIN_EXE_rollproof").into(), PathBuf::from)
+}
+
 pub fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
