@@ -15,18 +15,32 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  checks:
+  lints:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
-      - run: .ci/run
+      - run: .ci/run lints
+
+  quick-tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+      - run: .ci/run quick
+
+  slow-tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - run: .ci/run slow
       # .ci/run imitates the runner to test the Action. This is the real one.
       - id: action
         uses: ./.github/actions/rollproof
         continue-on-error: true
         with:
-          binary: target/debug/rollproof
+          binary: target/slow/rollproof
           manifests: scenarios/shop
       - name: Check that the Action refuted the example
         run: test "$RESULT" = "failure refuted 1"
@@ -58,7 +72,7 @@ jobs:
 
   installation:
     runs-on: ubuntu-24.04
-    timeout-minutes: 30
+    timeout-minutes: 75
     steps:
       - uses: actions/checkout@v6
         with:
@@ -86,7 +100,7 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v6
-      - run: cargo test --locked --profile quick --test model determinism
+      - run: cargo test --locked --test model determinism
 
   soak:
     if: github.event_name == 'schedule'

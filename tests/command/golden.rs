@@ -1,6 +1,6 @@
 //! Snapshots of the text report, JSON result and SVG timeline of one run with a fixed seed.
 //!
-//! Update them with `INSTA_UPDATE=always .ci/test golden`.
+//! Update them with `INSTA_UPDATE=always cargo test golden`.
 
 use crate::common::{TestDir, repository_root};
 use crate::harness::{first_subdirectory, output_of, rollproof};

@@ -113,12 +113,12 @@ impl ExampleDir {
     fn run_block(&self, block: &CodeBlock<'_>) -> Result<String, String> {
         let mut stdout = String::new();
         for line in block.lines.join("\n").replace("\\\n", "").lines() {
-            let mut line = line.replace("cargo run --profile quick --", "rollproof");
+            let mut line = line.replace("cargo run --", "rollproof");
             if line.contains("--port 8080") {
                 line = line.replace("--port 8080", &format!("--port {}", server::free_port()));
             }
             // Skip the commands that build, test, install or benchmark the project.
-            if !line.starts_with("cargo ") && line != ".ci/test" {
+            if !line.starts_with("cargo ") {
                 let exit = line.split_once("# exit ").map_or(0, |(_, code)| code.parse().expect("an exit code"));
                 stdout += &self.run(&line, exit)?;
             }
@@ -318,8 +318,8 @@ fn the_readme_is_short_and_its_first_screen_has_the_run_and_test_commands() {
     assert!(screen.iter().all(|line| line.chars().count() <= 80), "{screen:?}");
     let screen = screen.join("\n");
     let commands: Vec<&str> = split_markdown(&screen).0.into_iter().flat_map(|block| block.lines).collect();
-    assert!(commands.iter().any(|command| command.starts_with("cargo run --profile quick -- run ")), "{commands:?}");
-    assert!(commands.contains(&".ci/test"), "{commands:?}");
+    assert!(commands.iter().any(|command| command.starts_with("cargo run -- run ")), "{commands:?}");
+    assert!(commands.contains(&"cargo test"), "{commands:?}");
 }
 
 #[test]

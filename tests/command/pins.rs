@@ -1,6 +1,6 @@
 //! Pins the output of `import`, `check --resolved` and `schema`, the JSON of each command with a verdict, and the export
 //! formats. A refactoring moves no pin, and a commit that moves one says why. Update them with
-//! `INSTA_UPDATE=always .ci/test --slow pins`.
+//! `INSTA_UPDATE=always cargo test-slow pins`.
 
 use std::collections::BTreeMap;
 use std::io::Read;

@@ -6,11 +6,10 @@ use std::process::{Command, Output};
 
 use crate::common::{TestDir, assert_contains, repository_root};
 
-/// Runs one test unless it is told to skip the slow ones, and none if the name is `missing`.
+/// Runs one test in the slow tier, and none in the quick tier or if the name is `missing`.
 const CARGO: &str = r#"#!/bin/sh
 case "$*" in
-*--no-run* | *--list*) ;;
-*--skip* | *missing*) echo "test result: ok. 0 passed; 0 failed; 10 filtered out" ;;
+"test "* | *missing*) echo "test result: ok. 0 passed; 0 failed; 10 filtered out" ;;
 *) echo "test result: ok. 1 passed; 0 failed; 9 filtered out" ;;
 esac
 "#;
@@ -26,12 +25,10 @@ fn run_script(arguments: &[&str]) -> Output {
 
 #[test]
 fn the_test_script_fails_if_no_test_has_run() {
-    for arguments in [&["only_slow"][..], &["--slow", "missing"], &["--all", "missing"]] {
+    for arguments in [&["only_slow"][..], &["--slow", "missing"]] {
         let output = run_script(arguments);
         assert_eq!(output.status.code(), Some(1), "{arguments:?}");
         assert_contains(&String::from_utf8_lossy(&output.stderr), "ran no test");
     }
-    for arguments in [&["--slow", "only_slow"][..], &["--all", "only_slow"], &["--slow", "--no-run"]] {
-        assert!(run_script(arguments).status.success(), "{arguments:?}");
-    }
+    assert!(run_script(&["--slow", "only_slow"]).status.success());
 }

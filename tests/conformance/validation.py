@@ -1,7 +1,7 @@
 """Compares the manifests that rollproof calls invalid with those that a real API server rejects in a strict dry run.
 
 Each case changes the type, the spelling or the size of one value in `recorded/validation/objects.jsonl`, or removes
-it. `--record` saves the server's answers for `cargo test`.
+it. `--record` saves the server's answers for `cargo test-slow`.
 """
 
 import argparse

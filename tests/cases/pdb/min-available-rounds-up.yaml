@@ -3,6 +3,7 @@
 # args: run web.yaml min-available-rounds-up.yaml --seed 1
 # exit: 1
 # gives: blocks:shop/web pdb-allows-none
+# lacks: outage:shop/web
 
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,4 +1,4 @@
-"""Records rollouts under load with real kubelets. `cargo test rollout_recording` scores the committed recording.
+"""Records rollouts under load with real kubelets. `cargo test-slow rollout_recording` scores the committed recording.
 
 Recording needs root and an idle machine, and takes about three minutes. Exits 2 if the suite could not run.
 """

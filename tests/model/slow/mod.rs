@@ -1,4 +1,4 @@
-//! The modules that are slow as a whole. `.ci/test --all` runs them, with optimisation.
+//! The modules that are slow as a whole. `cargo test-slow` runs them, with optimisation.
 
 mod closed_forms;
 mod comparisons;

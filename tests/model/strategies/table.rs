@@ -1,5 +1,5 @@
 //! Generates `src/strategy/differences.md` from simulations: the comparison of strategies that `rollproof list
-//! strategies -v` prints. Update it with `BLESS=1 .ci/test --slow strategies::table`.
+//! strategies -v` prints. Update it with `BLESS=1 cargo test-slow strategies::table`.
 
 use std::fmt::Write;
 
