@@ -62,7 +62,9 @@
 //! # Features
 //!
 //! - `cli` (default): the `rollproof` command, text reports, charts and export formats.
-//! - `proptest`: scenario generators and the `check!` macro for property tests.
+//! - `proptest` (default): scenario generators and the `check!` macro for property tests.
+//!
+//! The other features serve this package's own tests and its playground, and any release may change them.
 
 // Without `internals`, what only the tests import is unreachable too.
 #![cfg_attr(feature = "internals", warn(unreachable_pub))]

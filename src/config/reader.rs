@@ -43,7 +43,7 @@ impl<'a> Reader<'a> {
         item
     }
 
-    /// Looks up an optional key. If it is absent, the item's getters return `None`.
+    /// Looks up an optional key, which must be one that TOML need not quote. If it is absent, the item's getters return `None`.
     pub(crate) fn optional(&mut self, key: &'static str) -> Item<'a> {
         if !self.known_keys.contains(&key) {
             self.known_keys.push(key);
@@ -80,7 +80,7 @@ impl<'a> Reader<'a> {
     pub(crate) fn entries(&mut self) -> Vec<(&'a Key, Item<'a>)> {
         self.finished = true;
         let item = |(key, value): &'a (Key, super::Value)| {
-            (key, Item::new(Some(value), self.table.place, self.dotted_path_of(&key.name), self.problems))
+            (key, Item::new(Some(value), self.table.place, self.dotted_path_of(&printed_key(&key.name)), self.problems))
         };
         self.table.entries.iter().map(item).collect_vec()
     }
@@ -173,8 +173,13 @@ impl<'a> Reader<'a> {
     }
 
     fn dotted_path_of(&self, key: &str) -> String {
-        let key = printed_key(key);
-        if self.path.is_empty() { key } else { [&self.path, ".", &key].concat() }
+        let mut path = String::with_capacity(self.path.len() + 1 + key.len());
+        if !self.path.is_empty() {
+            path.push_str(&self.path);
+            path.push('.');
+        }
+        path.push_str(key);
+        path
     }
 }
 

@@ -117,8 +117,8 @@ spec:
         let program = dir.write("bin/kustomize", "#!/bin/sh\nsed 's/#+//' \"$2/app.yaml\"\n");
         std::fs::set_permissions(program, PermissionsExt::from_mode(0o755)).expect("the script exists");
         let is_complete = |folder: &str| {
-            let mut command =
-                dir.command(&format!("advise base --render --to 1.36 --seeds 1 -o json --patch {folder}"));
+            let mut command = dir
+                .command(&format!("advise base --render --strategy kubectl-drain --seeds 1 -o json --patch {folder}"));
             command.env("PATH", format!("{}:/usr/bin:/bin", dir.join("bin").display()));
             crate::harness::output_of(&mut command).json()["patch"]["diff"]["complete"] == true
         };
@@ -165,7 +165,7 @@ spec:
             {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}\n";
             let dir =
                 TestDir::with_files(&[("in/web.yaml", web), ("in/db.yaml", &format!("{}\n---\n{more}", store.yaml()))]);
-            let report = dir.run(&format!("advise in --to 1.36 --strategy gke --seeds 1 --keep {keep} --patch fixes"));
+            let report = dir.run(&format!("advise in --strategy kubectl-drain --seeds 1 --keep {keep} --patch fixes"));
             let report = report.assert_code(1).assert_says("To pass, accept what has no fix").stdout;
             let next = report.lines().skip_while(|line| !line.starts_with("NEXT"));
             let lines: Vec<_> = next.filter(|line| line.starts_with("    ") && !line.starts_with("     ")).collect();

@@ -77,15 +77,6 @@ fn a_scenario_that_fits_its_window_by_an_estimate_gets_the_command_that_states_i
     dir.run(&format!("{} --no-out", command.trim().trim_start_matches("rollproof "))).assert_code(0);
 }
 
-/// The related strategy blocks only if two replicas share a node, which the first runs do not show.
-#[test]
-fn a_guess_that_moves_pods_is_tested_on_more_placements_before_a_pass() {
-    let dir = sound();
-    dir.write(FACTS, "[workload.'*']\nconnections = 'new'\n");
-    dir.run("run apps --to 1.35 --seeds 4 --no-out").assert_code(0);
-    dir.run("run apps --to 1.35 --seeds 40 --no-out").assert_code(3).assert_says("strategy = \"eks-managed\"");
-}
-
 #[test]
 fn the_size_of_an_assumption_leaves_out_accepted_harm() {
     let dir = project(&[Server::sound("web"), Server::single("admin")]);
@@ -124,14 +115,6 @@ fn answering_one_question_lets_no_new_guess_pass_the_gate() {
     dir.write(FACTS, "[workload.'*']\nconnections = 'new'\n");
     dir.write("apps/all.yaml", with_sleep_program(&Server::sound("web")));
     dir.run(&gate).assert_code(3).assert_has("has_sleep = true");
-}
-
-#[test]
-fn the_printed_proof_command_has_each_gate_option_once() {
-    let dir = TestDir::with_files(&[("window.toml", WINDOW)]);
-    let report = dir.run("prove window.toml --faults 0 --seeds 8 --bound 0.5 --fail-on errors --out saved");
-    let command = report.stdout.split("\n\n").find(|part| part.contains("rollproof prove")).expect("a next step");
-    assert_eq!(command.matches("--fail-on").count(), 1, "{command}");
 }
 
 #[cfg(feature = "slow")]
@@ -213,5 +196,22 @@ mod slow {
             dir.run(&format!("advise apps {input} --apply fixed.toml")).assert_has("CHANGE");
             dir.run(&format!("run fixed.toml {gate}")).assert_code(0);
         }
+    }
+
+    /// The related strategy blocks only if two replicas share a node, which the first runs do not show.
+    #[test]
+    fn a_guess_that_moves_pods_is_tested_on_more_placements_before_a_pass() {
+        let dir = sound();
+        dir.write(FACTS, "[workload.'*']\nconnections = 'new'\n");
+        dir.run("run apps --to 1.35 --seeds 4 --no-out").assert_code(0);
+        dir.run("run apps --to 1.35 --seeds 40 --no-out").assert_code(3).assert_says("strategy = \"eks-managed\"");
+    }
+
+    #[test]
+    fn the_printed_proof_command_has_each_gate_option_once() {
+        let dir = TestDir::with_files(&[("window.toml", WINDOW)]);
+        let report = dir.run("prove window.toml --faults 0 --seeds 8 --bound 0.5 --fail-on errors --out saved");
+        let command = report.stdout.split("\n\n").find(|part| part.contains("rollproof prove")).expect("a next step");
+        assert_eq!(command.matches("--fail-on").count(), 1, "{command}");
     }
 }

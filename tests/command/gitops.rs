@@ -782,8 +782,8 @@ mod slow {
     fn advice_for_a_followed_chart_has_no_commands_of_helm_or_kubectl() {
         let dir = checkout();
         dir.write("app.yaml", application("shop", "path: chart"));
-        let output =
-            run(&dir, "advise app.yaml --render --patch fixes --seeds 1 --full").assert_says("Left to do by hand");
+        let output = run(&dir, "advise app.yaml --render --strategy kubectl-drain --patch fixes --seeds 1 --full")
+            .assert_says("Left to do by hand");
         assert!(!output.text().contains("helm upgrade") && !output.text().contains("kubectl"), "{}", output.text());
     }
 
@@ -897,7 +897,8 @@ mod slow {
 
     /// The diff with which `input` holds.
     fn advised_diff(dir: &TestDir, input: &str) -> String {
-        run(dir, &format!("advise {input} --render --to 1.36 --seeds 1 --patch fixes --accept assumed")).assert_code(0);
+        run(dir, &format!("advise {input} --render --strategy kubectl-drain --seeds 1 --patch fixes --accept assumed"))
+            .assert_code(0);
         dir.read("fixes/fixes.diff")
     }
 
@@ -906,7 +907,7 @@ mod slow {
         let dir = checkout_with_release();
         dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
         render_as(&dir, &Server { sleep: 0, ..Server::sound("cart") }.yaml(), "");
-        run(&dir, "advise apps --render --charts charts --to 1.36 --seeds 1 --patch fixes")
+        run(&dir, "advise apps --render --charts charts --strategy kubectl-drain --seeds 1 --patch fixes")
             .assert_says("No value sets lifecycle.preStop.sleep.seconds, and its template is not in the checkout.")
             .assert_says("Make the changes above by hand.");
     }
@@ -918,7 +919,7 @@ mod slow {
         dir.write("apps/all.yaml", helm_release("cart", "{replicas: 1}"));
         let script = r#"has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         render_as(&dir, &Server { replicas: 1, sleep: 0, ..Server::sound("cart") }.yaml(), script);
-        run(&dir, "advise apps --render --charts charts --to 1.36 --seeds 1 --patch fixes")
+        run(&dir, "advise apps --render --charts charts --strategy kubectl-drain --seeds 1 --patch fixes")
             .assert_code(1)
             .assert_says("REFUTED with the patch alone");
         assert!(dir.read("fixes/fixes.diff").contains("+  values: {replicas: 2}"));
@@ -940,7 +941,7 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         assert!(!diff.contains("apps/all.yaml"), "{diff}");
 
         dir.write("prod-eu/kustomization.yaml", "resources: [../prod]\n");
-        run(&dir, "advise prod --charts charts --render --to 1.36 --seeds 1 --patch again")
+        run(&dir, "advise prod --charts charts --render --strategy kubectl-drain --seeds 1 --patch again")
             .assert_says("No diff for HelmRelease shop/cart");
     }
 
@@ -953,7 +954,8 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         dir.write("plain/web.yaml", &web);
         assert!(advised_diff(&dir, "all.yaml").contains("+  replicas: 2"));
         dir.write("plain/web.yaml", web.replace("replicas: 1", "replicas: ${COUNT}"));
-        run(&dir, "advise all.yaml --render --to 1.36 --seeds 1 --patch again").assert_says("No diff for Deployment");
+        run(&dir, "advise all.yaml --render --strategy kubectl-drain --seeds 1 --patch again")
+            .assert_says("No diff for Deployment");
     }
 
     #[test]
@@ -990,7 +992,8 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         dir.write("app.yaml", application("shop", r#"path: chart, helm: {values: "replicas: 1 # must stay 1"}"#));
         let script = r#"has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         render_as(&dir, &Server { replicas: 1, ..Server::sound("cart") }.yaml(), script);
-        let result = run(&dir, "advise app.yaml --render --to 1.36 --seeds 1 --patch fixes -o json").json();
+        let result =
+            run(&dir, "advise app.yaml --render --strategy kubectl-drain --seeds 1 --patch fixes -o json").json();
         assert_eq!(result["patch"]["included"], serde_json::json!([]));
         assert!(result["patch"]["manual"].to_string().contains("must stay 1"));
     }
@@ -1008,7 +1011,8 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
             dir.write("prod/cart.yaml", Server { replicas: 1, ..Server::sound("cart") }.yaml());
             dir.write("prod/kustomization.yaml", format!("resources: [cart.yaml]\n{setting}\n"));
             dir.write("render.sh", r#"cat "$2/cart.yaml""#);
-            let result = run(&dir, "advise prod --render --to 1.36 --seeds 1 --patch fixes -o json").json();
+            let result =
+                run(&dir, "advise prod --render --strategy kubectl-drain --seeds 1 --patch fixes -o json").json();
             assert_eq!(result["patch"]["included"], serde_json::json!([]), "{setting}");
             assert!(result["patch"]["manual"].to_string().contains("must stay 1"), "{setting}");
         }

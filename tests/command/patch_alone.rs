@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::common::servers::{APART, SPREAD, Server, manifests};
-use crate::common::{TestDir, by_tier, flow_style_manifest, scaled, set_indices};
+use crate::common::{TestDir, flow_style_manifest, scaled, set_indices};
 
 const SEVERITIES: [&str; 4] = ["blocks", "outage", "errors", "violation"];
 const SHUNS_DB: &str = "affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: \
@@ -47,8 +47,7 @@ fn a_port_that_no_service_targets_gets_no_probe() {
     let spec = format!("spec: {{replicas: 2, selector: {{matchLabels: {{app: queue}}}}, template: {pod}}}");
     let dir = TestDir::with_files(&[("all.yaml", &flow_style_manifest("apps/v1", "Deployment", "name: queue", &spec))]);
     dir.write("small.toml", "pool.workers = { count = 2, zones = 1 }\ncluster.control_plane.replicas = 1\n");
-    let plan =
-        by_tier("--facts small.toml --strategy kubectl-drain --from 1.35 --to 1.35 --accept assumed", "--strategy eks");
+    let plan = "--facts small.toml --strategy kubectl-drain --from 1.35 --to 1.35 --accept assumed";
     dir.run(&format!("advise all.yaml {plan} --seeds 2 --patch fixes")).assert_says("if it really serves requests");
     let files = crate::harness::read_tree(&dir.join("fixes"));
     assert!(files.values().all(|bytes| !String::from_utf8_lossy(bytes).contains("tcpSocket")));

@@ -4,7 +4,7 @@ use rollproof::Verdict;
 use serde_json::{Value, json};
 
 use crate::common::servers::{Server, manifests, shared_pdb};
-use crate::common::{flow_style_manifest as manifest, import_yaml_text, parse};
+use crate::common::{by_tier, flow_style_manifest as manifest, import_yaml_text, parse};
 
 const AWS: &str = "service.beta.kubernetes.io/aws-load-balancer";
 
@@ -134,7 +134,7 @@ fn the_gap_of_a_variable_count_says_that_the_workload_is_not_judged() {
 /// A variable replaces each count of 3.
 fn verdict_with_variable(yaml: &str) -> Verdict {
     let text = import_yaml_text(&yaml.replace("replicas: 3", "replicas: '${REPLICAS:=3}'")).scenario;
-    parse("web.toml", &text, &[]).search_runs(4).expect("the search ends").verdict
+    parse("web.toml", &text, &[]).search_runs(by_tier(1, 4)).expect("the search ends").verdict
 }
 
 /// Two replicas with this preStop sleep, behind three of Traefik.

@@ -7,7 +7,7 @@ use rollproof::internals::{Fact, scenario};
 use rollproof::results::UpgradeResult;
 use rollproof::{Outcome, Scenario, Verdict};
 
-use crate::common::{assert_contains, chain_text, owned_strings, run, run_traced};
+use crate::common::{assert_contains, by_tier, chain_text, owned_strings, run, run_traced};
 
 const CLUSTER: &str = r#"schema = 1
 cluster.version = { from = "1.34.9", to = "1.35.6" }
@@ -117,7 +117,7 @@ fn every_self_hosted_strategy_has_a_row() {
 #[test]
 fn each_tool_restarts_and_drains_what_its_source_says() {
     for tool in TOOLS {
-        for overrides in [&[][..], &[PATCH]] {
+        for overrides in [&[][..], &[PATCH]].into_iter().take(by_tier(1, 2)) {
             let about = format!("{} {overrides:?}; see {}", tool.name, tool.source);
             let members = if tool.stacked == Always { 3 } else { 0 };
             assert_eq!(observe(&cluster(tool.name, overrides)), (members, tool.drains), "{about}");

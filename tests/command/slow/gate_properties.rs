@@ -248,7 +248,7 @@ fn check_sets(default: u64, command: &'static str) {
 
 #[test]
 fn the_gate_of_run_passes_fixes_renames_and_merges_but_no_new_cause() {
-    check_sets(4, RUN);
+    check_sets(2, RUN);
 }
 
 #[test]

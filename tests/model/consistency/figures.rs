@@ -74,7 +74,7 @@ fn rank(finding: &Value, result: &Value) -> (u8, f64) {
 fn a_single_replica_has_its_usual_downtime_first_and_its_worst_with_the_slow_start() {
     let report = report(&(workload("Deployment", "web", 1, SERVER) + &service("web")), "");
     assert!(!report.split(" apps: ").next().unwrap_or_default().contains("min"), "{report}");
-    assert_contains(&report, " and takes 60 s to start.");
+    assert_contains(&report, by_tier("if pods take 60 s to start.", " and takes 60 s to start."));
     assert!(!report.contains("assumed rates") && !report.contains("API outage"), "{report}");
 }
 

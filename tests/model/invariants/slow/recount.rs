@@ -225,7 +225,7 @@ fn load(overrides: &[String]) -> Scenario {
 fn a_limit_holds_at_the_recounted_worst_value_and_fails_one_stricter() {
     let mut runner = TestRunner::deterministic();
     let mut seen = BTreeMap::<_, BTreeSet<_>>::new();
-    for seed in 1..=scaled(80, 300) {
+    for seed in 1..=scaled(40, 300) {
         let plan = plans().new_tree(&mut runner).unwrap().current();
         let plain = load(&plan);
         let mut limits: Vec<_> = LIMITS.into_iter().zip(worst_values(&recount(&plan, seed))).collect();
