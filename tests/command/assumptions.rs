@@ -38,35 +38,10 @@ fn the_printed_lines_make_careful_manifests_hold() {
 }
 
 #[test]
-fn a_guessed_load_balancer_is_no_question_about_the_strategy() {
-    let dir = project(&[Server { service_type: "LoadBalancer", sleep: 60, ..Server::sound("web") }]);
-    let lines = printed(&dir.run(&RUN.replace("--strategy eks ", "")).assert_code(3));
-    assert!(lines.contains("load_balancer.preset") && !lines.contains("strategy"), "{lines}");
-}
-
-#[test]
-fn only_the_keys_are_printed_for_a_table_that_the_file_has() {
-    let dir = sound();
-    let first = "[workload.'*']\nlatency = '20ms'\n";
-    dir.write(FACTS, first);
-    let lines = printed(&dir.run(RUN).assert_code(3).assert_says("in [workload.\"*\"] of apps/"));
-    assert!(lines.starts_with("connections = "), "{lines}");
-    dir.write(FACTS, format!("{first}{lines}"));
-    dir.run(RUN).assert_code(0);
-}
-
-#[test]
 fn an_input_without_a_place_for_facts_gets_the_option_that_names_them() {
     let (dir, command) = (TestDir::new(), RUN.replace("apps", "-"));
     let report = dir.run_with_stdin(&command, Server::sound("web").yaml()).assert_code(3);
     report.assert_has("rollproof run - --to 1.35").assert_says("--facts rollproof-facts.toml");
-}
-
-#[test]
-fn the_action_is_given_inputs_instead_of_options() {
-    let dir = sound();
-    let report = output_of(dir.command(RUN).env("ROLLPROOF_IN_ACTION", "1")).assert_code(3);
-    assert!(!report.assert_says("give the Action `accept: assumed`").stdout.contains("--accept"));
 }
 
 #[test]
@@ -78,25 +53,6 @@ fn a_scenario_that_fits_its_window_by_an_estimate_gets_the_command_that_states_i
 }
 
 #[test]
-fn the_size_of_an_assumption_leaves_out_accepted_harm() {
-    let dir = project(&[Server::sound("web"), Server::single("admin")]);
-    let report = dir.run(&format!("{RUN} --accept outage:shop/admin")).assert_code(3);
-    report.assert_says("If clients keep connections open, web drops a few requests.");
-}
-
-#[test]
-fn every_format_has_the_open_assumption() {
-    let dir = sound();
-    let command = RUN.replace("--no-out", "--out out --write markdown,sarif,junit,html -o json");
-    let result = dir.run(&command).assert_code(3).json();
-    assert!(result["gaps"].as_array().unwrap().iter().any(|gap| gap["id"] == "assumed:keep-alive"), "{result:#}");
-    let folder = crate::harness::first_subdirectory(&dir.join("out/imported"));
-    for file in ["summary.md", "result.sarif", "junit.xml", "report.html", "report.txt"] {
-        assert!(dir.read(folder.join(file)).contains("connections = "), "{file}");
-    }
-}
-
-#[test]
 fn a_baseline_lets_its_topics_pass_and_no_other() {
     let dir = sound();
     let gate = format!("{RUN} --baseline known.json");
@@ -104,16 +60,6 @@ fn a_baseline_lets_its_topics_pass_and_no_other() {
     dir.write("apps/api.yaml", Server::sound("api").yaml());
     dir.run(&gate).assert_code(0);
     dir.write("apps/api.yaml", with_sleep_program(&Server::sound("api")));
-    dir.run(&gate).assert_code(3).assert_has("has_sleep = true");
-}
-
-#[test]
-fn answering_one_question_lets_no_new_guess_pass_the_gate() {
-    let dir = sound();
-    let gate = format!("{RUN} --baseline known.json");
-    dir.run(&format!("{gate} --update-baseline")).assert_code(0);
-    dir.write(FACTS, "[workload.'*']\nconnections = 'new'\n");
-    dir.write("apps/all.yaml", with_sleep_program(&Server::sound("web")));
     dir.run(&gate).assert_code(3).assert_has("has_sleep = true");
 }
 
@@ -213,5 +159,59 @@ mod slow {
         let report = dir.run("prove window.toml --faults 0 --seeds 8 --bound 0.5 --fail-on errors --out saved");
         let command = report.stdout.split("\n\n").find(|part| part.contains("rollproof prove")).expect("a next step");
         assert_eq!(command.matches("--fail-on").count(), 1, "{command}");
+    }
+
+    #[test]
+    fn answering_one_question_lets_no_new_guess_pass_the_gate() {
+        let dir = sound();
+        let gate = format!("{RUN} --baseline known.json");
+        dir.run(&format!("{gate} --update-baseline")).assert_code(0);
+        dir.write(FACTS, "[workload.'*']\nconnections = 'new'\n");
+        dir.write("apps/all.yaml", with_sleep_program(&Server::sound("web")));
+        dir.run(&gate).assert_code(3).assert_has("has_sleep = true");
+    }
+
+    #[test]
+    fn only_the_keys_are_printed_for_a_table_that_the_file_has() {
+        let dir = sound();
+        let first = "[workload.'*']\nlatency = '20ms'\n";
+        dir.write(FACTS, first);
+        let lines = printed(&dir.run(RUN).assert_code(3).assert_says("in [workload.\"*\"] of apps/"));
+        assert!(lines.starts_with("connections = "), "{lines}");
+        dir.write(FACTS, format!("{first}{lines}"));
+        dir.run(RUN).assert_code(0);
+    }
+
+    #[test]
+    fn every_format_has_the_open_assumption() {
+        let dir = sound();
+        let command = RUN.replace("--no-out", "--out out --write markdown,sarif,junit,html -o json");
+        let result = dir.run(&command).assert_code(3).json();
+        assert!(result["gaps"].as_array().unwrap().iter().any(|gap| gap["id"] == "assumed:keep-alive"), "{result:#}");
+        let folder = crate::harness::first_subdirectory(&dir.join("out/imported"));
+        for file in ["summary.md", "result.sarif", "junit.xml", "report.html", "report.txt"] {
+            assert!(dir.read(folder.join(file)).contains("connections = "), "{file}");
+        }
+    }
+
+    #[test]
+    fn a_guessed_load_balancer_is_no_question_about_the_strategy() {
+        let dir = project(&[Server { service_type: "LoadBalancer", sleep: 60, ..Server::sound("web") }]);
+        let lines = printed(&dir.run(&RUN.replace("--strategy eks ", "")).assert_code(3));
+        assert!(lines.contains("load_balancer.preset") && !lines.contains("strategy"), "{lines}");
+    }
+
+    #[test]
+    fn the_size_of_an_assumption_leaves_out_accepted_harm() {
+        let dir = project(&[Server::sound("web"), Server::single("admin")]);
+        let report = dir.run(&format!("{RUN} --accept outage:shop/admin")).assert_code(3);
+        report.assert_says("If clients keep connections open, web drops a few requests.");
+    }
+
+    #[test]
+    fn the_action_is_given_inputs_instead_of_options() {
+        let dir = sound();
+        let report = output_of(dir.command(RUN).env("ROLLPROOF_IN_ACTION", "1")).assert_code(3);
+        assert!(!report.assert_says("give the Action `accept: assumed`").stdout.contains("--accept"));
     }
 }

@@ -92,15 +92,6 @@ pub(super) fn lost(transcript: &str) -> u64 {
 }
 
 #[test]
-fn old_pods_keep_their_hook_and_new_pods_lack_it() {
-    let removal = patch_container("lifecycle", &Value::Null) + "kubectl rollout status deploy/web\n";
-    assert_eq!(run(&removal)["verdict"], "holds");
-    assert_eq!(run(&(removal.clone() + DRAIN))["findings"][0]["cause"], "no-pre-stop");
-    let undone = removal + "kubectl rollout undo deploy/web\n";
-    assert_contains(&run(&undone)["findings"][0]["details"].to_string(), "old pods");
-}
-
-#[test]
 fn an_override_survives_a_change_of_another_field() {
     let dir = cluster();
     dir.write("change.sh", ROLL);
@@ -610,5 +601,14 @@ mod slow {
                 assert_eq!(report["verdict"], verdict, "{change}");
             }
         }
+    }
+
+    #[test]
+    fn old_pods_keep_their_hook_and_new_pods_lack_it() {
+        let removal = patch_container("lifecycle", &Value::Null) + "kubectl rollout status deploy/web\n";
+        assert_eq!(run(&removal)["verdict"], "holds");
+        assert_eq!(run(&(removal.clone() + DRAIN))["findings"][0]["cause"], "no-pre-stop");
+        let undone = removal + "kubectl rollout undo deploy/web\n";
+        assert_contains(&run(&undone)["findings"][0]["details"].to_string(), "old pods");
     }
 }

@@ -175,14 +175,19 @@ fn only_the_first_unmatched_entries_are_compared_with_every_workload() {
     assert_eq!((gaps.len(), gaps.iter().filter(|gap| gap.fix.starts_with("did you mean")).count()), (80, 50));
 }
 
-#[test]
-fn a_selector_on_a_label_that_no_stated_pool_has_is_a_gap() {
-    let pinned = WEB.replace("spec: {containers:", "spec: {nodeSelector: {tier: db}, containers:");
-    let run = |labels: &str| {
-        let facts = format!("[pool.main]\ncount = 3\n[pool.db]\ncount = 3\ncpu = 8000\n{labels}");
-        let project = TestDir::with_files(&[("k8s/web.yaml", &pinned), ("k8s/rollproof-facts.toml", &facts)]);
-        project.run("run k8s --seed 1 --no-out --accept assumed")
-    };
-    run("").assert_code(3).assert_says("no pool states the label `tier`");
-    run("labels = { tier = 'db' }").assert_code(0);
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_selector_on_a_label_that_no_stated_pool_has_is_a_gap() {
+        let pinned = WEB.replace("spec: {containers:", "spec: {nodeSelector: {tier: db}, containers:");
+        let run = |labels: &str| {
+            let facts = format!("[pool.main]\ncount = 3\n[pool.db]\ncount = 3\ncpu = 8000\n{labels}");
+            let project = TestDir::with_files(&[("k8s/web.yaml", &pinned), ("k8s/rollproof-facts.toml", &facts)]);
+            project.run("run k8s --seed 1 --no-out --accept assumed")
+        };
+        run("").assert_code(3).assert_says("no pool states the label `tier`");
+        run("labels = { tier = 'db' }").assert_code(0);
+    }
 }

@@ -43,13 +43,6 @@ fn reports_name_a_variant_in_words_and_json_by_its_key() {
 }
 
 #[test]
-fn an_error_names_the_variant_that_cannot_start() {
-    let variants =
-        "[[variant]]\nname = 'small'\n[[variant]]\nname = 'huge'\napp.web = { replicas = 9, cpu = '1500m' }\n";
-    plan(variants).run("compare plan.toml --seeds 1").assert_code(2).assert_says("variant `huge`");
-}
-
-#[test]
 fn runbooks_that_install_nothing_are_not_blamed_for_an_assumed_target() {
     let manifest = manifests(&[Server::sound("web")]);
     let dir = TestDir::with_files(&[("web.yaml", &manifest), ("a.sh", "sleep 1"), ("b.sh", "sleep 2")]);
@@ -165,5 +158,12 @@ mod slow {
         for report in reports(&plan(PDB), &format!("{options} --vary app.web.pdb.max_unavailable=1,4")) {
             assert_contains(&report, "of web is Ready, against 83% with web PDB max unavailable 1");
         }
+    }
+
+    #[test]
+    fn an_error_names_the_variant_that_cannot_start() {
+        let variants =
+            "[[variant]]\nname = 'small'\n[[variant]]\nname = 'huge'\napp.web = { replicas = 9, cpu = '1500m' }\n";
+        plan(variants).run("compare plan.toml --seeds 1").assert_code(2).assert_says("variant `huge`");
     }
 }

@@ -19,18 +19,6 @@ fn counted() -> TestDir {
 }
 
 #[test]
-fn a_count_gives_the_run_of_the_tables_that_it_stands_for() {
-    let dir = counted();
-    let tables = [1, 2, 3].map(|number| format!("[app.svc-{number}]\n{SERVICE}")).concat();
-    dir.write("long.toml", format!("{CLUSTER}{tables}"));
-    dir.write("resolved.toml", dir.run("check plan.toml --resolved").assert_code(0).stdout);
-    let digest = |file: &str| dir.run(&format!("run {file} --seed 1 --no-out -o json")).json()["digest"].clone();
-    assert!(digest("plan.toml").is_string());
-    assert_eq!(digest("plan.toml"), digest("long.toml"));
-    assert_eq!(digest("plan.toml"), digest("resolved.toml"));
-}
-
-#[test]
 fn equal_workloads_share_one_entry_and_one_id() {
     let dir = counted();
     for detail in ["", "--full"] {
@@ -115,5 +103,17 @@ mod slow {
         };
         let ratio = median("short.toml") / median("long.toml");
         assert!((ratio - 1.0).abs() <= scaled(0.15, 0.05), "{ratio}");
+    }
+
+    #[test]
+    fn a_count_gives_the_run_of_the_tables_that_it_stands_for() {
+        let dir = counted();
+        let tables = [1, 2, 3].map(|number| format!("[app.svc-{number}]\n{SERVICE}")).concat();
+        dir.write("long.toml", format!("{CLUSTER}{tables}"));
+        dir.write("resolved.toml", dir.run("check plan.toml --resolved").assert_code(0).stdout);
+        let digest = |file: &str| dir.run(&format!("run {file} --seed 1 --no-out -o json")).json()["digest"].clone();
+        assert!(digest("plan.toml").is_string());
+        assert_eq!(digest("plan.toml"), digest("long.toml"));
+        assert_eq!(digest("plan.toml"), digest("resolved.toml"));
     }
 }

@@ -118,25 +118,9 @@ fn autoscaler(arguments: &str) -> String {
     )
 }
 
-#[test]
-fn an_autoscaler_of_unknown_limits_may_add_a_node_during_the_upgrade() {
-    let facts = "[pool.ng]\ncount = 3\ncpu = 4000\nmemory = 8000\n";
-    let run = |arguments: &str, more_facts: &str| {
-        let dir = input(&[&WEB.replace("replicas: 3", "replicas: 6"), PDB, &autoscaler(arguments)]);
-        dir.write("f.toml", format!("{facts}{more_facts}"));
-        dir.run(&format!("{RUN} a.yaml --facts f.toml --strategy eks-managed-minimal -o json"))
-    };
-    let discovery = "--node-group-auto-discovery=asg:tag=a";
-    run(discovery, "").assert_code(3).assert_stdout_has("assumed:pool-growth");
-    assert!(!run(discovery, "max_size = 6\n").assert_code(3).stdout.contains("pool-growth"));
-    run(discovery, "max_size = 3\n").assert_code(1);
-    run("--nodes=3:6:ng", "").assert_code(3);
-    run("--nodes=3:3:ng", "").assert_code(1);
-}
-
 #[cfg(feature = "slow")]
 mod slow {
-    use super::{PDB, WEB, autoscaler, input};
+    use super::*;
 
     #[test]
     fn no_result_with_faults_rests_on_the_assumed_growth_of_a_pool() {
@@ -151,5 +135,21 @@ mod slow {
         assert!(is_open(prove, ""));
         assert!(is_open("advise --faults 1 --seeds 2", ""));
         assert!(!is_open(prove, "max_size = 10\n"));
+    }
+
+    #[test]
+    fn an_autoscaler_of_unknown_limits_may_add_a_node_during_the_upgrade() {
+        let facts = "[pool.ng]\ncount = 3\ncpu = 4000\nmemory = 8000\n";
+        let run = |arguments: &str, more_facts: &str| {
+            let dir = input(&[&WEB.replace("replicas: 3", "replicas: 6"), PDB, &autoscaler(arguments)]);
+            dir.write("f.toml", format!("{facts}{more_facts}"));
+            dir.run(&format!("{RUN} a.yaml --facts f.toml --strategy eks-managed-minimal -o json"))
+        };
+        let discovery = "--node-group-auto-discovery=asg:tag=a";
+        run(discovery, "").assert_code(3).assert_stdout_has("assumed:pool-growth");
+        assert!(!run(discovery, "max_size = 6\n").assert_code(3).stdout.contains("pool-growth"));
+        run(discovery, "max_size = 3\n").assert_code(1);
+        run("--nodes=3:6:ng", "").assert_code(3);
+        run("--nodes=3:3:ng", "").assert_code(1);
     }
 }

@@ -55,19 +55,6 @@ fn a_product_without_its_own_strategy_gets_the_nearest() {
     }
 }
 
-#[test]
-fn all_vertical_pod_autoscalers_share_one_line() {
-    let spec = "spec: {targetRef: {kind: Deployment, name: web}, updatePolicy: {updateMode: Recreate}}";
-    let metadata = |name| format!("name: {name}, namespace: shop");
-    let autoscaler =
-        |name| flow_style_manifest("autoscaling.k8s.io/v1", "VerticalPodAutoscaler", &metadata(name), spec);
-    let dir = with_server(&["a", "b", "c", "d", "e"].map(autoscaler).concat());
-    let output = dir.run("run all --seed 1 --no-out --accept assumed").assert_code(3);
-    assert_eq!(output.stdout.matches("GAP").count(), 1, "{}", output.stdout);
-    output.assert_says("5 VerticalPodAutoscalers are not simulated").assert_says("--accept kind:VerticalPodAutoscaler");
-    dir.run("run all --seed 1 --no-out --accept assumed --accept kind:VerticalPodAutoscaler").assert_code(0);
-}
-
 /// A Cluster with the groups `east` and `west`, and its class. `patch` changes the machines' template.
 fn cluster_with_class(patch: &str) -> String {
     let selector = "{kind: AWSMachineTemplate, matchResources: {machineDeploymentClass: {names: [worker]}}}";
@@ -113,5 +100,25 @@ fn what_is_not_read_of_a_class_is_a_gap() {
         (whole.replace("Kubeadm", "Talos"), "as if TalosControlPlane"),
     ] {
         with_server(&objects).run("import all").assert_stdout_has(reason);
+    }
+}
+
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn all_vertical_pod_autoscalers_share_one_line() {
+        let spec = "spec: {targetRef: {kind: Deployment, name: web}, updatePolicy: {updateMode: Recreate}}";
+        let metadata = |name| format!("name: {name}, namespace: shop");
+        let autoscaler =
+            |name| flow_style_manifest("autoscaling.k8s.io/v1", "VerticalPodAutoscaler", &metadata(name), spec);
+        let dir = with_server(&["a", "b", "c", "d", "e"].map(autoscaler).concat());
+        let output = dir.run("run all --seed 1 --no-out --accept assumed").assert_code(3);
+        assert_eq!(output.stdout.matches("GAP").count(), 1, "{}", output.stdout);
+        output
+            .assert_says("5 VerticalPodAutoscalers are not simulated")
+            .assert_says("--accept kind:VerticalPodAutoscaler");
+        dir.run("run all --seed 1 --no-out --accept assumed --accept kind:VerticalPodAutoscaler").assert_code(0);
     }
 }

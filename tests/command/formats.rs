@@ -44,27 +44,6 @@ fn junit_has_a_case_per_invariant_and_fails_the_violated_ones() {
 }
 
 #[test]
-fn junit_cases_have_distinct_names_and_their_message_in_their_text() {
-    let web = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 2, \
-               selector: {matchLabels: {app: web}}, template: {metadata: {labels: {app: web}}, \
-               spec: {containers: [{name: web, image: web, ports: [{containerPort: 80}]}]}}}}\n---\n\
-               {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}";
-    let home = TestDir::with_files(&[("web.yaml", web)]);
-    home.run("run web.yaml --strategy kubectl-drain --seeds 2 --write junit --out out").assert_code(1);
-    let xml = home.read(first_subdirectory(&first_subdirectory(&home.join("out"))).join("junit.xml"));
-    let read = junit_parser::from_reader(xml.as_bytes()).expect("the output is JUnit XML");
-    assert_eq!(read.suites[1].failures, 2, "{xml}");
-    let mut names = std::collections::BTreeSet::new();
-    for case in read.suites.iter().flat_map(|suite| &suite.cases) {
-        assert!(names.insert(&case.name), "{xml}");
-        if case.status.is_failure() {
-            let failure = case.status.failure_as_ref();
-            assert!(failure.text.starts_with(&failure.message), "{xml}");
-        }
-    }
-}
-
-#[test]
 fn csv_files_parse_and_losses_by_cause_sum_to_the_total() {
     let rows = |name| {
         let text = render_format(name);
@@ -144,37 +123,6 @@ fn run_with_every_name_set_to(name: &str) -> (Outcome, Trace) {
     (outcome, trace)
 }
 
-#[test]
-fn names_are_escaped_in_every_output_format() {
-    for name in NAMES_THAT_NEED_ESCAPING {
-        let (outcome, trace) = run_with_every_name_set_to(name);
-        let origin = ResultOrigin { path: name, command: name };
-        let render = |format: &Format| (format.render)(RenderedResult::Run(&outcome, Some(&trace)), origin);
-        let all: Vec<_> =
-            formats::CATALOG.iter().map(|one| (one.name, render(one).expect("the format renders"))).collect();
-        for (form, text) in &all {
-            assert!(!text.contains('\u{1b}'), "{form}: {text}");
-            let acts =
-                |line: &str| form.starts_with("csv") && (line.starts_with(['=', '+', '@']) || line.contains(",="));
-            assert!(!text.lines().any(acts), "{form}: {text}");
-        }
-        let of = |name: &str| &all.iter().find(|(form, _)| *form == name).expect("the format exists").1;
-        let junit = junit_parser::from_reader(of("junit").as_bytes()).expect("the output is JUnit XML");
-        assert!(name.contains('\u{1b}') || junit.suites[0].name == name, "{}", junit.suites[0].name);
-        let (page, _) = of("markdown").split_once("Reproduce:\n\n").expect("the report ends with the command");
-        assert!(!page.contains("<script>") && !page.contains("[x](") && !page.contains(" @everyone"), "{page}");
-        assert!(!of("html").contains("<script>alert"), "{name}");
-        for json in ["sarif", "trace"] {
-            let read: serde_json::Value = serde_json::from_str(of(json)).expect("the output is JSON");
-            let safe = name.replace('\u{1b}', "\\u{1b}");
-            assert!(
-                all_strings_in(&read).iter().any(|text| text.contains(name) || text.contains(&safe)),
-                "{json}: {name}"
-            );
-        }
-    }
-}
-
 fn all_strings_in(value: &serde_json::Value) -> Vec<&str> {
     match value {
         serde_json::Value::String(text) => vec![text],
@@ -226,6 +174,58 @@ mod slow {
             let place = &result["locations"][0]["physicalLocation"];
             assert_eq!(place["artifactLocation"]["uri"], file);
             assert_eq!(place["region"]["startLine"], text.lines().position(|line| line == "[app.web]").unwrap() + 1);
+        }
+    }
+
+    #[test]
+    fn junit_cases_have_distinct_names_and_their_message_in_their_text() {
+        let web = "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 2, \
+                   selector: {matchLabels: {app: web}}, template: {metadata: {labels: {app: web}}, \
+                   spec: {containers: [{name: web, image: web, ports: [{containerPort: 80}]}]}}}}\n---\n\
+                   {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}";
+        let home = TestDir::with_files(&[("web.yaml", web)]);
+        home.run("run web.yaml --strategy kubectl-drain --seeds 2 --write junit --out out").assert_code(1);
+        let xml = home.read(first_subdirectory(&first_subdirectory(&home.join("out"))).join("junit.xml"));
+        let read = junit_parser::from_reader(xml.as_bytes()).expect("the output is JUnit XML");
+        assert_eq!(read.suites[1].failures, 2, "{xml}");
+        let mut names = std::collections::BTreeSet::new();
+        for case in read.suites.iter().flat_map(|suite| &suite.cases) {
+            assert!(names.insert(&case.name), "{xml}");
+            if case.status.is_failure() {
+                let failure = case.status.failure_as_ref();
+                assert!(failure.text.starts_with(&failure.message), "{xml}");
+            }
+        }
+    }
+
+    #[test]
+    fn names_are_escaped_in_every_output_format() {
+        for name in NAMES_THAT_NEED_ESCAPING {
+            let (outcome, trace) = run_with_every_name_set_to(name);
+            let origin = ResultOrigin { path: name, command: name };
+            let render = |format: &Format| (format.render)(RenderedResult::Run(&outcome, Some(&trace)), origin);
+            let all: Vec<_> =
+                formats::CATALOG.iter().map(|one| (one.name, render(one).expect("the format renders"))).collect();
+            for (form, text) in &all {
+                assert!(!text.contains('\u{1b}'), "{form}: {text}");
+                let acts =
+                    |line: &str| form.starts_with("csv") && (line.starts_with(['=', '+', '@']) || line.contains(",="));
+                assert!(!text.lines().any(acts), "{form}: {text}");
+            }
+            let of = |name: &str| &all.iter().find(|(form, _)| *form == name).expect("the format exists").1;
+            let junit = junit_parser::from_reader(of("junit").as_bytes()).expect("the output is JUnit XML");
+            assert!(name.contains('\u{1b}') || junit.suites[0].name == name, "{}", junit.suites[0].name);
+            let (page, _) = of("markdown").split_once("Reproduce:\n\n").expect("the report ends with the command");
+            assert!(!page.contains("<script>") && !page.contains("[x](") && !page.contains(" @everyone"), "{page}");
+            assert!(!of("html").contains("<script>alert"), "{name}");
+            for json in ["sarif", "trace"] {
+                let read: serde_json::Value = serde_json::from_str(of(json)).expect("the output is JSON");
+                let safe = name.replace('\u{1b}', "\\u{1b}");
+                assert!(
+                    all_strings_in(&read).iter().any(|text| text.contains(name) || text.contains(&safe)),
+                    "{json}: {name}"
+                );
+            }
         }
     }
 }

@@ -167,26 +167,6 @@ fn flux_instance(url: &str) -> String {
 }
 
 #[test]
-fn a_source_that_may_be_the_checkout_is_read_from_it_with_a_warning() {
-    let dir = checkout();
-    dir.write("k8s/apps/api.yaml", workload("api"));
-    let flux = |kind: &str, path: &str| kustomization("a", &format!("path: {path}")).replace("GitRepository", kind);
-    let artifact = source("OCIRepository", "url: 'oci://example.com/shop/deploy/manifests'");
-    let release = helm_release("cart", "{}").replace("HelmRepository", "GitRepository");
-    for (objects, name, warning) in [
-        (flux("GitRepository", "./plain"), "/web", "`own` is not in the input, so its paths are read from `.`"),
-        (flux("Bucket", "plain"), "/web", "the Bucket `own` is not in the input"),
-        (flux("OCIRepository", "apps") + &artifact, "/api", "its paths are read from `k8s`"),
-        (release, "shop/cart", "the GitRepository `charts` is not in the input"),
-        (application("a", "path: plain").replace("/shop/", "/fork/"), "a/web", "taken to be this checkout"),
-    ] {
-        dir.write("k8s/prod/all.yaml", &objects);
-        assert_eq!(import(&dir, "k8s/prod --render"), (vec![name.to_owned()], String::new()), "{objects}");
-        run(&dir, "import k8s/prod --render").assert_says(warning);
-    }
-}
-
-#[test]
 fn a_source_that_is_shown_to_be_another_repository_stays_a_gap() {
     let dir = checkout();
     dir.write("first/api.yaml", workload("api"));
@@ -556,24 +536,6 @@ fn each_unread_release_is_a_gap_that_its_files_id_also_accepts() {
 }
 
 #[test]
-fn the_gate_follows_an_unread_release_but_fails_its_change_and_a_blocker_beside_it() {
-    let dir = checkout_with_release();
-    dir.write("apps/web.yaml", Server::sound("web").yaml());
-    let check = |flag: &str| run(&dir, &format!("run apps --seed 1 --no-out --baseline known.json {flag}"));
-    check("--update-baseline").assert_code(0);
-    fs::remove_file(dir.join("apps/all.yaml")).unwrap();
-    dir.write("apps/moved.yaml", helm_release("cart", "{count: 1}"));
-    check("").assert_code(3).assert_says("the input behind unrendered:shop/cart:HelmRelease has changed");
-    check("--update-baseline").assert_code(0);
-    fs::rename(dir.join("apps/moved.yaml"), dir.join("apps/again.yaml")).unwrap();
-    check("").assert_code(0);
-    let spec = "spec: {maxUnavailable: 0, selector: {matchLabels: {app: cart}}}";
-    let pdb = flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: cart, namespace: shop", spec);
-    dir.write("apps/pdb.yaml", pdb);
-    check("").assert_code(3);
-}
-
-#[test]
 fn a_remote_chart_does_not_hide_the_other_sources_of_its_application() {
     let dir = checkout();
     let remote = "{repoURL: 'https://charts.example.com', chart: cache, targetRevision: 1.0.0}";
@@ -782,7 +744,7 @@ mod slow {
     fn advice_for_a_followed_chart_has_no_commands_of_helm_or_kubectl() {
         let dir = checkout();
         dir.write("app.yaml", application("shop", "path: chart"));
-        let output = run(&dir, "advise app.yaml --render --strategy kubectl-drain --patch fixes --seeds 1 --full")
+        let output = run(&dir, "advise app.yaml --render --strategy gke --patch fixes --seeds 1 --full")
             .assert_says("Left to do by hand");
         assert!(!output.text().contains("helm upgrade") && !output.text().contains("kubectl"), "{}", output.text());
     }
@@ -1015,6 +977,44 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
                 run(&dir, "advise prod --render --strategy kubectl-drain --seeds 1 --patch fixes -o json").json();
             assert_eq!(result["patch"]["included"], serde_json::json!([]), "{setting}");
             assert!(result["patch"]["manual"].to_string().contains("must stay 1"), "{setting}");
+        }
+    }
+
+    #[test]
+    fn the_gate_follows_an_unread_release_but_fails_its_change_and_a_blocker_beside_it() {
+        let dir = checkout_with_release();
+        dir.write("apps/web.yaml", Server::sound("web").yaml());
+        let check = |flag: &str| run(&dir, &format!("run apps --seed 1 --no-out --baseline known.json {flag}"));
+        check("--update-baseline").assert_code(0);
+        fs::remove_file(dir.join("apps/all.yaml")).unwrap();
+        dir.write("apps/moved.yaml", helm_release("cart", "{count: 1}"));
+        check("").assert_code(3).assert_says("the input behind unrendered:shop/cart:HelmRelease has changed");
+        check("--update-baseline").assert_code(0);
+        fs::rename(dir.join("apps/moved.yaml"), dir.join("apps/again.yaml")).unwrap();
+        check("").assert_code(0);
+        let spec = "spec: {maxUnavailable: 0, selector: {matchLabels: {app: cart}}}";
+        let pdb = flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: cart, namespace: shop", spec);
+        dir.write("apps/pdb.yaml", pdb);
+        check("").assert_code(3);
+    }
+
+    #[test]
+    fn a_source_that_may_be_the_checkout_is_read_from_it_with_a_warning() {
+        let dir = checkout();
+        dir.write("k8s/apps/api.yaml", workload("api"));
+        let flux = |kind: &str, path: &str| kustomization("a", &format!("path: {path}")).replace("GitRepository", kind);
+        let artifact = source("OCIRepository", "url: 'oci://example.com/shop/deploy/manifests'");
+        let release = helm_release("cart", "{}").replace("HelmRepository", "GitRepository");
+        for (objects, name, warning) in [
+            (flux("GitRepository", "./plain"), "/web", "`own` is not in the input, so its paths are read from `.`"),
+            (flux("Bucket", "plain"), "/web", "the Bucket `own` is not in the input"),
+            (flux("OCIRepository", "apps") + &artifact, "/api", "its paths are read from `k8s`"),
+            (release, "shop/cart", "the GitRepository `charts` is not in the input"),
+            (application("a", "path: plain").replace("/shop/", "/fork/"), "a/web", "taken to be this checkout"),
+        ] {
+            dir.write("k8s/prod/all.yaml", &objects);
+            assert_eq!(import(&dir, "k8s/prod --render"), (vec![name.to_owned()], String::new()), "{objects}");
+            run(&dir, "import k8s/prod --render").assert_says(warning);
         }
     }
 }

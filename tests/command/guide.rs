@@ -174,8 +174,8 @@ fn run_examples(text: &str) -> Result<String, String> {
                 ci_commands_in(&block).into_iter().try_for_each(|command| workspace.run_ci_command(command))?;
             }
             "python" => workspace.run_python_tests(&block)?,
-            // Rust blocks run as doctests. JSON, Dockerfiles and diagrams contain no rollproof command.
-            "rust" | "rust,test_harness" | "json" | "dockerfile" | "plain" => {}
+            // Rust blocks run as doctests or in `library`. JSON, Dockerfiles and diagrams contain no command.
+            "rust" | "rust,test_harness" | "rust,test_harness,no_run" | "json" | "dockerfile" | "plain" => {}
             other => return Err(format!("this test does not know how to check a `{other}` block")),
         }
     }

@@ -199,39 +199,6 @@ fn variables_read(dir: &WorkingDir, command: &str, variables: &[String]) -> Vec<
 }
 
 #[test]
-fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
-    // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare --write` takes
-    // different formats from `run --write`, as does the merge of a comparison.
-    // `ROLLPROOF_SEEDS` sizes proofs, and not `run`. `measure --facts` writes the
-    // file, so a variable must not select it. `init --from` names a scenario. `ROLLPROOF_FAIL_ON`, set for `run`, must
-    // not change the exit code of a job's `compare`.
-    let exempt = [
-        ("import", "strict"),
-        ("compare", "write"),
-        ("merge", "write"),
-        ("run", "seeds"),
-        ("measure", "facts"),
-        ("init", "from"),
-        ("compare", "fail-on"),
-    ];
-    let dir = WorkingDir::new();
-    let options = options_in_help(&dir, "run");
-    assert!(options.len() >= 13, "{options:?}");
-    // The completion script has a case label for every subcommand, wherever the help lists it.
-    let script = dir.stdout("completions bash", &[]);
-    let labels = script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')'));
-    let commands: Vec<&str> = labels.filter(|command| *command != "help").collect();
-    assert!(commands.len() >= 20, "{commands:?}");
-    for command in commands {
-        let mut shared = options_in_help(&dir, command);
-        shared.retain(|long| options.contains(long) && !exempt.contains(&(command, long)));
-        let variables: Vec<String> = shared.iter().map(|long| long.to_uppercase().replace('-', "_")).collect();
-        let read = variables_read(&dir, command, &variables);
-        assert!(variables.iter().all(|name| read.contains(name)), "{command} reads {read:?} of {variables:?}");
-    }
-}
-
-#[test]
 fn overrides_from_the_environment_are_applied_before_the_flags() {
     let workspace = WorkingDir::new();
     let set = "name = \"renamed\"; app.web.replicas=3\napp.web.pdb={ max_unavailable = 1 }";
@@ -529,6 +496,39 @@ mod slow {
                     aliased.stderr
                 );
             }
+        }
+    }
+
+    #[test]
+    fn every_run_option_has_an_env_var_in_each_command_that_shares_it() {
+        // `import --strict` fails on any assumed value, so `ROLLPROOF_STRICT` must not turn it on. `compare --write` takes
+        // different formats from `run --write`, as does the merge of a comparison.
+        // `ROLLPROOF_SEEDS` sizes proofs, and not `run`. `measure --facts` writes the
+        // file, so a variable must not select it. `init --from` names a scenario. `ROLLPROOF_FAIL_ON`, set for `run`, must
+        // not change the exit code of a job's `compare`.
+        let exempt = [
+            ("import", "strict"),
+            ("compare", "write"),
+            ("merge", "write"),
+            ("run", "seeds"),
+            ("measure", "facts"),
+            ("init", "from"),
+            ("compare", "fail-on"),
+        ];
+        let dir = WorkingDir::new();
+        let options = options_in_help(&dir, "run");
+        assert!(options.len() >= 13, "{options:?}");
+        // The completion script has a case label for every subcommand, wherever the help lists it.
+        let script = dir.stdout("completions bash", &[]);
+        let labels = script.lines().filter_map(|line| line.trim().strip_prefix("rollproof,")?.strip_suffix(')'));
+        let commands: Vec<&str> = labels.filter(|command| *command != "help").collect();
+        assert!(commands.len() >= 20, "{commands:?}");
+        for command in commands {
+            let mut shared = options_in_help(&dir, command);
+            shared.retain(|long| options.contains(long) && !exempt.contains(&(command, long)));
+            let variables: Vec<String> = shared.iter().map(|long| long.to_uppercase().replace('-', "_")).collect();
+            let read = variables_read(&dir, command, &variables);
+            assert!(variables.iter().all(|name| read.contains(name)), "{command} reads {read:?} of {variables:?}");
         }
     }
 }

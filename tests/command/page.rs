@@ -86,15 +86,6 @@ fn applying_all_changes_in_the_html_replay_gives_the_final_node_state() {
     assert_eq!((on.count(), upgraded), (8, 6), "3 control-plane nodes and 3 workers upgrade; 2 clients do not");
 }
 
-#[test]
-fn large_cluster_page_has_pod_counts_and_a_bounded_size() {
-    let page = render_html_replay_page("perf/roll-500", &["limits.horizon=\"20m\""], 1);
-    let data = json_embedded_in_html(&page);
-    assert!(data["detail"] == false && data["pods"].as_array().is_some_and(Vec::is_empty));
-    assert!(data["events"].as_array().is_some_and(|events| events.len() <= 20_000));
-    assert!(page.len() < 10_000_000, "{}", page.len());
-}
-
 /// Users cannot observe the etcd of a managed control plane, so the HTML replay page must not show it either.
 #[test]
 fn replay_page_omits_etcd_for_a_managed_control_plane() {
@@ -161,5 +152,14 @@ mod slow {
         let parts: Vec<Json> = findings.iter().map(|it| json!([it["row"], it["hasProblem"], it["hasFix"]])).collect();
         assert_eq!(parts, [json!([0, true, true]), json!([0, false, false])]);
         assert!(findings.iter().all(|finding| !finding["description"].to_string().contains("--seed")));
+    }
+
+    #[test]
+    fn large_cluster_page_has_pod_counts_and_a_bounded_size() {
+        let page = render_html_replay_page("perf/roll-500", &["limits.horizon=\"20m\""], 1);
+        let data = json_embedded_in_html(&page);
+        assert!(data["detail"] == false && data["pods"].as_array().is_some_and(Vec::is_empty));
+        assert!(data["events"].as_array().is_some_and(|events| events.len() <= 20_000));
+        assert!(page.len() < 10_000_000, "{}", page.len());
     }
 }

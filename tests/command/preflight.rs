@@ -158,34 +158,6 @@ fn a_karpenter_instance_size_limits_the_assumed_nodes() {
 }
 
 #[test]
-fn a_pod_that_may_not_start_again_is_no_pass() {
-    let root = "securityContext: {runAsNonRoot: true, runAsUser: 0}";
-    let gate = "readinessGates: [{conditionType: target-health.elbv2.k8s.aws/old}]";
-    for (container, pod, level, topic) in [
-        ("image: web, imagePullPolicy: Never", "", "gap", "image"),
-        ("image: web", root, "outage", "user"),
-        ("image: web", gate, "gap", "gate"),
-    ] {
-        assert_findings(&deployment(container, pod), "", &[&format!("{level} pod-start:shop/web:{topic}")]);
-    }
-    assert_findings(&deployment("image: web, securityContext: {runAsUser: 1}", root), "", &[]);
-}
-
-#[test]
-fn a_large_disk_or_a_zone_that_new_nodes_may_lack_is_a_warning() {
-    let disk = |size| deployment(&format!("image: web, resources: {{requests: {{ephemeral-storage: {size}}}}}"), "");
-    assert_findings(&disk("50Gi"), "", &["warning pod-start:shop/web:disk"]);
-    assert_findings(&disk("1Gi"), "", &[]);
-    let selector = "nodeSelector: {topology.kubernetes.io/zone: z1}";
-    let in_zones = |zones| {
-        let group = eksctl_group(&format!("availabilityZones: [{zones}]"));
-        group.replace(&deployment("image: web", ""), &deployment("image: web", selector))
-    };
-    with_input(&in_zones("z2, z3")).run("run in.yaml --seed 1 --no-out").assert_says("selects zone z1");
-    assert!(!with_input(&in_zones("z1, z2")).run("run in.yaml --seed 1 --no-out").text().contains("selects zone"));
-}
-
-#[test]
 fn an_imported_scenario_follows_an_overridden_target() {
     let dir = with_input(&deployment("image: web", "volumes: [{name: v, gitRepo: {repository: r}}]"));
     dir.write("plan.toml", &dir.run("import in.yaml --to 1.32").assert_code(0).stdout);
@@ -247,20 +219,6 @@ fn kube_proxy_is_judged_only_if_the_upgrade_leaves_it_behind() {
     let proxy = |tag| deployment(&format!("image: 'registry.example/eks/kube-proxy:{tag}'"), "");
     assert_findings(&proxy("v1.29.0-eksbuild.1"), "--to 1.33", &["violation kube-proxy-skew:shop/web"]);
     assert_findings(&proxy("v1.30.0-eksbuild.1"), "--to 1.33", &[]);
-}
-
-#[test]
-fn a_removed_api_is_found_in_a_manifest_and_in_a_long_last_applied_annotation() {
-    let web = deployment("image: web", "");
-    let written =
-        "---\n{apiVersion: rbac.authorization.k8s.io/v1beta1, kind: Role, metadata: {name: r, namespace: shop}}\n";
-    let warning = ["warning removed-api:shop/r:Role"];
-    assert_findings(&(web.clone() + written), "--to 1.22", &warning);
-    assert_findings(&(web.clone() + written), "--to 1.21", &[]);
-    let applied = format!(r#"{{"apiVersion":"rbac.authorization.k8s.io/v1beta1","x":"{}"}}"#, "x".repeat(5000));
-    let live = format!("uid: u, annotations: {{kubectl.kubernetes.io/last-applied-configuration: '{applied}'}}, name:");
-    assert_findings(&(web.clone() + &written.replace("v1beta1", "v1").replace("name:", &live)), "--to 1.22", &warning);
-    assert_findings(&(web + &written.replace("name:", "uid: u, name:")), "--to 1.22", &[]);
 }
 
 #[test]
@@ -498,5 +456,53 @@ mod slow {
         assert_findings(&config("1.36", "managedNodeGroups", "Ubuntu2204"), "", &[]);
         assert_findings(&config("1.32", "nodeGroups", "AmazonLinux2"), "", &["gap retired-node-image:a"]);
         assert_findings(&config("1.33", "nodeGroups", "AmazonLinux2"), "", refused);
+    }
+
+    #[test]
+    fn a_pod_that_may_not_start_again_is_no_pass() {
+        let root = "securityContext: {runAsNonRoot: true, runAsUser: 0}";
+        let gate = "readinessGates: [{conditionType: target-health.elbv2.k8s.aws/old}]";
+        for (container, pod, level, topic) in [
+            ("image: web, imagePullPolicy: Never", "", "gap", "image"),
+            ("image: web", root, "outage", "user"),
+            ("image: web", gate, "gap", "gate"),
+        ] {
+            assert_findings(&deployment(container, pod), "", &[&format!("{level} pod-start:shop/web:{topic}")]);
+        }
+        assert_findings(&deployment("image: web, securityContext: {runAsUser: 1}", root), "", &[]);
+    }
+
+    #[test]
+    fn a_large_disk_or_a_zone_that_new_nodes_may_lack_is_a_warning() {
+        let disk =
+            |size| deployment(&format!("image: web, resources: {{requests: {{ephemeral-storage: {size}}}}}"), "");
+        assert_findings(&disk("50Gi"), "", &["warning pod-start:shop/web:disk"]);
+        assert_findings(&disk("1Gi"), "", &[]);
+        let selector = "nodeSelector: {topology.kubernetes.io/zone: z1}";
+        let in_zones = |zones| {
+            let group = eksctl_group(&format!("availabilityZones: [{zones}]"));
+            group.replace(&deployment("image: web", ""), &deployment("image: web", selector))
+        };
+        with_input(&in_zones("z2, z3")).run("run in.yaml --seed 1 --no-out").assert_says("selects zone z1");
+        assert!(!with_input(&in_zones("z1, z2")).run("run in.yaml --seed 1 --no-out").text().contains("selects zone"));
+    }
+
+    #[test]
+    fn a_removed_api_is_found_in_a_manifest_and_in_a_long_last_applied_annotation() {
+        let web = deployment("image: web", "");
+        let written =
+            "---\n{apiVersion: rbac.authorization.k8s.io/v1beta1, kind: Role, metadata: {name: r, namespace: shop}}\n";
+        let warning = ["warning removed-api:shop/r:Role"];
+        assert_findings(&(web.clone() + written), "--to 1.22", &warning);
+        assert_findings(&(web.clone() + written), "--to 1.21", &[]);
+        let applied = format!(r#"{{"apiVersion":"rbac.authorization.k8s.io/v1beta1","x":"{}"}}"#, "x".repeat(5000));
+        let live =
+            format!("uid: u, annotations: {{kubectl.kubernetes.io/last-applied-configuration: '{applied}'}}, name:");
+        assert_findings(
+            &(web.clone() + &written.replace("v1beta1", "v1").replace("name:", &live)),
+            "--to 1.22",
+            &warning,
+        );
+        assert_findings(&(web + &written.replace("name:", "uid: u, name:")), "--to 1.22", &[]);
     }
 }

@@ -84,22 +84,6 @@ fn nodes_that_never_become_ready_are_removed() {
 }
 
 #[test]
-fn the_time_back_is_that_of_the_rounds_of_new_nodes() {
-    let pool = ["node_pool.workers.count=30", "app.web.replicas=60"];
-    for (strategy, surge) in [("gke-surge", 1), ("gke-surge", 5), ("aks-rolling", 1), ("aks-rolling", 3)] {
-        let rounds = |nodes: u64| nodes.div_ceil(surge) as f64;
-        let setting = format!("strategy.max_surge={surge}");
-        let settings = [&pool[..], &[&setting]].concat();
-        let round = simulate(strategy, &settings).upgrade.pools.last().unwrap().seconds / rounds(30);
-        let outcome = simulate(strategy, &[&settings[..], &["rollback.at=50%"]].concat());
-        // AKS keeps its surge nodes until the pool is done.
-        let nodes = if strategy == "aks-rolling" { 15 + surge } else { 15 };
-        assert_eq!(outcome.rollback.unwrap().nodes, nodes);
-        assert_near(time_back(&outcome), round * rounds(nodes), &format!("{strategy}, {setting}"));
-    }
-}
-
-#[test]
 fn losses_follow_the_share_of_pods_on_new_nodes() {
     for strategy in ["gke-surge", "aks-rolling"] {
         let sizes = ["node_pool.workers.count=30", "app.web.replicas=30", "app.web.cpu=3000m", "strategy.max_surge=1"];
@@ -233,22 +217,6 @@ fn a_share_counts_workers_with_the_new_image() {
 }
 
 #[test]
-fn after_counts_from_the_first_request_that_a_new_worker_can_get() {
-    for strategy in OBEYING {
-        let name = format!("strategy.name={strategy}");
-        let scenario = parse("fleet.toml", FLEET, &[&name, "rollback={ after = '10m', error_rate = '50%' }"]);
-        let (outcome, trace) = run_traced(&scenario, 1);
-        assert_back(&outcome, strategy);
-        let losses = trace.records.iter().filter_map(|record| {
-            let Fact::RequestsLost { since, .. } = record.fact else { return None };
-            Some(since.secs_f64())
-        });
-        let delay = outcome.rollback.unwrap().at_s - losses.fold(f64::INFINITY, f64::min);
-        assert!((delay - 600.0).abs() < 5.0, "{strategy}: {delay}");
-    }
-}
-
-#[test]
 fn after_is_undecided_if_no_request_reaches_a_new_worker() {
     for strategy in ["gke-surge", "second-cluster"] {
         let outcome = simulate(strategy, &["rollback.after=10m", "app.web.traffic.users.rps=0"]);
@@ -338,5 +306,37 @@ mod slow {
         let compared = home.run(&format!("{compare} --set {settings}")).json();
         let sizes = [0, 1, 2].map(|rank| compared["rows"][rank]["rollback"]["nodes"]["median"].as_f64());
         assert_eq!(sizes, [1.0, 3.0, 10.0].map(Some));
+    }
+
+    #[test]
+    fn the_time_back_is_that_of_the_rounds_of_new_nodes() {
+        let pool = ["node_pool.workers.count=30", "app.web.replicas=60"];
+        for (strategy, surge) in [("gke-surge", 1), ("gke-surge", 5), ("aks-rolling", 1), ("aks-rolling", 3)] {
+            let rounds = |nodes: u64| nodes.div_ceil(surge) as f64;
+            let setting = format!("strategy.max_surge={surge}");
+            let settings = [&pool[..], &[&setting]].concat();
+            let round = simulate(strategy, &settings).upgrade.pools.last().unwrap().seconds / rounds(30);
+            let outcome = simulate(strategy, &[&settings[..], &["rollback.at=50%"]].concat());
+            // AKS keeps its surge nodes until the pool is done.
+            let nodes = if strategy == "aks-rolling" { 15 + surge } else { 15 };
+            assert_eq!(outcome.rollback.unwrap().nodes, nodes);
+            assert_near(time_back(&outcome), round * rounds(nodes), &format!("{strategy}, {setting}"));
+        }
+    }
+
+    #[test]
+    fn after_counts_from_the_first_request_that_a_new_worker_can_get() {
+        for strategy in OBEYING {
+            let name = format!("strategy.name={strategy}");
+            let scenario = parse("fleet.toml", FLEET, &[&name, "rollback={ after = '10m', error_rate = '50%' }"]);
+            let (outcome, trace) = run_traced(&scenario, 1);
+            assert_back(&outcome, strategy);
+            let losses = trace.records.iter().filter_map(|record| {
+                let Fact::RequestsLost { since, .. } = record.fact else { return None };
+                Some(since.secs_f64())
+            });
+            let delay = outcome.rollback.unwrap().at_s - losses.fold(f64::INFINITY, f64::min);
+            assert!((delay - 600.0).abs() < 5.0, "{strategy}: {delay}");
+        }
     }
 }

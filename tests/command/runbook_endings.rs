@@ -62,18 +62,6 @@ fn scaling_under_an_autoscaler_is_one_gap_for_every_verb() {
 }
 
 #[test]
-fn a_manifest_under_an_autoscaler_is_a_gap_if_it_changes_the_running_count() {
-    for (replicas, code) in [(1, 3), (2, 0), (4, 3)] {
-        let web = WEB.replace("replicas: 2", &format!("replicas: {replicas}"));
-        let web = format!("{web}        resources: {{requests: {{cpu: 500m}}}}\n");
-        let dir = autoscaled(&web);
-        dir.write("new.yaml", web.replace("nginx:1.27", "nginx:1.28"));
-        run(&dir, "kubectl apply -f new.yaml\nkubectl rollout status deploy/web\n", "").assert_code(code);
-        run(&dir, "kubectl scale deploy/web --replicas=4\n", "").assert_code(3);
-    }
-}
-
-#[test]
 fn a_loop_that_still_waits_at_the_time_limit_blocks() {
     let dir = cluster();
     let endless = "sleep 1\nuntil kubectl get deploy web | grep -q 4/4; do sleep 300; done\n";
@@ -153,5 +141,17 @@ mod slow {
             format!("{POOLS}{}", fault_toml("node-power-off", "target = \"each\"\nevery = \"90d\"")),
         );
         dir.run("rare rare.toml --runbook steps.sh --of ready:web --bound 0.5").assert_code(3).assert_has("steps.sh:1");
+    }
+
+    #[test]
+    fn a_manifest_under_an_autoscaler_is_a_gap_if_it_changes_the_running_count() {
+        for (replicas, code) in [(1, 3), (2, 0), (4, 3)] {
+            let web = WEB.replace("replicas: 2", &format!("replicas: {replicas}"));
+            let web = format!("{web}        resources: {{requests: {{cpu: 500m}}}}\n");
+            let dir = autoscaled(&web);
+            dir.write("new.yaml", web.replace("nginx:1.27", "nginx:1.28"));
+            run(&dir, "kubectl apply -f new.yaml\nkubectl rollout status deploy/web\n", "").assert_code(code);
+            run(&dir, "kubectl scale deploy/web --replicas=4\n", "").assert_code(3);
+        }
     }
 }

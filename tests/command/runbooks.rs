@@ -98,15 +98,6 @@ fn a_saved_scenario_does_not_need_the_runbook_file() {
 }
 
 #[test]
-fn a_runbook_can_be_simulated_on_imported_manifests() {
-    let folder = temp_dir_with_runbook("kubectl get pods -A\n");
-    let shop = repository_root().join("scenarios/shop/web.yaml");
-    fs::copy(shop, folder.join("web.yaml")).unwrap();
-    let run = folder.run("run web.yaml --runbook r.sh -o json").json();
-    assert!(run["upgrade"]["commands"][0]["output"].as_str().unwrap().contains("web-0"), "{run}");
-}
-
-#[test]
 fn saving_a_session_overwrites_another_file_only_with_the_force_flag() {
     let folder = temp_dir_with_runbook("");
     folder.write("d", "notes");
@@ -229,27 +220,6 @@ metadata: {name: web}
 spec: {maxUnavailable: 1, selector: {matchLabels: {app: web}}}
 ";
 
-#[test]
-fn a_session_that_keeps_its_scenario_replies_as_one_that_loads_it_for_each_command() {
-    let dir = TestDir::with_files(&[("web.yaml", WEB_WITH_PRIVATE_VALUE)]);
-    let options = rollproof::ImportOptions::default();
-    let cluster = rollproof::Scenario::from_manifests(&[dir.join("web.yaml")], &options).unwrap();
-    let stop = std::sync::atomic::AtomicBool::new(false);
-    let mut session = rollproof::Session::new(cluster.clone(), 2);
-    session.enter("", &stop).unwrap();
-    let mut loads = Vec::new();
-    for (command, _) in COMMANDS_AND_LOADS {
-        let mut fresh = rollproof::Session::new(cluster.clone(), 2);
-        fresh.load("shell", &session.runbook(), &stop).unwrap();
-        let before = session.loaded_hash().map(str::to_owned);
-        assert_eq!(session.enter(command, &stop).unwrap(), fresh.enter(command, &stop).unwrap(), "{command}");
-        assert_eq!(session.runbook(), fresh.runbook());
-        assert_eq!(session.scenario("r.sh").unwrap().hash, fresh.scenario("r.sh").unwrap().hash, "{command}");
-        loads.push((command, session.loaded_hash() != before.as_deref()));
-    }
-    assert_eq!(loads, COMMANDS_AND_LOADS);
-}
-
 #[cfg(feature = "slow")]
 mod slow {
     use super::*;
@@ -310,5 +280,35 @@ mod slow {
             assert_eq!(output.code, Some(code), "{runbook}");
             assert!(upgrade["blocker"].as_str().unwrap().contains(blocker), "{}", upgrade["blocker"]);
         }
+    }
+
+    #[test]
+    fn a_session_that_keeps_its_scenario_replies_as_one_that_loads_it_for_each_command() {
+        let dir = TestDir::with_files(&[("web.yaml", WEB_WITH_PRIVATE_VALUE)]);
+        let options = rollproof::ImportOptions::default();
+        let cluster = rollproof::Scenario::from_manifests(&[dir.join("web.yaml")], &options).unwrap();
+        let stop = std::sync::atomic::AtomicBool::new(false);
+        let mut session = rollproof::Session::new(cluster.clone(), 2);
+        session.enter("", &stop).unwrap();
+        let mut loads = Vec::new();
+        for (command, _) in COMMANDS_AND_LOADS {
+            let mut fresh = rollproof::Session::new(cluster.clone(), 2);
+            fresh.load("shell", &session.runbook(), &stop).unwrap();
+            let before = session.loaded_hash().map(str::to_owned);
+            assert_eq!(session.enter(command, &stop).unwrap(), fresh.enter(command, &stop).unwrap(), "{command}");
+            assert_eq!(session.runbook(), fresh.runbook());
+            assert_eq!(session.scenario("r.sh").unwrap().hash, fresh.scenario("r.sh").unwrap().hash, "{command}");
+            loads.push((command, session.loaded_hash() != before.as_deref()));
+        }
+        assert_eq!(loads, COMMANDS_AND_LOADS);
+    }
+
+    #[test]
+    fn a_runbook_can_be_simulated_on_imported_manifests() {
+        let folder = temp_dir_with_runbook("kubectl get pods -A\n");
+        let shop = repository_root().join("scenarios/shop/web.yaml");
+        fs::copy(shop, folder.join("web.yaml")).unwrap();
+        let run = folder.run("run web.yaml --runbook r.sh -o json").json();
+        assert!(run["upgrade"]["commands"][0]["output"].as_str().unwrap().contains("web-0"), "{run}");
     }
 }

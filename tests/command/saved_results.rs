@@ -25,17 +25,6 @@ fn has_file(dir: &TestDir, folder: &str, extension: &str) -> bool {
 }
 
 #[test]
-fn merge_writes_the_formats_of_the_shards_or_its_own() {
-    let dir = project();
-    dir.run(&format!("{PROVE} --shard 1/1 --write html --out shards")).assert_code(0);
-    dir.run("merge shards --out first").assert_code(0);
-    assert!(has_file(&dir, "first", "html"));
-    dir.run("merge shards --write junit --out second").assert_code(0);
-    assert!(has_file(&dir, "second", "xml") && !has_file(&dir, "second", "html"));
-    dir.run("merge shards --write csv-seeds").assert_error(2, "unknown format `csv-seeds`");
-}
-
-#[test]
 fn verify_takes_the_folder_of_a_proof() {
     let dir = project();
     dir.run(PROVE).assert_code(0);
@@ -47,4 +36,20 @@ fn explain_points_from_a_comparison_to_its_variants() {
     let dir = project();
     dir.run("compare plan.toml --vary node_pool.workers.count=1,2 --seeds 2");
     dir.run_args(&["explain", &result_folder(&dir)]).assert_code(2).assert_says("this is a comparison");
+}
+
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn merge_writes_the_formats_of_the_shards_or_its_own() {
+        let dir = project();
+        dir.run(&format!("{PROVE} --shard 1/1 --write html --out shards")).assert_code(0);
+        dir.run("merge shards --out first").assert_code(0);
+        assert!(has_file(&dir, "first", "html"));
+        dir.run("merge shards --write junit --out second").assert_code(0);
+        assert!(has_file(&dir, "second", "xml") && !has_file(&dir, "second", "html"));
+        dir.run("merge shards --write csv-seeds").assert_error(2, "unknown format `csv-seeds`");
+    }
 }

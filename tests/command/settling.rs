@@ -113,17 +113,6 @@ fn describe_shows_the_static_pods_and_the_taint_of_an_old_master() {
 }
 
 #[test]
-fn every_verb_reads_its_operands_alike() {
-    for command in ["get", "describe", "label"] {
-        let change = if command == "label" { "a=b" } else { "" };
-        let works = shell(&format!("{CREATE}kubectl {command} deployments.v1.apps web {change}\n"));
-        assert!(!works.contains("error"), "{works}");
-        let fails = shell(&format!("{CREATE}kubectl {command} deploy web -A {change}\n"));
-        assert_contains(&fails, "cannot be retrieved by name across all namespaces");
-    }
-}
-
-#[test]
 fn the_shell_says_how_to_reach_your_own_shell() {
     assert_contains(&shell("rollproof lab start 2 ../lab-2\n"), "type `exit`");
     assert_contains(&shell("cd ..\n"), "the directory stays the same");
@@ -154,4 +143,20 @@ fn a_forbidden_change_is_named_once() {
     let changes = "undo them\n    Deployment.web.spec.template.spec.containers.web.livenessProbe\n    \
                    PodDisruptionBudget.web\n  You may change";
     dir.run_with_stdin("shell", commands).assert_has(changes);
+}
+
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn every_verb_reads_its_operands_alike() {
+        for command in ["get", "describe", "label"] {
+            let change = if command == "label" { "a=b" } else { "" };
+            let works = shell(&format!("{CREATE}kubectl {command} deployments.v1.apps web {change}\n"));
+            assert!(!works.contains("error"), "{works}");
+            let fails = shell(&format!("{CREATE}kubectl {command} deploy web -A {change}\n"));
+            assert_contains(&fails, "cannot be retrieved by name across all namespaces");
+        }
+    }
 }

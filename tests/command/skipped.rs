@@ -30,16 +30,6 @@ fn release(version: &str, replicas: u32) -> String {
 }
 
 #[test]
-fn hidden_manifests_are_a_gap_until_they_are_read_or_excluded() {
-    for (path, argument) in [("app/.k8s/api.yaml", "app/.k8s"), ("app/.api.yaml", "app/.api.yaml")] {
-        let dir = TestDir::with_files(&[("app/web.yaml", &web()), (path, &Server::sound("api").yaml())]);
-        dir.run(RUN).assert_code(3).assert_says(&format!("unread:{argument}"));
-        dir.run(&format!("{RUN} {argument}")).assert_code(0);
-        dir.run(&format!("{RUN} --exclude {argument}")).assert_code(0);
-    }
-}
-
-#[test]
 fn a_manifest_in_the_script_of_a_pipeline_is_no_gap() {
     let script = "steps:\n- run: |\n    kubectl apply -f - <<E\n    apiVersion: apps/v1\n    kind: Deployment\n    E\n";
     TestDir::with_files(&[("app/web.yaml", &web()), ("app/.github/ci.yml", script)]).run(RUN).assert_code(0);
@@ -53,18 +43,6 @@ fn a_linked_directory_is_a_gap_unless_its_files_are_read() {
     dir.run(RUN).assert_code(0);
     std::os::unix::fs::symlink(dir.join("shared"), dir.join("app/more")).unwrap();
     dir.run(RUN).assert_code(3).assert_says("unread:app/more");
-}
-
-#[test]
-fn a_variable_count_is_a_gap_in_any_kind_of_object() {
-    for (api, kind, fields) in [
-        ("postgresql.cnpg.io/v1", "Cluster", "spec: {instances: '${N}'}"),
-        ("rabbitmq.com/v1beta1", "RabbitmqCluster", "spec: {replicas: '${N:=3}'}"),
-        ("eksctl.io/v1alpha5", "ClusterConfig", "managedNodeGroups: [{name: a, desiredCapacity: '${N}'}]"),
-    ] {
-        let output = run_with(&flow_style_manifest(api, kind, "name: x, namespace: shop", fields), "");
-        output.assert_code(3).assert_says(&format!("unrendered:shop/x:{kind}"));
-    }
 }
 
 #[test]
@@ -82,27 +60,6 @@ fn a_budget_that_never_opens_is_a_gap_without_pods() {
     };
     run_with(&budget("maxUnavailable: 0"), "").assert_code(3).assert_says("task_time");
     run_with(&budget("maxUnavailable: 1"), "").assert_code(0);
-}
-
-#[test]
-fn a_gateway_is_judged_without_a_route_that_resolves_to_it() {
-    let gateway = |metadata, class| {
-        let spec = format!("spec: {{gatewayClassName: {class}, listeners: [{{name: a, port: 80, protocol: HTTP}}]}}");
-        flow_style_manifest("gateway.networking.k8s.io/v1", "Gateway", metadata, &spec)
-    };
-    let spec = "spec: {parentRefs: [{name: edge, namespace: ingress}], \
-                rules: [{backendRefs: [{name: web-deployment, port: 8080}]}]}";
-    let route = flow_style_manifest("gateway.networking.k8s.io/v1", "HTTPRoute", "name: web, namespace: shop", spec);
-    run_with(&gateway("name: edge", "istio"), "").assert_code(1).assert_has("edge");
-    run_with(&gateway("name: edge", "other"), "").assert_code(3).assert_says("gateway:default/edge");
-    run_with(&(gateway("name: edge", "gke-l7-rilb") + &route), "").assert_code(3).assert_says("--default-namespace");
-}
-
-#[test]
-fn a_merge_key_that_contradicts_an_earlier_key_is_a_gap() {
-    let with = |rule| Server { pdb: Some(rule), ..Server::sound("api") }.yaml();
-    run_with(&with("minAvailable: 2, <<: {minAvailable: 3}"), "").assert_code(3).assert_says("merge key");
-    run_with(&with("<<: {minAvailable: 3}, minAvailable: 2"), "").assert_code(0);
 }
 
 #[test]
@@ -141,59 +98,6 @@ fn a_strategy_that_drains_nothing_says_so() {
 }
 
 #[test]
-fn a_known_gap_covers_a_new_chart_version_and_no_other_change() {
-    let dir = app_with(&release("1.2.3", 3));
-    dir.run(&format!("{GATE} --update-baseline")).assert_code(0);
-    dir.write("app/more.yaml", release("1.3.0", 3));
-    dir.run(GATE).assert_code(0);
-    dir.write("app/more.yaml", release("1.3.0", 1));
-    dir.run(GATE).assert_code(3).assert_says("has changed");
-}
-
-#[test]
-fn a_known_variable_count_covers_no_other_workload_of_its_file() {
-    let api = with_variable_count(&Server::sound("api"));
-    let dir = app_with(&api);
-    dir.run(&format!("{GATE} --update-baseline")).assert_code(0);
-    dir.write("app/more.yaml", api.replace("app:1", "app:2"));
-    dir.run(GATE).assert_code(0);
-    dir.write("app/more.yaml", api.replace("maxUnavailable: 1", "minAvailable: 5"));
-    dir.run(GATE).assert_code(3);
-    dir.write("app/more.yaml", api + &with_variable_count(&Server::sound("cart")));
-    dir.run(GATE).assert_code(3).assert_says("unrendered:shop/cart:Deployment");
-}
-
-#[test]
-fn a_known_chart_or_kustomization_covers_no_change_of_its_files() {
-    let patch = |replicas| {
-        format!("{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: x}}, spec: {{replicas: {replicas}}}}}")
-    };
-    let kustomization =
-        "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\npatches: [{path: patch.yaml}]\n";
-    for (root, text, file, [before, after]) in [
-        ("Chart.yaml", "name: cart\n", "values.yaml", ["replicas: 3\n".to_owned(), "replicas: 1\n".to_owned()]),
-        ("kustomization.yaml", kustomization, "patch.yaml", [patch(3), patch(1)]),
-    ] {
-        let dir = TestDir::with_files(&[("app/web.yaml", &web()), (&format!("app/cart/{root}"), text)]);
-        dir.write(format!("app/cart/{file}"), before);
-        dir.run(&format!("{GATE} --update-baseline")).assert_code(0);
-        dir.run(GATE).assert_code(0);
-        dir.write(format!("app/cart/{file}"), after);
-        dir.run(GATE).assert_code(3);
-    }
-}
-
-#[test]
-fn a_preflight_problem_refutes_is_a_gap_or_warns_by_its_level() {
-    let with = |old, new| run_with(&Server::sound("api").yaml().replace(old, new), "");
-    let root = "name: main, securityContext: {runAsNonRoot: true, runAsUser: 0},";
-    with("name: main,", root).assert_code(1).assert_says("runAsNonRoot");
-    with("name: main,", "name: main, imagePullPolicy: Never,").assert_code(3).assert_says("pod-start:shop/api:image");
-    with("example.test/app:1", "bitnami/nginx:1.25").assert_code(3).assert_says("retired-registry:shop/api:bitnami");
-    with("example.test/app:1", "k8s.gcr.io/echo:1").assert_code(0).assert_has("WARNING");
-}
-
-#[test]
 fn a_rule_that_rests_on_an_assumed_version_only_warns() {
     let yaml =
         Server { placement: "volumes: [{name: a, glusterfs: {endpoints: a, path: a}}],", ..Server::sound("api") };
@@ -226,13 +130,122 @@ fn a_misspelt_rolling_update_field_of_a_kops_cluster_is_a_gap() {
     assert!(!run("maxUnavailable").contains("pool:defaults"));
 }
 
-#[test]
-fn a_second_result_leaves_no_file_of_the_first() {
-    let dir = app_with(&Server::sound("api").yaml());
-    let run = "run app --seed 1 --out saved";
-    dir.run(&format!("{run} --write junit"));
-    let has_junit = || crate::harness::read_tree(&dir.join("saved")).keys().any(|path| path.ends_with("junit.xml"));
-    assert!(has_junit());
-    dir.run(run);
-    assert!(!has_junit());
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn hidden_manifests_are_a_gap_until_they_are_read_or_excluded() {
+        for (path, argument) in [("app/.k8s/api.yaml", "app/.k8s"), ("app/.api.yaml", "app/.api.yaml")] {
+            let dir = TestDir::with_files(&[("app/web.yaml", &web()), (path, &Server::sound("api").yaml())]);
+            dir.run(RUN).assert_code(3).assert_says(&format!("unread:{argument}"));
+            dir.run(&format!("{RUN} {argument}")).assert_code(0);
+            dir.run(&format!("{RUN} --exclude {argument}")).assert_code(0);
+        }
+    }
+
+    #[test]
+    fn a_known_chart_or_kustomization_covers_no_change_of_its_files() {
+        let patch = |replicas| {
+            format!("{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: x}}, spec: {{replicas: {replicas}}}}}")
+        };
+        let kustomization =
+            "apiVersion: kustomize.config.k8s.io/v1beta1\nkind: Kustomization\npatches: [{path: patch.yaml}]\n";
+        for (root, text, file, [before, after]) in [
+            ("Chart.yaml", "name: cart\n", "values.yaml", ["replicas: 3\n".to_owned(), "replicas: 1\n".to_owned()]),
+            ("kustomization.yaml", kustomization, "patch.yaml", [patch(3), patch(1)]),
+        ] {
+            let dir = TestDir::with_files(&[("app/web.yaml", &web()), (&format!("app/cart/{root}"), text)]);
+            dir.write(format!("app/cart/{file}"), before);
+            dir.run(&format!("{GATE} --update-baseline")).assert_code(0);
+            dir.run(GATE).assert_code(0);
+            dir.write(format!("app/cart/{file}"), after);
+            dir.run(GATE).assert_code(3);
+        }
+    }
+
+    #[test]
+    fn a_known_variable_count_covers_no_other_workload_of_its_file() {
+        let api = with_variable_count(&Server::sound("api"));
+        let dir = app_with(&api);
+        dir.run(&format!("{GATE} --update-baseline")).assert_code(0);
+        dir.write("app/more.yaml", api.replace("app:1", "app:2"));
+        dir.run(GATE).assert_code(0);
+        dir.write("app/more.yaml", api.replace("maxUnavailable: 1", "minAvailable: 5"));
+        dir.run(GATE).assert_code(3);
+        dir.write("app/more.yaml", api + &with_variable_count(&Server::sound("cart")));
+        dir.run(GATE).assert_code(3).assert_says("unrendered:shop/cart:Deployment");
+    }
+
+    #[test]
+    fn a_preflight_problem_refutes_is_a_gap_or_warns_by_its_level() {
+        let with = |old, new| run_with(&Server::sound("api").yaml().replace(old, new), "");
+        let root = "name: main, securityContext: {runAsNonRoot: true, runAsUser: 0},";
+        with("name: main,", root).assert_code(1).assert_says("runAsNonRoot");
+        with("name: main,", "name: main, imagePullPolicy: Never,")
+            .assert_code(3)
+            .assert_says("pod-start:shop/api:image");
+        with("example.test/app:1", "bitnami/nginx:1.25")
+            .assert_code(3)
+            .assert_says("retired-registry:shop/api:bitnami");
+        with("example.test/app:1", "k8s.gcr.io/echo:1").assert_code(0).assert_has("WARNING");
+    }
+
+    #[test]
+    fn a_variable_count_is_a_gap_in_any_kind_of_object() {
+        for (api, kind, fields) in [
+            ("postgresql.cnpg.io/v1", "Cluster", "spec: {instances: '${N}'}"),
+            ("rabbitmq.com/v1beta1", "RabbitmqCluster", "spec: {replicas: '${N:=3}'}"),
+            ("eksctl.io/v1alpha5", "ClusterConfig", "managedNodeGroups: [{name: a, desiredCapacity: '${N}'}]"),
+        ] {
+            let output = run_with(&flow_style_manifest(api, kind, "name: x, namespace: shop", fields), "");
+            output.assert_code(3).assert_says(&format!("unrendered:shop/x:{kind}"));
+        }
+    }
+
+    #[test]
+    fn a_second_result_leaves_no_file_of_the_first() {
+        let dir = app_with(&Server::sound("api").yaml());
+        let run = "run app --seed 1 --out saved";
+        dir.run(&format!("{run} --write junit"));
+        let has_junit = || crate::harness::read_tree(&dir.join("saved")).keys().any(|path| path.ends_with("junit.xml"));
+        assert!(has_junit());
+        dir.run(run);
+        assert!(!has_junit());
+    }
+
+    #[test]
+    fn a_known_gap_covers_a_new_chart_version_and_no_other_change() {
+        let dir = app_with(&release("1.2.3", 3));
+        dir.run(&format!("{GATE} --update-baseline")).assert_code(0);
+        dir.write("app/more.yaml", release("1.3.0", 3));
+        dir.run(GATE).assert_code(0);
+        dir.write("app/more.yaml", release("1.3.0", 1));
+        dir.run(GATE).assert_code(3).assert_says("has changed");
+    }
+
+    #[test]
+    fn a_gateway_is_judged_without_a_route_that_resolves_to_it() {
+        let gateway = |metadata, class| {
+            let spec =
+                format!("spec: {{gatewayClassName: {class}, listeners: [{{name: a, port: 80, protocol: HTTP}}]}}");
+            flow_style_manifest("gateway.networking.k8s.io/v1", "Gateway", metadata, &spec)
+        };
+        let spec = "spec: {parentRefs: [{name: edge, namespace: ingress}], \
+                    rules: [{backendRefs: [{name: web-deployment, port: 8080}]}]}";
+        let route =
+            flow_style_manifest("gateway.networking.k8s.io/v1", "HTTPRoute", "name: web, namespace: shop", spec);
+        run_with(&gateway("name: edge", "istio"), "").assert_code(1).assert_has("edge");
+        run_with(&gateway("name: edge", "other"), "").assert_code(3).assert_says("gateway:default/edge");
+        run_with(&(gateway("name: edge", "gke-l7-rilb") + &route), "")
+            .assert_code(3)
+            .assert_says("--default-namespace");
+    }
+
+    #[test]
+    fn a_merge_key_that_contradicts_an_earlier_key_is_a_gap() {
+        let with = |rule| Server { pdb: Some(rule), ..Server::sound("api") }.yaml();
+        run_with(&with("minAvailable: 2, <<: {minAvailable: 3}"), "").assert_code(3).assert_says("merge key");
+        run_with(&with("<<: {minAvailable: 3}, minAvailable: 2"), "").assert_code(0);
+    }
 }

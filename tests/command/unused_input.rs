@@ -111,18 +111,6 @@ fn an_override_adds_a_workload_only_to_a_scenario() {
 }
 
 #[test]
-fn a_workload_with_an_open_gap_is_not_called_safe() {
-    let dir = web_with(&[]);
-    let safe = |arguments: &str| dir.run(&format!("{RUN} -o json {arguments}")).json()["safe_workloads"][0].is_object();
-    let scenario = dir.run("import app").stdout;
-    for (id, is_safe) in [("denied:PodDisruptionBudget", false), ("field:default/web:a", false), ("field:a/b:c", true)]
-    {
-        dir.write("s.toml", format!("{scenario}\n[[gap]]\nid = \"{id}\"\nmessage = \"m\"\nfix = \"f\"\n"));
-        assert_eq!(safe("s.toml"), is_safe, "{id}");
-    }
-}
-
-#[test]
 fn nothing_is_quoted_from_a_file_of_another_kind() {
     for text in ["PASSWORD=hunter2(\n", "kind: Secret\ndata:\n  password: hunter2\n", "{\"password\": \"hunter2\"}"] {
         for (option, kind) in [("facts", "a facts file"), ("profile", "a profile"), ("runbook", "a runbook")] {
@@ -225,30 +213,56 @@ mod slow {
         let dir = TestDir::with_files(&[("plan.toml", plan)]);
         dir.run("prove plan.toml --kinds node-power-off --bound 0.3 --fail-fast").assert_code(1).assert_has("serves");
     }
-}
 
-#[test]
-fn a_maintenance_window_in_terraform_is_listed_with_the_key_to_set() {
-    let gke = r#""node_pool": [{"name": "main", "node_count": 3}], "master_version": "1.35.4",
-        "maintenance_policy": [{"recurring_window": [], "daily_maintenance_window": [WINDOW]}]"#;
-    let aks = r#""default_node_pool": [{"name": "main", "node_count": 3}], "kubernetes_version": "1.35.4",
-        "maintenance_window_auto_upgrade": [WINDOW]"#;
-    for (kind, values, key) in [
-        ("google_container_cluster", gke, "strategy.maintenance_window_duration"),
-        ("azurerm_kubernetes_cluster", aks, "strategy.window_lasts"),
-    ] {
-        let state = format!(
-            r#"{{"format_version": "1.0", "values": {{"root_module": {{"resources": [{{"address": "{kind}.prod",
-            "mode": "managed", "type": "{kind}", "name": "prod", "values": {{"name": "prod", {values}}}}}]}}}}}}"#
-        );
-        let dir = web_with(&[("app/state.json", &state.replace("WINDOW", ""))]);
-        let without = dir.run(&format!("{RUN} app -o json")).json();
-        assert!(without["unused"].is_null(), "{}", without["unused"]);
-        dir.write("app/state.json", state.replace("WINDOW", r#"{"start_time": "03:00"}"#));
-        let listed = format!("not used: the maintenance window of {kind}.prod");
-        dir.run(&format!("{RUN} app")).assert_says(&listed).assert_says(key);
-        let with = dir.run(&format!("{RUN} app -o json")).json();
-        assert_eq!((&with["verdict"], &with["digest"]), (&without["verdict"], &without["digest"]));
+    #[test]
+    fn a_fact_that_is_not_used_and_could_refute_the_plan_is_a_gap() {
+        for (facts, id) in [
+            ("[cluster]\nstrategy.budget = 3", "facts:cluster.strategy.budget"),
+            ("[workload.'default/web']\npre_stop = '1s'", "facts:default/web:pre_stop"),
+            ("[workload.'default/web']\nload_balancer.preset = 'nlb-ip'", "facts:default/web:load_balancer"),
+            ("[workload.'defautl/*']\nlatency = '9s'", "facts:defautl"),
+        ] {
+            web_with(&[("app/rollproof-facts.toml", facts)]).run(&format!("{RUN} app")).assert_code(3).assert_says(id);
+        }
+    }
+
+    #[test]
+    fn a_maintenance_window_in_terraform_is_listed_with_the_key_to_set() {
+        let gke = r#""node_pool": [{"name": "main", "node_count": 3}], "master_version": "1.35.4",
+            "maintenance_policy": [{"recurring_window": [], "daily_maintenance_window": [WINDOW]}]"#;
+        let aks = r#""default_node_pool": [{"name": "main", "node_count": 3}], "kubernetes_version": "1.35.4",
+            "maintenance_window_auto_upgrade": [WINDOW]"#;
+        for (kind, values, key) in [
+            ("google_container_cluster", gke, "strategy.maintenance_window_duration"),
+            ("azurerm_kubernetes_cluster", aks, "strategy.window_lasts"),
+        ] {
+            let state = format!(
+                r#"{{"format_version": "1.0", "values": {{"root_module": {{"resources": [{{"address": "{kind}.prod",
+                "mode": "managed", "type": "{kind}", "name": "prod", "values": {{"name": "prod", {values}}}}}]}}}}}}"#
+            );
+            let dir = web_with(&[("app/state.json", &state.replace("WINDOW", ""))]);
+            let without = dir.run(&format!("{RUN} app -o json")).json();
+            assert!(without["unused"].is_null(), "{}", without["unused"]);
+            dir.write("app/state.json", state.replace("WINDOW", r#"{"start_time": "03:00"}"#));
+            let listed = format!("not used: the maintenance window of {kind}.prod");
+            dir.run(&format!("{RUN} app")).assert_says(&listed).assert_says(key);
+            let with = dir.run(&format!("{RUN} app -o json")).json();
+            assert_eq!((&with["verdict"], &with["digest"]), (&without["verdict"], &without["digest"]));
+        }
+    }
+
+    #[test]
+    fn a_workload_with_an_open_gap_is_not_called_safe() {
+        let dir = web_with(&[]);
+        let safe =
+            |arguments: &str| dir.run(&format!("{RUN} -o json {arguments}")).json()["safe_workloads"][0].is_object();
+        let scenario = dir.run("import app").stdout;
+        for (id, is_safe) in
+            [("denied:PodDisruptionBudget", false), ("field:default/web:a", false), ("field:a/b:c", true)]
+        {
+            dir.write("s.toml", format!("{scenario}\n[[gap]]\nid = \"{id}\"\nmessage = \"m\"\nfix = \"f\"\n"));
+            assert_eq!(safe("s.toml"), is_safe, "{id}");
+        }
     }
 }
 
@@ -261,16 +275,4 @@ fn a_set_that_no_variant_uses_is_refused() {
         .assert_says("no variant");
     let surges = "--strategy aks-rolling --set strategy.max_unavailable=1 --vary strategy.max_surge=";
     dir.run(&format!("{compare} {surges}1,2")).assert_code(2).assert_says("has no effect");
-}
-
-#[test]
-fn a_fact_that_is_not_used_and_could_refute_the_plan_is_a_gap() {
-    for (facts, id) in [
-        ("[cluster]\nstrategy.budget = 3", "facts:cluster.strategy.budget"),
-        ("[workload.'default/web']\npre_stop = '1s'", "facts:default/web:pre_stop"),
-        ("[workload.'default/web']\nload_balancer.preset = 'nlb-ip'", "facts:default/web:load_balancer"),
-        ("[workload.'defautl/*']\nlatency = '9s'", "facts:defautl"),
-    ] {
-        web_with(&[("app/rollproof-facts.toml", facts)]).run(&format!("{RUN} app")).assert_code(3).assert_says(id);
-    }
 }

@@ -244,15 +244,6 @@ fn a_false_flag_in_a_measurement_equals_an_absent_one() {
     }
 }
 
-// Without a preStop hook, a real cluster refused 21 to 38 requests and black-holed 48 to 140; with a 5 s hook, none.
-#[test]
-fn five_second_prestop_hook_prevents_loss_in_a_rolling_restart() {
-    let names = ["ok", "refused", "black hole"];
-    let [ok, refused, hole] = simulated_medians("rollout", &rollout_params(0, false, "abrupt"), names);
-    assert!((15.0..=40.0).contains(&refused) && (40.0..=150.0).contains(&hole) && ok < 5550.0);
-    assert_eq!(simulated_medians("rollout", &rollout_params(5, false, "abrupt"), names), [5600.0, 0.0, 0.0]);
-}
-
 // On keep-alive connections, a real cluster refused 2 to 6 requests and black-holed none. On new connections, it
 // refused 21 to 38 and black-holed 48 to 140.
 #[test]
@@ -262,17 +253,6 @@ fn new_connections_lose_over_five_times_as_much_as_kept_alive_ones() {
     let new = simulated_medians("rollout", &rollout_params(0, false, "abrupt"), names);
     assert!(kept[0] <= 10.0 && kept[2] == 0.0 && new[0] >= 15.0 && new[2] >= 40.0, "{kept:?} against {new:?}");
     assert!(kept.iter().sum::<f64>() * 5.0 < new.iter().sum::<f64>(), "{kept:?} against {new:?}");
-}
-
-// On a real cluster, 2 to 29 requests were reset if the process exited immediately, and 0 to 5 if it finished them
-// first. Equally many were refused.
-#[test]
-fn graceful_exit_resets_fewer_requests_but_refuses_as_many() {
-    let names = ["refused", "cut"];
-    let abrupt = simulated_medians("rollout", &rollout_params(0, false, "abrupt"), names);
-    let graceful = simulated_medians("rollout", &rollout_params(0, false, "graceful"), names);
-    assert!(abrupt[1] >= 1.5 * graceful[1] && abrupt[1] >= 2.0, "{abrupt:?} against {graceful:?}");
-    assert!((graceful[0] / abrupt[0] - 1.0).abs() < 0.35, "{abrupt:?} against {graceful:?}");
 }
 
 #[test]
@@ -506,5 +486,25 @@ mod slow {
         let page = rollproof::internals::fidelity_text::render(&compare_with_measurements(all, 20, 0), false);
         assert!(page.lines().all(|line| line.chars().count() <= 80), "{page}");
         assert!(!page.contains('…'), "no line is truncated:\n{page}");
+    }
+
+    // On a real cluster, 2 to 29 requests were reset if the process exited immediately, and 0 to 5 if it finished them
+    // first. Equally many were refused.
+    #[test]
+    fn graceful_exit_resets_fewer_requests_but_refuses_as_many() {
+        let names = ["refused", "cut"];
+        let abrupt = simulated_medians("rollout", &rollout_params(0, false, "abrupt"), names);
+        let graceful = simulated_medians("rollout", &rollout_params(0, false, "graceful"), names);
+        assert!(abrupt[1] >= 1.5 * graceful[1] && abrupt[1] >= 2.0, "{abrupt:?} against {graceful:?}");
+        assert!((graceful[0] / abrupt[0] - 1.0).abs() < 0.35, "{abrupt:?} against {graceful:?}");
+    }
+
+    // Without a preStop hook, a real cluster refused 21 to 38 requests and black-holed 48 to 140; with a 5 s hook, none.
+    #[test]
+    fn five_second_prestop_hook_prevents_loss_in_a_rolling_restart() {
+        let names = ["ok", "refused", "black hole"];
+        let [ok, refused, hole] = simulated_medians("rollout", &rollout_params(0, false, "abrupt"), names);
+        assert!((15.0..=40.0).contains(&refused) && (40.0..=150.0).contains(&hole) && ok < 5550.0);
+        assert_eq!(simulated_medians("rollout", &rollout_params(5, false, "abrupt"), names), [5600.0, 0.0, 0.0]);
     }
 }

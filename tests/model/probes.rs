@@ -83,25 +83,6 @@ fn median(mut values: Vec<f64>) -> f64 {
     values[values.len() / 2]
 }
 
-#[test]
-fn sigterm_of_the_etcd_leader_fails_at_most_two_puts_per_member() {
-    let scenario = leader_stop_scenario(3, "term", false, ETCD_VERSION_WITHOUT_PRE_VOTE);
-    for seed in 1..=40 {
-        for figures in surviving_member_probes(&scenario, seed) {
-            assert!(figures.failed <= 2, "seed {seed}: {}", figures.failed);
-            let [gap, since] = figures.longest_ok_gap_s.expect("some puts succeed");
-            assert!(gap < 0.1, "seed {seed}: a gap of {gap} s starting at {since}");
-            if let Some([first, last]) = figures.failed_sent_s {
-                assert!(
-                    last - FAULT_TIME_S < 0.1 && first >= FAULT_TIME_S - PUT_INTERVAL_S,
-                    "seed {seed}: the leader transfers leadership immediately"
-                );
-                assert!((7.0..7.02).contains(&figures.fail_after_s), "seed {seed}: {}", figures.fail_after_s);
-            }
-        }
-    }
-}
-
 // Source: etcd server/embed/etcd.go, stopServers: shutdown waits for open streams, up to the request timeout.
 #[test]
 fn api_server_watches_delay_etcd_leadership_transfer_by_seven_seconds() {
@@ -317,6 +298,25 @@ mod slow {
             let ours = [mean, quantile(0.5), quantile(0.9), quantile(0.99)];
             let near = ours.iter().zip(expected).all(|(ours, real)| (ours / real - 1.0).abs() < 0.15);
             assert!(near, "{members} members, {etcd}, {network}: {ours:.2?}, expected {expected:.2?}");
+        }
+    }
+
+    #[test]
+    fn sigterm_of_the_etcd_leader_fails_at_most_two_puts_per_member() {
+        let scenario = leader_stop_scenario(3, "term", false, ETCD_VERSION_WITHOUT_PRE_VOTE);
+        for seed in 1..=40 {
+            for figures in surviving_member_probes(&scenario, seed) {
+                assert!(figures.failed <= 2, "seed {seed}: {}", figures.failed);
+                let [gap, since] = figures.longest_ok_gap_s.expect("some puts succeed");
+                assert!(gap < 0.1, "seed {seed}: a gap of {gap} s starting at {since}");
+                if let Some([first, last]) = figures.failed_sent_s {
+                    assert!(
+                        last - FAULT_TIME_S < 0.1 && first >= FAULT_TIME_S - PUT_INTERVAL_S,
+                        "seed {seed}: the leader transfers leadership immediately"
+                    );
+                    assert!((7.0..7.02).contains(&figures.fail_after_s), "seed {seed}: {}", figures.fail_after_s);
+                }
+            }
         }
     }
 }

@@ -199,15 +199,6 @@ fn an_unknown_strategy_or_fault_kind_fails_the_search() {
     }
 }
 
-#[test]
-fn cases_find_a_flaw_of_packed_replicas_unless_the_placement_is_stated() {
-    let (_folder, search) = search();
-    let loose = web(2).set("app.web.pdb=none").set("node_pool.workers.count=6").invariant(at_least(1));
-    let found = failure(&search, &cases_of(Just(loose.clone())), holds);
-    assert!(found.case.toml().contains("packed"), "{found}");
-    search.cases(5).find(&cases_of(Just(loose.set("cluster.placement=scheduler"))), holds).unwrap();
-}
-
 rollproof::check! {
     #[should_panic(expected = "7 replicas")]
     fn a_panic_shrinks(case in cases_of((1..20_u32).prop_map(web))) {
@@ -282,17 +273,6 @@ fn a_property_can_add_a_sometimes_and_see_which_case_satisfies_it() {
         Ok(outcome.ensure_holds()?)
     });
     result.unwrap();
-}
-
-#[test]
-fn a_rejected_case_does_not_satisfy_sometimes() {
-    let (_folder, search) = search();
-    let found = failure(&search.cases(4), &reaching([2, 3]), |case| {
-        let outcome = case.run()?;
-        prop_assume!(replicas(case) == 2);
-        Ok(outcome.ensure_holds()?)
-    });
-    assert!(found.why.contains("has 3"), "{found}");
 }
 
 #[test]
@@ -527,6 +507,47 @@ mod slow {
             assert_eq!(printed.matches("seed ").count(), expected, "{printed}");
         }
     }
+
+    #[test]
+    fn a_rejected_case_does_not_satisfy_sometimes() {
+        let (_folder, search) = search();
+        let found = failure(&search.cases(4), &reaching([2, 3]), |case| {
+            let outcome = case.run()?;
+            prop_assume!(replicas(case) == 2);
+            Ok(outcome.ensure_holds()?)
+        });
+        assert!(found.why.contains("has 3"), "{found}");
+    }
+
+    #[test]
+    fn a_failed_variation_prints_its_cause_and_the_changes_that_it_needs() {
+        let unprotected = web(2).set("app.web.pdb={max_unavailable=2}").set("app.web.pre_stop=15s");
+        let text = holds_in_variations(unprotected, 32).expect_err("no PDB keeps a pod").to_string();
+        let kept = text.lines().find(|line| line.starts_with("generated values: ")).unwrap_or_default();
+        assert!(kept.contains("app.web.start_up="), "{text}");
+        assert!(text.contains("Drains can evict all pods at once."), "{text}");
+    }
+
+    #[test]
+    fn cases_find_a_flaw_of_packed_replicas_unless_the_placement_is_stated() {
+        let (_folder, search) = search();
+        let loose = web(2).set("app.web.pdb=none").set("node_pool.workers.count=6").invariant(at_least(1));
+        let found = failure(&search, &cases_of(Just(loose.clone())), holds);
+        assert!(found.case.toml().contains("packed"), "{found}");
+        search.cases(5).find(&cases_of(Just(loose.set("cluster.placement=scheduler"))), holds).unwrap();
+    }
+
+    #[test]
+    fn a_deletion_that_does_the_same_harm_without_an_upgrade_fails_no_variation() {
+        let (_folder, search) = search();
+        let scenario = web(1).set("strategy.name=none").set("app.web.pre_stop=0s").set("limits.tail=16m");
+        let scenario = scenario.build().expect("a scenario");
+        let result = search.clone().cases(8).find(&cases_of(variations(&scenario)), loses_nothing);
+        result.expect("a proof does not blame the plan");
+        // Built without `cases_of`, a variation keeps its deletion.
+        let unjudged = variations(&scenario).prop_map(|it| Case { scenario: it.build().expect("a scenario"), seed: 1 });
+        assert!(!failure(&search.cases(8), &unjudged, loses_nothing).case.scenario.faults().is_empty());
+    }
 }
 
 fn holds_in_variations(builder: ScenarioBuilder, cases: u32) -> Result<u32, Box<FailingCase>> {
@@ -539,25 +560,4 @@ fn holds_in_variations(builder: ScenarioBuilder, cases: u32) -> Result<u32, Box<
 fn no_variation_starts_more_slowly_than_its_liveness_probe_allows() {
     let probed = web(2).set("app.web.liveness={period='5s',failure_threshold=3}").set("app.web.spread=hosts");
     holds_in_variations(probed, 8).expect("the plan is sound");
-}
-
-#[test]
-fn a_deletion_that_does_the_same_harm_without_an_upgrade_fails_no_variation() {
-    let (_folder, search) = search();
-    let scenario = web(1).set("strategy.name=none").set("app.web.pre_stop=0s").set("limits.tail=16m");
-    let scenario = scenario.build().expect("a scenario");
-    let result = search.clone().cases(8).find(&cases_of(variations(&scenario)), loses_nothing);
-    result.expect("a proof does not blame the plan");
-    // Built without `cases_of`, a variation keeps its deletion.
-    let unjudged = variations(&scenario).prop_map(|it| Case { scenario: it.build().expect("a scenario"), seed: 1 });
-    assert!(!failure(&search.cases(8), &unjudged, loses_nothing).case.scenario.faults().is_empty());
-}
-
-#[test]
-fn a_failed_variation_prints_its_cause_and_the_changes_that_it_needs() {
-    let unprotected = web(2).set("app.web.pdb={max_unavailable=2}").set("app.web.pre_stop=15s");
-    let text = holds_in_variations(unprotected, 32).expect_err("no PDB keeps a pod").to_string();
-    let kept = text.lines().find(|line| line.starts_with("generated values: ")).unwrap_or_default();
-    assert!(kept.contains("app.web.start_up="), "{text}");
-    assert!(text.contains("Drains can evict all pods at once."), "{text}");
 }

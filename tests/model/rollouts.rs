@@ -279,29 +279,6 @@ fn one_dead_node_halts_a_daemon_sets_rollout() {
     assert_eq!(names_of_pods_with_event(&story, "created").len(), 0);
 }
 
-/// Compares simulated drain times with times measured on GKE. Source: a published table with one run per case; see
-/// `scenarios/public/drain-table.toml`.
-#[test]
-fn drains_match_the_published_gke_measurements() {
-    let one = [
-        "app.web.replicas=1",
-        "app.web.pdb=\"none\"",
-        "cluster.version.to=\"1.29.6\"",
-        "strategy={ name = \"kops\", instance_groups = \"workers\" }",
-    ];
-    let alone = run(&load("public/drain-table", &one), 1);
-    assert!(alone.requests.by_app["web"].longest_outage_s > 5.0, "an outage lasts until the replacement pod is Ready");
-    let mut lost = 0;
-    for seed in 1..=5 {
-        let two = run(&load("public/drain-table", &[]), seed);
-        assert!(two.requests.by_app["web"].longest_outage_s < 12.0, "outages last only while endpoints propagate");
-        lost += two.requests.by_app["web"].lost;
-        let hook = run(&load("public/drain-table", &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""]), seed);
-        assert_eq!(hook.requests.by_app["web"].lost, 0, "the preStop hook outlasts endpoint propagation");
-    }
-    assert!(lost > 0, "two replicas without a preStop hook lose requests");
-}
-
 /// Source: kubernetes `default_preemption.go`: victims are deleted gracefully, lowest priority first, and the preemptor
 /// waits until their resources are free.
 #[test]
@@ -501,4 +478,35 @@ fn a_large_rollout_respects_max_unavailable() {
     let web = "[app.web]\nreplicas = 400\nrestart_at = \"60s\"\ncpu = 10\nmemory = 16\n";
     let outcome = run(&scenario_with_apps(web, &["node_pool.workers.count=100"]), 1);
     assert_eq!(outcome.pods.min_ready["web"], 300);
+}
+
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    /// Compares simulated drain times with times measured on GKE. Source: a published table with one run per case; see
+    /// `scenarios/public/drain-table.toml`.
+    #[test]
+    fn drains_match_the_published_gke_measurements() {
+        let one = [
+            "app.web.replicas=1",
+            "app.web.pdb=\"none\"",
+            "cluster.version.to=\"1.29.6\"",
+            "strategy={ name = \"kops\", instance_groups = \"workers\" }",
+        ];
+        let alone = run(&load("public/drain-table", &one), 1);
+        assert!(
+            alone.requests.by_app["web"].longest_outage_s > 5.0,
+            "an outage lasts until the replacement pod is Ready"
+        );
+        let mut lost = 0;
+        for seed in 1..=5 {
+            let two = run(&load("public/drain-table", &[]), seed);
+            assert!(two.requests.by_app["web"].longest_outage_s < 12.0, "outages last only while endpoints propagate");
+            lost += two.requests.by_app["web"].lost;
+            let hook = run(&load("public/drain-table", &["app.web.pre_stop=\"20s\"", "app.web.grace=\"40s\""]), seed);
+            assert_eq!(hook.requests.by_app["web"].lost, 0, "the preStop hook outlasts endpoint propagation");
+        }
+        assert!(lost > 0, "two replicas without a preStop hook lose requests");
+    }
 }

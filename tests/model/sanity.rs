@@ -280,20 +280,6 @@ fn stale_routing_secs_per_seed(minor_version: u32, with_pod_churn: bool) -> Vec<
     (1..=30).map(window).collect()
 }
 
-/// Source: kubernetes `pkg/proxy` with `pkg/util/async` (`minSyncPeriod` 1 s from 1.20, a burst of two), PR 92836.
-#[test]
-fn endpoint_removal_takes_100_ms_and_up_to_a_second_under_churn() {
-    let quiet = stale_routing_secs_per_seed(20, false);
-    assert_within(&quiet, 0.02, 0.5);
-    assert!((0.08..0.3).contains(&mean(&quiet)), "{}", mean(&quiet));
-    let churned = stale_routing_secs_per_seed(20, true);
-    assert_within(&churned, 0.02, 1.5);
-    assert!((0.4..0.9).contains(&mean(&churned)), "{}", mean(&churned));
-    assert!(churned.iter().any(|window| *window > 0.9), "{churned:?}");
-    // Before 1.20, kube-proxy had no minimum sync period, so it stays fast even while other pods are being deleted.
-    assert!(mean(&stale_routing_secs_per_seed(19, true)) < 0.3);
-}
-
 /// Source: kubernetes `pkg/controller/nodelifecycle` (grace period 40 s, or 50 s since PR 126287 in 1.32, checked every
 /// 5 s) and kubelet lease renewals every 10 s. Detection takes the grace period, minus up to 10 s and plus up to 5 s;
 /// EndpointSlices and kube-proxy rules follow.
@@ -462,5 +448,24 @@ fn powered_off_node_becomes_ready_again_after_recovery() {
         let dark = traced.node_unknown_periods("workers-");
         assert_eq!(dark.len(), 1, "seed {seed}: {dark:?}");
         assert!(dark[0].2 > 120.0 && dark[0].2 < Span::mins(10).as_secs_f64(), "seed {seed}: {dark:?}");
+    }
+}
+
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    /// Source: kubernetes `pkg/proxy` with `pkg/util/async` (`minSyncPeriod` 1 s from 1.20, a burst of two), PR 92836.
+    #[test]
+    fn endpoint_removal_takes_100_ms_and_up_to_a_second_under_churn() {
+        let quiet = stale_routing_secs_per_seed(20, false);
+        assert_within(&quiet, 0.02, 0.5);
+        assert!((0.08..0.3).contains(&mean(&quiet)), "{}", mean(&quiet));
+        let churned = stale_routing_secs_per_seed(20, true);
+        assert_within(&churned, 0.02, 1.5);
+        assert!((0.4..0.9).contains(&mean(&churned)), "{}", mean(&churned));
+        assert!(churned.iter().any(|window| *window > 0.9), "{churned:?}");
+        // Before 1.20, kube-proxy had no minimum sync period, so it stays fast even while other pods are being deleted.
+        assert!(mean(&stale_routing_secs_per_seed(19, true)) < 0.3);
     }
 }

@@ -115,20 +115,6 @@ fn every_self_hosted_strategy_has_a_row() {
 }
 
 #[test]
-fn each_tool_restarts_and_drains_what_its_source_says() {
-    for tool in TOOLS {
-        for overrides in [&[][..], &[PATCH]].into_iter().take(by_tier(1, 2)) {
-            let about = format!("{} {overrides:?}; see {}", tool.name, tool.source);
-            let members = if tool.stacked == Always { 3 } else { 0 };
-            assert_eq!(observe(&cluster(tool.name, overrides)), (members, tool.drains), "{about}");
-            let external = [overrides, &[EXTERNAL]].concat();
-            assert_eq!(observe(&cluster(tool.name, &external)), (0, tool.drains), "external: {about}");
-            assert_eq!(gaps(&judged(tool.name, &external)) == ["etcd:external"], tool.external == Always, "{about}");
-        }
-    }
-}
-
-#[test]
 fn kubespray_leaves_a_pinned_etcd_alone() {
     let pinned = "cluster.etcd.version={from='3.5.26',to='3.5.26'}";
     assert_eq!(observe(&cluster("kubespray", &[PATCH, pinned])).0, 0);
@@ -240,5 +226,28 @@ fn a_drain_that_an_api_error_ends_is_not_advised_more_time() {
     for (strategy, cause) in [("kubeadm", "upgrade-stopped"), ("kops", "drain-aborted")] {
         let findings = judged(strategy, &[fault, "app.web.task_time=12m", "app.web.grace=13m"]).findings;
         assert_eq!(findings.iter().map(|finding| finding.cause).collect::<Vec<_>>(), [cause], "{strategy}");
+    }
+}
+
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn each_tool_restarts_and_drains_what_its_source_says() {
+        for tool in TOOLS {
+            for overrides in [&[][..], &[PATCH]].into_iter().take(by_tier(1, 2)) {
+                let about = format!("{} {overrides:?}; see {}", tool.name, tool.source);
+                let members = if tool.stacked == Always { 3 } else { 0 };
+                assert_eq!(observe(&cluster(tool.name, overrides)), (members, tool.drains), "{about}");
+                let external = [overrides, &[EXTERNAL]].concat();
+                assert_eq!(observe(&cluster(tool.name, &external)), (0, tool.drains), "external: {about}");
+                assert_eq!(
+                    gaps(&judged(tool.name, &external)) == ["etcd:external"],
+                    tool.external == Always,
+                    "{about}"
+                );
+            }
+        }
     }
 }

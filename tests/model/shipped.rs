@@ -77,27 +77,6 @@ fn external_clients_lose_requests_to_terminated_nodes_behind_an_nlb() {
 }
 
 #[test]
-fn waiting_for_lb_deregistration_before_termination_protects_new_external_connections() {
-    let quick = "{ preset = \"elb-classic\", next_tries = 0, on_deregistered = \"keep\" }";
-    for (balancer, delay) in [(quick, "2m"), (quick, "5m"), ("\"nlb\"", "5m")] {
-        let balancer = format!("app.web.load_balancer={balancer}");
-        let found = run_shipped_on_all_seeds(
-            "book-ch18-external",
-            &[&balancer, &format!("strategy.post_drain_delay=\"{delay}\"")],
-        );
-        assert_completed(&found);
-        for outcome in &found {
-            let new = &outcome.requests.by_client["web/new"];
-            assert_eq!((new.lost, new.exposed_s), (0, 0.0), "{delay}, seed {}", outcome.seed);
-            // Each keep-alive connection through a terminated node breaks silently and loses one request.
-            let kept = &outcome.requests.by_client["web/kept"];
-            assert!(kept.lost <= 20, "{delay}, seed {}: {}", outcome.seed, kept.lost);
-        }
-        assert!(found.iter().any(|outcome| outcome.requests.lost > 0), "{delay}");
-    }
-}
-
-#[test]
 fn book_manifest_deployment_resets_connections_at_sigkill() {
     let outcomes = run_shipped_on_all_seeds("book-ch18-manifest", &[]);
     assert_completed(&outcomes);
@@ -195,26 +174,6 @@ fn blocking_pdb_stalls_the_upgrade_without_request_loss() {
 }
 
 #[test]
-fn ingress_controller_needs_its_own_prestop_hook() {
-    let careful = run_shipped_on_all_seeds("ingress-drained", &[]);
-    assert_completed(&careful);
-    assert!(careful.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", loss_causes(&careful));
-    let abrupt = run_shipped_on_all_seeds(
-        "ingress-drained",
-        &["app.ingress.pre_stop=\"0s\"", "app.ingress.on_sigterm=\"exit\""],
-    );
-    assert_completed(&abrupt);
-    assert!(abrupt.iter().all(|outcome| outcome.requests.lost > 0));
-    assert!(loss_causes(&abrupt).contains("refused"));
-    // If the backend exits abruptly, the ingress controller retries refused connections, but requests to its stale
-    // endpoints are still black-holed.
-    let abrupt_backend =
-        run_shipped_on_all_seeds("ingress-drained", &["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""]);
-    assert!(!loss_causes(&abrupt_backend).contains("refused"), "{:?}", loss_causes(&abrupt_backend));
-    assert!(loss_causes(&abrupt_backend).contains("black-hole"), "{:?}", loss_causes(&abrupt_backend));
-}
-
-#[test]
 fn a_webhook_without_a_backend_stops_the_upgrade_unless_its_own_pods_are_exempt() {
     for outcome in run_shipped_on_all_seeds("webhook-deadlock", &[]) {
         assert_eq!(outcome.upgrade.result, UpgradeResult::Stalled, "seed {}", outcome.seed);
@@ -235,25 +194,6 @@ fn canary_analysis_limits_the_errors_of_a_bad_version() {
     for outcome in run_shipped_on_all_seeds("canary-abort", &["rollout=[]", "app.web.restart_at=\"2m\""]) {
         assert_eq!(outcome.verdict, Verdict::Refuted, "seed {}", outcome.seed);
         assert!(outcome.requests.lost > 50_000, "seed {}: {}", outcome.seed, outcome.requests.lost);
-    }
-}
-
-/// GKE waits for its surge node, and EKS fails with NodeCreationFailure. The scenario file cites the sources.
-#[test]
-fn surge_without_quota_stalls_gke_fails_eks_and_drains_no_node() {
-    for (strategy, ended) in [("gke-surge", UpgradeResult::Stalled), ("eks-managed", UpgradeResult::Failed)] {
-        let name = format!("strategy.name=\"{strategy}\"");
-        for outcome in run_shipped_on_all_seeds("quota-surge", &[&name]) {
-            let seed = outcome.seed;
-            assert_eq!(
-                (outcome.upgrade.result, outcome.pods.moves, outcome.requests.lost),
-                (ended, 0, 0),
-                "seed {seed}"
-            );
-            let blocker = outcome.upgrade.blocker.expect("the blocker is reported");
-            assert!(blocker.contains("instance quota is exhausted"), "{blocker}");
-        }
-        assert_completed(&run_shipped_on_all_seeds("quota-surge", &[&name, "cluster.cloud.quota=\"unlimited\""]));
     }
 }
 
@@ -478,6 +418,66 @@ mod slow {
     fn three_pools_miss_their_window_at_a_surge_of_one() {
         for outcome in run_shipped_on_all_seeds("three-pools", &[]) {
             assert_eq!(violated_invariants(&outcome), BTreeSet::from(["duration"]), "seed {}", outcome.seed);
+        }
+    }
+
+    #[test]
+    fn ingress_controller_needs_its_own_prestop_hook() {
+        let careful = run_shipped_on_all_seeds("ingress-drained", &[]);
+        assert_completed(&careful);
+        assert!(careful.iter().all(|outcome| outcome.requests.lost == 0), "{:?}", loss_causes(&careful));
+        let abrupt = run_shipped_on_all_seeds(
+            "ingress-drained",
+            &["app.ingress.pre_stop=\"0s\"", "app.ingress.on_sigterm=\"exit\""],
+        );
+        assert_completed(&abrupt);
+        assert!(abrupt.iter().all(|outcome| outcome.requests.lost > 0));
+        assert!(loss_causes(&abrupt).contains("refused"));
+        // If the backend exits abruptly, the ingress controller retries refused connections, but requests to its stale
+        // endpoints are still black-holed.
+        let abrupt_backend =
+            run_shipped_on_all_seeds("ingress-drained", &["app.web.pre_stop=\"0s\"", "app.web.on_sigterm=\"exit\""]);
+        assert!(!loss_causes(&abrupt_backend).contains("refused"), "{:?}", loss_causes(&abrupt_backend));
+        assert!(loss_causes(&abrupt_backend).contains("black-hole"), "{:?}", loss_causes(&abrupt_backend));
+    }
+
+    #[test]
+    fn waiting_for_lb_deregistration_before_termination_protects_new_external_connections() {
+        let quick = "{ preset = \"elb-classic\", next_tries = 0, on_deregistered = \"keep\" }";
+        for (balancer, delay) in [(quick, "2m"), (quick, "5m"), ("\"nlb\"", "5m")] {
+            let balancer = format!("app.web.load_balancer={balancer}");
+            let found = run_shipped_on_all_seeds(
+                "book-ch18-external",
+                &[&balancer, &format!("strategy.post_drain_delay=\"{delay}\"")],
+            );
+            assert_completed(&found);
+            for outcome in &found {
+                let new = &outcome.requests.by_client["web/new"];
+                assert_eq!((new.lost, new.exposed_s), (0, 0.0), "{delay}, seed {}", outcome.seed);
+                // Each keep-alive connection through a terminated node breaks silently and loses one request.
+                let kept = &outcome.requests.by_client["web/kept"];
+                assert!(kept.lost <= 20, "{delay}, seed {}: {}", outcome.seed, kept.lost);
+            }
+            assert!(found.iter().any(|outcome| outcome.requests.lost > 0), "{delay}");
+        }
+    }
+
+    /// GKE waits for its surge node, and EKS fails with NodeCreationFailure. The scenario file cites the sources.
+    #[test]
+    fn surge_without_quota_stalls_gke_fails_eks_and_drains_no_node() {
+        for (strategy, ended) in [("gke-surge", UpgradeResult::Stalled), ("eks-managed", UpgradeResult::Failed)] {
+            let name = format!("strategy.name=\"{strategy}\"");
+            for outcome in run_shipped_on_all_seeds("quota-surge", &[&name]) {
+                let seed = outcome.seed;
+                assert_eq!(
+                    (outcome.upgrade.result, outcome.pods.moves, outcome.requests.lost),
+                    (ended, 0, 0),
+                    "seed {seed}"
+                );
+                let blocker = outcome.upgrade.blocker.expect("the blocker is reported");
+                assert!(blocker.contains("instance quota is exhausted"), "{blocker}");
+            }
+            assert_completed(&run_shipped_on_all_seeds("quota-surge", &[&name, "cluster.cloud.quota=\"unlimited\""]));
         }
     }
 }

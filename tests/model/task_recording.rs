@@ -71,18 +71,6 @@ fn drains_kill_as_many_tasks_as_the_real_ones_did() {
 }
 
 #[test]
-fn drains_finish_or_time_out_as_the_real_ones_did() {
-    for drain in recorded() {
-        let scenario = drain.scenario();
-        for seed in SEEDS {
-            let outcome = run(&scenario, seed);
-            let drained = outcome.upgrade.commands[0].exit_code == Some(0);
-            assert_eq!(drained, drain.real.drained, "{}, seed {seed}", drain.name);
-        }
-    }
-}
-
-#[test]
 fn drains_take_about_as_long_as_the_real_ones_did() {
     for drain in recorded().iter().filter(|drain| drain.name != DELAYED) {
         let scenario = drain.scenario();
@@ -96,20 +84,38 @@ fn drains_take_about_as_long_as_the_real_ones_did() {
     }
 }
 
-/// These pods have no Service, and no fact says how they stop.
-#[test]
-fn manifests_alone_tell_which_shutdowns_can_outlast_a_drain() {
-    for mut drain in read("shutdowns.jsonl") {
-        // The recording goes on after a timeout, and upgrades nothing.
-        drain.runbook = drain.runbook.replace(" || true", "");
-        drain.set.push("cluster.version={from='1.34.0',to='1.34.0'}".to_owned());
-        let outcome = drain.scenario().search_runs(2).expect("the search ends");
-        let blocks = outcome.findings.iter().any(|finding| finding.severity == Severity::Blocks);
-        let is_assumed = outcome.caveats.assumptions.iter().any(|it| it.id == "task-time" && it.consequence.is_some());
-        match drain.real.drained {
-            true => assert!(!blocks, "{}", drain.name),
-            false if drain.name.starts_with("shell") => assert!(blocks, "{}", drain.name),
-            false => assert!(blocks || is_assumed, "{}", drain.name),
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    /// These pods have no Service, and no fact says how they stop.
+    #[test]
+    fn manifests_alone_tell_which_shutdowns_can_outlast_a_drain() {
+        for mut drain in read("shutdowns.jsonl") {
+            // The recording goes on after a timeout, and upgrades nothing.
+            drain.runbook = drain.runbook.replace(" || true", "");
+            drain.set.push("cluster.version={from='1.34.0',to='1.34.0'}".to_owned());
+            let outcome = drain.scenario().search_runs(2).expect("the search ends");
+            let blocks = outcome.findings.iter().any(|finding| finding.severity == Severity::Blocks);
+            let is_assumed =
+                outcome.caveats.assumptions.iter().any(|it| it.id == "task-time" && it.consequence.is_some());
+            match drain.real.drained {
+                true => assert!(!blocks, "{}", drain.name),
+                false if drain.name.starts_with("shell") => assert!(blocks, "{}", drain.name),
+                false => assert!(blocks || is_assumed, "{}", drain.name),
+            }
+        }
+    }
+
+    #[test]
+    fn drains_finish_or_time_out_as_the_real_ones_did() {
+        for drain in recorded() {
+            let scenario = drain.scenario();
+            for seed in SEEDS {
+                let outcome = run(&scenario, seed);
+                let drained = outcome.upgrade.commands[0].exit_code == Some(0);
+                assert_eq!(drained, drain.real.drained, "{}, seed {seed}", drain.name);
+            }
         }
     }
 }

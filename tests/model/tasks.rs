@@ -100,28 +100,6 @@ fn a_process_that_does_not_wait_for_its_task_kills_it() {
 }
 
 #[test]
-fn an_imported_worker_finishes_its_task_unless_its_command_says_otherwise() {
-    for (command, verdict) in [
-        ("[/app/work]", Verdict::Holds),
-        ("[npm, start]", Verdict::Undecided),
-        ("[sh, -c, 'while true; do /app/work; done']", Verdict::Refuted),
-    ] {
-        let worker = format!(
-            "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: etl, namespace: data}}, spec: {{replicas: 2, \
-             selector: {{matchLabels: {{app: etl}}}}, template: {{metadata: {{labels: {{app: etl}}}}, spec: \
-             {{terminationGracePeriodSeconds: 130, containers: [{{name: etl, image: etl, command: {command}}}]}}}}}}}}"
-        );
-        assert_eq!(run_imported(&worker, "2m").verdict, verdict, "{command}");
-
-        let input = rollproof::internals::InputFiles::of_text("etl.yaml", &worker).unwrap();
-        let text = rollproof::internals::import::import(&input, &ImportOptions::default()).unwrap().scenario;
-        let edits = ["app.etl.task_time=2m", "app.etl.on_sigterm=drain"];
-        assert_eq!(parse("etl.toml", &text, &edits[..1]).run(1).unwrap().verdict, verdict, "{command}");
-        assert_eq!(parse("etl.toml", &text, &edits).run(1).unwrap().verdict, Verdict::Holds);
-    }
-}
-
-#[test]
 fn a_pod_without_a_task_may_use_up_its_own_grace_period() {
     assert_eq!(run("gke-surge", &["app.batch.on_sigterm=ignore", "app.batch.grace=5m"]).verdict, Verdict::Holds);
 }
@@ -222,5 +200,27 @@ mod slow {
         let options = AdviseOptions::default().seeds(1);
         let advice = scenario.advise(&options).unwrap();
         assert_eq!(advice.changes.iter().map(|it| it.path.as_str()).collect::<Vec<_>>(), ["strategy.max_unavailable"]);
+    }
+
+    #[test]
+    fn an_imported_worker_finishes_its_task_unless_its_command_says_otherwise() {
+        for (command, verdict) in [
+            ("[/app/work]", Verdict::Holds),
+            ("[npm, start]", Verdict::Undecided),
+            ("[sh, -c, 'while true; do /app/work; done']", Verdict::Refuted),
+        ] {
+            let worker = format!(
+                "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: etl, namespace: data}}, spec: {{replicas: 2, \
+                 selector: {{matchLabels: {{app: etl}}}}, template: {{metadata: {{labels: {{app: etl}}}}, spec: \
+                 {{terminationGracePeriodSeconds: 130, containers: [{{name: etl, image: etl, command: {command}}}]}}}}}}}}"
+            );
+            assert_eq!(run_imported(&worker, "2m").verdict, verdict, "{command}");
+
+            let input = rollproof::internals::InputFiles::of_text("etl.yaml", &worker).unwrap();
+            let text = rollproof::internals::import::import(&input, &ImportOptions::default()).unwrap().scenario;
+            let edits = ["app.etl.task_time=2m", "app.etl.on_sigterm=drain"];
+            assert_eq!(parse("etl.toml", &text, &edits[..1]).run(1).unwrap().verdict, verdict, "{command}");
+            assert_eq!(parse("etl.toml", &text, &edits).run(1).unwrap().verdict, Verdict::Holds);
+        }
     }
 }

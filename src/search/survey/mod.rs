@@ -540,14 +540,10 @@ mod tests {
 
     #[test]
     fn a_longer_search_tests_the_assumptions_of_a_large_cluster_under_each_condition() {
-        // Client groups make a cluster count as large, and need few events.
-        let groups = (0..64).map(|index| format!("traffic.group-{index} = {{ from = 'pool:workers', rps = 1 }}\n"));
         let text = "schema = 1\ncluster.version = { from = '1.33.4', to = '1.34.2' }\nstrategy.name = 'gke-surge'\n\
-                    node_pool = [{ name = 'workers', count = 2 }]\nobjective.max_lost = 'any'\n\
-                    [app.web]\ncount = 10\nreplicas = 1\n"
-            .to_owned()
-            + &groups.collect_vec().concat();
-        let scenario = load::parse("plan.toml", &text, &[], None).unwrap();
+                    node_pool = [{ name = 'workers', count = 12 }]\n\
+                    app.web = { count = 160, replicas = 1, traffic.users = { from = 'pool:workers', rps = 1 } }";
+        let scenario = load::parse("plan.toml", text, &[], None).unwrap();
         let stop = AtomicBool::new(false);
         let mut exec = ExecOptions {
             jobs: 1,

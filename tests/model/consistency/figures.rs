@@ -71,14 +71,6 @@ fn rank(finding: &Value, result: &Value) -> (u8, f64) {
 }
 
 #[test]
-fn a_single_replica_has_its_usual_downtime_first_and_its_worst_with_the_slow_start() {
-    let report = report(&(workload("Deployment", "web", 1, SERVER) + &service("web")), "");
-    assert!(!report.split(" apps: ").next().unwrap_or_default().contains("min"), "{report}");
-    assert_contains(&report, by_tier("if pods take 60 s to start.", " and takes 60 s to start."));
-    assert!(!report.contains("assumed rates") && !report.contains("API outage"), "{report}");
-}
-
-#[test]
 fn a_margin_names_the_condition_of_its_worst_case() {
     let report = report(&(workload("Deployment", "web", 1, SERVER) + &service("web")), " --max-downtime 1h");
     assert_contains(&report, ", if pods take 60 s to start");
@@ -191,5 +183,13 @@ mod slow {
             assert!(ranks.is_sorted(), "set {index}: {ranks:?}");
         }
         assert!(replays > 0 || is_sample());
+    }
+
+    #[test]
+    fn a_single_replica_has_its_usual_downtime_first_and_its_worst_with_the_slow_start() {
+        let report = report(&(workload("Deployment", "web", 1, SERVER) + &service("web")), "");
+        assert!(!report.split(" apps: ").next().unwrap_or_default().contains("min"), "{report}");
+        assert_contains(&report, by_tier("if pods take 60 s to start.", " and takes 60 s to start."));
+        assert!(!report.contains("assumed rates") && !report.contains("API outage"), "{report}");
     }
 }

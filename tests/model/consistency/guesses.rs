@@ -103,28 +103,10 @@ fn assert_closed(topic: &str, scenario: &dyn Fn(&str) -> Scenario) {
 }
 
 #[test]
-fn a_fact_closes_a_missing_claim() {
-    let yaml = web("volumes: [{name: data, persistentVolumeClaim: {claimName: media}}],");
-    assert_closed("shared-claim", &|facts| import(&yaml, facts, "eks-managed", &[]));
-}
-
-#[test]
 fn a_fact_closes_the_copies_of_a_store() {
     let claims = "volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce]}}], template:";
     let yaml = web("").replace("Deployment", "StatefulSet").replace("template:", claims);
     assert_closed("spare-copies", &|facts| import(&yaml, facts, "kubeadm", &[]));
-}
-
-#[test]
-fn a_fact_closes_a_long_grace_period() {
-    let yaml = web("terminationGracePeriodSeconds: 3600,");
-    assert_closed("task-time", &|facts| import(&yaml, facts, "eks-managed", &[]));
-}
-
-#[test]
-fn a_fact_closes_the_pace_of_a_provider() {
-    let window = ["objective.max_duration='45m'"];
-    assert_closed("node-time", &|facts| import(&web(""), facts, "eks-managed", &window));
 }
 
 #[test]
@@ -227,5 +209,23 @@ mod slow {
             assert_eq!(verdict(&owned_strings(&["assumed"])), Verdict::Holds, "set {index}");
         }
         assert!(asked > 0 || is_sample());
+    }
+
+    #[test]
+    fn a_fact_closes_a_long_grace_period() {
+        let yaml = web("terminationGracePeriodSeconds: 3600,");
+        assert_closed("task-time", &|facts| import(&yaml, facts, "eks-managed", &[]));
+    }
+
+    #[test]
+    fn a_fact_closes_a_missing_claim() {
+        let yaml = web("volumes: [{name: data, persistentVolumeClaim: {claimName: media}}],");
+        assert_closed("shared-claim", &|facts| import(&yaml, facts, "eks-managed", &[]));
+    }
+
+    #[test]
+    fn a_fact_closes_the_pace_of_a_provider() {
+        let window = ["objective.max_duration='45m'"];
+        assert_closed("node-time", &|facts| import(&web(""), facts, "eks-managed", &window));
     }
 }

@@ -108,16 +108,6 @@ fn a_pod_may_start_as_slowly_as_its_startup_probe_allows() {
 }
 
 #[test]
-fn a_bare_pod_completes_unless_it_always_restarts() {
-    for (policy, verdict) in [("Never", Verdict::Holds), ("OnFailure", Verdict::Holds), ("Always", Verdict::Refuted)] {
-        let spec = format!("spec: {{restartPolicy: {policy}, containers: [{PLAIN}]}}");
-        let pod = flow_style_manifest("v1", "Pod", "name: build, namespace: shop, labels: {app: build}", &spec);
-        let outcome = on_eks(&(pod + &pdb("build", "minAvailable: 1")), "[workload.'shop/build']\ntask_time = '5m'");
-        assert_eq!(outcome.verdict, verdict, "{policy}: {:#?}", outcome.findings);
-    }
-}
-
-#[test]
 fn an_imported_file_that_does_not_say_how_a_worker_stops_has_a_gap() {
     let text = "schema = 1\ncluster.version = { from = '1.34', to = '1.35' }\nstrategy.name = 'eks-managed'\n\
         node_pool = [{ name = 'workers', count = 3 }]\nassumed.node-count = [{ count = 3, of = ['workers'] }]\n\
@@ -143,5 +133,18 @@ mod slow {
         }
         assert!(changed.is_empty(), "{changed:#?}");
         assert!(harmed > 0 || is_sample());
+    }
+
+    #[test]
+    fn a_bare_pod_completes_unless_it_always_restarts() {
+        for (policy, verdict) in
+            [("Never", Verdict::Holds), ("OnFailure", Verdict::Holds), ("Always", Verdict::Refuted)]
+        {
+            let spec = format!("spec: {{restartPolicy: {policy}, containers: [{PLAIN}]}}");
+            let pod = flow_style_manifest("v1", "Pod", "name: build, namespace: shop, labels: {app: build}", &spec);
+            let outcome =
+                on_eks(&(pod + &pdb("build", "minAvailable: 1")), "[workload.'shop/build']\ntask_time = '5m'");
+            assert_eq!(outcome.verdict, verdict, "{policy}: {:#?}", outcome.findings);
+        }
     }
 }

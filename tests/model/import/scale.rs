@@ -77,22 +77,27 @@ fn a_caller_is_linked_to_the_service_in_the_namespace_named_in_its_address() {
 }
 
 #[test]
-fn too_many_workloads_are_refused_with_one_message() {
-    let item = |index| {
-        let spec = r#"{"selector":{},"template":{"spec":{"containers":[{"name":"c"}]}}}"#;
-        format!(r#"{{"apiVersion":"apps/v1","kind":"Deployment","metadata":{{"name":"a{index}"}},"spec":{spec}}}"#)
-    };
-    let items: Vec<String> = (0..=MAX_APPS as usize).map(item).collect();
-    let text = format!(r#"{{"apiVersion":"v1","kind":"List","items":[{}]}}"#, items.join(",\n"));
-    let files = InputFiles::of_text("all.json", &text).expect("the JSON is valid");
-    let refused = import(&files, &ImportOptions::default()).expect_err("there are too many workloads");
-    assert_eq!(refused.messages.len(), 1);
-    assert!(refused.to_string().contains("25001 workloads, but the limit is 25000"), "{refused}");
-}
-
-#[test]
 fn a_pool_of_unknown_size_has_a_node_for_each_of_10_000_pods_with_a_host_port() {
     let edge = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: edge}\nspec: {replicas: 10000, template: {spec: \
                 {containers: [{name: edge, ports: [{containerPort: 80, hostPort: 80}]}]}}}\n";
     assert_eq!(scenario_value(&import_yaml_text(edge), "[[node_pool]]", "count").as_deref(), Some("10001"));
+}
+
+#[cfg(feature = "slow")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn too_many_workloads_are_refused_with_one_message() {
+        let item = |index| {
+            let spec = r#"{"selector":{},"template":{"spec":{"containers":[{"name":"c"}]}}}"#;
+            format!(r#"{{"apiVersion":"apps/v1","kind":"Deployment","metadata":{{"name":"a{index}"}},"spec":{spec}}}"#)
+        };
+        let items: Vec<String> = (0..=MAX_APPS as usize).map(item).collect();
+        let text = format!(r#"{{"apiVersion":"v1","kind":"List","items":[{}]}}"#, items.join(",\n"));
+        let files = InputFiles::of_text("all.json", &text).expect("the JSON is valid");
+        let refused = import(&files, &ImportOptions::default()).expect_err("there are too many workloads");
+        assert_eq!(refused.messages.len(), 1);
+        assert!(refused.to_string().contains("25001 workloads, but the limit is 25000"), "{refused}");
+    }
 }

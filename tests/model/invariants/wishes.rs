@@ -22,12 +22,6 @@ fn check(limit: &str, condition: fn(&ClusterState<'_>) -> bool, flawed: &[&str],
 }
 
 #[test]
-fn at_most_two_nodes_are_cordoned() {
-    let limit = "measure = 'cordoned-nodes', max = 2";
-    check(limit, |state| state.cordoned_nodes() <= 2, &["strategy.name=gke-blue-green"], &["strategy.name=gke-surge"]);
-}
-
-#[test]
 fn etcd_changes_its_leader_at_most_twice() {
     let limit = "measure = 'etcd-leader-changes', max = 2";
     check(limit, |state| state.etcd_leader_changes() <= 2, &[], &["strategy.name=cluster-api"]);
@@ -37,13 +31,6 @@ fn etcd_changes_its_leader_at_most_twice() {
 fn no_replica_moves_twice() {
     let limit = "measure = 'replica-moves', max = 1";
     check(limit, |state| state.replica_moves() <= 1, &[], &["strategy.name=gke-blue-green"]);
-}
-
-#[test]
-fn the_pool_keeps_its_ready_nodes() {
-    let limit = "measure = 'ready-nodes', of = 'workers', min = '100%'";
-    let full = |state: &ClusterState<'_>| state.pool("workers").ready() >= 6;
-    check(limit, full, &["strategy.name=karpenter-drift"], &["strategy.name=gke-blue-green"]);
 }
 
 #[cfg(feature = "slow")]
@@ -104,5 +91,23 @@ mod slow {
         assert_eq!(saved.run(found.seed).unwrap().findings[0].id, "violation:one-down");
         let fixed = saved.to_builder().set("app.kafka.pdb.max_unavailable=1").build().unwrap();
         fixed.run(found.seed).unwrap().ensure_holds().unwrap();
+    }
+
+    #[test]
+    fn at_most_two_nodes_are_cordoned() {
+        let limit = "measure = 'cordoned-nodes', max = 2";
+        check(
+            limit,
+            |state| state.cordoned_nodes() <= 2,
+            &["strategy.name=gke-blue-green"],
+            &["strategy.name=gke-surge"],
+        );
+    }
+
+    #[test]
+    fn the_pool_keeps_its_ready_nodes() {
+        let limit = "measure = 'ready-nodes', of = 'workers', min = '100%'";
+        let full = |state: &ClusterState<'_>| state.pool("workers").ready() >= 6;
+        check(limit, full, &["strategy.name=karpenter-drift"], &["strategy.name=gke-blue-green"]);
     }
 }

@@ -80,16 +80,6 @@ fn a_recorded_size_is_never_below_the_minimum() {
 }
 
 #[test]
-fn a_pool_that_a_plan_creates_is_not_drained() {
-    let mut after = eks("1.35", &["1.34", "1.35"]);
-    after[2]["values"]["scaling_config"] = json!([{ "desired_size": 3 }]);
-    let mut plan = plan_json(&eks("1.34", &["1.34"]), &after);
-    plan["resource_changes"] = json!([{ "address": after[2]["address"], "change": { "actions": ["create"] } }]);
-    let stuck = web_yaml(6, true, "").replace("maxUnavailable: 1", "maxUnavailable: 0");
-    assert_ne!(search(&plan.to_string(), &stuck, &[]).verdict, Refuted);
-}
-
-#[test]
 fn a_pool_outside_the_targets_of_a_plan_remains() {
     let before = eks("1.35", &["1.34", "1.34"]);
     let mut plan = plan_json(&before, &eks("1.35", &["1.35"]));
@@ -258,5 +248,15 @@ mod slow {
         assert_eq!(verdict(&small_gke(json!({}), fixed.clone()), &large_web()), Refuted);
         assert_eq!(verdict(&small_gke(json!({}), growing), &large_web()), Holds);
         assert_eq!(verdict(&small_gke(provisioning, fixed), &large_web()), Undecided);
+    }
+
+    #[test]
+    fn a_pool_that_a_plan_creates_is_not_drained() {
+        let mut after = eks("1.35", &["1.34", "1.35"]);
+        after[2]["values"]["scaling_config"] = json!([{ "desired_size": 3 }]);
+        let mut plan = plan_json(&eks("1.34", &["1.34"]), &after);
+        plan["resource_changes"] = json!([{ "address": after[2]["address"], "change": { "actions": ["create"] } }]);
+        let stuck = web_yaml(6, true, "").replace("maxUnavailable: 1", "maxUnavailable: 0");
+        assert_ne!(search(&plan.to_string(), &stuck, &[]).verdict, Refuted);
     }
 }
