@@ -57,7 +57,7 @@ fn is_late(finding: &Finding) -> bool {
 
 fn depends_on_timing(finding: &Finding) -> bool {
     let is_severe = matches!(finding.severity, Severity::Blocks | Severity::Outage) && finding.workload.is_some();
-    let is_timed = is_severe && !finding.is_preflight() && !catalog::id_has(&finding.cause, Property::Static);
+    let is_timed = is_severe && !finding.is_preflight() && !catalog::id_has(finding.cause, Property::Static);
     !finding.accepted && (is_late(finding) || is_timed)
 }
 

@@ -7,7 +7,7 @@ use crate::common::{by_tier, finished, load_with_strategy, run};
 
 #[test]
 fn same_seed_gives_the_same_trace_with_every_strategy() {
-    for name in strategy_names().into_iter().step_by(by_tier(4, 1)) {
+    for name in strategy_names().step_by(by_tier(4, 1)) {
         let scenario = load_with_strategy("book-ch18", name, &[]);
         let (one, other) = (finished(&scenario, 7, true), finished(&scenario, 7, true));
         assert_eq!(one.outcome.digest, other.outcome.digest, "{name}");
