@@ -1,13 +1,16 @@
-//! Runs the input files in `tests/cases/`, whose first comment has commands and the ids that each must and must not
+//! Runs the input files in `tests/cases/`, whose comments have commands and the ids that each must and must not
 //! give. `tests/README.md` describes the format.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use rayon::prelude::*;
+use rollproof::internals::FACTS_FILE;
 use serde_json::Value;
 
 use crate::common::{TestDir, files_under, repository_root};
+
+const SEVERITIES: [&str; 4] = ["blocks", "outage", "errors", "violation"];
 
 /// One command, and what it must report.
 #[derive(Default)]
@@ -26,8 +29,13 @@ impl Case {
         self.file.parent().expect("a file has a folder")
     }
 
-    fn is_input(&self, file: &Path) -> bool {
-        self.arguments.iter().any(|argument| file.starts_with(self.folder().join(argument)))
+    fn place(&self) -> String {
+        format!("{}:{}", self.file.display(), self.line)
+    }
+
+    fn uses(&self, file: &Path) -> bool {
+        let named = self.arguments.iter().flat_map(|argument| argument.split('='));
+        file == self.file || named.chain([FACTS_FILE]).any(|name| file.starts_with(self.folder().join(name)))
     }
 
     fn copy_of_folder(&self) -> TestDir {
@@ -44,17 +52,23 @@ impl Case {
         let mut arguments: Vec<&str> = self.arguments.iter().map(String::as_str).collect();
         arguments.extend(["-o", "json"]);
         let output = self.copy_of_folder().run_args(&arguments);
-        let found = ids(&serde_json::from_str(&output.stdout).unwrap_or_default());
+        let result: Value = serde_json::from_str(&output.stdout).unwrap_or_default();
+        let found = ids(&result);
+        let is_found = |expected: &&String| found.iter().any(|id| is_covered(id, expected));
         let mut wrong = Vec::new();
-        match self.exit {
-            None => wrong.push("add `# exit: CODE`".to_owned()),
-            Some(code) if output.code != self.exit => wrong.push(format!("exits {:?}, not {code}", output.code)),
-            Some(_) => {}
+        match (self.exit, output.code) {
+            (None, _) => wrong.push("add `# exit: CODE`".to_owned()),
+            (Some(_), None) => wrong.push("a signal ended it".to_owned()),
+            (Some(expected), Some(code)) if code != expected => wrong.push(format!("exits {code}, not {expected}")),
+            (Some(_), Some(_)) => {}
         }
-        wrong.extend(self.gives.iter().filter(|id| !found.contains(*id)).map(|id| format!("does not give {id}")));
-        wrong.extend(self.lacks.iter().filter(|id| found.contains(*id)).map(|id| format!("gives {id}")));
-        let place = format!("{}:{}", self.file.display(), self.line);
-        (!wrong.is_empty()).then(|| format!("{place}: {}\nids: {found:?}\n{}", wrong.join("; "), output.stderr))
+        if !self.lacks.is_empty() && !result["findings"].is_array() {
+            wrong.push("`lacks` needs a result with findings, such as that of `check` or `run`".to_owned());
+        }
+        wrong.extend(self.gives.iter().filter(|id| !is_found(id)).map(|id| format!("does not give {id}")));
+        wrong.extend(self.lacks.iter().filter(is_found).map(|id| format!("gives {id}")));
+        (!wrong.is_empty())
+            .then(|| format!("{}: {}\nids: {found:?}\n{}", self.place(), wrong.join("; "), output.stderr))
     }
 }
 
@@ -65,27 +79,59 @@ fn ids(result: &Value) -> BTreeSet<String> {
     values.filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
-/// The cases in the comment at the start of a file. Its lines before the first `args` are a description.
+/// Whether `expected` is the id, or its parts up to a colon.
+fn is_covered(id: &str, expected: &str) -> bool {
+    id.strip_prefix(expected).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
+}
+
+/// The cases in a file's comments. A line whose first word is no key is a description.
 fn read_cases(file: &Path) -> Result<Vec<Case>, String> {
     let bytes = std::fs::read(file).expect("the file is readable");
     let text = String::from_utf8_lossy(&bytes);
-    let comment = text.trim_start_matches('\u{feff}').lines().map_while(|line| line.strip_prefix('#'));
     let mut cases: Vec<Case> = Vec::new();
-    for (line, content) in (1..).zip(comment) {
-        let (key, value) = content.trim().split_once(':').unwrap_or((content.trim(), ""));
-        let words = value.split_whitespace().map(str::to_owned);
+    let mut follows_key = false;
+    for (line, content) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+        let mut words = content.strip_prefix('#').unwrap_or_default().split_whitespace();
+        let key = words.next().unwrap_or_default();
+        let values: Vec<String> = words.map(str::to_owned).collect();
         let error = |problem: &str| format!("{}:{line}: {problem}", file.display());
+        let ids = values.iter().flat_map(|word| word.split(',')).filter(|id| !id.is_empty()).map(str::to_owned);
         match (key, cases.last_mut()) {
-            ("args", _) => cases.push(Case { file: file.into(), line, arguments: words.collect(), ..Case::default() }),
-            ("exit", Some(case)) => case.exit = Some(value.trim().parse().map_err(|_| error("not an exit code"))?),
-            ("gives", Some(case)) => case.gives.extend(words),
-            ("lacks", Some(case)) => case.lacks.extend(words),
-            ("exit" | "gives" | "lacks", None) => return Err(error("start the case with `# args:`")),
-            ("", _) | (_, None) => {}
-            (_, Some(_)) => return Err(error("expected `args`, `exit`, `gives` or `lacks`, and a colon")),
+            ("args:", _) => cases.push(Case { file: file.into(), line, arguments: values, ..Case::default() }),
+            ("exit:", Some(Case { exit: Some(_), .. })) => return Err(error("this case already has an exit code")),
+            ("exit:", Some(case)) => case.exit = Some(values.join(" ").parse().map_err(|_| error("not an exit code"))?),
+            ("gives:", Some(case)) => case.gives.extend(ids),
+            ("lacks:", Some(case)) => case.lacks.extend(ids),
+            ("exit:" | "gives:" | "lacks:", None) => return Err(error("start the case with `# args:`")),
+            _ if follows_key && key.starts_with(char::is_lowercase) => {
+                return Err(error("expected `args:`, `exit:`, `gives:` or `lacks:`, and a space"));
+            }
+            _ => {
+                follows_key = false;
+                continue;
+            }
         }
+        follows_key = true;
     }
     Ok(cases)
+}
+
+/// Describes each id of a `lacks` that may be misspelt, since it would then pass whatever the result is.
+fn unknown_ids(cases: &[Case]) -> Vec<String> {
+    let listed = TestDir::new().run("list rules -o json").json();
+    let rules = listed["rules"].as_array().expect("a list").iter().filter_map(|rule| rule["name"].as_str());
+    let given = cases.iter().flat_map(|case| &case.gives).map(String::as_str);
+    let known: Vec<&str> = rules.chain(given).chain(SEVERITIES).collect();
+    let mut unknown = Vec::new();
+    for case in cases {
+        for id in &case.lacks {
+            let kind = id.split(':').next().unwrap_or_default();
+            if !known.iter().any(|it| is_covered(it, kind)) {
+                unknown.push(format!("{}: `{kind}` is no rule or severity, and no case gives it", case.place()));
+            }
+        }
+    }
+    unknown
 }
 
 /// Runs the cases under `root` whose file's path contains `selected`, and describes each failure.
@@ -100,7 +146,11 @@ fn failures(root: &Path, selected: &str) -> Vec<String> {
             Err(error) => failures.push(error),
         }
     }
-    let unused = files.iter().filter(|file| !cases.iter().any(|case| case.is_input(file)));
+    if !failures.is_empty() {
+        return failures;
+    }
+    failures.extend(unknown_ids(&cases));
+    let unused = files.iter().filter(|file| !cases.iter().any(|case| case.uses(file)));
     failures.extend(unused.map(|file| format!("{}: no `# args:` names this file or its folder", file.display())));
     cases.retain(|case| case.file.strip_prefix(root).is_ok_and(|path| path.to_string_lossy().contains(selected)));
     if cases.is_empty() {
@@ -125,10 +175,24 @@ fn a_wrong_or_misspelt_expectation_fails() {
         failures(dir.path(), "").is_empty()
     };
     assert!(passes("# One pod.\n# args: check a.yaml\n# exit: 0\n# gives: single-replica\n# lacks: bare-pod"));
-    for rest in ["", "# exit: 1", "# exit: 0\n# gives: bare-pod", "# exit: 0\n# lacks: single-replica"] {
-        assert!(!passes(&format!("# args: check a.yaml\n{rest}")), "{rest}");
+    assert!(!passes("# arg: check a.yaml\n# exit: 0"));
+    assert!(!passes("# args: import a.yaml\n# exit: 0\n# lacks: single-replica"));
+    for exit in ["", "# exit: 1", "# exit: 1\n# exit: 0"] {
+        assert!(!passes(&format!("# args: check a.yaml\n{exit}")), "{exit}");
     }
-    for header in ["", "# arg: check a.yaml\n# exit: 0", "# args: check a.yaml\n# exit: 0\n# give: bare-pod"] {
-        assert!(!passes(header), "{header}");
+    for line in [
+        "# gives: bare-pod",
+        "# give: bare-pod",
+        "# lacks: single-replica, bare-pod",
+        "# lacks: single-replicas",
+        "\n# A second case.\n# args: check a.yaml\n# exit: 7",
+    ] {
+        assert!(!passes(&format!("# args: check a.yaml\n# exit: 0\n{line}")), "{line}");
     }
+}
+
+#[test]
+fn an_expected_id_covers_those_that_add_an_object_to_it() {
+    assert!(is_covered("pod-start:pay/api:image", "pod-start"));
+    assert!(!is_covered("outage:shop/web-2", "outage:shop/web"));
 }
