@@ -43,7 +43,8 @@ impl<'a> Reader<'a> {
         item
     }
 
-    /// Looks up an optional key, which must be one that TOML need not quote. If it is absent, the item's getters return `None`.
+    /// Looks up an optional key, which must be one that TOML need not quote. If it is absent, the item's getters
+    /// return `None`.
     pub(crate) fn optional(&mut self, key: &'static str) -> Item<'a> {
         if !self.known_keys.contains(&key) {
             self.known_keys.push(key);
