@@ -16,7 +16,6 @@ pub use crate::fidelity::report::{
 };
 pub use crate::fidelity::row::{MetricCategory, Unit};
 pub use crate::fidelity::simulate::FidelityOptions;
-pub use crate::import::facts::FACTS_FILE;
 pub use crate::import::message::code::NOT_RENDERED;
 pub use crate::import::sources::files::InputFiles;
 pub use crate::import::sources::input::Input;
@@ -32,6 +31,7 @@ pub use crate::report::layout::look::TerminalStyle;
 pub use crate::report::terminal::text::{ReportDestination, Style};
 pub use crate::scenario::checks::MAX_APPS;
 pub use crate::scenario::grid::{Grid, GridRequest};
+pub use crate::scenario::guesses::FACTS_FILE;
 pub use crate::search::options::{InjectionCoverage, SearchOptions, Shard};
 pub use crate::search::runs::batch::{ExecOptions, Journal, NoJournal};
 pub use crate::search::runs::placement::TargetedFault;

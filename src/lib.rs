@@ -97,6 +97,8 @@ mod import;
 #[cfg(feature = "cli")]
 mod lab;
 mod observe;
+#[cfg(feature = "cli")]
+mod patch;
 mod prove;
 #[cfg(feature = "cli")]
 mod report;

@@ -7,14 +7,14 @@ use crate::base::{Collect, DynSort, VecMap};
 use crate::config::Setting;
 use crate::config::table::value_of;
 use crate::import::message::UnusableInput;
-use crate::import::patch::change::SettingChangeRequest;
-use crate::import::patch::diff::{DIFF_FILE, SourceDiff};
-use crate::import::patch::folder::{APPLY_SCRIPT_FILE_NAME, patch_folder_files};
-use crate::import::patch::helm::{HelmPatch, Limits};
-use crate::import::patch::{PatchOutcome, PlannedPatches, Withheld, plan_patches};
 use crate::import::sources::files::InputFiles;
 use crate::import::summary::Imported;
 use crate::import::{Options, import};
+use crate::patch::change::SettingChangeRequest;
+use crate::patch::diff::{DIFF_FILE, SourceDiff};
+use crate::patch::folder::{APPLY_SCRIPT_FILE_NAME, patch_folder_files};
+use crate::patch::helm::{HelmPatch, Limits};
+use crate::patch::{PatchOutcome, PlannedPatches, Withheld, plan_patches};
 use crate::scenario::loading::load::{self, Scenario};
 use crate::search::catalog::rule::RootCause;
 use crate::search::remedies::change::CUSTOM_RESOURCE_FIELD;
@@ -241,7 +241,7 @@ impl Patch {
 
     /// The kubectl commands that apply the patch, as argument lists. `folder` is where [`Patch::files`] were written.
     pub fn kubectl_commands(&self, folder: &std::path::Path) -> Vec<Vec<String>> {
-        let command = |file: &crate::import::patch::folder::PatchFile| {
+        let command = |file: &crate::patch::folder::PatchFile| {
             let path = folder.join(&file.name).to_string_lossy().into_owned();
             ["kubectl".to_owned()].into_iter().chain(file.kubectl_args.iter().cloned()).chain([path]).collect_vec()
         };

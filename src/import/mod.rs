@@ -4,8 +4,8 @@
 //! a scenario. Each value records the file and line that it was read from, or the reason for assuming it. Parsing and
 //! validating the resulting TOML is left to the `scenario` module.
 
-mod apps;
-mod checks;
+pub(crate) mod apps;
+pub(crate) mod checks;
 mod cluster;
 pub(crate) mod compose;
 pub(crate) mod facts;
@@ -13,10 +13,8 @@ mod fields;
 mod ledger;
 pub(crate) mod message;
 pub(crate) mod objects;
-mod output;
-#[cfg(feature = "cli")]
-pub(crate) mod patch;
-mod preflight;
+pub(crate) mod output;
+pub(crate) mod preflight;
 mod profiles;
 pub(crate) mod runbook;
 pub(crate) mod sources;
@@ -68,7 +66,7 @@ pub fn import(files: &InputFiles, options: &Options) -> Result<Imported, Unusabl
 }
 
 /// Imports the files, and also passes the resolved Kubernetes objects to the `inspect` callback.
-fn import_with(
+pub(crate) fn import_with(
     files: &InputFiles,
     options: &Options,
     inspect: ImportedObjectsCallback<'_>,

@@ -12,11 +12,11 @@ use super::fields::{self, FileValuesByKeyPath};
 use super::format::{LAB_SOLUTION_FOLDER, LAB_STARTER_FILES_FOLDER};
 use super::revision::OutdatedFile;
 use crate::base::Collect;
-use crate::import::facts::FACTS_FILE;
 use crate::import::message::Message;
 use crate::import::runbook::changes::source::Source;
 use crate::import::sources::files::InputFiles;
 use crate::import::{self, Options};
+use crate::scenario::guesses::FACTS_FILE;
 use crate::scenario::loading::load::{self, Scenario};
 
 #[derive(Clone, Debug, Default)]

@@ -6,7 +6,7 @@ use crate::advise::AdviseOptions;
 use crate::advise::patch::{Patch, PatchVerdicts};
 use crate::advise::remainder::Remainder;
 use crate::advise::result::Advice;
-use crate::import::patch::Withheld;
+use crate::patch::Withheld;
 use crate::report::export::fixed_scenario;
 use crate::report::formats::reproduce;
 use crate::report::layout::look::Detail;

@@ -6,19 +6,19 @@ pub(super) mod injectors;
 pub(super) mod job_pods;
 pub(super) mod jobs;
 mod label_index;
-pub(super) mod lifecycle;
+pub(crate) mod lifecycle;
 pub(super) mod namespaces;
-pub(super) mod network;
+pub(crate) mod network;
 pub(super) mod operator_workloads;
 mod pdb_jobs;
-pub(super) mod pdbs;
+pub(crate) mod pdbs;
 pub(super) mod proportional_scaling;
 mod queue_workers;
 pub(super) mod role_evidence;
 pub(super) mod rollout;
 pub(super) mod scaling;
-pub(super) mod scheduling;
-pub(super) mod settings;
+pub(crate) mod scheduling;
+pub(crate) mod settings;
 mod software;
 pub(super) mod stores;
 pub(super) mod unknown_counts;
@@ -34,7 +34,7 @@ use crate::config::selector::Selector;
 use crate::world::spec::containers::{ContainerKind, ContainerRole};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum WorkloadKind {
+pub(crate) enum WorkloadKind {
     Deployment,
     StatefulSet,
     DaemonSet,
@@ -58,19 +58,19 @@ impl WorkloadKind {
 
 /// A workload that is being converted into an `[app.NAME]` table.
 #[derive(Clone, Debug)]
-pub(super) struct App<'a> {
+pub(crate) struct App<'a> {
     /// The workload's unique name in the scenario.
-    pub(super) name: String,
-    pub(super) object: Object<'a>,
-    pub(super) workload_kind: WorkloadKind,
+    pub(crate) name: String,
+    pub(crate) object: Object<'a>,
+    pub(crate) workload_kind: WorkloadKind,
     /// The pod spec. For a custom resource, its own `spec`.
-    pub(super) pod_spec: YamlRef<'a>,
-    pub(super) labels: Labels<'a>,
-    pub(super) replicas: ValueWithOrigin<u32>,
+    pub(crate) pod_spec: YamlRef<'a>,
+    pub(crate) labels: Labels<'a>,
+    pub(crate) replicas: ValueWithOrigin<u32>,
     /// The PodDisruptionBudget that selects the workload's pods and no others.
-    pub(super) pdb: Option<Object<'a>>,
+    pub(crate) pdb: Option<Object<'a>>,
     /// The workload's Pod objects in the input, except terminating and finished ones.
-    pub(super) pods: Vec<Object<'a>>,
+    pub(crate) pods: Vec<Object<'a>>,
     /// Whether another workload of the input calls this one.
     pub(super) has_callers: bool,
     /// Whether the selector of a Service matches the workload's pods.
@@ -79,25 +79,25 @@ pub(super) struct App<'a> {
     /// The port on which the workload is assumed to serve, because no Service selects it.
     pub(super) unexposed_port: Option<YamlRef<'a>>,
     /// The Namespace label that makes the controller of the workload's load balancer inject a readiness gate.
-    pub(super) gate_label: Option<&'static str>,
+    pub(crate) gate_label: Option<&'static str>,
     /// Where the Service behind the workload's load balancer sets `externalTrafficPolicy: Local`.
     pub(super) local_policy: Option<Location>,
     /// The containers other than a mesh proxy, once they are classified. Exactly one is the application, if any runs.
-    pub(super) parts: Vec<PodContainer<'a>>,
-    pub(super) table: ScenarioTable,
+    pub(crate) parts: Vec<PodContainer<'a>>,
+    pub(crate) table: ScenarioTable,
 }
 
 /// A container of a workload's pods, and what it is for.
 #[derive(Clone, Debug)]
-pub(super) struct PodContainer<'a> {
+pub(crate) struct PodContainer<'a> {
     /// The name in the scenario, which is a bare TOML key.
-    pub(super) name: String,
-    pub(super) yaml: YamlRef<'a>,
+    pub(crate) name: String,
+    pub(crate) yaml: YamlRef<'a>,
     /// The position in `containers` or `initContainers`.
-    pub(super) index: usize,
-    pub(super) kind: ContainerKind,
+    pub(crate) index: usize,
+    pub(crate) kind: ContainerKind,
     pub(super) role: ContainerRole,
-    pub(super) needed: bool,
+    pub(crate) needed: bool,
     /// Whether a Service sends its clients to this container.
     pub(super) is_target: bool,
     /// The readiness or startup probe that this container answers, which may be declared in another.
@@ -121,7 +121,7 @@ impl<'a> PodContainer<'a> {
     }
 
     /// The container that answers one of this container's probes. All of a pod's `parts` share one address.
-    pub(super) fn answering<'p>(&'p self, probe: YamlRef<'_>, parts: &'p [PodContainer<'a>]) -> &'p PodContainer<'a> {
+    pub(crate) fn answering<'p>(&'p self, probe: YamlRef<'_>, parts: &'p [PodContainer<'a>]) -> &'p PodContainer<'a> {
         let number = ["httpGet.port", "tcpSocket.port", "grpc.port"].iter().find_map(|path| probe.u64_at(path));
         let port = number.map(|number| number.to_string()).filter(|port| !self.declares(port));
         let is_server = |part: &&PodContainer<'a>| {
@@ -133,7 +133,7 @@ impl<'a> PodContainer<'a> {
 
 impl<'a> App<'a> {
     /// Whether a profile has described how the workload's pods replicate data.
-    pub(super) fn is_replicated(&self) -> bool {
+    pub(crate) fn is_replicated(&self) -> bool {
         self.table.lines.iter().any(|line| line.key.split('.').next() == Some("replication"))
     }
 
@@ -209,13 +209,13 @@ impl<'a> App<'a> {
         containers.clone().find(|container| !is_mesh_proxy(container)).or_else(|| containers.next())
     }
 
-    pub(super) fn application(&self) -> Option<&PodContainer<'a>> {
+    pub(crate) fn application(&self) -> Option<&PodContainer<'a>> {
         self.parts.iter().find(|part| part.role == ContainerRole::Application)
     }
 
     /// Which of the workload's pods a selector in `namespace` matches. Live pods can have labels that their template
     /// lacks.
-    pub(super) fn pods_matching_selector(&self, namespace: &str, selector: &Selector) -> SelectedPodCount {
+    pub(crate) fn pods_matching_selector(&self, namespace: &str, selector: &Selector) -> SelectedPodCount {
         if self.object.namespace != namespace {
             return SelectedPodCount::None;
         }
@@ -243,7 +243,7 @@ impl<'a> App<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SelectedPodCount {
+pub(crate) enum SelectedPodCount {
     None,
     Some(usize),
     All,

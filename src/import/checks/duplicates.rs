@@ -88,7 +88,7 @@ fn conflict_message(first: &Object<'_>, second: &Object<'_>, files: &InputFiles)
 }
 
 /// Whether two objects with the same identity agree, regardless of format, key order and quoting.
-pub(in crate::import) fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
+pub(crate) fn is_same_definition(a: &Object<'_>, b: &Object<'_>) -> bool {
     // Ignore fields that a duplicate may omit: `apiVersion` and `kind` in a typed list, and the default namespace.
     let same_metadata = match (a.yaml.field("metadata"), b.yaml.field("metadata")) {
         (Some(a), Some(b)) => have_equal_fields(a, b, &["namespace"]),
@@ -110,7 +110,7 @@ fn non_null_fields_to_compare<'a>(yaml: YamlRef<'a>, ignored_keys: &[&str]) -> V
     yaml.map_entries().filter(|(key, value)| is_compared(key) && !value.node.is_null()).collect_map()
 }
 
-pub(in crate::import) fn are_equal_values(a: YamlRef<'_>, b: YamlRef<'_>) -> bool {
+pub(crate) fn are_equal_values(a: YamlRef<'_>, b: YamlRef<'_>) -> bool {
     match (&a.node.value, &b.node.value) {
         (YamlValue::Scalar { .. }, YamlValue::Scalar { .. }) => a.text() == b.text(),
         (YamlValue::List(left), YamlValue::List(right)) => {

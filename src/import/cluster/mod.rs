@@ -29,7 +29,7 @@ use readers::terraform::plan;
 
 /// The cluster as one source describes it, or as all of them do.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     pub(super) pool_labels: PoolLabels,
     pub(super) name: Option<ValueWithOrigin<String>>,
     pub(super) version: Option<ValueWithOrigin<Version>>,
@@ -92,7 +92,7 @@ pub(super) struct ControlPlaneAllocatable {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct UpgradeTool {
+pub(crate) struct UpgradeTool {
     pub(super) name: ValueWithOrigin<&'static str>,
     pub(super) setting_lines: Vec<TomlLine>,
 }

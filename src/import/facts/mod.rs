@@ -23,9 +23,6 @@ use crate::config::printed::printed_key;
 use crate::config::{Value, nearest};
 use crate::observe::own::limit::location_key;
 
-/// The name of the facts file, which is read automatically if it is among the input files.
-pub const FACTS_FILE: &str = "rollproof-facts.toml";
-
 /// How many unmatched entries of each kind get a "did you mean" hint, each of which costs a comparison with every known
 /// name. Estimate: more than anyone corrects at once.
 const MAX_HINTS: usize = 50;

@@ -1,6 +1,6 @@
 //! Kubernetes objects: extracts them from documents and lists, classifies, filters and indexes them.
 
-pub(super) mod kinds;
+pub(crate) mod kinds;
 pub(super) mod lookup;
 pub(super) mod pool_change;
 pub(super) mod selector;
@@ -16,20 +16,20 @@ use kinds::Kind;
 
 /// A Kubernetes object, or a tool's configuration with the same `apiVersion` and `kind` header.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Object<'a> {
-    pub(super) kind: Kind,
-    pub(super) api_version: &'a str,
+pub(crate) struct Object<'a> {
+    pub(crate) kind: Kind,
+    pub(crate) api_version: &'a str,
     /// The `kind` field, spelled as in the manifest.
-    pub(super) kind_name: &'a str,
-    pub(super) name: &'a str,
+    pub(crate) kind_name: &'a str,
+    pub(crate) name: &'a str,
     /// `metadata.namespace`, or `default` if the manifest has none.
-    pub(super) namespace: &'a str,
-    pub(super) yaml: YamlRef<'a>,
+    pub(crate) namespace: &'a str,
+    pub(crate) yaml: YamlRef<'a>,
 }
 
 impl<'a> Object<'a> {
     /// The API group; empty for the core group.
-    pub(super) fn api_group(&self) -> &'a str {
+    pub(crate) fn api_group(&self) -> &'a str {
         self.api_version.rsplit_once('/').map_or("", |(group, _)| group)
     }
 
@@ -39,7 +39,7 @@ impl<'a> Object<'a> {
     }
 
     /// The kind and name for messages, such as `Deployment shop/web`.
-    pub(super) fn display_name(&self) -> String {
+    pub(crate) fn display_name(&self) -> String {
         match self.yaml.text_at("metadata.namespace") {
             Some(namespace) => format!("{} {namespace}/{}", self.kind_name, self.name),
             None => format!("{} {}", self.kind_name, self.name).trim_end().to_owned(),
@@ -47,7 +47,7 @@ impl<'a> Object<'a> {
     }
 
     /// The key that two definitions of the same object share.
-    pub(super) fn identity(&self) -> ObjectId<'a> {
+    pub(crate) fn identity(&self) -> ObjectId<'a> {
         let Object { namespace, kind, kind_name, name, .. } = *self;
         let api_group_or_kops_cluster = if kind == Kind::KopsInstanceGroup {
             // Include the kOps cluster in the identity, because different clusters reuse instance group names.
@@ -64,15 +64,15 @@ impl<'a> Object<'a> {
     }
 
     /// Tells this definition of the object from any other. Valid only while the input's documents are unchanged.
-    pub(super) fn definition(&self) -> Definition {
+    pub(crate) fn definition(&self) -> Definition {
         Definition::of(self.yaml.node)
     }
 
-    pub(super) fn is_exported_from_cluster(&self) -> bool {
+    pub(crate) fn is_exported_from_cluster(&self) -> bool {
         self.yaml.get("metadata.uid").is_some()
     }
 
-    pub(super) fn labels(&self) -> Labels<'a> {
+    pub(crate) fn labels(&self) -> Labels<'a> {
         labels_at(self.yaml, "metadata.labels")
     }
 
@@ -80,12 +80,12 @@ impl<'a> Object<'a> {
         self.yaml.get("metadata.labels")?.field(key)?.text()
     }
 
-    pub(super) fn annotation(&self, name: &str) -> Option<&'a str> {
+    pub(crate) fn annotation(&self, name: &str) -> Option<&'a str> {
         self.yaml.get("metadata.annotations")?.field(name)?.text()
     }
 
     /// Returns the kind and name of the first owner reference.
-    pub(super) fn owner_kind_and_name(&self) -> Option<(&'a str, &'a str)> {
+    pub(crate) fn owner_kind_and_name(&self) -> Option<(&'a str, &'a str)> {
         let owner = self.yaml.items_at("metadata.ownerReferences").next()?;
         Some((owner.text_at("kind")?, owner.text_at("name")?))
     }
@@ -93,7 +93,7 @@ impl<'a> Object<'a> {
 
 /// Identifies an object. The field order defines the order of objects in a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ObjectId<'a> {
+pub(crate) struct ObjectId<'a> {
     namespace: &'a str,
     kind: Kind,
     kind_name: &'a str,
@@ -117,9 +117,9 @@ pub(super) fn has_live_pods(objects: &[Object<'_>]) -> bool {
 }
 
 /// Label keys and values, in file order.
-pub(super) type Labels<'a> = Vec<(&'a str, &'a str)>;
+pub(crate) type Labels<'a> = Vec<(&'a str, &'a str)>;
 
-pub(super) fn labels_at<'a>(yaml: YamlRef<'a>, path: &str) -> Labels<'a> {
+pub(crate) fn labels_at<'a>(yaml: YamlRef<'a>, path: &str) -> Labels<'a> {
     yaml.entries_at(path).map(|(key, value)| (key, value.text().unwrap_or_default())).collect_vec()
 }
 
@@ -184,7 +184,7 @@ impl ObjectFilter {
 }
 
 /// Whether objects of this kind are pods or have a pod template.
-pub(super) const fn is_workload_kind(kind: Kind) -> bool {
+pub(crate) const fn is_workload_kind(kind: Kind) -> bool {
     matches!(kind, Kind::Deployment | Kind::ReplicaSet | Kind::StatefulSet | Kind::DaemonSet | Kind::Job | Kind::Pod)
 }
 
@@ -197,15 +197,15 @@ const fn is_namespaced(kind: Kind) -> bool {
 type ListItemType<'a> = Option<(&'a str, &'a str)>;
 
 #[derive(Debug, Default)]
-pub(super) struct FlattenedObjects<'a> {
-    pub(super) objects: Vec<Object<'a>>,
+pub(crate) struct FlattenedObjects<'a> {
+    pub(crate) objects: Vec<Object<'a>>,
     /// Documents and list items that lack an `apiVersion` or a `kind`.
     pub(super) untyped_documents: Vec<YamlRef<'a>>,
     has_list: bool,
 }
 
 impl<'a> FlattenedObjects<'a> {
-    pub(super) fn from_documents(documents: &'a [Document]) -> FlattenedObjects<'a> {
+    pub(crate) fn from_documents(documents: &'a [Document]) -> FlattenedObjects<'a> {
         let mut all = FlattenedObjects::default();
         for Document { file_index: file, node } in documents {
             all.add_object_or_list(YamlRef { file_index: *file, node }, None);

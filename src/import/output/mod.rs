@@ -1,6 +1,6 @@
 //! The scenario that an import writes: its tables, names and gaps, and their TOML form.
 
-pub(super) mod gaps;
-pub(super) mod naming;
-pub(super) mod tables;
+pub(crate) mod gaps;
+pub(crate) mod naming;
+pub(crate) mod tables;
 pub(super) mod toml_output;

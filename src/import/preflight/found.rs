@@ -7,16 +7,16 @@ use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{ScenarioTable, ValueWithOrigin};
 
-pub(in crate::import) struct ImportedObjects<'r, 'a> {
-    pub(in crate::import) objects: &'r [Object<'a>],
-    pub(in crate::import) object_index: &'r ObjectIndex<'a>,
-    pub(in crate::import) apps: &'r [App<'a>],
-    pub(in crate::import) services: &'r [Service<'a>],
+pub(crate) struct ImportedObjects<'r, 'a> {
+    pub(crate) objects: &'r [Object<'a>],
+    pub(crate) object_index: &'r ObjectIndex<'a>,
+    pub(crate) apps: &'r [App<'a>],
+    pub(crate) services: &'r [Service<'a>],
     /// The scenario's `[[budget]]` tables: PodDisruptionBudgets that select several workloads, or a workload that
     /// already has another PDB.
-    pub(in crate::import) shared_pdb_tables: &'r [ScenarioTable],
+    pub(crate) shared_pdb_tables: &'r [ScenarioTable],
     /// The Kubernetes version before the upgrade.
-    pub(in crate::import) current_version: Version,
+    pub(crate) current_version: Version,
     /// The target version, if the input and the options state no version.
     pub(in crate::import) assumed_target: Option<Version>,
     /// The number of nodes that run workloads, and of their zones.

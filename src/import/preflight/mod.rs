@@ -9,7 +9,7 @@ mod balancers;
 mod data;
 mod features;
 mod flags;
-pub(super) mod found;
+pub(crate) mod found;
 mod images;
 mod kops;
 mod node_images;

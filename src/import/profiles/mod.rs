@@ -80,7 +80,7 @@ static BUILT_IN_PRODUCT_PROFILES: LazyLock<Vec<ProductProfile>> = LazyLock::new(
 
 /// A parsed product profile: a TOML description of how an operator or other product behaves.
 #[derive(Clone, Debug)]
-pub(super) struct ProductProfile {
+pub(crate) struct ProductProfile {
     /// The path of the TOML file as the user wrote it, or the file name of a built-in profile.
     file: String,
     /// The profile's identifier, such as `cloudnative-pg`. A profile from `--profile` replaces the built-in one of that
@@ -113,7 +113,7 @@ impl ProfileWorkloadRule {
 
 /// The built-in and user-supplied product profiles (TOML descriptions of operators and other products).
 #[derive(Clone, Debug, Default)]
-pub(super) struct ProductProfiles {
+pub(crate) struct ProductProfiles {
     user_profiles: Vec<ProductProfile>,
 }
 

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use super::kustomize;
 use crate::base::{Collect, VecSet};
 use crate::config::escape::shell_quote;
-use crate::import::facts::FACTS_FILE;
 use crate::import::message::{Message, UnusableInput, code};
 use crate::import::syntax::pattern::GlobPattern;
+use crate::scenario::guesses::FACTS_FILE;
 
 /// Whether a path has the default name of the facts file.
 pub(crate) fn is_facts_file(path: &Path) -> bool {

@@ -23,11 +23,11 @@ pub(in crate::import) const MAX_TEXT_BYTES: usize = 4 << 20;
 /// The parsed input of an import.
 #[derive(Clone, Debug, Default)]
 pub struct InputFiles {
-    pub(in crate::import) file_names: FileNames,
-    pub(in crate::import) documents: Vec<Document>,
+    pub(crate) file_names: FileNames,
+    pub(crate) documents: Vec<Document>,
     pub(in crate::import) messages: Vec<Message>,
     /// The server version and missing permissions, if the input includes a live cluster.
-    pub(in crate::import) live_cluster: Option<LiveClusterInfo>,
+    pub(crate) live_cluster: Option<LiveClusterInfo>,
     pub(in crate::import) skipped: Vec<SkippedFile>,
     pub(in crate::import) facts: FactsFile,
     /// The value of `--from`.
@@ -36,7 +36,7 @@ pub struct InputFiles {
     pub(crate) runbook_labels: Vec<String>,
     pub(crate) marks: RunbookMarks,
     /// The objects with advised changes that the files on disk lack.
-    pub(in crate::import) edited: VecSet<ObjectKey>,
+    pub(crate) edited: VecSet<ObjectKey>,
     /// The names, perhaps with a wildcard, of the workloads to which the command line gives a `task_time`.
     pub(crate) task_apps: Vec<String>,
     pub(in crate::import) profiles: ProductProfiles,
@@ -49,12 +49,12 @@ pub struct InputFiles {
     /// A hash of the text of each file that kubectl could apply, by file index.
     pub(in crate::import) digests: VecMap<u32, blake3::Hash>,
     /// The charts that `--render` rendered.
-    pub(in crate::import) charts: Vec<RenderedChart>,
+    pub(crate) charts: Vec<RenderedChart>,
     pub(super) gitops_resources: Vec<Resource>,
     /// The indexes of the files that were read for an Argo CD Application or a Flux Kustomization.
     pub(super) followed_files: VecSet<u32>,
     /// By file index, for the files that a Flux Kustomization may have changed.
-    pub(in crate::import) flux_builds: VecMap<u32, FluxBuild>,
+    pub(crate) flux_builds: VecMap<u32, FluxBuild>,
     /// The charts that were met in input directories.
     pub(in crate::import) unrendered_charts: Vec<PathBuf>,
     /// The hidden paths and linked directories with manifests that were met in input directories.
@@ -68,7 +68,7 @@ pub struct InputFiles {
     /// has no entry.
     pub(super) block_yaml_ends: VecMap<u32, BlockStyleYamlLastLine>,
     /// The comments at the end of lines with a replica count.
-    pub(in crate::import) count_comments: VecMap<Location, String>,
+    pub(crate) count_comments: VecMap<Location, String>,
     /// Whether the playground has no other text than these files. A diff then edits them even if a tool wrote them.
     pub(crate) is_pasted: bool,
     pub(super) total_bytes: u64,

@@ -37,7 +37,7 @@ pub struct Input {
     /// the objects of Argo CD and Flux to paths in their repository, and to `charts`.
     pub render: bool,
     /// The facts file, with user-supplied values that manifests lack. Without one, a
-    /// [`FACTS_FILE`](crate::import::facts::FACTS_FILE) among `paths`, in their directories or beside them is read.
+    /// [`FACTS_FILE`](crate::scenario::guesses::FACTS_FILE) among `paths`, in their directories or beside them is read.
     pub facts: Option<PathBuf>,
     /// Product profiles (TOML descriptions of operators and other products) to use in addition to the built-in ones.
     pub profiles: Vec<PathBuf>,

@@ -2,7 +2,7 @@
 
 use super::{escape_html, note, prose};
 use crate::base::Collect;
-use crate::import::facts::FACTS_FILE;
+use crate::scenario::guesses::FACTS_FILE;
 use crate::sim::result::caveats::{Assumption, Caveats, Coverage};
 
 /// The most entries of each list. The JSON result has all.

@@ -4,10 +4,10 @@
 use super::{assumptions, gaps};
 use crate::base::Collect;
 use crate::base::words::counted;
-use crate::import::facts::FACTS_FILE;
 use crate::report::layout::page::Page;
 use crate::report::layout::parts::{Form, Weight};
 use crate::scenario::caveats::gaps::Gap;
+use crate::scenario::guesses::FACTS_FILE;
 use crate::scenario::guesses::row::Guess;
 use crate::sim::result::caveats::{Assumption, Caveats, Coverage};
 use crate::sim::result::outcome::Verdict;

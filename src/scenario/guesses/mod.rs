@@ -18,6 +18,9 @@ use super::loading::load::Scenario;
 use crate::base::{Collect, DynSort};
 use row::{Assumed, Guess, Row};
 
+/// The name of the file that states the real values. It is read automatically if it is among the input files.
+pub const FACTS_FILE: &str = "rollproof-facts.toml";
+
 /// The id that accepts every assumption. That of one topic is `assumed:TOPIC`.
 pub(crate) const ALL_ASSUMED: &str = "assumed";
 

@@ -7,9 +7,9 @@ use serde::Serialize;
 use super::answers::{self, Answer, Prompt};
 use crate::base::words::counted;
 use crate::base::{Collect, Span};
-use crate::import::facts::FACTS_FILE;
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::caveats::gaps::{Gap, GapKind};
+use crate::scenario::guesses::FACTS_FILE;
 use crate::scenario::guesses::row::Guess;
 
 /// The value of [`Reason::invariant`](super::outcome::Reason::invariant) for unsimulated input (a gap) that the user

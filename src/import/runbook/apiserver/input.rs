@@ -108,7 +108,7 @@ fn is_writable(object: &Object<'_>) -> bool {
     stored_kind(object.api_version, object.kind_name).is_some_and(ResourceKind::is_writable)
 }
 
-pub(in crate::import) fn key_of(object: &Object<'_>) -> ObjectKey {
+pub(crate) fn key_of(object: &Object<'_>) -> ObjectKey {
     let namespace = if object.kind == Kind::Namespace { "" } else { object.namespace };
     ObjectKey::new(object.kind_name, namespace, object.name)
 }

@@ -5,10 +5,10 @@ use std::path::Path;
 use super::{HelmPatch, PLACEHOLDER_NAME};
 use crate::base::Collect;
 use crate::config::escape::shell_quote;
-use crate::import::patch::folder::component_files;
-use crate::import::patch::yaml::{Yaml, format_yaml_comment};
 use crate::import::sources::helm::{local_path, values_flag};
 use crate::import::sources::kustomize::ADVICE_HEADER;
+use crate::patch::folder::component_files;
+use crate::patch::yaml::{Yaml, format_yaml_comment};
 
 const VALUES_FILE: &str = "values.yaml";
 const FLUX_FILE: &str = "flux.yaml";

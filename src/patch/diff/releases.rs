@@ -4,11 +4,11 @@ use super::changes::ObjectChange;
 use super::editor::with_merged;
 use crate::base::VecSet;
 use crate::import::objects::{FlattenedObjects, Object};
-use crate::import::patch::helm::{ChartEdits, ValuesEdit};
-use crate::import::patch::yaml::Yaml;
 use crate::import::sources::files::InputFiles;
 use crate::import::sources::values;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
+use crate::patch::helm::{ChartEdits, ValuesEdit};
+use crate::patch::yaml::Yaml;
 
 /// Replaces those of `changes` that `charts` make.
 pub(super) fn move_into_values(changes: &mut Vec<ObjectChange>, charts: &ChartEdits, files: &InputFiles) {

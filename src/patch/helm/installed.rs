@@ -6,9 +6,6 @@ use std::sync::atomic::AtomicBool;
 
 use super::draft::{Home, Texts, original_text};
 use crate::base::{Collect, temporary};
-use crate::import::patch::diff::editor::Source;
-use crate::import::patch::diff::unified::WorkDir;
-use crate::import::patch::yaml::Yaml;
 use crate::import::sources::chart::Chart;
 use crate::import::sources::disk::list;
 use crate::import::sources::files::InputFiles;
@@ -16,6 +13,9 @@ use crate::import::sources::helm::{Release, RenderedChart};
 use crate::import::sources::subprocess::ProgramOutput;
 use crate::import::sources::values;
 use crate::import::syntax::file_names::TemplatePath;
+use crate::patch::diff::editor::Source;
+use crate::patch::diff::unified::WorkDir;
+use crate::patch::yaml::Yaml;
 
 /// The most files and directories of a chart that is edited, since each rendering copies them. An estimate. It also
 /// ends a cycle of links.

@@ -4,12 +4,10 @@ mod availability;
 mod balancers;
 pub(crate) mod change;
 mod corefile;
-#[cfg(feature = "cli")]
 pub(crate) mod diff;
 mod edit;
 pub(crate) mod folder;
 mod harmless;
-#[cfg(feature = "cli")]
 pub(crate) mod helm;
 mod planner;
 mod pods;
@@ -17,17 +15,16 @@ mod probe_switches;
 mod selectors;
 mod yaml;
 
-use super::message::UnusableInput;
-use super::objects::kinds::{Kind, TERRAFORM_PSEUDO_API_GROUP};
-use super::objects::{FlattenedObjects, Object};
-use super::sources::files::InputFiles;
-use super::syntax::tree::{Document, YamlNode, YamlValue};
-use super::{Options, import_with};
 use crate::base::{Collect, VecMap, Version};
+use crate::import::message::UnusableInput;
+use crate::import::objects::kinds::{Kind, TERRAFORM_PSEUDO_API_GROUP};
+use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::preflight::found::ImportedObjects;
 use crate::import::runbook::apiserver::input::key_of;
+use crate::import::sources::files::InputFiles;
+use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
+use crate::import::{Options, import_with};
 use change::SettingChangeRequest;
-#[cfg(feature = "cli")]
 use diff::changes::{self, ObjectChange};
 use edit::{Edit, EditedObject, FieldPath};
 use folder::PatchFile;
@@ -58,15 +55,10 @@ pub(crate) struct PlannedPatches {
     pub(crate) source_files: Vec<String>,
     /// The new replica count of each workload that had one replica, by title.
     pub(crate) scaled_from_one: VecMap<String, u64>,
-    #[cfg(feature = "cli")]
     pub(crate) helm: Option<helm::HelmPatch>,
-    #[cfg(feature = "cli")]
     fixes: Vec<helm::Fix>,
-    #[cfg(feature = "cli")]
     charts: helm::ChartEdits,
-    #[cfg(feature = "cli")]
     pub(crate) diff: Option<diff::SourceDiff>,
-    #[cfg(feature = "cli")]
     changes: Vec<ObjectChange>,
     /// What these patches leave alone, and what their delivery has found that they should.
     pub(crate) withheld: Withheld,
@@ -124,15 +116,10 @@ pub(crate) fn plan_patches(
         let outcomes = planner.plan_all(requests);
         draft = PlannedPatches {
             outcomes,
-            #[cfg(feature = "cli")]
             helm: None,
-            #[cfg(feature = "cli")]
             fixes: helm::fixes(&planner, files),
-            #[cfg(feature = "cli")]
             charts: helm::ChartEdits::default(),
-            #[cfg(feature = "cli")]
             diff: None,
-            #[cfg(feature = "cli")]
             changes: changes::object_changes(&planner, files),
             withheld: Withheld { remarks: planner.withheld.clone(), ..Withheld::default() },
             files: folder::patch_files_in_apply_order(&planner),

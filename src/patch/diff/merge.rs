@@ -4,8 +4,8 @@
 //! the order of containers.
 
 use crate::base::Collect;
-use crate::import::patch::yaml::Yaml;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
+use crate::patch::yaml::Yaml;
 
 pub(super) const POD_LABELS: &str = "spec.template.metadata.labels";
 

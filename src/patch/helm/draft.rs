@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use super::keys::Key;
 use crate::base::{Collect, VecMap, VecSet};
-use crate::import::patch::diff::editor::with_merged;
-use crate::import::patch::yaml::Yaml;
+use crate::patch::diff::editor::with_merged;
+use crate::patch::yaml::Yaml;
 
 /// The new text of files, by canonical path.
 pub(super) type Texts = VecMap<PathBuf, String>;

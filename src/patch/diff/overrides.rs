@@ -6,8 +6,8 @@ use super::obstacle::Obstacle;
 use super::releases::entry;
 use super::{SourceEdit, Workspace};
 use crate::import::objects::Object;
-use crate::import::patch::yaml::Yaml;
 use crate::import::syntax::tree::{Lists, YamlNode, YamlRef, YamlValue};
+use crate::patch::yaml::Yaml;
 
 /// The fields of a spec that hold a count.
 const COUNTS: [&str; 2] = ["replicas", "minReplicas"];

@@ -15,7 +15,7 @@ const CONTEXT_LINES: usize = 3;
 
 /// The directory in which the diff is applied.
 #[derive(Debug)]
-pub(in crate::import::patch) struct WorkDir {
+pub(in crate::patch) struct WorkDir {
     path: PathBuf,
     /// The top of its Git checkout, or else `path`.
     pub(super) top: PathBuf,
@@ -24,7 +24,7 @@ pub(in crate::import::patch) struct WorkDir {
 }
 
 impl WorkDir {
-    pub(in crate::import::patch) fn current() -> Option<WorkDir> {
+    pub(in crate::patch) fn current() -> Option<WorkDir> {
         let path = Path::new(".").canonicalize().ok()?;
         let top = path.ancestors().find(|it| it.join(".git").exists()).unwrap_or(&path).to_owned();
         let prefix = path.strip_prefix(&top).ok()?.iter().map(|part| format!("{}/", part.display())).collect();
@@ -32,7 +32,7 @@ impl WorkDir {
     }
 
     /// Whether the diff can edit a canonical path.
-    pub(in crate::import::patch) fn reaches(&self, path: &Path) -> bool {
+    pub(in crate::patch) fn reaches(&self, path: &Path) -> bool {
         self.name(path).is_ok()
     }
 

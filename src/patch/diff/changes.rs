@@ -3,12 +3,12 @@
 use crate::base::{Collect, VecMap, VecSet};
 use crate::import::checks::duplicates::is_same_definition;
 use crate::import::objects::{FlattenedObjects, Object, ObjectId};
-use crate::import::patch::planner::PatchPlanner;
 use crate::import::sources::files::InputFiles;
 use crate::import::syntax::tree::YamlNode;
+use crate::patch::planner::PatchPlanner;
 
 #[derive(Clone, Debug)]
-pub(in crate::import::patch) struct ObjectChange {
+pub(in crate::patch) struct ObjectChange {
     pub(super) title: String,
     /// The object's definitions, as indexes of the flattened input. Empty if the import generated the object.
     pub(super) copies: Vec<usize>,
@@ -30,10 +30,7 @@ impl ObjectChange {
     }
 }
 
-pub(in crate::import::patch) fn object_changes(
-    planner: &PatchPlanner<'_, '_>,
-    files: &InputFiles,
-) -> Vec<ObjectChange> {
+pub(in crate::patch) fn object_changes(planner: &PatchPlanner<'_, '_>, files: &InputFiles) -> Vec<ObjectChange> {
     let objects = FlattenedObjects::from_documents(&files.documents).objects;
     let mut definitions: VecMap<ObjectId<'_>, Vec<usize>> = VecMap::new();
     for (index, object) in objects.iter().enumerate() {

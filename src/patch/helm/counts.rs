@@ -3,8 +3,8 @@
 
 use super::keys::Key;
 use crate::base::VecMap;
-use crate::import::patch::yaml::Yaml;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
+use crate::patch::yaml::Yaml;
 
 /// The count to explain.
 pub(super) struct Count<'a> {

@@ -6,9 +6,9 @@ use crate::config::encoding::decode;
 use crate::config::selector::Selector;
 use crate::import::apps::pdbs::evictions_allowed;
 use crate::import::objects::labels_at;
-use crate::import::patch::yaml::Yaml;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 use crate::import::syntax::yaml::parse_whole;
+use crate::patch::yaml::Yaml;
 
 /// The length of an MD5 digest in hexadecimal, the shortest that charts put into annotations.
 const MIN_DIGEST_LENGTH: usize = 32;

@@ -5,12 +5,12 @@ use std::ops::Range;
 use super::merge::same;
 use super::obstacle::Obstacle;
 use crate::base::{Collect, DynSort, VecMap};
-use crate::import::patch::replace_yaml_objects;
-use crate::import::patch::yaml::{Indents, Yaml};
 use crate::import::syntax::comments::names_count;
 use crate::import::syntax::spans::{Form, Span, parse_spans};
 use crate::import::syntax::tree::{Document, YamlNode, YamlRef, YamlValue};
 use crate::import::syntax::yaml::parse_whole;
+use crate::patch::replace_yaml_objects;
+use crate::patch::yaml::{Indents, Yaml};
 
 const BOM: char = '\u{feff}';
 /// What the header of a generated file says, in lower case.
@@ -35,7 +35,7 @@ pub(super) struct Rewrite<'s> {
 
 /// A parsed YAML file, with all of its fields.
 #[derive(Debug)]
-pub(in crate::import::patch) struct Source {
+pub(in crate::patch) struct Source {
     pub(super) original: String,
     /// The text without a byte order mark. Spans refer to it.
     text: String,
@@ -46,7 +46,7 @@ pub(in crate::import::patch) struct Source {
 }
 
 impl Source {
-    pub(in crate::import::patch) fn parse(original: String) -> Option<Source> {
+    pub(in crate::patch) fn parse(original: String) -> Option<Source> {
         let text = original.strip_prefix(BOM).unwrap_or(&original).to_owned();
         // A lone CR ends a line in YAML, but not in a diff.
         if text.matches('\r').count() != text.matches("\r\n").count() {
@@ -59,7 +59,7 @@ impl Source {
     }
 
     /// Whether the comments at the top of the file say that a tool writes it.
-    pub(in crate::import::patch) fn is_generated(&self) -> bool {
+    pub(in crate::patch) fn is_generated(&self) -> bool {
         let lines = self.text.lines().map(str::trim);
         let header = lines.take_while(|line| line.is_empty() || line.starts_with('#') || *line == "---");
         let words = header.flat_map(|line| line.trim_start_matches('#').split_whitespace());
@@ -170,7 +170,7 @@ impl Source {
 }
 
 /// The text of a chart's values once `added` is merged into them. `None` if their layout prevents that.
-pub(in crate::import::patch) fn with_merged(text: &str, added: &Yaml) -> Option<String> {
+pub(in crate::patch) fn with_merged(text: &str, added: &Yaml) -> Option<String> {
     let source = Source::parse(text.to_owned())?;
     let Some(old) = source.documents.iter().map(|it| &it.node).find(|it| it.root().map_entries().next().is_some())
     else {

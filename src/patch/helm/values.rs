@@ -7,7 +7,7 @@ use super::keys::{Key, Keys, words};
 use super::rendering::Rendering;
 use super::{Fix, Goal};
 use crate::base::{Collect, DynSort};
-use crate::import::patch::yaml::Yaml;
+use crate::patch::yaml::Yaml;
 
 /// The most values that are tried for one fix. An estimate: the right key nearly always ranks among the first three.
 const MAX_CANDIDATES: usize = 6;

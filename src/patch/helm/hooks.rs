@@ -14,10 +14,10 @@ use super::scopes::{NewValue, Subject, camel_case};
 use super::sites::{Site, Sites};
 use super::{Fix, Goal, PLACEHOLDER_NAME};
 use crate::base::Collect;
-use crate::import::patch::edit::Edit;
-use crate::import::patch::yaml::{Indents, Yaml};
 use crate::import::syntax::comments::names_count;
 use crate::import::syntax::tree::YamlNode;
+use crate::patch::edit::Edit;
+use crate::patch::yaml::{Indents, Yaml};
 
 const PDB_VALUE: &str = "podDisruptionBudget";
 const SELECTOR: &str = "selector";

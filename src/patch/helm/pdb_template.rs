@@ -8,8 +8,8 @@ use super::sites::Site;
 use super::template::{Action, Template, Verb};
 use crate::base::Collect;
 use crate::import::checks::duplicates::are_equal_values;
-use crate::import::patch::yaml::{Indents, Yaml};
 use crate::import::syntax::tree::YamlNode;
+use crate::patch::yaml::{Indents, Yaml};
 
 /// The fields of the workload's metadata that its PDB gets. Annotations may make it a hook.
 const COPIED_METADATA: [&str; 3] = ["name", "namespace", "labels"];

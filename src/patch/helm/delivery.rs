@@ -5,13 +5,13 @@ use super::search::{Problem, Progress, Search, Status};
 use super::{Fix, Goal, HelmPatch, Limits, PLACEHOLDER_NAME, ValuesEdit};
 use crate::base::Collect;
 use crate::import::message::UnusableInput;
-use crate::import::patch::diff::unified::WorkDir;
-use crate::import::patch::edit::EditedObject;
-use crate::import::patch::planner::{HELM_NOTE, NewPdb, PatchPlanner};
-use crate::import::patch::yaml::Yaml;
-use crate::import::patch::{PlannedPatches, apply_patches_to_input, folder};
 use crate::import::sources::files::InputFiles;
 use crate::import::{Options, import_with};
+use crate::patch::diff::unified::WorkDir;
+use crate::patch::edit::EditedObject;
+use crate::patch::planner::{HELM_NOTE, NewPdb, PatchPlanner};
+use crate::patch::yaml::Yaml;
+use crate::patch::{PlannedPatches, apply_patches_to_input, folder};
 
 const GLOBAL_NOTE: &str = "the diff changes what its chart renders by default, so check the chart's other releases.";
 const UNNAMED_NOTE: &str = "a new value has the name `release-name`. Run advise again with the real --release-name.";
@@ -120,7 +120,7 @@ impl PlannedPatches {
         foreign
     }
 
-    pub(in crate::import::patch) fn leave_by_hand(&mut self, fix: &Fix, reason: &str) {
+    pub(in crate::patch) fn leave_by_hand(&mut self, fix: &Fix, reason: &str) {
         self.withheld.unplaced.extend(fix.requests.iter().map(|request| (*request, reason.to_owned())));
     }
 

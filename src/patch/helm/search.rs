@@ -13,12 +13,12 @@ use super::rendering::{Noise, Rendering};
 use super::sites::Sites;
 use super::{Fix, Goal, Limits, hooks, values};
 use crate::base::{Collect, VecMap};
-use crate::import::patch::yaml::Yaml;
-use crate::import::patch::{Remarks, remark};
 use crate::import::sources::chart::library_templates;
 use crate::import::sources::render::TEMPLATE_REFUSAL;
 use crate::import::syntax::comments::names_count;
 use crate::import::syntax::file_names::TemplatePath;
+use crate::patch::yaml::Yaml;
+use crate::patch::{Remarks, remark};
 
 /// The count of an object that states none. Source: kubernetes/api `apps/v1/types.go`, `DeploymentSpec`.
 const DEFAULT_REPLICAS: i64 = 1;
