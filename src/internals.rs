@@ -33,6 +33,10 @@ pub use crate::scenario::checks::MAX_APPS;
 pub use crate::scenario::grid::{Grid, GridRequest};
 pub use crate::scenario::guesses::FACTS_FILE;
 pub use crate::search::options::{InjectionCoverage, SearchOptions, Shard};
+pub use crate::search::remedies::change::Change;
+pub use crate::search::remedies::workload_change::{
+    BalancerChange, ManifestChange, PdbChange, ProgramChange, SpreadTopology, WorkloadChange,
+};
 pub use crate::search::runs::batch::{ExecOptions, Journal, NoJournal};
 pub use crate::search::runs::placement::TargetedFault;
 pub use crate::search::runs::progress::SearchStage;
@@ -55,6 +59,10 @@ pub use crate::world::spec::traffic::{ClientGroupSpec, Connections};
 pub use crate::world::store::objects::{Component, Endpoint};
 
 pub mod advise {
+    /// Replaces the changes from which a [`Patch`](super::Patch) is planned.
+    pub fn set_changes(advice: &mut crate::Advice, changes: Vec<super::Change>) {
+        advice.setting_changes = changes.into_iter().map(|change| change.described("")).collect();
+    }
     use crate::AdviseOptions;
     pub use crate::advise::advise;
 

@@ -5,7 +5,7 @@ use crate::base::Collect;
 use crate::config::printed::printed_key;
 use crate::config::{Table, ValueKind, nearest};
 use crate::scenario::loading::load::{self, Scenario};
-use crate::search::remedies::change::TUNABLE_WORKLOAD_SETTINGS;
+use crate::search::remedies::setting::TUNABLE_WORKLOAD_SETTINGS;
 
 impl AdviseOptions {
     /// Returns an error message for each `--keep` path that names no setting in the scenario. A misspelled path would

@@ -1,6 +1,6 @@
 //! What the user must accept, once the advice is followed, for `run` to pass.
 
-use super::patch::PatchTrial;
+use super::patch::trial::PatchTrial;
 use crate::base::Collect;
 use crate::scenario::loading::load::Scenario;
 use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure};

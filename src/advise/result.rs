@@ -125,6 +125,9 @@ pub struct Advice {
     pub(crate) under_faults: Evidence,
     /// The advised changes, starting with the changes for the worst problem.
     pub changes: Vec<AdvisedChange>,
+    /// What `changes` shows, in the same order.
+    #[serde(skip)]
+    pub(crate) setting_changes: Vec<SettingChange>,
     /// The paths that a patch must not change either (`--keep`).
     #[serde(skip)]
     pub(crate) kept: Vec<String>,
@@ -202,6 +205,7 @@ impl Advice {
         let paths = self.fixes.iter().flat_map(|fix| &fix.paths).collect_vec();
         let positions = paths.into_iter().enumerate().rev().map(|(position, path)| (path, position)).collect_map();
         self.changes.dyn_sort_by_key(|change| positions.get(&change.path).copied());
+        self.setting_changes.dyn_sort_by_key(|change| positions.get(&change.path()).copied());
     }
 }
 
@@ -240,8 +244,8 @@ pub(super) fn results_for(subject: &AffectedObject, state: &CandidateFixWithResu
 fn to_advised_change(change: &SettingChange) -> AdvisedChange {
     AdvisedChange {
         path: change.path(),
-        of: change.workload().unwrap_or(&change.table).to_owned(),
-        value: change.value.clone(),
+        of: change.workload().map_or_else(|| change.table(), str::to_owned),
+        value: change.value(),
         about: change.setting.effect,
         cost: change.setting.cost,
         field: change.setting.manifest_field,
@@ -308,7 +312,8 @@ impl FixSearch<'_, '_> {
             slow_start: confirmed.slow_start.totals,
             with_faults: None,
             under_faults: Evidence::default(),
-            changes,
+            changes: changes.iter().map(to_advised_change).collect_vec(),
+            setting_changes: changes,
             kept: self.protected_keys.to_vec(),
             fixes,
             ranges: Vec::new(),
@@ -331,7 +336,7 @@ impl FixSearch<'_, '_> {
         original_scenario: &Scenario,
         without_fixes: &CandidateFixWithResults,
         with_fixes: &CandidateFixWithResults,
-    ) -> (Vec<Fix>, Vec<AdvisedChange>) {
+    ) -> (Vec<Fix>, Vec<SettingChange>) {
         let mut changes =
             last_change_per_setting(&with_fixes.steps).into_iter().map(|change| (change.path(), change)).collect_map();
         let mut paths: BTreeMap<&AffectedObject, Vec<String>> = BTreeMap::new();
@@ -363,7 +368,7 @@ impl FixSearch<'_, '_> {
         let mut fixes = paths.into_iter().filter_map(fix).collect_vec();
         fixes.dyn_sort_by_key(|fix| (fix.only_with_slow_start, diagnosis::finding_sort_key(&fix.finding)));
         let in_order = fixes.iter().flat_map(|fix| &fix.paths).filter_map(|path| changes.remove(path));
-        let changes = in_order.map(to_advised_change).collect_vec();
+        let changes = in_order.cloned().collect_vec();
         (fixes, changes)
     }
 

@@ -1,8 +1,9 @@
 //! Changes that keep pods available during a drain: replicas, PodDisruptionBudgets and spreading.
 
-use super::change::{FieldValues, SpreadTopology};
+use super::change::FieldValues;
 use super::edit::{Edit, FieldPath};
-use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlanResult, PlannedEdits, check_template_patchable};
+use super::obstacles::check_template_patchable;
+use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlanResult, PlannedEdits};
 use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};
@@ -13,6 +14,7 @@ use crate::import::checks::lints::POLICY_V1_SINCE_K8S_MINOR;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::syntax::tree::YamlRef;
+use crate::search::remedies::workload_change::SpreadTopology;
 use crate::world::behaviour::NODE_TAINTS_POLICY_MINOR;
 
 /// The first minor version that enables `unhealthyPodEvictionPolicy` by default. Source: KEP-3017.
@@ -119,7 +121,7 @@ impl<'a> PatchPlanner<'_, 'a> {
         let mut names =
             [app.object.name.to_owned()].into_iter().chain((2..).map(|n| format!("{}-{n}", app.object.name)));
         let name = names.find(is_free).unwrap_or_default();
-        let mut spec = fields.iter().map(|(field, value)| CommentedMapEntry::new(field, value.to_yaml())).collect_vec();
+        let mut spec = fields.iter().map(|(field, value)| CommentedMapEntry::new(field, value.clone())).collect_vec();
         spec.iter_mut().take(1).for_each(|first| first.comment = PDB_PATCH_COMMENT.to_owned());
         spec.push(CommentedMapEntry::new("selector", self.exclusive_selector(app)?));
         let api =
@@ -147,7 +149,7 @@ impl<'a> PatchPlanner<'_, 'a> {
                 _ => None,
             };
             let reason = other.map_or("Pods that are not Ready must not block a node drain.", |_| PDB_PATCH_COMMENT);
-            edits.push(Edit::set(FieldPath::new("spec").with_key_appended(field), value.to_yaml(), reason));
+            edits.push(Edit::set(FieldPath::new("spec").with_key_appended(field), value.clone(), reason));
             edits.extend(
                 other.map(|it| Edit::remove(FieldPath::new(it), "A PodDisruptionBudget can have only one limit.")),
             );
@@ -157,10 +159,10 @@ impl<'a> PatchPlanner<'_, 'a> {
 
     /// Fails if the cluster's Kubernetes version is too old to support one of `fields`.
     fn require_field_support(&self, fields: &FieldValues) -> Result<(), ManualChangeReason> {
-        let minors =
-            [("unhealthyPodEvictionPolicy", UNHEALTHY_EVICTION_MINOR), ("nodeTaintsPolicy", NODE_TAINTS_POLICY_MINOR)];
-        let mut needed = minors.into_iter().filter(|(name, _)| fields.iter().any(|(field, _)| field == name));
-        needed.try_for_each(|(_, minor)| self.require_minor_version(minor))
+        match fields.iter().any(|(field, _)| *field == "unhealthyPodEvictionPolicy") {
+            true => self.require_minor_version(UNHEALTHY_EVICTION_MINOR),
+            false => Ok(()),
+        }
     }
 
     pub(super) fn require_minor_version(&self, minor: u16) -> Result<(), ManualChangeReason> {
@@ -222,23 +224,16 @@ impl<'a> PatchPlanner<'_, 'a> {
         Ok(PlannedEdits::for_object(app.object, edits).with_note_for_reviewer((!has_taints_policy).then_some(note)))
     }
 
-    /// Sets fields of all hard topology spread constraints.
-    pub(super) fn plan_spread_fields(&self, app: &App<'a>, fields: &FieldValues) -> PlanResult<'a> {
-        self.require_field_support(fields)?;
+    /// Sets `nodeTaintsPolicy: Honor` in all hard topology spread constraints.
+    pub(super) fn plan_taints_policy(&self, app: &App<'a>) -> PlanResult<'a> {
+        self.require_minor_version(NODE_TAINTS_POLICY_MINOR)?;
         let path = FieldPath::in_pod_spec("topologySpreadConstraints");
         let list = path.find_value_in(self.object_with_planned_edits(&app.object));
         let constraints = list.into_iter().flat_map(YamlRef::list_items).enumerate();
         let mut edits = Vec::new();
         for (index, _) in constraints.filter(|(_, it)| is_hard_spread_constraint(*it)) {
-            for (field, value) in fields {
-                let reason = if *field == "maxSkew" {
-                    "Lets replacement pods be scheduled during a drain."
-                } else {
-                    TAINTS_POLICY_PATCH_COMMENT
-                };
-                let field_path = path.with_index_appended(index).with_key_appended(field);
-                edits.push(Edit::set(field_path, value.to_yaml(), reason));
-            }
+            let field = path.with_index_appended(index).with_key_appended("nodeTaintsPolicy");
+            edits.push(Edit::set(field, "Honor", TAINTS_POLICY_PATCH_COMMENT));
         }
         match edits.is_empty() {
             true => Err("The pod template has no constraint with DoNotSchedule.".to_owned()),
@@ -267,12 +262,5 @@ impl<'a> PatchPlanner<'_, 'a> {
             CommentedMapEntry::new("matchLabelKeys", Yaml::string_list([label]))
                 .with_comment(MATCH_LABEL_KEYS_PATCH_COMMENT),
         )
-    }
-
-    pub(super) fn plan_allow_disruption(&self, app: &App<'a>) -> PlannedEdits<'a> {
-        let path =
-            FieldPath::new("spec.template.metadata.annotations").with_key_appended("karpenter.sh/do-not-disrupt");
-        let reason = "Karpenter does not replace a node that runs a pod with this annotation.";
-        PlannedEdits::for_object(app.object, [Edit::remove(path, reason)])
     }
 }

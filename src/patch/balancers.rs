@@ -1,22 +1,19 @@
 //! Changes to load balancers, which are configured on Services, Namespaces and BackendConfigs.
 
-use super::change::BalancerChange;
 use super::edit::{Edit, FieldPath};
 use super::planner::{PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
 use crate::base::Collect;
 use crate::import::apps::network::balancers::{
-    ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS, APP_GATEWAY_ANNOTATION_PREFIX, AWS_HEALTH_CHECK_ANNOTATIONS,
-    AWS_LB_ANNOTATION_PREFIX, AZURE_LB_ANNOTATION_PREFIX, GKE_HEALTH_CHECK_FIELDS, asks_for_controller,
+    ALB_ANNOTATION_PREFIX, APP_GATEWAY_ANNOTATION_PREFIX, AWS_LB_ANNOTATION_PREFIX, asks_for_controller,
     find_gke_backend_config,
 };
 use crate::import::apps::network::routes::backend_names;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::tables::{LineValue, Origin};
+use crate::search::remedies::workload_change::BalancerChange;
 
 const DRAINING_PATCH_COMMENT: &str = "Lets requests in flight finish when the load balancer removes a target.";
-const HEALTH_CHECK_PATCH_COMMENT: &str =
-    "Changes how quickly the load balancer notices that a target has started or stopped.";
 const UNSELECTED_BY_WEBHOOK: &str =
     "A Namespace label is not enough, so make the selectors of the readiness gate webhook match these pods.";
 const CONFIGURE_AT_PROVIDER: &str = "The input has no field for that, so configure it at your cloud provider.";
@@ -28,43 +25,46 @@ struct BalancerBackend<'a> {
     ingress: Option<Object<'a>>,
 }
 
-fn annotation_path(prefix: &str, name: &str) -> FieldPath {
-    FieldPath::new("metadata.annotations").with_key_appended(&format!("{prefix}{name}"))
+/// A change of what a load balancer does with the connections of a target that it no longer uses.
+#[derive(Clone, Copy)]
+enum Draining {
+    /// In seconds.
+    Timeout(u64),
+    OfUnhealthy,
 }
 
-fn health_check_edits(prefix: &str, annotation: &str, value: u64) -> Vec<Edit> {
-    vec![Edit::set(annotation_path(prefix, annotation), value.to_string(), HEALTH_CHECK_PATCH_COMMENT)]
+fn annotation_path(prefix: &str, name: &str) -> FieldPath {
+    FieldPath::new("metadata.annotations").with_key_appended(&format!("{prefix}{name}"))
 }
 
 impl<'a> PatchPlanner<'_, 'a> {
     pub(super) fn plan_load_balancer(
         &self,
         subject: &WorkloadWithServices<'_, 'a>,
-        change: &BalancerChange,
+        change: BalancerChange,
     ) -> PlanResult<'a> {
         let preset = subject.app.table.value("load_balancer.preset").and_then(LineValue::as_str).unwrap_or_default();
-        match change {
-            BalancerChange::TrafficPolicy(policy) => return plan_traffic_policy(subject, policy),
+        let change = match change {
+            BalancerChange::ClusterPolicy => return plan_traffic_policy(subject, "Cluster"),
+            BalancerChange::LocalPolicy => return plan_traffic_policy(subject, "Local"),
             BalancerChange::ReadinessGate => return self.plan_readiness_gate(subject),
-            BalancerChange::PodTargets => {
+            BalancerChange::PodTargets(_) => {
                 return Err("That replaces the load balancer or its target groups, so plan it separately.".to_owned());
             }
-            BalancerChange::DrainingTimeout(_)
-            | BalancerChange::CloseOnDeregistration(_)
-            | BalancerChange::KeepUnhealthyConnections
-            | BalancerChange::HealthCheck { .. } => {}
-        }
+            BalancerChange::DrainingTimeout(seconds) => Draining::Timeout(seconds),
+            BalancerChange::KeepUnhealthyConnections => Draining::OfUnhealthy,
+        };
         let mut plan = PlannedEdits::default();
         for backend in
             self.load_balanced_services(subject, matches!(preset, "alb" | "alb-ip" | "google-http" | "azure-http"))
         {
             let on_service = |edits: Option<Vec<Edit>>| Some(PlannedEdits::for_object(backend.service, edits?));
             let planned = match preset {
-                "elb-classic" => on_service(classic_elb_edits(change)),
+                "elb-classic" => on_service(Some(classic_elb_edits(change))),
                 "nlb" | "nlb-local" | "nlb-ip" | "alb" | "alb-ip" => {
                     on_service(self.target_group_edits(backend, change))
                 }
-                "azure" => on_service(azure_probe_edits(change)),
+
                 "azure-http" => backend
                     .ingress
                     .zip(app_gateway_edits(change))
@@ -103,29 +103,15 @@ impl<'a> PatchPlanner<'_, 'a> {
 
     /// Returns the Service annotation edits that apply `change` to an AWS NLB or ALB target group. For an ALB, a
     /// Service annotation overrides the Ingress's for this backend only.
-    fn target_group_edits(&self, backend: BalancerBackend<'a>, change: &BalancerChange) -> Option<Vec<Edit>> {
+    fn target_group_edits(&self, backend: BalancerBackend<'a>, change: Draining) -> Option<Vec<Edit>> {
         let BalancerBackend { service, ingress } = backend;
-        let (prefix, checks) = if ingress.is_some() {
-            (ALB_ANNOTATION_PREFIX, ALB_HEALTH_CHECK_ANNOTATIONS)
-        } else {
-            (AWS_LB_ANNOTATION_PREFIX, AWS_HEALTH_CHECK_ANNOTATIONS)
-        };
+        let prefix = if ingress.is_some() { ALB_ANNOTATION_PREFIX } else { AWS_LB_ANNOTATION_PREFIX };
         let (name, value) = match change {
-            BalancerChange::HealthCheck { index, value } => {
-                return Some(health_check_edits(prefix, checks[*index], *value));
-            }
-            BalancerChange::DrainingTimeout(seconds) => ("deregistration_delay.timeout_seconds", seconds.to_string()),
-            BalancerChange::CloseOnDeregistration(cut) if ingress.is_none() => {
-                ("deregistration_delay.connection_termination.enabled", cut.to_string())
-            }
-            BalancerChange::KeepUnhealthyConnections if ingress.is_none() => {
+            Draining::Timeout(seconds) => ("deregistration_delay.timeout_seconds", seconds.to_string()),
+            Draining::OfUnhealthy if ingress.is_none() => {
                 ("target_health_state.unhealthy.connection_termination.enabled", false.to_string())
             }
-            BalancerChange::CloseOnDeregistration(_)
-            | BalancerChange::KeepUnhealthyConnections
-            | BalancerChange::TrafficPolicy(_)
-            | BalancerChange::ReadinessGate
-            | BalancerChange::PodTargets => return None,
+            Draining::OfUnhealthy => return None,
         };
         // The load balancer type `nlb` selects the cloud provider's legacy controller, which does not set target group
         // attributes.
@@ -142,28 +128,17 @@ impl<'a> PatchPlanner<'_, 'a> {
         Some(vec![Edit::set(path, attributes.join(","), DRAINING_PATCH_COMMENT)])
     }
 
-    fn plan_gke_backend_config(&self, backend: BalancerBackend<'a>, change: &BalancerChange) -> PlanResult<'a> {
-        let (field, value, reason) = match change {
-            BalancerChange::DrainingTimeout(seconds) => {
-                ("connectionDraining.drainingTimeoutSec".to_owned(), *seconds, DRAINING_PATCH_COMMENT)
-            }
-            BalancerChange::HealthCheck { index, value } => {
-                (format!("healthCheck.{}", GKE_HEALTH_CHECK_FIELDS[*index]), *value, HEALTH_CHECK_PATCH_COMMENT)
-            }
-            BalancerChange::CloseOnDeregistration(_)
-            | BalancerChange::KeepUnhealthyConnections
-            | BalancerChange::TrafficPolicy(_)
-            | BalancerChange::ReadinessGate
-            | BalancerChange::PodTargets => return Err(CONFIGURE_AT_PROVIDER.to_owned()),
-        };
+    fn plan_gke_backend_config(&self, backend: BalancerBackend<'a>, change: Draining) -> PlanResult<'a> {
+        let Draining::Timeout(seconds) = change else { return Err(CONFIGURE_AT_PROVIDER.to_owned()) };
+        let field = "spec.connectionDraining.drainingTimeoutSec";
         let config = find_gke_backend_config(&backend.service, self.input.object_index).ok_or_else(|| {
             let service = backend.service.display_name();
             format!(
-                "Set spec.{field} in a BackendConfig, and name it in the annotation \
+                "Set {field} in a BackendConfig, and name it in the annotation \
                 cloud.google.com/backend-config of {service}."
             )
         })?;
-        Ok(PlannedEdits::for_object(config, [Edit::set(FieldPath::new("spec").join(&field), value, reason)]))
+        Ok(PlannedEdits::for_object(config, [Edit::set(FieldPath::new(field), seconds, DRAINING_PATCH_COMMENT)]))
     }
 
     /// Labels the workload's Namespace to enable AWS readiness gates. A patch never adds the Namespace, because
@@ -214,35 +189,20 @@ fn plan_traffic_policy<'a>(subject: &WorkloadWithServices<'_, 'a>, policy: &str)
     }
 }
 
-fn classic_elb_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
+fn classic_elb_edits(change: Draining) -> Vec<Edit> {
     let path = |name| annotation_path(AWS_LB_ANNOTATION_PREFIX, name);
     let enable = Edit::set(path("connection-draining-enabled"), "true", DRAINING_PATCH_COMMENT);
     match change {
-        BalancerChange::DrainingTimeout(seconds) => {
-            Some(vec![enable, Edit::set(path("connection-draining-timeout"), seconds.to_string(), "In seconds.")])
+        Draining::Timeout(seconds) => {
+            vec![enable, Edit::set(path("connection-draining-timeout"), seconds.to_string(), "In seconds.")]
         }
-        BalancerChange::KeepUnhealthyConnections => Some(vec![enable]),
-        BalancerChange::HealthCheck { index, value } => {
-            Some(health_check_edits(AWS_LB_ANNOTATION_PREFIX, AWS_HEALTH_CHECK_ANNOTATIONS[*index], *value))
-        }
-        BalancerChange::CloseOnDeregistration(_)
-        | BalancerChange::TrafficPolicy(_)
-        | BalancerChange::ReadinessGate
-        | BalancerChange::PodTargets => None,
+        Draining::OfUnhealthy => vec![enable],
     }
 }
 
-fn app_gateway_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
-    let BalancerChange::DrainingTimeout(seconds) = change else { return None };
+fn app_gateway_edits(change: Draining) -> Option<Vec<Edit>> {
+    let Draining::Timeout(seconds) = change else { return None };
     let path = |name| annotation_path(APP_GATEWAY_ANNOTATION_PREFIX, name);
     let enable = Edit::set(path("connection-draining"), "true", DRAINING_PATCH_COMMENT);
     Some(vec![enable, Edit::set(path("connection-draining-timeout"), seconds.to_string(), "In seconds.")])
-}
-
-/// The annotations are in the order of `HEALTH_CHECK_SETTING_KEYS`. Azure has no timeout and only one threshold.
-fn azure_probe_edits(change: &BalancerChange) -> Option<Vec<Edit>> {
-    const AZURE_HEALTH_PROBE_ANNOTATIONS: [Option<&str>; 4] =
-        [Some("health-probe-interval"), None, Some("health-probe-num-of-probe"), Some("health-probe-num-of-probe")];
-    let BalancerChange::HealthCheck { index, value } = change else { return None };
-    Some(health_check_edits(AZURE_LB_ANNOTATION_PREFIX, AZURE_HEALTH_PROBE_ANNOTATIONS[*index]?, *value))
 }

@@ -2,17 +2,20 @@
 
 mod availability;
 mod balancers;
-pub(crate) mod change;
+mod change;
 mod corefile;
 pub(crate) mod diff;
 mod edit;
 pub(crate) mod folder;
 mod harmless;
 pub(crate) mod helm;
+mod notes;
+mod obstacles;
 mod planner;
 mod pods;
 mod probe_switches;
 mod selectors;
+pub(crate) mod withheld;
 mod yaml;
 
 use crate::base::{Collect, VecMap, Version};
@@ -24,20 +27,20 @@ use crate::import::runbook::apiserver::input::key_of;
 use crate::import::sources::files::InputFiles;
 use crate::import::syntax::tree::{Document, YamlNode, YamlValue};
 use crate::import::{Options, import_with};
-use change::SettingChangeRequest;
+use crate::search::remedies::change::SettingChange;
 use diff::changes::{self, ObjectChange};
 use edit::{Edit, EditedObject, FieldPath};
 use folder::PatchFile;
 use planner::PatchPlanner;
-use std::collections::BTreeMap;
+use withheld::Withheld;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PatchOutcome {
     Patched,
     /// A patch cannot make the change safely. The text says what to do, and why.
     Manual(String),
-    /// The scenario setting corresponds to no field of a workload, Service, autoscaler or PodDisruptionBudget.
-    NoMatchingField,
+    /// No workload, Service, autoscaler or PodDisruptionBudget of the input has a field for the change.
+    NoField,
 }
 
 /// The Kubernetes patches planned for a list of requested scenario changes.
@@ -64,32 +67,6 @@ pub(crate) struct PlannedPatches {
     pub(crate) withheld: Withheld,
 }
 
-/// What is left to the user. Only the delivery of a patch looks behind a chart or an overlay, so the patch is then
-/// planned again.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Withheld {
-    pub(crate) remarks: Remarks,
-    /// Why no edit of a chart makes a request, by its index.
-    unplaced: BTreeMap<usize, String>,
-}
-
-impl Withheld {
-    /// Returns whether `found` has something new.
-    pub(crate) fn add(&mut self, found: &Withheld) -> bool {
-        let known = self.remarks.len() + self.unplaced.len();
-        self.remarks.extend(found.remarks.clone());
-        self.unplaced.extend(found.unplaced.clone());
-        self.remarks.len() + self.unplaced.len() > known
-    }
-}
-
-/// For each workload whose replica count has a YAML comment, by title (`Deployment shop/web`), a sentence quoting it.
-pub(crate) type Remarks = BTreeMap<String, String>;
-
-fn remark(comment: &str) -> String {
-    format!("Its count has the comment {comment:?}, so check first that it may be raised.")
-}
-
 /// Plans the patches for `requests`. The patches use no field that is newer than Kubernetes `version`.
 ///
 /// A patch does not extend a grace period whose scenario key is in `kept`. The caller must leave requests for kept
@@ -102,17 +79,13 @@ pub(crate) fn plan_patches(
     files: &InputFiles,
     options: &Options,
     version: Version,
-    requests: &[SettingChangeRequest],
+    requests: &[SettingChange],
     kept: &[String],
     withheld: &Withheld,
 ) -> Result<PlannedPatches, UnusableInput> {
     let mut draft = PlannedPatches::default();
     import_with(files, options, &mut |input| {
-        let mut planner = PatchPlanner::new(input, version);
-        planner.kept = kept.to_vec();
-        planner.unprobed = probe_switches::unprobed_workloads(files, input.apps);
-        planner.unplaced = withheld.unplaced.clone().into_iter().collect_map();
-        planner.withhold(requests, files, &withheld.remarks);
+        let mut planner = PatchPlanner::new(input, files, version, kept, withheld.clone());
         let outcomes = planner.plan_all(requests);
         draft = PlannedPatches {
             outcomes,
@@ -121,7 +94,7 @@ pub(crate) fn plan_patches(
             charts: helm::ChartEdits::default(),
             diff: None,
             changes: changes::object_changes(&planner, files),
-            withheld: Withheld { remarks: planner.withheld.clone(), ..Withheld::default() },
+            withheld: planner.withheld.clone(),
             files: folder::patch_files_in_apply_order(&planner),
             patched_input: apply_patches_to_input(files, &planner),
             source_files: source_file_names(files, input.objects),
@@ -131,7 +104,7 @@ pub(crate) fn plan_patches(
     })?;
     if files.follows_gitops() {
         // The diff makes the changes in Git, which is what these notes ask for.
-        for (_, note) in planner::DEPLOY_TOOL_MARKERS {
+        for (_, note) in notes::DEPLOY_TOOL_MARKERS {
             draft.objects_by_review_note.remove(note);
         }
     }

@@ -110,19 +110,6 @@ impl<'a> PatchPlanner<'_, 'a> {
         Ok(PlannedEdits::for_object(app.object, edits).with_note_for_reviewer(note))
     }
 
-    /// Checks that a requested change of the preStop handler type (`sleep` or `exec`) is covered by the edits that
-    /// [`PatchPlanner::plan_pre_stop_sleep`] has planned. Adds no edits, and fails if no hook was changed.
-    pub(super) fn plan_pre_stop_handler_type(&self, subject: &WorkloadWithServices<'_, 'a>) -> PlanResult<'a> {
-        let (before, after) = (subject.app.object.yaml, self.object_with_planned_edits(&subject.app.object));
-        let hook = |server: &PodContainer<'_>, at| {
-            FieldPath::in_container(server, "lifecycle.preStop").find_value_in(at).map(Yaml::from_parsed)
-        };
-        match subject.serving_containers().iter().any(|server| hook(server, before) != hook(server, after)) {
-            true => Ok(PlannedEdits::default()),
-            false => Err("The patch does not change the hook.".to_owned()),
-        }
-    }
-
     fn pre_stop_sleep_edits(
         &self,
         server: &PodContainer<'a>,
@@ -269,12 +256,12 @@ impl<'a> PatchPlanner<'_, 'a> {
 }
 
 fn probe_timing_edits(probe: &FieldPath, timing: &FieldValues, reason: &str) -> Vec<Edit> {
-    timing.iter().map(|(field, value)| Edit::set(probe.with_key_appended(field), value.to_yaml(), reason)).collect_vec()
+    timing.iter().map(|(field, value)| Edit::set(probe.with_key_appended(field), value.clone(), reason)).collect_vec()
 }
 
 fn probe_with_timing(mut fields: Vec<CommentedMapEntry>, timing: &FieldValues) -> Yaml {
     fields.retain(|entry| timing.iter().all(|(field, _)| entry.key != *field));
-    fields.extend(timing.iter().map(|(field, value)| CommentedMapEntry::new(field, value.to_yaml())));
+    fields.extend(timing.iter().map(|(field, value)| CommentedMapEntry::new(field, value.clone())));
     Yaml::Map(fields)
 }
 

@@ -3,10 +3,14 @@
 use std::path::Path;
 
 use crate::advise::AdviseOptions;
-use crate::advise::patch::{Patch, PatchVerdicts};
+use crate::advise::patch::Patch;
+use crate::advise::patch::search::{PatchFailure, PatchSearch, TestedPatch};
+use crate::advise::patch::trial::PatchVerdicts;
 use crate::advise::remainder::Remainder;
 use crate::advise::result::Advice;
-use crate::patch::Withheld;
+use crate::import::Options;
+use crate::import::summary::Imported;
+
 use crate::report::export::fixed_scenario;
 use crate::report::formats::reproduce;
 use crate::report::layout::look::Detail;
@@ -14,7 +18,7 @@ use crate::report::sections::hints;
 use crate::report::terminal::advise_text;
 use crate::report::terminal::patch_text::{self, WrittenPatch};
 use crate::scenario::loading::load::Scenario;
-use crate::search::runs::batch::{ExecOptions, NoJournal, SearchFailure};
+use crate::search::runs::batch::{ExecOptions, NoJournal};
 use crate::sim::result::findings::Finding;
 use crate::sim::result::outcome::Verdict;
 use crate::sim::result::verdict::Evidence;
@@ -23,21 +27,18 @@ use serde::Serialize;
 use super::{init, patch};
 use crate::cli::args::Args;
 use crate::cli::args::simulation::{AdviseArgs, ScenarioArgs};
-use crate::cli::commands::patch::PatchTest;
 use crate::cli::exit::{Exit, Failure, search_error_to_failure};
 use crate::cli::input::source::{self, ImportedManifests, ScenarioSource};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::result::{self, prompt::Target};
 use crate::cli::storage::files::{OutputDir, read_text};
+use crate::cli::storage::folder::write_folder_atomically;
 use crate::cli::watch::{NOTHING_WRITTEN, Watch};
 use crate::config::encoding::decode;
 
 /// The number of simulation events to spend on testing suggested changes unless --seeds is given: a few seconds of CPU
 /// time.
 const DEFAULT_EVENT_BUDGET: u64 = 10_000_000;
-/// Maximum number of workloads for which the patched manifests are simulated even without --patch. An estimate of what
-/// takes a few seconds.
-const AUTO_TEST_WORKLOAD_LIMIT: usize = 50;
 
 pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let source = ScenarioSource::resolve(&options.input, terminal)?;
@@ -66,126 +67,98 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         None => advise_options.events = Some(DEFAULT_EVENT_BUDGET),
     }
     let writes_patch = options.patch.is_some();
-    let mut adviser = Adviser { scenario: &scenario, manifests, writes_patch, deferred: Vec::new() };
+    let adviser = Adviser { scenario: &scenario, manifests, input: &options.input, writes_patch };
     let watch = Watch::start(terminal);
     let found = watch.search(terminal, options.jobs, &mut NoJournal, |exec| {
         let journal = &mut *exec.journal;
         let mut exec = ExecOptions { is_out_of_time: &is_over_budget, journal, ..*exec };
-        adviser.search(&advise_options, &options.input, &mut exec)
+        adviser.search(&advise_options, &mut exec)
     });
-    let Advised { advice, patch, test, remainder } = watch.finish(terminal, found, NOTHING_WRITTEN)?;
+    let Advised { advice, tested, remainder } = watch.finish(terminal, found, NOTHING_WRITTEN)?;
     #[cfg(feature = "playground")]
-    if let Some((file, diff)) = options.edits.as_ref().zip(patch.as_ref().and_then(|patch| patch.diff()))
-        && test.clash.is_none()
+    if let Some(TestedPatch { patch, clash: None, .. }) = &tested
+        && let Some((file, diff)) = options.edits.as_ref().zip(patch.diff())
     {
         let edits = serde_json::json!({ "files": diff.files, "texts": diff.edited, "complete": diff.complete });
         init::create_file(file, &crate::api::json::render(&edits))?;
     }
     let delivery =
-        patch.as_ref().map(|patch| WrittenPatch::new(patch, test.verdicts.as_ref()).with_clash(test.clash.as_ref()));
+        tested.as_ref().map(|it| WrittenPatch::new(&it.patch, it.verdicts.as_ref()).with_clash(it.clash.as_ref()));
     report_advice(args, &NextSteps { options, source: &source, remainder }, advice, delivery, terminal)
 }
 
 struct Adviser<'a> {
     scenario: &'a Scenario,
     manifests: Option<&'a ImportedManifests>,
+    input: &'a ScenarioArgs,
     writes_patch: bool,
-    /// The scenario keys of the changes that the patch leaves out, because they do harm before the manual steps.
-    deferred: Vec<String>,
 }
 
 /// The results of all that `advise` simulates.
 struct Advised {
     advice: Advice,
-    patch: Option<Patch>,
-    test: PatchTest,
+    tested: Option<TestedPatch>,
+    /// What is left to accept, if this command is the last step before that.
     remainder: Option<Remainder>,
 }
 
 impl Adviser<'_> {
-    fn search(
-        &mut self,
-        options: &AdviseOptions,
-        input: &ScenarioArgs,
-        exec: &mut ExecOptions<'_>,
-    ) -> Result<Advised, Failure> {
+    fn search(&self, options: &AdviseOptions, exec: &mut ExecOptions<'_>) -> Result<Advised, Failure> {
         let advice = self.scenario.advise_with(options, exec)?;
-        let (patch, mut test) = self.tested_patch(&advice, input, exec)?;
-        if let Some((verified, patch)) = test.verdicts.as_mut().zip(patch.as_ref()).filter(|_| options.faults > 0) {
-            verified.require_fault_tolerance(patch, &advice);
-        }
-        let remainder = match options.faults {
-            0 => self.remainder(&advice, patch.as_ref(), &test, exec).map_err(search_error_to_failure)?,
-            _ => None,
-        };
-        Ok(Advised { advice, patch, test, remainder })
-    }
-
-    /// Proposes patches until one makes nothing worse by itself. Each has fewer changes than the one before.
-    fn tested_patch(
-        &mut self,
-        advice: &Advice,
-        input: &ScenarioArgs,
-        exec: &mut ExecOptions<'_>,
-    ) -> Result<(Option<Patch>, PatchTest), Failure> {
-        // Only the patched manifests show whether a runbook undoes the changes.
-        let must_verify = self.writes_patch || self.scenario.runbook().is_some();
-        let to_verify = self.manifests.filter(|it| must_verify || it.imported.apps <= AUTO_TEST_WORKLOAD_LIMIT);
-        loop {
-            let proposed = self.propose(advice, exec)?;
-            let Some((patch, manifests)) = proposed.as_ref().zip(to_verify) else {
-                return Ok((proposed, PatchTest::default()));
-            };
-            let seeds = advice.after.seeds;
-            let test = patch::simulate_patched_manifests(patch, self.scenario, manifests, input, seeds, exec)?;
-            let premature = match test.verdicts.as_ref().filter(|_| test.clash.is_none()) {
-                Some(verdicts) => {
-                    patch.premature_changes(self.scenario, verdicts, exec).map_err(search_error_to_failure)?
-                }
-                None => Vec::new(),
-            };
-            if premature.is_empty() {
-                return Ok((proposed, test));
+        let has_changes = !advice.changes.is_empty();
+        let to_patch = self.manifests.filter(|_| self.writes_patch || has_changes);
+        let mut tested = to_patch.map(|manifests| self.patch(&advice, manifests, exec)).transpose()?;
+        let remainder = match &mut tested {
+            Some(TestedPatch { patch, verdicts: Some(verdicts), .. }) if options.faults > 0 => {
+                verdicts.require_fault_tolerance(patch, &advice);
+                Ok(None)
             }
-            self.deferred.extend(premature);
-        }
+            _ if options.faults > 0 => Ok(None),
+            _ if !has_changes && self.manifests.is_some() && !advice.minor => {
+                Remainder::find(self.scenario, &advice.findings, &advice.caveats, exec)
+            }
+            Some(tested) if self.writes_patch && has_changes => tested.remainder(exec),
+            Some(_) | None => Ok(None),
+        };
+        Ok(Advised { advice, tested, remainder: remainder.map_err(search_error_to_failure)? })
     }
 
-    /// What is left to accept, if this command is the last step before that.
-    fn remainder(
+    fn patch(
         &self,
         advice: &Advice,
-        patch: Option<&Patch>,
-        test: &PatchTest,
+        manifests: &ImportedManifests,
         exec: &mut ExecOptions<'_>,
-    ) -> Result<Option<Remainder>, SearchFailure> {
-        if advice.changes.is_empty() && self.manifests.is_some() && !advice.minor {
-            return Remainder::find(self.scenario, &advice.findings, &advice.caveats, exec);
-        }
-        let is_written = self.writes_patch && !advice.changes.is_empty() && test.clash.is_none();
-        let (true, Some(patch), Some(verdicts), Some(patched)) = (is_written, patch, &test.verdicts, &test.patched)
-        else {
-            return Ok(None);
-        };
-        let complete = patch.with_manual_changes(patched);
-        let trial = verdicts.with_manual.as_ref().unwrap_or(&verdicts.patch_only);
-        Remainder::find(complete.as_ref().unwrap_or(patched), &trial.findings, &trial.caveats, exec)
+    ) -> Result<TestedPatch, Failure> {
+        let ImportedManifests { files, options, imported } = manifests;
+        let load = |patch: &Patch, imported| self.load_patched(patch, imported, options);
+        let search =
+            PatchSearch { advice, scenario: self.scenario, files, options, load: &load, is_written: self.writes_patch };
+        search.run(imported.apps, exec).map_err(|failure| match failure {
+            PatchFailure::Search(error) => search_error_to_failure(error),
+            PatchFailure::Unusable { .. } => Failure::Internal { message: failure.to_string(), seed: None },
+        })
     }
 
-    fn propose(&self, advice: &Advice, exec: &ExecOptions<'_>) -> Result<Option<Patch>, Failure> {
-        let needs_patch = self.writes_patch || !advice.changes.is_empty();
-        let Some(manifests) = self.manifests.filter(|_| needs_patch) else { return Ok(None) };
-        let mut withheld = Withheld::default();
-        loop {
-            let mut patch =
-                patch::patch_from_advice(advice, self.scenario, manifests, &withheld, &self.deferred, exec)?;
-            if self.writes_patch {
-                patch.deliver_as_diff(&manifests.files, exec);
-            }
-            if !withheld.add(patch.withheld()) {
-                return Ok(Some(patch));
-            }
-        }
+    /// The scenario of the patched manifests, with the options of the command line.
+    fn load_patched(&self, patch: &Patch, imported: Imported, options: &Options) -> Result<Scenario, PatchFailure> {
+        let mut input = self.input.clone();
+        // A `--set` of a key that the patch changes would override the patched value.
+        let is_patched = |assignment: &String| {
+            assignment.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()))
+        };
+        input.overrides.retain(|assignment| !is_patched(assignment));
+        // Loading would warn of the id of a gap that the patch has closed, so the ids are added afterwards.
+        let accepted_ids = std::mem::take(&mut input.accept);
+        let files = patch.patched_input().clone().into();
+        let manifests = ImportedManifests { imported, files, options: options.clone() };
+        let patched = ScenarioSource::Manifests(Box::new(manifests)).scenario(&input).map_err(|failure| {
+            let text = failure.to_string();
+            let problems = if let Failure::InvalidScenario { problems, .. } = failure { problems } else { Vec::new() };
+            PatchFailure::Unusable { text, problems }
+        })?;
+        let accepted_ids = patched.acceptable(&accepted_ids);
+        let accepting = patched.accepting(&accepted_ids);
+        accepting.map_err(|refused| PatchFailure::Unusable { text: refused.to_string(), problems: Vec::new() })
     }
 }
 
@@ -278,7 +251,7 @@ fn write_patch(
         terminal.print_note("note: no change can be a patch, so --patch wrote no folder");
         return Ok(());
     }
-    patch::write_folder_atomically(folder, &files)?;
+    write_folder_atomically(folder, &files)?;
     delivery.folder = Some(folder.to_string_lossy().into_owned());
     // The instructions resolve the folder's path, so the report can only be added once the folder exists.
     delivery.apply = patch::apply_instructions(delivery.patch, folder, &next.options.input);

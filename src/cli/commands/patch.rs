@@ -1,24 +1,15 @@
-//! Verifies the manifest patch that `rollproof advise` suggests, writes its folder, and generates the commands that
-//! apply it.
+//! The commands that apply the patch of `rollproof advise`.
 
-use std::fs;
 use std::path::{Component, Path, PathBuf};
 
-use crate::advise::clash::Clash;
-use crate::advise::patch::{Patch, PatchVerdicts};
-use crate::advise::result::Advice;
-use crate::base::{Collect, temporary};
+use crate::advise::patch::Patch;
+use crate::base::Collect;
 use crate::cli::args::simulation::ScenarioArgs;
-use crate::cli::exit::{Failure, search_error_to_failure};
-use crate::cli::input::source::{ImportedManifests, ScenarioSource};
-use crate::cli::storage::files::{OutputDir, parent_dir, read_text};
+use crate::cli::storage::files::{parent_dir, read_text};
 use crate::import::sources::kustomize::KUSTOMIZATION_FILE_NAMES;
 use crate::import::sources::render::rendered_label;
-use crate::patch::Withheld;
+use crate::patch::diff::SourceDiff;
 use crate::report::terminal::patch_text::PatchProcedure;
-use crate::scenario::loading::load::Scenario;
-use crate::search::runs::batch::ExecOptions;
-use crate::sim::result::outcome::Verdict;
 
 /// If applying a patch takes more kubectl commands than this, the command that runs the patch's script is printed
 /// instead.
@@ -28,102 +19,6 @@ const MAX_FILES_IN_PRINTED_COMMAND: usize = 20;
 /// rename the objects so that it does not find them.
 const FIELDS_AFTER_COMPONENTS: [&str; 6] =
     ["namePrefix", "nameSuffix", "patches", "replicas", "replacements", "transformers"];
-
-fn import_failure(error: &dyn std::fmt::Display) -> Failure {
-    Failure::Internal { message: format!("the patched manifests cannot be imported: {error}"), seed: None }
-}
-
-/// Translates the changes that `rollproof advise` suggests into a patch of the manifests that `scenario` came from.
-pub(crate) fn patch_from_advice(
-    advice: &Advice,
-    scenario: &Scenario,
-    manifests: &ImportedManifests,
-    withheld: &Withheld,
-    deferred: &[String],
-    exec: &ExecOptions<'_>,
-) -> Result<Patch, Failure> {
-    let ImportedManifests { files, options, .. } = manifests;
-    let planned = Patch::new(advice, scenario, files, options, withheld, deferred);
-    let mut patch = planned.map_err(|it| import_failure(&it))?;
-    patch.deliver_through_helm(files, options, exec).map_err(|it| import_failure(&it))?;
-    Ok(patch)
-}
-
-#[derive(Default)]
-pub(crate) struct PatchTest {
-    /// `None` if the patched manifests were not simulated.
-    pub(crate) verdicts: Option<PatchVerdicts>,
-    /// Why the patch must not be written.
-    pub(crate) clash: Option<Clash>,
-    /// The scenario of the patched manifests, if they were simulated.
-    pub(crate) patched: Option<Scenario>,
-}
-
-pub(crate) fn simulate_patched_manifests(
-    patch: &Patch,
-    original: &Scenario,
-    manifests: &ImportedManifests,
-    scenario_args: &ScenarioArgs,
-    seeds: u64,
-    work: &mut ExecOptions<'_>,
-) -> Result<PatchTest, Failure> {
-    let imported = patch.import(&manifests.options).map_err(|it| import_failure(&it))?;
-    let mut scenario_args = scenario_args.clone();
-    // Drop the `--set` overrides of keys that the manifest patch changes, because they would override the patched
-    // values.
-    let is_patched = |assignment: &String| {
-        assignment.split_once('=').is_some_and(|(path, _)| patch.included.iter().any(|it| it == path.trim()))
-    };
-    scenario_args.overrides.retain(|assignment| !is_patched(assignment));
-    // Loading would warn of the id of a gap that the patch has closed, so the ids are added afterwards.
-    let accepted_ids = std::mem::take(&mut scenario_args.accept);
-    let files = patch.patched_input().clone().into();
-    let reimported = ImportedManifests { imported, files, options: manifests.options.clone() };
-    let source = ScenarioSource::Manifests(Box::new(reimported));
-    let loaded = source.scenario(&scenario_args);
-    if let Err(Failure::InvalidScenario { problems, .. }) = &loaded
-        && let Some(clash) = Clash::of_refusal(original, problems)
-    {
-        return Ok(PatchTest { clash: Some(clash), ..PatchTest::default() });
-    }
-    let patched = loaded.map_err(|it| import_failure(&it))?;
-    let accepted_ids = patched.acceptable(&accepted_ids);
-    let patched = patched.accepting(&accepted_ids).map_err(|it| import_failure(&it))?;
-    let verdicts = patch.verify(&patched, seeds, work).map_err(search_error_to_failure)?;
-    // A runbook may undo a change once it is no longer needed.
-    let holds = verdicts.patch_only.verdict == Verdict::Holds || verdicts.patch_only.caveats.holds_on_guesses;
-    let clash = Clash::find(original, &patched).filter(|_| !holds);
-    Ok(PatchTest { verdicts: Some(verdicts), clash, patched: Some(patched) })
-}
-
-/// Creates `folder` with all the files, or creates nothing if a write fails.
-pub(crate) fn write_folder_atomically(folder: &Path, files: &[(String, String)]) -> Result<(), Failure> {
-    let (Some(parent), Some(name)) = (folder.parent(), folder.file_name()) else {
-        return Err(Failure::from_output_write_error(folder, &"the path does not end in a directory name"));
-    };
-    let error = |reason: &dyn std::fmt::Display| Failure::from_output_write_error(folder, reason);
-    fs::create_dir_all(parent).map_err(|it| error(&it))?;
-    let temporary = temporary::directory_in(parent).map_err(|it| error(&it))?;
-    let written = files.iter().try_for_each(|(name, text)| write_file(&temporary.path().join(name), text));
-    written.map_err(|failure| if let Failure::Output { reason, .. } = &failure { error(reason) } else { failure })?;
-    // This fails if a file or a non-empty directory is already there.
-    fs::rename(temporary.path(), parent.join(name)).map_err(|it| error(&it))
-}
-
-/// Creates a file and its directory. Whoever may read a script may run it.
-fn write_file(path: &Path, text: &str) -> Result<(), Failure> {
-    let error = |error: std::io::Error| Failure::from_output_write_error(path, &error);
-    fs::create_dir_all(parent_dir(path)).map_err(error)?;
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    OutputDir::from_path_unchecked(parent_dir(path)).write_new_file(&name, text.as_bytes())?;
-    #[cfg(unix)]
-    if text.starts_with("#!") {
-        use std::os::unix::fs::PermissionsExt;
-        let mode = fs::metadata(path).map_err(error)?.permissions().mode();
-        fs::set_permissions(path, fs::Permissions::from_mode(mode | (mode & 0o444) >> 2)).map_err(error)?;
-    }
-    Ok(())
-}
 
 fn argv<const N: usize>(command_prefix: &str, paths: [&Path; N]) -> Vec<String> {
     let paths = paths.into_iter().map(|path| escape_leading_dash(path).to_string_lossy().into_owned());
@@ -137,30 +32,28 @@ fn escape_leading_dash(path: &Path) -> PathBuf {
 
 /// Returns instructions for applying the patch in `folder`, suited to the kind of manifests named on the command line.
 pub(crate) fn apply_instructions(patch: &Patch, folder: &Path, scenario_args: &ScenarioArgs) -> Vec<PatchProcedure> {
-    let mut procedures = steps_without_helm(patch, folder, scenario_args);
-    if let Some(diff) = patch.diff().filter(|diff| !diff.files.is_empty()) {
-        let command = vec![diff.command(folder)];
-        // The first procedure is the preferred one, so the diff comes first only if it makes every change.
-        match (diff.manual.is_empty(), procedures.is_empty()) {
-            (true, _) => {
-                procedures.insert(0, PatchProcedure::new("Edit your files, then deploy them as usual:", command))
-            }
-            (false, true) => procedures.push(PatchProcedure::new("Edit your files, and do the rest by hand:", command)),
-            (false, false) => {
-                procedures.push(PatchProcedure::new("Or edit your files, and do the rest by hand:", command))
-            }
-        }
-    } else if procedures.is_empty() && patch.helm().is_none() {
-        procedures.push(PatchProcedure::new("Make the changes in Git by hand.", Vec::new()));
+    let through_diff = |purpose: &str, diff: &SourceDiff| PatchProcedure::new(purpose, vec![diff.command(folder)]);
+    let diff = patch.diff().filter(|diff| !diff.files.is_empty());
+    let through_helm = patch.helm().into_iter().flat_map(|helm| helm.procedures(folder));
+    let through_helm = through_helm.map(|(purpose, steps)| PatchProcedure::new(&purpose, steps));
+    if let Some(diff) = diff.filter(|_| patch.edits_charts() && patch.helm().is_some()) {
+        let purpose = "Edit your files, and then use the post-renderer for the chart's dependencies:";
+        return [through_diff(purpose, diff)].into_iter().chain(through_helm).collect_vec();
     }
-    let Some(helm) = patch.helm() else { return procedures };
-    let through_helm = helm.procedures(folder).into_iter().map(|(purpose, steps)| PatchProcedure::new(&purpose, steps));
-    if let Some(first) = procedures.first_mut() {
-        if patch.edits_charts() {
-            "Edit your files, and then use the post-renderer for the chart's dependencies:"
-                .clone_into(&mut first.purpose);
-            return procedures.into_iter().chain(through_helm).collect_vec();
+    let others = steps_without_helm(patch, folder, scenario_args);
+    // The first procedure is the preferred one, so the diff comes first only if it makes every change.
+    let mut procedures = match diff {
+        Some(diff) if diff.manual.is_empty() => {
+            [vec![through_diff("Edit your files, then deploy them as usual:", diff)], others].concat()
         }
+        Some(diff) if others.is_empty() => vec![through_diff("Edit your files, and do the rest by hand:", diff)],
+        Some(diff) => [others, vec![through_diff("Or edit your files, and do the rest by hand:", diff)]].concat(),
+        None if others.is_empty() && patch.helm().is_none() => {
+            vec![PatchProcedure::new("Make the changes in Git by hand.", Vec::new())]
+        }
+        None => others,
+    };
+    if let Some((helm, first)) = patch.helm().zip(procedures.first_mut()) {
         let scope = if helm.release.is_some() { "For the objects outside the chart" } else { "Without Helm" };
         first.purpose = format!("{scope}: {}", first.purpose);
     }
@@ -276,21 +169,4 @@ fn component_commands(patch_dir: &Path, kustomization_dir: &Path) -> [Vec<String
 fn relative_path(path: &Path, from: &Path) -> PathBuf {
     let common = path.components().zip(from.components()).take_while(|(a, b)| a == b).count();
     from.components().skip(common).map(|_| Component::ParentDir).chain(path.components().skip(common)).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_folder_is_written_whole_or_not_at_all() {
-        let parent = tempfile::tempdir().unwrap();
-        let (folder, file) = (parent.path().join("fixes"), |name: &str| (name.to_owned(), "text".to_owned()));
-        let failed = write_folder_atomically(&folder, &[file("a.yaml"), file("a.yaml/b.yaml")]);
-        assert!(matches!(&failed, Err(Failure::Output { path, .. }) if *path == folder), "{failed:?}");
-        assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 0);
-        write_folder_atomically(&folder, &[file("a.yaml"), file("b.yaml")]).unwrap();
-        assert!(write_folder_atomically(&folder, &[file("c.yaml")]).is_err());
-        assert_eq!([parent.path(), &folder].map(|path| fs::read_dir(path).unwrap().count()), [1, 2]);
-    }
 }

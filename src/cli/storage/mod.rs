@@ -5,6 +5,7 @@ pub(super) mod baseline;
 mod conflict;
 pub(super) mod earlier;
 pub(super) mod files;
+pub(super) mod folder;
 pub(super) mod index;
 pub(super) mod journal;
 pub(super) mod shard;

@@ -20,8 +20,9 @@ use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
+use super::PlannedPatches;
+use super::withheld::Remarks;
 use super::yaml::format_yaml_comment;
-use super::{PlannedPatches, Remarks};
 use crate::base::{Collect, VecMap};
 use crate::import::checks::duplicates::{are_equal_values, is_same_definition};
 use crate::import::objects::{FlattenedObjects, Object};

@@ -21,7 +21,7 @@ pub(super) enum Obstacle {
     Flow,
     #[error("The edit would delete a comment.")]
     Comment,
-    #[error("{}", crate::patch::remark(.0))]
+    #[error("{}", crate::patch::withheld::remark(.0))]
     Remark(String),
     #[error("The layout of the field cannot be edited safely.")]
     Layout,

@@ -9,7 +9,9 @@ use crate::import::sources::files::InputFiles;
 use crate::import::{Options, import_with};
 use crate::patch::diff::unified::WorkDir;
 use crate::patch::edit::EditedObject;
-use crate::patch::planner::{HELM_NOTE, NewPdb, PatchPlanner};
+use crate::patch::notes::HELM_NOTE;
+use crate::patch::planner::{NewPdb, PatchPlanner};
+use crate::patch::withheld::Withheld;
 use crate::patch::yaml::Yaml;
 use crate::patch::{PlannedPatches, apply_patches_to_input, folder};
 
@@ -195,7 +197,7 @@ impl PlannedPatches {
         let Some(files) = rendered else { return Ok(false) };
         let mut planned = None;
         import_with(&files, options, &mut |input| {
-            let mut planner = PatchPlanner::new(input, input.current_version);
+            let mut planner = PatchPlanner::new(input, &files, input.current_version, &[], Withheld::default());
             for fix in &fixes {
                 let Some(object) = input.objects.iter().copied().find(|object| fix.is_for(object)) else { return };
                 match fix.goal.clone() {

@@ -17,8 +17,8 @@ use crate::import::sources::chart::library_templates;
 use crate::import::sources::render::TEMPLATE_REFUSAL;
 use crate::import::syntax::comments::names_count;
 use crate::import::syntax::file_names::TemplatePath;
+use crate::patch::withheld::{Remarks, remark};
 use crate::patch::yaml::Yaml;
-use crate::patch::{Remarks, remark};
 
 /// The count of an object that states none. Source: kubernetes/api `apps/v1/types.go`, `DeploymentSpec`.
 const DEFAULT_REPLICAS: i64 = 1;

@@ -2,7 +2,7 @@
 //! and the problems that remain.
 
 use super::patch_text::{self, WrittenPatch};
-use crate::advise::result::{Advice, AdvisedChange};
+use crate::advise::result::Advice;
 use crate::base::Collect;
 use crate::base::words::{abbreviated_list, counted, format_count, format_duration};
 use crate::report::layout::figures::rough_duration;
@@ -12,6 +12,7 @@ use crate::report::layout::parts::Weight;
 use crate::report::sections::finding_list::{self, FindingListOptions, ListKind};
 use crate::report::sections::{assumptions, caveats, hints, invariants, measured, ranges};
 use crate::scenario::workload::objects::ObjectName;
+use crate::search::remedies::change::SettingChange;
 use crate::search::runs::seeds::SeedResults;
 use crate::sim::result::outcome::{LIMIT, Verdict};
 
@@ -92,7 +93,7 @@ fn print_advice(page: &mut Page, advice: &Advice) {
     print_other_findings(page, advice);
     if page.is_full() {
         print_shutdown_advice(page, &advice.application_changes);
-        print_effects(page, &advice.changes);
+        print_effects(page, &advice.setting_changes);
     }
     // A blank line would push the usual short report off the screen.
     match page.is_full() {
@@ -221,23 +222,17 @@ fn print_shutdown_advice(page: &mut Page, workloads: &[ObjectName]) {
     page.paragraph("  ", &advice);
 }
 
-/// Returns the scenario key that a suggested change sets, without its `app.NAME.` prefix if it has one.
-fn short_key(change: &AdvisedChange) -> &str {
-    let within = change.path.strip_prefix("app.").and_then(|rest| rest.strip_prefix(&change.of)?.strip_prefix('.'));
-    within.unwrap_or(&change.path)
-}
-
 /// Prints the effect and the cost of each changed scenario key, once per key.
-fn print_effects(page: &mut Page, changes: &[AdvisedChange]) {
+fn print_effects(page: &mut Page, changes: &[SettingChange]) {
     if !changes.is_empty() {
         page.heading("EFFECT", "what each scenario key does and costs");
     }
-    let mut shown: Vec<&str> = Vec::new();
+    let mut shown: Vec<String> = Vec::new();
     for change in changes {
-        let key = short_key(change);
+        let key = if change.workload().is_some() { change.key() } else { change.path() };
         if !shown.contains(&key) {
+            page.paragraph("  ", &format!("{key}: {}. Cost: {}.", change.setting.effect, change.setting.cost));
             shown.push(key);
-            page.paragraph("  ", &format!("{key}: {}. Cost: {}.", change.about, change.cost));
         }
     }
 }

@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use super::advise_text::failed_seeds_text;
 use crate::advise::clash::Clash;
-use crate::advise::patch::{Patch, PatchTrial, PatchVerdicts};
+use crate::advise::patch::Patch;
+use crate::advise::patch::trial::{PatchTrial, PatchVerdicts};
 use crate::base::Collect;
 use crate::base::text_width::columns;
 use crate::base::words::{abbreviated_list, counted};

@@ -4,8 +4,8 @@ use super::rule::Check::Served;
 use super::rule::Signal::Failure;
 use super::rule::{Fix, rules};
 use crate::observe::figures::harm::RequestFailureSymptom::{ConnectionsClosed, DeletedPodStopped, PodNotListening};
-use crate::search::remedies::change;
 use crate::search::remedies::scenario_index::ScenarioIndex;
+use crate::search::remedies::setting;
 use crate::world::ids::AppId;
 use crate::world::spec::app::OnSigterm;
 use crate::world::spec::containers::{Container, ContainerKind, ContainerRole};
@@ -20,7 +20,7 @@ rules! {
             matches!(symptom, DeletedPodStopped | ConnectionsClosed) && times_out(index, app)
         }),
         remedy: Fix::Workload(|index, app| index.early_exit_remedy(app)),
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
         keys: &["shutdown_timeout"],
     }
     ContainerStopsFirst "container-first" Errors {
@@ -32,7 +32,7 @@ rules! {
             matches!(symptom, DeletedPodStopped | ConnectionsClosed) && first_to_stop(index, app).is_some()
         }),
         remedy: Fix::Workload(|index, app| index.early_exit_remedy(app)),
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
         details: first_to_stop_details,
     }
     SidecarOutlivesApplication "sidecar-outlives" Errors {
@@ -52,7 +52,7 @@ rules! {
             symptom == PodNotListening && index.app(app).readiness.is_some() && !index.unprobed(app).is_empty()
         }),
         remedy: Fix::Workload(|index, app| index.readiness_remedy(app)),
-        derives: change::PROBE_SETTINGS,
+        derives: setting::PROBE_SETTINGS,
     }
 }
 

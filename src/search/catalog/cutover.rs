@@ -6,8 +6,9 @@ use crate::base::Span;
 use crate::base::words::format_duration;
 use crate::observe::figures::harm::RequestFailureSymptom::NodeOrLoadBalancer;
 use crate::search::remedies::Remedy;
-use crate::search::remedies::change::TunableSetting;
+use crate::search::remedies::change::{Change, ToolChange, ToolValue};
 use crate::search::remedies::scenario_index::ScenarioIndex;
+use crate::search::remedies::setting::TunableSetting;
 use crate::strategy::layers::cutover::{connection_age, is_shifted, latency, retries};
 use crate::strategy::manual::second_cluster::SOAK;
 use crate::world::ids::AppId;
@@ -72,6 +73,7 @@ fn longer_soak(index: &ScenarioIndex<'_>) -> Remedy {
     let needed = cutover.lag.of_lookups() + shifted_groups(index).map(stay).max().unwrap_or_default();
     let minutes = needed.as_nanos().div_ceil(Span::mins(1).as_nanos());
     let summary = format!("a soak of {}", format_duration(Span::mins(minutes).as_secs_f64()));
-    let change = SOAK_SETTING.change_to("strategy", format!("\"{minutes}m\""), summary);
+    let change = ToolChange { pool: None, setting: SOAK_SETTING, value: ToolValue::Minutes(minutes) };
+    let change = Change::Tool(change).described(summary);
     Remedy::default().with_best_practice_changes([change])
 }

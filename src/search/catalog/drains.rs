@@ -9,7 +9,7 @@ use crate::observe::invariants::{self, Completion};
 use crate::scenario::guesses::row::Dependence;
 use crate::scenario::guesses::row::Guess;
 use crate::search::remedies::scenario_index::ScenarioIndex;
-use crate::search::remedies::{BARE_POD_FIX, change};
+use crate::search::remedies::{BARE_POD_FIX, setting};
 use crate::strategy::machinery::shell::kubectl_drain_settings;
 use crate::world::ids::AppId;
 use crate::world::spec::app::{PdbRule, PodController, UnhealthyEviction};
@@ -25,7 +25,7 @@ rules! {
         source: EVICTION,
         checks: &[("budget-allows-nothing", Scenario(pdb_allows_none))],
         remedy: Fix::Workload(|index, app| index.blocking_pdb_remedy(app)),
-        derives: &[change::PDB_SETTING, change::STANDALONE_PDB_SETTING],
+        derives: &[setting::PDB_SETTING, setting::STANDALONE_PDB_SETTING],
         inherent: |index, app| index.cannot_spare_a_pod(app),
         details: pdb_details,
         properties: &[Property::TooFewReplicas, Property::Static],

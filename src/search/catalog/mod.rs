@@ -17,8 +17,9 @@ mod tasks;
 mod traffic;
 
 use super::remedies::Remedy;
-use super::remedies::change::{REPLICAS_SETTING, SettingChange};
+use super::remedies::change::SettingChange;
 use super::remedies::scenario_index::ScenarioIndex;
+use super::remedies::setting::REPLICAS_SETTING;
 use crate::base::Collect;
 use crate::observe::figures::harm::RequestFailureSymptom;
 use crate::observe::invariants;

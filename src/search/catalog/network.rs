@@ -4,8 +4,8 @@ use super::rule::Check::Served;
 use super::rule::Signal::Failure;
 use super::rule::{Fix, Property, rules};
 use crate::observe::figures::harm::RequestFailureSymptom;
-use crate::search::remedies::change;
 use crate::search::remedies::scenario_index::ScenarioIndex;
+use crate::search::remedies::setting;
 use crate::world::ids::AppId;
 use crate::world::spec::app::AppSpec;
 use crate::world::spec::network::{ClientDnsUsage, L2AnnouncerElection, UDP_CONNTRACK_TIMEOUT};
@@ -34,7 +34,7 @@ rules! {
             exits_early(index, app, symptom) && index.is_cluster_dns(app) && index.app(app).pre_stop.is_zero()
         }),
         remedy: Fix::Workload(|index, app| index.short_lameduck_remedy(app)),
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
         properties: &[Property::ShortShutdown],
         keys: &["lameduck"],
     }
@@ -45,8 +45,8 @@ rules! {
         source: "kubernetes pkg/proxy/conntrack/cleanup.go",
         checks: &[("stale-dns-conntrack", Served(stale_conntrack))],
         remedy: Fix::Workload(|index, app| index.stale_conntrack_remedy(app)),
-        derives: &[change::READINESS_PERIOD_SETTING, change::READINESS_THRESHOLD_SETTING,
-            change::COREDNS_LAMEDUCK_SETTING, change::GRACE_PERIOD_SETTING],
+        derives: &[setting::READINESS_PERIOD_SETTING, setting::READINESS_THRESHOLD_SETTING,
+            setting::COREDNS_LAMEDUCK_SETTING, setting::GRACE_PERIOD_SETTING],
     }
     CachedAddresses "cached-addresses" Errors {
         explanation: "Clients of the headless Service keep the addresses of pods that are gone.",
@@ -54,7 +54,7 @@ rules! {
         source: "grpc-go internal/resolver/dns/dns_resolver.go",
         checks: &[("cached-addresses", Served(cached_addresses))],
         remedy: Fix::Workload(|index, app| index.stale_pod_ip_cache_remedy(app)),
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
         properties: &[Property::CallsOldPod],
     }
     L2AnnouncedWithoutPod "l2-without-pod" Errors {

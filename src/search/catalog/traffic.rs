@@ -7,8 +7,8 @@ use crate::observe::figures::harm::RequestFailureSymptom::{
     ConnectionsClosed, DeletedPodStopped, NodeOrLoadBalancer, PodNotListening,
 };
 use crate::scenario::guesses::row::Dependence;
-use crate::search::remedies::change;
 use crate::search::remedies::scenario_index::ScenarioIndex;
+use crate::search::remedies::setting;
 use crate::world::ids::AppId;
 use crate::world::spec::app::{AppSpec, OnSigterm};
 
@@ -27,7 +27,7 @@ rules! {
         source: TERMINATION,
         checks: &[("no-pre-stop", Served(no_pre_stop))],
         remedy: KEEP_SERVING,
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
         details: deregistration_details,
         properties: &[Property::CallsOldPod, Property::OutlastsWebhook],
         depends_on: &[Dependence::SigtermHandler, Dependence::BalancerDelay],
@@ -37,7 +37,7 @@ rules! {
         fix: "lengthen the preStop sleep until nothing routes to the pod when it ends",
         source: TERMINATION,
         remedy: KEEP_SERVING,
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
         details: deregistration_details,
         properties: &[Property::CallsOldPod, Property::ShortShutdown],
         keys: &["pre_stop", "pre_stop_kind"],
@@ -49,7 +49,7 @@ rules! {
         source: KILL,
         checks: &[("pre-stop-fills-grace", Workload(fills_grace))],
         remedy: KEEP_SERVING,
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
         keys: &["grace", "pre_stop"],
     }
     ShortGrace "short-grace" Errors {
@@ -62,7 +62,7 @@ rules! {
             Some(_) => index.early_exit_remedy(app),
             None => index.cut_connections_remedy(app),
         }),
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
         details: late_request_details,
         properties: &[Property::ShortShutdown],
         keys: &["grace", "pre_stop"],
@@ -76,7 +76,7 @@ rules! {
             matches!(symptom, PodNotListening | DeletedPodStopped) && index.scenario.spec.apps[app].publishes_unready
         }),
         remedy: Fix::Workload(|index, app| index.ready_only_remedy(app)),
-        derives: &[change::PUBLISH_UNREADY_SETTING],
+        derives: &[setting::PUBLISH_UNREADY_SETTING],
         keys: &["publish_not_ready"],
     }
     NoLocalPod "no-local-pod" Errors {
@@ -85,7 +85,7 @@ rules! {
         source: "kubernetes pkg/proxy/topology.go",
         signal: Failure(|index, app, symptom| symptom == NodeOrLoadBalancer && index.scenario.spec.apps[app].is_node_local),
         remedy: Fix::Workload(|index, app| index.cluster_wide_remedy(app)),
-        derives: &[change::INTERNAL_POLICY_SETTING],
+        derives: &[setting::INTERNAL_POLICY_SETTING],
         keys: &["internal_traffic_policy"],
     }
     SidecarStopsFirst "sidecar-first" Errors {
@@ -93,7 +93,7 @@ rules! {
         fix: "run the proxy as a native sidecar, or give it a preStop sleep",
         source: "KEP-753",
         remedy: KEEP_SERVING,
-        derives: change::SHUTDOWN_SETTINGS,
+        derives: setting::SHUTDOWN_SETTINGS,
     }
     CutConnections "cut-connections" Errors {
         explanation: "Terminating pods close connections that clients are still using.",
@@ -121,7 +121,7 @@ rules! {
         source: PROBER,
         checks: &[("ready-before-warm", Served(no_readiness))],
         remedy: Fix::Workload(|index, app| index.readiness_remedy(app)),
-        derives: change::PROBE_SETTINGS,
+        derives: setting::PROBE_SETTINGS,
     }
     EarlyReadiness "early-readiness" Errors {
         explanation: "Pods get traffic while they are starting or restarting.",

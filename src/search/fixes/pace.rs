@@ -13,7 +13,7 @@ use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::guesses::row::Guess;
 use crate::scenario::loading::load::Scenario;
 use crate::search::diagnosis::problems::{AffectedObject, DiagnosedProblem};
-use crate::search::remedies::change::SettingChange;
+use crate::search::remedies::change::{SettingChange, ToolValue};
 use crate::search::remedies::pace::Pace;
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::search::runs::batch::SearchFailure;
@@ -234,7 +234,10 @@ impl FixSearch<'_, '_> {
         for own in self.index.paces().into_iter().filter(|_| self.fault_kinds.is_empty()).collect_vec() {
             let changes = last_change_per_setting(&state.steps);
             let change = changes.into_iter().find(|change| change.path() == own.path());
-            let advised = change.and_then(|change| change.value.parse::<u32>().ok());
+            let Some(ToolValue::Count(advised)) = change.and_then(SettingChange::of_tool).map(|it| it.value) else {
+                continue;
+            };
+            let advised = u32::try_from(advised).ok();
             let Some(advised) = advised.filter(|advised| advised.abs_diff(own.value) > 1) else { continue };
             let between = if own.value < advised { (own.value + 1, advised - 1) } else { (own.value - 1, advised + 1) };
             if let Some(nearer) = self.nearest(&Setup::of(&state), &own, between, &|it| is_known(&state, it))? {

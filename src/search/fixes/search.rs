@@ -17,8 +17,9 @@ use crate::scenario::loading::load::Scenario;
 use crate::search::catalog::rule::RootCause;
 use crate::search::diagnosis::problems::{AffectedObject, DiagnosedProblem};
 use crate::search::remedies::Remedy;
-use crate::search::remedies::change::{self, SettingChange};
+use crate::search::remedies::change::SettingChange;
 use crate::search::remedies::scenario_index::ScenarioIndex;
+use crate::search::remedies::setting;
 use crate::search::runs::batch::{BatchRunner, SearchFailure};
 use crate::search::runs::cases::none_if_unhealthy;
 use crate::search::runs::progress::SearchStage;
@@ -84,11 +85,11 @@ fn remedy_to_try(index: &ScenarioIndex<'_>, problem: &DiagnosedProblem) -> Remed
     let mut remedy = index.remedy_for_causes(problem.subject.target(), &problem.causes);
     // A PodDisruptionBudget limits only evictions. A later round adds it if another change brings those about.
     if problem.causes.first() == Some(&RootCause::NotEvicted) {
-        remedy.best_practices.retain(|it| it.setting != change::PDB_SETTING);
+        remedy.best_practices.retain(|it| it.setting != setting::PDB_SETTING);
     }
     // The runbook has set the replicas by then, whatever the input says.
     if problem.evidence.revised.as_ref().is_some_and(|state| state.replicas.is_some()) {
-        let is_scale = |it: &SettingChange| it.setting == change::REPLICAS_SETTING;
+        let is_scale = |it: &SettingChange| it.setting == setting::REPLICAS_SETTING;
         remedy.best_practices.retain(|it| !is_scale(it));
         remedy.alternatives.retain(|changes| !changes.iter().any(is_scale));
     }
@@ -210,7 +211,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             self.slows_pods.then(|| with_slow_pod_starts(&scenario, served.filter(is_tested))).flatten();
         let changes = last_change_per_setting(&steps);
         let candidate = CandidateFixCacheKey {
-            changed_settings: changes.iter().map(|change| (change.path(), change.value.clone())).collect_map(),
+            changed_settings: changes.iter().map(|change| (change.path(), change.value())).collect_map(),
             changed_workloads: changed,
             drain_blockers: blockers.keys().copied().collect_vec(),
         };
@@ -344,7 +345,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         }
         for change in added.iter().flat_map(|step| &step.changes) {
             let values = self.tried_values.entry(change.path()).or_default();
-            values.extend(Some(change.value.clone()).filter(|value| !values.contains(value)));
+            values.extend(Some(change.value()).filter(|value| !values.contains(value)));
         }
         let all = || kept.iter().chain(&added).cloned().collect_vec();
         if let Some(next) = self.evaluate_candidate(all(), &blockers)? {
@@ -393,7 +394,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
         }
         let is_untried = |change: &SettingChange| {
             let values = self.tried_values.get(&change.path());
-            values.is_none_or(|values| values.len() < MAX_FIX_ATTEMPTS_PER_SETTING && !values.contains(&change.value))
+            values.is_none_or(|values| values.len() < MAX_FIX_ATTEMPTS_PER_SETTING && !values.contains(&change.value()))
         };
         let allowed = |changes| self.allowed_changes(changes);
         let standard = Some(allowed(remedy.best_practices)).filter(|changes| changes.iter().any(is_untried));
@@ -414,7 +415,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
 
     /// Leaves out the changes that `--keep` forbids, and any change that is useless or invalid without a forbidden one.
     fn allowed_changes(&self, mut changes: Vec<SettingChange>) -> Vec<SettingChange> {
-        use change::{
+        use setting::{
             GRACE_PERIOD_SETTING, HPA_MAX_SETTING, HPA_MIN_SETTING, PDB_SETTING, PRE_STOP_SETTING, REPLICAS_SETTING,
         };
         let is_forbidden = |setting| changes.iter().any(|it| it.setting == setting && self.changes_protected_key(it));
@@ -468,7 +469,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             let rest = state.steps.iter().filter(|step| key_of(step) != Some(key)).cloned().collect_vec();
             let Some(without) = self.evaluate_candidate(rest, &state.unfixed_drain_blockers)? else { continue };
             // Every added replica or node eases a problem a little, so that alone would justify any number.
-            let is_size = [change::REPLICAS_SETTING.key, change::NODE_COUNT_SETTING.key].contains(&key);
+            let is_size = [setting::REPLICAS_SETTING.key, setting::NODE_COUNT_SETTING.key].contains(&key);
             let is_worse = if is_size { is_more_severe } else { is_worse_problem };
             let needs = |subject: &AffectedObject| is_worse(without.problems.get(subject), state.problems.get(subject));
             let is_needed_by_any = without.problems.keys().any(needs);

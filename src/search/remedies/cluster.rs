@@ -1,7 +1,7 @@
 //! Suggested changes to the node pools and the control plane.
 
 use super::Remedy;
-use super::change::{self, SettingChange};
+use super::change::{Change, SettingChange};
 use super::scenario_index::ScenarioIndex;
 use super::tolerance::FAULT_TOLERANT_ETCD_SIZE;
 use super::tool::ToolAdjustment;
@@ -47,7 +47,7 @@ impl ScenarioIndex<'_> {
             return Remedy::with_only_manual_steps(words).with_alternative(more_nodes.filter(|_| is_own));
         }
         let summary = format!("{ETCD_ZONES_MIN} zones for the control plane");
-        let more_zones = change::CONTROL_PLANE_ZONES_SETTING.change_to("cluster", ETCD_ZONES_MIN, summary);
+        let more_zones = Change::ControlPlaneZones(ETCD_ZONES_MIN).described(summary);
         let changes = self.control_plane_size_change(CONTROL_PLANE_NODES_MIN).into_iter().chain([more_zones]);
         Remedy::default().with_alternative(changes.filter(|_| is_own))
     }
@@ -99,8 +99,7 @@ impl ScenarioIndex<'_> {
     /// Raises the control plane to this many nodes. `None` if it has that many already or is managed.
     pub(super) fn control_plane_size_change(&self, nodes: u32) -> Option<SettingChange> {
         let (plane, summary) = (&self.scenario.spec.control_plane, format!("{nodes} control-plane nodes"));
-        (plane.replicas < nodes && !plane.managed)
-            .then(|| change::CONTROL_PLANE_NODES_SETTING.change_to("cluster", nodes, summary))
+        (plane.replicas < nodes && !plane.managed).then(|| Change::ControlPlaneNodes(nodes).described(summary))
     }
 
     /// Suggests adding enough nodes (at least one) for all pods to fit during a drain. They go in the first node pool
@@ -123,6 +122,6 @@ impl ScenarioIndex<'_> {
         let pods = shortfall(&|_| 1, &|pool| pool.max_pods);
         let count = u64::from(pool.count) + cpu.max(memory).max(pods) + 1;
         let summary = format!("{count} nodes in node pool {}", pool.name);
-        Some(change::NODE_COUNT_SETTING.change_to(&format!("node_pool.{}", pool.name), count, summary))
+        Some(Change::NodeCount(pool.name.to_string(), count).described(summary))
     }
 }

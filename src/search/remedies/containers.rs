@@ -1,9 +1,11 @@
 //! The preStop hooks, grace period and probes that keep all needed containers of a pod serving.
 
 use super::Remedy;
-use super::change::{self, SettingChange, TunableSetting};
+use super::change::SettingChange;
 use super::scenario_index::ScenarioIndex;
+use super::setting;
 use super::workload::seconds_rounded_up;
+use super::workload_change::ManifestChange;
 use crate::base::{Collect, Span};
 use crate::scenario::guesses::row::Guess;
 use crate::world::ids::AppId;
@@ -16,6 +18,12 @@ pub(super) const SHUTDOWN_RANGE_S: std::ops::RangeInclusive<u64> = 10..=20;
 const HELPER_MARGIN_S: u64 = 5;
 /// The first Kubernetes minor version that enables native sidecars by default. Source: KEP-753.
 const NATIVE_SIDECAR_MINOR: u16 = 29;
+
+/// The name of a container other than the application's.
+fn further_name(container: Option<&Container>) -> Option<String> {
+    let further = container.filter(|it| !it.name.is_empty() && it.role != ContainerRole::Application);
+    further.map(|it| it.name.to_string())
+}
 
 impl<'p> ScenarioIndex<'p> {
     /// How long a terminating pod keeps serving by its preStop hooks and lameduck periods.
@@ -45,9 +53,10 @@ impl<'p> ScenarioIndex<'p> {
         // A declared port does not show that anything listens on it.
         let is_doubtful = self.scenario.subjects_of(Guess::ServingPort).any(|name| name == self.app(app).name);
         let summary = if is_doubtful { "a probe, if it really serves requests" } else { "a readiness probe" };
-        let first = self.workload_setting_change(app, change::READINESS_PROBE_SETTING, "{}", summary);
+        let first = self.workload_change(app, ManifestChange::ReadinessProbe(None), summary);
         let more = self.unprobed(app).into_iter().map(|container| {
-            let change = self.workload_setting_change(app, change::PROBED_SETTING, true, summary);
+            let change =
+                self.workload_change(app, ManifestChange::ContainerProbe(further_name(Some(container))), summary);
             let change = self.in_container(app, change, Some(container));
             let is_covered = lacks_probe && container.role == ContainerRole::Application;
             if is_covered { SettingChange { summary: String::new(), ..change } } else { change }
@@ -55,12 +64,9 @@ impl<'p> ScenarioIndex<'p> {
         lacks_probe.then_some(first).into_iter().chain(more).collect_vec()
     }
 
-    /// Applies a change of the workload to one of its containers.
+    /// Names the container in the summary, if the pod has several.
     fn in_container(&self, app: AppId, mut change: SettingChange, container: Option<&Container>) -> SettingChange {
         let Some(container) = container.filter(|it| !it.name.is_empty()) else { return change };
-        if container.role != ContainerRole::Application {
-            change.table += &format!(".container.{}", container.name);
-        }
         if self.app(app).needed().any(|other| other != container && other.role != ContainerRole::Mesh) {
             change.summary += &format!(" in container {}", container.name);
         }
@@ -78,9 +84,10 @@ impl<'p> ScenarioIndex<'p> {
         let regular = || pod.needed().filter(|container| container.kind == ContainerKind::Regular);
         let hook = |container: &Container| seconds_rounded_up(pod.process(container).pre_stop);
         let with_role = |role| regular().filter(move |container| container.role == role);
-        let set = |setting: TunableSetting, seconds, name| self.duration_change(app, setting, seconds, name);
+
         let sleep = |container, seconds| {
-            self.in_container(app, set(change::PRE_STOP_SETTING, seconds, "preStop sleep"), container)
+            let change = |seconds| ManifestChange::PreStopSleep(further_name(container), seconds);
+            self.in_container(app, self.duration_change(app, change, seconds, "preStop sleep"), container)
         };
 
         let request = self.slow_request(app);
@@ -106,23 +113,20 @@ impl<'p> ScenarioIndex<'p> {
         let stops_early = |mesh: &Container| hook(mesh) < if cuts(mesh) { last_answer } else { new_s };
         if with_role(ContainerRole::Mesh).any(|mesh| stops_early(mesh) || pod.sidecar_goes_first) {
             changes.push(match self.scenario.spec.control_plane.from.at_least(1, NATIVE_SIDECAR_MINOR) {
-                true => self.workload_setting_change(
-                    app,
-                    change::NATIVE_SIDECAR_SETTING,
-                    true,
-                    "the mesh proxy as a native sidecar",
-                ),
-                false => set(change::SIDECAR_PRE_STOP_SETTING, mesh_sleep, "preStop sleep in the sidecar"),
+                true => self.workload_change(app, ManifestChange::NativeSidecar, "the mesh proxy as a native sidecar"),
+                false => {
+                    self.duration_change(app, ManifestChange::SidecarDrain, mesh_sleep, "preStop sleep in the sidecar")
+                }
             });
         }
         let (least, most) = SHUTDOWN_RANGE_S.into_inner();
         let grace = seconds_rounded_up(pod.grace);
-        let sleeps_longer = changes.iter().any(|change| change.setting == change::PRE_STOP_SETTING);
+        let sleeps_longer = changes.iter().any(|change| change.setting == setting::PRE_STOP_SETTING);
         let is_too_short = if sleeps_longer { grace < longest + least } else { grace <= longest };
         if is_too_short {
             let shutdown = grace.saturating_sub(old_s + lameduck).clamp(least, most);
             let needed = (new_s + lameduck + shutdown).max(longest + least);
-            changes.push(set(change::GRACE_PERIOD_SETTING, needed, "grace period"));
+            changes.push(self.duration_change(app, ManifestChange::GracePeriod, needed, "grace period"));
         }
         changes
     }

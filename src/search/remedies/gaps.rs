@@ -2,19 +2,20 @@
 //! RBAC kept the import from reading. A second PDB could then block the drain, and no test would show it.
 
 use super::Remedy;
-use super::change::{self, SettingChange, TunableSetting};
+use super::change::SettingChange;
 use super::scenario_index::ScenarioIndex;
+use super::setting::{self, TunableSetting};
 use crate::scenario::caveats::gaps::Gap;
 use crate::world::ids::AppId;
 
 /// The settings that need more pods to be scheduled and Ready, or make a drain wait for that.
 const DRAIN_BLOCKING_SETTINGS: [TunableSetting; 6] = [
-    change::REPLICAS_SETTING,
-    change::HPA_MIN_SETTING,
-    change::HPA_MAX_SETTING,
-    change::PDB_SETTING,
-    change::STANDALONE_PDB_SETTING,
-    change::TOPOLOGY_SPREAD_SETTING,
+    setting::REPLICAS_SETTING,
+    setting::HPA_MIN_SETTING,
+    setting::HPA_MAX_SETTING,
+    setting::PDB_SETTING,
+    setting::STANDALONE_PDB_SETTING,
+    setting::TOPOLOGY_SPREAD_SETTING,
 ];
 
 /// Why a workload gets no more replicas, and what to do first.
@@ -41,7 +42,7 @@ impl<'p> ScenarioIndex<'p> {
 
     /// The gap that forbids `change`. A setting of the upgrade tool belongs to no workload, so none forbids that.
     fn gap_against(&self, app: AppId, change: &SettingChange) -> Option<&'p Gap> {
-        let is_pdb = [change::PDB_SETTING, change::STANDALONE_PDB_SETTING].contains(&change.setting);
+        let is_pdb = [setting::PDB_SETTING, setting::STANDALONE_PDB_SETTING].contains(&change.setting);
         // A PDB that allows no eviction cannot get stricter.
         let relaxes_pdb = is_pdb && self.pdbs(app).iter().any(|pdb| self.scenario.evictions_allowed(pdb) == 0);
         if relaxes_pdb || change.tool_key().is_some() || !DRAIN_BLOCKING_SETTINGS.contains(&change.setting) {

@@ -15,11 +15,13 @@ mod pause;
 mod quorum;
 mod redundancy;
 pub(crate) mod scenario_index;
+pub(crate) mod setting;
 mod subnet;
 mod tasks;
 mod tolerance;
 mod tool;
 mod workload;
+pub(crate) mod workload_change;
 
 use crate::base::Collect;
 use crate::base::words::listed;
@@ -53,7 +55,8 @@ pub(crate) struct Remedy {
 impl Remedy {
     pub(super) fn with_best_practice_changes(mut self, changes: impl IntoIterator<Item = SettingChange>) -> Remedy {
         for change in changes {
-            if !self.best_practices.iter().any(|known| known.setting == change.setting && known.table == change.table) {
+            if !self.best_practices.iter().any(|known| known.setting == change.setting && known.path() == change.path())
+            {
                 self.best_practices.push(change);
             }
         }
@@ -106,7 +109,7 @@ impl Remedy {
     /// For a workload whose Ready pods no PodDisruptionBudget protects. A probe makes new pods Ready later, so the
     /// drains may then evict the last Ready one. The PDB that prevents this needs a test, because it can block them.
     pub(super) fn without_lone_probe(mut self) -> Remedy {
-        if self.derived.iter().any(|change| change::PROBE_SETTINGS.contains(&change.setting)) {
+        if self.derived.iter().any(|change| setting::PROBE_SETTINGS.contains(&change.setting)) {
             self.derived.clear();
             if self.best_practices.iter().any(SettingChange::is_of_pdb) {
                 self.words += ", together with a PodDisruptionBudget that allows one eviction at a time";

@@ -2,10 +2,11 @@
 //! Service's virtual IP that is announced over layer 2, as by MetalLB.
 
 use super::Remedy;
-use super::change::{self, SettingChange};
+use super::change::SettingChange;
 use super::scenario_index::ScenarioIndex;
 use super::tool::ToolAdjustment;
 use super::workload::{seconds_rounded_up, sleep_outlasting};
+use super::workload_change::{ManifestChange, ProgramChange};
 use crate::base::Span;
 use crate::world::ids::AppId;
 use crate::world::spec::app::ExternalPolicy;
@@ -32,24 +33,14 @@ impl ScenarioIndex<'_> {
 
     /// The remedy for `publishNotReadyAddresses`. The members of a StatefulSet may need it to find each other.
     pub(crate) fn ready_only_remedy(&self, app: AppId) -> Remedy {
-        let change = self.workload_setting_change(
-            app,
-            change::PUBLISH_UNREADY_SETTING,
-            false,
-            "publishNotReadyAddresses: false",
-        );
+        let change = self.workload_change(app, ManifestChange::ReadyEndpointsOnly, "publishNotReadyAddresses: false");
         let changes = self.missing_best_practices(app).into_iter().chain([change]);
         Remedy::default().with_best_practice_changes(changes.filter(|_| !self.app(app).is_stateful()))
     }
 
     /// The remedy for `internalTrafficPolicy: Local`.
     pub(crate) fn cluster_wide_remedy(&self, app: AppId) -> Remedy {
-        let change = self.workload_setting_change(
-            app,
-            change::INTERNAL_POLICY_SETTING,
-            "\"Cluster\"",
-            "internalTrafficPolicy: Cluster",
-        );
+        let change = self.workload_change(app, ManifestChange::ClusterWideTraffic, "internalTrafficPolicy: Cluster");
         Remedy::default().with_best_practice_changes(self.missing_best_practices(app).into_iter().chain([change]))
     }
 
@@ -71,10 +62,10 @@ impl ScenarioIndex<'_> {
         }
 
         let grace = seconds_rounded_up(self.app(app).pre_stop) + seconds + MIN_DNS_LAMEDUCK_S;
-        let set = |setting, seconds, name| self.duration_change(app, setting, seconds, name);
-        let mut changes = vec![set(change::COREDNS_LAMEDUCK_SETTING, seconds, "lameduck period")];
+
+        let mut changes = vec![self.duration_change(app, ManifestChange::CoreDnsLameduck, seconds, "lameduck period")];
         if self.app(app).grace < Span::secs(grace) {
-            changes.push(set(change::GRACE_PERIOD_SETTING, grace, "grace period"));
+            changes.push(self.duration_change(app, ManifestChange::GracePeriod, grace, "grace period"));
         }
         changes
     }
@@ -94,10 +85,9 @@ impl ScenarioIndex<'_> {
         let Some(probe) = self.app(app).readiness.filter(|_| can_fail) else { return Remedy::default() };
         let seconds = seconds_rounded_up(DNS_PROBE_PERIOD);
         let summary = format!("periodSeconds: {seconds} in the readiness probe");
-        let period =
-            self.workload_setting_change(app, change::READINESS_PERIOD_SETTING, format!("\"{seconds}s\""), summary);
+        let period = self.workload_change(app, ManifestChange::ReadinessPeriod(seconds), summary);
         let summary = "failureThreshold: 1 in the readiness probe";
-        let threshold = self.workload_setting_change(app, change::READINESS_THRESHOLD_SETTING, 1, summary);
+        let threshold = self.workload_change(app, ManifestChange::ReadinessThreshold(1), summary);
         Remedy::default()
             .with_best_practice_changes((probe.period > DNS_PROBE_PERIOD).then_some(period))
             .with_best_practice_changes((probe.failures > 1).then_some(threshold))
@@ -126,7 +116,7 @@ impl ScenarioIndex<'_> {
     pub(crate) fn early_vip_remedy(&self, app: AppId) -> Remedy {
         let summary = "a speaker that waits for the pod network (MetalLB 0.13.10 or later)";
         let is_early = self.vip_announcement(app).is_some_and(|announcement| !announcement.waits_for_network);
-        let waiting_speaker = self.workload_setting_change(app, change::VIP_WAIT_SETTING, true, summary);
+        let waiting_speaker = self.workload_change(app, ProgramChange::WaitForNetwork, summary);
         Remedy::or_else("keep a speaker running on at least one other node that has a pod network")
             .with_best_practice_changes(is_early.then_some(waiting_speaker))
     }

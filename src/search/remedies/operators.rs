@@ -2,10 +2,12 @@
 //! only the fixes that can be made through the operator's custom resource.
 
 use super::Remedy;
-use super::change::{self, SettingChange, TunableSetting};
+use super::change::SettingChange;
 use super::scenario_index::ScenarioIndex;
+use super::setting;
 use super::tool::ToolAdjustment;
 use super::workload::seconds_rounded_up;
+use super::workload_change::{ManifestChange, ProgramChange};
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
 use crate::world::spec::operators::{
@@ -58,9 +60,9 @@ impl<'p> ScenarioIndex<'p> {
     }
 
     pub(crate) fn protected_leader_remedy(&self, app: AppId, application: &ReplicatedApp) -> Remedy {
-        let standby = self.workload_setting_change(app, change::REPLICAS_SETTING, 2, "2 replicas");
+        let standby = self.workload_change(app, ManifestChange::Replicas(2), "2 replicas");
         let summary = "no PodDisruptionBudget from the operator, at the price of an outage";
-        let no_pdb = self.workload_setting_change(application.app, change::OPERATOR_PDB_SETTING, "\"none\"", summary);
+        let no_pdb = self.workload_change(application.app, ProgramChange::NoOperatorPdb, summary);
         Remedy::default()
             .with_best_practice_changes((self.app(app).replicas < 2).then_some(standby))
             .with_alternative([no_pdb])
@@ -97,16 +99,15 @@ impl<'p> ScenarioIndex<'p> {
         let leader = application.leader.as_ref()?;
         let summary = format!("a preStop hook that runs `{}` on the leader", leader.switchover_hook);
         (leader.switchover == LeaderSwitchover::Never && !leader.switchover_hook.is_empty())
-            .then(|| self.workload_setting_change(application.app, change::SWITCHOVER_SETTING, "\"on-stop\"", summary))
+            .then(|| self.workload_change(application.app, ProgramChange::SwitchoverOnStop, summary))
     }
 
     pub(crate) fn last_volume_copy_remedy(&self, application: &ReplicatedApp) -> Remedy {
         let (app, copies) = (application.app, application.data_copy_count(&self.scenario.spec));
         let summary = format!("{MIN_REPLICATED_APP_MEMBERS} copies of each volume");
-        let setting = change::DATA_COPIES_SETTING;
-        let more = self.workload_setting_change(app, setting, MIN_REPLICATED_APP_MEMBERS, summary);
+        let more = self.workload_change(app, ProgramChange::DataCopies(MIN_REPLICATED_APP_MEMBERS), summary);
         let summary = "moving only the last copy off a node";
-        let moves = self.workload_setting_change(app, change::LAST_COPY_SETTING, "\"move\"", summary);
+        let moves = self.workload_change(app, ProgramChange::MoveLastCopy, summary);
         let already_moves = application.pdb == OperatorPdbPolicy::PerNode(VolumeReplicaDrainPolicy::Move);
         Remedy::default()
             .with_best_practice_changes((copies < 2).then_some(more))
@@ -129,7 +130,7 @@ impl<'p> ScenarioIndex<'p> {
     pub(super) fn copies_change(&self, application: &ReplicatedApp, copies: u32) -> Option<SettingChange> {
         application.replication_factor.filter(|old| *old < copies)?;
         let summary = format!("{copies} copies of the data");
-        Some(self.workload_setting_change(application.app, change::DATA_COPIES_SETTING, copies, summary))
+        Some(self.workload_change(application.app, ProgramChange::DataCopies(copies), summary))
     }
 
     /// Raises the one workload in `workloads` to this many members, if it has fewer and can grow.
@@ -144,7 +145,7 @@ impl<'p> ScenarioIndex<'p> {
             }
             None => return None,
         };
-        Some(self.workload_setting_change(app, change::REPLICAS_SETTING, members, summary))
+        Some(self.workload_change(app, ManifestChange::Replicas(members), summary))
     }
 
     pub(crate) fn unprotected_quorum_remedy(&self, application: &ReplicatedApp) -> Remedy {
@@ -166,11 +167,11 @@ impl<'p> ScenarioIndex<'p> {
         let catch_up = worst_case(&application.catch_up_time);
         let seconds = safe_delay_secs(catch_up + worst_case(&spec.start_up));
         let summary = format!("a readiness delay of {seconds} s, longer than the catch-up");
-        let (setting, value) = match spec.readiness {
-            Some(_) => (change::READINESS_DELAY_SETTING, format!("\"{seconds}s\"")),
-            None => (change::READINESS_PROBE_SETTING, format!("{{ initial_delay = \"{seconds}s\" }}")),
+        let change = match spec.readiness {
+            Some(_) => ManifestChange::ReadinessDelay(seconds),
+            None => ManifestChange::ReadinessProbe(Some(seconds)),
         };
-        self.workload_setting_change(app, setting, value, summary)
+        self.workload_change(app, change, summary)
     }
 
     fn longer_client_retry_change(&self, application: &ReplicatedApp) -> Option<SettingChange> {
@@ -178,9 +179,8 @@ impl<'p> ScenarioIndex<'p> {
         let switchover = worst_case(&leader.switchover_time);
         let seconds = safe_delay_secs(switchover.max(worst_case(&leader.failover_time)));
         let summary = format!("clients that retry for {seconds} s (a change to the applications that call it)");
-        let (setting, value) = (change::CLIENT_RETRY_SETTING, format!("\"{seconds}s\""));
         (application.client_retry_period < Span::secs(seconds))
-            .then(|| self.workload_setting_change(application.app, setting, value, summary))
+            .then(|| self.workload_change(application.app, ProgramChange::ClientRetry(seconds), summary))
     }
 
     /// The steps for the workload `app`, which serves a webhook that denies evictions. They are not tested, because
@@ -222,13 +222,13 @@ impl<'p> ScenarioIndex<'p> {
     fn restored_pdb_change(&self, app: AppId) -> Option<SettingChange> {
         let resource = self.managing_custom_resource(app)?;
         let field = resource.describe_field(resource.fields.get("operator.optional_pdb")?);
-        let setting = TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD, ..change::RESTORED_PDB_SETTING };
         let summary = format!("the operator's PodDisruptionBudgets ({field})");
-        Some(self.workload_setting_change(app, setting, format!("\"{}\"", resource.optional_pdb?), summary))
+        let change = ProgramChange::OperatorPdb(resource.optional_pdb?.to_string());
+        Some(self.workload_change(app, change, "").through_operator(summary))
     }
 
     fn to_custom_resource_change(&self, app: AppId, change: SettingChange) -> Option<SettingChange> {
-        let is_pdb = [change::PDB_SETTING, change::STANDALONE_PDB_SETTING].contains(&change.setting);
+        let is_pdb = [setting::PDB_SETTING, setting::STANDALONE_PDB_SETTING].contains(&change.setting);
         if is_pdb && self.has_operator_pdb(app) {
             return None;
         }
@@ -237,11 +237,10 @@ impl<'p> ScenarioIndex<'p> {
         }
         let mut peers = self.replicated_application(app).into_iter().flat_map(ReplicatedApp::workloads);
         let changed = peers.find(|peer| change.workload() == Some(&self.app(*peer).name)).unwrap_or(app);
-        let is_own = is_pdb || change.workload().is_some() && change.setting != change::CLIENT_RETRY_SETTING;
+        let is_own = is_pdb || change.workload().is_some() && change.setting != setting::CLIENT_RETRY_SETTING;
         let Some(resource) = self.managing_custom_resource(changed).filter(|_| is_own) else { return Some(change) };
-        let field = resource.fields.get(if is_pdb { change::PDB_SETTING.key } else { change.setting.key })?;
+        let field = resource.fields.get(if is_pdb { setting::PDB_SETTING.key } else { change.setting.key })?;
         let summary = format!("{} ({})", change.summary, resource.describe_field(field));
-        let setting = TunableSetting { manifest_field: change::CUSTOM_RESOURCE_FIELD, ..change.setting };
-        Some(SettingChange { setting, summary, ..change })
+        Some(change.through_operator(summary))
     }
 }

@@ -1,7 +1,8 @@
 //! The settings that say how many nodes an upgrade adds or drains at a time.
 
-use super::change::{SettingChange, TunableSetting};
+use super::change::{SettingChange, ToolChange, ToolValue, tool_table};
 use super::scenario_index::ScenarioIndex;
+use super::setting::TunableSetting;
 use crate::base::{Collect, IntOrPercent};
 use crate::config::SettingValues;
 use crate::strategy::entry::descriptor::{Descriptor, Role};
@@ -10,7 +11,8 @@ use crate::world::ids::PoolId;
 /// One such setting, in `[strategy]` or in a node pool.
 #[derive(Clone, Debug)]
 pub(crate) struct Pace {
-    table: String,
+    /// The name of `pool`.
+    pool_name: Option<String>,
     key: &'static str,
     /// `None` for `[strategy]`.
     pub(crate) pool: Option<PoolId>,
@@ -46,7 +48,7 @@ impl Pace {
         let count = stated.of_rounding_up(nodes).min(nodes);
         let has_surge = tool.roles.iter().any(|(role, _)| *role == Role::Surge);
         Some(Pace {
-            table: "strategy".to_owned(),
+            pool_name: None,
             key,
             pool: None,
             is_surge: role == Role::Surge,
@@ -58,7 +60,7 @@ impl Pace {
     }
 
     pub(crate) fn path(&self) -> String {
-        format!("{}.{}", self.table, self.key)
+        format!("{}.{}", tool_table(self.pool_name.as_deref()), self.key)
     }
 
     pub(crate) fn change(&self, value: u32) -> SettingChange {
@@ -68,7 +70,7 @@ impl Pace {
             (false, false) => ("upgrades more nodes at a time", "less capacity during the upgrade"),
         };
         let setting = TunableSetting { key: self.key, effect, cost, manifest_field: "" };
-        setting.change_to(&self.table, value, format!("{} = {value}", self.path()))
+        ToolChange { pool: self.pool_name.clone(), setting, value: ToolValue::Count(value.into()) }.stated()
     }
 }
 
@@ -101,7 +103,7 @@ impl ScenarioIndex<'_> {
                 let Some(pace) = Pace::new(tool, values, role, key, pool.count).filter(|_| can_differ) else {
                     continue;
                 };
-                paces.push(Pace { table: format!("node_pool.{}.strategy", pool.name), pool: Some(id), ..pace });
+                paces.push(Pace { pool_name: Some(pool.name.to_string()), pool: Some(id), ..pace });
             }
         }
         paces

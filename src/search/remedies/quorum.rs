@@ -1,7 +1,7 @@
 //! What a replicated application needs to keep its quorum if a node or a zone fails during a drain.
 
 use super::Remedy;
-use super::change::{self, SettingChange};
+use super::change::{Change, SettingChange};
 use super::scenario_index::ScenarioIndex;
 use super::tolerance::spelled;
 use crate::base::words::listed;
@@ -93,7 +93,7 @@ impl ScenarioIndex<'_> {
         let pool = pools.first()?;
         let count = pool.count + added;
         let summary = format!("{count} nodes in node pool {}", pool.name);
-        Some(change::NODE_COUNT_SETTING.change_to(&format!("node_pool.{}", pool.name), count, summary))
+        Some(Change::NodeCount(pool.name.to_string(), count.into()).described(summary))
     }
 
     /// The changes with which drains evict one of `replicas` members at a time. An unchanged `minAvailable` would let

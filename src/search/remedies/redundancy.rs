@@ -1,7 +1,8 @@
 //! Suggests the replicas and PodDisruptionBudgets that keep a Service available.
 
-use super::change::{self, SettingChange};
+use super::change::SettingChange;
 use super::scenario_index::ScenarioIndex;
+use super::workload_change::ManifestChange;
 use crate::base::Collect;
 use crate::world::ids::AppId;
 use crate::world::spec::app::{PdbSpec, PodController};
@@ -39,11 +40,11 @@ impl ScenarioIndex<'_> {
 
     fn own_scaling_changes(&self, app: AppId, replicas: u32) -> Vec<SettingChange> {
         let spec = self.app(app);
-        let set = |setting, value: u32, summary: String| self.workload_setting_change(app, setting, value, summary);
-        let count = set(change::REPLICAS_SETTING, replicas.max(spec.replicas), format!("{replicas} replicas"));
+        let set = |change: ManifestChange, summary: String| self.workload_change(app, change, summary);
+        let count = set(ManifestChange::Replicas(replicas.max(spec.replicas)), format!("{replicas} replicas"));
         let Some(hpa) = spec.hpa else { return vec![count] };
-        let min = set(change::HPA_MIN_SETTING, replicas, format!("minReplicas: {replicas} in the autoscaler"));
-        let max = set(change::HPA_MAX_SETTING, replicas, format!("maxReplicas: {replicas}"));
+        let min = set(ManifestChange::MinReplicas(replicas), format!("minReplicas: {replicas} in the autoscaler"));
+        let max = set(ManifestChange::MaxReplicas(replicas), format!("maxReplicas: {replicas}"));
         let count = SettingChange { summary: String::new(), ..count };
         [count, min].into_iter().chain((hpa.max < replicas).then_some(max)).collect_vec()
     }

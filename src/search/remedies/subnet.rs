@@ -1,8 +1,9 @@
 //! Remedies for a subnet that has no IP addresses left for the nodes that an upgrade adds.
 
 use super::Remedy;
-use super::change::{SettingChange, TunableSetting};
+use super::change::{Change, SettingChange, ToolChange, ToolValue};
 use super::scenario_index::ScenarioIndex;
+use super::setting::TunableSetting;
 use crate::base::Collect;
 use crate::world::spec::subnet::Subnet;
 
@@ -12,12 +13,6 @@ const RESERVED_ADDRESSES_PER_SUBNET: u64 = 5;
 /// for EKS, whose upgrade can add six nodes to a one-node group.
 const LARGER_SUBNET_SIZES_TO_TRY: u32 = 3;
 
-const SUBNET_SIZE_SETTING: TunableSetting = TunableSetting {
-    key: "addresses",
-    effect: "gives the nodes that the upgrade adds their IP addresses",
-    cost: "the node pools may have to be recreated in the larger subnet",
-    manifest_field: "",
-};
 const MAX_SURGE_SETTING: TunableSetting = TunableSetting {
     key: "max_surge",
     effect: "adds only as many nodes as the subnet has IP addresses for",
@@ -36,7 +31,7 @@ impl ScenarioIndex<'_> {
         let fullest = self.scenario.spec.layout.subnets.iter().min_by_key(|subnet| spare_nodes(subnet));
         let one_node_fits = fullest.is_some_and(|subnet| spare_nodes(subnet) > 0);
         let smaller_surge = (one_node_fits && self.exceeds_one_node(MAX_SURGE_SETTING.key))
-            .then(|| MAX_SURGE_SETTING.change_to("strategy", 1, "strategy.max_surge = 1"));
+            .then(|| ToolChange { pool: None, setting: MAX_SURGE_SETTING, value: ToolValue::Count(1) }.stated());
         Remedy::default()
             .with_alternative(smaller_surge)
             .with_each_as_alternative(fullest.into_iter().flat_map(|subnet| self.larger_cidr_changes(subnet)))
@@ -53,7 +48,7 @@ impl ScenarioIndex<'_> {
         let change = |host_bits: u32| {
             let (addresses, prefix) = ((1_u64 << host_bits) - reserved, u32::BITS - host_bits);
             let summary = format!("a /{prefix} for subnet {} ({addresses} addresses)", subnet.name);
-            SUBNET_SIZE_SETTING.change_to(&format!("subnet.{}", subnet.name), addresses, summary)
+            Change::SubnetSize(subnet.name.to_string(), addresses).described(summary)
         };
         let large_enough = (0..=u32::BITS).filter(|host_bits| 1 << host_bits >= least);
         large_enough.take(LARGER_SUBNET_SIZES_TO_TRY as usize).map(change).collect_vec()

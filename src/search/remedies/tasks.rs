@@ -1,8 +1,9 @@
 //! Remedies for tasks and shutdowns that take longer than a grace period or an upgrade tool allows.
 
+use super::Remedy;
 use super::scenario_index::ScenarioIndex;
 use super::tool::ToolAdjustment;
-use super::{Remedy, change};
+use super::workload_change::{ManifestChange, PdbChange};
 use crate::base::Span;
 use crate::scenario::upgrade::tool_limit::ToolLimit;
 use crate::strategy::entry::descriptor::Role;
@@ -34,7 +35,7 @@ impl ScenarioIndex<'_> {
     pub(in crate::search) fn task_grace_remedy(&self, app: AppId) -> Remedy {
         let needed = self.app(app).finish_time();
         let seconds = (needed + EXIT_MARGIN).as_nanos().div_ceil(Span::secs(1).as_nanos());
-        let grace = self.duration_change(app, change::TASK_GRACE_SETTING, seconds, "grace period");
+        let grace = self.duration_change(app, ManifestChange::TaskGracePeriod, seconds, "grace period");
         let words = format!("raise terminationGracePeriodSeconds above {needed}");
         let Some(limit) = self.scenario.drain_limit(app).filter(|limit| limit.time < needed) else {
             return Remedy::default().with_alternative([grace]).in_words(words);
@@ -95,8 +96,8 @@ impl ScenarioIndex<'_> {
         }
         let pods = self.app(app).replicas;
         let summary = format!("a PodDisruptionBudget with minAvailable: {pods}");
-        let value = format!("{{ min_available = {pods} }}");
-        let mut changes = vec![self.workload_setting_change(app, change::JOB_PDB_SETTING, value, summary)];
+
+        let mut changes = vec![self.workload_change(app, ManifestChange::Pdb(PdbChange::KeepAll(pods)), summary)];
         if limit.is_some() {
             changes.extend(self.tool_setting_changes_for(ToolAdjustment::LongerDrainTimeout));
         }

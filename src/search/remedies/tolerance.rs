@@ -1,9 +1,10 @@
 //! Suggested changes that let an upgrade tolerate faults. Their words name only what the scenario lacks.
 
 use super::Remedy;
-use super::change::{self, SettingChange};
+use super::change::{Change, SettingChange};
 use super::scenario_index::ScenarioIndex;
 use super::tool::ToolAdjustment;
+use super::workload_change::{ManifestChange, SpreadTopology};
 use crate::base::words::listed;
 use crate::base::{Collect, Span};
 use crate::world::ids::AppId;
@@ -158,9 +159,9 @@ impl ScenarioIndex<'_> {
             );
         }
         let summary = "/readyz as the API load balancer's health check";
-        let check = change::API_LB_CHECK_SETTING.change_to("cluster", "\"readyz\"", summary);
+        let check = Change::ApiReadinessCheck.described(summary);
         let summary = "closing connections to unhealthy API servers";
-        let cut = change::API_LB_ON_DOWN_SETTING.change_to("cluster", "\"cut\"", summary);
+        let cut = Change::ApiConnectionCut.described(summary);
         Remedy::default()
             .with_best_practice_changes((plane.load_balancer.check != HealthCheck::Readyz).then_some(check))
             .with_best_practice_changes((plane.load_balancer.on_down == OnDown::Keep).then_some(cut))
@@ -183,8 +184,7 @@ impl ScenarioIndex<'_> {
         let spec = self.app(app);
         let has_zones = self.scenario.spec.pools.iter().any(|pool| pool.runs_apps && pool.zones > 1);
         let applies = has_zones && !spec.is_daemon() && !matches!(spec.spread, Spread::Zones(_) | Spread::OnePerHost);
-        applies.then(|| {
-            self.workload_setting_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"zones\"", "spreading across zones")
-        })
+        applies
+            .then(|| self.workload_change(app, ManifestChange::Spread(SpreadTopology::Zones), "spreading across zones"))
     }
 }

@@ -1,7 +1,8 @@
 //! Suggested changes to the upgrade tool's settings, found by the roles that each strategy declares.
 
-use super::change::{SettingChange, TunableSetting};
+use super::change::{SettingChange, ToolChange, ToolValue};
 use super::scenario_index::ScenarioIndex;
+use super::setting::TunableSetting;
 use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::SettingValues;
 use crate::strategy::entry::descriptor::{Platform, Role};
@@ -57,7 +58,7 @@ impl ToolAdjustment {
         }
     }
 
-    fn change(self, table: &str, key: &'static str, value: String) -> SettingChange {
+    fn change(self, pool: Option<&str>, key: &'static str, value: ToolValue) -> SettingChange {
         let slower = "the upgrade takes longer";
         let (effect, cost) = match self {
             ToolAdjustment::OneWorkerAtATime => ("upgrades one node at a time", slower),
@@ -86,8 +87,8 @@ impl ToolAdjustment {
                 "those pods run until the node stops",
             ),
         };
-        let summary = format!("{table}.{key} = {value}");
-        TunableSetting { key, effect, cost, manifest_field: "" }.change_to(table, value, summary)
+        let setting = TunableSetting { key, effect, cost, manifest_field: "" };
+        ToolChange { pool: pool.map(str::to_owned), setting, value }.stated()
     }
 }
 
@@ -100,15 +101,15 @@ impl ScenarioIndex<'_> {
         let mut changes = Vec::new();
         for &(role, key) in self.scenario.plan.strategy.descriptor().roles.iter().filter(achieves) {
             let value = self.shared_value(adjustment, role, key);
-            changes.extend(value.map(|value| adjustment.change("strategy", key, value)));
+            changes.extend(value.map(|value| adjustment.change(None, key, value)));
         }
         for (id, pool) in self.scenario.spec.pools.entries().filter(|(_, pool)| pool.upgrade) {
             let Some(own) = self.scenario.plan.pool_strategies.iter().find(|own| own.pool == id) else { continue };
-            let table = format!("node_pool.{}.strategy", pool.name);
+
             for &(role, key) in own.tool.roles.iter().filter(achieves) {
                 let value =
                     self.suggest(&own.values, adjustment, role, key, pool.count).filter(|_| own.keys.contains(&key));
-                changes.extend(value.map(|value| adjustment.change(&table, key, value)));
+                changes.extend(value.map(|value| adjustment.change(Some(&pool.name), key, value)));
             }
         }
         changes
@@ -161,7 +162,7 @@ impl ScenarioIndex<'_> {
     }
 
     /// The value to suggest for `key` in `[strategy]`. `None` if it needs no change or applies to no node.
-    fn shared_value(&self, adjustment: ToolAdjustment, role: Role, key: &str) -> Option<String> {
+    fn shared_value(&self, adjustment: ToolAdjustment, role: Role, key: &str) -> Option<ToolValue> {
         let (spec, strategy, own) =
             (&self.scenario.spec, &self.scenario.plan.strategy, &self.scenario.plan.pool_strategies);
         let pools = spec
@@ -191,7 +192,7 @@ impl ScenarioIndex<'_> {
         doubled.unwrap_or(needed).max(DRAIN_MINS)
     }
 
-    /// The value to suggest for `key`, as TOML. A percentage is one of `nodes`. `None` if the setting needs no change,
+    /// The value to suggest for `key`. A percentage is one of `nodes`. `None` if the setting needs no change,
     /// or if a custom strategy has no such setting of a suitable kind.
     fn suggest(
         &self,
@@ -200,31 +201,31 @@ impl ScenarioIndex<'_> {
         role: Role,
         key: &str,
         nodes: u32,
-    ) -> Option<String> {
+    ) -> Option<ToolValue> {
         let (flag, span, amount) =
             (values.find::<bool>(key), values.find::<Span>(key), values.find::<IntOrPercent>(key));
         let count = super::pace::amount(values, key).map(|amount| amount.of_rounding_up(nodes));
-        let raise = |mins: u64| (span? < Span::mins(mins)).then(|| format!("\"{mins}m\""));
-        let one = || "1".to_owned();
+        let raise = |mins: u64| (span? < Span::mins(mins)).then_some(ToolValue::Minutes(mins));
+        let one = ToolValue::Count(1);
         if adjustment == ToolAdjustment::NodeDeadline {
             return raise(self.drain_mins(span)).filter(|_| key == NODE_DEADLINE_KEY && span == Some(Span::ZERO));
         }
         match role {
-            Role::Workers | Role::ControlPlane => (count? > 1).then(one),
-            Role::AllWorkers => (count? != 1 && nodes > 1).then(one),
-            Role::Surge => (count? == 0).then(one),
+            Role::Workers | Role::ControlPlane => (count? > 1).then_some(one),
+            Role::AllWorkers => (count? != 1 && nodes > 1).then_some(one),
+            Role::Surge => (count? == 0).then_some(one),
             Role::DrainTimeout if span?.is_zero() => None,
             Role::DrainTimeout | Role::DrainDeadline => raise(self.drain_mins(span)),
             Role::ProviderDeadline => None,
             Role::Grace => raise(whole_mins(self.scenario.spec.apps.iter().map(|app| app.grace).max()?)),
             Role::DrainRetries(interval) => {
                 let retries = Span::mins(self.drain_mins(None)).as_nanos() / interval.as_nanos();
-                (u64::from(count?) < retries).then(|| retries.to_string())
+                (u64::from(count?) < retries).then_some(ToolValue::Count(retries))
             }
             Role::PostDrainDelay => raise(DELAY_MINS),
-            Role::Evicts if amount.is_some() => (count? == 0).then(one),
-            Role::Evicts | Role::EmptyDir | Role::IgnoreDaemonSets => (!flag?).then(|| "true".to_owned()),
-            Role::SkipsEviction => flag?.then(|| "false".to_owned()),
+            Role::Evicts if amount.is_some() => (count? == 0).then_some(one),
+            Role::Evicts | Role::EmptyDir | Role::IgnoreDaemonSets => (!flag?).then_some(ToolValue::Flag(true)),
+            Role::SkipsEviction => flag?.then_some(ToolValue::Flag(false)),
         }
     }
 }

@@ -1,9 +1,12 @@
 //! Suggested fixes to a workload and its load balancer, such as more replicas, a preStop hook or connection draining.
 
-use super::change::{self, SettingChange, TunableSetting};
+use super::change::{Change, SettingChange};
 use super::containers::SHUTDOWN_RANGE_S;
 use super::scenario_index::ScenarioIndex;
 use super::tool::ToolAdjustment;
+use super::workload_change::{
+    BalancerChange, ManifestChange, PdbChange, ProgramChange, SpreadTopology, WorkloadChange,
+};
 use super::{BARE_POD_FIX, Remedy, gaps};
 use crate::base::{Collect, Span};
 use crate::scenario::guesses::row::Guess;
@@ -48,28 +51,25 @@ fn health_check_delay(balancer: &ServiceBalancerSpec) -> Span {
 }
 
 impl ScenarioIndex<'_> {
-    pub(super) fn workload_setting_change(
+    pub(super) fn workload_change(
         &self,
         app: AppId,
-        setting: TunableSetting,
-        value: impl ToString,
+        change: impl Into<WorkloadChange>,
         summary: impl Into<String>,
     ) -> SettingChange {
-        setting.change_to(&format!("app.{}", self.scenario.table_name(app)), value, summary)
+        Change::Workload(self.scenario.table_name(app).to_owned(), change.into()).described(summary)
     }
 
-    /// Builds a fix that sets a duration of the workload to `seconds`. `display_name` is its name for users, such as
-    /// `grace period`.
+    /// A fix that sets a duration of the workload to `seconds`. `name` is its name for users, such as `grace period`.
     pub(super) fn duration_change(
         &self,
         app: AppId,
-        setting: TunableSetting,
+        change: impl FnOnce(u64) -> ManifestChange,
         seconds: u64,
-        display_name: &str,
+        name: &str,
     ) -> SettingChange {
         let article = if matches!(seconds, 8 | 11 | 18 | 80..=89 | 800..=899) { "an" } else { "a" };
-        let summary = format!("{article} {seconds} s {display_name}");
-        self.workload_setting_change(app, setting, format!("\"{seconds}s\""), summary)
+        self.workload_change(app, change(seconds), format!("{article} {seconds} s {name}"))
     }
 
     /// Whether the workload has fewer than `replicas` and cannot be given more.
@@ -153,8 +153,8 @@ impl ScenarioIndex<'_> {
             return None;
         }
         let failures = (2 * seconds_rounded_up(start_up)).div_ceil(STARTUP_PROBE_PERIOD_S) + 1;
-        let probe = format!("{{ period = \"{STARTUP_PROBE_PERIOD_S}s\", failure_threshold = {failures} }}");
-        Some(self.workload_setting_change(app, change::STARTUP_PROBE_SETTING, probe, "a startup probe"))
+        let probe = ManifestChange::StartupProbe { period: STARTUP_PROBE_PERIOD_S, failures };
+        Some(self.workload_change(app, probe, "a startup probe"))
     }
 
     /// For new pods that do not become Ready. Empty unless the liveness probe is the reason.
@@ -185,10 +185,10 @@ impl ScenarioIndex<'_> {
             None => "a PodDisruptionBudget",
         };
         let value = match existing_pdb.map(|budget| budget.unhealthy) {
-            Some(UnhealthyEviction::AlwaysAllow) => "{ max_unavailable = 1, unhealthy_pod_eviction = \"AlwaysAllow\" }",
-            Some(UnhealthyEviction::IfHealthyBudget) | None => "{ max_unavailable = 1 }",
+            Some(UnhealthyEviction::AlwaysAllow) => PdbChange::OneHealthyAtATime,
+            Some(UnhealthyEviction::IfHealthyBudget) | None => PdbChange::OneAtATime,
         };
-        Some(self.workload_setting_change(app, change::PDB_SETTING, value, summary))
+        Some(self.workload_change(app, ManifestChange::Pdb(value), summary))
     }
 
     /// Returns fixes that set `maxUnavailable: 1` on the workload's PodDisruptionBudgets that are defined in separate
@@ -202,7 +202,7 @@ impl ScenarioIndex<'_> {
 
     pub(super) fn standalone_pdb_change(&self, pdb: &PdbSpec) -> SettingChange {
         let summary = format!("maxUnavailable: 1 in PodDisruptionBudget {}", self.scenario.pdb_name(pdb));
-        change::STANDALONE_PDB_SETTING.change_to(&format!("budget.{}", pdb.name), 1, summary)
+        Change::SharedPdb(pdb.name.to_string()).described(summary)
     }
 
     /// Tries one eviction at a time, and then another replica.
@@ -281,9 +281,8 @@ impl ScenarioIndex<'_> {
     pub(crate) fn node_spread_change(&self, app: AppId) -> Option<SettingChange> {
         let spec = self.app(app);
         let is_spread = matches!(spec.spread, Spread::OnePerHost | Spread::Hosts(_));
-        (!is_spread && !spec.is_daemon()).then(|| {
-            self.workload_setting_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"hosts\"", "spreading across nodes")
-        })
+        (!is_spread && !spec.is_daemon())
+            .then(|| self.workload_change(app, ManifestChange::Spread(SpreadTopology::Hosts), "spreading across nodes"))
     }
 
     /// Lets a spread constraint disregard the node that is being drained.
@@ -292,8 +291,7 @@ impl ScenarioIndex<'_> {
         let counts_cordoned = matches!(spec.spread, Spread::Hosts(_) | Spread::Zones(_)) && !spec.spread_honours_taints;
         let has_field = self.scenario.spec.control_plane.from.at_least(1, NODE_TAINTS_POLICY_MINOR);
         let summary = "nodeTaintsPolicy: Honor in the topology spread constraint";
-        (counts_cordoned && has_field)
-            .then(|| self.workload_setting_change(app, change::TAINTS_POLICY_SETTING, "\"Honor\"", summary))
+        (counts_cordoned && has_field).then(|| self.workload_change(app, ManifestChange::HonorTaints, summary))
     }
 
     /// How many seconds a terminating pod must keep serving until its load balancer and kube-proxy stop routing to it.
@@ -384,7 +382,7 @@ impl ScenarioIndex<'_> {
     pub(crate) fn cut_connections_remedy(&self, app: AppId) -> Remedy {
         let spec = self.app(app);
         let grace = seconds_rounded_up(spec.pre_stop + slowest(&spec.latency)) + SHUTDOWN_RANGE_S.end();
-        let longer = self.duration_change(app, change::GRACE_PERIOD_SETTING, grace, "grace period");
+        let longer = self.duration_change(app, ManifestChange::GracePeriod, grace, "grace period");
         let outlast = (self.request_secs(app) > 0).then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
         let retry = "make clients retry a request whose connection closes, or allow that race with `max_downtime`";
         Remedy::or_else(retry)
@@ -413,7 +411,7 @@ impl ScenarioIndex<'_> {
         let is_behind_proxy = self.app(app).find(ContainerRole::Proxy).is_some();
         let can_help = on_sigterm != OnSigterm::Drain && (!is_behind_proxy || on_sigterm == OnSigterm::Exit);
         (can_help && !self.is_graceful_product(app))
-            .then(|| self.workload_setting_change(app, change::SIGTERM_HANDLING_SETTING, "\"drain\"", summary))
+            .then(|| self.workload_change(app, ProgramChange::DrainOnSigterm, summary))
     }
 
     /// Whether the workload is a proxy or a recognized server that already finishes its requests. Its users do not
@@ -473,14 +471,14 @@ impl ScenarioIndex<'_> {
         let balancer = self.app(app).balancer.as_ref().filter(|it| !it.to_pods && !self.app(app).is_daemon());
         let Some((balancer, preset)) = balancer.zip(self.pod_target_preset(app)) else { return Vec::new() };
         let summary = "pod IPs as load balancer targets";
-        let targets = self.workload_setting_change(app, change::POD_TARGETS_SETTING, format!("\"{preset}\""), summary);
+        let targets = self.workload_change(app, BalancerChange::PodTargets(preset), summary);
         let mut changes = vec![targets, self.readiness_gate_change(app)];
         changes.extend(self.pre_stop_changes(app, sleep_outlasting(slowest(&balancer.deregistration))));
         changes
     }
 
     fn readiness_gate_change(&self, app: AppId) -> SettingChange {
-        self.workload_setting_change(app, change::READINESS_GATE_SETTING, true, "a pod readiness gate")
+        self.workload_change(app, BalancerChange::ReadinessGate, "a pod readiness gate")
     }
 
     /// Suggests `externalTrafficPolicy: Local`, with which a drained node fails the health check while it still runs.
@@ -491,7 +489,7 @@ impl ScenarioIndex<'_> {
             return Vec::new();
         }
         let summary = "externalTrafficPolicy: Local";
-        let mut changes = vec![self.workload_setting_change(app, change::LOCAL_POLICY_SETTING, "\"Local\"", summary)];
+        let mut changes = vec![self.workload_change(app, BalancerChange::LocalPolicy, summary)];
         changes.extend(self.pre_stop_changes(app, sleep_outlasting(health_check_delay(balancer))));
         changes
     }
@@ -502,7 +500,7 @@ impl ScenarioIndex<'_> {
         let cuts = balancer.on_down == OnDown::Cut && balancer.policy == ExternalPolicy::Local && !balancer.to_pods;
         let summary = "keeping connections to unhealthy targets on the load balancer";
         (cuts && !self.cuts_without_draining(app))
-            .then(|| self.workload_setting_change(app, change::UNHEALTHY_CONNECTIONS_SETTING, "\"keep\"", summary))
+            .then(|| self.workload_change(app, BalancerChange::KeepUnhealthyConnections, summary))
     }
 
     /// Whether a pod counts as Ready before the load balancer routes to it, so that drains can outpace the targets.
@@ -542,8 +540,7 @@ impl ScenarioIndex<'_> {
         let spec = self.app(app);
         let can_share = spec.spread != Spread::OnePerHost && spec.replicas > 1 && !spec.is_daemon();
         let summary = "at most one pod on each node";
-        can_share
-            .then(|| self.workload_setting_change(app, change::TOPOLOGY_SPREAD_SETTING, "\"one-per-host\"", summary))
+        can_share.then(|| self.workload_change(app, ManifestChange::HostAntiAffinity, summary))
     }
 
     /// Whether the load balancer closes the connections of an unhealthy target because connection draining is off.
@@ -559,15 +556,15 @@ impl ScenarioIndex<'_> {
             return Vec::new();
         }
         let summary = format!("{LB_DRAINING_TIMEOUT_S} s of connection draining on the load balancer");
-        let value = format!("\"{LB_DRAINING_TIMEOUT_S}s\"");
-        let draining = self.workload_setting_change(app, change::CONNECTION_DRAINING_SETTING, value, summary);
-        let keep = self.workload_setting_change(app, change::UNHEALTHY_CONNECTIONS_SETTING, "\"keep\"", "");
+
+        let draining = self.workload_change(app, BalancerChange::DrainingTimeout(LB_DRAINING_TIMEOUT_S), summary);
+        let keep = self.workload_change(app, BalancerChange::KeepUnhealthyConnections, "");
         [draining].into_iter().chain(self.cuts_without_draining(app).then_some(keep)).collect_vec()
     }
 
     pub(super) fn traffic_policy_change(&self, app: AppId) -> Option<SettingChange> {
         self.app(app).balancer.as_ref().filter(|it| it.policy == ExternalPolicy::Local && !it.to_pods)?;
         let summary = "externalTrafficPolicy: Cluster";
-        Some(self.workload_setting_change(app, change::TRAFFIC_POLICY_SETTING, "\"Cluster\"", summary))
+        Some(self.workload_change(app, BalancerChange::ClusterPolicy, summary))
     }
 }

@@ -2,10 +2,16 @@
 
 use std::sync::LazyLock;
 
-use rollproof::internals::advise::advise;
+use rollproof::internals::BalancerChange::{ClusterPolicy, DrainingTimeout, KeepUnhealthyConnections, ReadinessGate};
+use rollproof::internals::ManifestChange::{
+    HostAntiAffinity, MinReplicas, NativeSidecar, Pdb, PreStopSleep, ReadinessPeriod, ReadinessProbe, Replicas,
+    SidecarDrain, Spread, StartupProbe,
+};
+use rollproof::internals::advise::{advise, set_changes};
 use rollproof::internals::import::import;
-use rollproof::internals::{Imported, InputFiles, Patch};
-use rollproof::results::AdvisedChange;
+use rollproof::internals::{
+    Change, Imported, InputFiles, Patch, PdbChange, ProgramChange, SpreadTopology, WorkloadChange,
+};
 use rollproof::{Advice, AdviseOptions, ImportOptions, Scenario};
 
 use crate::common::exec_options;
@@ -61,29 +67,27 @@ static ADVICE_TEMPLATE: LazyLock<Advice> = LazyLock::new(|| {
     advise(&scenario_at_minor_version(33), &question, &mut exec_options(1)).unwrap()
 });
 
-fn patch_for_minor_version(minor: u16, manifests: &str, assignments: &[&str]) -> PatchResult {
+fn patch_for_minor_version(minor: u16, manifests: &str, changes: &[Change]) -> PatchResult {
     let options = ImportOptions { to: Some(format!("1.{}", minor + 1)), ..ImportOptions::default() };
-    let change = |set: &&str| {
-        let (key, value) = set.split_once('=').expect("a key and a value");
-        let path = if key.contains(':') { key.replace(':', ".") } else { format!("app.web.{key}") };
-        let mut change = AdvisedChange::default();
-        change.path = path;
-        change.value = value.to_owned();
-        change
-    };
     let files = InputFiles::of_text("all.yaml", manifests).unwrap_or_else(|error| panic!("{error}"));
     let mut advice = ADVICE_TEMPLATE.clone();
-    advice.changes = assignments.iter().map(change).collect();
+    set_changes(&mut advice, changes.to_vec());
     let patch = Patch::new(&advice, &scenario_at_minor_version(minor), &files, &options, &Default::default(), &[])
         .unwrap_or_else(|error| panic!("{error}"));
     let imported = patch.import(&options).unwrap_or_else(|error| panic!("{error}"));
     PatchResult { patch, imported }
 }
 
-/// Patches `manifests`. Each of `assignments` is `KEY=VALUE`, where `KEY` is a key of `app.web` or a full path with `:`
-/// for `.`.
-fn patch_manifests(manifests: &str, assignments: &[&str]) -> PatchResult {
-    patch_for_minor_version(33, manifests, assignments)
+fn change_of(workload: &str, change: impl Into<WorkloadChange>) -> Change {
+    Change::Workload(workload.to_owned(), change.into())
+}
+
+fn web(change: impl Into<WorkloadChange>) -> Change {
+    change_of("web", change)
+}
+
+fn patch_manifests(manifests: &str, changes: &[Change]) -> PatchResult {
+    patch_for_minor_version(33, manifests, changes)
 }
 
 impl PatchResult {
@@ -136,7 +140,7 @@ fn pre_stop_hook_is_added_to_the_serving_container_and_extends_the_grace_period(
         &web_manifests_with_containers(&format!(
             "{{name: exporter, image: e}}, {WEB_CONTAINER_YAML}, {{name: logs, image: l}}"
         )),
-        &["pre_stop='60s'"],
+        &[web(PreStopSleep(None, 60))],
     );
     let expected = "\
 apiVersion: apps/v1
@@ -179,10 +183,16 @@ fn pre_stop_sleep_longer_than_the_grace_period_fails_the_import() {
 
 #[test]
 fn pre_stop_patch_uses_a_handler_type_that_the_cluster_and_image_support() {
-    let replaced =
-        patch_manifests(&web_manifests_with_pre_stop("{exec: {command: [sleep, '2']}}"), &["pre_stop='10s'"]);
+    let replaced = patch_manifests(
+        &web_manifests_with_pre_stop("{exec: {command: [sleep, '2']}}"),
+        &[web(PreStopSleep(None, 10))],
+    );
     assert!(replaced.file_text("deployment-web.yaml").ends_with("seconds: 10\n              exec: null\n"));
-    let old = patch_for_minor_version(29, &web_manifests_with_pre_stop("{sleep: {seconds: 2}}"), &["pre_stop='10s'"]);
+    let old = patch_for_minor_version(
+        29,
+        &web_manifests_with_pre_stop("{sleep: {seconds: 2}}"),
+        &[web(PreStopSleep(None, 10))],
+    );
     assert!(
         old.file_text("deployment-web.yaml").ends_with("- \"10\"\n              sleep: null\n")
             && old.has_note_containing("`sleep`")
@@ -190,7 +200,7 @@ fn pre_stop_patch_uses_a_handler_type_that_the_cluster_and_image_support() {
     assert_eq!([replaced.patched_web_setting("pre_stop"), old.patched_web_setting("pre_stop")], ["\"10s\""; 2]);
     let distroless = web_manifests_with_containers(&WEB_CONTAINER_YAML.replace("shop/web", "gcr.io/distroless/java"));
     assert!(
-        patch_for_minor_version(29, &distroless, &["pre_stop='10s'"])
+        patch_for_minor_version(29, &distroless, &[web(PreStopSleep(None, 10))])
             .manual_change_instruction()
             .contains("no `sleep` program")
     );
@@ -201,7 +211,7 @@ fn sleep_is_prepended_to_a_shell_hook_and_other_hooks_need_a_manual_change() {
     let of = |command: &str| {
         patch_manifests(
             &web_manifests_with_pre_stop(&format!("{{exec: {{command: [{command}]}}}}")),
-            &["pre_stop='10s'"],
+            &[web(PreStopSleep(None, 10))],
         )
     };
     for (before, after, grace) in [
@@ -232,7 +242,7 @@ fn a_custom_resource_gets_a_json_patch_that_keeps_its_container() {
       sleep:
         seconds: 10
 ";
-    let patch = patch_manifests(&rollout, &["pre_stop='10s'"]);
+    let patch = patch_manifests(&rollout, &[web(PreStopSleep(None, 10))]);
     assert_eq!(patch.file_text("rollout-web.yaml"), expected);
     assert!(patch.file_text("kustomization.yaml").contains("target:\n      group: argoproj.io\n      kind: Rollout\n"));
     assert!(patch.file_text(Patch::SCRIPT).contains("kubectl patch rollout.argoproj.io/web --type=json --patch-file"));
@@ -243,16 +253,18 @@ fn a_readiness_probe_reuses_a_health_endpoint_and_never_probes_udp() {
     let live = web_manifests_with_containers(
         &WEB_CONTAINER_YAML.replace("ports:", "livenessProbe: {httpGet: {path: /healthz, port: http}}, ports:"),
     );
-    let reused = patch_manifests(&live, &["readiness={period='2s'}"]);
+    let reused = patch_manifests(&live, &[web(ReadinessPeriod(2))]);
     assert!(reused.file_text("deployment-web.yaml").contains("httpGet:\n              path: /healthz\n"));
     reused.assert_web_setting("readiness", "{ period = \"2s\" }");
-    let tcp = patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["readiness={}"]);
+    let tcp = patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &[web(ReadinessProbe(None))]);
     assert!(
         tcp.file_text("deployment-web.yaml").contains("tcpSocket:\n              port: http\n")
             && tcp.has_note_containing("503")
     );
     let udp = web_manifests_with_containers(WEB_CONTAINER_YAML).replace("port: 80,", "port: 80, protocol: UDP,");
-    assert!(patch_manifests(&udp, &["readiness={}"]).manual_change_instruction().contains("No Service targets"));
+    assert!(
+        patch_manifests(&udp, &[web(ReadinessProbe(None))]).manual_change_instruction().contains("No Service targets")
+    );
 }
 
 #[test]
@@ -265,7 +277,7 @@ fn no_probe_is_written_for_a_server_behind_the_proxy_that_the_service_targets() 
         let manifests = deployment_manifest("web", "", &pod)
             + &service_manifest("", CLUSTER_IP_SPEC_YAML)
             + &flow_style_manifest("v1", "ConfigMap", "name: c", &format!("data: {{conf: '{config}'}}"));
-        patch_manifests(&manifests, &["readiness={}"])
+        patch_manifests(&manifests, &[web(ReadinessProbe(None))])
     };
     let foreign_check = "command: [uvicorn], livenessProbe: {httpGet: {port: 80}},";
     for (application, config) in [("command: [uvicorn],", ""), ("", "listen = 127.0.0.1:9000"), (foreign_check, "")] {
@@ -279,7 +291,7 @@ fn startup_probe_copies_the_liveness_check_unless_it_may_contain_a_credential() 
         let probe = format!("livenessProbe: {{exec: {{command: [{command}]}}, periodSeconds: 1}}, ports:");
         patch_manifests(
             &web_manifests_with_containers(&WEB_CONTAINER_YAML.replace("ports:", &probe)),
-            &["startup={period='5s', failure_threshold=24}"],
+            &[web(StartupProbe { period: 5, failures: 24 })],
         )
     };
     let patch = of("ping, '6379'");
@@ -292,7 +304,7 @@ fn startup_probe_copies_the_liveness_check_unless_it_may_contain_a_credential() 
 fn new_pdb_uses_the_workload_selector_and_adds_no_namespace() {
     let manifests =
         deployment_manifest("web", "app.kubernetes.io/version: v1", &format!("containers: [{WEB_CONTAINER_YAML}]"));
-    let patch = patch_manifests(&manifests, &["pdb={max_unavailable=1}"]);
+    let patch = patch_manifests(&manifests, &[web(Pdb(PdbChange::OneAtATime))]);
     let expected = "apiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata:\n  name: web\nspec:\n  \
                     maxUnavailable: 1\n  selector:\n    matchLabels:\n      app: web\n";
     assert_eq!(
@@ -300,7 +312,7 @@ fn new_pdb_uses_the_workload_selector_and_adds_no_namespace() {
         (expected, "{ max_unavailable = 1 }")
     );
     assert!(
-        patch_for_minor_version(20, &manifests, &["pdb={max_unavailable=1}"])
+        patch_for_minor_version(20, &manifests, &[web(Pdb(PdbChange::OneAtATime))])
             .file_text("pdb-web.yaml")
             .contains("policy/v1beta1")
     );
@@ -310,20 +322,21 @@ fn new_pdb_uses_the_workload_selector_and_adds_no_namespace() {
 fn no_pod_gets_a_second_pdb() {
     let pod = format!("containers: [{WEB_CONTAINER_YAML}]");
     let both = deployment_manifest("web", "", &pod) + &deployment_manifest("canary", "track: canary", &pod);
-    let two = patch_manifests(&both, &["pdb={max_unavailable=1}", "app:canary:pdb={max_unavailable=1}"]);
+    let two =
+        patch_manifests(&both, &[web(Pdb(PdbChange::OneAtATime)), change_of("canary", Pdb(PdbChange::OneAtATime))]);
     assert_eq!(two.imported.scenario.matches("\npdb = ").count(), 2);
     assert!(!two.imported.scenario.contains("[[budget]]") && two.file_text("pdb-web.yaml").contains("DoesNotExist"));
 
     let budget =
         flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: all", "spec: {minAvailable: 9, selector: {}}");
     assert!(
-        patch_manifests(&(both.clone() + &budget), &["pdb={max_unavailable=1}"])
+        patch_manifests(&(both.clone() + &budget), &[web(Pdb(PdbChange::OneAtATime))])
             .manual_change_instruction()
             .contains("PodDisruptionBudget all")
     );
     for (manifests, set) in [
-        (both, "budget:all:max_unavailable=1"),
-        (web_manifests_with_containers(WEB_CONTAINER_YAML), "pdb={max_unavailable=1}"),
+        (both, Change::SharedPdb("all".to_owned())),
+        (web_manifests_with_containers(WEB_CONTAINER_YAML), web(Pdb(PdbChange::OneAtATime))),
     ] {
         let changed = patch_manifests(&(manifests + &budget), &[set]);
         assert_eq!(changed.file_names(), ["pdb-all.yaml"]);
@@ -340,13 +353,15 @@ fn under_an_autoscaler_the_minimum_is_raised_instead_of_the_replicas() {
         "name: web",
         &format!("spec: {{{target}, maxReplicas: 1}}"),
     );
-    let patch =
-        patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &hpa), &["replicas=2", "hpa.min=2"]);
+    let patch = patch_manifests(
+        &(web_manifests_with_containers(WEB_CONTAINER_YAML) + &hpa),
+        &[web(Replicas(2)), web(MinReplicas(2))],
+    );
     assert_eq!(patch.file_names(), ["hpa-web.yaml"]);
     patch.assert_web_setting("replicas", "2");
     assert!(patch.file_text("hpa-web.yaml").ends_with("spec:\n  minReplicas: 2\n  maxReplicas: 2\n"));
     let keda = flow_style_manifest("keda.sh/v1alpha1", "ScaledObject", "name: web", &format!("spec: {{{target}}}"));
-    let patch = patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &keda), &["replicas=2"]);
+    let patch = patch_manifests(&(web_manifests_with_containers(WEB_CONTAINER_YAML) + &keda), &[web(Replicas(2))]);
     assert_eq!(patch.file_text("scaledobject-web.yaml"), "\n- op: add\n  path: /spec/minReplicaCount\n  value: 2\n");
 }
 
@@ -358,13 +373,13 @@ fn replicas_added_to_a_healthy_live_workload_are_not_imported_as_missing_pods() 
         let live = web_manifests_with_containers(WEB_CONTAINER_YAML)
             .replacen("spec: {", status, 1)
             .replace("Deployment", kind);
-        let patch = patch_manifests(&live, &["replicas=2"]);
+        let patch = patch_manifests(&live, &[web(Replicas(2))]);
         patch.assert_web_setting("replicas", "2");
         patch.assert_web_setting("pods", "unset");
         let target = format!("spec: {{scaleTargetRef: {{kind: {kind}, name: web}}, maxReplicas: 5}}");
         let scaled = patch_manifests(
             &(live + &flow_style_manifest("autoscaling/v2", "HorizontalPodAutoscaler", "name: web", &target)),
-            &["replicas=2"],
+            &[web(Replicas(2))],
         );
         scaled.assert_web_setting("replicas", "2");
         scaled.assert_web_setting("pods", "unset");
@@ -374,8 +389,12 @@ fn replicas_added_to_a_healthy_live_workload_are_not_imported_as_missing_pods() 
 #[test]
 fn spread_patch_uses_only_fields_the_cluster_supports_and_keeps_other_constraints() {
     let file = |minor| {
-        patch_for_minor_version(minor, &web_manifests_with_containers(WEB_CONTAINER_YAML), &["spread='hosts'"])
-            .file_text("deployment-web.yaml")
+        patch_for_minor_version(
+            minor,
+            &web_manifests_with_containers(WEB_CONTAINER_YAML),
+            &[web(Spread(SpreadTopology::Hosts))],
+        )
+        .file_text("deployment-web.yaml")
     };
     let has = |minor| ["nodeTaintsPolicy: Honor", "- pod-template-hash"].map(|field| file(minor).contains(field));
     assert_eq!([has(25), has(26), has(27)], [[false, false], [true, false], [true, true]]);
@@ -384,12 +403,12 @@ fn spread_patch_uses_only_fields_the_cluster_supports_and_keeps_other_constraint
             "topologySpreadConstraints: [{{maxSkew: 1, topologyKey: {key}, whenUnsatisfiable: ScheduleAnyway, \
              labelSelector: {{matchLabels: {{app: web}}}}}}], containers: [{WEB_CONTAINER_YAML}]"
         );
-        let patch = patch_manifests(&deployment_manifest("web", "", &soft), &["spread='hosts'"]);
+        let patch = patch_manifests(&deployment_manifest("web", "", &soft), &[web(Spread(SpreadTopology::Hosts))]);
         assert!(patch.file_text("deployment-web.yaml").contains(operation), "{key}");
         patch.assert_web_setting("spread", "\"hosts\"");
         patch.assert_web_setting("node_taints_policy", "\"Honor\"");
     }
-    patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["spread='one-per-host'"])
+    patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &[web(HostAntiAffinity)])
         .assert_web_setting("spread", "\"one-per-host\"");
 }
 
@@ -402,20 +421,19 @@ fn load_balancer_settings_go_to_the_service_and_the_namespace() {
             + &service_manifest(&metadata, &format!("type: LoadBalancer, {spec}{CLUSTER_IP_SPEC_YAML}"))
     };
     let classic = behind(&format!("{aws}internal: 'true'"), "externalTrafficPolicy: Local, ");
-    let patch =
-        patch_manifests(&classic, &["load_balancer.draining='60s'", "load_balancer.external_traffic_policy='Cluster'"]);
+    let patch = patch_manifests(&classic, &[web(DrainingTimeout(60)), web(ClusterPolicy)]);
     patch.assert_web_setting("load_balancer.draining", "\"60s\"");
     patch.assert_web_setting("load_balancer.external_traffic_policy", "unset");
     assert!(patch.patch.restarts.is_empty() && !patch.file_text("service-web.yaml").contains("null"));
 
     let nlb = behind(&format!("{aws}type: nlb-ip, {aws}target-group-attributes: stickiness.enabled=true"), "");
-    let patch = patch_manifests(&nlb, &["load_balancer.draining='60s'", "load_balancer.on_down='keep'"]);
+    let patch = patch_manifests(&nlb, &[web(DrainingTimeout(60)), web(KeepUnhealthyConnections)]);
     assert!(
         patch
             .file_text("service-web.yaml")
             .contains("stickiness.enabled=true,deregistration_delay.timeout_seconds=60,target_")
     );
-    let gate = ["load_balancer.readiness_gate=true"];
+    let gate = [web(ReadinessGate)];
     assert!(patch_manifests(&nlb, &gate).manual_change_instruction().contains("kubectl label namespace"));
     let namespace = flow_style_manifest("v1", "Namespace", "name: default", "spec: {}");
     patch_manifests(&(nlb + &namespace), &gate).assert_web_setting("load_balancer.readiness_gate", "true");
@@ -426,9 +444,9 @@ fn an_injected_proxy_is_configured_with_annotations() {
     let istio = ("sidecar.istio.io/inject: 'true'", ", shutdown_timeout = \"0s\"");
     for (mark, more) in [istio, ("linkerd.io/inject: enabled", "")] {
         let meshed = deployment_manifest("web", mark, &format!("containers: [{WEB_CONTAINER_YAML}]"));
-        patch_manifests(&meshed, &["sidecar.native=true"]).assert_web_setting("sidecar", "{ native = true }");
+        patch_manifests(&meshed, &[web(NativeSidecar)]).assert_web_setting("sidecar", "{ native = true }");
         for seconds in [20, 50] {
-            patch_manifests(&meshed, &[&format!("sidecar.pre_stop='{seconds}s'")])
+            patch_manifests(&meshed, &[web(SidecarDrain(seconds))])
                 .assert_web_setting("sidecar", &format!("{{ native = false, pre_stop = \"{seconds}s\"{more} }}"));
         }
     }
@@ -443,7 +461,7 @@ fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
                 &format!("name: web, {metadata}"),
                 1,
             ),
-            &["replicas=2"],
+            &[web(Replicas(2))],
         )
     };
     assert!(
@@ -453,7 +471,7 @@ fn operator_and_helm_managed_objects_get_a_note_on_where_to_make_the_change() {
     assert!(helm.has_note_containing("chart's values") && helm.patched_web_setting("replicas") == "2");
     // `on_sigterm` is not a manifest field, so the user gets an instruction for a manual change instead of a patch.
     assert_eq!(
-        patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &["on_sigterm=\"drain\""])
+        patch_manifests(&web_manifests_with_containers(WEB_CONTAINER_YAML), &[web(ProgramChange::DrainOnSigterm)])
             .manual_change_instruction(),
         "Application web: on SIGTERM, stop accepting connections, answer on open ones with `Connection: close` \
          or GOAWAY, and finish the requests in flight."
@@ -472,7 +490,10 @@ fn file_names_are_unique_and_every_copy_of_an_object_is_patched() {
     let all = ["name: web", "name: web", "name: web, namespace: shop", "name: kustomization, namespace: x"]
         .map(named)
         .concat();
-    let patch = patch_manifests(&all, &["replicas=2", "app:shop-web:replicas=2", "app:kustomization:replicas=2"]);
+    let patch = patch_manifests(
+        &all,
+        &[web(Replicas(2)), change_of("shop-web", Replicas(2)), change_of("kustomization", Replicas(2))],
+    );
     assert_eq!(
         patch.file_names(),
         ["deployment-web.yaml", "deployment-shop-web.yaml", "deployment-kustomization.yaml"]
@@ -483,7 +504,7 @@ fn file_names_are_unique_and_every_copy_of_an_object_is_patched() {
 #[test]
 fn a_paused_deployment_gets_no_patch_that_its_pods_would_ignore() {
     let manifests = web_manifests_with_containers(WEB_CONTAINER_YAML);
-    assert!(!patch_manifests(&manifests, &["pre_stop='10s'"]).file_names().is_empty());
+    assert!(!patch_manifests(&manifests, &[web(PreStopSleep(None, 10))]).file_names().is_empty());
     let paused = manifests.replacen("selector:", "paused: true, selector:", 1);
-    assert!(patch_manifests(&paused, &["pre_stop='10s'"]).file_names().is_empty());
+    assert!(patch_manifests(&paused, &[web(PreStopSleep(None, 10))]).file_names().is_empty());
 }
