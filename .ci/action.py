@@ -166,6 +166,7 @@ class ActionTest(unittest.TestCase):
         write_script(self.workspace / "echo-arguments", r'printf "%s\n" "$@"')
         options = dict.fromkeys(("release-name", "namespace", "to", "strategy", "facts", "baseline"), "x")
         options |= {"fail-on": "$(echo x) 'y'", "values": "a b.yaml\n\n  c.yaml\n", "accept": "*\noutage:dev/*"}
+        options |= {"source": "https://example.com/a@v1=.\ngit@example.com:b.git=../b c", "destination": "live"}
         outcome = self.action(binary="echo-arguments", chart="-chart", args="--strict", **options)
         flags = [f"--{name}={line.strip()}" for name, text in options.items() for line in text.splitlines() if line]
         arguments = outcome.log.splitlines()
@@ -174,6 +175,11 @@ class ActionTest(unittest.TestCase):
         for flag in flags:
             parsed = subprocess.run([self.program, "run", flag, "--help"], capture_output=True, text=True)
             self.assertNotIn("unexpected argument", parsed.stderr)
+
+    def test_a_destination_is_chosen_among_followed_applications(self) -> None:
+        outcome = self.action(destination="live")
+        self.assertEqual(outcome.status, 2, outcome.log)
+        self.assertIn("no Application deploys to `live`", outcome.log)
 
     def test_a_long_summary_is_cut_to_what_github_accepts(self) -> None:
         body = 'd="${3#--out=}/a/b"; mkdir -p "$d"; : >"$d/result.json"; yes row | head -n 300000 >"$d/summary.md"'

@@ -156,6 +156,7 @@ pub use crate::world::spec::app::OnSigterm;
 #[cfg(feature = "proptest")]
 pub use api::cases;
 pub use import::Options as ImportOptions;
+pub use import::sources::mapping::SourceDirectory;
 pub use prove::certificate::CertificateFile;
 pub use prove::report::Proof;
 pub use sim::MODEL_VERSION;

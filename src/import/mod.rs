@@ -33,6 +33,7 @@ use preflight::found::ImportedObjectsCallback;
 use preflight::problem::Problems;
 use profiles::creates;
 use sources::files::InputFiles;
+use sources::mapping::SourceDirectory;
 use sources::read::filtered_sorted_objects;
 use std::path::PathBuf;
 use summary::Imported;
@@ -54,6 +55,14 @@ pub struct Options {
     pub filter: ObjectFilter,
     /// Files with your own product profiles, as for `--profile`. See `rollproof guide profiles`.
     pub profiles: Vec<PathBuf>,
+    /// Whether to run kustomize and helm, and to follow the objects of Argo CD and Flux, as for `--render`.
+    pub render: bool,
+    /// The directory with the remote charts of the releases that `render` follows, as for `--charts`.
+    pub charts: Option<PathBuf>,
+    /// Where the repositories that `render` follows are on disk, as for `--source`.
+    pub sources: Vec<SourceDirectory>,
+    /// The cluster to judge, of those that Applications deploy to, as for `--destination`.
+    pub destination: Option<String>,
 }
 
 /// Builds a scenario from the parsed input. The same objects give the same scenario, regardless of their file format

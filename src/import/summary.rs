@@ -57,6 +57,9 @@ pub struct Imported {
     facts_file: String,
     /// The name of the directory, chart or context that was read.
     pub(crate) title: Option<String>,
+    /// The cluster whose Applications were read.
+    pub(crate) destination: Option<String>,
+    helm_version: Option<String>,
     /// What the cluster's API server would reject, whether it is reported as a warning or as a gap.
     pub(crate) rejections: Vec<Message>,
 }
@@ -88,7 +91,12 @@ pub(super) fn build_import_result(
     Imported {
         scenario: render_scenario(&draft.tables, &ledger.unused, files.release_coverage(), &files.file_names)
             + &gaps::render_gaps(&gaps)
-            + &super::facts::assumed::render_assumptions_toml(&draft.tables),
+            + &super::facts::assumed::render_assumptions_toml(&draft.tables)
+            + &files
+                .helm_version
+                .as_ref()
+                .map(|it| format!("\n# Charts were rendered with helm {it}.\n"))
+                .unwrap_or_default(),
         messages,
         counts,
         apps: draft.workload_count,
@@ -101,6 +109,8 @@ pub(super) fn build_import_result(
         skipped: files.skipped.clone(),
         facts_file: files.facts.file.clone(),
         title: files.title.clone(),
+        destination: files.destination.clone(),
+        helm_version: files.helm_version.clone(),
         rejections: Vec::new(),
         unsimulated_inputs: gaps,
         ledger: ledger.entries,
@@ -184,7 +194,10 @@ impl Imported {
             "" => String::new(),
             file => format!("; facts from {}", escaped(file)),
         };
-        format!("{} as {}{values}{skipped}{facts}", many(self.objects, "object"), many(self.apps, "workload"),)
+        let destination = self.destination.as_ref().map(|name| format!(" for {}", escaped(name))).unwrap_or_default();
+        let helm = self.helm_version.as_ref().map(|it| format!("; rendered with helm {it}")).unwrap_or_default();
+        let objects = many(self.objects, "object");
+        format!("{objects}{destination} as {}{values}{skipped}{helm}{facts}", many(self.apps, "workload"))
     }
 
     /// Returns a line for each kind of object and each gap, followed by [`Imported::line`].

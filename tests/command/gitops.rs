@@ -8,14 +8,14 @@ use crate::common::servers::Server;
 use crate::common::{TestDir, flow_style_manifest, repository_root};
 use crate::harness::{CommandOutput, output_of};
 
-const URL: &str = "https://example.com/shop/deploy";
-const GIT_REPOSITORY: &str = "apiVersion: source.toolkit.fluxcd.io/v1
+pub(crate) const URL: &str = "https://example.com/shop/deploy";
+pub(crate) const GIT_REPOSITORY: &str = "apiVersion: source.toolkit.fluxcd.io/v1
 kind: GitRepository
 metadata: {name: own, namespace: flux}
 spec: {url: 'ssh://git@example.com:22/shop/deploy', ref: {branch: main}}
 ";
 
-fn workload(name: &str) -> String {
+pub(crate) fn workload(name: &str) -> String {
     format!(
         "---
 apiVersion: v1
@@ -36,7 +36,7 @@ spec:
     )
 }
 
-fn application(name: &str, source: &str) -> String {
+pub(crate) fn application(name: &str, source: &str) -> String {
     format!(
         "---
 apiVersion: argoproj.io/v1alpha1
@@ -49,7 +49,7 @@ spec:
     )
 }
 
-fn kustomization(name: &str, fields: &str) -> String {
+pub(crate) fn kustomization(name: &str, fields: &str) -> String {
     format!(
         "---
 apiVersion: kustomize.toolkit.fluxcd.io/v1
@@ -61,7 +61,7 @@ spec: {{sourceRef: {{kind: GitRepository, name: own}}, {fields}}}
 }
 
 /// A checkout with plain manifests, a chart and an overlay. Both tools are the stand-in for helm.
-fn checkout() -> TestDir {
+pub(crate) fn checkout() -> TestDir {
     let script = "echo \"$values\" >>inputs\ncase $1 in build) cat \"$2/built.txt\" ;; *) cat chart.txt ;; esac\n";
     let dir = TestDir::with_files(&[
         (".git/config", "[remote \"origin\"]\n\turl = git@example.com:Shop/deploy.git\n"),
@@ -82,12 +82,12 @@ fn checkout() -> TestDir {
     dir
 }
 
-fn run(dir: &TestDir, line: &str) -> CommandOutput {
+pub(crate) fn run(dir: &TestDir, line: &str) -> CommandOutput {
     output_of(dir.command(line).env("PATH", dir.join("bin")))
 }
 
 /// The imported Deployments as `NAMESPACE/NAME`, and the warnings about unrendered input.
-fn import(dir: &TestDir, arguments: &str) -> (Vec<String>, String) {
+pub(crate) fn import(dir: &TestDir, arguments: &str) -> (Vec<String>, String) {
     let result = run(dir, &format!("import {arguments} -o json")).assert_code(0).json();
     let text = |entry: &serde_json::Value, key: &str| entry[key].as_str().unwrap_or_default().to_owned();
     let deployments = result["ledger"].as_array().unwrap().iter().filter(|entry| entry["kind"] == "Deployment");
@@ -136,28 +136,19 @@ fn the_globs_of_a_directory_select_its_files() {
 }
 
 #[test]
-fn flux_reads_directories_recursively_and_replaces_namespaces() {
+fn a_directory_of_flux_is_built_by_kustomize_with_the_settings_of_its_kustomization() {
     let dir = checkout();
     dir.write("cluster/sync.yaml", GIT_REPOSITORY.to_owned() + &kustomization("root", "path: ./cluster"));
-    dir.write("cluster/apps.yaml", kustomization("apps", "path: ./plain, targetNamespace: shop"));
-    dir.write("plain/more/api.yaml", workload("api").replace("{name: api}", "{name: api, namespace: old}"));
-    dir.write("plain/built/kustomization.yaml", "namePrefix: eu-\n");
-    dir.write("plain/built/built.txt", workload("eu-stock"));
-    let (names, gaps) = import(&dir, "cluster plain --render");
-    assert_eq!(names, ["shop/api", "shop/eu-stock", "shop/web"]);
-    assert_eq!(gaps, "");
+    dir.write("cluster/apps.yaml", kustomization("apps", "path: ./plain, targetNamespace: shop, namePrefix: eu-"));
+    dir.write("plain/more/api.yaml", workload("api"));
+    dir.write("plain/built/kustomization.yaml", "resources: []\n");
+    assert_eq!(import(&dir, "cluster plain --render"), (vec!["/api".to_owned(), "/web".to_owned()], String::new()));
+    let expected = r#"{"namePrefix": "eu-", "namespace": "shop", "resources": ["built", "more/api.yaml", "web.yaml"]}"#;
+    assert_eq!(dir.read("generated"), expected);
+    run(&dir, "import cluster --render").assert_stdout_has("read plain/more/api.yaml:");
 }
 
-#[test]
-fn flux_renames_a_namespace_with_its_objects() {
-    let dir = checkout();
-    dir.write("apps.yaml", GIT_REPOSITORY.to_owned() + &kustomization("apps", "path: ./plain, targetNamespace: shop"));
-    let metadata = "{name: old, annotations: {linkerd.io/inject: enabled}}";
-    dir.write("plain/namespace.yaml", format!("{{apiVersion: v1, kind: Namespace, metadata: {metadata}}}"));
-    dir.run("import apps.yaml --render").assert_stdout_has("native = false");
-}
-
-fn source(kind: &str, spec: &str) -> String {
+pub(crate) fn source(kind: &str, spec: &str) -> String {
     flow_style_manifest("source.toolkit.fluxcd.io/v1", kind, "name: own, namespace: flux", &format!("spec: {{{spec}}}"))
 }
 
@@ -176,9 +167,9 @@ fn a_source_that_is_shown_to_be_another_repository_stays_a_gap() {
     let artifact = source("OCIRepository", "url: 'oci://example.com/other'");
     for (objects, cause) in [
         (apps.clone() + &flux_instance("https://example.com/other"), "not a remote"),
-        (apps.replace("GitRepository", "OCIRepository") + &artifact, "does not have the name of this repository"),
-        (apps.clone() + &sources, "not a remote"),
-        (kustomization("apps", "path: ./"), "shows no directory"),
+        (apps.replace("GitRepository", "OCIRepository") + &artifact, "--source oci://example.com/other=."),
+        (apps.clone() + &sources, "--source GitRepository/root=."),
+        (kustomization("apps", "path: ./"), "--source GitRepository/own=../own"),
     ] {
         dir.write("first/all.yaml", &objects);
         let gaps = import(&dir, "first --render").1;
@@ -248,14 +239,15 @@ fn the_patches_and_components_of_flux_are_added_to_a_copy_of_the_kustomization()
     dir.write("all.yaml", GIT_REPOSITORY.to_owned() + &apps);
     assert_eq!(import(&dir, "all.yaml --render"), (vec!["/web".to_owned()], String::new()));
     assert!(
-        dir.read("built").contains(r#""resources": ["web.yaml"]"#) && !dir.join("plain/kustomization.yaml").exists()
+        dir.read("generated").contains(r#""components": ["../more"]"#)
+            && !dir.join("plain/kustomization.yaml").exists()
     );
     dir.write("plain/kustomization.yaml", "resources: [web.yaml]\npatches: [{patch: early}]\n");
     import(&dir, "all.yaml --render");
     assert!(dir.read("built").contains(r#"[{"patch": early}, {"patch": late}]"#), "{}", dir.read("built"));
 }
 
-fn application_set(settings: &str, name: &str, path: &str) -> String {
+pub(crate) fn application_set(settings: &str, name: &str, path: &str) -> String {
     format!(
         "apiVersion: argoproj.io/v1alpha1
 kind: ApplicationSet
@@ -271,7 +263,7 @@ spec:
     )
 }
 
-fn git_generator(rules: &str) -> String {
+pub(crate) fn git_generator(rules: &str) -> String {
     format!("generators: [{{git: {{repoURL: '{URL}', revision: HEAD, {rules}}}}}]")
 }
 
@@ -453,7 +445,7 @@ fn lookup_in_a_helper_is_a_gap_only_if_a_workload_includes_it() {
     assert!(import(&dir, "chart --render").1.contains("uses `lookup` for a workload"));
 }
 
-fn helm_release(name: &str, values: &str) -> String {
+pub(crate) fn helm_release(name: &str, values: &str) -> String {
     format!(
         "---
 apiVersion: helm.toolkit.fluxcd.io/v2
@@ -467,7 +459,7 @@ spec:
 }
 
 /// A checkout whose `apps/` has a release of a remote chart, and that chart's repository.
-fn checkout_with_release() -> TestDir {
+pub(crate) fn checkout_with_release() -> TestDir {
     let dir = checkout();
     let repository = "apiVersion: source.toolkit.fluxcd.io/v1
 kind: HelmRepository
@@ -716,7 +708,7 @@ mod slow {
         for (object, cause) in [
             (argo("path: chart").replace("shop/deploy", "shop/other"), "not a remote of this checkout"),
             (argo("chart: redis"), "chart is in a remote"),
-            (argo("path: chart, targetRevision: v1.2"), "`targetRevision`"),
+            (argo("path: chart, targetRevision: v1.2"), "its revision `v1.2`"),
             (argo("path: link"), "not in this repository"),
             (argo(&climbing), "not in this repository"),
             (argo("path: chart, helm: {valueFiles: [../link/api.yaml]}"), "not in this repository"),
@@ -728,9 +720,8 @@ mod slow {
             (argo("path: updated"), ".argocd-source-x.yaml"),
             (argo("path: remote"), "`remote` needs files"),
             (argo("path: broken"), "kustomize build broken"),
-            (argo("path: chart").replace("in-cluster", "staging"), "another cluster"),
             (argo("path: chart").replace("Application", "ApplicationSet"), "ApplicationSet"),
-            (flux("path: overlay, namePrefix: a, kubeConfig: {a: b}"), "`spec.namePrefix`, `spec.kubeConfig`"),
+            (flux("path: overlay, namePrefix: a, kubeConfig: {a: b}"), "`spec.kubeConfig`"),
             (flux("path: overlay, components: [../link]"), "not in this repository"),
             (flux("path: gone").replace("name: own", "name: other"), "`other` is not in the input"),
         ] {
@@ -996,25 +987,5 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         let pdb = flow_style_manifest("policy/v1", "PodDisruptionBudget", "name: cart, namespace: shop", spec);
         dir.write("apps/pdb.yaml", pdb);
         check("").assert_code(3);
-    }
-
-    #[test]
-    fn a_source_that_may_be_the_checkout_is_read_from_it_with_a_warning() {
-        let dir = checkout();
-        dir.write("k8s/apps/api.yaml", workload("api"));
-        let flux = |kind: &str, path: &str| kustomization("a", &format!("path: {path}")).replace("GitRepository", kind);
-        let artifact = source("OCIRepository", "url: 'oci://example.com/shop/deploy/manifests'");
-        let release = helm_release("cart", "{}").replace("HelmRepository", "GitRepository");
-        for (objects, name, warning) in [
-            (flux("GitRepository", "./plain"), "/web", "`own` is not in the input, so its paths are read from `.`"),
-            (flux("Bucket", "plain"), "/web", "the Bucket `own` is not in the input"),
-            (flux("OCIRepository", "apps") + &artifact, "/api", "its paths are read from `k8s`"),
-            (release, "shop/cart", "the GitRepository `charts` is not in the input"),
-            (application("a", "path: plain").replace("/shop/", "/fork/"), "a/web", "taken to be this checkout"),
-        ] {
-            dir.write("k8s/prod/all.yaml", &objects);
-            assert_eq!(import(&dir, "k8s/prod --render"), (vec![name.to_owned()], String::new()), "{objects}");
-            run(&dir, "import k8s/prod --render").assert_says(warning);
-        }
     }
 }

@@ -24,6 +24,8 @@ mod false_alarms;
 mod first_command;
 mod formats;
 mod gitops;
+mod gitops_controllers;
+mod gitops_sources;
 mod golden;
 mod guide;
 mod harness;

@@ -12,6 +12,10 @@ inputs:
     description: The name of the Helm release.
   namespace:
     description: The namespace of the Helm release.
+  source:
+    description: Where the repositories of Argo CD or Flux are, as REPOSITORY[@REVISION]=DIRECTORY, one per line.
+  destination:
+    description: The cluster to check, of those that Argo CD Applications deploy to.
   to:
     description: The Kubernetes version to upgrade to. Quote it, because YAML reads 1.40 as the number 1.4.
   strategy:
@@ -69,6 +73,8 @@ runs:
         INPUT_VALUES: ${{ inputs.values }}
         INPUT_RELEASE_NAME: ${{ inputs.release-name }}
         INPUT_NAMESPACE: ${{ inputs.namespace }}
+        INPUT_SOURCE: ${{ inputs.source }}
+        INPUT_DESTINATION: ${{ inputs.destination }}
         INPUT_TO: ${{ inputs.to }}
         INPUT_STRATEGY: ${{ inputs.strategy }}
         INPUT_FACTS: ${{ inputs.facts }}

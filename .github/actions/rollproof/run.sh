@@ -18,10 +18,14 @@ add() {
 # A new directory, so that the results of an earlier step are never taken for these.
 out=$(mktemp -d "$RUNNER_TEMP/rollproof-results.XXXXXX")
 arguments=(run "--write=markdown,sarif" "--out=$out")
-[ -z "$INPUT_CHART" ] || arguments+=(--render)
+if [[ -n $INPUT_CHART$INPUT_SOURCE$INPUT_DESTINATION && $INPUT_ARGS != *--render* ]]; then
+    arguments+=(--render)
+fi
 add --values= "$INPUT_VALUES"
 add --release-name= "$INPUT_RELEASE_NAME"
 add --namespace= "$INPUT_NAMESPACE"
+add --source= "$INPUT_SOURCE"
+add --destination= "$INPUT_DESTINATION"
 add --to= "$INPUT_TO"
 add --strategy= "$INPUT_STRATEGY"
 add --facts= "$INPUT_FACTS"

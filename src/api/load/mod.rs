@@ -51,7 +51,17 @@ impl Scenario {
     /// Returns every problem in the manifests, each with its location.
     pub fn from_manifests(paths: &[impl AsRef<Path>], options: &ImportOptions) -> Result<Scenario, ImportError> {
         let paths = paths.iter().map(|path| path.as_ref().to_owned()).collect_vec();
-        let input = Input { paths, profiles: options.profiles.clone(), ..Input::default() };
+        let input = Input {
+            paths,
+            exclude: options.filter.exclude.clone(),
+            profiles: options.profiles.clone(),
+            render: options.render,
+            to: options.to.clone(),
+            charts: options.charts.clone(),
+            sources: options.sources.clone(),
+            destination: options.destination.clone(),
+            ..Input::default()
+        };
         let strategy = options.strategy.as_deref().map(|name| Extensions::new().resolve_strategy(name).to_owned());
         let options = &ImportOptions { strategy, ..options.clone() };
         let files = input.read(&mut std::io::empty(), &AtomicBool::new(false))?;
@@ -73,7 +83,11 @@ impl Scenario {
         scenario.add_field_locations(imported.field_places().into_iter());
         scenario.origin.programs = imported.programs().into();
         let is_unnamed = scenario.name == UNNAMED_CLUSTER;
-        scenario.origin.input_title = imported.title.clone().filter(|_| is_unnamed);
+        let title = imported.title.clone().filter(|_| is_unnamed);
+        scenario.origin.input_title = match &imported.destination {
+            Some(destination) => Some(format!("{} for {destination}", title.as_ref().unwrap_or(&scenario.name))),
+            None => title,
+        };
         Ok(scenario)
     }
 

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use crate::import::sources::mapping::SourceDirectory;
 use crate::import::syntax::pattern::GlobPattern;
 use clap::builder::NonEmptyStringValueParser;
 
@@ -34,6 +35,18 @@ pub(crate) struct ManifestInputArgs {
     /// Runs your kustomize or helm on each such directory, and never enables plugins.
     #[arg(long, env = "ROLLPROOF_RENDER", value_parser = on_off_flag_parser(), help_heading = INPUT_HELP_HEADING)]
     pub(crate) render: bool,
+
+    /// Where a Git or Helm repository of Argo CD or Flux is on disk; can be repeated
+    ///
+    /// REPOSITORY is its URL, or the KIND/NAME of a Flux source. A chart that it maps into the checkout is your own.
+    #[arg(long = "source", env = "ROLLPROOF_SOURCE", value_name = "REPOSITORY[@REVISION]=DIRECTORY")]
+    #[arg(help_heading = INPUT_HELP_HEADING)]
+    pub(crate) repositories: Vec<SourceDirectory>,
+
+    /// Cluster to check, by the name or server in the `destination` of Argo CD Applications
+    #[arg(long, env = "ROLLPROOF_DESTINATION", value_name = "NAME", help_heading = INPUT_HELP_HEADING)]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) destination: Option<String>,
 
     /// Directory with the charts of HelmReleases and Argo CD Applications, as NAME-VERSION.tgz or unpacked as NAME/
     #[arg(long, env = "ROLLPROOF_CHARTS", value_name = "DIR", help_heading = CHART_HELP_HEADING)]

@@ -20,6 +20,7 @@ const MAX_PATHS_IN_NOTE: usize = 3;
 /// How many commands a failed import suggests for one kind of warning, such as an unrendered chart.
 const MAX_HELPS: usize = 3;
 const MAX_WARNING_KINDS: usize = 6;
+const MAX_SOURCES_IN_NOTE: usize = 3;
 
 /// The command line that read the manifests.
 pub(crate) struct Invocation<'a> {
@@ -102,6 +103,22 @@ impl Invocation<'_> {
             lines.push(format!("to follow the Argo CD or Flux objects:\n  {command}"));
         }
         lines.join("\n")
+    }
+
+    /// The lines of a note on the sources that were not found. A report may have no room for their fixes.
+    pub(crate) fn missing_sources(&self, files: &InputFiles) -> Vec<String> {
+        let options = &files.source_options;
+        if options.is_empty() {
+            return Vec::new();
+        }
+        let limit = if self.is_full { usize::MAX } else { MAX_SOURCES_IN_NOTE };
+        let sources = counted(options.len() as u64, "source");
+        let mut lines = vec![format!("note: cannot find {sources}; say where each is checked out, as in:")];
+        lines.extend(options.iter().take(limit).map(|option| format!("  {}", escaped(option))));
+        lines.extend(
+            (options.len() > limit).then(|| format!("  and {} more, which --full shows", options.len() - limit)),
+        );
+        lines
     }
 
     /// A note for an import that mixed several environments.

@@ -18,6 +18,8 @@ pub(crate) fn import_input(paths: Vec<PathBuf>, sources: &ManifestInputArgs) -> 
     (input.paths, input.context, input.render) = (paths, sources.context.clone(), sources.render);
     input.charts.clone_from(&sources.charts);
     input.pull_charts = sources.pull_charts;
+    input.sources.clone_from(&sources.repositories);
+    input.destination.clone_from(&sources.destination);
     input.exclude.clone_from(&sources.exclude);
     input.values.clone_from(&sources.values);
     input.release_name.clone_from(&sources.release_name);
@@ -79,8 +81,12 @@ pub(crate) fn input_flags(sources: &ManifestInputArgs) -> Vec<String> {
     let profiles = sources.profiles.iter().flat_map(|path| option("--profile", path));
     let namespace = sources.default_namespace.iter().flat_map(|name| ["--default-namespace".to_owned(), name.clone()]);
     let excluded = sources.exclude.iter().flat_map(|it| ["--exclude".to_owned(), it.as_str().to_owned()]);
+    let repositories = sources.repositories.iter().flat_map(|it| ["--source".to_owned(), it.to_string()]);
+    let destination = sources.destination.iter().flat_map(|name| ["--destination".to_owned(), name.clone()]);
     context
         .chain(sources.render.then(|| "--render".to_owned()))
+        .chain(repositories)
+        .chain(destination)
         .chain(sources.charts.iter().flat_map(|path| option("--charts", path)))
         .chain(sources.pull_charts.then(|| "--pull-charts".to_owned()))
         .chain(excluded)

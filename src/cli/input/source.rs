@@ -196,6 +196,7 @@ impl ScenarioSource {
             terminal.print_wrapped_note(&note);
             terminal.print_note(&command);
         }
+        invocation.missing_sources(&files).iter().for_each(|line| terminal.print_note(line));
         Ok(ScenarioSource::Manifests(Box::new(ImportedManifests { files: Arc::new(files), options, imported })))
     }
 

@@ -1,7 +1,7 @@
 //! What a chart asks of `.Capabilities.APIVersions`. `helm template` answers without a cluster: it denies every custom
 //! API, and claims the built-in groups that Kubernetes has removed.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::archive::PackedChart;
 use super::disk::{list, read_text};
@@ -13,6 +13,7 @@ use crate::world::behaviour::removed_apis::removed_api;
 
 /// How a template asks, directly or through a helper such as Bitnami's `common.capabilities.apiVersions.has`.
 const QUESTIONS: [&str; 2] = ["APIVersions.Has", "apiVersions.has"];
+const RELEASE_STATES: [&str; 2] = ["Release.IsInstall", "Release.IsUpgrade"];
 /// The APIs that are tried for a packed chart, whose templates are not read. An estimate of those that charts ask for.
 const USUAL_APIS: [&str; 7] = [
     "autoscaling.k8s.io/v1",
@@ -69,6 +70,8 @@ pub(super) struct Questions {
     has_packed_chart: bool,
     /// Whether the template of a workload or PodDisruptionBudget depends on the objects in the cluster.
     pub(super) looks_up_workloads: bool,
+    /// Whether a template can tell the first installation from an upgrade.
+    pub(super) tells_upgrades: bool,
 }
 
 /// A `lookup` of a Secret does not count, because charts use it to keep a password.
@@ -108,11 +111,13 @@ fn asked_apis(template: &str) -> impl Iterator<Item = &str> {
 }
 
 impl Questions {
-    pub(super) fn of_chart(chart: &Path) -> Questions {
-        let packed = PackedChart::read(chart).unwrap_or_default();
-        let mut templates = packed.templates(true).map(str::to_owned).collect_vec();
+    /// `dependencies` are those that its `charts/` lacks.
+    pub(super) fn of_chart(chart: &Path, dependencies: &[PathBuf]) -> Questions {
+        let charts = || dependencies.iter().map(PathBuf::as_path).chain([chart]);
+        let packed = charts().filter_map(PackedChart::read).collect_vec();
+        let mut templates = packed.iter().flat_map(|it| it.templates(true)).map(str::to_owned).collect_vec();
         let mut has_packed_chart = false;
-        let mut pending = list(chart);
+        let mut pending = charts().flat_map(list).collect_vec();
         while let Some(path) = pending.pop() {
             if !path.is_symlink() {
                 pending.extend(list(&path));
@@ -123,8 +128,9 @@ impl Questions {
             }
         }
         let looks_up_workloads = looks_up_workload(&templates);
+        let tells_upgrades = templates.iter().any(|text| RELEASE_STATES.iter().any(|state| text.contains(state)));
         templates.retain(|text| asked_apis(text).next().is_some());
-        Questions { templates, has_packed_chart, looks_up_workloads }
+        Questions { templates, has_packed_chart, looks_up_workloads, tells_upgrades }
     }
 
     /// The APIs that only a CustomResourceDefinition or an extension can provide.

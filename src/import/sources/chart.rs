@@ -8,7 +8,8 @@ use super::archive::PackedChart;
 use super::disk::{CHART_FILE, list, read_text};
 use super::files::InputFiles;
 use super::kustomize::normalize_path;
-use crate::base::{Collect, DynSort, VecMap};
+use super::version_range::is_in_range;
+use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::import::syntax::file_names::{Origin, TemplatePath};
 use crate::import::syntax::tree::YamlNode;
 use crate::import::syntax::yaml::parse_documents;
@@ -25,13 +26,25 @@ pub(crate) struct Chart {
     metadata: YamlNode,
 }
 
+/// An entry of a chart's `dependencies`.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Dependency {
+    pub(super) name: String,
+    /// The locked version, or else the range.
+    pub(super) version: String,
+    pub(super) repository: String,
+}
+
+fn read_yaml(file: &Path) -> Option<YamlNode> {
+    parse_documents(&read_text(file)?, 1, &mut Vec::new()).ok()?.into_iter().next()
+}
+
 impl Chart {
     pub(crate) fn open(directory: &Path) -> Option<Chart> {
-        let documents = parse_documents(&read_text(&directory.join(CHART_FILE))?, 1, &mut Vec::new()).ok()?;
-        Some(Chart { directory: directory.to_owned(), metadata: documents.into_iter().next()? })
+        Some(Chart { directory: directory.to_owned(), metadata: read_yaml(&directory.join(CHART_FILE))? })
     }
 
-    fn name(&self) -> &str {
+    pub(super) fn name(&self) -> &str {
         self.metadata.root().text_at("name").unwrap_or_default()
     }
 
@@ -43,6 +56,41 @@ impl Chart {
     pub(super) fn is_empty(&self) -> bool {
         let has_files = ["templates", "charts"].iter().any(|name| !list(&self.directory.join(name)).is_empty());
         !has_files && self.metadata.root().items_at("dependencies").next().is_none()
+    }
+
+    pub(super) fn depends_on(&self, name: &str) -> bool {
+        self.metadata.root().items_at("dependencies").any(|it| it.text_at("name") == Some(name))
+    }
+
+    /// The dependencies that `helm dependency build` would have to add to `charts/`.
+    pub(super) fn missing_dependencies(&self) -> VecSet<Dependency> {
+        let read = |names: &[&str]| names.iter().find_map(|name| read_yaml(&self.directory.join(name)));
+        let requirements = read(&["requirements.yaml"]);
+        let listed = requirements.as_ref().unwrap_or(&self.metadata).root().items_at("dependencies").collect_vec();
+        if listed.is_empty() {
+            return VecSet::new();
+        }
+        let name_of = |path: &PathBuf| {
+            Chart::open(path).map(|it| it.name().to_owned()).or_else(|| PackedChart::read(path)?.name())
+        };
+        let present = list(&self.directory.join("charts")).iter().filter_map(name_of).collect_set();
+        let lock = read(&["Chart.lock", "requirements.lock"]);
+        let locked = lock.iter().flat_map(|it| it.root().items_at("dependencies")).collect_vec();
+        let mut missing = VecSet::new();
+        for entry in listed {
+            let text = |key| entry.text_at(key).unwrap_or_default().to_owned();
+            let mut dependency =
+                Dependency { name: text("name"), version: text("version"), repository: text("repository") };
+            let own = locked.iter().filter(|it| it.text_at("name") == entry.text_at("name"));
+            let mut versions = own.filter_map(|it| it.text_at("version"));
+            if let Some(version) = versions.find(|it| is_in_range(it.trim_start_matches('v'), &dependency.version)) {
+                version.clone_into(&mut dependency.version);
+            }
+            missing.extend(
+                (!present.contains(&dependency.name) && !dependency.repository.is_empty()).then_some(dependency),
+            );
+        }
+        missing
     }
 
     /// The name and repository of the dependency that this chart calls `alias`.
@@ -124,7 +172,7 @@ pub(crate) fn library_templates(directory: &Path) -> Vec<String> {
 }
 
 /// The charts in the working directory and below it, without their subcharts.
-fn nearby_charts() -> Vec<Chart> {
+pub(super) fn nearby_charts() -> Vec<Chart> {
     let (mut charts, mut pending) = (Vec::new(), VecDeque::from([(PathBuf::from("."), 0)]));
     for _ in 0..MAX_SEARCHED_DIRECTORIES {
         let Some((directory, level)) = pending.pop_front() else { break };

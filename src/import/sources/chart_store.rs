@@ -4,14 +4,16 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::{fs, io};
 
-use semver::{Version, VersionReq};
+use semver::Version;
 
 use super::archive::PackedChart;
 use super::chart::Chart;
 use super::disk::{list, read_text};
 use super::helm::{helm_command, local_path};
+use super::mapping::without_secrets;
 use super::render::RENDER_TIMEOUT;
 use super::subprocess::run_with_timeout;
+use super::version_range::is_in_range;
 use crate::base::{Collect, VecMap, VecSet, first_some, temporary};
 
 /// The most characters of helm's error that a gap quotes. An estimate of three lines.
@@ -25,13 +27,23 @@ pub(super) struct RemoteChart {
     pub(super) version: String,
     /// The address of the repository, if the input has it. It may hold a password, so it is never shown.
     pub(super) repository: Option<String>,
+    /// The `KIND/NAME` of the Flux source that stands for the repository.
+    pub(super) flux_source: Option<String>,
 }
 
 impl RemoteChart {
     /// The chart whose name ends the address `url`.
     pub(super) fn in_registry(url: &str, version: String) -> Option<RemoteChart> {
         let (registry, name) = url.trim_end_matches('/').rsplit_once('/')?;
-        Some(RemoteChart { name: name.to_owned(), version, repository: Some(registry.to_owned()) })
+        Some(RemoteChart { name: name.to_owned(), version, repository: Some(registry.to_owned()), flux_source: None })
+    }
+
+    /// The names by which `--source` can refer to the chart or to its repository.
+    pub(super) fn names(&self) -> Vec<String> {
+        let repositories = self.repository.iter().chain(&self.flux_source).map(|it| without_secrets(it));
+        let with_chart =
+            |repository: String| [format!("{}/{}", repository.trim_end_matches('/'), self.name), repository];
+        repositories.flat_map(with_chart).collect_vec()
     }
 
     /// The version without a leading `v`, if it is exact.
@@ -195,31 +207,6 @@ fn keep(download: &Path, target: &Path, chart: &RemoteChart) -> io::Result<()> {
     fs::rename(download, target)
 }
 
-/// Whether a version meets a constraint of Helm. One that is not understood is not met.
-fn is_in_range(version: &str, range: &str) -> bool {
-    let Ok(version) = Version::parse(version) else { return range.is_empty() };
-    let mut alternatives = range.split("||").filter_map(|it| VersionReq::parse(&in_cargo_syntax(it)).ok());
-    alternatives.any(|it| it.matches(&version))
-}
-
-/// Helm also separates comparisons by spaces, and reads a bare version as an equality, where Cargo implies `^`.
-fn in_cargo_syntax(range: &str) -> String {
-    let mut comparisons = Vec::new();
-    let mut operator = "";
-    for word in range.split([' ', ',']).filter(|word| !word.is_empty()) {
-        let version = word.trim_start_matches(['<', '>', '=', '~', '^', '!']);
-        if version.len() < word.len() {
-            operator = &word[..word.len() - version.len()];
-        }
-        if !["", "*"].contains(&version) {
-            let sign = if operator.is_empty() { "=" } else { operator };
-            comparisons.push(format!("{sign}{}", version.trim_start_matches('v')));
-            operator = "";
-        }
-    }
-    if comparisons.is_empty() { "*".to_owned() } else { comparisons.join(",") }
-}
-
 fn download(reference: &[String], version: &str, directory: &Path, stop: &AtomicBool) -> Result<PathBuf, String> {
     let mut helm = helm_command();
     helm.arg("pull").args(reference);
@@ -238,26 +225,4 @@ fn reason(stderr: &str) -> String {
         first_some([stderr.lines().find(|line| line.starts_with("Error")), stderr.lines().last()]).unwrap_or_default();
     let words = line.trim_start_matches("Error: ").split(' ').map(without_secrets).collect_vec();
     words.join(" ").chars().take(MAX_REASON_CHARS).collect()
-}
-
-fn without_secrets(word: &str) -> String {
-    let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
-    let address = rest.rsplit('@').next().and_then(|it| it.split('?').next());
-    format!("{scheme}://{}", address.unwrap_or_default())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::is_in_range;
-
-    #[test]
-    fn a_range_is_read_as_helm_reads_it() {
-        for range in ["", "*", "1.x", "1.4.*", "1.4", ">=1.0.0 <2.0.0", ">= 1.0, < 2", "^1.2", "~1.4.0", "3.x || v1.x"]
-        {
-            assert!(is_in_range("1.4.2", range), "{range}");
-        }
-        for range in ["2.x", "1.3", ">=2.0.0", "~1.3.0", ">1.0 <1.4", "!=1.4.2", "1.5 - 1.9", "latest"] {
-            assert!(!is_in_range("1.4.2", range), "{range}");
-        }
-    }
 }

@@ -1,6 +1,6 @@
 //! Finds the file that declares an object of a rendered kustomization, whose output does not name it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::files::InputFiles;
 use super::kustomize::{KUSTOMIZATION_FILE_NAMES, Kustomization, local_bases};
@@ -13,11 +13,12 @@ use crate::import::syntax::tree::YamlRef;
 
 impl InputFiles {
     /// Adds the `manifests` that kustomize built from `folder`. Locations then name the file that declares each object.
-    pub(super) fn add_built(&mut self, folder: &Path, manifests: Vec<u8>) {
+    /// `listed` has the files and kustomizations that were built in addition to those that `folder` names.
+    pub(super) fn add_built(&mut self, folder: &Path, listed: &[PathBuf], manifests: Vec<u8>) {
         let file_index = self.file_names.len() as u32;
         let first = self.documents.len();
         self.parse_file_contents(rendered_label(folder), manifests, true);
-        let declarations = Declarations::of_kustomization(folder);
+        let declarations = Declarations::of_kustomization(folder, listed);
         let documents = self.documents[first..].iter();
         let declared = documents.map(|it| Declared { line: it.node.line, place: declarations.place(it.node.root()) });
         self.file_names.declare(file_index, declared.collect_vec());
@@ -38,12 +39,13 @@ struct Declaration {
 }
 
 impl Declarations {
-    /// Empty if `folder` has no kustomization. Files that cannot be read are skipped.
-    fn of_kustomization(folder: &Path) -> Declarations {
-        let folders = local_bases(folder).into_iter().chain([folder.to_owned()]);
+    /// Files that cannot be read are skipped.
+    fn of_kustomization(folder: &Path, listed: &[PathBuf]) -> Declarations {
+        let tops = listed.iter().map(PathBuf::as_path).filter(|path| path.is_dir()).chain([folder]);
+        let folders = tops.flat_map(|top| local_bases(top).into_iter().chain([top.to_owned()]));
         let lists = folders.flat_map(|folder| KUSTOMIZATION_FILE_NAMES.map(|name| folder.join(name)));
         let kustomizations = lists.flat_map(|file| read_documents(&file, Kustomization::from_document));
-        let files = kustomizations.flat_map(Kustomization::into_resources).collect_set();
+        let files = kustomizations.flat_map(Kustomization::into_resources).chain(listed.iter().cloned()).collect_set();
         Declarations(files.iter().flat_map(|file| read_documents(file, Declaration::read)).collect_vec())
     }
 

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use super::detours::Detour;
 use super::flux_build::FluxBuild;
+use super::flux_variables::SecretKeys;
 use super::gitops_resource::Resource;
 use super::helm::RenderedChart;
 use super::kustomize::{Kustomization, KustomizeRole};
@@ -51,8 +52,15 @@ pub struct InputFiles {
     /// The charts that `--render` rendered.
     pub(crate) charts: Vec<RenderedChart>,
     pub(super) gitops_resources: Vec<Resource>,
-    /// The indexes of the files that were read for an Argo CD Application or a Flux Kustomization.
-    pub(super) followed_files: VecSet<u32>,
+    /// The indexes of the files that were read for one of `gitops_resources`, each with the index of that.
+    pub(super) followed_files: VecMap<u32, usize>,
+    pub(super) secret_keys: Vec<SecretKeys>,
+    /// The cluster whose Applications were read, unless that is Argo CD's own and the only one.
+    pub(crate) destination: Option<String>,
+    /// Each `--source` that a gap asks for, with its value and ready for a shell.
+    pub(crate) source_options: VecSet<String>,
+    /// The version of the helm that rendered `charts`, such as `4.2.0`, if it told it.
+    pub(crate) helm_version: Option<String>,
     /// By file index, for the files that a Flux Kustomization may have changed.
     pub(crate) flux_builds: VecMap<u32, FluxBuild>,
     /// The charts that were met in input directories.

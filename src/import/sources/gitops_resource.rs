@@ -4,6 +4,9 @@ use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::syntax::tree::{Location, YamlNode};
 
+/// Argo CD's name for the cluster that it runs in.
+pub(super) const OWN_CLUSTER: &str = "in-cluster";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
     Application,
@@ -59,6 +62,10 @@ pub(super) struct Resource {
     pub(super) node: YamlNode,
     /// Its own namespace, or the one that it is deployed to.
     pub(super) namespace: Option<String>,
+    /// The cluster that the object itself is in.
+    pub(super) cluster: String,
+    /// Whether it is excluded, is not applied, or deploys to a cluster that is not judged.
+    pub(super) is_left_out: bool,
     /// Whether an ApplicationSet generates it, so that no file has it.
     pub(super) is_generated: bool,
     pub(super) title: String,
@@ -97,7 +104,8 @@ pub(crate) struct ValuesField {
     pub(crate) path: Vec<String>,
     /// Whether the object itself has all inline values and parameters, so that an edit can change or remove each.
     pub(crate) is_complete: bool,
-    /// Whether the chart comes from a chart repository, so that an edit of the copy at hand would have no effect.
+    /// Whether the chart at hand is a copy from a chart repository, as those of `--charts` are, so that an edit of it
+    /// would have no effect. An unpacked chart from `--source` is the user's own.
     pub(crate) is_chart_remote: bool,
     /// Whether an edit of the chart is deployed only with a new version. Source: fluxcd/source-controller, pull request
     /// 308: `reconcileStrategy` defaults to `ChartVersion`.

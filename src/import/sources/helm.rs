@@ -8,7 +8,8 @@ use super::capabilities::{Questions, relevant_objects, served_apis};
 use super::files::InputFiles;
 use super::gitops_resource::ValuesField;
 use super::render::{RENDER_TIMEOUT, manifests_from_output, rendered_label};
-use super::subprocess::{self, ProgramOutput};
+use super::staging::Staging;
+use super::subprocess::{self, ProgramOutput, SubprocessError};
 use crate::base::{Collect, VecSet, Version};
 use crate::config::code as config_code;
 use crate::config::encoding::decode;
@@ -20,12 +21,17 @@ use crate::import::syntax::tree::Document;
 
 /// The namespace of a release that names none. helm would take that of the current kubeconfig context.
 const DEFAULT_NAMESPACE_FLAG: &str = "--namespace=default";
+pub(super) const SKIP_SCHEMA_FLAG: &str = "--skip-schema-validation";
 
 /// A local chart, with what it is installed with.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Release {
     /// The chart's directory or archive.
     pub(crate) chart: PathBuf,
+    /// The directories and archives of the dependencies that the chart's `charts/` lacks.
+    pub(crate) dependencies: Vec<PathBuf>,
+    /// The values files inside a copy of a remote chart, merged. All other values override them.
+    pub(crate) chart_values: Option<String>,
     /// Values files. A later one overrides an earlier one.
     pub(crate) values_files: Vec<PathBuf>,
     /// Values as YAML or JSON, which override the files. They may hold secrets, so helm gets them on standard input.
@@ -36,6 +42,10 @@ pub(crate) struct Release {
     pub(crate) parameters: Vec<String>,
     pub(crate) name: Option<String>,
     pub(crate) namespace: Option<String>,
+    /// The namespace of the objects that have none, if that need not be the release's.
+    pub(crate) object_namespace: Option<String>,
+    /// Whether it is deployed with `helm template`, as by Argo CD, so that its chart never sees an upgrade.
+    pub(crate) is_always_installed: bool,
     /// Set if a HelmRelease or an Application installs it.
     pub(crate) values_field: Option<ValuesField>,
 }
@@ -67,6 +77,23 @@ impl Release {
 
     /// Runs `helm template`.
     pub(crate) fn template(&self, version: Version, stop: &AtomicBool) -> Result<ProgramOutput, Message> {
+        if self.dependencies.is_empty() && self.chart_values.is_none() {
+            return self.run_template(version, stop);
+        }
+        let failure = |error| SubprocessError::Io(error).to_message("helm", &self.chart.display().to_string());
+        let staging = Staging::new().map_err(failure)?;
+        let mut staged = self.clone();
+        if !self.dependencies.is_empty() {
+            staged.chart = staging.chart(&self.chart, &self.dependencies).map_err(failure)?;
+        }
+        if let Some(text) = &self.chart_values {
+            staged.values_files.insert(0, staging.values(text).map_err(failure)?);
+        }
+        let output = staged.run_template(version, stop);
+        output.map_err(|error| Message { place: self.chart.display().to_string(), ..error })
+    }
+
+    fn run_template(&self, version: Version, stop: &AtomicBool) -> Result<ProgramOutput, Message> {
         let values = self.inline_values.as_deref();
         let mut helm = helm_command();
         // Test hooks are bare pods that never run in production.
@@ -92,12 +119,8 @@ impl Release {
         if apis.is_empty() {
             return None;
         }
-        let mut served = self.clone();
-        served.parameters.push(format!("--api-versions={}", apis.join(",")));
-        let manifests = served.render(version, stop).ok();
-        let nodes =
-            manifests.and_then(|bytes| parse_manifest_file("", &decode(&bytes).ok()?).ok()).map(|it| it.documents);
-        let others = nodes.into_iter().flatten().map(|node| Document { file_index: 0, node }).collect_vec();
+        let others =
+            self.documents_with(format!("--api-versions={}", apis.join(",")), version, stop).unwrap_or_default();
         if relevant_objects(&others) == relevant_objects(documents) {
             let text =
                 format!("the chart asks the capabilities for {}, and is rendered without them", asked.join(", "));
@@ -106,6 +129,25 @@ impl Release {
         }
         let text = format!("the chart renders other objects if the cluster serves {}", apis.join(", "));
         Some(self.capability_gap(text, "if it does, render the chart with `helm template --api-versions`"))
+    }
+
+    /// The gap of a chart that renders other objects than `documents` once it is upgraded. Jobs do not count, because
+    /// charts use them to set up and to migrate data. Many charts refuse an upgrade without the cluster's Secrets.
+    fn check_upgrade(&self, documents: &[Document], version: Version, stop: &AtomicBool) -> Option<Message> {
+        let upgraded = self.documents_with("--is-upgrade".to_owned(), version, stop)?;
+        let lasting = |documents| relevant_objects(documents).into_iter().filter(|(kind, ..)| *kind != "Job");
+        let text = "the chart renders other objects for an upgrade than for the first installation";
+        let help = "if the release has been upgraded, render it with `helm template --is-upgrade`";
+        lasting(&upgraded).ne(lasting(documents)).then(|| self.capability_gap(text.to_owned(), help))
+    }
+
+    /// What the chart renders with one more flag of helm. `None` if that fails.
+    fn documents_with(&self, flag: String, version: Version, stop: &AtomicBool) -> Option<Vec<Document>> {
+        let mut changed = self.clone();
+        changed.parameters.push(flag);
+        let manifests = changed.render(version, stop).ok()?;
+        let nodes = parse_manifest_file("", &decode(&manifests).ok()?).ok()?.documents;
+        Some(nodes.into_iter().map(|node| Document { file_index: 0, node }).collect_vec())
     }
 
     fn capability_gap(&self, text: String, help: &str) -> Message {
@@ -148,6 +190,15 @@ pub(super) fn helm_command() -> Command {
     helm
 }
 
+/// The version of the user's helm, such as `4.2.0`.
+fn helm_version(stop: &AtomicBool) -> Option<String> {
+    let output =
+        subprocess::run_with_timeout(helm_command().args(["version", "--short"]), RENDER_TIMEOUT, stop).ok()?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    let version = semver::Version::parse(text.trim().trim_start_matches('v')).ok()?;
+    Some(format!("{}.{}.{}", version.major, version.minor, version.patch))
+}
+
 /// Spells a path so that helm cannot take it for a flag, a URL or a chart in a repository.
 pub(crate) fn local_path(path: &Path) -> String {
     let is_explicit = path.starts_with(".") || path.starts_with("..");
@@ -175,7 +226,7 @@ impl InputFiles {
             Err(error) => return self.messages.push(error),
         };
         let first = self.documents.len();
-        let questions = Questions::of_chart(&release.chart);
+        let questions = Questions::of_chart(&release.chart, &release.dependencies);
         for api in self.add_rendering(release.clone(), version, manifests, &questions) {
             let text = format!("the chart asks the capabilities for {api}, which only `helm template` claims to serve");
             self.messages.push(release.capability_gap(text, "render it against the cluster, with `--dry-run=server`"));
@@ -186,6 +237,26 @@ impl InputFiles {
             self.messages.push(release.capability_gap(text.to_owned(), help));
         }
         self.messages.extend(release.check_custom_apis(&questions, &self.documents[first..], version, stop));
+        if questions.tells_upgrades && !release.is_always_installed {
+            self.messages.extend(release.check_upgrade(&self.documents[first..], version, stop));
+        }
+    }
+
+    /// Records which helm rendered the charts. Source: Argo CD, `docs/operator-manual/upgrading/3.4-3.5.md`.
+    pub(super) fn record_helm_version(&mut self, stop: &AtomicBool) {
+        if self.charts.is_empty() {
+            return;
+        }
+        self.helm_version = helm_version(stop);
+        let has_controller = self.charts.iter().any(|chart| chart.release.values_field.is_some());
+        if let Some(version) = self.helm_version.as_ref().filter(|it| has_controller && it.starts_with("3.")) {
+            let text = format!(
+                "the charts are rendered with helm {version}, but Argo CD 3.5 and current Flux use helm 4, which \
+                 treats `null` defaults differently"
+            );
+            let help = "put the helm that your controller uses on the PATH";
+            self.messages.push(Message::warning(code::DOUBTFUL, "", text).with_help(help));
+        }
     }
 
     /// A copy of the input in which `manifests` replace the rendering of `chart`.
@@ -196,7 +267,7 @@ impl InputFiles {
             chart.release.clone(),
             chart.version,
             manifests,
-            &Questions::of_chart(&chart.release.chart),
+            &Questions::of_chart(&chart.release.chart, &chart.release.dependencies),
         );
         files.set_default_namespace();
         let failed = files.messages.iter().any(|message| message.is_error);
@@ -213,7 +284,7 @@ impl InputFiles {
     ) -> VecSet<String> {
         let (file_index, first) = (self.file_names.len() as u32, self.documents.len());
         self.parse_file_contents(rendered_label(&release.chart), manifests, true);
-        if let Some(namespace) = &release.namespace {
+        if let Some(namespace) = release.object_namespace.as_ref().or(release.namespace.as_ref()) {
             namespaces::set_default(&mut self.documents[first..], namespace);
         }
         self.locate_templates(file_index, &release.chart);

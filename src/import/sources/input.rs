@@ -10,6 +10,7 @@ use super::gitops::Follower;
 use super::gitops::repository::checkout_root;
 use super::helm::Release;
 use super::live;
+use super::mapping::SourceDirectory;
 use super::read::filtered_sorted_objects;
 use super::render::{HelmOrKustomizeDir, RenderTool, build_kustomization};
 use crate::base::{Collect, VecSet, Version};
@@ -57,6 +58,10 @@ pub struct Input {
     pub charts: Option<PathBuf>,
     /// Whether `helm` may download the pinned charts that `charts` lacks into that directory.
     pub pull_charts: bool,
+    /// Where the repositories that `render` follows are, apart from the checkout of `paths`.
+    pub sources: Vec<SourceDirectory>,
+    /// The cluster to judge, of those that Applications deploy to. Commas separate several names of one cluster.
+    pub destination: Option<String>,
     /// Manifests in memory, each with its path. Their directory among `paths` is not opened.
     pub(crate) embedded: Vec<(PathBuf, &'static str)>,
 }
@@ -69,6 +74,7 @@ impl Input {
     pub fn read(&self, stdin: &mut dyn Read, stop: &AtomicBool) -> Result<InputFiles, UnusableInput> {
         self.check_chart_options()?;
         self.check_chart_store()?;
+        self.check_gitops_options()?;
         let is_facts = |path: &PathBuf| discovery::is_facts_file(path) || self.facts.as_ref() == Some(path);
         let (mut plain, mut renderable, mut seen) = (Vec::new(), Vec::new(), VecSet::new());
         for path in self.paths.iter().filter(|path| !is_facts(path) && seen.insert(*path)) {
@@ -86,7 +92,9 @@ impl Input {
         let cluster = cluster.transpose().map_err(|error| UnusableInput { messages: vec![error] })?;
         if self.render {
             files = self.rendered(files, &renderable, cluster.as_ref().map(|it| it.version), stop);
+            files.record_helm_version(stop);
         }
+        files.exclude_gitops_resources(&self.exclude);
         if let Some(Err(error)) = cluster.map(|cluster| live::read_live_cluster(cluster, &mut files)) {
             files.messages.push(error);
         }
@@ -95,7 +103,7 @@ impl Input {
             None => discovery::discover(&self.paths, &files.nested_facts, &self.exclude)?,
         };
         files.messages.extend(facts.warnings);
-        files.title = self.title();
+        files.title = self.title(files.follows_gitops());
         files.start_version.clone_from(&self.from);
         files.default_namespace.clone_from(&self.default_namespace);
         let files =
@@ -146,9 +154,9 @@ impl Input {
                     files.messages.push(Message::error(code::OPTION, "", text).with_help(help));
                 }
                 RenderTool::Helm | RenderTool::Kustomize if is_followed => {}
-                RenderTool::Helm => files.add_release(self.release(directory.clone()), version, stop),
+                RenderTool::Helm => follower.add_chart(files, self.release(directory.clone())),
                 RenderTool::Kustomize => match build_kustomization(directory, &checkout_root(directory), stop) {
-                    Ok(manifests) => files.add_built(directory, manifests),
+                    Ok(manifests) => files.add_built(directory, &[], manifests),
                     Err(error) => files.messages.push(error),
                 },
             }
@@ -190,6 +198,17 @@ impl Input {
     fn release(&self, chart: PathBuf) -> Release {
         let (name, namespace) = (self.release_name.clone(), self.default_namespace.clone());
         Release { chart, values_files: self.values.clone(), name, namespace, ..Release::default() }
+    }
+
+    /// Fails if `sources` or `destination` would have no effect, or a directory is missing.
+    fn check_gitops_options(&self) -> Result<(), UnusableInput> {
+        let options = [("--source", !self.sources.is_empty()), ("--destination", self.destination.is_some())];
+        let mut messages = self.sources.iter().filter_map(SourceDirectory::check).collect_vec();
+        for (option, _) in options.iter().filter(|(_, is_given)| *is_given && !self.render) {
+            let text = format!("{option} has no effect unless Argo CD and Flux objects are followed");
+            messages.push(Message::error(code::OPTION, "", text).with_help("add --render"));
+        }
+        if messages.is_empty() { Ok(()) } else { Err(UnusableInput { messages }) }
     }
 
     /// Fails if `charts` or `pull_charts` would have no effect.

@@ -11,7 +11,7 @@ pub(crate) mod disk;
 #[cfg(feature = "cli")]
 pub(crate) mod environments;
 pub(crate) mod files;
-mod flux_build;
+pub(crate) mod flux_build;
 mod flux_variables;
 pub(super) mod gitops;
 pub(crate) mod gitops_resource;
@@ -19,12 +19,15 @@ pub(crate) mod helm;
 pub(crate) mod input;
 pub(crate) mod kustomize;
 pub(crate) mod live;
+pub(crate) mod mapping;
 #[cfg(feature = "cli")]
 mod outline;
 pub(super) mod read;
 pub(crate) mod render;
+mod staging;
 pub(crate) mod subprocess;
 mod terraform;
 mod title;
 pub(crate) mod values;
+mod version_range;
 pub(crate) mod walk;

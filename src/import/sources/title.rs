@@ -3,14 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use super::discovery::is_facts_file;
+use super::gitops::repository::checkout_root;
 use super::input::Input;
 use super::render::HelmOrKustomizeDir;
 use crate::base::Collect;
 
 impl Input {
     /// The name of the context, of the only file, chart or directory, or of the directory that holds all paths.
-    /// `None` for standard input.
-    pub(super) fn title(&self) -> Option<String> {
+    /// `None` for standard input. The entry point of Argo CD or Flux gets its path in the checkout, because the last
+    /// part of `clusters/prod/apps.yaml` does not name the environment.
+    pub(super) fn title(&self, is_entry_point: bool) -> Option<String> {
         if self.context.is_some() {
             return self.context.clone();
         }
@@ -29,6 +31,13 @@ impl Input {
             Ok(found) if !found.is_dir() => None,
             Ok(_) | Err(_) => shared.file_name(),
         };
-        Some(name?.to_string_lossy().into_owned())
+        let name = Path::new(name?);
+        let parent = shared.parent().filter(|_| is_entry_point).and_then(path_in_checkout).unwrap_or_default();
+        Some(parent.join(name).to_string_lossy().into_owned())
     }
+}
+
+fn path_in_checkout(directory: &Path) -> Option<PathBuf> {
+    let directory = directory.canonicalize().ok()?;
+    directory.strip_prefix(checkout_root(&directory)).ok().map(Path::to_owned)
 }

@@ -27,6 +27,7 @@ use crate::base::{Collect, VecMap};
 use crate::import::checks::duplicates::{are_equal_values, is_same_definition};
 use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::sources::files::InputFiles;
+use crate::import::sources::flux_build::FluxBuild;
 use crate::import::sources::render::RENDERED_SUFFIX;
 use crate::import::syntax::tree::YamlNode;
 use changes::ObjectChange;
@@ -210,9 +211,11 @@ enum Origin {
 }
 
 impl Origin {
-    fn of(name: &str) -> Option<Origin> {
+    fn of(files: &InputFiles, index: u32) -> Option<Origin> {
+        let name = &files.file_names[index as usize];
+        let listed = files.flux_builds.get(&index).map(FluxBuild::listed).unwrap_or_default();
         match name.strip_suffix(RENDERED_SUFFIX) {
-            Some(directory) => Overlay::read(Path::new(directory)).map(Origin::Built),
+            Some(directory) => Overlay::with_listed(Path::new(directory), listed).map(Origin::Built),
             None => Path::new(name).canonicalize().ok().filter(|path| path.is_file()).map(Origin::File),
         }
     }
@@ -268,7 +271,7 @@ impl<'a> Workspace<'a> {
     fn open(files: &'a InputFiles, changes: &'a [ObjectChange], stop: &'a AtomicBool) -> Option<Workspace<'a>> {
         let objects = FlattenedObjects::from_documents(&files.documents).objects;
         let indexes = objects.iter().map(|object| object.yaml.file_index).collect_set();
-        let origin = |index: u32| Some((index, Origin::of(&files.file_names[index as usize])?));
+        let origin = |index: u32| Some((index, Origin::of(files, index)?));
         let origins = indexes.into_iter().filter_map(origin).collect_map();
         let changed =
             changes.iter().flat_map(|it| &it.copies).map(|copy| &objects[*copy]).filter(|it| is_authored(it, files));

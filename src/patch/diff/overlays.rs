@@ -45,12 +45,23 @@ struct Override {
 impl Overlay {
     /// `None` if `root` has no kustomization.
     pub(super) fn read(root: &Path) -> Option<Overlay> {
+        Overlay::with_listed(root, &[])
+    }
+
+    /// The kustomization in `root`, if any, with the files and kustomizations that Flux adds to it.
+    pub(super) fn with_listed(root: &Path, listed: &[PathBuf]) -> Option<Overlay> {
         let root = root.canonicalize().ok()?;
-        let own_patches = own_patches(&root, read_kustomization(&root)?.root());
-        let bases = local_bases(&root).into_iter().filter_map(|base| base.canonicalize().ok());
-        let folders = bases.chain([root.clone()]).collect_vec();
-        let mut overlay =
-            Overlay { root, folders: folders.clone(), resources: Vec::new(), own_patches, overrides: Vec::new() };
+        if listed.is_empty() {
+            read_kustomization(&root)?;
+        }
+        let tops = listed.iter().filter(|path| path.is_dir()).chain([&root]).collect_vec();
+        let patches_of = |top: &&PathBuf| Some(own_patches(top, read_kustomization(top)?.root()));
+        let own_patches =
+            tops.iter().filter(|top| top.starts_with(&root)).filter_map(patches_of).flatten().collect_vec();
+        let bases = tops.iter().flat_map(|top| local_bases(top)).filter_map(|base| base.canonicalize().ok());
+        let folders = bases.chain(tops.iter().copied().cloned()).collect_vec();
+        let resources = listed.iter().filter(|path| path.is_file()).cloned().collect_vec();
+        let mut overlay = Overlay { root, folders: folders.clone(), resources, own_patches, overrides: Vec::new() };
         for folder in folders {
             let Some(node) = read_kustomization(&folder) else { continue };
             let fields = node.root();

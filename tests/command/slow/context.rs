@@ -380,9 +380,10 @@ fn render_option_runs_kustomize_kubectl_or_helm_without_extra_flags() {
     sandbox.install_fake_program("helm");
     let scenario = sandbox.run_with("import -- overlay/kustomization.yaml -chart", &[("ROLLPROOF_RENDER", "1")]).stdout;
     let calls = sandbox.take_calls();
-    assert_eq!((calls.len(), calls[0].as_str()), (2, "kustomize build ./overlay"));
+    assert_eq!((calls.len(), calls[0].as_str()), (3, "kustomize build ./overlay"));
     assert!(calls[1].starts_with("helm template --skip-tests ./-chart --kube-version=1.35.0 --api-versions="));
     assert!(calls[1].contains("policy/v1/PodDisruptionBudget"));
+    assert_eq!(calls[2], "helm version --short");
     sandbox.run("import --render --to 1.21 -- -chart");
     let call = sandbox.take_calls().concat();
     assert!(call.contains("--kube-version=1.20.0") && !call.contains("PodDisruptionBudget"), "{call}");

@@ -2,10 +2,12 @@
 //!
 //! Source: `applicationset/generators/{list,git}.go` and `applicationset/utils/utils.go` in Argo CD.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use super::locator::Locator;
 use super::plan::check_fields;
-use super::repository::{Refusal, Repository};
+use super::refusal::Refusal;
+use super::repository::{Address, Repository};
 use crate::base::{Collect, DynSort, VecMap, VecSet};
 use crate::import::sources::disk::{list, read_text};
 use crate::import::sources::walk::MAX_LEVELS;
@@ -29,18 +31,22 @@ enum Syntax {
 }
 
 /// The Applications of the set, and the reason for each generator or Application that is not understood.
-pub(super) fn expand(set: YamlRef<'_>, repository: &Repository) -> Vec<Result<YamlNode, Refusal>> {
+pub(super) fn expand(
+    set: YamlRef<'_>,
+    locator: &Locator<'_>,
+    listings: &mut Listings,
+) -> Vec<Result<YamlNode, Refusal>> {
     if let Err(refusal) = check_fields(set, "spec", SET_FIELDS) {
         return vec![Err(refusal)];
     }
     let generators = set.items_at("spec.generators").collect_vec();
     let Some(template) = set.get("spec.template").filter(|_| !generators.is_empty()) else {
-        return vec![Err("it lacks `template` or `generators`".to_owned())];
+        return vec![Err("it lacks `template` or `generators`".into())];
     };
     let syntax = if set.is_true_at("spec.goTemplate") { Syntax::Go } else { Syntax::Plain };
     let mut applications = Vec::new();
     for generator in generators {
-        match generate(generator, syntax, repository) {
+        match generate(generator, syntax, locator, listings) {
             Ok(all) => applications.extend(all.iter().map(|it| syntax.fill_node(template.node, it))),
             Err(refusal) => applications.push(Err(refusal)),
         }
@@ -48,33 +54,44 @@ pub(super) fn expand(set: YamlRef<'_>, repository: &Repository) -> Vec<Result<Ya
     applications
 }
 
-fn generate(generator: YamlRef<'_>, syntax: Syntax, repository: &Repository) -> Result<Vec<Parameters>, Refusal> {
+fn generate(
+    generator: YamlRef<'_>,
+    syntax: Syntax,
+    locator: &Locator<'_>,
+    listings: &mut Listings,
+) -> Result<Vec<Parameters>, Refusal> {
     if let Some((other, _)) = generator.map_entries().find(|(key, _)| !matches!(*key, "list" | "git")) {
-        return Err(format!("it follows only list and Git generators, and not `{other}`"));
+        return Err(format!("it follows only list and Git generators, and not `{other}`").into());
     }
     check_fields(generator, "list", "elements")?;
     check_fields(generator, "git", GIT_FIELDS)?;
     match (generator.get("list"), generator.get("git")) {
         (Some(list), None) => Ok(list.items_at("elements").map(flatten).collect_vec()),
-        (None, Some(git)) => generate_from_git(git, syntax, repository),
-        _ => Err("a generator must be either `list` or `git`".to_owned()),
+        (None, Some(git)) => {
+            let repository = locator.git(&Address::new(git.text_at("repoURL"), git.text_at("revision")))?;
+            generate_from_git(git, syntax, &repository, listings)
+        }
+        _ => Err("a generator must be either `list` or `git`".into()),
     }
 }
 
-fn generate_from_git(git: YamlRef<'_>, syntax: Syntax, repository: &Repository) -> Result<Vec<Parameters>, Refusal> {
-    let url = git.text_at("repoURL").unwrap_or_default();
-    repository.check_origin(url, git.text_at("revision").unwrap_or_default(), "revision")?;
+fn generate_from_git(
+    git: YamlRef<'_>,
+    syntax: Syntax,
+    repository: &Repository,
+    listings: &mut Listings,
+) -> Result<Vec<Parameters>, Refusal> {
     let prefix = match git.text_at("pathParamPrefix") {
         None | Some("") => "path".to_owned(),
         Some(prefix) => format!("{prefix}.path"),
     };
     let mut all = Vec::new();
     if git.items_at("directories").next().is_some() {
-        for directory in select(git, Entry::Directory, repository)? {
+        for directory in select(git, Entry::Directory, listings.of(&repository.root, Entry::Directory))? {
             all.push(syntax.path_parameters(&prefix, &directory));
         }
     } else {
-        for file in select(git, Entry::File, repository)? {
+        for file in select(git, Entry::File, listings.of(&repository.root, Entry::File))? {
             all.extend(file_parameters(&file, &prefix, syntax, repository)?);
         }
     }
@@ -85,7 +102,8 @@ fn generate_from_git(git: YamlRef<'_>, syntax: Syntax, repository: &Repository) 
             parameters.insert(format!("values.{name}"), value);
         }
     }
-    if all.is_empty() { Err("its Git generator matches nothing in this checkout".to_owned()) } else { Ok(all) }
+    let reason = "its Git generator matches nothing in this checkout".to_owned();
+    if all.is_empty() { Err(repository.lacks(reason)) } else { Ok(all) }
 }
 
 /// A file holds the values of one Application, or a list of such values.
@@ -106,7 +124,22 @@ fn file_parameters(file: &str, prefix: &str, syntax: Syntax, repo: &Repository) 
     Ok(all)
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// The sorted paths of the directories and of the files below each root that a generator has read.
+#[derive(Default)]
+pub(super) struct Listings(VecMap<(PathBuf, Entry), Vec<String>>);
+
+impl Listings {
+    fn of(&mut self, root: &Path, entry: Entry) -> &[String] {
+        self.0.entry((root.to_owned(), entry)).or_insert_with(|| {
+            let mut paths = Vec::new();
+            entry.collect(root, "", MAX_LEVELS, &mut paths);
+            paths.dyn_sort();
+            paths
+        })
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Entry {
     Directory,
     File,
@@ -117,15 +150,6 @@ impl Entry {
     fn fits(self, pattern: &str, path: &str) -> bool {
         let is_as_deep = pattern.matches('/').count() == path.matches('/').count();
         GlobPattern::new(pattern).fits(path) && (self == Entry::File || is_as_deep)
-    }
-
-    fn list_once(self, repository: &Repository) -> &[String] {
-        repository.listings[self as usize].get_or_init(|| {
-            let mut paths = Vec::new();
-            self.collect(&repository.root, "", MAX_LEVELS, &mut paths);
-            paths.dyn_sort();
-            paths
-        })
     }
 
     /// Collects the paths below `directory`, each after `prefix`. Links to directories are not followed.
@@ -144,18 +168,17 @@ impl Entry {
     }
 }
 
-/// The paths from the repository's root that a rule includes and none excludes.
-fn select(git: YamlRef<'_>, entry: Entry, repository: &Repository) -> Result<Vec<String>, Refusal> {
+/// Those of `all` paths that a rule includes and none excludes.
+fn select(git: YamlRef<'_>, entry: Entry, all: &[String]) -> Result<Vec<String>, Refusal> {
     let key = if entry == Entry::File { "files" } else { "directories" };
     let (mut included, mut excluded) = (Vec::new(), Vec::new());
     for rule in git.items_at(key) {
         let pattern = rule.text_at("path").unwrap_or_default();
         if pattern.contains(['?', '[', '{', '\\']) || pattern.starts_with([':', '/']) || pattern.contains("./") {
-            return Err(format!("it applies only plain paths and `*` in `git.{key}`"));
+            return Err(format!("it applies only plain paths and `*` in `git.{key}`").into());
         }
         if rule.is_true_at("exclude") { excluded.push(pattern) } else { included.push(pattern) }
     }
-    let all = entry.list_once(repository);
     let mut paths = VecSet::new();
     for pattern in included {
         let start = pattern.split('*').next().unwrap_or_default();
@@ -171,11 +194,24 @@ fn flatten(values: YamlRef<'_>) -> Parameters {
     while let Some((name, value)) = pending.pop() {
         pending.extend(value.map_entries().map(|(key, child)| (format!("{name}.{key}"), child)));
         pending.extend(value.list_items().enumerate().map(|(index, item)| (format!("{name}.{index}"), item)));
-        if let Some(text) = value.text() {
-            parameters.insert(name, text.to_owned());
-        }
+        parameters.extend(printed(value).map(|text| (name, text)));
     }
     parameters
+}
+
+/// A scalar as Argo CD prints it once it is parsed as YAML 1.1, in which `no` is false and `1.10` is 1.1.
+fn printed(value: YamlRef<'_>) -> Option<String> {
+    let text = value.text()?;
+    if value.is_quoted() {
+        return Some(text.to_owned());
+    }
+    let float = text.parse::<f64>().ok().filter(|number| number.is_finite());
+    Some(match (value.as_bool(), value.as_int(), float) {
+        (Some(flag), ..) => flag.to_string(),
+        (None, Some(integer), _) => integer.to_string(),
+        (None, None, Some(number)) => number.to_string(),
+        (None, None, None) => text.to_owned(),
+    })
 }
 
 /// Argo CD's `SanitizeName`.

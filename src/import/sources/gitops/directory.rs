@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::repository::Refusal;
+use super::refusal::Refusal;
 use crate::base::Collect;
 use crate::config::matches_wildcard;
 use crate::import::syntax::tree::YamlRef;
@@ -47,7 +47,7 @@ fn patterns(source: YamlRef<'_>, path: &str) -> Result<Vec<String>, Refusal> {
         None => vec![glob.to_owned()],
     };
     match patterns.iter().any(|pattern| pattern.contains(UNSUPPORTED)) {
-        true => Err(format!("it applies only `*` and one list such as `{{a,b}}` in `{path}`")),
+        true => Err(format!("it applies only `*` and one list such as `{{a,b}}` in `{path}`").into()),
         false => Ok(patterns),
     }
 }

@@ -1,25 +1,21 @@
-//! Plans the objects that are yet to be followed, and reports what was assumed of the sources of the others.
+//! Plans the objects that are yet to be followed.
 
-use super::plan::{self, Plan};
-use super::repository::{Refusal, Repository};
-use super::source::{Located, Sources};
-use super::{Follower, flux, releases};
-use crate::base::{Collect, VecSet, first_some};
-use crate::import::message::{Message, code};
-use crate::import::objects::{FlattenedObjects, Object};
+use super::plan::Plan;
+use super::refusal::Refusal;
+use super::releases::Context;
+use super::{Follower, flux};
+use crate::base::Collect;
+use crate::import::objects::FlattenedObjects;
 use crate::import::sources::files::InputFiles;
 use crate::import::sources::flux_variables::Variables;
 use crate::import::sources::gitops_resource::{Resource, Role};
-
-const STATE_SOURCE: &str = "if it is another repository, leave its paths out with --exclude, and pass its manifests";
 
 /// When an object is followed. One that rests on what the input lacks waits, because another source may supply that.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
     Complete,
-    /// The input does not show that its source is this checkout.
-    AssumedSource,
-    MissingVariables,
+    MissingSecret,
+    MissingConfigMap,
     /// Any other source may hold what a HelmRelease refers to.
     Releases,
 }
@@ -32,56 +28,33 @@ pub(super) struct Pending {
     pub(super) plan: Result<Plan, Refusal>,
 }
 
-/// The directory of a Flux Kustomization, or of a HelmRelease's chart. `None` if the resource names none.
-fn locate(resource: &Resource, resources: &[&Resource], repository: &Repository) -> Option<Result<Located, Refusal>> {
-    let root = resource.node.root();
-    let of_chart = root.get("spec.chart.spec.sourceRef").filter(|it| it.text_at("kind") != Some("HelmRepository"));
-    let path = first_some([resource.text("spec.path"), resource.text("spec.chart.spec.chart")]).unwrap_or_default();
-    Some(Sources { resources, repository }.locate(resource, root.get("spec.sourceRef").or(of_chart)?, path))
-}
-
-fn plan_kustomization(
-    kustomization: &Resource,
-    context: &releases::Context<'_>,
-    repository: &Repository,
-) -> Result<(Stage, Plan), Refusal> {
-    let located = locate(kustomization, context.resources, repository).ok_or("it names no source")??;
-    let variables = Variables::of(kustomization, context.config_maps);
-    let stage = match located.assumption {
-        _ if variables.lacks_config_map => Stage::MissingVariables,
-        Some(_) => Stage::AssumedSource,
-        None => Stage::Complete,
-    };
-    Ok((stage, flux::plan(kustomization, located.directory, variables, repository)?))
+fn stage_of(variables: &Variables) -> Stage {
+    match (variables.lacks_config_map, variables.lacks_secret) {
+        (true, _) => Stage::MissingConfigMap,
+        (false, true) => Stage::MissingSecret,
+        (false, false) => Stage::Complete,
+    }
 }
 
 impl Follower<'_> {
-    /// The resources that no followed source has replaced, with their indexes.
-    fn current<'f>(&self, files: &'f InputFiles) -> Vec<(usize, &'f Resource)> {
-        let all = files.gitops_resources.iter().enumerate();
-        all.filter(|(_, it)| !self.is_replaced(files, it.file_index)).collect_vec()
-    }
-
     /// The resources that remain to be followed.
     pub(super) fn pending(&self, files: &InputFiles) -> Vec<Pending> {
-        let current = self.current(files);
-        let resources = current.iter().map(|(_, it)| *it).collect_vec();
-        let config_maps = if current.is_empty() { Vec::new() } else { self.config_maps(files) };
-        let context = releases::Context { resources: &resources, config_maps: &config_maps };
+        let is_open = |(index, it): &(usize, &Resource)| {
+            it.role.is_followed() && !self.settled.contains(index) && !self.is_replaced(files, it.file_index)
+        };
+        let open = files.gitops_resources.iter().enumerate().filter(is_open).collect_vec();
+        if open.is_empty() {
+            return Vec::new();
+        }
+        let chosen = self.context(files, false);
+        let others = self.context(files, true);
         let mut pending = Vec::new();
-        for (index, resource) in current.into_iter().filter(|(index, _)| !self.settled.contains(index)) {
-            let repository = || self.repository_of(resource);
-            let (stage, plan) = match resource.role {
-                Role::Application => {
-                    (Stage::Complete, repository().and_then(|it| Plan::of_application(resource.node.root(), &it)))
-                }
-                Role::Kustomization => match repository().and_then(|it| plan_kustomization(resource, &context, &it)) {
-                    Ok((stage, plan)) => (stage, Ok(plan)),
-                    Err(refusal) => (Stage::Complete, Err(refusal)),
-                },
-                Role::HelmRelease if self.stage == Stage::Releases => {
-                    (Stage::Complete, context.plan(resource, repository()))
-                }
+        for (index, resource) in open {
+            let context = if self.destinations.is_other(resource) { &others } else { &chosen };
+            let plan = match resource.role {
+                Role::Application => Plan::of_application(resource.node.root(), &self.locator(resource)),
+                Role::Kustomization => self.plan_kustomization(resource, context),
+                Role::HelmRelease if self.stage == Stage::Releases => context.plan(resource, &self.locator(resource)),
                 Role::HelmRelease
                 | Role::ApplicationSet
                 | Role::OtherDeployer
@@ -90,6 +63,7 @@ impl Follower<'_> {
                 | Role::OciRepository
                 | Role::OtherSource => continue,
             };
+            let stage = plan.as_ref().map_or(Stage::Complete, |plan| stage_of(&plan.variables));
             // An equal Kustomization in another namespace can have another GitRepository.
             if plan.is_err() || !self.followed.contains(&resource.key()) {
                 pending.push(Pending { index, stage, plan });
@@ -98,32 +72,27 @@ impl Follower<'_> {
         pending
     }
 
-    /// A warning for each source that was taken to be the checkout, or a gap if the input has since shown otherwise.
-    pub(super) fn assumed_sources(&self, files: &InputFiles) -> Vec<Message> {
-        let resources = self.current(files).into_iter().map(|(_, it)| it).collect_vec();
-        let mut assumptions = VecSet::new();
-        let mut messages = Vec::new();
-        for resource in resources.iter().filter(|it| self.followed.contains(&it.key())) {
-            let Ok(repository) = self.repository_of(resource) else { continue };
-            let assumption = match locate(resource, &resources, &repository) {
-                Some(located) => located.map(|it| it.assumption),
-                None => Ok(plan::assumed_origin(resource.node.root(), &repository)),
-            };
-            match assumption {
-                Ok(Some(text)) if assumptions.insert(text.clone()) => {
-                    let place = resource.declared_at(files).unwrap_or_else(|| resource.place.clone());
-                    messages.push(Message::warning(code::DOUBTFUL, place, text).with_help(STATE_SOURCE));
-                }
-                Ok(_) => {}
-                Err(refusal) => messages.push(resource.gap(&refusal)),
-            }
-        }
-        messages
+    fn plan_kustomization(&self, kustomization: &Resource, context: &Context<'_>) -> Result<Plan, Refusal> {
+        let reference = kustomization.node.root().get("spec.sourceRef").ok_or("it names no source")?;
+        let path = kustomization.text("spec.path").unwrap_or_default();
+        let locator = self.locator(kustomization);
+        let located = context.sources(&locator).locate(kustomization, reference, path)?;
+        let variables = Variables::of(kustomization, &context.config_maps, &context.secrets);
+        Ok(Plan { variables, ..flux::plan(kustomization, located, &self.input.exclude)? })
     }
 
-    fn config_maps<'f>(&self, files: &'f InputFiles) -> Vec<Object<'f>> {
-        let mut objects = FlattenedObjects::from_documents(&files.documents).objects;
-        objects.retain(|it| it.kind_name == "ConfigMap" && !self.is_replaced(files, it.yaml.file_index));
-        objects
+    /// What the arguments have, and what is deployed to the chosen cluster, or with `is_other` to the others.
+    fn context<'f>(&self, files: &'f InputFiles, is_other: bool) -> Context<'f> {
+        let is_visible = |file_index: &u32| match files.deployer(*file_index) {
+            Some(deployer) => self.destinations.is_other(deployer) == is_other,
+            None => !self.is_replaced(files, *file_index),
+        };
+        let mut config_maps = FlattenedObjects::from_documents(&files.documents).objects;
+        config_maps.retain(|it| it.kind_name == "ConfigMap" && is_visible(&it.yaml.file_index));
+        Context {
+            resources: files.gitops_resources.iter().filter(|it| is_visible(&it.file_index)).collect_vec(),
+            config_maps,
+            secrets: files.secret_keys.iter().filter(|it| is_visible(&it.file_index)).collect_vec(),
+        }
     }
 }

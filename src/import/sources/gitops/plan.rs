@@ -4,16 +4,19 @@
 use std::path::{Path, PathBuf};
 
 use super::directory::Selection;
-use super::repository::{Refusal, Repository, relative};
+use super::locator::Locator;
+use super::refusal::Refusal;
+use super::repository::{Address, Repository, relative};
 use crate::base::Collect;
 use crate::import::sources::chart_store::RemoteChart;
 use crate::import::sources::disk::{CHART_FILE, list, read_text};
 use crate::import::sources::flux_build::Extended;
 use crate::import::sources::flux_variables::Variables;
-use crate::import::sources::helm::Release;
+use crate::import::sources::helm::{Release, SKIP_SCHEMA_FLAG};
 use crate::import::sources::kustomize::{BuildInputs, KUSTOMIZATION_FILE_NAMES};
 use crate::import::sources::values::flow_style;
 use crate::import::sources::walk::MAX_LEVELS;
+use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::{YamlRef, YamlValue};
 
 const APPLICATION_FIELDS: &str =
@@ -24,16 +27,19 @@ pub(super) const NAMESPACE_MARKERS: [&str; 5] = ["istio", "linkerd", "pod-securi
 const SOURCE_FIELDS: &str = "repoURL targetRevision chart path ref name directory helm kustomize";
 const HELM_FIELDS: &str = "valueFiles ignoreMissingValueFiles values valuesObject parameters releaseName version \
                            passCredentials skipCrds skipTests skipSchemaValidation namespace";
-/// The name and the address of the cluster that Argo CD runs in.
-const OWN_CLUSTER: [&str; 2] = ["in-cluster", "https://kubernetes.default.svc"];
 /// Source: Argo CD, docs/user-guide/directory.md.
 const SKIP_DIRECTIVE: &str = "+argocd:skip-file-rendering";
 
 /// One thing to read. Paths are canonical, except those of values files.
 pub(super) enum Part {
     File(PathBuf),
-    /// A directory, and all the paths that it is built from.
-    Kustomization(PathBuf, Vec<PathBuf>),
+    Kustomization {
+        directory: PathBuf,
+        /// All that it is built from.
+        paths: Vec<PathBuf>,
+        /// The root of its repository.
+        root: PathBuf,
+    },
     Extended(Box<Extended>),
     Chart(Box<Deployment>),
     /// A source that cannot be read, beside others that can.
@@ -43,7 +49,7 @@ pub(super) enum Part {
 impl Part {
     pub(super) fn path(&self) -> Option<&Path> {
         match self {
-            Part::File(path) | Part::Kustomization(path, _) => Some(path),
+            Part::File(path) | Part::Kustomization { directory: path, .. } => Some(path),
             Part::Extended(extended) => Some(&extended.directory),
             Part::Chart(deployment) => match &deployment.source {
                 ChartSource::Local(path) => Some(path),
@@ -53,9 +59,15 @@ impl Part {
         }
     }
 
+    pub(super) fn is_excluded(&self, exclude: &[GlobPattern]) -> bool {
+        let Some(path) = self.path().filter(|_| !exclude.is_empty()).map(relative) else { return false };
+        let name = format!("{}{}", path.display(), if path.is_dir() { "/" } else { "" });
+        exclude.iter().any(|pattern| pattern.fits_path(&name))
+    }
+
     pub(super) fn covered_paths(&self) -> Vec<PathBuf> {
         match self {
-            Part::Kustomization(_, paths) => paths.clone(),
+            Part::Kustomization { paths, .. } => paths.clone(),
             Part::Extended(extended) => extended.inputs.paths.iter().cloned().collect_vec(),
             Part::File(_) | Part::Chart(_) | Part::Unread(_) => Vec::from_iter(self.path().map(Path::to_owned)),
         }
@@ -68,6 +80,17 @@ pub(super) struct Deployment {
     pub(super) release: Release,
     /// The keys and list indexes that lead to the release's own values in its object.
     pub(super) values_path: Vec<String>,
+    pub(super) chart_files: ChartFiles,
+}
+
+/// The values files inside a remote chart. They come before all other values.
+#[derive(Default)]
+pub(super) struct ChartFiles {
+    /// Paths from the chart's root.
+    pub(super) names: Vec<String>,
+    pub(super) may_be_missing: bool,
+    /// Whether they take the place of the chart's `values.yaml`, as in Flux.
+    pub(super) replace_defaults: bool,
 }
 
 pub(super) enum ChartSource {
@@ -82,13 +105,8 @@ pub(super) struct Plan {
     pub(super) parts: Vec<Part>,
     /// The index in `parts` at which each source of an Application starts. Empty for Flux.
     pub(super) source_starts: Vec<usize>,
-    /// The canonical root of the repository.
-    pub(super) root: PathBuf,
-    /// The destination. Empty for the cluster that the controller runs in.
-    pub(super) cluster: String,
+    /// The namespace of the objects that have none.
     pub(super) namespace: Option<String>,
-    /// Whether `namespace` also replaces the namespaces that objects have.
-    pub(super) overrides_namespace: bool,
     pub(super) variables: Variables,
 }
 
@@ -113,7 +131,7 @@ pub(super) fn check_fields(parent: YamlRef<'_>, path: &str, known: &str) -> Resu
     let entries = mapping.into_iter().flat_map(YamlRef::map_entries);
     let unknown = entries.filter(|(key, value)| is_set(*value) && !known.split(' ').any(|it| it == *key));
     let names = unknown.map(|(key, _)| format!("`{}`", format!("{path}.{key}").trim_start_matches('.'))).collect_vec();
-    if names.is_empty() { Ok(()) } else { Err(format!("it does not apply {}", names.join(", "))) }
+    if names.is_empty() { Ok(()) } else { Err(format!("it does not apply {}", names.join(", ")).into()) }
 }
 
 fn is_set(value: YamlRef<'_>) -> bool {
@@ -135,33 +153,30 @@ fn is_kustomization(directory: &Path) -> bool {
 }
 
 impl Plan {
-    pub(super) fn of_application(application: YamlRef<'_>, repository: &Repository) -> Result<Plan, Refusal> {
+    pub(super) fn of_application(application: YamlRef<'_>, locator: &Locator<'_>) -> Result<Plan, Refusal> {
+        // All sources are looked up first, so that no `--source` is reported as unused because another is missing.
+        let located = all_sources(application).into_iter().map(|it| locate(it, locator).map(|found| (it, found)));
+        let located = located.collect_vec().into_iter().collect::<Result<Vec<_>, _>>()?;
         check_fields(application, "spec", APPLICATION_FIELDS)?;
         check_fields(application, "spec.syncPolicy", SYNC_POLICY_FIELDS)?;
-        let cluster = text_of(application, "spec.destination.server").or(text_of(application, "spec.destination.name"));
-        let mut plan = Plan {
-            cluster: cluster.filter(|it| !OWN_CLUSTER.contains(&it.trim_end_matches('/'))).unwrap_or_default(),
-            namespace: text_of(application, "spec.destination.namespace"),
-            root: repository.root.clone(),
-            ..Plan::default()
-        };
-        let sources = all_sources(application);
-        for source in &sources {
-            let [url, revision] = ["repoURL", "targetRevision"].map(|key| source.text_at(key).unwrap_or_default());
-            if remote_chart(*source).is_none() {
-                repository.check_origin(url, revision, "targetRevision")?;
+        let mut references = Vec::new();
+        for (source, found) in &located {
+            if let Found::Repository(repository) = found {
                 check_source(*source)?;
+                references.extend(source.text_at("ref").map(|name| (name, repository)));
             }
         }
-        for source in sources_of(application) {
+        let mut plan = Plan { namespace: text_of(application, "spec.destination.namespace"), ..Plan::default() };
+        for (source, found) in located.iter().filter(|(source, _)| deploys(*source)) {
             plan.source_starts.push(plan.parts.len());
-            match remote_chart(source) {
-                Some(chart) => {
-                    let remote = ChartSource::Remote(chart);
-                    let part = check_source(source).and_then(|()| chart_part(application, source, remote, repository));
+            let source = Source { application, yaml: *source, references: &references };
+            match found {
+                Found::Chart(chart) => {
+                    let part =
+                        check_source(source.yaml).and_then(|()| source.chart(ChartSource::Remote(chart.clone()), None));
                     plan.parts.push(part.unwrap_or_else(Part::Unread));
                 }
-                None => plan.add_source(application, source, repository)?,
+                Found::Repository(repository) => plan.add_source(source, repository)?,
             }
         }
         plan.parts.extend(namespace_marker(application).map(Part::Unread));
@@ -174,30 +189,26 @@ impl Plan {
     }
 
     /// Source: `GetAppSourceType` and `mergeSourceParameters` in Argo CD's repository server.
-    fn add_source(
-        &mut self,
-        application: YamlRef<'_>,
-        source: YamlRef<'_>,
-        repository: &Repository,
-    ) -> Result<(), Refusal> {
-        let name = application.text_at("metadata.name").unwrap_or_default();
+    fn add_source(&mut self, whole: Source<'_>, repository: &Repository) -> Result<(), Refusal> {
+        let name = whole.application.text_at("metadata.name").unwrap_or_default();
+        let source = whole.yaml;
         let directory = repository.directory(source.text_at("path").unwrap_or_default())?;
         let names = list(&directory).into_iter().filter_map(|it| Some(it.file_name()?.to_str()?.to_owned()));
         let is_own = |file: &str| file.starts_with(".argocd-source-") && file.ends_with(&format!("{name}.yaml"));
         if let Some(file) = names.into_iter().find(|file| file == ".argocd-source.yaml" || is_own(file)) {
-            return Err(format!("it does not apply the overrides in `{file}`"));
+            return Err(format!("it does not apply the overrides in `{file}`").into());
         }
         let stated = ["helm", "kustomize", "directory"].into_iter().filter(|key| source.get(key).is_some_and(is_set));
         match (&stated.collect_vec()[..], directory.join(CHART_FILE).is_file(), is_kustomization(&directory)) {
             (["helm"], true, _) | ([], true, false) => {
-                self.parts.push(chart_part(application, source, ChartSource::Local(directory.clone()), repository)?);
+                self.parts.push(whole.chart(ChartSource::Local(directory.clone()), Some(repository))?);
             }
             ([], false, true) => self.add_kustomization(&directory, repository)?,
             ([] | ["directory"], false, false) => {
                 let selection = Selection::read(source, &directory)?;
                 self.scan(&directory, Scan::Argo(&selection), repository, MAX_LEVELS)?;
             }
-            _ => return Err("its settings and its directory do not agree on Helm, kustomize or plain files".to_owned()),
+            _ => return Err("its settings and its directory do not agree on Helm, kustomize or plain files".into()),
         }
         self.directories.push(directory);
         Ok(())
@@ -207,17 +218,16 @@ impl Plan {
         let inputs = BuildInputs::of(directory);
         if !inputs.is_within(&repository.root) {
             let what = if inputs.has_remote { ", such as a remote base" } else { "" };
-            return Err(format!(
-                "`{}` needs files that are not in this repository{what}",
-                relative(directory).display()
-            ));
+            let shown = relative(directory);
+            return Err(format!("`{}` needs files that are not in this repository{what}", shown.display()).into());
         }
-        self.parts.push(Part::Kustomization(directory.to_owned(), inputs.paths.into_iter().collect_vec()));
+        let paths = inputs.paths.into_iter().collect_vec();
+        self.parts.push(Part::Kustomization { directory: directory.to_owned(), paths, root: repository.root.clone() });
         Ok(())
     }
 
     pub(super) fn unless_empty(self) -> Result<Plan, Refusal> {
-        if self.parts.is_empty() { Err("its source has no manifests".to_owned()) } else { Ok(self) }
+        if self.parts.is_empty() { Err("its source has no manifests".into()) } else { Ok(self) }
     }
 
     /// Adds the manifests in a directory. Sources: Argo CD, docs/user-guide/directory.md, and `generateKustomization`
@@ -229,7 +239,7 @@ impl Plan {
         repository: &Repository,
         levels: usize,
     ) -> Result<(), Refusal> {
-        let refuse = |path: &Path, what: &str| Err(format!("`{}` {what}", relative(path).display()));
+        let refuse = |path: &Path, what: &str| Err(format!("`{}` {what}", relative(path).display()).into());
         let is_flux = scan == Scan::Flux;
         let inside = directory.ancestors().take_while(|it| it.starts_with(&repository.root));
         let mut markers = KUSTOMIZATION_FILE_NAMES.iter().chain([&CHART_FILE]).map(|name| directory.join(name));
@@ -267,14 +277,22 @@ fn namespace_marker(application: YamlRef<'_>) -> Option<Refusal> {
     let metadata = application.get("spec.syncPolicy.managedNamespaceMetadata")?;
     let mut keys = metadata.entries_at("labels").chain(metadata.entries_at("annotations")).map(|(key, _)| key);
     let key = keys.find(|key| NAMESPACE_MARKERS.iter().any(|word| key.contains(word)))?;
-    Some(format!("it does not apply `{key}` of `managedNamespaceMetadata`"))
+    Some(format!("it does not apply `{key}` of `managedNamespaceMetadata`").into())
 }
 
-/// What is assumed of an Application whose repository is not a remote of the checkout, but may be a fork or a mirror.
-pub(super) fn assumed_origin(application: YamlRef<'_>, repository: &Repository) -> Option<String> {
-    let mut local = all_sources(application).into_iter().filter(|it| remote_chart(*it).is_none());
-    let is_assumed = local.any(|it| !repository.is_remote(it.text_at("repoURL").unwrap_or_default()));
-    is_assumed.then(|| "a `repoURL` is taken to be this checkout, although no remote has that URL".to_owned())
+/// Where a source of an Application is.
+enum Found {
+    Repository(Repository),
+    Chart(RemoteChart),
+}
+
+fn locate(source: YamlRef<'_>, locator: &Locator<'_>) -> Result<Found, Refusal> {
+    let Some(chart) = remote_chart(source) else {
+        let address = Address::new(source.text_at("repoURL"), source.text_at("targetRevision"));
+        return locator.git(&address).map(Found::Repository);
+    };
+    locator.stated.find(&chart.names(), &chart.version);
+    Ok(Found::Chart(chart))
 }
 
 fn all_sources(application: YamlRef<'_>) -> Vec<YamlRef<'_>> {
@@ -285,17 +303,20 @@ fn all_sources(application: YamlRef<'_>) -> Vec<YamlRef<'_>> {
     sources
 }
 
-/// The sources of an Application that deploy something, as opposed to supplying values files.
+/// Whether a source deploys something, as opposed to only supplying values files.
+fn deploys(source: YamlRef<'_>) -> bool {
+    text_of(source, "path").is_some() || source.get("ref").is_none()
+}
+
+/// The sources of an Application that deploy something.
 pub(super) fn sources_of(application: YamlRef<'_>) -> Vec<YamlRef<'_>> {
-    let mut sources = all_sources(application);
-    sources.retain(|it| text_of(*it, "path").is_some() || it.get("ref").is_none());
-    sources
+    all_sources(application).into_iter().filter(|source| deploys(*source)).collect_vec()
 }
 
 fn check_source(source: YamlRef<'_>) -> Result<(), Refusal> {
     check_fields(source, "", SOURCE_FIELDS)?;
     if source.get("plugin").is_some() {
-        return Err("it does not apply `plugin`".to_owned());
+        return Err("it does not apply `plugin`".into());
     }
     check_fields(source, "kustomize", "")?;
     check_fields(source, "directory", "recurse include exclude")?;
@@ -307,7 +328,10 @@ pub(super) fn remote_chart(source: YamlRef<'_>) -> Option<RemoteChart> {
     let with_scheme = |url: String| if url.contains("://") { url } else { format!("oci://{url}") };
     let version = text_of(source, "targetRevision").unwrap_or_default();
     match text_of(source, "chart") {
-        Some(name) => Some(RemoteChart { name, version, repository: text_of(source, "repoURL").map(with_scheme) }),
+        Some(name) => {
+            let repository = text_of(source, "repoURL").map(with_scheme);
+            Some(RemoteChart { name, version, repository, flux_source: None })
+        }
         None if is_whole_artifact(source) => RemoteChart::in_registry(source.text_at("repoURL")?, version),
         None => None,
     }
@@ -323,62 +347,77 @@ pub(super) fn application_release(application: YamlRef<'_>, source: YamlRef<'_>)
     Release {
         name: text_of(source, "helm.releaseName").or_else(|| text_of(application, "metadata.name")),
         namespace: text_of(source, "helm.namespace").or_else(|| text_of(application, "spec.destination.namespace")),
+        // `helm.namespace` only sets `.Release.Namespace`. Source: `helmTemplate` in Argo CD's repository server.
+        object_namespace: text_of(application, "spec.destination.namespace"),
+        is_always_installed: true,
         ..Release::default()
     }
 }
 
-fn chart_part(
-    application: YamlRef<'_>,
-    source: YamlRef<'_>,
-    chart: ChartSource,
-    repository: &Repository,
-) -> Result<Part, Refusal> {
-    let references = all_sources(application).into_iter().filter_map(|it| it.text_at("ref")).collect_vec();
-    let mut release = Release {
-        values_files: values_files(source, &chart, &references, repository)?,
-        inline_values: inline_values(source),
-        parameters: source.items_at("helm.parameters").map(parameter).collect::<Result<_, _>>()?,
-        ..application_release(application, source)
-    };
-    if source.is_true_at("helm.skipSchemaValidation") {
-        release.parameters.push("--skip-schema-validation".to_owned());
-    }
-    let index = application.items_at("spec.sources").position(|it| std::ptr::eq(it.node, source.node));
-    let own = index.map_or_else(|| "source".to_owned(), |index| format!("sources.{index}"));
-    let is_text = source.get("helm.valuesObject").is_none() && text_of(source, "helm.values").is_some();
-    let path = format!("spec.{own}.helm.{}", if is_text { "values" } else { "valuesObject" });
-    let values_path = path.split('.').map(str::to_owned).collect_vec();
-    Ok(Part::Chart(Box::new(Deployment { source: chart, release, values_path })))
+/// One source of an Application.
+#[derive(Clone, Copy)]
+struct Source<'a> {
+    application: YamlRef<'a>,
+    yaml: YamlRef<'a>,
+    /// The repositories of the Application's sources, by their `ref`.
+    references: &'a [(&'a str, &'a Repository)],
 }
 
-/// A path is relative to the chart, unless it starts with `/` or with `$` and the `ref` of another source.
-fn values_files(
-    source: YamlRef<'_>,
-    chart: &ChartSource,
-    references: &[&str],
-    repository: &Repository,
-) -> Result<Vec<PathBuf>, Refusal> {
-    let mut files = Vec::new();
-    for name in source.items_at("helm.valueFiles").filter_map(YamlRef::text) {
-        let is_root = |first: &str| first.is_empty() || references.iter().any(|it| first.strip_prefix('$') == Some(it));
-        let from_root = name.split_once('/').filter(|(first, _)| is_root(first));
-        let (base, name) = match (from_root, chart) {
-            (Some(("", _)) | None, ChartSource::Remote(_)) if name == "values.yaml" && files.is_empty() => continue,
-            (Some(("", _)) | None, ChartSource::Remote(_)) => {
-                return Err("it does not apply the `helm.valueFiles` inside a remote chart".to_owned());
-            }
-            (Some((_, rest)), _) => (&repository.root, rest),
-            (None, ChartSource::Local(directory)) => (directory, name),
+impl Source<'_> {
+    /// `repository` is the one that holds a local chart.
+    fn chart(self, chart: ChartSource, repository: Option<&Repository>) -> Result<Part, Refusal> {
+        let source = self.yaml;
+        let (chart_files, values_files) = self.values_files(&chart, repository)?;
+        let mut release = Release {
+            values_files,
+            inline_values: inline_values(source),
+            parameters: source.items_at("helm.parameters").map(parameter).collect::<Result<_, _>>()?,
+            ..application_release(self.application, source)
         };
-        if name.contains(['$', '*', '?', '[', ':']) {
-            return Err("it does not apply a URL, a variable or a pattern in `helm.valueFiles`".to_owned());
+        if source.is_true_at("helm.skipSchemaValidation") {
+            release.parameters.push(SKIP_SCHEMA_FLAG.to_owned());
         }
-        let file = base.join(name);
-        if file.exists() || !source.is_true_at("helm.ignoreMissingValueFiles") {
-            files.push(relative(&repository.resolve(&file)?));
-        }
+        let index = self.application.items_at("spec.sources").position(|it| std::ptr::eq(it.node, source.node));
+        let own = index.map_or_else(|| "source".to_owned(), |index| format!("sources.{index}"));
+        let is_text = source.get("helm.valuesObject").is_none() && text_of(source, "helm.values").is_some();
+        let path = format!("spec.{own}.helm.{}", if is_text { "values" } else { "valuesObject" });
+        let values_path = path.split('.').map(str::to_owned).collect_vec();
+        Ok(Part::Chart(Box::new(Deployment { source: chart, release, values_path, chart_files })))
     }
-    Ok(files)
+
+    /// A path is relative to the chart, unless it starts with `/` or with `$` and the `ref` of another source.
+    fn values_files(
+        self,
+        chart: &ChartSource,
+        own: Option<&Repository>,
+    ) -> Result<(ChartFiles, Vec<PathBuf>), Refusal> {
+        let may_be_missing = self.yaml.is_true_at("helm.ignoreMissingValueFiles");
+        let mut inner = ChartFiles { may_be_missing, ..ChartFiles::default() };
+        let mut files = Vec::new();
+        for name in self.yaml.items_at("helm.valueFiles").filter_map(YamlRef::text) {
+            let (first, rest) = name.split_once('/').unwrap_or((name, ""));
+            let referenced = self.references.iter().find(|(reference, _)| first.strip_prefix('$') == Some(reference));
+            if referenced.map_or(name, |_| rest).contains(['$', '*', '?', '[', ':']) {
+                return Err("it does not apply a URL, a variable or a pattern in `helm.valueFiles`".into());
+            }
+            let (repository, file) = match (referenced, own, chart) {
+                (Some((_, repository)), ..) => (*repository, repository.root.join(rest)),
+                (None, Some(own), _) if first.is_empty() => (own, own.root.join(rest)),
+                (None, Some(own), ChartSource::Local(directory)) => (own, directory.join(name)),
+                (None, ..) if files.is_empty() => {
+                    inner.names.push(name.to_owned());
+                    continue;
+                }
+                (None, ..) => {
+                    return Err("a file of its remote chart follows another source's in `helm.valueFiles`".into());
+                }
+            };
+            if file.exists() || !may_be_missing {
+                files.push(relative(&repository.resolve(&file)?));
+            }
+        }
+        Ok((inner, files))
+    }
 }
 
 /// `valuesObject` replaces `values`; they are not merged. Source: `ValuesYAML` in Argo CD's API types.
@@ -390,7 +429,7 @@ fn inline_values(source: YamlRef<'_>) -> Option<String> {
 fn parameter(parameter: YamlRef<'_>) -> Result<String, Refusal> {
     let [name, value] = ["name", "value"].map(|key| parameter.text_at(key).unwrap_or_default());
     if value.contains('$') {
-        return Err("it does not substitute variables in `helm.parameters`".to_owned());
+        return Err("it does not substitute variables in `helm.parameters`".into());
     }
     let is_list = value.starts_with('{') && value.ends_with('}');
     let value = if is_list { value.to_owned() } else { value.replace("\\,", ",").replace(',', "\\,") };

@@ -1,53 +1,120 @@
-//! The Git checkout that holds a manifest. Only files are read: git is not run, and no remote is contacted.
+//! A directory that holds a repository. Only files are read: git is not run, and no remote is contacted.
 
-use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
 
-use crate::base::Collect;
+use super::refusal::Refusal;
 use crate::import::sources::disk::read_text;
+use crate::import::sources::mapping::{host_and_path, is_main, short_name, source_option};
 
-/// The revisions that a checkout stands for whatever its branch, because a pull request is checked before its merge.
-const MAIN_REVISIONS: [&str; 4] = ["", "HEAD", "main", "master"];
+/// The fewest digits of a commit that Argo CD accepts. Source: `IsTruncatedCommitSHA` in Argo CD.
+const MIN_COMMIT_DIGITS: usize = 7;
 
-/// Why a source is not followed, as a clause. It never quotes a URL or a value, which may hold a password.
-pub(super) type Refusal = String;
-
+#[derive(Clone)]
 pub(super) struct Repository {
     /// A canonical path.
     pub(super) root: PathBuf,
-    /// Whether `root` has a `.git`, as opposed to being a guess.
-    is_git: bool,
+    /// `None` if `root` has no `.git`.
+    git: Option<Git>,
+    /// The source that it is taken for only because it has no remote.
+    pub(super) presumed: Option<Address>,
+}
+
+/// A revision of a repository, as the input names it.
+#[derive(Clone)]
+pub(super) struct Address {
+    /// Its URL and the `KIND/NAME` of its Flux source, as far as they are known. Messages use the first.
+    pub(super) names: Vec<String>,
+    pub(super) revision: String,
+}
+
+impl Address {
+    pub(super) fn new(url: Option<&str>, revision: Option<&str>) -> Address {
+        Address { names: vec![url.unwrap_or_default().to_owned()], revision: revision.unwrap_or_default().to_owned() }
+    }
+
+    pub(super) fn url(&self) -> &str {
+        self.names.first().map_or("", String::as_str)
+    }
+
+    /// The last part of its path, in lower case.
+    pub(super) fn name(&self) -> String {
+        host_and_path(self.url()).trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned()
+    }
+
+    /// The option that says that the canonical `directory` holds it.
+    pub(super) fn option(&self, directory: &Path) -> String {
+        let revision = Some(self.revision.as_str()).filter(|revision| !is_main(revision));
+        source_option(self.url(), revision, &relative(directory))
+    }
+
+    /// The option for a clone of it beside the checkout at `root`.
+    pub(super) fn clone_option(&self, root: &Path) -> String {
+        self.option(&root.parent().unwrap_or(root).join(self.name()))
+    }
+}
+
+#[derive(Clone)]
+struct Git {
+    /// The directory with `HEAD`.
+    own: PathBuf,
+    /// The directory with the references. It differs from `own` in a worktree.
+    common: PathBuf,
     remotes: Vec<String>,
-    /// The branch that is checked out, and the default branch of `origin`.
-    branches: Vec<String>,
-    /// The sorted paths of its directories and of its files, once they are listed.
-    pub(super) listings: [OnceCell<Vec<String>>; 2],
+}
+
+/// The rest of a file that starts with `prefix`.
+fn pointer(file: &Path, prefix: &str) -> Option<String> {
+    Some(read_text(file)?.strip_prefix(prefix)?.trim().to_owned())
+}
+
+impl Git {
+    fn open(root: &Path) -> Option<Git> {
+        let entry = Some(root.join(".git")).filter(|it| it.exists())?;
+        // In a worktree or a submodule, `.git` is a file that names the directory.
+        let own = pointer(&entry, "gitdir:").map_or(entry, |path| root.join(path));
+        let common = own.join(pointer(&own.join("commondir"), "").unwrap_or_default());
+        let remotes = remotes(&read_text(&common.join("config")).unwrap_or_default());
+        Some(Git { own, common, remotes })
+    }
+
+    /// Whether `revision` is the default branch, or the branch, tag or commit that is checked out.
+    fn has(&self, revision: &str) -> bool {
+        let branch = pointer(&self.own.join("HEAD"), "ref: refs/heads/");
+        let default = pointer(&self.common.join("refs/remotes/origin/HEAD"), "ref: refs/remotes/origin/");
+        if [&branch, &default].iter().any(|it| it.as_deref() == Some(revision)) {
+            return true;
+        }
+        let head = match branch {
+            Some(branch) => self.commit(&format!("refs/heads/{branch}")),
+            None => pointer(&self.own.join("HEAD"), ""),
+        };
+        let Some(head) = head else { return false };
+        let is_head = |folder: &&str| self.commit(&format!("refs/{folder}/{revision}")).as_ref() == Some(&head);
+        revision.len() >= MIN_COMMIT_DIGITS && head.starts_with(revision)
+            || ["tags", "remotes/origin"].iter().any(is_head)
+    }
+
+    /// Source: Git, `gitrepository-layout`. In `packed-refs`, a line with `^` has the commit of the tag before it.
+    fn commit(&self, reference: &str) -> Option<String> {
+        pointer(&self.common.join(reference), "").or_else(|| {
+            let packed = read_text(&self.common.join("packed-refs"))?;
+            let mut lines = packed.lines();
+            let own = lines.find_map(|line| line.strip_suffix(reference)?.strip_suffix(' '))?;
+            Some(lines.next().and_then(|line| line.strip_prefix('^')).unwrap_or(own).to_owned())
+        })
+    }
 }
 
 impl Repository {
+    /// `root` is canonical.
+    pub(super) fn at(root: &Path) -> Repository {
+        Repository { root: root.to_owned(), git: Git::open(root), presumed: None }
+    }
+
     /// The checkout around `path`, or else the outermost of `directories` that contains it. All are canonical.
     pub(super) fn around(path: &Path, directories: &[PathBuf]) -> Option<Repository> {
-        let Some(root) = path.ancestors().find(|it| it.join(".git").exists()) else {
-            let root = directories.iter().filter(|it| path.starts_with(it)).min()?.clone();
-            return Some(Repository {
-                root,
-                is_git: false,
-                remotes: Vec::new(),
-                branches: Vec::new(),
-                listings: Default::default(),
-            });
-        };
-        // In a worktree or a submodule, `.git` is a file that names the directory.
-        let pointer = |file: PathBuf, prefix: &str| Some(read_text(&file)?.strip_prefix(prefix)?.trim().to_owned());
-        let own = root.join(pointer(root.join(".git"), "gitdir:").unwrap_or_else(|| ".git".to_owned()));
-        let common = own.join(pointer(own.join("commondir"), "").unwrap_or_default());
-        let branches = [
-            pointer(own.join("HEAD"), "ref: refs/heads/"),
-            pointer(common.join("refs/remotes/origin/HEAD"), "ref: refs/remotes/origin/"),
-        ];
-        let remotes = remotes(&read_text(&common.join("config")).unwrap_or_default());
-        let branches = branches.into_iter().flatten().collect_vec();
-        Some(Repository { root: root.to_owned(), is_git: true, remotes, branches, listings: Default::default() })
+        let outermost = || directories.iter().map(PathBuf::as_path).filter(|it| path.starts_with(it)).min();
+        path.ancestors().find(|it| it.join(".git").exists()).or_else(outermost).map(Repository::at)
     }
 
     /// Without Git, moves the root up to the nearest directory that has a source's `path`. It stays within the working
@@ -58,7 +125,7 @@ impl Repository {
             let Ok(found) = root.join(path.trim_start_matches('/')).canonicalize() else { return false };
             here.as_ref().is_some_and(|it| root.starts_with(it)) || arguments.iter().any(|it| found.starts_with(it))
         };
-        if !self.is_git
+        if !self.is_git()
             && !self.root.join(path.trim_start_matches('/')).exists()
             && let Some(root) = self.root.ancestors().find(has_path)
         {
@@ -66,51 +133,50 @@ impl Repository {
         }
     }
 
-    /// Whether `url` is that of a remote. Without remotes, any is.
-    pub(super) fn is_remote(&self, url: &str) -> bool {
-        self.remotes.is_empty() || self.remotes.contains(&host_and_path(url))
+    pub(super) const fn is_git(&self) -> bool {
+        self.git.is_some()
     }
 
-    /// The names of the remotes' repositories, without host and owner.
-    fn names(&self) -> impl Iterator<Item = &str> {
-        self.remotes.iter().filter_map(|it| it.rsplit('/').next())
+    /// The URLs of its remotes, in the form of [`host_and_path`].
+    pub(super) fn remotes(&self) -> &[String] {
+        self.git.as_ref().map_or(&[], |git| &git.remotes)
     }
 
-    /// Whether the artifact or bucket at `address` may be made from this repository.
-    pub(super) fn may_publish(&self, address: &str) -> bool {
-        self.remotes.is_empty()
-            || is_variable(address)
-            || self.names().any(|name| address.to_lowercase().contains(name))
-    }
-
-    /// Checks that the checkout may stand for a branch of the repository at `url`, as a fork or a mirror with its name
-    /// does. `field` is where the branch is set.
-    pub(super) fn check_origin(&self, url: &str, branch: &str, field: &str) -> Result<(), Refusal> {
-        let is_namesake = || self.names().any(|name| host_and_path(url).rsplit('/').next() == Some(name));
-        if url.starts_with("oci://") || !(self.is_remote(url) || is_variable(url) || is_namesake()) {
-            return Err("its repository is not a remote of this checkout".to_owned());
+    /// Checks that the files stand for the revision of `address`.
+    pub(super) fn check_revision(&self, address: &Address) -> Result<(), Refusal> {
+        let revision = short_name(&address.revision);
+        if is_main(revision) || self.git.as_ref().is_some_and(|git| git.has(revision)) {
+            return Ok(());
         }
-        let branch = branch.trim_start_matches("refs/heads/");
-        match MAIN_REVISIONS.contains(&branch) || self.branches.iter().any(|it| it == branch) {
-            true => Ok(()),
-            false => Err(format!("`{field}` is neither the main branch nor the one that is checked out")),
-        }
+        let reason = format!("its revision `{revision}` is neither the main branch nor the one that is checked out");
+        let refusal = Refusal::with_option(reason, "if these files stand for it,", address.option(&self.root));
+        Err(refusal.or("check it out, and name that directory"))
     }
 
     /// The canonical form of `path`, if that is in the repository.
     pub(super) fn resolve(&self, path: &Path) -> Result<PathBuf, Refusal> {
         let found = path.canonicalize().ok().filter(|it| it.starts_with(&self.root));
         let shown = path.strip_prefix(&self.root).unwrap_or(path).display();
-        found.ok_or_else(|| format!("`{shown}` is not in this repository"))
+        found.ok_or_else(|| self.lacks(format!("`{shown}` is not in this repository")))
+    }
+
+    /// The refusal for a path that is missing, perhaps because the source is another repository after all.
+    pub(super) fn lacks(&self, reason: String) -> Refusal {
+        let before = "if its source is another repository, check that out, and";
+        match &self.presumed {
+            Some(address) => Refusal::with_option(reason, before, address.clone_option(&self.root)),
+            None => reason.into(),
+        }
     }
 
     /// The directory that a source's `path` names.
     pub(super) fn directory(&self, path: &str) -> Result<PathBuf, Refusal> {
         let directory = self.resolve(&self.root.join(path.trim_start_matches('/')))?;
-        if directory == self.root && self.remotes.is_empty() {
-            return Err("every repository has its path, and no Git remote shows that it means this one".to_owned());
+        if let Some(address) = self.presumed.as_ref().filter(|_| directory == self.root) {
+            let reason = "every repository has its path, and no Git remote shows that it means this one";
+            return Err(Refusal::with_option(reason, "if it does,", address.option(&self.root)));
         }
-        if directory.is_dir() { Ok(directory) } else { Err(format!("`{path}` is not a directory")) }
+        if directory.is_dir() { Ok(directory) } else { Err(format!("`{path}` is not a directory").into()) }
     }
 }
 
@@ -119,10 +185,6 @@ pub(in crate::import::sources) fn checkout_root(directory: &Path) -> PathBuf {
     let directory = directory.canonicalize().unwrap_or_else(|_| directory.to_owned());
     let here = Vec::from_iter(Path::new(".").canonicalize().ok());
     Repository::around(&directory, &here).map_or(directory, |it| it.root)
-}
-
-fn is_variable(address: &str) -> bool {
-    address.starts_with("${") && address.ends_with('}')
 }
 
 /// The URLs of the remotes in a Git configuration, in the form of [`host_and_path`].
@@ -136,17 +198,6 @@ fn remotes(config: &str) -> Vec<String> {
         }
     }
     urls
-}
-
-/// What the HTTPS, SSH and scp-style URLs of one repository have in common.
-fn host_and_path(url: &str) -> String {
-    let url = url.to_lowercase();
-    let (authority, path) = match url.split_once("://") {
-        Some((_, rest)) => rest.split_once('/').unwrap_or((rest, "")),
-        None => url.split_once(':').unwrap_or(("", &url)),
-    };
-    let host = authority.rsplit('@').next().and_then(|it| it.split(':').next()).unwrap_or_default();
-    format!("{host}/{}", path.trim_matches('/').trim_end_matches(".git"))
 }
 
 /// Spells a canonical path relative to the working directory, so that gap ids are the same on every machine.

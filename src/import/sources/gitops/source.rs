@@ -1,11 +1,13 @@
 //! Finds the directory that a reference to a Flux source and a path stand for. The input often lacks the source, since
-//! the Flux Operator, Terraform or a pipeline creates it.
+//! the Flux Operator, Terraform or a pipeline creates it, and `--source` must then name it.
 
 use std::path::{Path, PathBuf};
 
+use super::locator::{Locator, origin};
 use super::plan::check_fields;
-use super::repository::{Refusal, Repository, relative};
-use crate::base::{Collect, first_some};
+use super::refusal::Refusal;
+use super::repository::{Address, Repository, relative};
+use crate::base::Collect;
 use crate::import::sources::gitops_resource::Resource;
 use crate::import::sources::kustomize::normalize_path;
 use crate::import::syntax::tree::YamlRef;
@@ -13,13 +15,14 @@ use crate::import::syntax::tree::YamlRef;
 const GIT_REPOSITORY: &str = "GitRepository";
 const GIT_REPOSITORY_FIELDS: &str = "url ref interval timeout secretRef proxySecretRef serviceAccountName provider \
                                      verify recurseSubmodules gitImplementation";
+/// The fields of a source's `ref`, of which the first that is set counts. Source: fluxcd/source-controller,
+/// `docs/spec/v1/gitrepositories.md` and `ocirepositories.md`.
+const REVISION_FIELDS: &str = "commit digest name semver tag branch";
 
-/// A directory of the checkout.
 pub(super) struct Located {
     /// A canonical path.
     pub(super) directory: PathBuf,
-    /// Set if the input does not show that the source is this checkout. A sentence for the user.
-    pub(super) assumption: Option<String>,
+    pub(super) repository: Repository,
 }
 
 #[derive(Clone, Copy)]
@@ -38,6 +41,11 @@ impl<'a> Reference<'a> {
         }
     }
 
+    fn address(self, url: Option<&str>, revision: Option<&str>) -> Address {
+        let names = url.map(str::to_owned).into_iter().chain([format!("{}/{}", self.kind, self.name)]).collect_vec();
+        Address { names, revision: revision.unwrap_or_default().to_owned() }
+    }
+
     fn reaches(self, resource: &Resource) -> bool {
         resource.namespace.as_deref().zip(self.namespace).is_none_or(|(own, wanted)| own == wanted)
     }
@@ -54,10 +62,10 @@ impl<'a> Reference<'a> {
     }
 }
 
-/// The sources of the whole input, and the checkout of the object that refers to one.
+/// The sources of the whole input, and the repositories of the object that refers to one.
 pub(super) struct Sources<'a> {
     pub(super) resources: &'a [&'a Resource],
-    pub(super) repository: &'a Repository,
+    pub(super) locator: &'a Locator<'a>,
 }
 
 impl Sources<'_> {
@@ -79,45 +87,60 @@ impl Sources<'_> {
     }
 
     fn locate_in(&self, user: &Resource, source: Reference<'_>, path: &str) -> Result<Located, Refusal> {
-        let title = format!("the {} `{}`", source.kind, source.name);
         let addresses = self.addresses(source)?;
-        if source.kind == GIT_REPOSITORY && !addresses.is_empty() {
-            let is_shown = addresses.iter().all(|url| self.repository.is_remote(url));
-            let assumption = format!("{title} is taken to be this checkout, although no remote has its URL");
-            return Ok(Located {
-                directory: self.repository.directory(path)?,
-                assumption: (!is_shown).then_some(assumption),
+        let mut repositories = Vec::new();
+        for address in &addresses {
+            repositories.push(match source.kind == GIT_REPOSITORY {
+                true => self.locator.git(address)?,
+                false => self.stated(user, source, address, path, "is an artifact, which is not downloaded")?,
             });
         }
-        if !addresses.iter().all(|address| self.repository.may_publish(address)) {
-            return Err(format!("the address of {title} does not have the name of this repository"));
-        }
-        let doubt = if addresses.is_empty() { "is not in the input" } else { "cannot be read" };
-        let base = self.base_of(user, source, path);
-        let base = base.ok_or_else(|| format!("{title} {doubt}, and its path shows no directory of this checkout"))?;
-        let directory = self.repository.resolve(&base.join(path.trim_start_matches('/')))?;
-        let assumption = format!("{title} {doubt}, so its paths are read from `{}`", relative(&base).display());
-        Ok(Located { directory, assumption: Some(assumption) })
+        repositories.dedup_by(|a, b| a.root == b.root);
+        let repository = match repositories.pop() {
+            Some(only) if repositories.is_empty() => only,
+            Some(_) => return Err(format!("the input defines the {} `{}` twice", source.kind, source.name).into()),
+            None => self.stated(user, source, &source.address(None, None), path, "is not in the input")?,
+        };
+        Ok(Located { directory: repository.directory(path)?, repository })
     }
 
-    /// Where the input says that `source` is. Refuses a Git repository that the checkout does not stand for.
-    fn addresses(&self, source: Reference<'_>) -> Result<Vec<&str>, Refusal> {
+    /// The directory of a source that only `--source` can locate. `problem` is a predicate of the source.
+    fn stated(
+        &self,
+        user: &Resource,
+        source: Reference<'_>,
+        address: &Address,
+        path: &str,
+        problem: &str,
+    ) -> Result<Repository, Refusal> {
+        if let Some((_, repository)) = self.locator.stated(address) {
+            return Ok(repository);
+        }
+        let reason = format!("the {} `{}` {problem}", source.kind, source.name);
+        Err(match self.base_of(user, source, path) {
+            Some(base) => {
+                let before = format!("if it has the files of `{}`,", relative(&base).display());
+                Refusal::with_option(reason, &before, address.option(&base))
+            }
+            None => Refusal::with_option(reason, "check it out, and", address.clone_option(&self.locator.home.root)),
+        })
+    }
+
+    /// Where the input says that `source` is.
+    fn addresses(&self, source: Reference<'_>) -> Result<Vec<Address>, Refusal> {
         let mut addresses = Vec::new();
         for resource in self.resources {
             if source.names(resource) {
+                let revision = REVISION_FIELDS.split(' ').find_map(|it| resource.text(&format!("spec.ref.{it}")));
+                let address = source.address(resource.text("spec.url"), revision);
+                // An option for this source must not be reported as unused if a setting is refused.
+                self.locator.stated(&address);
                 if source.kind == GIT_REPOSITORY {
-                    check_git_repository(resource.node.root(), self.repository)?;
+                    check_git_repository(resource.node.root())?;
                 }
-                addresses.push(
-                    first_some([resource.text("spec.url"), resource.text("spec.bucketName")]).unwrap_or_default(),
-                );
+                addresses.push(address);
             } else if source.is_created_by(resource) {
-                let url = resource.text("spec.sync.url").unwrap_or_default();
-                if source.kind == GIT_REPOSITORY {
-                    let branch = resource.text("spec.sync.ref").unwrap_or_default();
-                    self.repository.check_origin(url, branch, "spec.sync.ref")?;
-                }
-                addresses.push(url);
+                addresses.push(source.address(resource.text("spec.sync.url"), resource.text("spec.sync.ref")));
             }
         }
         Ok(addresses)
@@ -128,11 +151,11 @@ impl Sources<'_> {
     fn base_of(&self, user: &Resource, source: Reference<'_>, path: &str) -> Option<PathBuf> {
         let path = normalize_path(Path::new(path.trim_start_matches('/')));
         path.file_name()?;
-        let root = &self.repository.root;
+        let root = &self.locator.home.root;
         if root.join(&path).is_dir() {
             return Some(root.clone());
         }
-        let file = super::origin(&user.place).filter(|_| source.kind != GIT_REPOSITORY)?;
+        let file = origin(&user.place).filter(|_| source.kind != GIT_REPOSITORY)?;
         let above = file.ancestors().take_while(|it| it.starts_with(root));
         match above.filter(|it| it.join(&path).is_dir()).collect_vec()[..] {
             [only] => Some(only.to_owned()),
@@ -162,11 +185,8 @@ fn copied_from<'a>(generator: &'a Resource, artifact: YamlRef<'_>, path: &str) -
     is_copied.then(|| (Reference::read(source, generator), inner.join(path).display().to_string()))
 }
 
-fn check_git_repository(source: YamlRef<'_>, repository: &Repository) -> Result<(), Refusal> {
-    let [url, branch] = ["spec.url", "spec.ref.branch"].map(|path| source.text_at(path).unwrap_or_default());
-    let branch = source.text_at("spec.ref.name").unwrap_or(branch);
-    repository.check_origin(url, branch, "spec.ref")?;
+fn check_git_repository(source: YamlRef<'_>) -> Result<(), Refusal> {
     check_fields(source, "spec", GIT_REPOSITORY_FIELDS)
-        .and_then(|()| check_fields(source, "spec.ref", "branch name"))
-        .map_err(|refusal| format!("{refusal} of the GitRepository"))
+        .and_then(|()| check_fields(source, "spec.ref", REVISION_FIELDS))
+        .map_err(|refusal| refusal.of_source(GIT_REPOSITORY))
 }

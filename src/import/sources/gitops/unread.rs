@@ -139,7 +139,8 @@ impl InputFiles {
         }
         let unread = self.unread_resources().into_iter().map(identity).collect_set();
         let read = self.documents.iter().map(|document| document.file_index).collect_set();
-        let all = self.gitops_resources.iter().filter(|it| read.contains(&it.file_index)).map(identity);
+        let all =
+            self.gitops_resources.iter().filter(|it| read.contains(&it.file_index) && !it.is_left_out).map(identity);
         let all = all.chain(unread.iter().copied()).collect_set();
         let phrase = |kind: &str| {
             let [missing, total] = [&unread, &all].map(|set| set.iter().filter(|it| it.0 == kind).count());
