@@ -35,6 +35,88 @@ fn a_manifest_in_the_script_of_a_pipeline_is_no_gap() {
     TestDir::with_files(&[("app/web.yaml", &web()), ("app/.github/ci.yml", script)]).run(RUN).assert_code(0);
 }
 
+/// The ids of the gaps of a directory with a sound workload and these files.
+fn gaps_with(files: &[(&str, &str)]) -> Vec<String> {
+    let dir = TestDir::with_files(&[&[("app/web.yaml", &*web())], files].concat());
+    let scenario = dir.run("import app").assert_code(0).stdout;
+    let gaps = scenario.split("[[gap]]\nid = \"").skip(1);
+    gaps.map(|gap| gap.split('"').next().unwrap().to_owned()).collect()
+}
+
+const BUDGET: &str = "{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: a}, spec: {minAvailable: 9}}";
+
+#[test]
+fn what_a_failed_command_or_a_checkout_leaves_is_a_gap() {
+    for text in [
+        "",
+        "\n",
+        "null\n",
+        "Error: repo shop not found\n",
+        "Error: template: a/b.yaml:3:4: executing \"b\"\n\nUse --debug flag to render out invalid YAML\n",
+        "WARNING: the configuration file is group-readable. Location: /a\nError: no chart\n",
+        "error: You must be logged in to the server (Unauthorized)\n",
+        "Unable to connect to the server: dial tcp: i/o timeout\n",
+        "The connection to the server localhost:8080 was refused - did you specify the right host or port?\n",
+        "bash: helm: command not found\n",
+        "404: Not Found",
+        "Not Found",
+        "<!DOCTYPE html>\n<html><style>a {b: c}</style></html>\n",
+        "{\"message\": \"Not Found\", \"status\": \"404\"}",
+        "{\"kind\": \"Status\", \"apiVersion\": \"v1\", \"status\": \"Failure\", \"code\": 403}",
+        "apiVersion: v1\nkind: Namespace\nmetadata: {name: a}\n---\nError: no chart\n",
+        "../../base/api.yaml",
+        "version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 12345\n",
+    ] {
+        assert_eq!(gaps_with(&[("app/api.yaml", text)]), ["unread:app/api.yaml"], "{text}");
+    }
+    app_with("404: Not Found").run("import app/web.yaml app/more.yaml").assert_code(2);
+    run_with("", "--exclude app/more.yaml").assert_code(0);
+}
+
+#[test]
+fn objects_that_are_nested_in_other_data_are_a_gap() {
+    let block = "apiVersion: policy/v1\n      kind: PodDisruptionBudget\n      spec:\n        minAvailable:";
+    for text in [
+        format!("shop: {{budget: {BUDGET}}}"),
+        format!("- hosts: all\n  tasks:\n  - kubernetes.core.k8s: {{definition: {BUDGET}}}\n"),
+        format!("- k8s:\n    definition: |\n      {block} 9\n      # {}\n", "long ".repeat(1000)),
+        format!("- k8s:\n    definition: |\n      {block} {{{{ count }}}}\n"),
+        "- k8s: {api_version: apps/v1, kind: Deployment, name: a, definition: {spec: {replicas: 1}}}".to_owned(),
+        format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: a}}\n---\nbudget: {BUDGET}\n"),
+    ] {
+        assert_eq!(gaps_with(&[("app/api.yaml", &text)]), ["unread:app/api.yaml"], "{text}");
+    }
+}
+
+#[test]
+fn a_link_that_is_written_as_text_is_a_gap_unless_its_target_is_read() {
+    let api = Server::sound("api").yaml();
+    let target = ("base/api.yaml", api.as_str());
+    assert_eq!(gaps_with(&[target, ("app/api.yaml", "../base/api.yaml")]), ["unread:app/api.yaml"]);
+    assert_eq!(gaps_with(&[target, ("app/base", "../base")]), ["unread:app/base"]);
+    assert_eq!(gaps_with(&[("app/base", "../base")]), ["unread:app/base"]);
+    assert!(gaps_with(&[("app/again.yaml", "web.yaml")]).is_empty());
+}
+
+#[test]
+fn the_files_of_other_tools_are_no_gap() {
+    let files = [
+        ("app/package.json", "{\"name\": \"shop\"}"),
+        ("app/tsconfig.json", "// Not JSON.\n{\"strict\": true,}\n"),
+        ("app/values-test.yaml", ""),
+        ("app/role/defaults/main.yml", ""),
+        ("app/later.yaml", "---\n# Nothing yet.\n"),
+        ("app/none.json", "{}"),
+        ("app/version.yaml", "v1.2.3\n"),
+        ("app/en.yaml", "error: Page not found\nhome: Home\n"),
+        ("app/target.yaml", "target: {apiVersion: apps/v1, kind: Deployment, name: web}\n"),
+        ("app/extra.yaml", "extra: [{apiVersion: v1, kind: Secret, metadata: {name: a}, data: {}}]\n"),
+        ("app/VERSION", "1.2.3"),
+        ("app/export.yaml", "Warning: a is deprecated\n---\napiVersion: v1\nkind: Namespace\nmetadata: {name: a}\n"),
+    ];
+    assert_eq!(gaps_with(&files), [""; 0]);
+}
+
 #[cfg(unix)]
 #[test]
 fn a_linked_directory_is_a_gap_unless_its_files_are_read() {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::files::InputFiles;
 use super::kustomize::{KUSTOMIZATION_FILE_NAMES, Kustomization, local_bases};
 use super::render::rendered_label;
-use crate::base::Collect;
+use crate::base::{Collect, VecSet};
 use crate::config::encoding::decode;
 use crate::import::syntax::file_names::Declared;
 use crate::import::syntax::parse::parse_manifest_file;
@@ -18,14 +18,25 @@ impl InputFiles {
         let file_index = self.file_names.len() as u32;
         let first = self.documents.len();
         self.parse_file_contents(rendered_label(folder), manifests, true);
-        let declarations = Declarations::of_kustomization(folder, listed);
+        let resources = resource_files(folder, listed);
+        resources.iter().for_each(|file| self.check_resource(file));
+        let declarations = Declarations::of_files(&resources);
         let documents = self.documents[first..].iter();
         let declared = documents.map(|it| Declared { line: it.node.line, place: declarations.place(it.node.root()) });
         self.file_names.declare(file_index, declared.collect_vec());
     }
 }
 
-/// The objects in the files that a kustomization and its local bases list as resources.
+/// What the kustomization in `folder` and its local bases list as resources. It includes `listed`.
+fn resource_files(folder: &Path, listed: &[PathBuf]) -> VecSet<PathBuf> {
+    let tops = listed.iter().map(PathBuf::as_path).filter(|path| path.is_dir()).chain([folder]);
+    let folders = tops.flat_map(|top| local_bases(top).into_iter().chain([top.to_owned()]));
+    let lists = folders.flat_map(|folder| KUSTOMIZATION_FILE_NAMES.map(|name| folder.join(name)));
+    let kustomizations = lists.flat_map(|file| read_documents(&file, Kustomization::from_document));
+    kustomizations.flat_map(Kustomization::into_resources).chain(listed.iter().cloned()).collect_set()
+}
+
+/// The objects in the resources of a kustomization.
 #[derive(Debug)]
 struct Declarations(Vec<Declaration>);
 
@@ -40,12 +51,7 @@ struct Declaration {
 
 impl Declarations {
     /// Files that cannot be read are skipped.
-    fn of_kustomization(folder: &Path, listed: &[PathBuf]) -> Declarations {
-        let tops = listed.iter().map(PathBuf::as_path).filter(|path| path.is_dir()).chain([folder]);
-        let folders = tops.flat_map(|top| local_bases(top).into_iter().chain([top.to_owned()]));
-        let lists = folders.flat_map(|folder| KUSTOMIZATION_FILE_NAMES.map(|name| folder.join(name)));
-        let kustomizations = lists.flat_map(|file| read_documents(&file, Kustomization::from_document));
-        let files = kustomizations.flat_map(Kustomization::into_resources).chain(listed.iter().cloned()).collect_set();
+    fn of_files(files: &VecSet<PathBuf>) -> Declarations {
         Declarations(files.iter().flat_map(|file| read_documents(file, Declaration::read)).collect_vec())
     }
 

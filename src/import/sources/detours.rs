@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use super::disk::{list, read_text};
-use super::kustomize;
+use super::kustomize::{self, normalize_path};
 use crate::base::Collect;
 use crate::import::syntax::sniff::looks_like_manifest;
+use crate::import::syntax::stand_ins::{MAX_LINK_BYTES, StandIn};
 
 /// The most entries that are searched in a directory that is not read. An estimate.
 const MAX_SEARCHED_ENTRIES: usize = 1000;
@@ -19,6 +20,8 @@ const DEPLOYING_KINDS: [&str; 6] =
 #[derive(Clone, Debug)]
 pub(crate) struct Detour {
     pub(super) path: PathBuf,
+    /// The argument that reads its manifests.
+    pub(super) target: PathBuf,
     /// What it is, such as `linked directory`.
     pub(super) kind: &'static str,
     /// The canonical paths of the first manifests.
@@ -28,13 +31,19 @@ pub(crate) struct Detour {
 impl Detour {
     /// `None` if no manifest in `path` `matters`.
     fn find(path: PathBuf, kind: &'static str, matters: fn(&str) -> bool) -> Option<Detour> {
-        let found = manifest_texts(&path).filter(|(_, text)| looks_like_manifest(text) && matters(text));
+        let is_manifest = |text: &str| looks_like_manifest(text) || StandIn::of_checkout(text).is_some();
+        let found = manifest_texts(&path).filter(|(_, text)| is_manifest(text) && matters(text));
         let manifests = found.filter_map(|(file, _)| file.canonicalize().ok()).collect_vec();
-        (!manifests.is_empty()).then_some(Detour { path, kind, manifests })
+        (!manifests.is_empty()).then_some(Detour { target: path.clone(), path, kind, manifests })
     }
 
     pub(super) fn of_link(path: PathBuf) -> Option<Detour> {
         Detour::find(path, "linked directory", |_| true)
+    }
+
+    /// `target` is what [`text_link_target`] has found for `path`.
+    pub(super) fn of_text_link(path: PathBuf, target: PathBuf) -> Option<Detour> {
+        Some(Detour { path, ..Detour::find(target, "symbolic link, written as text,", |_| true)? })
     }
 
     pub(super) fn of_hidden(path: PathBuf) -> Option<Detour> {
@@ -46,6 +55,14 @@ impl Detour {
         let kind = if path.is_dir() { "hidden directory" } else { "hidden file" };
         Detour::find(path, kind, deploys_pods)
     }
+}
+
+/// The path that a file of `size` bytes names, if it may be a symbolic link that Git checked out as text, with
+/// `core.symlinks=false`. Git writes the target without a final newline.
+pub(super) fn text_link_target(file: &Path, size: u64) -> Option<PathBuf> {
+    let text = (1..=MAX_LINK_BYTES as u64).contains(&size).then(|| read_text(file))??;
+    let is_one_path = !text.contains('\n') && Path::new(&text).is_relative();
+    is_one_path.then(|| normalize_path(&file.with_file_name(&text)))
 }
 
 /// Whether a manifest has a workload or what deploys one. A line of a script that a pipeline runs is indented.

@@ -28,6 +28,7 @@ mod staging;
 pub(crate) mod subprocess;
 mod terraform;
 mod title;
+mod unread_files;
 pub(crate) mod values;
 mod version_range;
 pub(crate) mod walk;

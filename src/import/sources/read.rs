@@ -13,6 +13,7 @@ use super::files::{BlockStyleYamlLastLine, InputFiles, MAX_TEXT_BYTES, SkippedFi
 use super::kustomize::{self, Kustomization, KustomizeRole};
 use super::render::RENDERED_SUFFIX;
 use super::terraform;
+use super::unread_files::{has_only_irrelevant_kinds, is_irrelevant, nested_objects};
 use super::walk::{DirWalkLimitError, MAX_ENTRIES, MAX_LEVELS, WalkEntry, walk_directory};
 use crate::base::{Collect, DynSort, VecSet};
 use crate::config::code as config_code;
@@ -21,13 +22,13 @@ use crate::config::escape::shell_quote;
 use crate::import::apps::namespaces;
 use crate::import::checks::damaged_objects;
 use crate::import::message::{Message, UnusableInput, code};
-use crate::import::objects::kinds::Kind;
 use crate::import::objects::unmodelled::UNREAD_CLUSTER_FIX;
 use crate::import::objects::{FlattenedObjects, Object, ObjectFilter, unmodelled};
 use crate::import::syntax::fingerprint::{Fingerprint, canonical, is_version_key, without_version_lines};
 use crate::import::syntax::parse::{self, EXPORT_AS_YAML_HELP_TEXT, FileParseFailure, ParsedFile};
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::sniff::{looks_like_manifest, names_a_kind};
+use crate::import::syntax::stand_ins::StandIn;
 use crate::import::syntax::tree::{Document, Location, YamlNode};
 use crate::import::syntax::yaml::{DuplicateKey, MAX_DOCUMENTS};
 use crate::import::syntax::{comments, encrypted, internal_format, unrendered};
@@ -117,13 +118,15 @@ impl InputFiles {
         let read = names.chain(self.unrendered_charts.iter().map(PathBuf::as_path));
         let read = read.filter_map(|path| path.canonicalize().ok()).collect_set();
         let is_read = |file: &PathBuf| file.ancestors().any(|path| read.contains(path));
-        for Detour { path, kind, manifests } in std::mem::take(&mut self.detours) {
+        for Detour { path, target, kind, manifests } in std::mem::take(&mut self.detours) {
             if manifests.iter().all(is_read) {
                 continue;
             }
             let text = format!("this {kind} has manifests, which are not read");
             let name = path.display().to_string();
-            let help = format!("pass it as an argument too, or leave it out with --exclude {}", shell_quote(&name));
+            let argument = if target == path { "it".to_owned() } else { format!("`{}`", target.display()) };
+            let help =
+                format!("pass {argument} as an argument too, or leave it out with --exclude {}", shell_quote(&name));
             self.messages.push(Message::warning(code::UNREAD_FILE, name, text).with_help(help));
         }
     }
@@ -189,12 +192,18 @@ impl InputFiles {
         let cluster = roots().find_map(unmodelled::cluster_of_document);
         let compose = roots().find_map(|root| unrendered::compose_file_warning(root.node, &name));
         let is_empty = roots().next().is_none();
+        let stand_in = StandIn::of_output(&name, text, &roots().collect_vec());
+        let nested = nested_objects(&name, text, &roots().collect_vec());
         if named_by_user && !is_other_yaml {
-            self.messages.push(unusable_argument_error(&name, text, cluster));
+            let contents = cluster.or(nested.map(|_| "objects that are nested in other data"));
+            self.messages.push(unusable_argument_error(&name, text, contents));
         } else if let Some(what) = cluster {
             let text = format!("this file defines {what}, which rollproof cannot read");
             self.messages.push(Message::warning(code::UNREAD_FILE, name, text).with_help(UNREAD_CLUSTER_FIX));
-        } else if let Some(warning) = compose.filter(|_| named_by_user) {
+        } else if let Some(stand_in) = stand_in {
+            self.documents.truncate(first);
+            self.report_stand_in(&name, stand_in, named_by_user);
+        } else if let Some(warning) = nested.or(compose.filter(|_| named_by_user)) {
             self.messages.push(warning);
         } else if named_by_user || is_empty {
             self.messages.push(Message::warning(code::NO_OBJECT, &name, NO_OBJECTS));
@@ -252,7 +261,7 @@ impl InputFiles {
         let is_unread = |entry: &WalkEntry| matches!(entry, WalkEntry::Detour(_) | WalkEntry::Facts(_));
         if entries.iter().all(is_unread) && exclude.is_empty() {
             let usual = "pass a directory that contains .yaml, .yml or .json files, or pass the files directly";
-            let detour = self.detours.pop().map(|it| format!("pass the {} `{}` itself", it.kind, it.path.display()));
+            let detour = self.detours.pop().map(|it| format!("pass the {} `{}` itself", it.kind, it.target.display()));
             let help = detour.as_deref().unwrap_or(usual);
             self.push_error(code::NO_OBJECT, &name, "the directory contains no YAML or JSON files", help);
         }
@@ -339,6 +348,9 @@ impl InputFiles {
             let reason = GENERATED_PATCH_REASON;
             return self.skipped.push(SkippedFile { name, reason, is_noteworthy: false });
         }
+        if let Some(stand_in) = StandIn::of_checkout(&text) {
+            return self.report_stand_in(&name, stand_in, named_by_user);
+        }
         if terraform::is_terraform_file(&name, &text) {
             match self.add_terraform_file(&name, &text) {
                 true => {}
@@ -377,15 +389,17 @@ impl InputFiles {
             }
             Err(FileParseFailure::Invalid(error)) if is_expected() => self.messages.push(error),
             Err(FileParseFailure::UnrenderedTemplate { .. } | FileParseFailure::Invalid(_)) => {
-                self.skip_non_manifest(name);
+                match StandIn::of_output(&name, &text, &[]) {
+                    Some(stand_in) => self.report_stand_in(&name, stand_in, false),
+                    None => self.skip_non_manifest(name),
+                }
             }
         }
     }
 
     /// Reports a template, unless it was found in a directory and all its kinds are readable and irrelevant.
     fn add_template(&mut self, warning: Message, name: String, text: &str, named_by_user: bool) {
-        let kinds = unrendered::literal_kinds(text).filter(|_| !named_by_user);
-        if kinds.is_some_and(|kinds| kinds.iter().all(|(api, kind)| is_irrelevant(api, kind))) {
+        if !named_by_user && has_only_irrelevant_kinds(text) {
             let reason = "a template of objects that do not affect an upgrade";
             self.skipped.push(SkippedFile { name, reason, is_noteworthy: false });
         } else {
@@ -433,6 +447,7 @@ impl InputFiles {
         if !has_objects && known_kustomizations == self.kustomizations.len() {
             return self.add_file_without_objects(name, text, first, named_by_user);
         }
+        self.check_other_documents(&name, first);
         if text.len() <= MAX_TEXT_BYTES {
             self.digests.insert(file, blake3::hash(text.as_bytes()));
         }
@@ -463,11 +478,6 @@ fn chart_fingerprint(folder: &Path) -> Fingerprint {
     let mut fingerprint = Fingerprint::default();
     detours::manifest_texts(folder).for_each(|(_, text)| fingerprint.add(&without_version_lines(&text)));
     fingerprint
-}
-
-fn is_irrelevant(api_version: &str, kind: &str) -> bool {
-    let group = api_version.rsplit_once('/').map_or("", |(group, _)| group);
-    Kind::classify(group, kind) == Kind::Irrelevant
 }
 
 fn has_yaml_extension(name: &str) -> bool {

@@ -3,8 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::detours::{Detour, has_manifest_file_name};
+use super::detours::{Detour, has_manifest_file_name, text_link_target};
 use super::discovery::is_facts_file;
+use super::disk::read_text;
 use super::terraform::has_terraform_extension;
 use crate::base::DynSort;
 use crate::import::syntax::pattern::GlobPattern;
@@ -113,11 +114,29 @@ impl DirectoryWalker<'_> {
                 self.visit_directory(&path, remaining_depth)?;
             } else if is_facts_file(&path) {
                 self.entries.push(WalkEntry::Facts(path));
-            } else if metadata.is_file() && has_importable_file_name(&path) {
-                self.entries.push(WalkEntry::File(path, metadata.len()));
+            } else if metadata.is_file() {
+                self.entries.extend(entry_of_file(path, metadata.len()));
             }
         }
         Ok(())
+    }
+}
+
+/// `None` for a file that has no manifests, and leads to none.
+fn entry_of_file(path: PathBuf, size: u64) -> Option<WalkEntry> {
+    let is_importable = has_importable_file_name(&path);
+    // A name without an extension may be that of a link to a directory.
+    let may_be_link = is_importable || path.extension().is_none();
+    let target = may_be_link.then(|| text_link_target(&path, size)).flatten();
+    match target {
+        Some(target) if target.is_dir() || target.is_file() && has_manifest_file_name(&target) => {
+            Detour::of_text_link(path, target).map(WalkEntry::Detour)
+        }
+        // It is read in order to be reported.
+        Some(target) if !target.exists() && read_text(&path).is_some_and(|text| text.starts_with("../")) => {
+            Some(WalkEntry::File(path, size))
+        }
+        Some(_) | None => is_importable.then_some(WalkEntry::File(path, size)),
     }
 }
 

@@ -14,6 +14,7 @@ mod segments;
 pub(crate) mod sniff;
 #[cfg(feature = "cli")]
 pub(crate) mod spans;
+pub(super) mod stand_ins;
 pub(crate) mod tree;
 pub(crate) mod unrendered;
 pub(crate) mod versions;
