@@ -55,54 +55,6 @@ fn a_product_without_its_own_strategy_gets_the_nearest() {
     }
 }
 
-/// A Cluster with the groups `east` and `west`, and its class. `patch` changes the machines' template.
-fn cluster_with_class(patch: &str) -> String {
-    let selector = "{kind: AWSMachineTemplate, matchResources: {machineDeploymentClass: {names: [worker]}}}";
-    let class = format!(
-        "controlPlane: {{templateRef: {{kind: KubeadmControlPlaneTemplate, name: plane}}}}, \
-         workers: {{machineDeployments: [{{class: worker, deletion: {{nodeDrainTimeoutSeconds: 77}}, \
-           infrastructure: {{templateRef: {{kind: AWSMachineTemplate, name: machine}}}}}}]}}, \
-         patches: [{{name: own, definitions: [{{selector: {selector}, jsonPatches: [{{{patch}}}]}}]}}]"
-    );
-    let topology = "topology: {classRef: {name: standard}, version: v1.35.2, controlPlane: {replicas: 3}, \
-        variables: [{name: size, value: m5.xlarge}], workers: {machineDeployments: [\
-        {class: worker, name: east, replicas: 2}, \
-        {class: worker, name: west, replicas: 2, deletion: {nodeDrainTimeoutSeconds: 88}, \
-         variables: {overrides: [{name: size, value: m5.4xlarge}]}}]}}";
-    let plane = "template: {spec: {kubeadmConfigSpec: {}, rollout: {strategy: {rollingUpdate: {maxSurge: 0}}}}}";
-    let machine = "template: {spec: {instanceType: t3.small}}";
-    object("cluster.x-k8s.io/v1beta2", "ClusterClass", "standard", &class)
-        + &object("cluster.x-k8s.io/v1beta2", "Cluster", "demo", topology)
-        + &object("controlplane.cluster.x-k8s.io/v1beta2", "KubeadmControlPlaneTemplate", "plane", plane)
-        + &object("infrastructure.cluster.x-k8s.io/v1beta2", "AWSMachineTemplate", "machine", machine)
-}
-
-const SIZE_PATCH: &str = "path: /spec/template/spec/instanceType, valueFrom: {variable: size}";
-
-#[test]
-fn a_topology_takes_its_defaults_and_machine_types_from_its_class() {
-    let scenario = with_server(&cluster_with_class(SIZE_PATCH)).run("import all").assert_code(0).stdout;
-    for part in ["77s", "88s", "m5.xlarge", "m5.4xlarge", "control_plane_max_surge = 0"] {
-        assert!(scenario.contains(part), "{part}: {scenario}");
-    }
-    assert!(!scenario.contains("[[gap]]") && !scenario.contains("t3.small"), "{scenario}");
-    let unsized_plane = cluster_with_class(SIZE_PATCH).replace("replicas: 3", "");
-    with_server(&unsized_plane).run("import all").assert_stdout_has("control_plane.replicas = 1");
-}
-
-#[test]
-fn what_is_not_read_of_a_class_is_a_gap() {
-    let whole = cluster_with_class(SIZE_PATCH);
-    for (objects, reason) in [
-        (cluster_with_class("path: /spec/template/spec/taints, value: []"), "patches that are not applied"),
-        (whole.replace("name: plane}}", "name: other}}"), "no control-plane template"),
-        (whole.replace("class: worker, name: east", "class: gpu, name: east"), "no worker class `gpu`"),
-        (whole.replace("Kubeadm", "Talos"), "as if TalosControlPlane"),
-    ] {
-        with_server(&objects).run("import all").assert_stdout_has(reason);
-    }
-}
-
 #[cfg(feature = "slow")]
 mod slow {
     use super::*;

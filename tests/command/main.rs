@@ -13,6 +13,7 @@ mod bad_inputs;
 mod cases;
 mod changes;
 mod cli;
+mod cluster_class;
 mod cluster_facts;
 mod commands;
 mod comparison;

@@ -338,6 +338,12 @@ impl<'t> YamlTreeBuilder<'t> {
         }
     }
 
+    /// Whether the next value describes a variable of a ClusterClass, whose schema has its default.
+    fn is_in_class_variable(&self) -> bool {
+        let mut keys = self.open_collections.iter().filter_map(|open| open.key.as_ref());
+        keys.any(|key| matches!(key, MappingKeyState::ExpectingValue(name) if &**name == "variables"))
+    }
+
     pub(crate) fn begin_collection(
         &mut self,
         is_map: bool,
@@ -353,7 +359,7 @@ impl<'t> YamlTreeBuilder<'t> {
             // Manifests never use a collection as a key, but `{{ .Values.x }}` parses as one.
             Some(MappingKeyState::ExpectingKey) => return Err(YamlParseError::UnrenderedTemplate { offset }),
             Some(MappingKeyState::ExpectingValue(name))
-                if DROPPED_MANIFEST_KEYS.contains(&&**name) && !self.keeps_all =>
+                if DROPPED_MANIFEST_KEYS.contains(&&**name) && !self.keeps_all && !self.is_in_class_variable() =>
             {
                 self.skipped_depth = 1;
                 return Ok(());

@@ -3,7 +3,10 @@
 
 use super::reader::{Reader, UNREAD_PROCEDURE_FIX};
 use crate::base::Collect;
-use crate::import::cluster::readers::cluster_class::{Class, class_name, find_template};
+use crate::import::cluster::readers::class_patches::{Cause, Target, Unapplied};
+use crate::import::cluster::readers::cluster_class::{
+    BOOTSTRAP, Class, INFRASTRUCTURE, Template, class_name, find_template,
+};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
 use crate::import::output::gaps::UnsimulatedInput;
@@ -36,6 +39,9 @@ pub(super) fn check(reader: &mut Reader<'_>, objects: &[Object<'_>]) {
     for object in objects {
         if matches!(object.kind, Kind::CapiCluster | Kind::CapiControlPlane | Kind::CapiMachineGroup) {
             check_switches(reader, object);
+        }
+        if object.kind == Kind::CapiMachineGroup {
+            check_bootstrap(reader, object, objects);
         }
         if object.kind == Kind::CapiControlPlane {
             check_control_plane(reader, object, object.kind_name);
@@ -96,43 +102,108 @@ fn has_field(yaml: YamlRef<'_>, name: &str) -> bool {
         || yaml.list_items().any(|item| has_field(item, name))
 }
 
+/// The nodes of a group register with the taints and labels of its bootstrap configuration.
+fn check_bootstrap<'a>(reader: &mut Reader<'_>, group: &Object<'a>, objects: &[Object<'a>]) {
+    let Some(reference) = group.yaml.get("spec.template.spec.bootstrap.configRef") else { return };
+    if find_template(reference, group, objects).is_none() && !objects.iter().any(|it| it.kind == Kind::Node) {
+        let problem = format!("takes its taints and labels from {}, which is not in the input", referenced(reference));
+        reader.gap(Field(BOOTSTRAP), group, &problem, "add it, or the Nodes");
+    }
+}
+
+fn referenced(reference: YamlRef<'_>) -> String {
+    format!("{} {}", reference.text_at("kind").unwrap_or("the template"), reference.text_at("name").unwrap_or_default())
+}
+
 /// A topology takes its defaults from a ClusterClass. The objects that Cluster API generated from it have them too.
 fn check_topology<'a>(reader: &mut Reader<'_>, cluster: &Object<'a>, objects: &[Object<'a>]) {
     let Some(topology) = cluster.yaml.get("spec.topology") else { return };
+    check_pinned_version(reader, cluster, topology);
     if objects.iter().any(|object| object.kind == Kind::CapiMachineGroup) {
         return;
     }
-    let checked = match Class::of(cluster, objects) {
-        Some(class) => check_class(reader, class, topology, objects),
-        None => Err("is not in the input".to_owned()),
-    };
-    if let Err(reason) = checked {
+    let class = Class::of(cluster, objects).ok_or(Unread::Class);
+    if let Err(unread) = class.and_then(|class| check_class(reader, class, objects)) {
         let name = class_name(topology);
-        let problem = format!("takes its rollout settings and templates from ClusterClass {name}, which {reason}");
-        let fix = "add the class and its templates, or the control plane and the MachineDeployments generated from it";
-        reader.gap(Field("topology"), cluster, &problem, fix);
+        let problem = format!("takes its settings from ClusterClass {name}, {}", unread.clause());
+        reader.gap(Field("topology"), cluster, &problem, unread.fix());
     }
     if topology.items_at("workers.machinePools").next().is_some() {
         reader.unsupported(cluster, "machinePools");
     }
 }
 
-/// The error says what is not read, as a clause about the class.
-fn check_class(
-    reader: &mut Reader<'_>,
-    class: Class<'_>,
-    topology: YamlRef<'_>,
-    objects: &[Object<'_>],
-) -> Result<(), String> {
+/// Source: `MachineDeploymentTopology` in cluster-api `api/core/v1beta2/cluster_types.go`.
+fn check_pinned_version(reader: &mut Reader<'_>, cluster: &Object<'_>, topology: YamlRef<'_>) {
+    let mut groups = topology.items_at("workers.machineDeployments");
+    let Some((group, version)) = groups.find_map(|it| Some((it, it.text_at("version")?))) else { return };
+    let name = group.text_at("name").unwrap_or_default();
+    let problem = format!("keeps the worker group {name} at {version}, but it is simulated as upgraded with the rest");
+    let fix = "check that this version is within the skew policy of the target; then accept this gap";
+    reader.gap(Field("version"), cluster, &problem, fix);
+}
+
+/// The part of a ClusterClass that is not read.
+enum Unread<'a> {
+    Class,
+    ControlPlane,
+    WorkerClass(&'a str),
+    /// The reference to a worker's template.
+    Template(YamlRef<'a>),
+    Patch(Unapplied<'a>),
+}
+
+impl Unread<'_> {
+    /// Continues a sentence that ends with the class.
+    fn clause(&self) -> String {
+        match *self {
+            Unread::Class => "which is not in the input".to_owned(),
+            Unread::ControlPlane => "which has no control-plane template in the input".to_owned(),
+            Unread::WorkerClass(name) => format!("which has no worker class `{name}`"),
+            Unread::Template(reference) => format!("whose {} is not in the input", referenced(reference)),
+            Unread::Patch(Unapplied { patch, cause }) => {
+                let effect = match cause {
+                    Cause::Field(pointer) => format!("it changes {pointer}"),
+                    Cause::Variable(name) => format!("it uses the variable `{name}`"),
+                    Cause::MachineType => "it may change the machine type".to_owned(),
+                    Cause::Extension => "an extension computes it".to_owned(),
+                };
+                format!("whose patch `{patch}` is not applied: {effect}")
+            }
+        }
+    }
+
+    const fn fix(&self) -> &'static str {
+        match self {
+            Unread::Class => "add the class and its templates, or the objects that Cluster API generated from it",
+            Unread::ControlPlane | Unread::Template(_) => "add the template",
+            Unread::WorkerClass(_) => "correct the group's `class`, or add it to the ClusterClass",
+            Unread::Patch(_) => {
+                "add the control plane, the MachineDeployments and their templates from the management cluster; or \
+                 state the patch's effect in the facts file, and accept this gap"
+            }
+        }
+    }
+}
+
+fn check_class<'a>(reader: &mut Reader<'_>, class: Class<'a>, objects: &[Object<'a>]) -> Result<(), Unread<'a>> {
     check_switches(reader, &class.object);
-    let template = class.control_plane().and_then(|it| find_template(it, objects));
-    let template = template.ok_or("has no control-plane template in the input")?;
+    let template = class.control_plane(objects).found().ok_or(Unread::ControlPlane)?;
     check_switches(reader, &template);
     check_control_plane(reader, &template, template.kind_name.trim_end_matches("Template"));
-    if let Some(group) = topology.items_at("workers.machineDeployments").find(|it| class.defaults(*it).is_none()) {
-        return Err(format!("has no worker class `{}`", group.text_at("class").unwrap_or_default()));
+    let mut targets = vec![Target { class, template, group: None }];
+    for group in class.groups() {
+        class.defaults(group).ok_or(Unread::WorkerClass(group.text_at("class").unwrap_or_default()))?;
+        for part in [BOOTSTRAP, INFRASTRUCTURE] {
+            match class.worker(group, part, objects) {
+                Template::Found(template) => targets.push(Target { class, template, group: Some(group) }),
+                Template::Missing(reference) => return Err(Unread::Template(reference)),
+                Template::Unstated => {}
+            }
+        }
     }
-    class.unapplied_patch().map_or(Ok(()), |name| Err(format!("has patches that are not applied, such as `{name}`")))
+    let unapplied = targets.into_iter().find_map(Target::unapplied_patch).or_else(|| class.external_patch());
+    unapplied.map_or(Ok(()), |patch| Err(Unread::Patch(patch)))
 }
 
 fn check_drain_label(reader: &mut Reader<'_>, workload: &Object<'_>) {

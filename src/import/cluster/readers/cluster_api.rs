@@ -1,7 +1,8 @@
 //! Reads Cluster API objects: a control plane with MachineDeployments and MachinePools, or a Cluster with a topology.
 //! Source: cluster-api `api/core/v1beta1`, `v1beta2` and `api/controlplane/kubeadm`.
 
-use super::cluster_class::{Class, find_template, reference};
+use super::class_patches::{INSTANCE_TYPE_PATHS, Target};
+use super::cluster_class::{BOOTSTRAP, Class, INFRASTRUCTURE, find_template};
 use super::{flags, to_owned_pairs};
 use crate::base::{Collect, first_some};
 use crate::config::taint::Taint;
@@ -21,15 +22,6 @@ const MANAGED_KINDS: [(&str, &str); 4] = [
     ("GCPManaged", "gke-surge"),
     ("AzureManaged", "aks-rolling"),
     ("AzureASOManaged", "aks-rolling"),
-];
-/// Where the infrastructure providers keep the machine type.
-const INSTANCE_TYPE_PATHS: [&str; 6] = [
-    "spec.template.spec.instanceType",
-    "spec.template.spec.vmSize",
-    "spec.template.spec.flavor",
-    "spec.awsLaunchTemplate.instanceType",
-    "spec.template.vmSize",
-    "spec.instanceType",
 ];
 
 pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
@@ -63,7 +55,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         cluster.control_plane = cluster.control_plane.or(read_control_plane_nodes(plane.yaml.get("spec")));
         plane.yaml.field("spec").into_iter().for_each(|spec| read_plane_settings(&mut cluster, spec, &mut rows));
     }
-    let template = class.and_then(|it| find_template(it.control_plane()?, objects));
+    let template = class.and_then(|it| it.control_plane(objects).found());
     if let Some(spec) = template.and_then(|it| it.yaml.get("spec.template.spec")) {
         read_plane_settings(&mut cluster, spec, &mut rows);
         if spec.field("kubeadmConfigSpec").is_some() {
@@ -77,7 +69,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         read_autoscaling(&mut pool, group.yaml);
         read_infrastructure(&mut pool, group, objects);
         let bootstrap = group.yaml.get("spec.template.spec.bootstrap.configRef");
-        if let Some(config) = bootstrap.and_then(|it| find_template(it, objects)) {
+        if let Some(config) = bootstrap.and_then(|it| find_template(it, group, objects)) {
             read_registration(&mut pool, "", config.yaml.field("spec").unwrap_or(config.yaml));
         }
         cluster.pools.push(pool);
@@ -111,13 +103,13 @@ fn read_plane_settings(cluster: &mut Cluster, spec: YamlRef<'_>, rows: &mut Vec<
 
 /// Reads the taints, labels and machine type that the class gives to `group`, an entry of the topology.
 fn read_class_templates<'a>(pool: &mut NodePool, group: YamlRef<'a>, class: Class<'a>, objects: &[Object<'a>]) {
-    let Some(defaults) = class.defaults(group) else { return };
-    let template = |part| find_template(reference(defaults, part)?, objects);
-    if let Some(spec) = template("bootstrap").and_then(|it| it.yaml.field("spec")) {
+    if let Some(spec) = class.worker(group, BOOTSTRAP, objects).found().and_then(|it| it.yaml.field("spec")) {
         read_registration(pool, "", spec);
     }
-    if let Some(template) = template("infrastructure") {
-        pool.machine = Machine::read(INSTANCE_TYPE_PATHS.iter().find_map(|path| class.patched(group, &template, path)));
+    if let Some(template) = class.worker(group, INFRASTRUCTURE, objects).found() {
+        // The check of the procedure reports a patch that cannot be applied.
+        let machine_type = Target { class, template, group: Some(group) }.machine_type();
+        pool.machine = Machine::read(machine_type.ok().flatten());
     }
 }
 
@@ -246,7 +238,7 @@ fn read_infrastructure<'a>(pool: &mut NodePool, group: &Object<'a>, objects: &[O
     const REFERENCE: &str = "spec.template.spec.infrastructureRef";
     let managed = group.yaml.get(REFERENCE).and_then(|at| at.text_at("kind")).and_then(managed_tool);
     pool.upgrade_tool = managed.or(pool.upgrade_tool.take());
-    let Some(template) = group.yaml.get(REFERENCE).and_then(|it| find_template(it, objects)) else { return };
+    let Some(template) = group.yaml.get(REFERENCE).and_then(|it| find_template(it, group, objects)) else { return };
     if pool.upgrade_tool.as_ref().is_some_and(is_managed) {
         read_managed_pool(pool, &template);
     }

@@ -1,6 +1,7 @@
 //! The readers, one for each format. Each returns only what its format says.
 
 mod autoscaler;
+pub(super) mod class_patches;
 mod cluster_api;
 pub(super) mod cluster_class;
 pub(crate) mod components;
