@@ -126,6 +126,27 @@ fn copies_without_a_minimum_in_sync_get_a_warning() {
     assert!(!warnings("quorum = 'majority', copies = 3, min_in_sync = 2").contains("min_in_sync"));
 }
 
+#[test]
+fn a_storage_class_can_free_its_volumes_from_their_zone() {
+    for (provisioner, parameters, is_regional) in [
+        ("disk.csi.azure.com", "storageaccounttype: Premium_ZRS", true),
+        ("disk.csi.azure.com", "storageAccountType: Premium_LRS", false),
+        ("driver.longhorn.io", "volumeTopology: any", true),
+        ("driver.longhorn.io", "volumeTopology: regional", true),
+        ("driver.longhorn.io", "volumeTopology: zonal", false),
+    ] {
+        let manifests = format!(
+            "{{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {{name: a}}, provisioner: {provisioner}, \
+             parameters: {{{parameters}}}}}\n---\n\
+             {{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: a}}, spec: {{selector: {{matchLabels: {{a: b}}}}, \
+             template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: a, image: a}}]}}}}, \
+             volumeClaimTemplates: [{{metadata: {{name: a}}, spec: {{storageClassName: a}}}}]}}}}\n"
+        );
+        let scenario = TestDir::with_files(&[("all.yaml", &manifests)]).run("import all.yaml").assert_code(0).stdout;
+        assert_eq!(scenario.contains("binds = \"region\""), is_regional, "{parameters}");
+    }
+}
+
 #[cfg(feature = "slow")]
 mod slow {
     use super::*;

@@ -31,14 +31,16 @@ const SHARED_FS_PROVISIONERS: [&str; 8] =
     ["efs.csi", "efs-", "filestore", "azure-file", "azurefile", "file.csi.azure", "nfs", "cephfs"];
 /// In-tree volume sources that are zonal even without a node affinity.
 const ZONAL_DISK_VOLUME_SOURCES: [&str; 3] = ["awsElasticBlockStore", "gcePersistentDisk", "azureDisk"];
-/// The StorageClass parameter, and the end of its value, that make an Azure disk zone-redundant. Source: AKS
-/// documentation, concepts-storage.
-const ZONE_REDUNDANT_SKU: (&str, &str) = ("skuName", "_ZRS");
+/// The two names of the StorageClass parameter, and the end of its value, that make an Azure disk zone-redundant.
+/// Source: azuredisk-csi-driver `docs/driver-parameters.md`.
+const ZONE_REDUNDANT_SKU: ([&str; 2], &str) = (["skuName", "storageAccountType"], "_ZRS");
 /// The ends of the names of provisioners whose volumes any node reaches over the network, each with the StorageClass
-/// parameter that restricts that. Sources: Longhorn documentation, "Topology-Aware Provisioning"; the example
-/// StorageClass of ceph-csi for RBD.
-const NETWORK_PROVISIONERS: [(&str, &str); 2] =
-    [("driver.longhorn.io", "parameters.volumeTopology"), ("rbd.csi.ceph.com", "parameters.topologyConstrainedPools")];
+/// parameter that restricts that, and its values that bind no zone. Sources: Longhorn documentation, "Topology-Aware
+/// Provisioning"; the example StorageClass of ceph-csi for RBD.
+const NETWORK_PROVISIONERS: [(&str, &str, &[&str]); 2] = [
+    ("driver.longhorn.io", "parameters.volumeTopology", &["", "any", "regional"]),
+    ("rbd.csi.ceph.com", "parameters.topologyConstrainedPools", &[""]),
+];
 /// The StorageClass that Longhorn creates at run time, so that manifests do not have it.
 const LONGHORN_CLASS: &str = "longhorn";
 
@@ -281,13 +283,14 @@ fn is_strictly_local(class: &Object<'_>) -> bool {
 }
 
 fn attaches_in_any_zone(class: &Object<'_>) -> bool {
-    let (parameter, suffix) = ZONE_REDUNDANT_SKU;
-    let sku = class.yaml.entries_at("parameters").find(|(key, _)| key.eq_ignore_ascii_case(parameter));
+    let (names, suffix) = ZONE_REDUNDANT_SKU;
+    let is_sku = |key: &str| names.iter().any(|name| key.eq_ignore_ascii_case(name));
+    let sku = class.yaml.entries_at("parameters").find(|(key, _)| is_sku(key));
     let is_redundant = sku.and_then(|(_, value)| value.text()).is_some_and(|name| name.ends_with(suffix));
     let provisioner = class.yaml.text_at("provisioner").unwrap_or_default();
-    let is_on_network = NETWORK_PROVISIONERS
-        .iter()
-        .any(|&(driver, topology)| provisioner.ends_with(driver) && class.yaml.text_at(topology).is_none());
+    let is_on_network = NETWORK_PROVISIONERS.iter().any(|&(driver, topology, unbound)| {
+        provisioner.ends_with(driver) && class.yaml.text_at(topology).is_none_or(|it| unbound.contains(&it))
+    });
     (is_redundant || is_on_network) && class.yaml.items_at("allowedTopologies").next().is_none()
 }
 
