@@ -101,6 +101,14 @@ rules! {
         remedy: Fix::Application(|index, _, application| index.catch_up_remedy(application)),
         depends_on: &[Dependence::CatchUp],
     }
+    OperatorPdbOff "operator-pdb-off" Outage {
+        explanation: "The operator's own PDB is turned off, so no drain waits until the members are in sync.",
+        fix: "turn on the operator's PodDisruptionBudget, and delete any other that selects its pods",
+        source: "cloud-on-k8s pkg/controller/elasticsearch/pdb/reconcile_default.go",
+        checks: &[("quorum-at-risk", Application(quorum_risk, AT_RISK))],
+        remedy: Fix::Application(|index, _, application| index.operator_pdb_remedy(application)),
+        depends_on: &[Dependence::Quorum, Dependence::CatchUp],
+    }
     LeaderChange "leader-change" Errors {
         explanation: "Requests fail while another member takes over from the leader.",
         fix: "make clients retry until a new leader serves, or plan for a short outage and accept it",
@@ -151,7 +159,7 @@ pub(in crate::search) fn quorum_risk(index: &ScenarioIndex<'_>, application: &Re
         index.app(*app).readiness.map_or(Span::ZERO, |probe| probe.initial_delay + probe.period)
             < worst_case(&application.catch_up_time)
     };
-    match application.pdb {
+    let risk = match application.pdb {
         _ if tolerance == 0 => Some(RootCause::QuorumTooSmall),
         OperatorPdbPolicy::ByRole
         | OperatorPdbPolicy::Closed
@@ -166,7 +174,18 @@ pub(in crate::search) fn quorum_risk(index: &ScenarioIndex<'_>, application: &Re
         OperatorPdbPolicy::None => {
             application.members.iter().any(is_ready_early).then_some(RootCause::ReadyBeforeInSync)
         }
-    }
+    };
+    risk.map(|cause| underlying_cause(index, application, cause))
+}
+
+/// Replaces a cause that the operator's own PodDisruptionBudget would remove, if that is turned off.
+pub(in crate::search) fn underlying_cause(
+    index: &ScenarioIndex<'_>,
+    application: &ReplicatedApp,
+    cause: RootCause,
+) -> RootCause {
+    let is_removed = [RootCause::QuorumUnprotected, RootCause::ReadyBeforeInSync].contains(&cause);
+    if is_removed && index.lacks_sync_pdb(application) { RootCause::OperatorPdbOff } else { cause }
 }
 
 fn eviction_webhooks(index: &ScenarioIndex<'_>) -> Vec<Hit> {

@@ -36,6 +36,7 @@ const CHAINS: [&[RootCause]; 5] = [
         RootCause::Preempted,
         RootCause::AllPodsOnOneNode,
         RootCause::NoPdb,
+        RootCause::OperatorPdbOff,
         RootCause::QuorumUnprotected,
         RootCause::SharedNode,
         RootCause::NoLocalPod,

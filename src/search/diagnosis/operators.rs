@@ -7,7 +7,7 @@ use crate::base::first_some;
 use crate::base::words::{counted, format_duration};
 use crate::observe::figures::harm::RequestFailureSymptom;
 use crate::scenario::caveats::accepted::Severity;
-use crate::search::catalog::operators::{drain_block, quorum_risk};
+use crate::search::catalog::operators::{drain_block, quorum_risk, underlying_cause};
 use crate::search::catalog::rule::RootCause;
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::sim::result::outcome::Outcome;
@@ -63,6 +63,9 @@ fn outlasts_drain(index: &ScenarioIndex<'_>, outcome: &Outcome, app: AppId) -> b
         || at_stop.is_some_and(|it| it.is_held_by_pdb || it.is_on_cordoned_node)
 }
 
+/// The causes for which a member that is Ready can be out of sync when the next one is evicted.
+const LAGGING_CAUSES: [RootCause; 2] = [RootCause::ReadyBeforeInSync, RootCause::OperatorPdbOff];
+
 /// Why the replicated application whose main workload is `app` lost its quorum, if it did.
 pub(super) fn quorum_loss_cause(
     index: &ScenarioIndex<'_>,
@@ -78,11 +81,11 @@ pub(super) fn quorum_loss_cause(
     let lags = can_lag && state.members_lagging > 0 && application.pdb != OperatorPdbPolicy::UntilInSync;
     Some(match quorum_risk(index, application) {
         _ if has_one_copy => RootCause::QuorumTooSmall,
-        Some(cause @ (RootCause::QuorumTooSmall | RootCause::QuorumUnprotected)) => cause,
+        Some(cause @ (RootCause::QuorumTooSmall | RootCause::QuorumUnprotected | RootCause::OperatorPdbOff)) => cause,
         Some(_) | None if evidence.was_preempted => RootCause::Preempted,
         Some(_) | None if evidence.pdb_violation.is_some() => violation_cause(evidence),
         Some(_) | None if follows_override(evidence, &state.trace_event) => RootCause::DrainOverridden,
-        Some(_) | None if lags => RootCause::ReadyBeforeInSync,
+        Some(_) | None if lags => underlying_cause(index, application, RootCause::ReadyBeforeInSync),
         Some(_) | None if application.pdb == OperatorPdbPolicy::UntilInSync && index.lacks_zones(application) => {
             RootCause::QuorumZones
         }
@@ -98,8 +101,7 @@ pub(super) fn quorum_cause_under_fault(
     culprits: &Culprits<'_>,
 ) -> RootCause {
     let risk = index.replicated_application(app).and_then(|application| quorum_risk(index, application));
-    let is_only_symptom =
-        cause == RootCause::NotEvicted || cause == RootCause::ReadyBeforeInSync && risk != Some(cause);
+    let is_only_symptom = cause == RootCause::NotEvicted || LAGGING_CAUSES.contains(&cause) && risk != Some(cause);
     match culprits.0[..] {
         _ if !is_only_symptom => cause,
         _ if culprits.any(|fault| fault.is_zonal) => RootCause::QuorumZones,
@@ -146,7 +148,7 @@ pub(super) fn request_failure_cause(
 pub(super) fn quorum_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedProblem) -> Option<String> {
     let (cause, application) = (*problem.causes.first()?, index.replicated_application(app)?);
     let (state, _) = problem.evidence.quorum_loss.filter(|_| problem.severity == Severity::Outage)?;
-    let lagging = (cause == RootCause::ReadyBeforeInSync).then(|| {
+    let lagging = (LAGGING_CAUSES.contains(&cause) && state.members_lagging > 0).then(|| {
         let catch_up = worst_case(&application.catch_up_time);
         let pods_were = match state.members_lagging {
             1 => "1 pod was".to_owned(),
@@ -161,7 +163,17 @@ pub(super) fn quorum_details(index: &ScenarioIndex<'_>, app: AppId, problem: &Di
     let lagging = lagging.unwrap_or_default();
     let may_deadlock = cause == RootCause::QuorumUnprotected && starts_in_order(index.app(app));
     let deadlock = if may_deadlock { ORDERED_START } else { "" };
+    if has_lost_last_copy(index, app, &problem.evidence) {
+        return Some(format!("Some data had no copy in sync.{lagging}{deadlock}"));
+    }
     Some(format!("The quorum needs {} and had {}.{lagging}{deadlock}", state.members_needed, state.members_up))
+}
+
+/// Whether an application that also needs a majority has lost the last copy of some data, and not that majority.
+pub(super) fn has_lost_last_copy(index: &ScenarioIndex<'_>, app: AppId, evidence: &ObservedWorkloadProblems) -> bool {
+    let voters = index.replicated_application(app).into_iter().flat_map(|application| &application.voters);
+    let voter_count: u32 = voters.map(|voter| index.app(*voter).replicas).sum();
+    voter_count > 1 && evidence.quorum_loss.is_some_and(|(state, _)| state.members_needed == 1)
 }
 
 fn starts_in_order(app: &AppSpec) -> bool {

@@ -327,10 +327,11 @@ fn problem_headline(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPr
             format!("{ready} of {replicas} pods ready after the upgrade")
         }
         (Severity::Outage, None, _) if evidence.quorum_loss.is_some() => {
-            format!(
-                "no quorum for {}",
-                format_duration(evidence.quorum_loss.map_or(0.0, |(_, lost)| lost.as_secs_f64()))
-            )
+            let time = format_duration(evidence.quorum_loss.map_or(0.0, |(_, lost)| lost.as_secs_f64()));
+            match super::operators::has_lost_last_copy(index, app, evidence) {
+                true => format!("some data is unavailable for {time}"),
+                false => format!("no quorum for {time}"),
+            }
         }
         (Severity::Outage, None, Some(down)) => {
             format!("no ready pod for {}", format_duration(down.duration.as_secs_f64()))

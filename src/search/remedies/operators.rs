@@ -88,6 +88,29 @@ impl<'p> ScenarioIndex<'p> {
             .with_best_practice_changes(self.unprotected_quorum_remedy(application).best_practices)
     }
 
+    /// Whether the custom resource has turned off a PodDisruptionBudget that would wait for members to be in sync.
+    pub(crate) fn lacks_sync_pdb(&self, application: &ReplicatedApp) -> bool {
+        let optional = self.managing_custom_resource(application.app).and_then(|resource| resource.optional_pdb);
+        application.pdb == OperatorPdbPolicy::None && optional == Some("until-in-sync")
+    }
+
+    /// Another PodDisruptionBudget beside the operator's would block every eviction, and no change deletes one.
+    pub(crate) fn operator_pdb_remedy(&self, application: &ReplicatedApp) -> Remedy {
+        let app = application.app;
+        let pdbs = application.workloads().flat_map(|member| self.pdbs(member));
+        let others = pdbs.map(|pdb| self.scenario.pdb_name(pdb).to_owned()).collect_set();
+        if others.is_empty() {
+            return Remedy::default().with_best_practice_changes(self.inline_pdb_change(app, None));
+        }
+        let resource = self.managing_custom_resource(app);
+        let field = resource.and_then(|it| it.fields.get("operator.optional_pdb"));
+        let Some(field) = field else { return Remedy::default() };
+        let others = Vec::from_iter(others).join(" and ");
+        Remedy::with_only_manual_steps(format!(
+            "replace PodDisruptionBudget {others} with the operator's own ({field}), which waits for the members"
+        ))
+    }
+
     pub(crate) fn leader_change_remedy(&self, application: &ReplicatedApp) -> Remedy {
         Remedy::default()
             .with_best_practice_changes(self.switchover_hook_change(application))
