@@ -54,6 +54,15 @@ fn no_marker_reaches_a_file_of_run() {
     }
 }
 
+#[test]
+fn no_facts_file_is_proposed_where_a_chart_would_include_it() {
+    let dir = TestDir::with_files(&[("chart/Chart.yaml", "name: a\n"), ("chart/out/all.yaml", &manifests(0))]);
+    let run = "run chart/out --strategy eks --seeds 2 --no-out";
+    dir.run(run).assert_code(3).assert_says("--facts rollproof-facts.toml");
+    dir.write("chart/.helmignore", "rollproof-facts.toml\n");
+    dir.run(run).assert_code(3).assert_says("chart/out/rollproof-facts.toml");
+}
+
 #[cfg(feature = "slow")]
 mod slow {
     use super::*;

@@ -8,6 +8,7 @@ use crate::cli::args::simulation::ScenarioArgs;
 use crate::cli::environment::is_in_action;
 use crate::cli::input::source::{self, ScenarioSource};
 use crate::cli::storage::files::read_text;
+use crate::import::sources::packaging::unpackaged_place;
 use crate::report::formats::reproduce;
 use crate::scenario::guesses::ALL_ASSUMED;
 use crate::scenario::guesses::FACTS_FILE;
@@ -139,7 +140,12 @@ impl FactsPlace {
             Some(file) if file.is_file() => Some(file.with_file_name(FACTS_FILE)),
             Some(_) | None => None,
         };
-        FactsPlace { is_found: found.is_some(), path: found.unwrap_or_else(|| FACTS_FILE.into()) }
+        let is_found = found.is_some();
+        let path = found.unwrap_or_else(|| FACTS_FILE.into());
+        match unpackaged_place(&path).filter(|_| in_use.is_none()) {
+            Some(path) => FactsPlace { path, is_found: false },
+            None => FactsPlace { path, is_found },
+        }
     }
 }
 

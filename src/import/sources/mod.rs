@@ -22,6 +22,8 @@ pub(crate) mod live;
 pub(crate) mod mapping;
 #[cfg(feature = "cli")]
 mod outline;
+#[cfg(feature = "cli")]
+pub(crate) mod packaging;
 pub(super) mod read;
 pub(crate) mod render;
 mod staging;
