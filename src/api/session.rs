@@ -21,7 +21,7 @@ use crate::sim::drivers::runbook::{Checkpoint, ClusterStatus, simulate_runbook_c
 use crate::sim::result::commands::CommandResult;
 use crate::sim::simulation::{RunError, RunOptions};
 use crate::strategy::runbook::objects::{ObjectUse, Objects};
-use crate::strategy::runbook::syntax::redact::without_unused_values;
+use crate::strategy::runbook::syntax::redact::without_private_values;
 use crate::strategy::runbook::syntax::typed::{Typed, statement_ranges};
 use crate::strategy::runbook::syntax::{MAX_RUNBOOK_BYTES, Runbook, RunbookStep};
 
@@ -427,9 +427,10 @@ impl Session {
     /// # Errors
     /// If the cluster cannot be upgraded by any runbook.
     pub fn scenario(&self, file: &str) -> Result<Scenario, ScenarioError> {
-        let text = without_unused_values(&self.runbook());
+        let unmasked = self.runbook();
+        let text = without_private_values(&unmasked);
         let scenario = self.cluster.with_verbatim_runbook(file, &text, Some(&self.kept.runbook))?;
-        self.kept.planner.clone().prepare(scenario)
+        self.kept.planner.clone().prepare_masked(scenario, &unmasked)
     }
 
     /// The node of the `ssh` session that is open, if there is one.

@@ -20,6 +20,7 @@ pub(crate) mod nearest;
 mod nesting;
 mod overrides;
 pub(crate) mod printed;
+pub(crate) mod private;
 pub(crate) mod quantity;
 mod reader;
 pub(crate) mod records;

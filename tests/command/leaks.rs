@@ -54,6 +54,61 @@ fn no_marker_reaches_a_file_of_run() {
     }
 }
 
+/// Commands that pass on the value `VALUE`.
+const PASSED_VALUES: &str = r#"ssh workers-1 'sudo TOKEN=VALUE systemctl restart kubelet'
+ssh workers-1 sudo -E TOKEN=VALUE systemctl daemon-reload
+ssh workers-1 "export TOKEN='a VALUE'; OTHER=\"é VALUE\" sudo systemctl daemon-reload"
+A=VALUE
+for n in $(kubectl get nodes -o name); do sh -c "TOKEN='$A' sleep 1"; done
+RELOAD="sudo TOKEN=VALUE systemctl daemon-reload"
+SETTINGS="TOKEN=VALUE"
+ssh workers-1 "$RELOAD && sudo $SETTINGS systemctl daemon-reload"
+B=VALUE
+kubectl set env -n shop deploy/web A=VALUE "B=postgres://u:$B@db" -e C=VALUE --env=D=VALUE
+kubectl patch -n shop deploy web --type json \
+  -p '[{"op":"replace","path":"/spec/template/spec/containers/0/env/0/value","value":"VALUE"}]'
+tee secret.yaml <<EOF
+apiVersion: v1
+kind: Secret
+metadata:
+  name: more
+stringData:
+  key: VALUE
+EOF
+kubectl get deploy web -n shop -o yaml
+"#;
+
+#[test]
+fn no_value_that_a_runbook_passes_on_is_saved() {
+    let runbook = PASSED_VALUES.replace("VALUE", MARKER);
+    let dir = TestDir::with_files(&[("all.yaml", &manifests(0)), ("run.sh", &runbook)]);
+    let result = dir.run("run all.yaml --runbook run.sh --seed 1 --write html --out saved -o json").json();
+    let commands = result["upgrade"]["commands"].as_array().unwrap();
+    assert!(commands.len() > 10 && commands.iter().all(|command| command["exit_code"] == 0), "{commands:?}");
+    for (path, bytes) in read_tree(&dir.join("saved")) {
+        let text = String::from_utf8_lossy(&bytes);
+        assert_eq!(text.lines().find(|line| line.contains(MARKER)), None, "{path:?}");
+        if path.ends_with("scenario.toml") {
+            dir.write("stored.toml", &*text);
+        }
+    }
+    let again = dir.run("run stored.toml --seed 1 --no-out -o json").json();
+    assert_eq!(again["upgrade"], result["upgrade"]);
+}
+
+#[test]
+fn a_masked_command_has_the_effect_of_its_real_value() {
+    let revisions = |value: &str| {
+        let runbook = format!(
+            "kubectl set env -n shop deploy/web PASSWORD={value}\nkubectl rollout history -n shop deploy/web\n"
+        );
+        let dir = TestDir::with_files(&[("all.yaml", &manifests(0)), ("run.sh", &runbook)]);
+        let result = dir.run("run all.yaml --runbook run.sh --seed 1 --no-out -o json").json();
+        result["upgrade"]["commands"][1]["output"].as_str().unwrap().lines().count()
+    };
+    assert_eq!(revisions("other"), revisions(&format!("env-{MARKER}")) + 1);
+}
+
 #[test]
 fn no_facts_file_is_proposed_where_a_chart_would_include_it() {
     let dir = TestDir::with_files(&[("chart/Chart.yaml", "name: a\n"), ("chart/out/all.yaml", &manifests(0))]);

@@ -96,7 +96,7 @@ impl Scenario {
     /// # Errors
     /// Returns every problem in the file, each with its location.
     pub fn from_file(path: impl AsRef<Path>) -> Result<Scenario, ScenarioError> {
-        load::load(path.as_ref(), &[], None)?.prepare()
+        load::load(path.as_ref(), &[], None)?.prepare(None)
     }
 }
 

@@ -264,7 +264,7 @@ impl ScenarioSource {
                 Self::BuiltIn(one) => load::parse(&format!("{}.toml", one.name), one.text, overrides, strategy),
                 Self::Stdin(bytes) => load::parse_bytes("<stdin>", bytes, overrides, strategy),
             };
-            let prepared = read.and_then(|scenario| self.prepare(scenario, scenario_args));
+            let prepared = read.and_then(|scenario| self.prepare(scenario, runbook.as_ref(), scenario_args));
             let accepting = prepared.and_then(|scenario| scenario.accepting(&scenario_args.accept));
             accepting.map(idle_acceptances::revoke).map_err(|refused| {
                 let text = format!("{refused:#}{}", self.missing_file_help());
@@ -284,7 +284,12 @@ impl ScenarioSource {
     }
 
     /// Gives the scenario's runbook the objects and the files that it may use.
-    fn prepare(&self, mut scenario: Scenario, args: &ScenarioArgs) -> Result<Scenario, ScenarioError> {
+    fn prepare(
+        &self,
+        mut scenario: Scenario,
+        runbook: Option<&RunbookFile>,
+        args: &ScenarioArgs,
+    ) -> Result<Scenario, ScenarioError> {
         if scenario.runbook().is_none() {
             return Ok(scenario);
         }
@@ -292,7 +297,7 @@ impl ScenarioSource {
             scenario.origin.manifests = Some(Arc::new(Source { files: Arc::clone(files), options: options.clone() }));
         }
         scenario.origin.folders = readable_folders(&input_paths(args).cloned().collect_vec());
-        scenario.prepare()
+        scenario.prepare(runbook.map(|file| &*file.text))
     }
 
     /// The version that the scenario's runbook aims at, if that contradicts a target which is only an assumption.

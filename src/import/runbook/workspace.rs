@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::apiserver::ApiServer;
 use crate::base::Collect;
 use crate::config::encoding::decode;
-use crate::import::syntax::private::mask_text;
+use crate::config::private::mask_text;
 use crate::strategy::runbook::prepared::Reply;
 use crate::strategy::runbook::syntax::RunbookStep;
 use crate::strategy::runbook::tools::arguments::UsageError;
@@ -64,7 +64,7 @@ impl Workspace {
         let Some(pipe) = &step.pipe else { return Ok(reply) };
         let mut files = self.clone();
         let mut changed = server.clone();
-        let mut shown = reply.output.clone();
+        let mut shown = mask_text(&reply.output);
         for stage in &pipe.stages {
             let input = &reply.output;
             check_size("the input", input.len())?;

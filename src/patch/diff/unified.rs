@@ -8,7 +8,7 @@ use similar::{DiffOp, TextDiff};
 use super::obstacle::Obstacle;
 use crate::base::Collect;
 use crate::config::is_unsafe;
-use crate::import::syntax::private::LineScanner;
+use crate::config::private::LineScanner;
 
 /// The most unchanged lines on each side of a change. Source: the default of `git diff`.
 const CONTEXT_LINES: usize = 3;

@@ -19,7 +19,7 @@ use crate::scenario::upgrade::strategy;
 use crate::strategy::actor::Actor;
 use crate::strategy::runbook::cluster::WorkloadName;
 use crate::strategy::runbook::run::RunbookRun;
-use crate::strategy::runbook::syntax::redact::without_unused_values;
+use crate::strategy::runbook::syntax::redact::without_private_values;
 use crate::strategy::runbook::syntax::{FaultCommand, Runbook};
 use crate::strategy::runbook::tools::arguments::UsageError;
 use crate::strategy::runbook::tools::kubectl::edit::Action;
@@ -35,7 +35,7 @@ pub(crate) struct RunbookFile {
 
 impl RunbookFile {
     fn strategy_table_entries(&self) -> [(&'static str, Value); 2] {
-        strategy_table_entries(&self.name, &without_unused_values(&self.text))
+        strategy_table_entries(&self.name, &without_private_values(&self.text))
     }
 
     pub(crate) fn to_set_arguments(&self) -> [String; 2] {

@@ -25,7 +25,7 @@ use crate::scenario::loading::load::Scenario;
 use crate::scenario::loading::problems::ScenarioError;
 use crate::strategy::runbook::RUNBOOK_COMMANDS_SETTING_KEY;
 use crate::strategy::runbook::objects::{ObjectUse, Objects};
-use crate::strategy::runbook::syntax::redact::without_unused_values;
+use crate::strategy::runbook::syntax::redact::without_private_values;
 use crate::strategy::runbook::syntax::{Runbook, RunbookStep};
 use crate::strategy::runbook::tools::arguments::UsageError;
 use crate::strategy::runbook::tools::kubectl::edit::Action;
@@ -74,17 +74,22 @@ impl Scenario {
     /// # Errors
     /// Returns every line that cannot be simulated.
     pub fn with_runbook(&self, file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let text = without_unused_values(without_bom(text));
-        self.with_verbatim_runbook(file, &text, None)?.prepare()
+        let text = without_bom(text);
+        self.with_verbatim_runbook(file, &without_private_values(text), None)?.prepare(Some(text))
     }
 
-    /// Adds `[prepared]`, unless the runbook needs none or the scenario has the right one.
-    pub(crate) fn prepare(self) -> Result<Scenario, ScenarioError> {
+    /// Adds `[prepared]`, unless the runbook needs none or the scenario has the right one. `unmasked` is the runbook's
+    /// text with its private values, if that is known.
+    pub(crate) fn prepare(self, unmasked: Option<&str>) -> Result<Scenario, ScenarioError> {
         let is_prepared = self.runbook().is_none_or(|runbook| match self.origin.table.get(PREPARED_KEY) {
             Some(_) => self.plan.prepared.covers(runbook),
             None => object_use(&runbook.steps) == ObjectUse::Nothing && !runbook.steps.iter().any(scales),
         });
-        if is_prepared { Ok(self) } else { Planner::new(&self).prepare(self) }
+        match unmasked {
+            _ if is_prepared => Ok(self),
+            Some(text) => Planner::new(&self).prepare_masked(self, text),
+            None => Planner::new(&self).prepare(self),
+        }
     }
 }
 
@@ -127,6 +132,26 @@ impl Planner {
     /// Returns `scenario`, which is the cluster with a runbook, with all that this runbook adds to it.
     pub(crate) fn prepare(&mut self, scenario: Scenario) -> Result<Scenario, ScenarioError> {
         self.prepare_with(scenario, ObjectUse::Nothing)
+    }
+
+    /// Like [`Planner::prepare`], for a runbook whose private values are masked. The commands have the effects of those
+    /// in `unmasked`.
+    pub(crate) fn prepare_masked(&mut self, scenario: Scenario, unmasked: &str) -> Result<Scenario, ScenarioError> {
+        let stored = scenario.runbook().cloned().unwrap_or_default();
+        let runbook = Runbook::parse_after(None, unmasked, Some((&scenario.spec, &scenario.spec.layout)));
+        let errors = runbook.errors.iter().map(|it| (it.line, UsageError::new(&it.message, &it.help))).collect_vec();
+        if !errors.is_empty() {
+            return Err(scenario.refuse_commands(errors));
+        }
+        let mut pairs = runbook.steps.iter().zip(&stored.steps);
+        if runbook.steps.len() != stored.steps.len() || pairs.any(|(step, masked)| step.name != masked.name) {
+            let help = "give each value to `kubectl set env` or `sudo` as one quoted word";
+            let error = UsageError::new("the runbook has other commands once its private values are masked", help);
+            return Err(scenario.refuse_commands(vec![(1, error)]));
+        }
+        let detail = self.plan(&runbook, ObjectUse::Nothing).map_err(|refusals| scenario.refuse_commands(refusals))?;
+        let (prepared, _) = self.add_to(scenario, detail)?;
+        Ok(prepared)
     }
 
     /// Like [`Planner::prepare`], but stores at `least` this much of the objects.

@@ -288,9 +288,11 @@ impl State {
         let mut prepared = self.draft.add_to(&mut root);
         prepared.set(keys::OBJECTS.name, store(self.initial.values(), storage));
         let mut locations = Vec::new();
-        for row in &self.rows {
+        // The rows may come from a runbook with the private values that the scenario's lacks.
+        let steps = scenario.runbook().into_iter().flat_map(|runbook| &runbook.steps).filter(|step| step.is_prepared());
+        for (row, step) in self.rows.iter().zip(steps) {
             let location = format!("{file}:{}", row.line);
-            prepared.append(keys::STEP.name, row.table(storage));
+            prepared.append(keys::STEP.name, row.table(&step.fingerprint(), storage));
             for (table, problem) in &row.problems {
                 let mut problem = problem.clone();
                 problem.set("location", &location);
@@ -367,10 +369,10 @@ impl Row {
         Some(PreparedStep { written, ..self.step.clone() })
     }
 
-    fn table(&self, storage: &mut Storage<'_>) -> Table {
+    fn table(&self, command: &str, storage: &mut Storage<'_>) -> Table {
         let step = &self.step;
         let mut table = Table::of([
-            (keys::COMMAND.name, Value::from(&step.command)),
+            (keys::COMMAND.name, Value::from(command)),
             (keys::OUTPUT.name, Value::from(&step.reply.output)),
             (keys::EFFECT.name, step.has_effect.into()),
             (keys::WRITTEN.name, store(step.written.iter(), storage)),

@@ -6,6 +6,7 @@ mod fields;
 mod jobs;
 mod kubeconfig;
 mod lexer;
+mod masking;
 mod parser;
 mod pipes;
 pub(crate) mod plain;

@@ -1,28 +1,46 @@
-//! Removes the values of unused variables, such as exported credentials, from the runbook that a scenario stores.
+//! Removes the values that may be credentials from the runbook that a scenario stores.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::lexer::Token;
+use super::masking::mask_commands;
 use super::parser::{Pipe, ShellCommand, Statement, parse_script};
 use super::word::{ShellWord, WordPart};
 use super::{MAX_RUNBOOK_BYTES, Runbook};
 use crate::base::{Collect, DynSort};
 
-/// Gives each variable that no command expands the value `''`. The commands and their line numbers stay the same. A
-/// value stays if an error may be in it.
-pub(crate) fn without_unused_values(text: &str) -> String {
-    if !text.contains('=') || text.len() > MAX_RUNBOOK_BYTES {
+/// The commands and their line numbers stay the same. A change of objects can have another effect, so work that out from
+/// `text`.
+pub(crate) fn without_private_values(text: &str) -> String {
+    if text.len() > MAX_RUNBOOK_BYTES {
         return text.to_owned();
     }
-    let (mut errors, mut variables) = (Vec::new(), Variables::default());
+    let masked = mask_commands(text);
+    // A mask could hide an error, and a runbook with errors is never stored.
+    let is_valid = || Runbook::parse(text).errors.is_empty();
+    without_unused_values(if masked != text && is_valid() { &masked } else { text })
+}
+
+/// The assignments of a script whose values no command expands.
+pub(super) fn unused_assignments(statements: &[Statement]) -> Vec<&ShellWord> {
+    let mut variables = Variables::default();
+    variables.add(statements);
+    variables.unused_assignments()
+}
+
+/// Gives each variable that no command expands the value `''`. A value stays if an error may be in it.
+fn without_unused_values(text: &str) -> String {
+    if !text.contains('=') {
+        return text.to_owned();
+    }
+    let mut errors = Vec::new();
     let statements = parse_script(text, 1, &mut errors);
     if !errors.is_empty() {
         return text.to_owned();
     }
-    variables.add(&statements);
     let error_lines: BTreeSet<_> = Runbook::parse(text).errors.iter().map(|error| error.line).collect_plain();
     let (mut redacted, mut copied) = (String::new(), 0);
-    for word in variables.unused_assignments() {
+    for word in unused_assignments(&statements) {
         let Some((name, value)) = text[word.byte_range.clone()].split_once('=') else { continue };
         let line_breaks = "\n".repeat(value.matches('\n').count());
         if error_lines.range(word.line..=word.line + line_breaks.len()).next().is_some() {
@@ -114,7 +132,7 @@ fn words_of(tokens: &[(Token, usize)]) -> impl Iterator<Item = &ShellWord> {
 }
 
 /// Whether the word substitutes a command other than `echo`. Removing it could remove a step.
-fn runs_command(word: &ShellWord) -> bool {
+pub(super) fn runs_command(word: &ShellWord) -> bool {
     word.parts.iter().any(|part| match part {
         WordPart::Substitution { tokens, .. } => {
             !words_of(tokens).take(1).any(|it| it.is_keyword("echo")) || words_of(tokens).any(runs_command)

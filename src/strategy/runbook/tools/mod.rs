@@ -32,7 +32,7 @@ use arguments::{CommandArguments, UsageError};
 use kubectl::{PodOverrides, edit};
 
 /// The programs that a runbook can call. The error for an unknown command takes its suggestions from this list.
-const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 21] = [
+pub(super) const SUPPORTED_RUNBOOK_PROGRAMS: [&str; 21] = [
     "kubectl",
     "kops",
     "ssh",
