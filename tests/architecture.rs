@@ -206,7 +206,7 @@ const MESSAGE_READERS: [&str; 5] = [
     "config/syntax.rs",
     "import/sources/live/kubectl.rs",
     "scenario/workload/count.rs",
-    "import/sources/gitops/mod.rs",
+    "import/sources/gitops/resources.rs",
     "sim/result/findings.rs",
 ];
 

@@ -59,7 +59,6 @@ pub struct Imported {
     pub(crate) title: Option<String>,
     /// The cluster whose Applications were read.
     pub(crate) destination: Option<String>,
-    helm_version: Option<String>,
     /// What the cluster's API server would reject, whether it is reported as a warning or as a gap.
     pub(crate) rejections: Vec<Message>,
 }
@@ -88,15 +87,11 @@ pub(super) fn build_import_result(
         }
     }
     let kind_counts = kinds.into_iter().map(|((kind, word), count)| (word.to_owned(), count, kind));
+    let helm = files.helm_version.as_ref().map(|version| format!("charts as helm {version} renders them"));
     Imported {
-        scenario: render_scenario(&draft.tables, &ledger.unused, files.release_coverage(), &files.file_names)
+        scenario: render_scenario(&draft.tables, &ledger.unused, files.release_coverage(), helm, &files.file_names)
             + &gaps::render_gaps(&gaps)
-            + &super::facts::assumed::render_assumptions_toml(&draft.tables)
-            + &files
-                .helm_version
-                .as_ref()
-                .map(|it| format!("\n# Charts were rendered with helm {it}.\n"))
-                .unwrap_or_default(),
+            + &super::facts::assumed::render_assumptions_toml(&draft.tables),
         messages,
         counts,
         apps: draft.workload_count,
@@ -110,7 +105,6 @@ pub(super) fn build_import_result(
         facts_file: files.facts.file.clone(),
         title: files.title.clone(),
         destination: files.destination.clone(),
-        helm_version: files.helm_version.clone(),
         rejections: Vec::new(),
         unsimulated_inputs: gaps,
         ledger: ledger.entries,
@@ -195,9 +189,8 @@ impl Imported {
             file => format!("; facts from {}", escaped(file)),
         };
         let destination = self.destination.as_ref().map(|name| format!(" for {}", escaped(name))).unwrap_or_default();
-        let helm = self.helm_version.as_ref().map(|it| format!("; rendered with helm {it}")).unwrap_or_default();
         let objects = many(self.objects, "object");
-        format!("{objects}{destination} as {}{values}{skipped}{helm}{facts}", many(self.apps, "workload"))
+        format!("{objects}{destination} as {}{values}{skipped}{facts}", many(self.apps, "workload"))
     }
 
     /// Returns a line for each kind of object and each gap, followed by [`Imported::line`].

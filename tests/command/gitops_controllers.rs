@@ -144,7 +144,7 @@ fn the_version_of_helm_is_named_and_helm_3_gets_a_warning_for_a_controller() {
         let mut command = dir.command(&format!("import {input} --render"));
         output_of(command.env("PATH", dir.join("bin")).env("HELM_VERSION", version))
     };
-    assert!(!output("app.yaml", "v4.2.1+g1").assert_stdout_has("helm 4.2.1").stderr.contains("E0303"));
+    assert!(!output("app.yaml", "v4.2.1+linux+g1").assert_stdout_has("helm 4.2.1").stderr.contains("E0303"));
     assert!(!output("chart", "v3.19.0").assert_stdout_has("helm 3.19.0").stderr.contains("E0303"));
     output("app.yaml", "v3.19.0").assert_has("E0303");
 }

@@ -180,3 +180,12 @@ fn the_library_takes_sources_and_a_destination() {
     let outcome = load(&options).unwrap().run(1).unwrap();
     assert!(outcome.findings.iter().any(|finding| finding.id.ends_with("b/api")), "{:?}", outcome.findings);
 }
+
+#[test]
+fn a_cluster_that_may_have_a_name_and_an_address_can_be_chosen_by_both() {
+    let dir = fleet();
+    dir.write("apps/all.yaml", dir.read("apps/all.yaml").replace("name: canary", "server: 'https://eu.example.com/'"));
+    let both = "--destination prod-eu,https://eu.example.com";
+    run(&dir, "import apps --render --destination prod-eu").assert_code(0).assert_says(both);
+    assert_eq!(import(&dir, &format!("apps --render {both}")).0, ["a/web", "b/api"]);
+}

@@ -85,8 +85,10 @@ impl Scenario {
         let is_unnamed = scenario.name == UNNAMED_CLUSTER;
         let title = imported.title.clone().filter(|_| is_unnamed);
         scenario.origin.input_title = match &imported.destination {
-            Some(destination) => Some(format!("{} for {destination}", title.as_ref().unwrap_or(&scenario.name))),
-            None => title,
+            Some(destination) if !title.iter().any(|it| it.split('/').any(|part| part == destination)) => {
+                Some(format!("{} for {destination}", title.as_ref().unwrap_or(&scenario.name)))
+            }
+            Some(_) | None => title,
         };
         Ok(scenario)
     }

@@ -40,7 +40,7 @@ const TRACE_POD_LIMIT: u64 = 500_000;
 
 /// Makes the next step the command that reads the remote releases, if nothing else decides the verdict.
 fn suggest_charts(outcome: &mut Outcome, input: &ScenarioArgs) {
-    let lacks_charts = outcome.caveats.gaps.iter().any(|gap| !gap.accepted && gap.fix.ends_with(SUPPLY_CHART));
+    let lacks_charts = outcome.caveats.gaps.iter().any(|gap| !gap.accepted && gap.fix == SUPPLY_CHART);
     if lacks_charts && outcome.verdict == Verdict::Undecided {
         let input = ScenarioArgs { sources: input.sources.pulling_charts(), ..input.clone() };
         let command = [vec!["rollproof".to_owned(), "run".to_owned()], source::to_argv(&input)].concat();

@@ -1,10 +1,11 @@
 //! Tells the user that a directory holds several environments, such as staging and production, and how to check one.
 
+use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
 use super::manifests::input_flags;
 use crate::base::words::counted;
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, DynSort, VecMap};
 use crate::cli::args::manifests::ManifestInputArgs;
 use crate::config::code::DUPLICATE;
 use crate::config::escaped;
@@ -102,12 +103,14 @@ impl Invocation<'_> {
             let command = self.command_line(self.paths.iter().map(|it| path_argument(it)).collect_vec(), &sources);
             lines.push(format!("to follow the Argo CD or Flux objects:\n  {command}"));
         }
+        lines.extend(self.missing_sources(files));
         lines.join("\n")
     }
 
-    /// The lines of a note on the sources that were not found. A report may have no room for their fixes.
+    /// The lines of a note on the sources that were not found. The most used come first.
     pub(crate) fn missing_sources(&self, files: &InputFiles) -> Vec<String> {
-        let options = &files.source_options;
+        let mut options = files.source_options.iter().collect_set().into_iter().collect_vec();
+        options.dyn_sort_by_key(|option| Reverse(files.source_options.iter().filter(|it| it == option).count()));
         if options.is_empty() {
             return Vec::new();
         }

@@ -26,10 +26,12 @@ pub(crate) fn render_scenario(
     tables: &[ScenarioTable],
     unused: &[String],
     mut left_out: Vec<String>,
+    last_left_out: Option<String>,
     file_names: &FileNames,
 ) -> String {
     let mut text = SCENARIO_FILE_HEADER_TEXT.to_owned();
     left_out.extend(tables.iter().flat_map(|table| &table.left_out).cloned().collect_set());
+    left_out.extend(last_left_out);
     let unused = tables.iter().flat_map(|table| &table.unused).chain(unused).cloned().collect_vec();
     for (key, items) in [("unused", &unused), ("left_out", &left_out)] {
         if !items.is_empty() {

@@ -57,8 +57,8 @@ pub struct InputFiles {
     pub(super) secret_keys: Vec<SecretKeys>,
     /// The cluster whose Applications were read, unless that is Argo CD's own and the only one.
     pub(crate) destination: Option<String>,
-    /// Each `--source` that a gap asks for, with its value and ready for a shell.
-    pub(crate) source_options: VecSet<String>,
+    /// The `--source` that each gap asks for, with its value and ready for a shell.
+    pub(crate) source_options: Vec<String>,
     /// The version of the helm that rendered `charts`, such as `4.2.0`, if it told it.
     pub(crate) helm_version: Option<String>,
     /// By file index, for the files that a Flux Kustomization may have changed.

@@ -195,7 +195,8 @@ fn helm_version(stop: &AtomicBool) -> Option<String> {
     let output =
         subprocess::run_with_timeout(helm_command().args(["version", "--short"]), RENDER_TIMEOUT, stop).ok()?;
     let text = String::from_utf8_lossy(&output.stdout);
-    let version = semver::Version::parse(text.trim().trim_start_matches('v')).ok()?;
+    // A distribution's build can have two suffixes, as in `v4.2.0+conda-forge+g3e5ed4b`.
+    let version = semver::Version::parse(text.trim().trim_start_matches('v').split('+').next()?).ok()?;
     Some(format!("{}.{}.{}", version.major, version.minor, version.patch))
 }
 

@@ -7,8 +7,10 @@ use std::{fs, io};
 use tempfile::TempDir;
 
 use super::disk::list;
-use super::walk::MAX_LEVELS;
 use crate::base::temporary;
+
+/// The most levels of directories in a chart. An estimate, which ends a cycle of links.
+const MAX_LEVELS: usize = 16;
 
 pub(super) struct Staging(TempDir);
 

@@ -108,7 +108,7 @@ fn print_kinds(page: &mut Page, gaps: &[&Gap], described: usize, is_refuted: boo
 fn brief(page: &Page, kind: &[&Gap]) -> String {
     let message = page.clip(&kind[0].message, LABEL, 3);
     let more = if kind.len() > 1 { format!(", and {} more like it", kind.len() - 1) } else { String::new() };
-    let help = if kind[0].fix.ends_with(SUPPLY_CHART) { "see --charts; " } else { "" };
+    let help = if kind[0].fix == SUPPLY_CHART { "see --charts; " } else { "" };
     format!("{message}{more} ({help}to ignore it: --accept {})", kind[0].id)
 }
 

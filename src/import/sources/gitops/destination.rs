@@ -1,7 +1,7 @@
 //! `--destination`: which of the clusters that Applications deploy to is judged.
 //!
-//! The Applications for other clusters are still followed, because an app of apps runs in Argo CD's own cluster wherever
-//! its children go. Only the Applications that they lead to are kept.
+//! The Applications for other clusters are still followed, because an app of apps runs in Argo CD's own cluster
+//! wherever its children go. Only the Applications that they lead to are kept.
 
 use super::plan::{remote_chart, sources_of};
 use crate::base::words::listed;

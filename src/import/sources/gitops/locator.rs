@@ -66,7 +66,7 @@ impl<'a> Locator<'a> {
 
     fn not_found(&self, address: &Address) -> Refusal {
         let reason = "its repository is not a remote of this checkout";
-        let ending = format!("/{}", address.name());
+        let ending = format!("/{}", address.name().to_lowercase());
         let is_namesake = self.home.remotes().iter().any(|remote| remote.ends_with(&ending));
         match is_namesake || address.url().starts_with("${") {
             true => Refusal::with_option(reason, "if this checkout is a copy of it,", address.option(&self.home.root)),

@@ -1,5 +1,5 @@
-//! What is read for a GitOps object, and what an Application deploys. Settings are checked against lists of those that are
-//! applied or harmless, so one that is added upstream leaves a gap.
+//! What is read for a GitOps object, and what an Application deploys. Settings are checked against lists of those that
+//! are applied or harmless, so one that is added upstream leaves a gap.
 
 use std::path::{Path, PathBuf};
 

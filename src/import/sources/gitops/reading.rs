@@ -77,8 +77,10 @@ impl Follower<'_> {
         let (built, extended) = match part {
             Part::File(_) => return files.read_file(&path, false),
             Part::Chart(deployment) => {
-                let refusal = self.read_chart(files, resource, *deployment).err();
-                return refusal.into_iter().for_each(|refusal| self.refuse(files, resource, refusal));
+                if let Err(refusal) = self.read_chart(files, resource, *deployment) {
+                    self.refuse(files, resource, refusal);
+                }
+                return;
             }
             Part::Unread(refusal) => return self.refuse(files, resource, refusal),
             Part::Kustomization { root, .. } => (build_kustomization(&path, &root, self.stop), None),

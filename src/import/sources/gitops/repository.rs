@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use super::refusal::Refusal;
 use crate::import::sources::disk::read_text;
-use crate::import::sources::mapping::{host_and_path, is_main, short_name, source_option};
+use crate::import::sources::mapping::{host_and_path, is_main, short_name, source_option, without_secrets};
 
 /// The fewest digits of a commit that Argo CD accepts. Source: `IsTruncatedCommitSHA` in Argo CD.
 const MIN_COMMIT_DIGITS: usize = 7;
@@ -36,9 +36,10 @@ impl Address {
         self.names.first().map_or("", String::as_str)
     }
 
-    /// The last part of its path, in lower case.
+    /// The name that `git clone` gives its directory.
     pub(super) fn name(&self) -> String {
-        host_and_path(self.url()).trim_end_matches('/').rsplit('/').next().unwrap_or_default().to_owned()
+        let url = without_secrets(self.url());
+        url.trim_end_matches('/').trim_end_matches(".git").rsplit(['/', ':']).next().unwrap_or_default().to_owned()
     }
 
     /// The option that says that the canonical `directory` holds it.

@@ -182,7 +182,7 @@ impl InputFiles {
 
     /// Whether a gap asks for `--charts`.
     pub(crate) fn lacks_charts(&self) -> bool {
-        self.messages.iter().any(|message| message.help.as_ref().is_some_and(|help| help.ends_with(SUPPLY_CHART)))
+        self.messages.iter().any(|message| message.help.as_deref() == Some(SUPPLY_CHART))
     }
 
     /// Whether `--render` followed an Application or a Flux Kustomization.
