@@ -138,7 +138,8 @@ fn a_storage_class_can_free_its_volumes_from_their_zone() {
         let manifests = format!(
             "{{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {{name: a}}, provisioner: {provisioner}, \
              parameters: {{{parameters}}}}}\n---\n\
-             {{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: a}}, spec: {{selector: {{matchLabels: {{a: b}}}}, \
+             {{apiVersion: apps/v1, kind: StatefulSet, metadata: {{name: a}}, \
+             spec: {{selector: {{matchLabels: {{a: b}}}}, \
              template: {{metadata: {{labels: {{a: b}}}}, spec: {{containers: [{{name: a, image: a}}]}}}}, \
              volumeClaimTemplates: [{{metadata: {{name: a}}, spec: {{storageClassName: a}}}}]}}}}\n"
         );

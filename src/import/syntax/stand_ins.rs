@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use super::sniff::is_truncated_header;
 use super::tree::YamlRef;
 
 /// How a Git LFS pointer starts. Source: git-lfs `docs/spec.md`.
@@ -120,13 +121,13 @@ fn reports_error(key: &str, value: &str) -> bool {
         || ERROR_PHRASES.iter().any(|phrase| value.contains(phrase))
 }
 
-/// Whether a document is plain text, other than a number, a version or a switch.
+/// Whether a document is plain text, other than a number, a version, a switch or a damaged object, which is an error.
 fn is_prose(document: YamlRef<'_>) -> bool {
     let is_value = |text: &str| {
         let is_number = text.trim_start_matches('v').starts_with(|c: char| c.is_ascii_digit()) && !text.contains(' ');
         is_number || document.is_quoted() || document.as_bool().is_some()
     };
-    document.text().is_some_and(|text| !is_value(text))
+    document.text().is_some_and(|text| !is_value(text) && !is_truncated_header(text) && !text.contains("apiVersion"))
 }
 
 /// Whether a document among objects says that some are missing. After a warning, a program still prints them all.

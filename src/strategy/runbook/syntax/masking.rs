@@ -7,7 +7,7 @@ use std::ops::Range;
 use super::MAX_DEPTH;
 use super::lexer::{Token, tokenize_from};
 use super::parser::parse_tokens;
-use super::redact::{runs_command, unused_assignments};
+use super::redact::{runs_command, unused_assignments, words_of};
 use super::word::{Document, ShellWord, WordPart, is_variable_name};
 use crate::base::Collect;
 use crate::config::private::{LineScanner, is_harmless};
@@ -54,8 +54,10 @@ struct Excerpt {
 }
 
 impl Excerpt {
+    /// Empty for the range of a token that a syntax error has cut off.
     fn slice(&self, range: Range<usize>) -> Excerpt {
-        Excerpt { text: self.text[range.clone()].to_owned(), origins: self.origins[range].to_vec() }
+        let Some(text) = self.text.get(range.clone()) else { return Excerpt::default() };
+        Excerpt { text: text.to_owned(), origins: self.origins[range].to_vec() }
     }
 
     fn after(&self, offset: usize) -> Excerpt {
@@ -201,8 +203,8 @@ impl Masker {
         self.depth += 1;
         self.scan(word, &tokens);
         self.depth -= 1;
-        let is_program = |(token, _): &(Token, usize)| matches!(token, Token::Word(it) if word.slice(it.byte_range.clone()).is_program());
-        if is_script || tokens.iter().any(is_program) {
+        let has_program = words_of(&tokens).any(|it| word.slice(it.byte_range.clone()).is_program());
+        if is_script || has_program {
             let statements = parse_tokens(tokens, 1, &mut Vec::new());
             for assignment in unused_assignments(&statements) {
                 self.mask(&word.slice(assignment.byte_range.clone()).unquoted().value());

@@ -9,8 +9,8 @@ use super::word::{ShellWord, WordPart};
 use super::{MAX_RUNBOOK_BYTES, Runbook};
 use crate::base::{Collect, DynSort};
 
-/// The commands and their line numbers stay the same. A change of objects can have another effect, so work that out from
-/// `text`.
+/// The commands and their line numbers stay the same. A change of objects can have another effect, so work that out
+/// from `text`.
 pub(crate) fn without_private_values(text: &str) -> String {
     if text.len() > MAX_RUNBOOK_BYTES {
         return text.to_owned();
@@ -124,7 +124,7 @@ impl<'s> Variables<'s> {
     }
 }
 
-fn words_of(tokens: &[(Token, usize)]) -> impl Iterator<Item = &ShellWord> {
+pub(super) fn words_of(tokens: &[(Token, usize)]) -> impl Iterator<Item = &ShellWord> {
     tokens.iter().filter_map(|(token, _)| {
         let (Token::Word(word) | Token::Redirection { target: word, .. }) = token else { return None };
         Some(word)
