@@ -160,3 +160,15 @@ fn a_chart_with_other_workloads_after_an_upgrade_is_a_gap_except_for_argo_cd() {
     run(&dir, "import app.yaml --render").assert_code(0);
     assert_eq!(import(&dir, "app.yaml --render").1, "");
 }
+
+#[test]
+fn a_kustomization_that_patches_itself_is_read_as_it_is_deployed() {
+    let dir = checkout();
+    let web = workload("web").replace("replicas: 1", "replicas: ${N}");
+    let sync = |fields: &str| GIT_REPOSITORY.to_owned() + &kustomization("root", fields);
+    dir.write("cluster/kustomization.yaml", "resources: [sync.yaml]\n");
+    dir.write("cluster/sync.yaml", sync("path: cluster"));
+    dir.write("cluster/built.txt", sync("path: cluster, postBuild: {substitute: {N: '7'}}") + &web);
+    assert_eq!(import(&dir, "cluster/sync.yaml --render"), (vec!["/web".to_owned()], String::new()));
+    run(&dir, "import cluster/sync.yaml --render").assert_stdout_has("replicas = 7");
+}

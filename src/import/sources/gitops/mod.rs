@@ -47,6 +47,8 @@ use crate::import::syntax::unrendered::gitops_resource_warning;
 /// The most Applications and Kustomizations that are followed. An estimate. It ends a chart that generates ever new
 /// Applications.
 const MAX_FOLLOWED: usize = 2000;
+/// How often objects that deploy another definition of themselves are read again. An estimate.
+const MAX_REDEFINITIONS: usize = 8;
 
 pub(super) struct Follower<'a> {
     input: &'a Input,
@@ -61,6 +63,7 @@ pub(super) struct Follower<'a> {
     /// The ApplicationSets that were expanded, by index, with the reasons for what is missing from their Applications.
     expanded: VecMap<usize, VecSet<Refusal>>,
     followed: VecSet<Key>,
+    redefinitions: usize,
     /// The canonical files, kustomizations and charts that followed sources consist of.
     covered: VecSet<PathBuf>,
     /// Those that the sources of the resources that are left out consist of.
@@ -78,6 +81,17 @@ pub(super) struct Follower<'a> {
     messages: Vec<Message>,
 }
 
+/// The input `before` the resource at `index` was read, with the definition that it has deployed of itself in `after`.
+/// `None` if that is the same. The kustomization that bootstraps Flux often patches its own Kustomization.
+fn with_deployed_form(mut before: InputFiles, after: &InputFiles, index: usize) -> Option<InputFiles> {
+    let added = &after.gitops_resources[before.gitops_resources.len()..];
+    let own = &mut before.gitops_resources[index];
+    let is_same = |it: &&Resource| it.role == own.role && it.name() == own.name() && it.namespace() == own.namespace();
+    let deployed = added.iter().find(is_same).filter(|it| it.key() != own.key())?;
+    own.node.value = deployed.node.value.clone();
+    Some(before)
+}
+
 impl<'a> Follower<'a> {
     pub(super) fn new(input: &'a Input, version: Version, stop: &'a AtomicBool) -> Follower<'a> {
         let paths = input.paths.iter().filter_map(|path| path.canonicalize().ok());
@@ -92,6 +106,7 @@ impl<'a> Follower<'a> {
             settled: VecSet::new(),
             expanded: VecMap::new(),
             followed: VecSet::new(),
+            redefinitions: 0,
             covered: VecSet::new(),
             unwanted: VecSet::new(),
             values_files: VecSet::new(),
@@ -177,9 +192,21 @@ impl<'a> Follower<'a> {
         } else if self.followed.len() >= MAX_FOLLOWED {
             self.messages.push(resource.gap(&format!("it has followed {MAX_FOLLOWED} already")));
         } else {
-            self.followed.insert(resource.key());
-            self.covered.extend(paths);
+            let key = resource.key();
+            let is_from_argument = !files.followed_files.contains_key(&resource.file_index);
+            let deploys_itself = is_from_argument && origin(&resource.place).is_some_and(|it| paths.contains(&it));
+            let before = (deploys_itself && self.redefinitions < MAX_REDEFINITIONS).then(|| files.clone());
+            let message_count = self.messages.len();
             self.read(files, index, plan);
+            if let Some(redefined) = before.and_then(|before| with_deployed_form(before, files, index)) {
+                *files = redefined;
+                self.messages.truncate(message_count);
+                self.settled.remove(&index);
+                self.redefinitions += 1;
+                return;
+            }
+            self.followed.insert(key);
+            self.covered.extend(paths);
         }
     }
 
