@@ -2,8 +2,8 @@
 
 use super::change::FieldValues;
 use super::edit::{Edit, FieldPath};
-use super::obstacles::check_template_patchable;
-use super::planner::{ManualChangeReason, NewPdb, PatchPlanner, PlanResult, PlannedEdits};
+use super::obstacles::{ManualChangeReason, check_template_patchable};
+use super::planner::{NewPdb, PatchPlanner, PlanResult, PlannedEdits};
 use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::Collect;
 use crate::config::selector::{HOSTNAME_LABEL, Selector, ZONE_LABEL};

@@ -1,6 +1,6 @@
 //! Edits of one object, and their two written forms: a strategic merge patch and a JSON patch (RFC 6902).
 
-use super::yaml::{CommentedMapEntry, Yaml};
+use super::yaml::{CommentedMapEntry, Yaml, same};
 use crate::base::{Collect, VecSet};
 use crate::import::apps::PodContainer;
 use crate::import::objects::Object;
@@ -95,6 +95,14 @@ impl FieldPath {
         self.whole_field().0.iter().filter_map(key).skip_while(is_frame).collect_vec()
     }
 
+    /// The keys of the path, without the indexes of lists.
+    pub(super) fn keys(&self) -> Vec<&str> {
+        self.0
+            .iter()
+            .filter_map(|step| if let PathStep::Key(key) = step { Some(key.as_str()) } else { None })
+            .collect_vec()
+    }
+
     /// Whether changing the field makes a workload's controller replace its pods.
     pub(super) fn is_in_pod_template(&self) -> bool {
         self.0.starts_with(&FieldPath::new("spec.template").0)
@@ -127,6 +135,13 @@ impl Edit {
 
     pub(super) fn remove(path: FieldPath, reason: &str) -> Edit {
         Edit::set(path, Yaml::Null, reason)
+    }
+
+    /// The edits that turn `old` into `new`.
+    pub(super) fn between(old: &YamlNode, new: &YamlNode) -> Vec<Edit> {
+        let mut edits = Vec::new();
+        add_differences(&mut edits, &FieldPath(Vec::new()), old.root(), new.root());
+        edits
     }
 
     /// Whether this edit completes `previous`: it removes the field that the other excludes, or changes the same list.
@@ -164,6 +179,37 @@ impl Edit {
     pub(super) fn apply(&self, object: &mut YamlNode) {
         let Edit { path, value, .. } = self.wrap_in_missing_parents(object.root());
         set_yaml_at_path(object, &path.0, &value);
+    }
+}
+
+fn add_differences(edits: &mut Vec<Edit>, path: &FieldPath, old: YamlRef<'_>, new: YamlRef<'_>) {
+    match (&old.node.value, &new.node.value) {
+        _ if same(old.node, new.node) => {}
+        (YamlValue::Map(_), YamlValue::Map(_)) => {
+            for (key, value) in new.map_entries() {
+                match old.field(key) {
+                    Some(before) => add_differences(edits, &path.with_key_appended(key), before, value),
+                    None if value.node.is_null() => {}
+                    None => edits.push(Edit::set(path.with_key_appended(key), Yaml::typed(value), "")),
+                }
+            }
+            let removed = old.map_entries().filter(|(key, _)| new.node.child(key).is_none());
+            edits.extend(removed.map(|(key, _)| Edit::remove(path.with_key_appended(key), "")));
+        }
+        (YamlValue::List(before), YamlValue::List(after))
+            if (1..=after.len()).contains(&before.len()) && before[0].text().is_none() =>
+        {
+            let has_containers = path.keys().last().is_some_and(|key| ["containers", "initContainers"].contains(key));
+            let step = if has_containers { PathStep::Container } else { PathStep::Index };
+            for (index, (before, after)) in old.list_items().zip(new.list_items()).enumerate() {
+                add_differences(edits, &path.with_step(step(index)), before, after);
+            }
+            let added = new.list_items().skip(before.len());
+            edits.extend(added.map(|item| Edit::set(path.with_step(PathStep::Append), Yaml::typed(item), "")));
+        }
+        (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), _) => {
+            edits.push(Edit::set(path.clone(), Yaml::typed(new), ""));
+        }
     }
 }
 
@@ -231,7 +277,12 @@ impl<'a> EditedObject<'a> {
         for edit in &self.edits {
             add_to_merge_patch(&mut patch, Some(self.object.yaml), &edit.path.0, edit)?;
         }
-        if let (true, Yaml::Map(entries)) = (self.is_built_in_kind(), patch) { Some(entries) } else { None }
+        if let Yaml::Map(entries) = patch { Some(entries) } else { None }
+    }
+
+    /// Whether kustomize merges the patch as it is meant. It replaces the lists of a custom resource.
+    pub(super) fn is_mergeable(&self) -> bool {
+        self.is_built_in_kind() || self.edits.iter().all(|edit| edit.path.keys().len() == edit.path.0.len())
     }
 
     /// Returns the edits as a JSON patch. It includes a `test` of each edited container's name, so that it fails if the

@@ -79,7 +79,7 @@ fn build_patch_file(edited: &EditedObject<'_>, name_is_unique: bool, names: &mut
     };
     let name = allocate_patch_file_name(names, object, &kind);
     let namespace = object.yaml.text_at("metadata.namespace");
-    let merge_patch = edited.to_strategic_merge_patch();
+    let merge_patch = edited.to_strategic_merge_patch().filter(|_| edited.is_built_in_kind());
     let mut entry = vec![CommentedMapEntry::new("path", name.as_str())];
     // kustomize needs an explicit `target` in two cases: a JSON patch does not name its object, and a namespace may not
     // match yet, because a kustomization sets `namespace` only after it has applied its components.
@@ -124,7 +124,7 @@ fn kubectl_resource_type(edited: &EditedObject<'_>) -> String {
 }
 
 /// Builds the `target` of a kustomize patch. The name is escaped, because kustomize reads it as a regular expression.
-fn kustomize_patch_target(object: &Object<'_>, name_is_unique: bool) -> Yaml {
+pub(super) fn kustomize_patch_target(object: &Object<'_>, name_is_unique: bool) -> Yaml {
     let escape = |c: char| if c.is_alphanumeric() || c == '-' { c.to_string() } else { format!("\\{c}") };
     let mut fields = Vec::new();
     fields.extend((!object.api_group().is_empty()).then(|| CommentedMapEntry::new("group", object.api_group())));
@@ -135,7 +135,7 @@ fn kustomize_patch_target(object: &Object<'_>, name_is_unique: bool) -> Yaml {
 }
 
 /// Adds the fields that identify the object to a merge patch.
-fn with_object_identity(object: &Object<'_>, fields: Vec<CommentedMapEntry>) -> Yaml {
+pub(super) fn with_object_identity(object: &Object<'_>, fields: Vec<CommentedMapEntry>) -> Yaml {
     let mut metadata = vec![CommentedMapEntry::new("name", object.name)];
     metadata.extend(object.yaml.text_at("metadata.namespace").map(|name| CommentedMapEntry::new("namespace", name)));
     let mut rest = Vec::new();

@@ -1,5 +1,6 @@
 //! Turns changes of scenario settings into patches of the Kubernetes objects that the settings were imported from.
 
+mod alone;
 mod availability;
 mod balancers;
 mod change;
@@ -14,7 +15,9 @@ mod obstacles;
 mod planner;
 mod pods;
 mod probe_switches;
+pub(crate) mod readers;
 mod selectors;
+mod unified;
 pub(crate) mod withheld;
 mod yaml;
 

@@ -1,11 +1,15 @@
 //! Why an object or a field must not be patched.
 
 use super::edit::Edit;
-use super::planner::ManualChangeReason;
+
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
+use crate::import::sources::files::InputFiles;
 use crate::import::syntax::tree::YamlRef;
+
+/// Why a patch cannot make a change, as one or more sentences.
+pub(super) type ManualChangeReason = String;
 
 /// Fails unless the workload's own object is in the input, with a pod template that can be changed.
 pub(super) fn check_template_patchable(app: &App<'_>) -> Result<(), ManualChangeReason> {
@@ -38,14 +42,29 @@ pub(super) fn require_unmanaged(object: &Object<'_>) -> Result<(), ManualChangeR
 
 /// Fails if the edit would overwrite a variable, whose value may differ between environments.
 pub(super) fn require_literal(object: &Object<'_>, edit: &Edit) -> Result<(), ManualChangeReason> {
-    match edit.path.find_value_in(object.yaml).is_some_and(has_variable) {
-        true => Err("The field has a variable, so change the value that is substituted for it.".to_owned()),
-        false => Ok(()),
+    match edit.path.find_value_in(object.yaml).and_then(variable_in) {
+        Some(name) => Err(variable_reason(name)),
+        None => Ok(()),
     }
 }
 
-fn has_variable(yaml: YamlRef<'_>) -> bool {
-    yaml.text().is_some_and(|text| text.starts_with('$') || text.contains("${"))
-        || yaml.list_items().any(has_variable)
-        || yaml.map_entries().any(|(_, value)| has_variable(value))
+/// Fails if Argo CD or Flux would keep the field as it is in the cluster.
+pub(super) fn require_applied(object: &Object<'_>, edit: &Edit, files: &InputFiles) -> Result<(), ManualChangeReason> {
+    match files.why_unapplied(object, &edit.path.keys()) {
+        Some(reason) => Err(format!("An edit in Git would not be applied, because {reason}.")),
+        None => Ok(()),
+    }
+}
+
+pub(super) fn variable_reason(name: &str) -> String {
+    format!("The field is set by the variable {name}, so change its value for this environment.")
+}
+
+/// The name of the first variable in a value, such as `REPLICAS` for `${REPLICAS:=2}`.
+pub(super) fn variable_in(yaml: YamlRef<'_>) -> Option<&str> {
+    let Some(text) = yaml.text() else {
+        return yaml.list_items().chain(yaml.map_entries().map(|(_, value)| value)).find_map(variable_in);
+    };
+    let rest = text.split_once("${").map(|(_, rest)| rest).or_else(|| text.strip_prefix('$'))?;
+    rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').find(|word| !word.is_empty())
 }

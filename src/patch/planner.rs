@@ -3,7 +3,9 @@
 use super::change::{self, delay_fields, pdb_fields, period_fields, startup_fields, threshold_fields};
 use super::edit::{Edit, EditedObject, FieldPath};
 use super::notes::{deploy_tool_note, rollout_behavior_warning};
-use super::obstacles::{check_template_patchable, require_literal, require_unmanaged};
+use super::obstacles::{
+    ManualChangeReason, check_template_patchable, require_applied, require_literal, require_unmanaged,
+};
 use super::withheld::{NEEDS_REPLICAS, Withheld};
 use super::yaml::Yaml;
 use super::{ImportedObjects, PatchOutcome, probe_switches};
@@ -19,9 +21,6 @@ use crate::import::sources::files::InputFiles;
 use crate::import::syntax::tree::YamlRef;
 use crate::search::remedies::change::{Change, SettingChange};
 use crate::search::remedies::workload_change::{ManifestChange, PdbChange, WorkloadChange};
-
-/// Why a patch cannot make a change, as one or more sentences.
-pub(super) type ManualChangeReason = String;
 
 /// The edits that make one change, or the reason why the user has to make it by hand.
 pub(super) type PlanResult<'a> = Result<PlannedEdits<'a>, ManualChangeReason>;
@@ -274,6 +273,7 @@ impl<'r, 'a> PatchPlanner<'r, 'a> {
                 .retain(|(object, edit)| EditedObject::would_change(self.object_with_planned_edits(object), edit));
             planned.edits.iter().try_for_each(|(object, _)| require_unmanaged(object))?;
             planned.edits.iter().try_for_each(|(object, edit)| require_literal(object, edit))?;
+            planned.edits.iter().try_for_each(|(object, edit)| require_applied(object, edit, self.files))?;
             self.withheld.unplaced.get(&request).cloned().map_or(Ok(planned), Err)
         });
         let planned = match planned {

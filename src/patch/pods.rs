@@ -3,7 +3,8 @@
 use super::change::FieldValues;
 use super::edit::{Edit, FieldPath};
 use super::harmless;
-use super::planner::{ManualChangeReason, PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
+use super::obstacles::ManualChangeReason;
+use super::planner::{PatchPlanner, PlanResult, PlannedEdits, WorkloadWithServices};
 use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::{Collect, DynSort};
 use crate::import::apps::lifecycle::hooks::{self, PreStopEffect};

@@ -1,6 +1,7 @@
 //! The label selector for a new PodDisruptionBudget or scheduling rule of a workload.
 
-use super::planner::{ManualChangeReason, PatchPlanner};
+use super::obstacles::ManualChangeReason;
+use super::planner::PatchPlanner;
 use super::yaml::{CommentedMapEntry, Yaml};
 use crate::base::Collect;
 use crate::config::selector::Selector;

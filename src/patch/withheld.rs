@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::alone;
 use super::planner::{PatchPlanner, WorkloadWithServices};
 use crate::base::Collect;
 use crate::search::remedies::workload_change::ManifestChange;
@@ -34,14 +35,15 @@ impl Withheld {
 }
 
 impl<'r, 'a> PatchPlanner<'r, 'a> {
-    /// Leaves unpatched each workload whose replica count would rise but has a comment. The known remarks have the
+    /// Leaves unpatched each workload whose replica count would rise, but has a comment or may have to stay 1. The known remarks have the
     /// comment in a release's values for all its workloads, including those that would not grow.
     pub(super) fn withhold_counts(&mut self, counts: &[(&WorkloadWithServices<'_, 'a>, &ManifestChange)]) {
         let known = std::mem::take(&mut self.withheld.remarks);
         let mut found = Vec::new();
         for (subject, change) in counts {
             let object = subject.app.object;
-            let own = self.comment(subject, change).map(remark);
+            let own =
+                self.comment(subject, change).map(remark).or_else(|| alone::remark(subject.app, self.input.objects));
             found.extend(own.or_else(|| known.get(&object.display_name()).cloned()).map(|remark| (object, remark)));
         }
         for (object, remark) in found {

@@ -135,6 +135,17 @@ impl Yaml {
         Some(text)
     }
 
+    /// Each value that is not a mapping with entries, and the keys that lead to it.
+    pub(super) fn leaves(&self) -> Vec<(Vec<String>, Yaml)> {
+        let (Yaml::Map(entries), false) = (self, self.is_empty_map()) else { return vec![(Vec::new(), self.clone())] };
+        let mut leaves = Vec::new();
+        for entry in entries {
+            let below = entry.value.leaves().into_iter();
+            leaves.extend(below.map(|(key, value)| ([vec![entry.key.clone()], key].concat(), value)));
+        }
+        leaves
+    }
+
     pub(super) fn is_empty_map(&self) -> bool {
         matches!(self, Yaml::Map(entries) if entries.is_empty())
     }
@@ -287,6 +298,18 @@ fn format_yaml_scalar(text: &str) -> String {
         }
     }
     quoted + "\""
+}
+
+/// Whether two values are equal, apart from their lines and the order of keys.
+pub(super) fn same(a: &YamlNode, b: &YamlNode) -> bool {
+    match (&a.value, &b.value) {
+        (YamlValue::List(a), YamlValue::List(b)) => a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same(a, b)),
+        (YamlValue::Map(left), YamlValue::Map(right)) => {
+            let has_equal = |(key, value): &(Box<str>, YamlNode)| b.child(key).is_some_and(|other| same(value, other));
+            left.len() == right.len() && left.iter().all(has_equal)
+        }
+        (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), _) => a.value == b.value,
+    }
 }
 
 #[cfg(test)]

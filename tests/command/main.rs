@@ -19,6 +19,7 @@ mod commands;
 mod comparison;
 mod consistency;
 mod counts;
+mod environments;
 mod estimates;
 mod facts;
 mod false_alarms;

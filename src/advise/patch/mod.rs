@@ -1,6 +1,7 @@
 //! Advice as a patch of the imported manifests.
 
 mod by_hand;
+mod readers;
 pub(crate) mod search;
 pub(crate) mod trial;
 
@@ -15,6 +16,7 @@ use crate::import::{Options, import};
 use crate::patch::diff::{DIFF_FILE, SourceDiff};
 use crate::patch::folder::{APPLY_SCRIPT_FILE_NAME, patch_folder_files};
 use crate::patch::helm::{HelmPatch, Limits};
+use crate::patch::readers::Readers;
 use crate::patch::withheld::Withheld;
 use crate::patch::{PatchOutcome, PlannedPatches, plan_patches};
 use crate::scenario::loading::load::Scenario;
@@ -110,11 +112,13 @@ impl Patch {
         &mut self,
         files: &InputFiles,
         options: &Options,
+        readers: &Readers<'_>,
         exec: &ExecOptions<'_>,
     ) -> Result<(), UnusableInput> {
         self.draft.deliver_through_helm(
             files,
             options,
+            readers,
             Limits { stop: exec.stop, is_out_of_time: exec.is_out_of_time },
         )?;
         self.notes = review_notes(&self.draft);
@@ -146,8 +150,8 @@ impl Patch {
     }
 
     /// Turns the changes into a diff of the files that the objects were read from, as far as that is safe.
-    pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, exec: &ExecOptions<'_>) {
-        self.draft.deliver_as_diff(files, exec.stop);
+    pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, readers: &Readers<'_>, exec: &ExecOptions<'_>) {
+        self.draft.deliver_as_diff(files, readers, exec.stop);
         self.notes = review_notes(&self.draft);
     }
 
@@ -174,7 +178,12 @@ impl Patch {
     fn diff_file(&self) -> Option<(String, String)> {
         let by_hand = self.steps_by_hand().into_iter().map(|step| format!("By hand: {step}"));
         let check = |note: &Note| format!("Check before you merge: {}: {}", note.objects.join(", "), note.message);
-        let remarks = by_hand.chain(self.notes.iter().map(check)).collect_vec();
+        let readers = self
+            .diff()?
+            .readers
+            .iter()
+            .map(|name| format!("This also changes {name}, which was simulated and is no worse."));
+        let remarks = readers.chain(by_hand).chain(self.notes.iter().map(check)).collect_vec();
         Some((DIFF_FILE.to_owned(), self.diff()?.render(&remarks)?))
     }
 

@@ -1,6 +1,7 @@
 //! Proposes patches until one makes nothing worse by itself. Each has fewer changes than the one before.
 
 use super::Patch;
+use super::readers::Reach;
 use super::trial::{PatchTrial, PatchVerdicts};
 use crate::advise::clash::Clash;
 use crate::advise::remainder::Remainder;
@@ -10,8 +11,10 @@ use crate::config::DiagnosticRecord;
 use crate::import::Options;
 use crate::import::message::UnusableInput;
 use crate::import::sources::files::InputFiles;
+use crate::import::sources::input::Input;
 use crate::import::summary::Imported;
 use crate::patch::PatchOutcome;
+use crate::patch::readers::Readers;
 use crate::patch::withheld::Withheld;
 use crate::scenario::loading::load::Scenario;
 use crate::search::remedies::change::{Change, SettingChange};
@@ -44,6 +47,8 @@ pub(crate) type Loader<'a> = &'a dyn Fn(&Patch, Imported) -> Result<Scenario, Pa
 pub(crate) struct PatchSearch<'a> {
     pub(crate) advice: &'a Advice,
     pub(crate) scenario: &'a Scenario,
+    /// What `files` were read from.
+    pub(crate) input: &'a Input,
     pub(crate) files: &'a InputFiles,
     pub(crate) options: &'a Options,
     pub(crate) load: Loader<'a>,
@@ -82,9 +87,10 @@ impl PatchSearch<'_> {
     pub(crate) fn run(&self, workloads: usize, exec: &mut ExecOptions<'_>) -> Result<TestedPatch, PatchFailure> {
         // Only the patched manifests show whether a runbook undoes the changes.
         let is_tested = self.is_written || self.scenario.runbook().is_some() || workloads <= AUTO_TEST_WORKLOAD_LIMIT;
+        let readers = Readers::new(self.input, self.files, exec.stop);
         let mut deferred = Vec::new();
         loop {
-            let patch = self.propose(&deferred, exec)?;
+            let patch = self.propose(&deferred, &readers, exec)?;
             if !is_tested {
                 return Ok(TestedPatch::untested(patch));
             }
@@ -97,19 +103,32 @@ impl PatchSearch<'_> {
         }
     }
 
-    /// A patch of which every change has a place.
-    fn propose(&self, deferred: &[usize], exec: &ExecOptions<'_>) -> Result<Patch, PatchFailure> {
+    /// A patch of which every change has a place, and that harms no other environment.
+    fn propose(
+        &self,
+        deferred: &[usize],
+        readers: &Readers<'_>,
+        exec: &mut ExecOptions<'_>,
+    ) -> Result<Patch, PatchFailure> {
         let mut withheld = Withheld::default();
         loop {
             let mut patch = Patch::new(self.advice, self.scenario, self.files, self.options, &withheld, deferred)?;
             withheld.add(patch.withheld());
-            patch.deliver_through_helm(self.files, self.options, exec)?;
+            patch.deliver_through_helm(self.files, self.options, readers, exec)?;
             if self.is_written {
-                patch.deliver_as_diff(self.files, exec);
+                patch.deliver_as_diff(self.files, readers, exec);
             }
-            if !withheld.add(patch.withheld()) {
-                return Ok(patch);
+            if withheld.add(patch.withheld()) {
+                continue;
             }
+            let Some(diff) = &mut patch.draft.diff else { return Ok(patch) };
+            match self.reach(diff, readers, exec)? {
+                Reach::Harmless(names) => diff.readers = names,
+                Reach::Harmful(more) if withheld.add(&more) => continue,
+                // No change accounts for the edits, so none can be left out alone.
+                Reach::Harmful(_) => patch.draft.diff = None,
+            }
+            return Ok(patch);
         }
     }
 
@@ -152,7 +171,7 @@ impl PatchSearch<'_> {
 
     /// Narrows the changes with these indexes down to those of the harmed workloads, and then to those that decide
     /// whether their pods find a node and may leave one.
-    fn likeliest_causes(&self, all: Vec<usize>, is_harmed: &dyn Fn(&str) -> bool) -> Vec<usize> {
+    pub(super) fn likeliest_causes(&self, all: Vec<usize>, is_harmed: &dyn Fn(&str) -> bool) -> Vec<usize> {
         let change = |index: &usize| &self.advice.setting_changes[*index];
         let own = all.iter().copied().filter(|index| change(index).workload().is_some_and(is_harmed)).collect_vec();
         let placement = own.iter().copied().filter(|index| is_placement(change(index))).collect_vec();

@@ -57,7 +57,14 @@ pub struct PatchTrial {
     workloads: Vec<Workload>,
     /// Whether the time budget has kept seeds from running.
     #[serde(skip)]
-    is_cut_short: bool,
+    pub(super) is_cut_short: bool,
+}
+
+/// Whether a trial also runs the worse value of each guess. Its findings are the same either way.
+#[derive(Clone, Copy)]
+pub(super) enum Guesses {
+    Tested,
+    Trusted,
 }
 
 impl Patch {
@@ -165,8 +172,17 @@ impl PatchTrial {
         seeds: u64,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<PatchTrial, SearchFailure> {
+        PatchTrial::run(scenario, seeds, Guesses::Tested, runner)
+    }
+
+    pub(super) fn run(
+        scenario: &Scenario,
+        seeds: u64,
+        guesses: Guesses,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<PatchTrial, SearchFailure> {
         let seeds = seeds.max(1);
-        match PatchTrial::simulate_patched_scenario(scenario, seeds, runner) {
+        match PatchTrial::simulate_patched_scenario(scenario, seeds, guesses, runner) {
             Err(SearchFailure::Broken { never_healthy: Some(_), why, seed, .. }) => Ok(PatchTrial {
                 verdict: Verdict::Refuted,
                 seed,
@@ -186,13 +202,17 @@ impl PatchTrial {
     fn simulate_patched_scenario(
         scenario: &Scenario,
         seeds: u64,
+        guesses: Guesses,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<PatchTrial, SearchFailure> {
         let stop = runner.stop_flag();
         runner.report_progress(&SearchStage::Patch, 0, 0);
         let request = Request { extent: Extent::AtLeast(seeds), is_timed: true, ..Request::new(stop) };
         let mut survey = Survey::take(scenario, request, runner)?;
-        let caveats = survey.test_assumptions(scenario, None, runner)?;
+        let caveats = match guesses {
+            Guesses::Tested => survey.test_assumptions(scenario, None, runner)?,
+            Guesses::Trusted => Caveats::default(),
+        };
         let stress = survey.stress();
         let failures = std::mem::take(&mut survey.failures);
         let findings = survey.findings_without_replays();

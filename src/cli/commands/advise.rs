@@ -8,7 +8,7 @@ use crate::advise::patch::search::{PatchFailure, PatchSearch, TestedPatch};
 use crate::advise::patch::trial::PatchVerdicts;
 use crate::advise::remainder::Remainder;
 use crate::advise::result::Advice;
-use crate::import::Options;
+
 use crate::import::summary::Imported;
 
 use crate::report::export::fixed_scenario;
@@ -129,10 +129,17 @@ impl Adviser<'_> {
         manifests: &ImportedManifests,
         exec: &mut ExecOptions<'_>,
     ) -> Result<TestedPatch, Failure> {
-        let ImportedManifests { files, options, imported } = manifests;
-        let load = |patch: &Patch, imported| self.load_patched(patch, imported, options);
-        let search =
-            PatchSearch { advice, scenario: self.scenario, files, options, load: &load, is_written: self.writes_patch };
+        let ImportedManifests { input, files, options, imported } = manifests;
+        let load = |patch: &Patch, imported| self.load_patched(patch, imported, manifests);
+        let search = PatchSearch {
+            advice,
+            scenario: self.scenario,
+            input,
+            files,
+            options,
+            load: &load,
+            is_written: self.writes_patch,
+        };
         search.run(imported.apps, exec).map_err(|failure| match failure {
             PatchFailure::Search(error) => search_error_to_failure(error),
             PatchFailure::Unusable { .. } => Failure::Internal { message: failure.to_string(), seed: None },
@@ -140,7 +147,12 @@ impl Adviser<'_> {
     }
 
     /// The scenario of the patched manifests, with the options of the command line.
-    fn load_patched(&self, patch: &Patch, imported: Imported, options: &Options) -> Result<Scenario, PatchFailure> {
+    fn load_patched(
+        &self,
+        patch: &Patch,
+        imported: Imported,
+        original: &ImportedManifests,
+    ) -> Result<Scenario, PatchFailure> {
         let mut input = self.input.clone();
         // A `--set` of a key that the patch changes would override the patched value.
         let is_patched = |assignment: &String| {
@@ -150,7 +162,8 @@ impl Adviser<'_> {
         // Loading would warn of the id of a gap that the patch has closed, so the ids are added afterwards.
         let accepted_ids = std::mem::take(&mut input.accept);
         let files = patch.patched_input().clone().into();
-        let manifests = ImportedManifests { imported, files, options: options.clone() };
+        let manifests =
+            ImportedManifests { imported, files, input: original.input.clone(), options: original.options.clone() };
         let patched = ScenarioSource::Manifests(Box::new(manifests)).scenario(&input).map_err(|failure| {
             let text = failure.to_string();
             let problems = if let Failure::InvalidScenario { problems, .. } = failure { problems } else { Vec::new() };

@@ -19,6 +19,7 @@ use crate::import::compose::NO_CLIENTS;
 use crate::import::objects::ObjectFilter;
 use crate::import::runbook::changes::source::Source;
 use crate::import::sources::files::InputFiles;
+use crate::import::sources::input::Input;
 use crate::import::summary::Imported;
 use crate::import::syntax::sniff::is_manifests;
 use crate::import::syntax::versions::parse_version_option;
@@ -49,6 +50,7 @@ pub(crate) enum ScenarioSource {
 /// The input manifest files, the import options, and the scenario generated from them.
 #[derive(Debug)]
 pub(crate) struct ImportedManifests {
+    pub(crate) input: Input,
     pub(crate) files: Arc<InputFiles>,
     pub(crate) options: Options,
     pub(crate) imported: Imported,
@@ -197,7 +199,7 @@ impl ScenarioSource {
             terminal.print_note(&command);
         }
         invocation.missing_sources(&files).iter().for_each(|line| terminal.print_note(line));
-        Ok(ScenarioSource::Manifests(Box::new(ImportedManifests { files: Arc::new(files), options, imported })))
+        Ok(ScenarioSource::Manifests(Box::new(ImportedManifests { input, files: Arc::new(files), options, imported })))
     }
 
     /// Looks up a scenario by name. A local `scenarios/NAME.toml` takes precedence over the built-in scenario, so that

@@ -19,7 +19,7 @@ pub(super) mod rollout;
 pub(super) mod scaling;
 pub(crate) mod scheduling;
 pub(crate) mod settings;
-mod software;
+pub(crate) mod software;
 pub(super) mod stores;
 pub(super) mod unknown_counts;
 pub(super) mod webhooks;

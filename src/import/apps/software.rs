@@ -62,14 +62,14 @@ pub(super) fn is_controller(app: &App<'_>) -> bool {
 }
 
 /// Whether the name of the workload or of an image has one of the space-separated `words`.
-fn is_app_named(app: &App<'_>, words: &str) -> bool {
+pub(crate) fn is_app_named(app: &App<'_>, words: &str) -> bool {
     let mut names = app.containers().map(image_name).chain([app.object.name]);
     names.any(|name| name_contains_listed_word(name, words))
 }
 
 /// Whether the containers' arguments and environment variables turn leader election on or off. `None` if they do not
 /// mention it, and the product has no known default.
-pub(super) fn leader_election_enabled(app: &App<'_>) -> Option<bool> {
+pub(crate) fn leader_election_enabled(app: &App<'_>) -> Option<bool> {
     let mentions =
         args_and_env(app).map(|setting| setting.to_ascii_lowercase().replace('_', "-")).filter_map(|setting| {
             let (name, value) = setting.split_once('=').unwrap_or((&setting, "true"));

@@ -8,7 +8,7 @@ use crate::config::encoding::decode;
 
 /// The maximum total size of the input: 1 GiB. A dump of 5,000 nodes has 300 MB.
 pub(crate) const MAX_BYTES: u64 = 1 << 30;
-pub(super) const CHART_FILE: &str = "Chart.yaml";
+pub(crate) const CHART_FILE: &str = "Chart.yaml";
 
 /// Reads a regular file of moderate size.
 pub(crate) fn read_text(file: &Path) -> Option<String> {

@@ -26,7 +26,7 @@ pub(in crate::import) const MAX_TEXT_BYTES: usize = 4 << 20;
 pub struct InputFiles {
     pub(crate) file_names: FileNames,
     pub(crate) documents: Vec<Document>,
-    pub(in crate::import) messages: Vec<Message>,
+    pub(crate) messages: Vec<Message>,
     /// The server version and missing permissions, if the input includes a live cluster.
     pub(crate) live_cluster: Option<LiveClusterInfo>,
     pub(in crate::import) skipped: Vec<SkippedFile>,
@@ -59,6 +59,8 @@ pub struct InputFiles {
     pub(crate) destination: Option<String>,
     /// The `--source` that each gap asks for, with its value and ready for a shell.
     pub(crate) source_options: Vec<String>,
+    /// The clusters that the Applications also deploy to, if the user chose one.
+    pub(crate) other_destinations: Vec<String>,
     /// The version of the helm that rendered `charts`, such as `4.2.0`, if it told it.
     pub(crate) helm_version: Option<String>,
     /// By file index, for the files that a Flux Kustomization may have changed.

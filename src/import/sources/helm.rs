@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use super::capabilities::{Questions, relevant_objects, served_apis};
 use super::files::InputFiles;
 use super::gitops_resource::ValuesField;
+use super::post_renderers;
 use super::render::{RENDER_TIMEOUT, manifests_from_output, rendered_label};
 use super::staging::Staging;
 use super::subprocess::{self, ProgramOutput, SubprocessError};
@@ -40,6 +41,8 @@ pub(crate) struct Release {
     pub(crate) merged_values: Vec<String>,
     /// `--set` and `--set-string` flags, which override all values. They may hold secrets, so they are never shown.
     pub(crate) parameters: Vec<String>,
+    /// The kustomizations through which Flux passes helm's output.
+    pub(crate) post_renderers: Vec<String>,
     pub(crate) name: Option<String>,
     pub(crate) namespace: Option<String>,
     /// The namespace of the objects that have none, if that need not be the release's.
@@ -75,8 +78,17 @@ impl Release {
         manifests_from_output(output, &format!("helm template {shown}"), &self.chart.display().to_string())
     }
 
-    /// Runs `helm template`.
+    /// Runs `helm template`, and then the post-renderers.
     pub(crate) fn template(&self, version: Version, stop: &AtomicBool) -> Result<ProgramOutput, Message> {
+        let mut output = self.staged_template(version, stop)?;
+        if output.succeeded && !self.post_renderers.is_empty() {
+            output.stdout =
+                post_renderers::apply(&self.post_renderers, &output.stdout, &self.chart.display().to_string(), stop)?;
+        }
+        Ok(output)
+    }
+
+    fn staged_template(&self, version: Version, stop: &AtomicBool) -> Result<ProgramOutput, Message> {
         if self.dependencies.is_empty() && self.chart_values.is_none() {
             return self.run_template(version, stop);
         }

@@ -62,6 +62,8 @@ pub struct Input {
     pub sources: Vec<SourceDirectory>,
     /// The cluster to judge, of those that Applications deploy to. Commas separate several names of one cluster.
     pub destination: Option<String>,
+    /// Whether `sources` were given for another input, so that some may not be needed.
+    pub(crate) inherits_sources: bool,
     /// Manifests in memory, each with its path. Their directory among `paths` is not opened.
     pub(crate) embedded: Vec<(PathBuf, &'static str)>,
 }

@@ -181,9 +181,9 @@ pub(crate) fn local_bases(folder: &Path) -> Vec<PathBuf> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct BuildInputs {
     /// The canonical paths of the kustomization, of its bases, and of every file that they name.
-    pub(super) paths: VecSet<PathBuf>,
+    pub(crate) paths: VecSet<PathBuf>,
     /// Whether a file is named by a URL, or a resource is missing and may be the name of a repository.
-    pub(super) has_remote: bool,
+    pub(crate) has_remote: bool,
     /// The configurations of plugins that only generate Secrets.
     pub(super) secret_generators: VecSet<PathBuf>,
     /// The files of a `secretGenerator` that do not exist, usually because Git ignores them.

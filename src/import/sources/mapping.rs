@@ -28,7 +28,7 @@ const MAIN_REVISIONS: [&str; 4] = ["", "HEAD", "main", "master"];
 pub struct SourceDirectory {
     /// `REPOSITORY[@REVISION]`. Both parts can contain `@`, so it is split only when it is compared with a source.
     name: String,
-    directory: PathBuf,
+    pub(crate) directory: PathBuf,
 }
 
 impl FromStr for SourceDirectory {

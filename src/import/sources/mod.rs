@@ -24,6 +24,7 @@ pub(crate) mod mapping;
 mod outline;
 #[cfg(feature = "cli")]
 pub(crate) mod packaging;
+mod post_renderers;
 pub(super) mod read;
 pub(crate) mod render;
 mod staging;

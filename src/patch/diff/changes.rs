@@ -15,10 +15,12 @@ pub(in crate::patch) struct ObjectChange {
     pub(super) patched: YamlNode,
     /// The outermost key of each edited setting, such as `replicas` or `lifecycle`.
     pub(super) keys: Vec<String>,
-    /// The title and the manifest of the workload's new PDB.
-    pub(super) pdb: Option<(String, YamlNode)>,
+    /// The title and the manifest of each new PDB: that of a workload, or those of a release.
+    pub(super) pdbs: Vec<(String, YamlNode)>,
     /// The titles, such as `Deployment shop/web`, of the workloads for whose sake the object changes.
     pub(super) subjects: VecSet<String>,
+    /// The indexes of the requests that need it.
+    pub(super) requests: Vec<usize>,
     /// How to make the change by hand, if no patch file has it.
     pub(super) instruction: Option<String>,
 }
@@ -26,7 +28,7 @@ pub(in crate::patch) struct ObjectChange {
 impl ObjectChange {
     /// Whether it edits or creates the object with this title.
     pub(super) fn has_object(&self, title: &str) -> bool {
-        self.title == title || self.pdb.as_ref().is_some_and(|(pdb, _)| pdb == title)
+        self.title == title || self.pdbs.iter().any(|(pdb, _)| pdb == title)
     }
 }
 
@@ -43,8 +45,9 @@ pub(in crate::patch) fn object_changes(planner: &PatchPlanner<'_, '_>, files: &I
             copies: copies.filter(|index| is_same_definition(&objects[*index], object)).collect_vec(),
             patched: object.yaml.node.clone(),
             keys: Vec::new(),
-            pdb: None,
+            pdbs: Vec::new(),
             subjects: VecSet::new(),
+            requests: Vec::new(),
             instruction: None,
         }
     };
@@ -52,14 +55,16 @@ pub(in crate::patch) fn object_changes(planner: &PatchPlanner<'_, '_>, files: &I
     for (identity, edited) in &planner.edited_objects {
         let keys = edited.edits.iter().filter_map(|edit| edit.path.setting().into_iter().next()).collect_vec();
         let subjects = edited.subjects.clone();
+        let requests = edited.requests.iter().map(|(_, request)| *request).collect_vec();
         changes.insert(
             *identity,
-            ObjectChange { patched: edited.node.clone(), keys, subjects, ..unchanged(&edited.object) },
+            ObjectChange { patched: edited.node.clone(), keys, subjects, requests, ..unchanged(&edited.object) },
         );
     }
     for pdb in &planner.new_pdbs {
         let change = changes.entry(pdb.workload.identity()).or_insert_with(|| unchanged(&pdb.workload));
-        change.pdb = Some((pdb.title(), pdb.manifest.to_node(1)));
+        change.pdbs.push((pdb.title(), pdb.manifest.to_node(1)));
+        change.requests.extend(pdb.request);
         change.subjects.insert(pdb.workload.display_name());
     }
     changes.into_values().collect_vec()

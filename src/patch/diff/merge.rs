@@ -5,21 +5,9 @@
 
 use crate::base::Collect;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
-use crate::patch::yaml::Yaml;
+use crate::patch::yaml::{Yaml, same};
 
-pub(super) const POD_LABELS: &str = "spec.template.metadata.labels";
-
-/// Whether two values are equal, apart from their lines and the order of keys.
-pub(super) fn same(a: &YamlNode, b: &YamlNode) -> bool {
-    match (&a.value, &b.value) {
-        (YamlValue::List(a), YamlValue::List(b)) => a.len() == b.len() && a.iter().zip(b).all(|(a, b)| same(a, b)),
-        (YamlValue::Map(left), YamlValue::Map(right)) => {
-            let has_equal = |(key, value): &(Box<str>, YamlNode)| b.child(key).is_some_and(|other| same(value, other));
-            left.len() == right.len() && left.iter().all(has_equal)
-        }
-        (YamlValue::Scalar { .. } | YamlValue::List(_) | YamlValue::Map(_), _) => a.value == b.value,
-    }
-}
+const POD_LABELS: &str = "spec.template.metadata.labels";
 
 /// Each method returns `None` if the source does not have the value that the change starts from.
 pub(super) struct Merge<'a> {
@@ -37,8 +25,11 @@ impl Merge<'_> {
 
     /// A new PDB as it belongs beside the source: named after it, and with a namespace only if the source has one.
     pub(super) fn pdb(&self, planned: &YamlNode) -> Option<YamlNode> {
-        let suffix = planned.root().text_at("metadata.name")?.strip_prefix(self.imported.text_at("metadata.name")?)?;
-        let name = format!("{}{suffix}", self.source.text_at("metadata.name")?);
+        let name = planned.root().text_at("metadata.name")?;
+        let name = match name.strip_prefix(self.imported.text_at("metadata.name")?) {
+            Some(suffix) => format!("{}{suffix}", self.source.text_at("metadata.name")?),
+            None => name.to_owned(),
+        };
         let namespace = self.source.text_at("metadata.namespace").map(|it| ("namespace", it.into()));
         let metadata = Yaml::map([("name", name.into())].into_iter().chain(namespace));
         let mut pdb = self.adopt(planned);

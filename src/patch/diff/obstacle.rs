@@ -1,16 +1,16 @@
 //! Why an edit is left out of the diff.
 
+use crate::patch::unified::Unreachable;
+
 /// The messages follow an instruction that names the object.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Obstacle {
     #[error("It was not read from a file that defines it.")]
     NoFile,
-    #[error("Its file is outside the Git checkout or, without one, the current directory.")]
-    Outside,
     #[error("Its file is generated, so the edit would be overwritten: change its source, or patch it in an overlay.")]
     Generated,
-    #[error("The name of its file needs quoting in a diff.")]
-    FileName,
+    #[error(transparent)]
+    Path(#[from] Unreachable),
     #[error("Its file is not plain YAML in UTF-8.")]
     Format,
     #[error("Its file is encrypted with SOPS.")]
@@ -27,11 +27,8 @@ pub(super) enum Obstacle {
     Layout,
     #[error("A kustomization sets the same field.")]
     Overridden,
-    #[error("Another overlay of its file has a PDB for the pods, or sets the same field.")]
-    OtherOverlay,
-    /// Has the overlay's index among the neighbors, whose name follows the message.
-    #[error("The API server would then reject another overlay of its file:")]
-    Breaks(usize),
+    #[error("{}", crate::patch::obstacles::variable_reason(.0))]
+    Variable(String),
     #[error("The kustomization does not build the tested object from an edited file.")]
     Build,
     #[error("The edited file does not read back as the tested object.")]

@@ -3,15 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
-use super::merge::POD_LABELS;
 use crate::base::{Collect, VecMap};
-use crate::import::objects::kinds::Kind;
-use crate::import::objects::{FlattenedObjects, Object, labels_at};
+
 use crate::import::sources::disk::read_text;
-use crate::import::sources::files::InputFiles;
+
 use crate::import::sources::kustomize::{BuildInputs, KUSTOMIZATION_FILE_NAMES, local_bases};
 use crate::import::sources::render::build_copy;
-use crate::import::sources::walk::{WalkEntry, walk_directory};
+
 use crate::import::syntax::tree::{YamlNode, YamlRef};
 use crate::import::syntax::yaml::parse_whole;
 
@@ -26,9 +24,11 @@ pub(super) struct Overlay {
     pub(super) root: PathBuf,
     /// The directories of its bases and components, and `root`.
     pub(super) folders: Vec<PathBuf>,
+    /// The kustomizations that the build starts from: that in `root`, and those that Flux adds.
+    tops: Vec<PathBuf>,
     /// The files that are listed as resources.
     pub(super) resources: Vec<PathBuf>,
-    /// Its own kustomization file, and the patch files that this names.
+    /// The kustomization file of each folder, and the patch files that these name.
     pub(super) own_patches: Vec<PathBuf>,
     overrides: Vec<Override>,
 }
@@ -55,16 +55,16 @@ impl Overlay {
             read_kustomization(&root)?;
         }
         let tops = listed.iter().filter(|path| path.is_dir()).chain([&root]).collect_vec();
-        let patches_of = |top: &&PathBuf| Some(own_patches(top, read_kustomization(top)?.root()));
-        let own_patches =
-            tops.iter().filter(|top| top.starts_with(&root)).filter_map(patches_of).flatten().collect_vec();
         let bases = tops.iter().flat_map(|top| local_bases(top)).filter_map(|base| base.canonicalize().ok());
         let folders = bases.chain(tops.iter().copied().cloned()).collect_vec();
+        let tops = tops.into_iter().cloned().collect_vec();
         let resources = listed.iter().filter(|path| path.is_file()).cloned().collect_vec();
-        let mut overlay = Overlay { root, folders: folders.clone(), resources, own_patches, overrides: Vec::new() };
+        let mut overlay =
+            Overlay { root, folders: folders.clone(), tops, resources, own_patches: Vec::new(), overrides: Vec::new() };
         for folder in folders {
             let Some(node) = read_kustomization(&folder) else { continue };
             let fields = node.root();
+            overlay.own_patches.extend(own_patches(&folder, fields));
             let resources = fields.items_at("resources").filter_map(|it| folder.join(it.text()?).canonicalize().ok());
             overlay.resources.extend(resources.filter(|path| path.is_file()));
             let count = |entry| Override { text: format!("replicas {}", words(entry)), is_broad: false };
@@ -76,37 +76,23 @@ impl Overlay {
         Some(overlay)
     }
 
-    /// All kustomizations below a directory. Empty if it is too large to search.
-    pub(super) fn find_all(directory: &Path) -> Vec<Overlay> {
-        let read = |entry: &WalkEntry| {
-            let WalkEntry::File(file, _) = entry else { return None };
-            let is_kustomization = KUSTOMIZATION_FILE_NAMES.iter().any(|name| file.ends_with(name));
-            Overlay::read(file.parent().filter(|_| is_kustomization)?)
-        };
-        walk_directory(directory, &[]).unwrap_or_default().iter().filter_map(read).collect_vec()
-    }
-
     pub(super) fn uses(&self, file: &Path) -> bool {
         self.resources.iter().any(|resource| resource == file)
     }
 
-    /// Whether a resource has a PDB that may be for `workload`. Files for which `is_known` holds are not read.
-    pub(super) fn may_have_pdb(&self, workload: &Object<'_>, is_known: &dyn Fn(&Path) -> bool) -> bool {
-        let labels = labels_at(workload.yaml, POD_LABELS);
-        // If kustomize supplies the selector, the source does not show which pods are the workload's.
-        let lacks_selector = workload.yaml.get("spec.selector").is_none();
-        let may_select = |pdb: &Object<'_>| {
-            let wanted = labels_at(pdb.yaml, "spec.selector.matchLabels");
-            // The overlay may add the labels that the source lacks.
-            let known = wanted.iter().filter(|(key, _)| labels.iter().any(|(own, _)| own == key)).collect_vec();
-            let fits = !known.is_empty() && known.iter().all(|label| labels.contains(label));
-            pdb.kind == Kind::Pdb && (lacks_selector || fits || wanted.is_empty() || pdb.name == workload.name)
-        };
-        let has_pdb = |path: &PathBuf| {
-            let files = read_text(path).and_then(|text| InputFiles::of_text("", &text).ok()).unwrap_or_default();
-            FlattenedObjects::from_documents(&files.documents).objects.iter().any(may_select)
-        };
-        self.resources.iter().filter(|path| !is_known(path)).any(has_pdb)
+    /// The kustomizations through which it includes `file`, from its own to the one that lists the file.
+    pub(super) fn layers(&self, file: &Path) -> Vec<Layer> {
+        let mut pending = self.tops.iter().filter_map(|top| Layer::read(top)).map(|layer| vec![layer]).collect_vec();
+        while let Some(layers) = pending.pop() {
+            let resources = layers.last().map(Layer::resources).unwrap_or_default();
+            if resources.iter().any(|resource| resource == file) {
+                return layers;
+            }
+            let bases = resources.iter().filter(|it| layers.iter().all(|layer| layer.folder != **it));
+            pending
+                .extend(bases.filter_map(|base| Layer::read(base)).map(|base| [layers.clone(), vec![base]].concat()));
+        }
+        Vec::new()
     }
 
     /// Whether the overlay may set the field `key` of the object `name`. It is not built, so any mention counts.
@@ -114,10 +100,44 @@ impl Overlay {
         self.overrides.iter().any(|it| it.text.contains(key) && (it.is_broad || it.text.contains(name)))
     }
 
+    /// The edited files without the new files of other kustomizations.
+    pub(super) fn relevant<'p>(&self, edited: &VecMap<&'p Path, String>) -> VecMap<&'p Path, String> {
+        let is_own = |path: &Path| path.exists() || self.folders.iter().any(|folder| path.parent() == Some(folder));
+        edited.iter().filter(|(path, _)| is_own(path)).map(|(path, text)| (*path, text.clone())).collect_map()
+    }
+
     /// Builds a temporary copy of the kustomization, in which the files of `edited` have that text.
     pub(super) fn build(&self, edited: &VecMap<&Path, String>, stop: &AtomicBool) -> Option<Vec<u8>> {
         let inputs = BuildInputs::of(&self.root);
         build_copy(&self.root, &inputs, edited, stop)?.ok()
+    }
+}
+
+/// One kustomization of an [`Overlay`].
+#[derive(Clone, Debug)]
+pub(super) struct Layer {
+    pub(super) folder: PathBuf,
+    pub(super) file: PathBuf,
+    fields: YamlNode,
+}
+
+impl Layer {
+    fn read(folder: &Path) -> Option<Layer> {
+        let file = KUSTOMIZATION_FILE_NAMES.iter().find_map(|name| folder.join(name).canonicalize().ok())?;
+        Some(Layer { folder: folder.to_owned(), file, fields: read_kustomization(folder)? })
+    }
+
+    fn resources(&self) -> Vec<PathBuf> {
+        let entries = ["resources", "bases"].into_iter().flat_map(|field| self.fields.root().items_at(field));
+        entries.filter_map(|entry| self.folder.join(entry.text()?).canonicalize().ok()).collect_vec()
+    }
+
+    pub(super) fn text(&self, field: &str) -> Option<&str> {
+        self.fields.root().text_at(field)
+    }
+
+    pub(super) fn own_patches(&self) -> Vec<PathBuf> {
+        own_patches(&self.folder, self.fields.root())
     }
 }
 

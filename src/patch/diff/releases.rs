@@ -2,19 +2,33 @@
 
 use super::changes::ObjectChange;
 use super::editor::with_merged;
+use super::values_maps::{MapEdit, take_map_edits};
 use crate::base::VecSet;
 use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::sources::files::InputFiles;
 use crate::import::sources::values;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
 use crate::patch::helm::{ChartEdits, ValuesEdit};
+use crate::patch::readers::Readers;
 use crate::patch::yaml::Yaml;
 
-/// Replaces those of `changes` that `charts` make.
-pub(super) fn move_into_values(changes: &mut Vec<ObjectChange>, charts: &ChartEdits, files: &InputFiles) {
+/// Replaces those of `changes` that `charts` make. Returns the values that go into the ConfigMaps of releases instead.
+pub(super) fn move_into_values(
+    changes: &mut Vec<ObjectChange>,
+    charts: &ChartEdits,
+    files: &InputFiles,
+    readers: &Readers<'_>,
+) -> Vec<MapEdit> {
     changes.retain(|change| charts.fixes.iter().all(|fix| fix.title != change.title));
     let objects = FlattenedObjects::from_documents(&files.documents).objects;
-    charts.values.iter().for_each(|edit| add_change(changes, edit, &objects));
+    let mut maps = Vec::new();
+    for mut edit in charts.values.iter().cloned() {
+        maps.extend(take_map_edits(&mut edit, &objects, files, readers));
+        if !edit.values.is_empty_map() || !edit.patches.is_empty() || !edit.pdbs.is_empty() {
+            add_change(changes, &edit, &objects);
+        }
+    }
+    maps
 }
 
 /// How to make the edit by hand.
@@ -44,20 +58,46 @@ fn add_change(changes: &mut Vec<ObjectChange>, edit: &ValuesEdit, objects: &[Obj
         copies: Vec::from_iter(copy),
         patched: copy.map_or_else(values::empty, |index| objects[index].yaml.node.clone()),
         keys: vec!["values".to_owned()],
-        pdb: None,
+        pdbs: Vec::new(),
         subjects: VecSet::new(),
+        requests: Vec::new(),
         instruction: None,
     });
-    if edit_release(&mut change.patched, &field.path, edit.values.clone()).is_none() {
+    let has_values = edit_release(&mut change.patched, &field.path, edit.values.clone()).is_some();
+    if !has_values || add_post_renderer(&mut change.patched, &edit.patches).is_none() {
         change.copies.clear();
     }
-    let step = instruction(edit);
-    change.instruction = Some(match change.instruction {
-        Some(earlier) => format!("{earlier}, and {step}"),
-        None => format!("{} ({}): {step}", field.owner, field.place),
-    });
+    if !edit.values.is_empty_map() {
+        let step = instruction(edit);
+        change.instruction = Some(match change.instruction {
+            Some(earlier) => format!("{earlier}, and {step}"),
+            None => format!("edit {} ({}): {step}", field.owner, field.place),
+        });
+    }
+    change.pdbs.extend(edit.pdbs.iter().cloned());
+    change.requests.extend(&edit.requests);
     change.subjects.extend(edit.subjects.iter().cloned());
     changes.push(change);
+}
+
+/// Gives a HelmRelease a last post-renderer with these patches, if there are any.
+fn add_post_renderer(release: &mut YamlNode, patches: &[Yaml]) -> Option<()> {
+    if patches.is_empty() {
+        return Some(());
+    }
+    let renderer = Yaml::map([("kustomize", Yaml::map([("patches", Yaml::List(patches.to_vec()))]))]);
+    append(entry(release, "spec")?, "postRenderers", &renderer)
+}
+
+/// Adds an item to the list under `key`, which may be missing.
+pub(super) fn append(node: &mut YamlNode, key: &str, item: &Yaml) -> Option<()> {
+    let list = entry(node, key)?;
+    let item = item.to_node(list.line);
+    match &mut list.value {
+        YamlValue::List(items) => items.push(item),
+        YamlValue::Map(_) | YamlValue::Scalar { .. } => list.value = YamlValue::List(vec![item]),
+    }
+    Some(())
 }
 
 /// Merges `added` into the values at `path`, which are a mapping or the text of one. `None` if they cannot be edited.

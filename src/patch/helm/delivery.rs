@@ -2,20 +2,23 @@
 
 use super::installed::Installed;
 use super::search::{Problem, Progress, Search, Status};
-use super::{Fix, Goal, HelmPatch, Limits, PLACEHOLDER_NAME, ValuesEdit};
+use super::{Fix, Goal, HelmPatch, Limits, PLACEHOLDER_NAME, ValuesEdit, flux};
 use crate::base::Collect;
 use crate::import::message::UnusableInput;
+use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::sources::files::InputFiles;
 use crate::import::{Options, import_with};
-use crate::patch::diff::unified::WorkDir;
 use crate::patch::edit::EditedObject;
 use crate::patch::notes::HELM_NOTE;
 use crate::patch::planner::{NewPdb, PatchPlanner};
+use crate::patch::readers::Readers;
+use crate::patch::unified::WorkDir;
 use crate::patch::withheld::Withheld;
 use crate::patch::yaml::Yaml;
 use crate::patch::{PlannedPatches, apply_patches_to_input, folder};
 
-const GLOBAL_NOTE: &str = "the diff changes what its chart renders by default, so check the chart's other releases.";
+const GLOBAL_NOTE: &str =
+    "the diff changes what its chart renders by default, so check its releases outside this checkout.";
 const UNNAMED_NOTE: &str = "a new value has the name `release-name`. Run advise again with the real --release-name.";
 
 enum Route {
@@ -23,11 +26,21 @@ enum Route {
     /// The values file of the patch.
     Values,
     PostRenderer,
+    /// The post-renderer of the HelmRelease, in the diff.
+    Flux,
     /// Has the reason.
     ByHand(String),
 }
 
-fn route(release: &Progress<'_>, fix: &Fix, status: &Status, limits: Limits<'_>) -> Route {
+/// The fixes of a release that no edit of its values or templates in the diff makes.
+struct Routed {
+    /// For the patch's own values file or post-renderer.
+    foreign: Vec<Fix>,
+    by_flux: Vec<Fix>,
+}
+
+/// `flux` is the HelmRelease, if it may get a post-renderer.
+fn route(release: &Progress<'_>, flux: Option<&Object<'_>>, fix: &Fix, status: &Status, limits: Limits<'_>) -> Route {
     let installed = &release.installed;
     let is_own = fix.template.as_ref().is_some_and(|template| installed.owns(template));
     let runs_helm = installed.chart.release.values_field.is_none();
@@ -40,11 +53,17 @@ fn route(release: &Progress<'_>, fix: &Fix, status: &Status, limits: Limits<'_>)
             "The chart refuses that with these values; set the count and run `helm template` to see why.".to_owned()
         }
         _ if runs_helm && !is_own && !has_duplicates => return Route::PostRenderer,
+        // The chart may derive a list of peers from its count.
+        Some(problem) if fix.sets_replicas() => format!("The value {}.", describe(problem)),
+        _ if flux.is_some_and(|it| fix.fits_in(it)) && !has_duplicates => return Route::Flux,
         Some(problem) => format!("The value {}.", describe(problem)),
         None if (limits.is_out_of_time)() => "The time budget ran out before its place was found.".to_owned(),
         None if is_own => format!("No value sets {field}, and no edit of its template changes only that."),
         None if runs_helm => format!("No value sets {field}, and a post-renderer fails on the chart's duplicate key."),
-        None => format!("No value sets {field}, and its template is not in the checkout."),
+        None if installed.chart.release.values_field.as_ref().is_some_and(|it| it.is_chart_remote) => {
+            format!("No value sets {field}. If the chart is your own, pass its directory with --source to get a diff.")
+        }
+        None => format!("No value sets {field}, and its template is outside the checkout."),
     })
 }
 
@@ -66,22 +85,25 @@ impl PlannedPatches {
         &mut self,
         files: &InputFiles,
         options: &Options,
+        readers: &Readers<'_>,
         limits: Limits<'_>,
     ) -> Result<(), UnusableInput> {
         if self.fixes.iter().all(|fix| fix.template.is_none()) {
             return Ok(());
         }
         let directory = WorkDir::current();
-        let search = Search::run(Installed::all(files, directory.as_ref()), &self.fixes, limits);
+        let search = Search::run(Installed::all(files, directory.as_ref(), readers), &self.fixes, limits);
         self.withheld.remarks.extend(search.remarks.clone());
         let is_piped = |fix: &&Fix| files.charts.iter().all(|chart| chart.file_index != fix.file_index);
         let mut foreign = self.fixes.iter().filter(is_piped).cloned().collect_vec();
+        let objects = FlattenedObjects::from_documents(&files.documents).objects;
         for release in &search.releases {
-            foreign.extend(self.route_fixes(release, limits));
-            self.record_values(release, &search);
+            let Routed { foreign: more, by_flux } = self.route_fixes(release, &objects, limits);
+            foreign.extend(more);
+            self.record_values(release, &search, &by_flux, &objects);
         }
         self.charts.texts = search.texts.clone();
-        // A post-renderer is for one release, and Argo CD and Flux run none of the user's.
+        // This post-renderer is a script for one release, which Argo CD and Flux do not run.
         let charts =
             foreign.iter().filter_map(|fix| Some((fix.file_index, &fix.template.as_ref()?.chart))).collect_set();
         let post_rendered =
@@ -100,12 +122,17 @@ impl PlannedPatches {
         Ok(())
     }
 
-    /// Returns the fixes that are for the patch's own values file or post-renderer.
-    fn route_fixes(&mut self, release: &Progress<'_>, limits: Limits<'_>) -> Vec<Fix> {
+    fn route_fixes(&mut self, release: &Progress<'_>, objects: &[Object<'_>], limits: Limits<'_>) -> Routed {
+        let flux = flux::release(&release.installed, objects);
         let mut foreign = Vec::new();
+        let mut by_flux = Vec::new();
         for (fix, status) in release.fixes.iter().zip(&release.statuses) {
-            match route(release, fix, status, limits) {
+            match route(release, flux, fix, status, limits) {
                 Route::Diff => self.charts.fixes.push(fix.clone()),
+                Route::Flux => {
+                    self.charts.fixes.push(fix.clone());
+                    by_flux.push(fix.clone());
+                }
                 Route::Values => foreign.push(fix.clone()),
                 Route::PostRenderer => {
                     foreign.push(fix.clone());
@@ -115,14 +142,17 @@ impl PlannedPatches {
                 }
                 Route::ByHand(reason) => self.leave_by_hand(fix, &reason),
             }
+            for file in &status.files {
+                self.charts.requests.entry(file.clone()).or_default().extend(fix.requests.iter().copied());
+            }
             if status.is_global {
                 self.add_note(GLOBAL_NOTE, fix);
             }
         }
-        foreign
+        Routed { foreign, by_flux }
     }
 
-    pub(in crate::patch) fn leave_by_hand(&mut self, fix: &Fix, reason: &str) {
+    fn leave_by_hand(&mut self, fix: &Fix, reason: &str) {
         self.withheld.unplaced.extend(fix.requests.iter().map(|request| (*request, reason.to_owned())));
     }
 
@@ -131,10 +161,10 @@ impl PlannedPatches {
         titles.extend((!titles.contains(&fix.title)).then(|| fix.title.clone()));
     }
 
-    fn record_values(&mut self, release: &Progress<'_>, search: &Search<'_>) {
+    fn record_values(&mut self, release: &Progress<'_>, search: &Search<'_>, by_flux: &[Fix], objects: &[Object<'_>]) {
         let chart = release.installed.chart;
         let reads_edit = search.texts.keys().any(|path| release.installed.reads(path));
-        self.charts.readers.extend(reads_edit.then_some(chart.file_index));
+
         if let Some(field) = chart.release.values_field.as_ref().filter(|it| it.needs_new_version && reads_edit) {
             self.charts.versioned.insert(chart.release.chart.clone(), field.owner.clone());
         }
@@ -144,15 +174,22 @@ impl PlannedPatches {
         {
             self.add_note(UNNAMED_NOTE, fix);
         }
-        let Some((field, values)) = chart.release.values_field.as_ref().zip(release.own_values(&search.draft)) else {
+        let values = release.own_values(&search.draft);
+        let Some(field) = chart.release.values_field.as_ref().filter(|_| values.is_some() || !by_flux.is_empty())
+        else {
             return;
         };
-        self.charts.values.push(ValuesEdit {
+        let mut edit = ValuesEdit {
             field: field.clone(),
-            values: values.clone(),
+            values: values.cloned().unwrap_or(Yaml::Map(Vec::new())),
             has_parameters: field.is_complete && !chart.release.parameters.is_empty(),
+            patches: Vec::new(),
+            pdbs: Vec::new(),
+            requests: release.fixes.iter().flat_map(|fix| fix.requests.iter().copied()).collect_vec(),
             subjects: release.fixes.iter().flat_map(|fix| fix.subjects.iter().cloned()).collect_set(),
-        });
+        };
+        edit.add_post_rendered(by_flux, objects);
+        self.charts.values.push(edit);
     }
 
     /// `release` is `None` if the user rendered the chart. `tree` has the values that go with the post-renderer.

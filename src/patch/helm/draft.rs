@@ -35,9 +35,19 @@ pub(super) struct Candidate {
     /// The values to set, each with its path below `key`. A null removes its key.
     pub(super) assignments: Vec<(Key, Yaml)>,
     pub(super) splice: Option<Splice>,
+    /// The chart's `values.yaml` and the default of `key`, if the splice reads a new value.
+    pub(super) declaration: Option<(PathBuf, Yaml)>,
 }
 
 impl Candidate {
+    /// The files that it edits if its values go to `home`.
+    pub(super) fn files(&self, home: Option<Home>) -> Vec<PathBuf> {
+        let values = if let Some(Home::File(path)) = home { Some(path) } else { None };
+        let template = self.splice.as_ref().map(|splice| splice.file.clone());
+        let defaults = self.declaration.as_ref().map(|(file, _)| file.clone());
+        [values, template, defaults].into_iter().flatten().collect_vec()
+    }
+
     /// Whether both cannot be tried at once, because one would overwrite the other.
     pub(super) fn excludes(&self, other: &Candidate) -> bool {
         let sets_values = !self.assignments.is_empty() && !other.assignments.is_empty();
@@ -57,6 +67,12 @@ impl Draft {
     pub(super) fn add(&mut self, candidate: &Candidate, home: Option<Home>) {
         self.splices.extend(candidate.splice.clone());
         let Some(home) = home else { return };
+        if let Some((file, empty)) = candidate.declaration.clone() {
+            let defaults = Home::File(file);
+            if defaults != home {
+                self.values.entry(defaults).or_insert(Yaml::Map(Vec::new())).set(&candidate.key, empty);
+            }
+        }
         let values = self.values.entry(home).or_insert(Yaml::Map(Vec::new()));
         for (below, value) in &candidate.assignments {
             values.set(&[&candidate.key[..], below].concat(), value.clone());

@@ -51,6 +51,10 @@ pub(super) fn candidates(
             pdb_candidates(manifest, fixed, &sites.of(object.child("spec")?.child(SELECTOR)?)?, &subject)?
         }
     };
+    for candidate in all.iter_mut().filter(|candidate| candidate.splice.is_some()) {
+        candidate.declaration =
+            candidate.assignments.first().and_then(|(_, it)| release.declaration(&candidate.key, it));
+    }
     let has_own_values = release.home(&[String::new()]).is_some_and(|home| !release.is_default(&home));
     let is_unnamed = release.chart.release.name.is_none();
     // A value cannot refer to the release's real name.
@@ -67,7 +71,7 @@ pub(super) fn candidates(
 }
 
 fn with_value(splice: Splice, name: NewValue, value: &Yaml) -> Candidate {
-    Candidate { key: name.key, assignments: vec![(Vec::new(), value.clone())], splice: Some(splice) }
+    Candidate { key: name.key, assignments: vec![(Vec::new(), value.clone())], splice: Some(splice), declaration: None }
 }
 
 /// The edit that states a new PDB, and those that read it from a value.
@@ -87,6 +91,8 @@ struct Field<'s> {
     /// The name of its container, unless that is the first.
     container: Option<String>,
     key: String,
+    /// What a value for it is called, in words.
+    name: String,
     /// Null if the fix only removes an entry.
     value: Yaml,
     /// The entry that it replaces, or else the one that it precedes.
@@ -123,7 +129,14 @@ impl<'s> Field<'s> {
         };
         let value = path.find_value_in(fixed.root()).map_or(Yaml::Null, Yaml::typed);
         let container = path.further_container().and_then(|it| it.find_value_in(fixed.root())?.text_at("name"));
-        Some(Field { container: container.map(str::to_owned), key, value, site, replaced })
+        Some(Field {
+            container: container.map(str::to_owned),
+            name: value_name(&path.setting(), &key),
+            key,
+            value,
+            site,
+            replaced,
+        })
     }
 
     fn splice(&self, text: String) -> Splice {
@@ -137,7 +150,7 @@ impl<'s> Field<'s> {
         if self.value == Yaml::Null {
             return (is_plain.then(|| self.splice(String::new())), Vec::new());
         }
-        let set = |key| Candidate { key, assignments: vec![(Vec::new(), self.value.clone())], splice: None };
+        let set = |key| Candidate { key, assignments: vec![(Vec::new(), self.value.clone())], ..Candidate::default() };
         let is_same_key = !is_plain && self.site.entry.key == self.key;
         let existing = subject.keys_read_at(&self.site).into_iter().filter(|_| is_same_key).map(set).collect_vec();
         // A second value for a count would silently override whoever scales with the first.
@@ -146,7 +159,7 @@ impl<'s> Field<'s> {
         }
         let entry = Yaml::map([(self.key.as_str(), self.value.clone())]);
         let stated = is_plain.then(|| self.splice(entry.render_at(self.site.entry.column, Indents::DEFAULT)));
-        let name = camel_case(self.key.rsplit('/').next().unwrap_or_default());
+        let name = camel_case(&self.name);
         let beside = subject.beside(&self.site, &name).filter(|_| !is_plain);
         let names = beside.into_iter().chain(subject.new_values(&self.site, &self.qualified(&name, fix)));
         let read = |name: NewValue| with_value(self.splice(self.reading(&name.expression)), name, &self.value);
@@ -176,6 +189,15 @@ impl<'s> Field<'s> {
             text += &format!("{margin}{{{{- else }}}}\n{}", self.site.template.copy(self.replaced.clone()));
         }
         text + &format!("{margin}{{{{- end }}}}\n")
+    }
+}
+
+/// A key within a hook or a probe, such as `sleep`, says nothing without its parents. `setting` ends with `key`.
+fn value_name(setting: &[String], key: &str) -> String {
+    match setting {
+        [first, rest @ ..] if first == "lifecycle" && !rest.is_empty() => rest.join(" "),
+        [first, _, ..] if first.ends_with("Probe") => setting.join(" "),
+        _ => key.rsplit('/').next().unwrap_or_default().to_owned(),
     }
 }
 

@@ -13,8 +13,9 @@ use crate::import::sources::helm::{Release, RenderedChart};
 use crate::import::sources::subprocess::ProgramOutput;
 use crate::import::sources::values;
 use crate::import::syntax::file_names::TemplatePath;
-use crate::patch::diff::editor::Source;
-use crate::patch::diff::unified::WorkDir;
+use crate::patch::diff::editor::{Source, with_merged};
+use crate::patch::readers::Readers;
+use crate::patch::unified::WorkDir;
 use crate::patch::yaml::Yaml;
 
 /// The most files and directories of a chart that is edited, since each rendering copies them. An estimate. It also
@@ -58,11 +59,17 @@ fn list_chart(root: &Path) -> Option<Vec<Entry>> {
 
 impl<'a> Installed<'a> {
     /// `directory` is where the diff is applied.
-    pub(super) fn all(files: &'a InputFiles, directory: Option<&'a WorkDir>) -> Vec<Installed<'a>> {
+    pub(super) fn all(
+        files: &'a InputFiles,
+        directory: Option<&'a WorkDir>,
+        readers: &Readers<'_>,
+    ) -> Vec<Installed<'a>> {
         let mut all = files.charts.iter().map(|chart| Installed::new(chart, files, directory)).collect_vec();
         for index in 0..all.len() {
-            let is_shared =
-                |path: &Path| all.iter().enumerate().any(|(other, it)| other != index && it.uses_values(path));
+            let is_shared = |path: &Path| {
+                let mut others = all.iter().enumerate().filter(|(other, _)| *other != index);
+                others.any(|(_, it)| it.uses_values(path)) || readers.count(path) > 0
+            };
             all[index].file = all[index].choose_file(&is_shared);
         }
         all
@@ -142,6 +149,24 @@ impl<'a> Installed<'a> {
     /// Whether `home` has the chart's defaults, which every release of it gets.
     pub(super) fn is_default(&self, home: &Home) -> bool {
         self.default_values().is_some_and(|path| *home == Home::File(path))
+    }
+
+    /// The chart's `values.yaml`, and the empty value that declares the new `key` there. `None` if the file lacks the
+    /// key's parent, since a loop over that would then find another entry in every release.
+    pub(super) fn declaration(&self, key: &[String], value: &Yaml) -> Option<(PathBuf, Yaml)> {
+        let path = self.default_values().filter(|path| self.is_editable_values(path))?;
+        let text = original_text(&path)?;
+        let defaults = values::parse(&text)?;
+        let (name, parents) = key.split_last()?;
+        let parent = parents.iter().try_fold(&defaults, |node, step| node.child(step))?;
+        let empty = match value {
+            Yaml::Map(_) => Yaml::Map(Vec::new()),
+            Yaml::List(_) => Yaml::List(Vec::new()),
+            Yaml::Null | Yaml::Bool(_) | Yaml::Integer(_) | Yaml::Text(_) => "".into(),
+        };
+        let mut declared = Yaml::Map(Vec::new());
+        declared.set(key, empty.clone());
+        (parent.child(name).is_none() && with_merged(&text, &declared).is_some()).then_some((path, empty))
     }
 
     /// Whether the user maintains the template, as opposed to a dependency that helm downloads.

@@ -3,6 +3,7 @@
 mod counts;
 mod delivery;
 mod draft;
+mod flux;
 mod hooks;
 mod installed;
 mod keys;
@@ -20,6 +21,7 @@ use std::sync::atomic::AtomicBool;
 
 use serde::Serialize;
 
+use super::diff::Requests;
 use super::edit::{Edit, FieldPath};
 use super::folder::PatchFile;
 use super::planner::{NewPdb, PatchPlanner};
@@ -30,6 +32,7 @@ use crate::import::sources::files::InputFiles;
 use crate::import::sources::gitops_resource::ValuesField;
 use crate::import::sources::helm::Release;
 use crate::import::syntax::file_names::TemplatePath;
+use crate::import::syntax::tree::YamlNode;
 
 /// The name that `helm template` gives a release without one.
 const PLACEHOLDER_NAME: &str = "release-name";
@@ -63,10 +66,9 @@ pub(crate) struct HelmPatch {
 pub(super) struct ChartEdits {
     /// The new text of values files and templates, by canonical path.
     pub(super) texts: VecMap<PathBuf, String>,
+    pub(super) requests: Requests,
     pub(super) values: Vec<ValuesEdit>,
     pub(super) fixes: Vec<Fix>,
-    /// The file indexes of the releases that read one of `texts`.
-    pub(super) readers: VecSet<u32>,
     /// The directory of each edited chart that Flux deploys only with a new version, and one of its releases.
     pub(super) versioned: VecMap<PathBuf, String>,
 }
@@ -77,6 +79,11 @@ pub(super) struct ValuesEdit {
     pub(super) field: ValuesField,
     pub(super) values: Yaml,
     pub(super) has_parameters: bool,
+    /// The patches for a post-renderer of a HelmRelease, and the new PDBs that it cannot add, each with its title.
+    pub(super) patches: Vec<Yaml>,
+    pub(super) pdbs: Vec<(String, YamlNode)>,
+    /// The indexes of the requests that need the values.
+    pub(super) requests: Vec<usize>,
     /// The titles of the workloads for whose sake the release changes.
     pub(super) subjects: VecSet<String>,
 }

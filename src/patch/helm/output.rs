@@ -39,6 +39,11 @@ impl HelmPatch {
         files
     }
 
+    /// The titles of the objects that the post-renderer patches or adds.
+    pub(in crate::patch) fn patched_objects(&self) -> impl Iterator<Item = &str> {
+        self.patches.iter().map(|file| file.title.as_str())
+    }
+
     fn flux_fields(&self) -> Option<Yaml> {
         let patch = |(target, text): (&Yaml, &str)| Yaml::map([("target", target.clone()), ("patch", text.into())]);
         let patches =

@@ -13,6 +13,9 @@ const MAX_NAMES: usize = 5;
 const COMMON_WORDS: [&str; 8] =
     ["deployment", "deploy", "statefulset", "daemonset", "stateful", "daemon", "set", "pdb"];
 
+/// The values that charts keep in the section of a workload, the most specific first.
+const WORKLOAD_KEYS: [&str; 6] = ["resources", "replicaCount", "replicas", "readinessProbe", "livenessProbe", "image"];
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct NewValue {
     /// Such as `.Values.web.lifecycle` or `$service.lifecycle`.
@@ -70,8 +73,25 @@ impl Subject<'_> {
         parents.find_map(|parent| self.below(&parent, name).filter(|_| parent.last() != Some(&VALUES)))
     }
 
-    /// The keys to try, best first: in the workload's own section of the values, and then at their top. A key that the
-    /// chart has already is left alone, since other releases may set it.
+    /// The value `name` beside those that the object at `site` reads for its pods, or else in the section that it reads
+    /// most of its values from. `None` if that is the top of the values.
+    fn beside_own(&self, site: &Site<'_>, name: &str) -> Option<NewValue> {
+        let chains = site.template.in_document(site.line).into_iter().flat_map(|it| it.references());
+        let mut chains = chains.filter(|chain| chain.contains(&VALUES) && !chain.contains(&"global")).collect_vec();
+        chains.retain(|chain| chain.last() != Some(&VALUES));
+        let parent_of =
+            |key: &&str| chains.iter().find_map(|chain| Some(&chain[..chain.iter().position(|it| it == key)?]));
+        let top_section = |chain: &'_ Vec<&str>| chain.iter().position(|part| *part == VALUES).map_or(0, |at| at + 2);
+        let is_most_read =
+            |section: &&[&str]| 2 * chains.iter().filter(|it| it.starts_with(section)).count() > chains.len();
+        let mut sections =
+            chains.iter().filter(|chain| chain.len() > top_section(chain)).map(|chain| &chain[..top_section(chain)]);
+        let section = WORKLOAD_KEYS.iter().find_map(parent_of).or_else(|| sections.find(is_most_read))?;
+        self.below(section, name).filter(|_| section.last() != Some(&VALUES))
+    }
+
+    /// The keys to try, best first: beside the values that the workload reads, in the section that is named after it,
+    /// and then at the top. A key that the chart has already is left alone, since other releases may set it.
     pub(super) fn new_values(&self, site: &Site<'_>, name: &str) -> Vec<NewValue> {
         let chains = site.template.nearby(site.line).iter().flat_map(|it| it.references()).collect_vec();
         let scope = site.template.scope(site.line);
@@ -80,7 +100,7 @@ impl Subject<'_> {
         let (direct, relative): (Vec<_>, Vec<_>) = chains.into_iter().partition(|chain| chain.contains(&VALUES));
         let direct = direct.into_iter().map(|chain| from_root(chain, is_rebound)).collect_vec();
         let sections = self.keys.sections_of(self.name);
-        let mut all = Vec::new();
+        let mut all = Vec::from_iter(self.beside_own(site, name).filter(|_| !is_rebound && !is_called));
         for section in &sections {
             let key = [&section[..], &[name.to_owned()]].concat();
             let prefixes = direct.iter().flat_map(|chain| (1..=chain.len()).map(|length| &chain[..length]));

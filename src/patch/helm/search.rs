@@ -4,6 +4,7 @@
 //! separated if the result is wrong.
 
 use std::collections::VecDeque;
+use std::path::PathBuf;
 
 use super::counts::Count;
 use super::draft::{Candidate, Draft, Home, Texts};
@@ -39,6 +40,8 @@ pub(super) struct Status {
     pub(super) is_made: bool,
     /// Whether its edit reaches every release of the chart.
     pub(super) is_global: bool,
+    /// The files that its edit changes.
+    pub(super) files: Vec<PathBuf>,
     pub(super) problem: Option<Problem>,
 }
 
@@ -265,9 +268,11 @@ impl<'a> Search<'a> {
             return self.try_apart(release, batch, Some(Problem::Shared));
         };
         for (index, candidate) in &batch {
-            let is_global =
-                self.home(release, candidate).is_none_or(|it| self.releases[release].installed.is_default(&it));
-            self.releases[release].statuses[*index].is_global = is_global;
+            let home = self.home(release, candidate);
+            let progress = &mut self.releases[release];
+            let status = &mut progress.statuses[*index];
+            status.is_global = home.as_ref().is_none_or(|home| progress.installed.is_default(home));
+            status.files = candidate.files(home);
         }
         for (index, trial) in others.into_iter().chain([(release, trial)]) {
             self.releases[index].keep(trial);

@@ -210,6 +210,14 @@ impl<'t> Template<'t> {
         earlier.chain(later).collect_vec()
     }
 
+    /// The actions of the YAML document around a line: those before it, the nearest first, and then those after it.
+    pub(super) fn in_document(&self, line: usize) -> Vec<&Action<'t>> {
+        let is_separator = |line: &usize| self.line(*line).starts_with("---");
+        let start = (0..line).rfind(is_separator).unwrap_or(0);
+        let end = (line + 1..self.line_count()).find(is_separator).unwrap_or(self.line_count());
+        self.actions_in(start..line + 1).iter().rev().chain(self.actions_in(line + 1..end)).collect_vec()
+    }
+
     /// The entry that starts on a line, if its key is plain text.
     pub(super) fn entry(&self, line: usize) -> Option<Entry<'t>> {
         let text = self.line(line).trim_end();

@@ -93,5 +93,5 @@ fn spellings(key: Key, mut assignments: Vec<(Key, Yaml)>, keys: &Keys, fix: &Fix
         let knows_all = all[0].iter().all(|(below, _)| is_known(below));
         all.insert(if knows_all { all.len() } else { 0 }, switches);
     }
-    all.into_iter().map(|assignments| Candidate { key: key.clone(), assignments, splice: None }).collect_vec()
+    all.into_iter().map(|assignments| Candidate { key: key.clone(), assignments, ..Candidate::default() }).collect_vec()
 }

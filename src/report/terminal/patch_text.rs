@@ -190,6 +190,13 @@ fn print_first_steps(page: &mut Page, written: &WrittenPatch<'_>, room: usize) {
     shown.iter().for_each(|step| page.paragraph("  - ", step));
 }
 
+/// Names the other environments that the diff changes.
+fn print_readers(page: &mut Page, written: &WrittenPatch<'_>) {
+    if let Some(diff) = written.diff.filter(|diff| !diff.readers.is_empty() && written.folder.is_some()) {
+        page.paragraph("  ", &format!("The diff also changes {} (simulated, and no worse).", diff.readers.join(", ")));
+    }
+}
+
 fn print_deferral(page: &mut Page, written: &WrittenPatch<'_>) {
     if written.patch.deferred > 0 {
         let changes = counted(written.patch.deferred as u64, "change");
@@ -200,6 +207,7 @@ fn print_deferral(page: &mut Page, written: &WrittenPatch<'_>) {
 /// Sums up the review notes and the restarts, and says why a patch or the diff is missing.
 fn print_reminders(page: &mut Page, written: &WrittenPatch<'_>) {
     let patch = written.patch;
+    print_readers(page, written);
     print_deferral(page, written);
     if let Some((workload, remark)) = patch.withheld().remarks.iter().next() {
         let text = format!("No patch for {workload}. {remark}");
@@ -273,6 +281,7 @@ fn print_details(page: &mut Page, written: &WrittenPatch<'_>) {
         print_helm_fixes(page, helm);
     }
     print_list(page, "Left to do by hand:", &patch.steps_by_hand());
+    print_readers(page, written);
     print_deferral(page, written);
     if let Some(diff) = written.diff.filter(|diff| diff.files.is_empty()) {
         let edits = diff.manual.iter().map(|edit| &edit.instruction).collect_vec();

@@ -121,6 +121,7 @@ impl Destinations {
             return;
         }
         files.destination = Some(self.chosen.join(", "));
+        files.other_destinations = named.into_iter().filter(|name| !self.chosen.contains(name)).collect_vec();
         files.messages.extend(self.alias_warning());
         self.remove_others(files);
     }

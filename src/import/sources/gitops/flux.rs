@@ -8,20 +8,17 @@ use super::repository::{Repository, relative};
 use super::source::Located;
 use crate::base::Collect;
 use crate::import::sources::disk::read_text;
-use crate::import::sources::flux_build::Extended;
+use crate::import::sources::flux_build::{Extended, REPLACING_FIELDS, Settings, mapping};
 use crate::import::sources::gitops_resource::Resource;
 use crate::import::sources::kustomize::{BuildInputs, KUSTOMIZATION_FILE_NAMES};
 use crate::import::sources::values;
 use crate::import::sources::walk::MAX_LEVELS;
 use crate::import::syntax::pattern::GlobPattern;
-use crate::import::syntax::tree::{Lists, YamlNode, YamlRef, YamlValue};
+use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 
 const KUSTOMIZATION_FIELDS: &str = "path sourceRef targetNamespace interval retryInterval timeout prune wait force \
     dependsOn healthChecks healthCheckExprs serviceAccountName deletionPolicy decryption validation postBuild \
     components ignoreMissingComponents images patches commonMetadata namePrefix nameSuffix buildMetadata ignore";
-/// The settings that replace a field of the directory's kustomization, each with that field.
-const REPLACING_FIELDS: [(&str, &str); 3] =
-    [("targetNamespace", "namespace"), ("namePrefix", "namePrefix"), ("nameSuffix", "nameSuffix")];
 /// The lists that Flux adds to those of the directory's kustomization.
 const ADDED_FIELDS: [&str; 3] = ["components", "images", "patches"];
 /// The labels and annotations that say whether Flux applies an object.
@@ -64,7 +61,7 @@ fn extend(spec: YamlRef<'_>, directory: &Path, parts: &[Part], repository: &Repo
         None => list_as_resources(&listed, directory),
     };
     let unreadable = || format!("it cannot add to the kustomization of `{}`", relative(directory).display());
-    let mut kustomization = kustomization.ok_or_else(unreadable)?;
+    let kustomization = kustomization.ok_or_else(unreadable)?;
     let mut components = Vec::new();
     for name in spec.items_at("components").filter_map(YamlRef::text) {
         if directory.join(name).exists() || !spec.is_true_at("ignoreMissingComponents") {
@@ -72,16 +69,7 @@ fn extend(spec: YamlRef<'_>, directory: &Path, parts: &[Part], repository: &Repo
             components.push(YamlNode::string(name, 1));
         }
     }
-    append(&mut kustomization, "components", components);
-    append(&mut kustomization, "patches", spec.items_at("patches").map(|it| it.node.clone()).collect_vec());
-    if let Some(images) = spec.field("images") {
-        kustomization.merge(&mapping("images", images.node.clone()), Lists::ByName);
-    }
-    for (setting, field) in REPLACING_FIELDS {
-        if let Some(text) = spec.text_at(setting).filter(|text| !text.is_empty()) {
-            kustomization.merge(&mapping(field, YamlNode::string(text, 1)), Lists::Replace);
-        }
-    }
+    let settings = Settings { spec: spec.node.clone(), components };
     let mut inputs = BuildInputs::default();
     listed.iter().for_each(|path| inputs.add(path));
     if !inputs.is_within(&repository.root) {
@@ -89,11 +77,14 @@ fn extend(spec: YamlRef<'_>, directory: &Path, parts: &[Part], repository: &Repo
     }
     listed.retain(|path| path != directory);
     let file = own.unwrap_or_else(|| directory.join(KUSTOMIZATION_FILE_NAMES[0]));
-    Ok(Extended { directory: directory.to_owned(), file, text: values::flow_style(&kustomization), listed, inputs })
-}
-
-fn mapping(key: &str, value: YamlNode) -> YamlNode {
-    YamlNode { line: 1, value: YamlValue::Map(vec![(key.into(), value)]) }
+    Ok(Extended {
+        directory: directory.to_owned(),
+        file,
+        text: settings.added_to(kustomization),
+        settings,
+        listed,
+        inputs,
+    })
 }
 
 /// A link to a file is listed by its target, which can be outside `directory`.
@@ -105,13 +96,4 @@ fn list_as_resources(paths: &[PathBuf], directory: &Path) -> Option<YamlNode> {
         resources.push(YamlNode::string(&name, 1));
     }
     Some(mapping("resources", YamlNode { line: 1, value: YamlValue::List(resources) }))
-}
-
-fn append(kustomization: &mut YamlNode, field: &str, more: Vec<YamlNode>) {
-    if more.is_empty() {
-        return;
-    }
-    let own = kustomization.root().items_at(field).map(|item| item.node.clone());
-    let list = YamlNode { line: 1, value: YamlValue::List(own.chain(more).collect_vec()) };
-    kustomization.merge(&mapping(field, list), Lists::Replace);
 }

@@ -275,7 +275,7 @@ impl<'a> Follower<'a> {
         self.destinations.finish(files);
         // Without a destination, not all sources have been asked for.
         if !files.messages.iter().any(|message| message.is_error) {
-            files.messages.extend(self.stated.unused());
+            files.messages.extend(self.stated.unused().into_iter().filter(|_| !self.input.inherits_sources));
         }
     }
 

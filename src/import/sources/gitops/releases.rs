@@ -16,12 +16,12 @@ use crate::import::sources::disk::read_text;
 use crate::import::sources::flux_variables::SecretKeys;
 use crate::import::sources::gitops_resource::{Resource, Role};
 use crate::import::sources::helm::{Release, SKIP_SCHEMA_FLAG};
-use crate::import::sources::values;
+use crate::import::sources::{post_renderers, values};
 use crate::import::syntax::tree::{Lists, YamlNode, YamlRef};
 
 const RELEASE_FIELDS: &str = "chart chartRef interval releaseName targetNamespace storageNamespace dependsOn timeout \
     maxHistory serviceAccountName persistentClient driftDetection install upgrade test rollback uninstall valuesFrom \
-    values commonMetadata postRenderStrategy waitStrategy healthCheckExprs";
+    values commonMetadata postRenderers postRenderStrategy waitStrategy healthCheckExprs";
 const CHART_FIELDS: &str = "chart version sourceRef interval reconcileStrategy valuesFiles ignoreMissingValuesFiles \
     verify";
 /// The fields of `spec.chart.spec` if `spec.chart.kind` is `OCIRepository`.
@@ -111,6 +111,7 @@ impl Context<'_> {
         {
             installed.parameters.push(SKIP_SCHEMA_FLAG.to_owned());
         }
+        installed.post_renderers = root.items_at("spec.postRenderers").map(kustomization).collect::<Result<_, _>>()?;
         let mut merged = values::empty();
         let mut targets = Vec::new();
         for reference in root.items_at("spec.valuesFrom") {
@@ -244,6 +245,17 @@ fn oci_chart(spec: YamlRef<'_>) -> Result<RemoteChart, Refusal> {
     let version = first_some([spec.text_at("ref.semver"), spec.text_at("ref.tag")]).unwrap_or_default().to_owned();
     let chart = spec.text_at("url").and_then(|url| RemoteChart::in_registry(url, version));
     Ok(chart.ok_or("its OCIRepository has no URL")?)
+}
+
+/// The text of the kustomization for an entry of `postRenderers`.
+fn kustomization(renderer: YamlRef<'_>) -> Result<String, Refusal> {
+    check_fields(renderer, "kustomize", "patches images")?;
+    let mut fields = values::parse(&format!("resources: [{}]", post_renderers::RESOURCE)).unwrap_or_else(values::empty);
+    fields.merge(
+        renderer.field("kustomize").ok_or("it has a post-renderer other than `kustomize`")?.node,
+        Lists::Replace,
+    );
+    Ok(values::flow_style(&fields))
 }
 
 /// Source: fluxcd/helm-controller, `ShortenName`.

@@ -99,6 +99,10 @@ impl Sources<'_> {
         let repository = match repositories.pop() {
             Some(only) if repositories.is_empty() => only,
             Some(_) => return Err(format!("the input defines the {} `{}` twice", source.kind, source.name).into()),
+            // Without a remote, nothing could tell the checkout from that repository even if it were in the input.
+            None if source.kind == GIT_REPOSITORY && self.locator.home.remotes().is_empty() => {
+                self.locator.git(&source.address(None, None))?
+            }
             None => self.stated(user, source, &source.address(None, None), path, "is not in the input")?,
         };
         Ok(Located { directory: repository.directory(path)?, repository })

@@ -4,7 +4,7 @@ use super::*;
 fn edit(text: &str, wanted: &str) -> Result<String, Obstacle> {
     let source = Source::parse(text.to_owned()).ok_or(Obstacle::Format)?;
     let (mut documents, _) = parse_whole(wanted).expect("the YAML is valid");
-    let rewrite = Rewrite { old: &source.documents[0].node, new: documents.remove(0), added: None };
+    let rewrite = Rewrite { old: &source.documents[0].node, new: documents.remove(0), added: Vec::new() };
     source.edit(&[&rewrite])
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use similar::udiff::UnifiedDiffHunk;
 use similar::{DiffOp, TextDiff};
 
-use super::obstacle::Obstacle;
+
 use crate::base::Collect;
 use crate::config::is_unsafe;
 use crate::config::private::LineScanner;
@@ -13,9 +13,18 @@ use crate::config::private::LineScanner;
 /// The most unchanged lines on each side of a change. Source: the default of `git diff`.
 const CONTEXT_LINES: usize = 3;
 
+/// Why a diff cannot name a file.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Unreachable {
+#[error("Its file is outside the Git checkout or, without one, the current directory.")]
+    Outside,
+    #[error("The name of its file needs quoting in a diff.")]
+    FileName,
+    }
+
 /// The directory in which the diff is applied.
 #[derive(Debug)]
-pub(in crate::patch) struct WorkDir {
+pub(super) struct WorkDir {
     path: PathBuf,
     /// The top of its Git checkout, or else `path`.
     pub(super) top: PathBuf,
@@ -24,7 +33,7 @@ pub(in crate::patch) struct WorkDir {
 }
 
 impl WorkDir {
-    pub(in crate::patch) fn current() -> Option<WorkDir> {
+    pub(super) fn current() -> Option<WorkDir> {
         let path = Path::new(".").canonicalize().ok()?;
         let top = path.ancestors().find(|it| it.join(".git").exists()).unwrap_or(&path).to_owned();
         let prefix = path.strip_prefix(&top).ok()?.iter().map(|part| format!("{}/", part.display())).collect();
@@ -32,19 +41,19 @@ impl WorkDir {
     }
 
     /// Whether the diff can edit a canonical path.
-    pub(in crate::patch) fn reaches(&self, path: &Path) -> bool {
+    pub(super) fn reaches(&self, path: &Path) -> bool {
         self.name(path).is_ok()
     }
 
     /// The name of a canonical path in the checkout, relative to this directory.
-    pub(super) fn name(&self, file: &Path) -> Result<String, Obstacle> {
+    pub(super) fn name(&self, file: &Path) -> Result<String, Unreachable> {
         let mut parents = self.path.ancestors().take_while(|it| it.starts_with(&self.top)).enumerate();
         let below = |(levels, parent)| Some(PathBuf::from("../".repeat(levels)).join(file.strip_prefix(parent).ok()?));
-        let relative = parents.find_map(below).ok_or(Obstacle::Outside)?;
+        let relative = parents.find_map(below).ok_or(Unreachable::Outside)?;
         let parts = relative.iter().map(|part| part.to_str()).collect::<Option<Vec<_>>>();
-        let name = parts.ok_or(Obstacle::FileName)?.join("/");
+        let name = parts.ok_or(Unreachable::FileName)?.join("/");
         let needs_quotes = name.contains(|it| is_unsafe(it) || matches!(it, '"' | '\\'));
-        if needs_quotes { Err(Obstacle::FileName) } else { Ok(name) }
+        if needs_quotes { Err(Unreachable::FileName) } else { Ok(name) }
     }
 
     /// This directory's path below the top of the checkout, if git must run there. It skips the files outside its own
