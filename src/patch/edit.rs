@@ -117,6 +117,26 @@ fn yaml_child_at_step<'n>(parent: YamlRef<'n>, step: &PathStep) -> Option<YamlRe
     }
 }
 
+/// An advised change that needs an edit.
+#[derive(Clone, Debug)]
+pub(super) struct Request {
+    /// Its position among the advised changes.
+    pub(super) index: usize,
+    /// The keys that lead to the field or value that it sets. Empty if it has none of its own.
+    pub(super) keys: Vec<String>,
+}
+
+impl Request {
+    pub(super) fn new(index: usize, keys: &[&str]) -> Request {
+        Request { index, keys: keys.iter().map(|key| (*key).to_owned()).collect_vec() }
+    }
+
+    /// Whether it sets the field at `keys`, or a part of it.
+    pub(super) fn concerns(&self, keys: &[String]) -> bool {
+        !self.keys.is_empty() && (self.keys.starts_with(keys) || keys.starts_with(&self.keys))
+    }
+}
+
 /// A change to one field of a Kubernetes object, with the reason for the change.
 #[derive(Clone, Debug)]
 pub(super) struct Edit {

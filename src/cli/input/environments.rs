@@ -155,7 +155,9 @@ impl Invocation<'_> {
             Selection::Exclude(others) => {
                 words.extend(self.paths.iter().map(|it| path_argument(it)));
                 let pattern = |path: &PathBuf| path_argument(path) + if path.is_dir() { "/*" } else { "" };
-                words.extend(["--exclude".to_owned(), others.iter().map(pattern).collect_vec().join(",")]);
+                if !others.is_empty() {
+                    words.extend(["--exclude".to_owned(), others.iter().map(pattern).collect_vec().join(",")]);
+                }
             }
         }
         self.command_line(words, &sources)

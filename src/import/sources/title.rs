@@ -33,7 +33,9 @@ impl Input {
         };
         let name = Path::new(name?);
         let parent = shared.parent().filter(|_| is_entry_point).and_then(path_in_checkout).unwrap_or_default();
-        Some(parent.join(name).to_string_lossy().into_owned())
+        let title = parent.join(name).to_string_lossy().into_owned();
+        // The last values file stands for the environment of a chart.
+        Some(self.values.last().map_or_else(|| title.clone(), |file| format!("{title} with {}", file.display())))
     }
 }
 

@@ -5,6 +5,7 @@ use crate::import::checks::duplicates::is_same_definition;
 use crate::import::objects::{FlattenedObjects, Object, ObjectId};
 use crate::import::sources::files::InputFiles;
 use crate::import::syntax::tree::YamlNode;
+use crate::patch::edit::Request;
 use crate::patch::planner::PatchPlanner;
 
 #[derive(Clone, Debug)]
@@ -19,8 +20,7 @@ pub(in crate::patch) struct ObjectChange {
     pub(super) pdbs: Vec<(String, YamlNode)>,
     /// The titles, such as `Deployment shop/web`, of the workloads for whose sake the object changes.
     pub(super) subjects: VecSet<String>,
-    /// The indexes of the requests that need it.
-    pub(super) requests: Vec<usize>,
+    pub(super) requests: Vec<Request>,
     /// How to make the change by hand, if no patch file has it.
     pub(super) instruction: Option<String>,
 }
@@ -55,7 +55,7 @@ pub(in crate::patch) fn object_changes(planner: &PatchPlanner<'_, '_>, files: &I
     for (identity, edited) in &planner.edited_objects {
         let keys = edited.edits.iter().filter_map(|edit| edit.path.setting().into_iter().next()).collect_vec();
         let subjects = edited.subjects.clone();
-        let requests = edited.requests.iter().map(|(_, request)| *request).collect_vec();
+        let requests = edited.requests.iter().map(|(path, index)| Request::new(*index, &path.keys())).collect_vec();
         changes.insert(
             *identity,
             ObjectChange { patched: edited.node.clone(), keys, subjects, requests, ..unchanged(&edited.object) },
@@ -64,7 +64,7 @@ pub(in crate::patch) fn object_changes(planner: &PatchPlanner<'_, '_>, files: &I
     for pdb in &planner.new_pdbs {
         let change = changes.entry(pdb.workload.identity()).or_insert_with(|| unchanged(&pdb.workload));
         change.pdbs.push((pdb.title(), pdb.manifest.to_node(1)));
-        change.requests.extend(pdb.request);
+        change.requests.extend(pdb.request.map(|index| Request::new(index, &[])));
         change.subjects.insert(pdb.workload.display_name());
     }
     changes.into_values().collect_vec()

@@ -30,6 +30,7 @@ use crate::base::{Collect, VecMap, VecSet};
 use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::sources::files::InputFiles;
 
+use super::edit::Request;
 use super::readers::Readers;
 use super::readers::effect::Texts;
 use changes::ObjectChange;
@@ -121,25 +122,23 @@ impl PlannedPatches {
         requests.extend(self.charts.requests.clone());
         let mut unplaced = Vec::new();
         for map in &maps {
-            requests.entry(map.file.clone()).or_default().extend(map.requests.iter().copied());
-            unplaced.extend(map.apply(&mut texts).err().map(|obstacle| (map.requests.clone(), obstacle.to_string())));
+            requests.entry(map.file.clone()).or_default().extend(map.requests.iter().map(|request| request.index));
+            if let Err(obstacle) = map.apply(&mut texts) {
+                unplaced.extend(reasons(&map.requests, &obstacle, None));
+            }
         }
         // Patch files can stand in for the diff only if kubectl or kustomize deploys the objects.
-        let has_no_other_way = |obstacle: &Obstacle| self.needs_diff() || matches!(obstacle, Obstacle::Variable(_));
+        let has_no_other_way = |obstacle: &Obstacle| self.needs_diff() || matches!(obstacle, Obstacle::Variable { .. });
         for (index, obstacle) in refused.iter().filter(|(_, obstacle)| has_no_other_way(obstacle)) {
             let change = &self.changes[*index];
-            let step = change.instruction.as_ref().map(|step| format!(" To do it, {step}.")).unwrap_or_default();
-            let step = if matches!(obstacle, Obstacle::Variable(_)) { "" } else { &step };
-            unplaced.push((change.requests.clone(), format!("{obstacle}{step}")));
+            unplaced.extend(reasons(&change.requests, obstacle, change.instruction.as_deref()));
         }
         let manual = refused.iter().filter_map(|(index, obstacle)| self.manual_edit(*index, obstacle, files));
         let manual = manual.chain(self.charts.versioned.iter().map(|(chart, release)| new_version(chart, release)));
         let complete = refused.is_empty() && self.helm.as_ref().is_none_or(|helm| helm.release.is_none());
         self.diff = Some(SourceDiff { complete, manual: manual.collect_vec(), ..workspace.diff(texts, requests) });
         self.withheld.remarks.extend(remarks(&self.changes, &refused));
-        for (requests, reason) in unplaced {
-            self.withheld.unplaced.extend(requests.into_iter().map(|request| (request, reason.clone())));
-        }
+        self.withheld.unplaced.extend(unplaced);
         if !appended.is_empty() {
             self.objects_by_review_note.insert(NEW_OBJECT_NOTE.to_owned(), Vec::from_iter(appended));
         }
@@ -182,6 +181,18 @@ fn new_version(chart: &Path, release: &str) -> ManualEdit {
 
 /// Why each change is left out of the diff, by its index in `Workspace::changes`.
 type Refused = VecMap<usize, Obstacle>;
+
+/// The requests that an obstacle rules out, each with the reason. A variable concerns only those that set its field.
+fn reasons(requests: &[Request], obstacle: &Obstacle, instruction: Option<&str>) -> Vec<(usize, String)> {
+    if let Obstacle::Variable { keys, .. } = obstacle
+        && requests.iter().any(|request| request.concerns(keys))
+    {
+        let own = requests.iter().filter(|request| request.concerns(keys));
+        return own.map(|request| (request.index, obstacle.to_string())).collect_vec();
+    }
+    let step = instruction.map(|step| format!(" To do it, {step}.")).unwrap_or_default();
+    requests.iter().map(|request| (request.index, format!("{obstacle}{step}"))).collect_vec()
+}
 
 fn remarks(changes: &[ObjectChange], refused: &Refused) -> Remarks {
     let mut remarks = Remarks::new();

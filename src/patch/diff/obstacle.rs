@@ -27,8 +27,8 @@ pub(super) enum Obstacle {
     Layout,
     #[error("A kustomization sets the same field.")]
     Overridden,
-    #[error("{}", crate::patch::obstacles::variable_reason(.0))]
-    Variable(String),
+    #[error("{}", crate::patch::obstacles::variable_reason(name))]
+    Variable { name: String, keys: Vec<String> },
     #[error("The kustomization does not build the tested object from an edited file.")]
     Build,
     #[error("The edited file does not read back as the tested object.")]

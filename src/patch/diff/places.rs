@@ -98,7 +98,7 @@ impl<'a> Workspace<'a> {
                 match self.plan(index, earlier.map_or(0, |it| it.count)) {
                     Ok(Some(planned)) => edits.extend(planned),
                     Ok(None) => refused.extend(earlier.map(|it| (index, it.first.clone()))),
-                    Err(obstacle @ (Obstacle::Remark(_) | Obstacle::Variable(_))) => {
+                    Err(obstacle @ (Obstacle::Remark(_) | Obstacle::Variable { .. })) => {
                         refused.extend([(index, obstacle)])
                     }
                     Err(obstacle) => failed.extend([(index, obstacle)]),
@@ -122,7 +122,11 @@ impl<'a> Workspace<'a> {
         let mut placed = Placed { texts, requests: Requests::new(), refused, appended: VecSet::new() };
         for edit in edits {
             let change = &self.changes[edit.change];
-            placed.requests.entry(edit.path.to_owned()).or_default().extend(change.requests.iter().copied());
+            placed
+                .requests
+                .entry(edit.path.to_owned())
+                .or_default()
+                .extend(change.requests.iter().map(|request| request.index));
             if matches!(&edit.action, Action::Rewrite(rewrite) if !rewrite.added.is_empty()) {
                 placed.appended.extend(change.pdbs.iter().map(|(title, _)| title.clone()));
             }
@@ -171,7 +175,8 @@ impl<'a> Workspace<'a> {
         let written = patches.map(YamlNode::root).chain([subject.source.yaml]).collect_vec();
         for edit in Edit::between(subject.object.yaml.node, patched) {
             if let Some(name) = written.iter().find_map(|it| edit.path.find_value_in(*it)).and_then(variable_in) {
-                return Err(Obstacle::Variable(name.to_owned()));
+                let keys = edit.path.keys().into_iter().map(str::to_owned).collect_vec();
+                return Err(Obstacle::Variable { name: name.to_owned(), keys });
             }
         }
         Ok(())

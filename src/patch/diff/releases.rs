@@ -8,6 +8,7 @@ use crate::import::objects::{FlattenedObjects, Object};
 use crate::import::sources::files::InputFiles;
 use crate::import::sources::values;
 use crate::import::syntax::tree::{YamlNode, YamlValue};
+use crate::patch::edit::Request;
 use crate::patch::helm::{ChartEdits, ValuesEdit};
 use crate::patch::readers::Readers;
 use crate::patch::yaml::Yaml;
@@ -75,7 +76,10 @@ fn add_change(changes: &mut Vec<ObjectChange>, edit: &ValuesEdit, objects: &[Obj
         });
     }
     change.pdbs.extend(edit.pdbs.iter().cloned());
-    change.requests.extend(&edit.requests);
+    for request in &edit.requests {
+        let keys = if request.keys.is_empty() { Vec::new() } else { [&field.path[..], &request.keys].concat() };
+        change.requests.push(Request { index: request.index, keys });
+    }
     change.subjects.extend(edit.subjects.iter().cloned());
     changes.push(change);
 }

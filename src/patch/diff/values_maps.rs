@@ -16,6 +16,7 @@ use crate::import::sources::files::InputFiles;
 use crate::import::sources::values;
 use crate::import::syntax::tree::{YamlNode, YamlRef, YamlValue};
 use crate::import::syntax::yaml::parse_whole;
+use crate::patch::edit::Request;
 use crate::patch::helm::ValuesEdit;
 use crate::patch::obstacles::variable_in;
 use crate::patch::readers::Readers;
@@ -32,7 +33,7 @@ pub(super) struct MapEdit {
     /// The name of the ConfigMap in `file`, and its key. `None` if a generator reads the whole file.
     field: Option<(String, String)>,
     values: Yaml,
-    pub(super) requests: Vec<usize>,
+    pub(super) requests: Vec<Request>,
 }
 
 /// An entry of `valuesFrom`.
@@ -158,8 +159,10 @@ impl MapEdit {
 
     fn merged(&self, text: &str) -> Result<String, Obstacle> {
         let own = values::parse(text).ok_or(Obstacle::Format)?;
-        if let Some(name) = self.values.leaves().iter().find_map(|(key, _)| variable_in(value_at(own.root(), key)?)) {
-            return Err(Obstacle::Variable(name.to_owned()));
+        for (keys, _) in self.values.leaves() {
+            if let Some(name) = value_at(own.root(), &keys).and_then(variable_in) {
+                return Err(Obstacle::Variable { name: name.to_owned(), keys });
+            }
         }
         with_merged(text, &self.values).ok_or(Obstacle::Layout)
     }

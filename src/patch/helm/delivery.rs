@@ -185,7 +185,7 @@ impl PlannedPatches {
             has_parameters: field.is_complete && !chart.release.parameters.is_empty(),
             patches: Vec::new(),
             pdbs: Vec::new(),
-            requests: release.fixes.iter().flat_map(|fix| fix.requests.iter().copied()).collect_vec(),
+            requests: release.requests(),
             subjects: release.fixes.iter().flat_map(|fix| fix.subjects.iter().cloned()).collect_set(),
         };
         edit.add_post_rendered(by_flux, objects);

@@ -22,7 +22,7 @@ use std::sync::atomic::AtomicBool;
 use serde::Serialize;
 
 use super::diff::Requests;
-use super::edit::{Edit, FieldPath};
+use super::edit::{Edit, FieldPath, Request};
 use super::folder::PatchFile;
 use super::planner::{NewPdb, PatchPlanner};
 use super::yaml::Yaml;
@@ -82,8 +82,8 @@ pub(super) struct ValuesEdit {
     /// The patches for a post-renderer of a HelmRelease, and the new PDBs that it cannot add, each with its title.
     pub(super) patches: Vec<Yaml>,
     pub(super) pdbs: Vec<(String, YamlNode)>,
-    /// The indexes of the requests that need the values.
-    pub(super) requests: Vec<usize>,
+    /// Their keys start at the top of the values.
+    pub(super) requests: Vec<Request>,
     /// The titles of the workloads for whose sake the release changes.
     pub(super) subjects: VecSet<String>,
 }

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use super::counts::Count;
 use super::draft::{Candidate, Draft, Home, Texts};
 use super::installed::Installed;
-use super::keys::Keys;
+use super::keys::{Key, Keys};
 use super::rendering::{Noise, Rendering};
 use super::sites::Sites;
 use super::{Fix, Goal, Limits, hooks, values};
@@ -18,6 +18,7 @@ use crate::import::sources::chart::library_templates;
 use crate::import::sources::render::TEMPLATE_REFUSAL;
 use crate::import::syntax::comments::names_count;
 use crate::import::syntax::file_names::TemplatePath;
+use crate::patch::edit::Request;
 use crate::patch::withheld::{Remarks, remark};
 use crate::patch::yaml::Yaml;
 
@@ -40,6 +41,8 @@ pub(super) struct Status {
     pub(super) is_made: bool,
     /// Whether its edit reaches every release of the chart.
     pub(super) is_global: bool,
+    /// The key of its value. Empty if it has none.
+    pub(super) key: Key,
     /// The files that its edit changes.
     pub(super) files: Vec<PathBuf>,
     pub(super) problem: Option<Problem>,
@@ -107,6 +110,14 @@ impl Progress<'_> {
 
     pub(super) fn own_values<'d>(&self, draft: &'d Draft) -> Option<&'d Yaml> {
         draft.values.get(&Home::Release(self.installed.chart.file_index))
+    }
+
+    pub(super) fn requests(&self) -> Vec<Request> {
+        let mut requests = Vec::new();
+        for (fix, status) in self.fixes.iter().zip(&self.statuses) {
+            requests.extend(fix.requests.iter().map(|index| Request { index: *index, keys: status.key.clone() }));
+        }
+        requests
     }
 
     fn try_draft(&mut self, draft: &Draft, texts: &Texts, limits: Limits<'_>) -> Result<Trial, Failure> {
@@ -273,6 +284,7 @@ impl<'a> Search<'a> {
             let status = &mut progress.statuses[*index];
             status.is_global = home.as_ref().is_none_or(|home| progress.installed.is_default(home));
             status.files = candidate.files(home);
+            status.key.clone_from(&candidate.key);
         }
         for (index, trial) in others.into_iter().chain([(release, trial)]) {
             self.releases[index].keep(trial);
