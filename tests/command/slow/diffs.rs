@@ -151,13 +151,29 @@ fn a_field_that_an_overlay_sets_is_not_edited_in_its_base() {
     assert_eq!(diff["complete"], false);
 }
 
+#[cfg(unix)]
 #[test]
 fn a_base_gets_no_pdb_if_an_overlay_outside_the_input_has_one() {
-    let dir = TestDir::with_files(&[("base/web.yaml", &app("web")), ("prod/pdb.yaml", BLOCKING_PDB)]);
+    let dir = TestDir::with_files(&[("base/web.yaml", &app("web"))]);
     dir.write("base/kustomization.yaml", "resources: [web.yaml]");
     dir.write("prod/kustomization.yaml", "resources: [../base, pdb.yaml]");
-    let diff = &patch_json(dir.path(), &["base"])["diff"];
-    assert_eq!((&diff["files"], &diff["manual"][0]["object"]), (&json!([]), &json!("Deployment web")));
+    dir.write(
+        "prod/pdb.yaml",
+        BLOCKING_PDB.replace("name: web", "name: own").replace("minAvailable: 100%", "maxUnavailable: 1"),
+    );
+    let script = r#"cat "$2/../base/web.yaml"; echo ---; cat "$2/pdb.yaml""#;
+    let patch = &advise_with_kustomize(&dir, "base", script)["patch"];
+    assert_contains(&patch["manual"].to_string(), "app.web.pdb");
+    assert!(!dir.read("fixes/fixes.diff").contains("+kind: PodDisruptionBudget"));
+}
+
+#[cfg(unix)]
+#[test]
+fn a_base_is_not_edited_if_another_overlay_cannot_be_built() {
+    let dir = TestDir::with_files(&[("base/web.yaml", &app("web"))]);
+    dir.write("base/kustomization.yaml", "resources: [web.yaml]");
+    dir.write("prod/kustomization.yaml", "resources: [../base]");
+    assert_eq!(advise_with_kustomize(&dir, "base", "exit 1")["patch"]["included"], json!([]));
 }
 
 /// Runs `advise`, with `script` standing in for kustomize.
@@ -178,9 +194,9 @@ fn a_base_gets_no_sleep_that_exceeds_the_grace_period_of_another_overlay() {
     dir.write("dev/kustomization.yaml", "resources: [../base]");
     let script = r#"case $2 in *base) exec cat "$2/web.yaml" ;; esac
 awk '/containers:/ { print "      terminationGracePeriodSeconds: 5" } 1' "$2/../base/web.yaml""#;
-    let diff = &advise_with_kustomize(&dir, "base --to 1.36", script)["patch"]["diff"];
-    assert_eq!(diff["files"], json!([]));
-    assert_contains(&diff["manual"].to_string(), "would then reject another overlay of its file: dev");
+    let patch = &advise_with_kustomize(&dir, "base --to 1.36", script)["patch"];
+    assert_contains(&patch["manual"].to_string(), "app.web.pre_stop");
+    assert!(!patch["included"].to_string().contains("pre_stop"), "{patch}");
 }
 
 #[cfg(unix)]
