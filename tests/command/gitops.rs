@@ -856,13 +856,12 @@ mod slow {
     }
 
     #[test]
-    fn a_release_without_a_diff_names_the_fields_that_its_values_cannot_set() {
+    fn a_release_gets_a_post_renderer_for_a_field_that_its_values_cannot_set() {
         let dir = checkout_with_release();
         dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
         render_as(&dir, &Server { sleep: 0, ..Server::sound("cart") }.yaml(), "");
-        run(&dir, "advise apps --render --charts charts --strategy kubectl-drain --seeds 1 --patch fixes")
-            .assert_says("No value sets lifecycle.preStop.sleep.seconds, and its template is not in the checkout.")
-            .assert_says("Make the changes above by hand.");
+        let diff = advised_diff(&dir, "apps --charts charts");
+        assert!(diff.contains("+  postRenderers:") && diff.contains("preStop:"), "{diff}");
     }
 
     #[test]
@@ -871,7 +870,9 @@ mod slow {
         dir.write("charts/chart/Chart.yaml", "name: chart\nversion: 1.2.3\n");
         dir.write("apps/all.yaml", helm_release("cart", "{replicas: 1}"));
         let script = r#"has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
-        render_as(&dir, &Server { replicas: 1, sleep: 0, ..Server::sound("cart") }.yaml(), script);
+        // kustomize rejects a repeated key, so there is no post-renderer.
+        let repeated = "---\nkind: ConfigMap\napiVersion: v1\nmetadata: {name: a}\ndata: {}\ndata: {}\n";
+        render_as(&dir, &(Server { replicas: 1, sleep: 0, ..Server::sound("cart") }.yaml() + repeated), script);
         run(&dir, "advise apps --render --charts charts --strategy kubectl-drain --seeds 1 --patch fixes")
             .assert_code(1)
             .assert_says("REFUTED with the patch alone");
@@ -894,8 +895,9 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         assert!(!diff.contains("apps/all.yaml"), "{diff}");
 
         dir.write("prod-eu/kustomization.yaml", "resources: [../prod]\n");
-        run(&dir, "advise prod --charts charts --render --strategy kubectl-drain --seeds 1 --patch again")
-            .assert_says("No diff for HelmRelease shop/cart");
+        run(&dir, "advise prod --charts charts --render --strategy kubectl-drain --seeds 1 --patch again --full")
+            .assert_code(1)
+            .assert_says("prod-eu also reads prod/cart.yaml");
     }
 
     #[test]
@@ -907,8 +909,9 @@ has '"replicas":2' && exec sed 's/replicas: 1/replicas: 2/' chart.txt"#;
         dir.write("plain/web.yaml", &web);
         assert!(advised_diff(&dir, "all.yaml").contains("+  replicas: 2"));
         dir.write("plain/web.yaml", web.replace("replicas: 1", "replicas: ${COUNT}"));
-        run(&dir, "advise all.yaml --render --strategy kubectl-drain --seeds 1 --patch again")
-            .assert_says("No diff for Deployment");
+        run(&dir, "advise all.yaml --render --strategy kubectl-drain --seeds 1 --patch again --full")
+            .assert_code(1)
+            .assert_says("the variable COUNT");
     }
 
     #[test]
