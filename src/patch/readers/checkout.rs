@@ -72,6 +72,13 @@ impl Checkout {
         Some(checkout)
     }
 
+    /// Whether an object of Argo CD or Flux names the values file, perhaps by a template.
+    pub(super) fn names(&self, file: &Path) -> bool {
+        let text = file.to_string_lossy();
+        let mut references = self.references.values().flatten();
+        references.any(|it| it.footprint.paths.contains(file) || it.values_patterns.iter().any(|own| own.fits(&text)))
+    }
+
     /// The entry points outside `own`, without those that another one deploys.
     pub(super) fn entry_points(&self, own: &Footprint) -> Vec<EntryPoint> {
         let paths = self.references.keys().chain(&self.kustomizations).filter(|path| !own.paths.contains(*path));
@@ -112,7 +119,7 @@ impl Checkout {
 
     fn follow(&self, entry: &mut EntryPoint, reference: &Reference) {
         entry.deployed.extend(&self.footprint(reference));
-        entry.patterns.extend(reference.patterns.iter().cloned());
+        entry.patterns.extend(reference.pattern.iter().chain(&reference.values_patterns).cloned());
         entry.sources.extend(reference.directory.clone());
         if entry.root.is_none() {
             entry.root.clone_from(&reference.root);

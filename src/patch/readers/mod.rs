@@ -135,7 +135,7 @@ impl<'a> Readers<'a> {
         let bases = bases.cloned().collect_set();
         entries.retain(|entry| !bases.contains(&entry.path));
         let mut readers = entries.into_iter().map(|entry| self.entry_reader(entry)).collect_vec();
-        readers.extend(self.other_destinations(&checkout, &own));
+        readers.extend(self.other_choices(&checkout, &own));
         for chart in &checkout.charts {
             readers.extend(self.other_releases(chart, &checkout, &own, &readers));
         }
@@ -181,12 +181,23 @@ impl<'a> Readers<'a> {
         Reader { patterns: entry.patterns, root: entry.root, kinship, ..self.reader(&entry.path, entry.footprint) }
     }
 
-    /// The input with each destination that was not chosen. What two of its sources name is taken to be shared.
-    fn other_destinations(&self, checkout: &Checkout, own: &Footprint) -> Vec<Reader> {
+    /// The input with each destination that was not chosen, and with the Applications that `--exclude` leaves out. What
+    /// two of its sources name is taken to be shared.
+    fn other_choices(&self, checkout: &Checkout, own: &Footprint) -> Vec<Reader> {
+        let common =
+            Input { pull_charts: false, inherits_sources: true, context: None, facts: None, ..self.input.clone() };
+        let mut choices = Vec::new();
+        for name in &self.files.other_destinations {
+            choices
+                .push((format!("--destination {name}"), Input { destination: Some(name.clone()), ..common.clone() }));
+        }
+        if !common.exclude.is_empty() && self.files.leaves_out_deployers() {
+            choices.push(("the input without --exclude".to_owned(), Input { exclude: Vec::new(), ..common }));
+        }
         let mut uses: VecMap<(bool, PathBuf), usize> = VecMap::new();
         let references = checkout.references.iter().filter(|(file, _)| own.paths.contains(*file));
         let references = references.flat_map(|(_, references)| references).collect_vec();
-        for reference in references.iter().filter(|_| !self.files.other_destinations.is_empty()) {
+        for reference in references.iter().filter(|_| !choices.is_empty()) {
             let Footprint { paths, charts } = checkout.footprint(reference);
             for key in paths.into_iter().map(|it| (false, it)).chain(charts.into_iter().map(|it| (true, it))) {
                 *uses.entry(key).or_default() += 1 + usize::from(reference.is_template);
@@ -197,27 +208,21 @@ impl<'a> Readers<'a> {
             let kind = if is_chart { &mut shared.charts } else { &mut shared.paths };
             kind.insert(path);
         }
-        let reader = |name: &String| Reader {
-            name: format!("--destination {name}"),
-            input: Input {
-                destination: Some(name.clone()),
-                pull_charts: false,
-                inherits_sources: true,
-                context: None,
-                facts: None,
-                ..self.input.clone()
-            },
+        let reader = |(name, input): (String, Input)| Reader {
+            name,
+            // Without `--exclude`, the input still has the environment that was simulated.
+            patterns: Vec::from_iter((input.destination != self.input.destination).then(|| GlobPattern::new("*"))),
+            input,
             footprint: shared.clone(),
-            patterns: vec![GlobPattern::new("*")],
             root: references.iter().find_map(|reference| reference.root.clone()),
             kinship: Kinship::Other,
             rendered: OnceCell::new(),
         };
-        self.files.other_destinations.iter().map(reader).collect_vec()
+        choices.into_iter().map(reader).collect_vec()
     }
 
     /// The releases of `chart` that helm may be run for, if it is or includes a chart of the input, or is an app of
-    /// apps. A values file that one of `deployers` names is rendered through that.
+    /// apps. A values file that an object of Argo CD or Flux names is rendered through that.
     fn other_releases(&self, chart: &Path, checkout: &Checkout, own: &Footprint, deployers: &[Reader]) -> Vec<Reader> {
         let mut footprint = Footprint::default();
         footprint.add_chart(chart);
@@ -228,7 +233,7 @@ impl<'a> Readers<'a> {
         let is_argument = self.arguments.iter().any(|argument| argument == chart);
         let given = if is_argument { canonical(&self.input.values) } else { Vec::new() };
         let mut files = values_files::of_chart(chart, &given, &checkout.files, &checkout.charts);
-        files.retain(|file| !own.has(file) && !deployers.iter().any(|reader| reader.footprint.has(file)));
+        files.retain(|file| !own.has(file) && !checkout.names(file));
         // The last file is the environment's own, and the others may be common to all.
         let common = given.split_last().map_or(&[][..], |(_, common)| common);
         let mut releases = files.into_iter().map(|file| [common, &[file]].concat()).collect_vec();

@@ -31,8 +31,10 @@ pub(super) struct Reference {
     /// Whether an ApplicationSet has it, so that it may stand for several.
     pub(super) is_template: bool,
     pub(super) footprint: Footprint,
-    /// The paths with a variable.
-    pub(super) patterns: Vec<GlobPattern>,
+    /// The files of a directory whose path has a variable.
+    pub(super) pattern: Option<GlobPattern>,
+    /// The values files with a variable.
+    pub(super) values_patterns: Vec<GlobPattern>,
 }
 
 /// Where the paths of one file's objects lead.
@@ -91,7 +93,9 @@ impl Resolver<'_> {
             let is_of_source = name.starts_with('$') && !name.starts_with("${");
             let name = if is_of_source { name.split_once('/').map_or(name, |(_, rest)| rest) } else { name };
             match with_wildcards(name) {
-                Some(pattern) => reference.patterns.push(GlobPattern::new(&format!("*{}", without_dots(&pattern)))),
+                Some(pattern) => {
+                    reference.values_patterns.push(GlobPattern::new(&format!("*{}", without_dots(&pattern))))
+                }
                 None => starts.iter().for_each(|start| named.add_file(&start.join(name.trim_start_matches('/')))),
             }
         }
@@ -105,7 +109,8 @@ impl Resolver<'_> {
 
     fn add_directory(&self, reference: &mut Reference, path: &str) {
         if let Some(pattern) = with_wildcards(path) {
-            return reference.patterns.push(GlobPattern::new(&format!("*{}/*", without_dots(&pattern))));
+            reference.pattern = Some(GlobPattern::new(&format!("*{}/*", without_dots(&pattern))));
+            return;
         }
         let below =
             |root: &&Path| Some((root.to_path_buf(), root.join(path.trim_start_matches('/')).canonicalize().ok()?));

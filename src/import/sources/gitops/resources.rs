@@ -175,6 +175,11 @@ impl InputFiles {
         self.gitops_resources.get(*self.followed_files.get(&file_index)?)
     }
 
+    /// Whether an object of Argo CD or Flux is not followed, because of `--exclude` or `--destination`.
+    pub(crate) fn leaves_out_deployers(&self) -> bool {
+        self.gitops_resources.iter().any(|it| it.is_left_out)
+    }
+
     /// Whether `--render` has something to follow.
     pub(crate) fn has_gitops_objects(&self) -> bool {
         self.gitops_resources.iter().any(|it| it.role.is_followed())
