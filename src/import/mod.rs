@@ -180,7 +180,7 @@ fn check_workload_count_limit(objects: &[objects::Object<'_>]) -> Result<(), Unu
 
 fn no_objects_error(earlier_messages: &[Message], has_other_objects: bool) -> Message {
     if earlier_messages.iter().any(|message| message.code == code::NOT_RENDERED) {
-        let text = "the input contains no rendered manifests; render them first with the command shown above";
+        let text = "the input contains no rendered manifests; follow the help above";
         return Message::error(code::NO_OBJECT, "", text);
     }
     if earlier_messages.iter().any(|message| message.code == code::DENIED) {

@@ -357,7 +357,7 @@ mod slow {
         let repository = Repository::new(Layout::ArgoDirectories, &[Extra::Nothing, Extra::Autoscaler]);
         let patch = patch_json(&repository.dir, &repository.input("staging"));
         assert_eq!(patch["manual"][0]["path"], "app.web.replicas");
-        assert_eq!(patch["diff"]["readers"], json!(["--destination prod"]));
+        assert_eq!(patch["diff"]["readers"], json!(["prod"]));
         assert!(!repository.dir.read("fixes/fixes.diff").contains("+  replicas"));
     }
 
@@ -434,6 +434,40 @@ mod slow {
         assert_eq!(patch_json(&dir, "staging")["diff"]["files"], json!(files));
         tool(&dir, "git apply fixes/fixes.diff");
         dir.run(&format!("run staging {OPTIONS} --seeds 2 --no-out")).assert_code(0);
+    }
+
+    #[test]
+    #[ignore = "needs kustomize"]
+    fn an_overlay_that_builds_on_another_environment_leaves_that_one_alone() {
+        let repository = Repository::new(Layout::Overlays, &[Extra::Nothing, Extra::Nothing]);
+        repository.dir.write("envs/staging/kustomization.yaml", "resources:\n- ../prod\n");
+        let report = repository.assert_contained("staging");
+        assert!(report.contains("HOLDS with the edited files") && !report.contains("also changes"), "{report}");
+    }
+
+    #[test]
+    #[ignore = "needs kustomize"]
+    fn an_overlay_that_sets_the_namespace_by_a_patch_gets_a_diff() {
+        let repository = Repository::new(Layout::Overlays, &[Extra::Nothing, Extra::Nothing]);
+        let patch = |kind| {
+            format!("- {{target: {{kind: {kind}}}, patch: '[{{op: add, path: /metadata/namespace, value: eu}}]'}}\n")
+        };
+        let kustomization = format!("resources:\n- ../../base\npatches:\n{}{}", patch("Deployment"), patch("Service"));
+        repository.dir.write("envs/staging/kustomization.yaml", kustomization);
+        assert_contains(&repository.assert_contained("staging"), "HOLDS with the edited files");
+    }
+
+    #[test]
+    #[ignore = "needs helm"]
+    fn a_common_values_file_gets_no_fix_even_if_it_comes_last() {
+        let dir = checkout();
+        add_chart(&dir);
+        dir.write("deploy/staging.yaml", "replicaCount: 1\n");
+        dir.write("deploy/prod.yaml", "replicaCount: 20\n");
+        dir.write("deploy/release.yaml", "image: shop/web:2\n");
+        let patch = patch_json(&dir, "chart --values deploy/staging.yaml --values deploy/release.yaml");
+        let files = patch["diff"]["files"].to_string();
+        assert!(files.contains("deploy/staging.yaml") && !files.contains("release.yaml"), "{files}");
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::import::message::UnusableInput;
 use crate::import::sources::files::InputFiles;
 use crate::import::summary::Imported;
 use crate::import::{Options, import};
-use crate::patch::diff::{DIFF_FILE, SourceDiff};
+use crate::patch::diff::{Builds, DIFF_FILE, SourceDiff};
 use crate::patch::folder::{APPLY_SCRIPT_FILE_NAME, patch_folder_files};
 use crate::patch::helm::{HelmPatch, Limits};
 use crate::patch::readers::Readers;
@@ -150,8 +150,14 @@ impl Patch {
     }
 
     /// Turns the changes into a diff of the files that the objects were read from, as far as that is safe.
-    pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, readers: &Readers<'_>, exec: &ExecOptions<'_>) {
-        self.draft.deliver_as_diff(files, readers, exec.stop);
+    pub(crate) fn deliver_as_diff(
+        &mut self,
+        files: &InputFiles,
+        readers: &Readers<'_>,
+        builds: &Builds,
+        exec: &ExecOptions<'_>,
+    ) {
+        self.draft.deliver_as_diff(files, readers, builds, exec.stop);
         self.notes = review_notes(&self.draft);
     }
 
@@ -182,7 +188,7 @@ impl Patch {
             .diff()?
             .readers
             .iter()
-            .map(|name| format!("This also changes {name}, which was simulated and is no worse."));
+            .map(|name| format!("This also changes the environment {name}, which was simulated and is no worse."));
         let remarks = readers.chain(by_hand).chain(self.notes.iter().map(check)).collect_vec();
         Some((DIFF_FILE.to_owned(), self.diff()?.render(&remarks)?))
     }

@@ -13,6 +13,8 @@ use crate::patch::readers::effect::{Changed, Effect};
 use crate::patch::readers::{Reader, Readers};
 use crate::patch::withheld::Withheld;
 use crate::scenario::loading::load::Scenario;
+use crate::search::remedies::change::{Change, SettingChange};
+use crate::search::remedies::workload_change::WorkloadChange;
 use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 
 /// What a diff does to the other environments.
@@ -25,19 +27,20 @@ pub(super) enum Reach {
 
 /// Why another environment rules an edit out.
 struct Harm {
-    /// A clause that follows the name of the environment.
     text: String,
     /// The name of the object that is harmed.
     workload: Option<String>,
+    /// Whether only a replica count can be the cause.
+    is_of_count: bool,
 }
 
 impl Harm {
     fn general(text: &str) -> Harm {
-        Harm { text: text.to_owned(), workload: None }
+        Harm { text: text.to_owned(), workload: None, is_of_count: false }
     }
 
-    fn of(workload: &str, text: String) -> Harm {
-        Harm { text, workload: Some(workload.to_owned()) }
+    fn of_count(workload: &str, text: String) -> Harm {
+        Harm { text, workload: Some(workload.to_owned()), is_of_count: true }
     }
 }
 
@@ -58,6 +61,10 @@ impl Environment {
     }
 }
 
+const fn is_count(advised: &SettingChange) -> bool {
+    matches!(&advised.change, Change::Workload(_, WorkloadChange::Manifest(change)) if change.is_count())
+}
+
 impl PatchSearch<'_> {
     pub(super) fn reach(
         &self,
@@ -70,7 +77,7 @@ impl PatchSearch<'_> {
                 "It belongs in {}, and the checkout is too large to find who else reads that.",
                 readers.name(file)
             );
-            return Ok(self.leave_out(diff, &[file], None, &reason));
+            return Ok(self.leave_out(diff, &[file], &Harm::general(&reason)));
         }
         let mut reached: Vec<(&Reader, Vec<&PathBuf>)> = Vec::new();
         for file in diff.texts.keys() {
@@ -81,43 +88,46 @@ impl PatchSearch<'_> {
                 }
             }
         }
-        let mut changed = Vec::new();
+        let mut changed = VecSet::new();
         for (reader, files) in reached {
             let harm = match readers.effect(reader, &diff.texts) {
                 Effect::Unchanged => continue,
                 Effect::Unknown => Some(Harm::general("cannot be rendered to test that")),
                 Effect::Changed(effect) => self.harm(&effect, exec)?,
             };
-            if let Some(Harm { text, workload }) = harm {
-                let reason = format!(
-                    "{} also reads {}, and {text}. Make it only for this environment.",
-                    reader.name,
-                    readers.name(files[0])
+            if let Some(harm) = harm {
+                let file = readers.name(files[0]);
+                let text = format!(
+                    "The environment {} also reads {file}, and {}. Make the change only for this one.",
+                    reader.name, harm.text
                 );
-                return Ok(self.leave_out(diff, &files, workload.as_deref(), &reason));
+                return Ok(self.leave_out(diff, &files, &Harm { text, ..harm }));
             }
-            changed.push(reader.name.clone());
+            changed.insert(reader.name.clone());
         }
-        Ok(Reach::Harmless(changed))
+        Ok(Reach::Harmless(Vec::from_iter(changed)))
     }
 
     /// Withholds the changes in `files` that most likely cause the harm.
-    fn leave_out(&self, diff: &SourceDiff, files: &[&PathBuf], workload: Option<&str>, reason: &str) -> Reach {
+    fn leave_out(&self, diff: &SourceDiff, files: &[&PathBuf], harm: &Harm) -> Reach {
         let mut all: VecSet<usize> =
             files.iter().filter_map(|file| diff.requests.get(*file)).flatten().copied().collect_set();
         if all.is_empty() {
             all.extend(0..self.advice.setting_changes.len());
         }
+        let counts = all.iter().copied().filter(|index| is_count(&self.advice.setting_changes[*index])).collect_vec();
+        let suspects = if harm.is_of_count && !counts.is_empty() { counts } else { Vec::from_iter(all) };
         // Each environment may add a prefix or a suffix to a name.
-        let is_harmed = |name: &str| workload.is_some_and(|harmed| harmed.contains(name) || name.contains(harmed));
-        let culprits = self.likeliest_causes(Vec::from_iter(all), &is_harmed);
-        let unplaced = culprits.into_iter().map(|index| (index, reason.to_owned())).collect();
+        let is_harmed =
+            |name: &str| harm.workload.as_deref().is_some_and(|harmed| harmed.contains(name) || name.contains(harmed));
+        let culprits = self.likeliest_causes(suspects, &is_harmed);
+        let unplaced = culprits.into_iter().map(|index| (index, harm.text.clone())).collect();
         Reach::Harmful(Withheld { unplaced, ..Withheld::default() })
     }
 
     fn harm(&self, effect: &Changed<'_>, exec: &mut ExecOptions<'_>) -> Result<Option<Harm>, SearchFailure> {
         if let Some(name) = &effect.overscaled {
-            return Ok(Some(Harm::of(name, format!("each apply would then undo the autoscaler of {name}"))));
+            return Ok(Some(Harm::of_count(name, format!("each apply would then undo the autoscaler of {name}"))));
         }
         let environments = [effect.before, &effect.after].map(|files| self.environment(files, &effect.namespaces));
         let [Some(before), Some(after)] = environments else {
@@ -127,7 +137,7 @@ impl PatchSearch<'_> {
             return Ok(Some(Harm::general("the API server would then reject it")));
         }
         if let Some(name) = before.shrunk_in(&after) {
-            return Ok(Some(Harm::of(&name, format!("would then have fewer replicas of {name}"))));
+            return Ok(Some(Harm::of_count(&name, format!("would then have fewer replicas of {name}"))));
         }
         let runner = BatchRunner::new(exec)?;
         let new = PatchTrial::run(&after.scenario, 1, Guesses::Trusted, &runner)?;
@@ -143,6 +153,7 @@ impl PatchSearch<'_> {
         Ok(worse.map(|finding| Harm {
             text: format!("would then get the finding {}", finding.id),
             workload: finding.workload.clone(),
+            is_of_count: false,
         }))
     }
 

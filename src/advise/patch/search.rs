@@ -14,6 +14,7 @@ use crate::import::sources::files::InputFiles;
 use crate::import::sources::input::Input;
 use crate::import::summary::Imported;
 use crate::patch::PatchOutcome;
+use crate::patch::diff::Builds;
 use crate::patch::readers::Readers;
 use crate::patch::withheld::Withheld;
 use crate::scenario::loading::load::Scenario;
@@ -88,9 +89,10 @@ impl PatchSearch<'_> {
         // Only the patched manifests show whether a runbook undoes the changes.
         let is_tested = self.is_written || self.scenario.runbook().is_some() || workloads <= AUTO_TEST_WORKLOAD_LIMIT;
         let readers = Readers::new(self.input, self.files, exec.stop);
+        let builds = Builds::default();
         let mut deferred = Vec::new();
         loop {
-            let patch = self.propose(&deferred, &readers, exec)?;
+            let patch = self.propose(&deferred, &readers, &builds, exec)?;
             if !is_tested {
                 return Ok(TestedPatch::untested(patch));
             }
@@ -108,6 +110,7 @@ impl PatchSearch<'_> {
         &self,
         deferred: &[usize],
         readers: &Readers<'_>,
+        builds: &Builds,
         exec: &mut ExecOptions<'_>,
     ) -> Result<Patch, PatchFailure> {
         let mut withheld = Withheld::default();
@@ -116,7 +119,7 @@ impl PatchSearch<'_> {
             withheld.add(patch.withheld());
             patch.deliver_through_helm(self.files, self.options, readers, exec)?;
             if self.is_written {
-                patch.deliver_as_diff(self.files, readers, exec);
+                patch.deliver_as_diff(self.files, readers, builds, exec);
             }
             if withheld.add(patch.withheld()) {
                 continue;

@@ -7,6 +7,7 @@ use super::gitops::repository::checkout_root;
 use super::input::Input;
 use super::render::HelmOrKustomizeDir;
 use crate::base::Collect;
+use crate::base::words::listed;
 
 impl Input {
     /// The name of the context, of the only file, chart or directory, or of the directory that holds all paths.
@@ -34,8 +35,9 @@ impl Input {
         let name = Path::new(name?);
         let parent = shared.parent().filter(|_| is_entry_point).and_then(path_in_checkout).unwrap_or_default();
         let title = parent.join(name).to_string_lossy().into_owned();
-        // The last values file stands for the environment of a chart.
-        Some(self.values.last().map_or_else(|| title.clone(), |file| format!("{title} with {}", file.display())))
+        // The values files stand for the environment of a chart.
+        let values = self.values.iter().map(|file| file.display().to_string()).collect_vec();
+        Some(if values.is_empty() { title } else { format!("{title} with {}", listed(&values)) })
     }
 }
 

@@ -33,10 +33,12 @@ use crate::import::sources::files::InputFiles;
 use super::edit::Request;
 use super::readers::Readers;
 use super::readers::effect::Texts;
+use crate::import::syntax::comments::names_count;
 use changes::ObjectChange;
 use editor::Source;
 use origin::Origin;
 use places::Placed;
+pub(crate) use verify::Builds;
 
 use super::unified::WorkDir;
 use obstacle::Obstacle;
@@ -108,12 +110,18 @@ impl SourceDiff {
 
 impl PlannedPatches {
     /// Plans the diff of `files`, from which the patches were made, unless no patched object comes from a file.
-    pub(crate) fn deliver_as_diff(&mut self, files: &InputFiles, readers: &Readers<'_>, stop: &AtomicBool) {
+    pub(crate) fn deliver_as_diff(
+        &mut self,
+        files: &InputFiles,
+        readers: &Readers<'_>,
+        builds: &Builds,
+        stop: &AtomicBool,
+    ) {
         let maps = releases::move_into_values(&mut self.changes, &self.charts, files, readers);
         if let Some(helm) = self.helm.as_ref().filter(|helm| helm.release.is_some()) {
             self.changes.retain(|change| !helm.patched_objects().any(|title| change.has_object(title)));
         }
-        let Some(workspace) = Workspace::open(files, &self.changes, readers, stop) else { return };
+        let Some(workspace) = Workspace::open(files, &self.changes, readers, builds, stop) else { return };
         let Placed { mut texts, mut requests, refused, appended } = workspace.place();
         if texts.is_empty() && !self.edits_charts() && refused.values().all(|obstacle| *obstacle == Obstacle::NoFile) {
             return;
@@ -174,7 +182,7 @@ impl PlannedPatches {
 
 /// The diff leaves this to the user, because most charts put their version into labels.
 fn new_version(chart: &Path, release: &str) -> ManualEdit {
-    let reason = "Flux deploys an edited chart only with a new version.".to_owned();
+    let reason = "An edited chart is deployed only with a new version.".to_owned();
     let instruction = format!("Raise `version` in {}. {reason}", chart.join("Chart.yaml").display());
     ManualEdit { object: release.to_owned(), instruction, reason }
 }
@@ -182,13 +190,30 @@ fn new_version(chart: &Path, release: &str) -> ManualEdit {
 /// Why each change is left out of the diff, by its index in `Workspace::changes`.
 type Refused = VecMap<usize, Obstacle>;
 
-/// The requests that an obstacle rules out, each with the reason. A variable concerns only those that set its field.
+/// The requests that an obstacle rules out, each with the reason. A variable concerns only those that set its field, and
+/// what overrides a field is most often a count. The others are then tried again.
 fn reasons(requests: &[Request], obstacle: &Obstacle, instruction: Option<&str>) -> Vec<(usize, String)> {
-    if let Obstacle::Variable { keys, .. } = obstacle
-        && requests.iter().any(|request| request.concerns(keys))
-    {
-        let own = requests.iter().filter(|request| request.concerns(keys));
-        return own.map(|request| (request.index, obstacle.to_string())).collect_vec();
+    let is_suspect = |request: &&Request| match obstacle {
+        Obstacle::Variable { keys, .. } => request.concerns(keys),
+        Obstacle::Overridden => request.keys.last().is_some_and(|key| names_count(key)),
+        Obstacle::NoFile
+        | Obstacle::Path(_)
+        | Obstacle::Generated
+        | Obstacle::Format
+        | Obstacle::Encrypted
+        | Obstacle::Anchor
+        | Obstacle::Flow
+        | Obstacle::Comment
+        | Obstacle::Remark(_)
+        | Obstacle::Layout
+        | Obstacle::Build
+        | Obstacle::Mismatch
+        | Obstacle::Dependent => false,
+    };
+    let suspects =
+        requests.iter().filter(is_suspect).map(|request| (request.index, obstacle.to_string())).collect_vec();
+    if !suspects.is_empty() {
+        return suspects;
     }
     let step = instruction.map(|step| format!(" To do it, {step}.")).unwrap_or_default();
     requests.iter().map(|request| (request.index, format!("{obstacle}{step}"))).collect_vec()
@@ -217,6 +242,7 @@ struct Workspace<'a> {
     /// The kustomizations of the input that were not built, and those beside its files.
     overlays: Vec<Overlay>,
     readers: &'a Readers<'a>,
+    builds: &'a Builds,
     stop: &'a AtomicBool,
 }
 
@@ -225,6 +251,7 @@ impl<'a> Workspace<'a> {
         files: &'a InputFiles,
         changes: &'a [ObjectChange],
         readers: &'a Readers<'a>,
+        builds: &'a Builds,
         stop: &'a AtomicBool,
     ) -> Option<Workspace<'a>> {
         let objects = FlattenedObjects::from_documents(&files.documents).objects;
@@ -246,7 +273,7 @@ impl<'a> Workspace<'a> {
         let overlays = folders.collect_set().into_iter().filter_map(|it| Overlay::read(&Path::new(".").join(it)));
         let overlays = overlays.collect_vec();
         let directory = WorkDir::current()?;
-        Some(Workspace { files, objects, changes, directory, origins, sources, overlays, readers, stop })
+        Some(Workspace { files, objects, changes, directory, origins, sources, overlays, readers, builds, stop })
     }
 
     fn diff(&self, mut texts: Texts, requests: Requests) -> SourceDiff {

@@ -25,11 +25,11 @@ pub(super) enum Obstacle {
     Remark(String),
     #[error("The layout of the field cannot be edited safely.")]
     Layout,
-    #[error("A kustomization sets the same field.")]
+    #[error("A kustomization, or the `patches` of Flux, set the same field, so change it there.")]
     Overridden,
     #[error("{}", crate::patch::obstacles::variable_reason(name))]
     Variable { name: String, keys: Vec<String> },
-    #[error("The kustomization does not build the tested object from an edited file.")]
+    #[error("Neither an edit of its file nor a new patch builds the tested object, so add it to your own patches.")]
     Build,
     #[error("The edited file does not read back as the tested object.")]
     Mismatch,

@@ -100,9 +100,10 @@ impl Overlay {
         self.overrides.iter().any(|it| it.text.contains(key) && (it.is_broad || it.text.contains(name)))
     }
 
-    /// The edited files without the new files of other kustomizations.
+    /// The edited files that it reads.
     pub(super) fn relevant<'p>(&self, edited: &VecMap<&'p Path, String>) -> VecMap<&'p Path, String> {
-        let is_own = |path: &Path| path.exists() || self.folders.iter().any(|folder| path.parent() == Some(folder));
+        let is_beside = |path: &Path| self.folders.iter().any(|folder| path.parent() == Some(folder));
+        let is_own = |path: &Path| is_beside(path) || self.uses(path) || self.own_patches.iter().any(|own| own == path);
         edited.iter().filter(|(path, _)| is_own(path)).map(|(path, text)| (*path, text.clone())).collect_map()
     }
 

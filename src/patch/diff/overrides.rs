@@ -8,12 +8,12 @@ use super::obstacle::Obstacle;
 use super::overlays::Layer;
 use super::places::{Action, Listing, NewFile, SourceEdit, Subject};
 use super::releases::entry;
-use crate::base::Collect;
+use crate::base::{Collect, DynSort};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::output::naming::to_dns_label;
 use crate::import::syntax::tree::{Lists, YamlNode, YamlRef, YamlValue};
-use crate::patch::edit::{Edit, EditedObject};
+use crate::patch::edit::{Edit, EditedObject, FieldPath};
 use crate::patch::folder::{kustomize_patch_target, with_object_identity};
 use crate::patch::yaml::{Yaml, same};
 
@@ -71,6 +71,8 @@ impl Workspace<'_> {
         let mut edits = Vec::new();
         let mut edited = EditedObject::new(subject.object);
         edited.edits = Edit::between(subject.object.yaml.node, patched);
+        // By convention, `replicas` is the first field of a spec.
+        edited.edits.dyn_sort_by_key(|edit| edit.path != FieldPath::new("spec.replicas"));
         if !edited.edits.is_empty() {
             let extended = self.extend_existing(subject, layer, &edited, patched);
             edits.push(extended.map_or_else(|| self.checked(subject, &layer.file, new_patch(subject, &edited)), Ok)?);
@@ -108,7 +110,9 @@ impl Workspace<'_> {
 fn new_patch<'w>(subject: &Subject<'_>, edited: &EditedObject<'_>) -> Action<'w> {
     let source = &subject.source;
     let (patch, target) = match edited.to_strategic_merge_patch().filter(|_| edited.is_mergeable()) {
-        Some(fields) => (with_object_identity(source, fields), None),
+        Some(fields) => {
+            (with_object_identity(source, fields), subject.is_moved().then(|| kustomize_patch_target(source, true)))
+        }
         None => (edited.to_json_patch(), Some(kustomize_patch_target(source, true))),
     };
     let kind = if source.kind == Kind::Pdb { "pdb" } else { source.kind_name };
@@ -125,7 +129,10 @@ fn new_pdb<'w>(subject: &Subject<'_>, index: usize, planned: &YamlNode) -> Actio
         name = layer.text("namePrefix").and_then(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
         name = layer.text("nameSuffix").and_then(|suffix| name.strip_suffix(suffix)).unwrap_or(name);
     }
-    let from_below = inner.iter().find_map(|layer| layer.text("namespace"));
+    let from_below = subject
+        .is_moved()
+        .then_some(subject.object.namespace)
+        .or_else(|| inner.iter().find_map(|layer| layer.text("namespace")));
     let namespace = from_below.or_else(|| subject.source.yaml.text_at("metadata.namespace"));
     let namespace = namespace.filter(|_| outer.iter().all(|layer| layer.text("namespace").is_none()));
     let metadata = Yaml::map([("name", name.into())].into_iter().chain(namespace.map(|it| ("namespace", it.into()))));

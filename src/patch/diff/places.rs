@@ -40,7 +40,7 @@ pub(super) struct NewFile {
 
 pub(super) enum Listing {
     Resource,
-    /// Has the `target` of a JSON patch.
+    /// Has the `target`, if the patch does not name its object.
     Patch(Option<Yaml>),
 }
 
@@ -56,6 +56,13 @@ pub(super) struct Subject<'w> {
     origin: &'w Origin,
     /// The kustomizations that lead to `path`, the outermost first.
     pub(super) layers: Vec<Layer>,
+}
+
+impl Subject<'_> {
+    /// Whether a JSON patch may set its namespace, which kustomize then does not do for a new object.
+    pub(super) fn is_moved(&self) -> bool {
+        self.origin.overlay().is_some_and(|overlay| overlay.may_override(self.source.name, "/metadata/namespace"))
+    }
 }
 
 /// The edits that yield the tested objects.

@@ -1,5 +1,6 @@
 //! Makes the edits, and checks that the edited files yield the tested objects.
 
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 use super::editor::{Rewrite, Source};
@@ -15,6 +16,13 @@ use crate::import::sources::files::InputFiles;
 use crate::import::syntax::tree::YamlNode;
 use crate::patch::edit::Edit;
 use crate::patch::yaml::{Yaml, same};
+
+/// The output of each build so far, by the index of the input file and the edits. A patch is planned several times, and
+/// most of its overlays stay the same.
+#[derive(Default)]
+pub(crate) struct Builds(RefCell<VecMap<BuildKey, Option<Vec<u8>>>>);
+
+type BuildKey = (u32, Vec<(PathBuf, String)>);
 
 impl<'w> SourceEdit<'w> {
     const fn rewrite(&self) -> Option<&Rewrite<'w>> {
@@ -112,7 +120,10 @@ impl Workspace<'_> {
             Origin::File(path) => texts.get(path.as_path()).map(|text| text.clone().into_bytes()),
             Origin::Built(overlay) => overlay.build(texts, self.stop),
         };
-        let bytes = self.files.flux_builds.get(&file).map_or_else(plain, |flux| flux.repeat(texts, &plain, self.stop));
+        let build =
+            || self.files.flux_builds.get(&file).map_or_else(plain, |flux| flux.repeat(texts, &plain, self.stop));
+        let key = (file, texts.iter().map(|(path, text)| (path.to_path_buf(), text.clone())).collect_vec());
+        let bytes = self.builds.0.borrow_mut().entry(key).or_insert_with(build).clone();
         let obstacle = if origin.overlay().is_some() { Obstacle::Build } else { Obstacle::Mismatch };
         let mut read = InputFiles::default();
         read.parse_file_contents(self.files.file_names[file as usize].clone(), bytes.unwrap_or_default(), true);

@@ -58,6 +58,7 @@ fn route(release: &Progress<'_>, flux: Option<&Object<'_>>, fix: &Fix, status: &
         _ if flux.is_some_and(|it| fix.fits_in(it)) && !has_duplicates => return Route::Flux,
         Some(problem) => format!("The value {}.", describe(problem)),
         None if (limits.is_out_of_time)() => "The time budget ran out before its place was found.".to_owned(),
+        None if installed.is_templated() => "Another chart writes its values, so set it through that one.".to_owned(),
         None if is_own => format!("No value sets {field}, and no edit of its template changes only that."),
         None if runs_helm => format!("No value sets {field}, and a post-renderer fails on the chart's duplicate key."),
         None if installed.chart.release.values_field.as_ref().is_some_and(|it| it.is_chart_remote) => {
@@ -165,7 +166,11 @@ impl PlannedPatches {
         let chart = release.installed.chart;
         let reads_edit = search.texts.keys().any(|path| release.installed.reads(path));
 
-        if let Some(field) = chart.release.values_field.as_ref().filter(|it| it.needs_new_version && reads_edit) {
+        // Flux packs the `valuesFiles` into the chart, and Argo CD keeps them apart.
+        let packs_values = flux::is_release(&release.installed, objects);
+        let edits_chart =
+            search.texts.keys().any(|path| release.installed.has_part(path)) || reads_edit && packs_values;
+        if let Some(field) = chart.release.values_field.as_ref().filter(|it| it.needs_new_version && edits_chart) {
             self.charts.versioned.insert(chart.release.chart.clone(), field.owner.clone());
         }
         let has_placeholder = search.draft.values.values().any(|it| it.render_flow().contains(PLACEHOLDER_NAME));

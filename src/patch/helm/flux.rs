@@ -4,6 +4,7 @@ use super::installed::Installed;
 use super::{Fix, Goal, ValuesEdit};
 use crate::base::Collect;
 use crate::import::objects::Object;
+use crate::import::sources::gitops_resource::ValuesField;
 use crate::patch::edit::EditedObject;
 use crate::patch::folder::{kustomize_patch_target, with_object_identity};
 use crate::patch::yaml::Yaml;
@@ -11,6 +12,14 @@ use crate::patch::yaml::Yaml;
 /// The HelmRelease that installs the chart, if that is from a chart repository.
 pub(super) fn release<'o, 'a>(installed: &Installed<'_>, objects: &'o [Object<'a>]) -> Option<&'o Object<'a>> {
     let field = installed.chart.release.values_field.as_ref().filter(|field| field.is_chart_remote)?;
+    owner(field, objects)
+}
+
+pub(super) fn is_release(installed: &Installed<'_>, objects: &[Object<'_>]) -> bool {
+    installed.chart.release.values_field.as_ref().is_some_and(|field| owner(field, objects).is_some())
+}
+
+fn owner<'o, 'a>(field: &ValuesField, objects: &'o [Object<'a>]) -> Option<&'o Object<'a>> {
     objects.iter().find(|it| it.kind_name == "HelmRelease" && Some(it.yaml.location()) == field.location)
 }
 

@@ -189,8 +189,17 @@ impl<'a> Installed<'a> {
         })
     }
 
+    pub(super) fn has_part(&self, path: &Path) -> bool {
+        self.names_of(path).next().is_some()
+    }
+
     pub(super) fn reads(&self, path: &Path) -> bool {
-        self.values_files.iter().any(|own| own == path) || self.names_of(path).next().is_some()
+        self.values_files.iter().any(|own| own == path) || self.has_part(path)
+    }
+
+    /// Whether a template of another chart writes the object that holds its values.
+    pub(super) fn is_templated(&self) -> bool {
+        !self.holds_values && self.chart.release.values_field.as_ref().is_some_and(|field| field.location.is_some())
     }
 
     /// Runs helm with `texts` in place of those files, and with the values `added` to the release itself.

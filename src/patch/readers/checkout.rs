@@ -79,9 +79,9 @@ impl Checkout {
         references.any(|it| it.footprint.paths.contains(file) || it.values_patterns.iter().any(|own| own.fits(&text)))
     }
 
-    /// The entry points outside `own`, without those that another one deploys.
-    pub(super) fn entry_points(&self, own: &Footprint) -> Vec<EntryPoint> {
-        let paths = self.references.keys().chain(&self.kustomizations).filter(|path| !own.paths.contains(*path));
+    /// The entry points whose path `is_wanted`, without those that another one deploys.
+    pub(super) fn entry_points(&self, is_wanted: &dyn Fn(&Path) -> bool) -> Vec<EntryPoint> {
+        let paths = self.references.keys().chain(&self.kustomizations).filter(|path| is_wanted(path));
         let mut all = paths.map(|path| self.entry_point(path)).collect_vec();
         all.dyn_sort_by_key(|entry| std::cmp::Reverse(entry.footprint.paths.len()));
         let mut kept: Vec<EntryPoint> = Vec::new();

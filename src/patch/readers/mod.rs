@@ -6,6 +6,7 @@
 mod checkout;
 pub(crate) mod effect;
 mod footprint;
+mod names;
 mod references;
 mod values_files;
 
@@ -17,6 +18,8 @@ use super::unified::WorkDir;
 use crate::base::{Collect, VecMap};
 use crate::import::sources::files::InputFiles;
 use crate::import::sources::input::Input;
+use crate::import::sources::kustomize::local_bases;
+use crate::import::sources::render::RENDERED_SUFFIX;
 use crate::import::syntax::pattern::GlobPattern;
 use checkout::{Checkout, EntryPoint, deploys_applications};
 use footprint::Footprint;
@@ -60,6 +63,20 @@ pub(crate) struct Readers<'a> {
 
 fn canonical(paths: &[PathBuf]) -> Vec<PathBuf> {
     paths.iter().filter_map(|path| path.canonicalize().ok()).collect_vec()
+}
+
+/// Whether a kustomization that those in `built` include may be an environment of its own, and not only their base.
+fn is_other_overlay(folder: &Path, built: &[PathBuf]) -> bool {
+    if built.iter().any(|own| folder.starts_with(own)) {
+        return false;
+    }
+    let top = names::shared_directory(folder, built);
+    let named = names::environments(folder, top);
+    if !named.is_empty() {
+        return !built.iter().any(|own| named.iter().all(|name| names::environments(own, top).contains(name)));
+    }
+    let builds_on_another = canonical(&local_bases(folder)).iter().any(|base| !base.starts_with(folder));
+    builds_on_another && !names::is_common(folder, top)
 }
 
 impl<'a> Readers<'a> {
@@ -128,8 +145,13 @@ impl<'a> Readers<'a> {
 
     fn find(&self) -> Option<(Checkout, Vec<Reader>)> {
         let own = Footprint::of(self.files);
-        let checkout = Checkout::read(&self.directory.as_ref()?.top, &Vec::from_iter(own.charts.iter().cloned()))?;
-        let mut entries = checkout.entry_points(&own);
+        let top = &self.directory.as_ref()?.top;
+        let checkout = Checkout::read(top, &Vec::from_iter(own.charts.iter().cloned()))?;
+        let built = self.files.file_names.iter().filter_map(|name| name.strip_suffix(RENDERED_SUFFIX));
+        let built = canonical(&built.map(PathBuf::from).collect_vec());
+        let is_deployed_too = |path: &Path| !self.is_in_arguments(path) && is_other_overlay(path, &built);
+        let mut entries =
+            checkout.entry_points(&|path| !own.paths.contains(path) || path.is_dir() && is_deployed_too(path));
         let bases = entries.iter().filter(|it| self.is_in_arguments(&it.path));
         let bases = bases.flat_map(|entry| entry.footprint.paths.iter().filter(|path| **path != entry.path));
         let bases = bases.cloned().collect_set();
@@ -155,7 +177,9 @@ impl<'a> Readers<'a> {
             inherits_sources: true,
             ..Input::default()
         };
-        let name = self.name(path);
+        // Flux's own files are in `flux-system`, in the directory of their cluster.
+        let cluster = path.ancestors().find(|it| it.ends_with("flux-system")).and_then(Path::parent);
+        let name = self.name(cluster.unwrap_or(path));
         Reader {
             name,
             input,
@@ -170,7 +194,11 @@ impl<'a> Readers<'a> {
     fn entry_reader(&self, entry: EntryPoint) -> Reader {
         let values = canonical(&self.input.values);
         let deploys = |source: &&PathBuf| match entry.footprint.charts.contains(*source) {
-            true => self.arguments.contains(source) && values.last().is_some_and(|file| entry.footprint.has(file)),
+            true => {
+                self.arguments.contains(source)
+                    && !values.is_empty()
+                    && values.iter().all(|file| entry.footprint.has(file))
+            }
             false => self.arguments.iter().any(|argument| argument.starts_with(source)),
         };
         let kinship = match entry.sources.iter().filter(deploys).count() {
@@ -188,11 +216,10 @@ impl<'a> Readers<'a> {
             Input { pull_charts: false, inherits_sources: true, context: None, facts: None, ..self.input.clone() };
         let mut choices = Vec::new();
         for name in &self.files.other_destinations {
-            choices
-                .push((format!("--destination {name}"), Input { destination: Some(name.clone()), ..common.clone() }));
+            choices.push((name.clone(), Input { destination: Some(name.clone()), ..common.clone() }));
         }
         if !common.exclude.is_empty() && self.files.leaves_out_deployers() {
-            choices.push(("the input without --exclude".to_owned(), Input { exclude: Vec::new(), ..common }));
+            choices.push(("what --exclude leaves out".to_owned(), Input { exclude: Vec::new(), ..common }));
         }
         let mut uses: VecMap<(bool, PathBuf), usize> = VecMap::new();
         let references = checkout.references.iter().filter(|(file, _)| own.paths.contains(*file));
@@ -234,18 +261,16 @@ impl<'a> Readers<'a> {
         let given = if is_argument { canonical(&self.input.values) } else { Vec::new() };
         let mut files = values_files::of_chart(chart, &given, &checkout.files, &checkout.charts);
         files.retain(|file| !own.has(file) && !checkout.names(file));
-        // The last file is the environment's own, and the others may be common to all.
-        let common = given.split_last().map_or(&[][..], |(_, common)| common);
-        let mut releases = files.into_iter().map(|file| [common, &[file]].concat()).collect_vec();
+        let with_own =
+            |file: PathBuf| values_files::releases(&given, &file).into_iter().map(move |all| (self.name(&file), all));
+        let mut releases = files.into_iter().flat_map(with_own).collect_vec();
         let is_deployed = own.charts.contains(chart) || deployers.iter().any(|it| it.footprint.charts.contains(chart));
-        releases.extend((releases.is_empty() && !is_deployed).then(Vec::new));
-        let release = |values: Vec<PathBuf>| {
+        releases.extend((releases.is_empty() && !is_deployed).then(|| (self.name(chart), Vec::new())));
+        let release = |(name, values): (String, Vec<PathBuf>)| {
             let mut reader = self.reader(chart, footprint.clone());
             reader.footprint.paths.extend(values.iter().cloned());
             reader.patterns.extend(is_app_of_apps.then(|| GlobPattern::new("*")));
-            if let Some(file) = values.last() {
-                reader.name = self.name(file);
-            }
+            reader.name = name;
             reader.input.values = values;
             reader.input.release_name = self.input.release_name.clone().filter(|_| is_argument);
             reader

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::names;
 use crate::base::{Collect, VecSet};
 use crate::import::sources::disk::{CHART_FILE, list, read_text};
 use crate::import::sources::values;
@@ -53,4 +54,27 @@ pub(super) fn of_chart(chart: &Path, given: &[PathBuf], files: &[PathBuf], chart
     let inside = inside(chart);
     let candidates = inside.iter().chain(files.iter().filter(is_nearest));
     candidates.filter(|file| !given.contains(file)).filter(fits).cloned().collect_vec()
+}
+
+/// The lists of values files that the environment of the file `other` may be installed with, if the input has `given`.
+pub(super) fn releases(given: &[PathBuf], other: &Path) -> Vec<Vec<PathBuf>> {
+    let top = names::shared_directory(other, given);
+    let named = given.iter().rposition(|file| !names::environments(file, top).is_empty());
+    let unnamed = (0..given.len()).filter(|index| !names::is_common(&given[*index], top));
+    // The places at which the input may have its own file.
+    let places = named.map_or_else(|| unnamed.collect_vec(), |index| vec![index]);
+    let mut releases = Vec::new();
+    for &index in &places {
+        let kept = if extends(other, &given[index]) { index + 1 } else { index };
+        releases.push([&given[..kept], &[other.to_owned()], &given[index + 1..]].concat());
+    }
+    releases.extend(places.is_empty().then(|| [given, &[other.to_owned()]].concat()));
+    releases
+}
+
+/// Whether `file` is named as a layer on `base`, as `values-prod-eu.yaml` is on `values-prod.yaml`.
+fn extends(file: &Path, base: &Path) -> bool {
+    let stem = |path: &Path| path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    file.parent() == base.parent()
+        && stem(file).strip_prefix(&stem(base)).is_some_and(|rest| rest.starts_with(['-', '_', '.']))
 }

@@ -193,7 +193,9 @@ fn print_first_steps(page: &mut Page, written: &WrittenPatch<'_>, room: usize) {
 /// Names the other environments that the diff changes.
 fn print_readers(page: &mut Page, written: &WrittenPatch<'_>) {
     if let Some(diff) = written.diff.filter(|diff| !diff.readers.is_empty() && written.folder.is_some()) {
-        page.paragraph("  ", &format!("The diff also changes {} (simulated, and no worse).", diff.readers.join(", ")));
+        let noun = if diff.readers.len() == 1 { "environment" } else { "environments" };
+        let names = diff.readers.join(", ");
+        page.paragraph("  ", &format!("The diff also changes the {noun} {names} (simulated, and no worse)."));
     }
 }
 
