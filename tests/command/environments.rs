@@ -75,7 +75,8 @@ metadata:
   namespace: shop
 spec:
   chart:
-    spec: {chart: ./chart, reconcileStrategy: Revision, sourceRef: {kind: GitRepository, name: own, namespace: flux-system}}
+    spec: {chart: ./chart, reconcileStrategy: Revision,
+      sourceRef: {kind: GitRepository, name: own, namespace: flux-system}}
 ";
 
 /// How a repository deploys its environments.
@@ -113,7 +114,8 @@ struct Repository {
 fn application(name: &str, sources: &[&str]) -> String {
     let source = |fields: &&str| format!("  - {{repoURL: 'https://example.com/shop.git', {fields}}}\n");
     format!(
-        "---\napiVersion: argoproj.io/v1alpha1\nkind: Application\nmetadata: {{name: {name}, namespace: argocd}}\nspec:\n  \
+        "---\napiVersion: argoproj.io/v1alpha1\nkind: Application\n\
+         metadata: {{name: {name}, namespace: argocd}}\nspec:\n  \
          destination: {{name: {name}, namespace: shop}}\n  sources:\n{}",
         sources.iter().map(source).collect::<String>()
     )
@@ -181,7 +183,14 @@ impl Repository {
         let repository = Repository { dir: checkout(), layout, extras: extras.to_vec() };
         let dir = &repository.dir;
         match layout {
-            Layout::ArgoDirectories => drop(dir.write("base/web.yaml", WEB)),
+            Layout::ArgoDirectories => {
+                dir.write("base/web.yaml", WEB);
+                // A small cluster is quicker to simulate.
+                dir.write(
+                    "rollproof-facts.toml",
+                    "pool.workers = { count = 2, zones = 1 }\ncluster.control_plane.replicas = 1\n",
+                );
+            }
             Layout::ArgoChart | Layout::ValuesFiles => add_chart(dir),
             Layout::Overlays | Layout::FluxOverlays => {
                 dir.write("base/web.yaml", WEB);
@@ -194,11 +203,6 @@ impl Repository {
             }
         }
         dir.write("apps.yaml", "");
-        // A small cluster is quicker to simulate.
-        dir.write(
-            "rollproof-facts.toml",
-            "pool.workers = { count = 2, zones = 1 }\ncluster.control_plane.replicas = 1\n",
-        );
         NAMES.iter().zip(extras).for_each(|(name, extra)| repository.add(name, *extra));
         repository
     }
