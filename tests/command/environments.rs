@@ -378,7 +378,8 @@ mod slow {
 
     #[test]
     fn a_second_replica_of_a_pod_that_may_have_to_stay_alone_is_a_step_by_hand() {
-        let role = "---\napiVersion: rbac.authorization.k8s.io/v1\nkind: Role\nmetadata: {name: writer, namespace: shop}\n\
+        let role = "---\napiVersion: rbac.authorization.k8s.io/v1\nkind: Role\n\
+            metadata: {name: writer, namespace: shop}\n\
         rules: [{apiGroups: [apps], resources: [deployments], verbs: [patch]}]\n---\n\
         apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\nmetadata: {name: writer, namespace: shop}\n\
         roleRef: {kind: Role, name: writer}\nsubjects: [{kind: ServiceAccount, name: web}]\n";
