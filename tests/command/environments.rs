@@ -455,7 +455,7 @@ mod slow {
     fn an_overlay_that_sets_the_namespace_by_a_patch_gets_a_diff() {
         let repository = Repository::new(Layout::Overlays, &[Extra::Nothing, Extra::Nothing]);
         let patch = |kind| {
-            format!("- {{target: {{kind: {kind}}}, patch: '[{{op: add, path: /metadata/namespace, value: eu}}]'}}\n")
+            format!("- {{target: {{kind: {kind}}}, patch: '- {{op: add, path: /metadata/namespace, value: eu}}'}}\n")
         };
         let kustomization = format!("resources:\n- ../../base\npatches:\n{}{}", patch("Deployment"), patch("Service"));
         repository.dir.write("envs/staging/kustomization.yaml", kustomization);
