@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use similar::udiff::UnifiedDiffHunk;
 use similar::{DiffOp, TextDiff};
 
-
 use crate::base::Collect;
 use crate::config::is_unsafe;
 use crate::config::private::LineScanner;
@@ -16,11 +15,11 @@ const CONTEXT_LINES: usize = 3;
 /// Why a diff cannot name a file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Unreachable {
-#[error("Its file is outside the Git checkout or, without one, the current directory.")]
+    #[error("Its file is outside the Git checkout or, without one, the current directory.")]
     Outside,
     #[error("The name of its file needs quoting in a diff.")]
     FileName,
-    }
+}
 
 /// The directory in which the diff is applied.
 #[derive(Debug)]

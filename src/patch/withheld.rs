@@ -35,8 +35,8 @@ impl Withheld {
 }
 
 impl<'r, 'a> PatchPlanner<'r, 'a> {
-    /// Leaves unpatched each workload whose replica count would rise, but has a comment or may have to stay 1. The known
-    /// remarks have the comment in a release's values for all its workloads, including those that would not grow.
+    /// Leaves unpatched each workload whose replica count would rise, but has a comment or may have to stay 1. The
+    /// known remarks have the comment in a release's values for all its workloads, including those that would not grow.
     pub(super) fn withhold_counts(&mut self, counts: &[(&WorkloadWithServices<'_, 'a>, &ManifestChange)]) {
         let known = std::mem::take(&mut self.withheld.remarks);
         let mut found = Vec::new();

@@ -190,8 +190,8 @@ fn new_version(chart: &Path, release: &str) -> ManualEdit {
 /// Why each change is left out of the diff, by its index in `Workspace::changes`.
 type Refused = VecMap<usize, Obstacle>;
 
-/// The requests that an obstacle rules out, each with the reason. A variable concerns only those that set its field, and
-/// what overrides a field is most often a count. The others are then tried again.
+/// The requests that an obstacle rules out, each with the reason. A variable concerns only those that set its field,
+/// and what overrides a field is most often a count. The others are then tried again.
 fn reasons(requests: &[Request], obstacle: &Obstacle, instruction: Option<&str>) -> Vec<(usize, String)> {
     let is_suspect = |request: &&Request| match obstacle {
         Obstacle::Variable { keys, .. } => request.concerns(keys),
