@@ -3,7 +3,7 @@
 
 use super::client_exemptions;
 use super::services::Service;
-use crate::base::{Collect, VecMap};
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::apps::scheduling::live;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::lookup::ObjectIndex;
@@ -19,31 +19,76 @@ pub(crate) enum CalleeAddressing {
     CachedAddresses,
 }
 
-/// Returns how each calling workload addresses each called one, keyed by workload indices `(caller, callee)`.
-pub(crate) fn find_caller_callee_pairs(
-    apps: &[App<'_>],
+/// From this many workloads on, loading one ConfigMap is no evidence that each calls the Services in it. An estimate: a
+/// server and its worker often share their settings, and more workloads a list of all addresses.
+const SHARED_CONFIG_USERS: usize = 3;
+
+/// Who calls a workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Caller {
+    /// The workload with this index.
+    Workload(usize),
+    /// Some of the many workloads that load the address from one ConfigMap.
+    Unknown,
+}
+
+/// A variable or an argument that may have an address.
+struct Setting<'a> {
+    caller: Caller,
+    namespace: &'a str,
+    /// Empty for an argument.
+    name: &'a str,
+    text: &'a str,
+}
+
+/// Returns how each caller addresses each called workload, which is given by its index.
+pub(crate) fn find_caller_callee_pairs<'a>(
+    apps: &[App<'a>],
     services: &[Service<'_>],
-    lookup: &ObjectIndex<'_>,
-) -> VecMap<(usize, usize), CalleeAddressing> {
+    lookup: &ObjectIndex<'a>,
+) -> VecMap<(Caller, usize), CalleeAddressing> {
     let mut found = VecMap::new();
     let by_name = services.iter().map(|it| ((it.object.namespace, it.object.name), it)).collect_map();
-    for (caller, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
-        for (name, text) in env_and_args(app, lookup) {
-            let mentioned = service_names_in_text(text, app.object.namespace).filter_map(|host| by_name.get(&host));
-            for service in mentioned.filter(|service| refers_to_service(name, text, app.object.namespace, service)) {
-                let is_called = |called: &&usize| {
-                    **called != caller
-                        && !client_exemptions::no_clients_reason(&apps[**called], service)
-                            .is_some_and(|it| it.skips_calls(service))
-                };
-                for called in service.apps.iter().filter(is_called) {
-                    let addressing = found.entry((caller, *called)).or_insert(CalleeAddressing::Service);
-                    *addressing = callee_addressing(text, service, &apps[*called]).max(*addressing);
-                }
+    for Setting { caller, namespace, name, text } in settings(apps, lookup) {
+        let mentioned = service_names_in_text(text, namespace).filter_map(|host| by_name.get(&host));
+        for service in mentioned.filter(|service| refers_to_service(name, text, namespace, service)) {
+            let is_called = |called: &&usize| {
+                Caller::Workload(**called) != caller
+                    && !client_exemptions::no_clients_reason(&apps[**called], service)
+                        .is_some_and(|it| it.skips_calls(service))
+            };
+            for called in service.apps.iter().filter(is_called) {
+                let addressing = found.entry((caller, *called)).or_insert(CalleeAddressing::Service);
+                *addressing = callee_addressing(text, service, &apps[*called]).max(*addressing);
             }
         }
     }
     found
+}
+
+/// The settings of all running workloads. Those of a ConfigMap that many of them load are listed once.
+fn settings<'a>(apps: &[App<'a>], lookup: &ObjectIndex<'a>) -> Vec<Setting<'a>> {
+    let mut all = Vec::new();
+    let mut users: VecMap<(&str, &str), VecSet<usize>> = VecMap::new();
+    for (index, app) in apps.iter().enumerate().filter(|(_, app)| live::has_ready_pod(app)) {
+        let namespace = app.object.namespace;
+        let caller = Caller::Workload(index);
+        all.extend(own_settings(app, lookup).into_iter().map(|(name, text)| Setting { caller, namespace, name, text }));
+        for config in loaded_configs(app) {
+            users.entry((namespace, config)).or_default().insert(index);
+        }
+    }
+    for ((namespace, config), users) in users {
+        let callers = match users.len() {
+            SHARED_CONFIG_USERS.. => vec![Caller::Unknown],
+            _ => users.into_iter().map(Caller::Workload).collect_vec(),
+        };
+        for caller in callers {
+            let entries = config_entries(namespace, config, lookup).into_iter();
+            all.extend(entries.map(|(name, text)| Setting { caller, namespace, name, text }));
+        }
+    }
+    all
 }
 
 /// A workload that is configured with the address of `service`, and that it does not select.
@@ -71,6 +116,24 @@ pub(super) fn service_names_in_text<'t>(text: &'t str, namespace: &'t str) -> im
 
 /// Returns a workload's environment variables and arguments as (name, value) pairs. Arguments have an empty name.
 pub(super) fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
+    let loaded = loaded_configs(app).into_iter().flat_map(|name| config_entries(app.object.namespace, name, lookup));
+    own_settings(app, lookup).into_iter().chain(loaded).collect_vec()
+}
+
+/// The names of the ConfigMaps from which the workload takes all variables.
+fn loaded_configs<'a>(app: &App<'a>) -> Vec<&'a str> {
+    let sources = app.containers().flat_map(|container| container.items_at("envFrom"));
+    sources.filter_map(|source| source.text_at("configMapRef.name")).collect_vec()
+}
+
+fn config_entries<'a>(namespace: &str, name: &str, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
+    let data = lookup.get("ConfigMap", namespace, name).and_then(|config| config.yaml.field("data"));
+    let pairs = data.into_iter().flat_map(YamlRef::map_entries);
+    pairs.filter_map(|(name, value)| Some((name, value.text()?))).collect_vec()
+}
+
+/// Like [`env_and_args`], without the variables of `envFrom`.
+fn own_settings<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(&'a str, &'a str)> {
     let mut all = Vec::new();
     let config = |name: Option<&str>| lookup.get("ConfigMap", app.object.namespace, name?)?.yaml.field("data");
     for container in app.containers() {
@@ -80,11 +143,6 @@ pub(super) fn env_and_args<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Vec<(
             let referred = reference.and_then(|at| config(at.text_at("name"))?.field(at.text_at("key")?));
             let value = variable.field("value").or(referred).and_then(YamlRef::text);
             all.extend(value.map(|value| (name, value)));
-        }
-        for source in container.items_at("envFrom") {
-            let data = config(source.text_at("configMapRef.name"));
-            let pairs = data.into_iter().flat_map(YamlRef::map_entries);
-            all.extend(pairs.filter_map(|(name, value)| Some((name, value.text()?))));
         }
         let words = container.items_at("args").chain(container.items_at("command"));
         all.extend(words.filter_map(|word| Some(("", word.text()?))));

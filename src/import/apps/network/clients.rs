@@ -4,7 +4,7 @@
 use super::announcements::L2Announcers;
 use super::aws_controller::{self, AwsController};
 use super::balancers::{self, LoadBalancer};
-use super::calls::CalleeAddressing;
+use super::calls::{CalleeAddressing, Caller};
 use super::client_exemptions::no_clients_reason;
 use super::clouds::Cloud;
 use super::routers::{ProxyWorkload, ProxyWorkloads};
@@ -66,6 +66,8 @@ struct TrafficSources {
     /// Maps each ingress proxy's name to the requests per second that external clients send through that proxy.
     rps_by_proxy: VecMap<String, u32>,
     callers: Vec<(String, CalleeAddressing)>,
+    /// How the workloads that load its address from a shared ConfigMap reach it.
+    unknown_callers: Option<CalleeAddressing>,
     /// The requests per second of the simulated in-cluster clients that represent unknown callers.
     internal_rps: Option<u32>,
     /// How those clients reach the pods: through a Service's address if any of the workload's Services has one.
@@ -83,11 +85,12 @@ impl TrafficSources {
         self.external_rps.is_some() || !self.rps_by_proxy.is_empty()
     }
 
+    fn is_called(&self) -> bool {
+        !self.callers.is_empty() || self.unknown_callers.is_some()
+    }
+
     fn has_clients(&self) -> bool {
-        self.has_external_clients()
-            || !self.callers.is_empty()
-            || self.internal_rps.is_some()
-            || self.proxy_workload.is_some()
+        self.has_external_clients() || self.is_called() || self.internal_rps.is_some() || self.proxy_workload.is_some()
     }
 
     /// `source` is the Service or route that creates the load balancer.
@@ -119,7 +122,10 @@ pub(crate) fn import_traffic<'a>(
     cluster.unsimulated_inputs.extend(routing_gaps(&routes, apps, context));
     add_standalone_negs(apps, services, &routes, &mut entries);
     for ((caller, called), path) in calls::find_caller_callee_pairs(apps, services, lookup) {
-        entries[called].callers.push((apps[caller].name.clone(), path));
+        match caller {
+            Caller::Workload(caller) => entries[called].callers.push((apps[caller].name.clone(), path)),
+            Caller::Unknown => entries[called].unknown_callers = Some(path),
+        }
     }
     add_dns_clients(apps, services, profiles, &mut entries);
     let pairs = || services.iter().flat_map(|service| service.apps.iter().map(move |index| (service, *index)));
@@ -151,7 +157,7 @@ pub(crate) fn import_traffic<'a>(
     }
     for (service, index) in pairs().filter(|(service, _)| service.purpose != PortPurpose::Monitoring) {
         let own = &mut entries[index];
-        if own.internal_rps.is_some() || !own.callers.is_empty() || !own.has_external_clients() {
+        if own.internal_rps.is_some() || own.is_called() || !own.has_external_clients() {
             own.backends.narrow(service, &service.apps);
         }
     }
@@ -160,7 +166,7 @@ pub(crate) fn import_traffic<'a>(
     cluster.unsimulated_inputs.extend(static_upstreams::gaps(context.objects, services));
     cluster.unsimulated_inputs.extend(pod_addresses::gaps(context.objects, apps, lookup));
     apps.iter_mut().for_each(|app| aws_controller::report_unserved_pods(app, lookup));
-    let needs_pool = entries.iter().any(|own| own.internal_rps.is_some());
+    let needs_pool = entries.iter().any(|own| own.internal_rps.is_some() || own.unknown_callers.is_some());
     apps.iter_mut().zip(entries).for_each(|(app, own)| write_client_traffic(app, own, &chooser));
     needs_pool
 }
@@ -339,7 +345,8 @@ fn write_client_traffic<'a>(
         };
         group("users", "pool:clients", keys, rps, reason);
     }
-    for (caller, path) in &traffic_sources.callers {
+    let known = traffic_sources.callers.iter().map(|(name, path)| (Some(name), *path));
+    for (caller, path) in known.chain(traffic_sources.unknown_callers.map(|path| (None, path))) {
         let (keys, how) = match path {
             CalleeAddressing::Service => (vec![], "with this Service's address"),
             CalleeAddressing::ResolvedAddresses => {
@@ -350,7 +357,10 @@ fn write_client_traffic<'a>(
                 (keys, "as a gRPC client of this headless Service")
             }
         };
-        let reason = format!("{caller} is configured {how}; {unknown_rate}");
-        group(caller, &format!("app:{caller}"), keys, ASSUMED_CLIENT_RPS, &reason);
+        let (name, from, who) = match caller {
+            Some(caller) => (caller.as_str(), format!("app:{caller}"), caller.as_str()),
+            None => ("users", "pool:clients".to_owned(), "whoever loads a shared ConfigMap"),
+        };
+        group(name, &from, keys, ASSUMED_CLIENT_RPS, &format!("{who} is configured {how}; {unknown_rate}"));
     }
 }
