@@ -113,9 +113,12 @@ pub(crate) fn is_proxy_control_plane(app: &App<'_>) -> bool {
     has_trait(app, Trait::ProxyControlPlane) && !has_proxy
 }
 
+/// Whether the workload has the name of an operator, and the credentials without which it could not be one.
 fn is_operator(app: &App<'_>) -> bool {
     let mut names = app.containers().take(1).map(image_name).chain([app.object.name]);
+    let account = app.pod_spec.text_at("serviceAccountName").or(app.pod_spec.text_at("serviceAccount"));
     app.workload_kind == WorkloadKind::Deployment
+        && account.is_some_and(|account| account != "default")
         && names.any(|name| OPERATOR_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)))
 }
 
