@@ -333,5 +333,15 @@ pub(crate) fn render_gaps(gaps: &[UnsimulatedInputWithFileAndLine]) -> String {
 
 /// Replaces with `_` each character that is special in a shell or in a comma-separated list.
 pub(crate) fn sanitize_id(id: &str) -> String {
-    id.replace(|c: char| !c.is_ascii_alphanumeric() && !"-_./:".contains(c), "_")
+    id.replace(|c: char| !c.is_alphanumeric() && !"-_./:".contains(c), "_")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_keeps_the_letters_of_any_script() {
+        assert_eq!(sanitize_id("unread:démo/本番 (1).yaml"), "unread:démo/本番__1_.yaml");
+    }
 }
