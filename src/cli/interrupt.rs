@@ -1,4 +1,5 @@
-//! SIGINT (Ctrl-C) handling: the first signal requests a clean stop, and the second exits immediately.
+//! SIGINT (Ctrl-C) handling: the first signal requests a clean stop, and the second exits immediately. During a search,
+//! SIGTERM requests such a stop too.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -36,6 +37,14 @@ impl Interrupt {
         // Ignore the error, because the command also works without a Ctrl-C handler.
         let _ = ctrlc::set_handler(handler);
         interrupt
+    }
+
+    /// Makes SIGTERM set the flag. CI systems send it to a job that is cancelled or out of time.
+    #[cfg(unix)]
+    pub(crate) fn catch_sigterm(&self) {
+        use signal_hook::consts::SIGTERM;
+        // Without the handler, the signal ends the process as usual.
+        let _ = signal_hook::flag::register(SIGTERM, Arc::clone(&self.is_set));
     }
 
     /// Makes SIGTERM, SIGHUP, SIGQUIT and a second Ctrl-C only set the flag, for a command that starts processes.

@@ -32,6 +32,8 @@ pub(crate) struct Watch {
 
 impl Watch {
     pub(crate) fn start(terminal: &Terminal) -> Watch {
+        #[cfg(unix)]
+        terminal.ctrl_c_flag().catch_sigterm();
         Watch { progress: Progress::start(terminal, "simulating"), known: Mutex::default(), proof: None }
     }
 

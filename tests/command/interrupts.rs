@@ -52,6 +52,16 @@ fn sound() -> TestDir {
 /// Interrupts a very long command later and later, until its output `is_wanted`. No attempt may pass or leave a result.
 #[track_caller]
 fn interrupt_until(dir: &TestDir, line: &str, is_wanted: impl Fn(&CommandOutput) -> bool) -> CommandOutput {
+    signal_until(Signal::SIGINT, dir, line, is_wanted)
+}
+
+#[track_caller]
+fn signal_until(
+    signal: Signal,
+    dir: &TestDir,
+    line: &str,
+    is_wanted: impl Fn(&CommandOutput) -> bool,
+) -> CommandOutput {
     // A background job ignores SIGINT, and its children would lose an early one. They do not inherit a handler.
     signal_hook::flag::register_conditional_default(Signal::SIGINT as i32, Arc::new(AtomicBool::new(true))).unwrap();
     let mut wait = Duration::from_millis(25);
@@ -60,10 +70,10 @@ fn interrupt_until(dir: &TestDir, line: &str, is_wanted: impl Fn(&CommandOutput)
         let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         std::thread::sleep(wait);
         wait *= 2;
-        kill(Pid::from_raw(child.id().cast_signed()), Signal::SIGINT).unwrap();
+        kill(Pid::from_raw(child.id().cast_signed()), signal).unwrap();
         let output = CommandOutput::from(child.wait_with_output().unwrap());
         // The signal came before the handler was installed.
-        if output.code.is_none() {
+        if output.code.is_none() && wait < Duration::from_secs(200) {
             continue;
         }
         let output = output.assert_error(130, "interrupted: ");
@@ -93,6 +103,13 @@ fn json_with(dir: &TestDir, line: &str, key: &str) -> Value {
 fn a_refuted_run_stays_refuted_and_lists_its_findings() {
     let text = report(&flawed(), "run plan.toml --seeds 1000000");
     assert!(text.starts_with("✗ REFUTED: ") && text.contains("interrupted") && text.contains("web"), "{text}");
+}
+
+#[test]
+fn sigterm_ends_a_search_with_its_findings() {
+    let line = "run plan.toml --seeds 1000000";
+    let output = signal_until(Signal::SIGTERM, &flawed(), line, |output| !output.stdout.is_empty());
+    assert!(output.stdout.starts_with("✗ REFUTED: "), "{}", output.stdout);
 }
 
 #[test]
