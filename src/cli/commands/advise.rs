@@ -261,7 +261,9 @@ fn write_patch(
     // The report alone has the edits that a release needs by hand.
     delivery.is_empty = files.is_empty() && delivery.patch.diff().is_none_or(|diff| diff.manual.is_empty());
     if delivery.is_empty {
-        terminal.print_note("note: no change can be a patch, so --patch wrote no folder");
+        let why =
+            if advice.out_of_time { "the time ran out before a change was found" } else { "no change can be a patch" };
+        terminal.print_note(&format!("note: {why}, so --patch wrote no folder"));
         return Ok(());
     }
     write_folder_atomically(folder, &files)?;

@@ -116,6 +116,9 @@ fn print_fixed_verdict(page: &mut Page, advice: &Advice) {
     let (tone, head) = match (advice.verdict, advice.changes.is_empty()) {
         (Verdict::Holds, _) => (ColorRole::Success, format!("✓ HOLDS {with_changes}: ")),
         (Verdict::Undecided, _) => (ColorRole::Warning, format!("? UNDECIDED {with_changes}: ")),
+        (Verdict::Refuted, true) if advice.out_of_time => {
+            (ColorRole::Failure, format!("✗ REFUTED, {remaining} left when the time ran out{minor}: "))
+        }
         (Verdict::Refuted, true) => (ColorRole::Failure, format!("✗ NO FIX FOUND for {remaining}{minor}: ")),
         (Verdict::Refuted, false) => {
             (ColorRole::Failure, format!("✗ REFUTED {with_changes}, {remaining} left{minor}: "))
