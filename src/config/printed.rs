@@ -27,6 +27,12 @@ pub(crate) fn document(table: &Table) -> String {
     text
 }
 
+/// The table with its own entries in the order in which [`document`] prints them.
+pub(crate) fn in_printed_order(mut table: Table) -> Table {
+    table.entries.sort_by_key(|(_, value)| needs_toml_section_header(value, 0));
+    table
+}
+
 /// Maximum number of entries in a table that is printed inline. Tables in the top two levels are never inline.
 const MAX_INLINE_TABLE_ENTRIES: usize = 4;
 

@@ -65,7 +65,9 @@ impl SerializedScenario {
     fn from_scenario(scenario: &Scenario) -> SerializedScenario {
         let toml = printed::document(&scenario.origin.table);
         let (name, input_title) = (scenario.name.clone(), scenario.origin.input_title.clone());
-        SerializedScenario { name, toml, locations: scenario.locations(), input_title }
+        // Those of an import also have the lines of single fields.
+        let locations = scenario.origin.manifest_locations.as_deref().cloned().unwrap_or_else(|| scenario.locations());
+        SerializedScenario { name, toml, locations, input_title }
     }
 
     pub(crate) fn parse(&self) -> Result<Scenario, ScenarioError> {

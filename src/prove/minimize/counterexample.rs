@@ -167,7 +167,8 @@ pub(in crate::prove) fn build_counterexample(
 
 /// The scenario's TOML table with these faults appended and its pass criteria (`[objective]`) written out.
 pub fn with_faults(scenario: &Scenario, faults: &[FaultKeys]) -> Table {
-    let mut table = scenario.origin.table.clone();
+    // `merge` has read the scenario from a printed document.
+    let mut table = crate::config::printed::in_printed_order(scenario.origin.table.clone());
     // Remove the `[assumed]` table, so that a replay tries no other values. `cluster.slow_start` depends on it, so
     // write out its effect.
     for app in scenario.slowed().into_iter().map(|app| &scenario.spec.apps[app]) {

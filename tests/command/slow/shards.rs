@@ -80,6 +80,11 @@ fn merged_proof_shards_of_an_unnamed_scenario_equal_an_unsharded_run() {
 }
 
 #[test]
+fn merged_proof_shards_with_accepted_ids_equal_an_unsharded_run() {
+    assert_merge_equals_unsharded(&format!("{PROVE_COMMAND} --accept assumed"));
+}
+
+#[test]
 fn merged_proof_shards_with_a_risk_budget_equal_an_unsharded_run() {
     let command = "prove plan.toml --kinds etcd-member-stop --bound 0.1 --max-chance 0.5 --mtbf 30d";
     assert_merge_equals_unsharded(command);
