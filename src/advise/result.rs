@@ -286,7 +286,7 @@ impl FixSearch<'_, '_> {
         let hit_limit = confirmed.normal_start.failing_seeds.iter().any(|(_, subjects)| subjects.is_empty());
         let why = match scenario.runbook() {
             Some(_) => "the runbook is not simulated to its end; `rollproof run` names the command",
-            None => "a simulation limit is reached before the upgrade ends; raise it in [limits]",
+            None => "a simulation limit is reached before the upgrade ends; raise it with --set limits.horizon=TIME",
         };
         let at_limit = hit_limit.then(|| RemainingProblem { of: LIMIT.to_owned(), why: why.to_owned() });
         let (fixes, changes) = self.advised_changes(original_scenario, unchanged, state);

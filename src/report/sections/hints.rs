@@ -47,7 +47,7 @@ fn hint_for_verdict(outcome: &Outcome) -> &'static str {
             "Change or remove the command named above. The rest of the runbook is not tested."
         }
         Verdict::Undecided if outcome.upgrade.has_hit_limit => {
-            "Raise the simulation limit named above in [limits], or make the scenario smaller."
+            "Raise the simulation limit named above, as with --set limits.horizon=30d, or make the scenario smaller."
         }
         Verdict::Undecided if outcome.reasons.iter().any(|reason| reason.invariant == LIMIT) => {
             "Change the scenario as described above, or choose another strategy."

@@ -137,6 +137,7 @@ fn pace(scenario: &Scenario, end: End, percent: u64) -> Option<Estimate> {
         times.push(time);
     }
     other.limits.horizon = scenario.limits.horizon.max(scenario.limits.horizon * percent / 100);
+    Arc::make_mut(&mut other.spec).horizon = other.limits.horizon;
     let defaults = pools.iter().map(|pool| scenario.spec.pools[*pool].machine.replacement_time()).collect_vec();
     Some(Estimate {
         key: pool_path(scenario, &pools, "node_time"),

@@ -1,4 +1,4 @@
-//! Extends the default of `limits.horizon` by the waits that the upgrade states, such as soaks.
+//! Extends the default of `limits.horizon` by the number of nodes, and by the waits that the upgrade states.
 
 use super::objective::{Limits, ParsedLimits};
 use super::pool_strategy;
@@ -16,6 +16,10 @@ use crate::world::spec::Spec;
 
 /// The waits for which the default limit has room. rollproof's choice: a quarter of it.
 const COVERED_WAITS: Span = Span::mins(6 * 60);
+
+/// The time that the default limit leaves for each worker in each version step. An estimate: several times what the
+/// built-in strategies take for a node with its pods.
+const TIME_PER_WORKER: Span = Span::mins(10);
 
 /// Returns the final limits, and updates `spec` and the resolved scenario to match.
 pub(in crate::scenario) fn extend(
@@ -36,11 +40,14 @@ pub(in crate::scenario) fn extend(
         None => tool_waits(strategy, pools, spec) * strategy.goals.len().max(1) as u64,
     };
     let waits = total_waits(waits, strategy, rollback);
-    if waits <= COVERED_WAITS {
+    let uncovered = if waits > COVERED_WAITS { waits } else { Span::ZERO };
+    let one_by_one = TIME_PER_WORKER * workers(spec) * strategy.goals.len().max(1) as u64;
+    let horizon = (parsed.limits.horizon.max(one_by_one) + uncovered).min(MAX_DURATION);
+    if horizon <= parsed.limits.horizon {
         return parsed.limits;
     }
-    let horizon = (parsed.limits.horizon + waits).min(MAX_DURATION);
-    let line = format!("horizon = \"{horizon}\"  # default: extended to cover the waits of the upgrade");
+    let covered = if uncovered.is_zero() { "nodes" } else { "waits" };
+    let line = format!("horizon = \"{horizon}\"  # default: extended to cover the {covered} of the upgrade");
     ctx.resolved_toml.replace_first_line("[limits]", &line);
     spec.horizon = horizon;
     Limits { horizon, ..parsed.limits }
@@ -68,17 +75,18 @@ fn total_waits(mut waits: Span, strategy: &SelectedStrategy, rollback: Option<Ro
 /// The waits of an upgrade by one version.
 fn tool_waits(strategy: &SelectedStrategy, pools: &[ParsedPool], spec: &Spec) -> Span {
     let descriptor = strategy.descriptor();
-    let own = pool_strategy::collect(pools, strategy);
-    let per_pool = if own.is_empty() { None } else { descriptor.build(&strategy.values, &own) };
-    let tool = per_pool.unwrap_or_else(|| strategy.single_hop_actor());
+    let tool = strategy.single_hop_tool(&pool_strategy::collect(pools, strategy));
     if let Some(plan) = tool.as_plan() {
         return plan.stated_waits(spec);
     }
     // Without a plan, assume one node at a time.
     let pause = |keys: &[&str]| keys.iter().filter_map(|key| strategy.values.find::<Span>(key)).sum::<Span>();
-    let workers: u64 = spec.pools.iter().filter(|pool| pool.upgrade).map(|pool| u64::from(pool.count)).sum();
     let of_plane = pause(descriptor.plane_pauses) * u64::from(spec.control_plane.replicas);
-    of_plane + pause(descriptor.worker_pauses) * workers + node_times(spec)
+    of_plane + pause(descriptor.worker_pauses) * workers(spec) + node_times(spec)
+}
+
+fn workers(spec: &Spec) -> u64 {
+    spec.pools.iter().filter(|pool| pool.upgrade).map(|pool| u64::from(pool.count)).sum()
 }
 
 /// The stated times to replace all workers, one after another.

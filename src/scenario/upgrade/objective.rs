@@ -216,7 +216,8 @@ settings! { static SIMULATION_LIMIT_SETTINGS = [
         "horizon",
         "\"24h\"",
         "Simulated time limit. A run that exceeds it ends with the verdict UNDECIDED. The default is extended to cover \
-         seven maintenance windows, long waits such as soaks, the tasks and `objective.max_duration`.",
+         ten minutes for each worker, seven maintenance windows, long waits such as soaks, the tasks and \
+         `objective.max_duration`.",
         "rollproof's choice: the simulated time limit is 24 h, because no upgrade should take longer",
     ),
     EVENTS: u64 = count_setting(

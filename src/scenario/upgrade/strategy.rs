@@ -19,6 +19,7 @@ use crate::strategy::entry::StrategyEntry;
 use crate::strategy::entry::descriptor::Descriptor;
 use crate::strategy::entry::start::{LEAD_TIME, START};
 use crate::strategy::layers::hops::MultiVersionUpgrade;
+use crate::strategy::layers::per_pool::PoolStrategy;
 use crate::strategy::machinery::{Plan, PlanExecutor, toml};
 use crate::strategy::manual::{own_plan, second_cluster};
 use crate::strategy::runbook::syntax::Runbook;
@@ -130,6 +131,12 @@ impl SelectedStrategy {
             Some(plan) => Box::new(PlanExecutor::new(plan.clone())),
             None => (self.entry.build)(&self.values),
         }
+    }
+
+    /// Like [`Self::single_hop_actor`], with the strategies of the node pools that have their own.
+    pub(in crate::scenario) fn single_hop_tool(&self, pools: &[PoolStrategy]) -> Box<dyn Actor> {
+        let per_pool = if pools.is_empty() { None } else { self.descriptor().build(&self.values, pools) };
+        per_pool.unwrap_or_else(|| self.single_hop_actor())
     }
 
     /// Wraps a simulated upgrade tool so that it runs once for each step of an upgrade across several minor versions.

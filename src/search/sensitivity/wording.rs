@@ -5,7 +5,7 @@ use crate::base::{Collect, Span};
 use crate::scenario::guesses::row::{Assumed, Clause, Guess, Words};
 use crate::scenario::guesses::subject::Subject;
 use crate::scenario::loading::load::Scenario;
-use crate::sim::result::outcome::{DURATION, Outcome, UpgradeResult};
+use crate::sim::result::outcome::{DURATION, Outcome, UpgradeResult, Verdict};
 
 /// The maximum number of names, such as of workloads, that one sentence about an assumed value lists.
 const MAX_NAMES_PER_SENTENCE: usize = 3;
@@ -66,6 +66,9 @@ pub(super) fn describe_run_failure(
     let harm = if exceeds_allowance { "can exceed max_downtime" } else { "can drop requests" };
     let size = downtime.map(|time| format!(" ({} of downtime)", format_duration(time.as_secs_f64())));
     match (outcome.upgrade.result, affected, outcome.reasons.first()) {
+        (UpgradeResult::Horizon, ..) if outcome.verdict == Verdict::Undecided => {
+            "the run reaches a simulation limit; raise it with --set limits.horizon=TIME".to_owned()
+        }
         (UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon, ..) => {
             "the upgrade does not complete".to_owned()
         }
