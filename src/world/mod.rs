@@ -9,6 +9,7 @@ pub(crate) mod ids;
 pub(crate) mod instance;
 mod lease;
 pub(crate) mod messages;
+pub(crate) mod order;
 pub(crate) mod purpose;
 mod scale_in;
 pub(crate) mod spec;

@@ -16,8 +16,8 @@ use crate::scenario::guesses::row::Guess;
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::settings::key::{Shape, keys, names, optional};
 use crate::world::ids::AppId;
+use crate::world::order::NodeOrder;
 use crate::world::spec::app::{PdbRule, PdbSpec, SLOW_START_UP, slowest};
-use crate::world::spec::layout::NodeOrder;
 use crate::world::spec::operators::OperatorPdbPolicy;
 use crate::world::spec::pace::USUAL_STOP_DELAY;
 
@@ -379,7 +379,10 @@ impl Scenario {
 
     fn apply_placement(&mut self) {
         if self.stress.packed == Some(true) {
-            Arc::make_mut(&mut self.spec).layout_mut().packed = true;
+            let orders = self.tool_orders();
+            let layout = Arc::make_mut(&mut self.spec).layout_mut();
+            layout.packed = true;
+            layout.tool_orders = orders;
         }
     }
 

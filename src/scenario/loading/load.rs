@@ -9,7 +9,7 @@ use super::hash::table_hash_hex;
 use super::ineffective;
 use super::problems::{ScenarioError, Warnings};
 use super::read_tables::{self, ParsedScenarioTables};
-use crate::base::{Collect, IdVec, Ratio, Span, VecMap, first_some};
+use crate::base::{Collect, IdVec, Ratio, Span, VecMap};
 use crate::config::{
     Diagnostics, InputLocation, Key, Origin, Override, SourceId, Sources, Table, Value, parse as parse_text,
 };
@@ -33,6 +33,7 @@ use crate::strategy::machinery::revert::Reverting;
 use crate::strategy::manual::second_cluster;
 use crate::strategy::runbook::syntax::Runbook;
 use crate::world::ids::{AppId, PoolId};
+use crate::world::order::Order;
 use crate::world::spec::Spec;
 use std::sync::Arc;
 
@@ -167,11 +168,16 @@ impl Scenario {
         Box::new(Reverting::new(tool, rollback.at, self.plan.strategy.start(), stops_late))
     }
 
+    /// The order in which the tool takes the nodes of each pool, if it has a plan that says so.
+    pub(in crate::scenario) fn tool_orders(&self) -> BTreeMap<PoolId, Order> {
+        let tool = self.plan.strategy.single_hop_tool(&self.plan.pool_strategies);
+        let order = |pool| Some((pool, tool.as_plan()?.order_of(pool, &self.spec)?));
+        self.spec.pools.ids().filter_map(order).collect_plain()
+    }
+
     fn build_forward_tool(&self) -> Box<dyn Actor> {
-        let pools = Some(&self.plan.pool_strategies).filter(|pools| !pools.is_empty());
-        let per_pool = pools.and_then(|pools| self.plan.strategy.descriptor().build(&self.plan.strategy.values, pools));
-        let runbook = if per_pool.is_none() { self.build_runbook_executor() } else { None };
-        let tool = first_some([per_pool, runbook]).unwrap_or_else(|| self.plan.strategy.single_hop_actor());
+        let runbook = self.build_runbook_executor();
+        let tool = runbook.unwrap_or_else(|| self.plan.strategy.single_hop_tool(&self.plan.pool_strategies));
         self.plan.strategy.repeat_for_each_version(match self.plan.control_plane_hosting {
             ControlPlaneHosting::SelfHosted | ControlPlaneHosting::UpgradedByStrategy(_) => tool,
             ControlPlaneHosting::UpgradedBeforeStrategy(_)

@@ -12,6 +12,7 @@ pub use crate::strategy::actor::Window;
 use crate::strategy::drain::settings::DrainSettings;
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::fact::StepPhase;
+pub use crate::world::order::Order;
 
 /// A cluster upgrade procedure as plain data: a start time, a maintenance window and a list of stages.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -246,24 +247,6 @@ pub enum Premark {
     Cordon,
     /// Cordons the nodes and labels them for exclusion from external load balancers.
     CordonAndExclude,
-}
-
-/// The order in which a group's nodes are upgraded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Order {
-    /// The order in which the cloud provider lists the instances.
-    List,
-    /// The reverse of the cloud provider's list order.
-    Reverse,
-    /// A random order determined by the run's seed.
-    Random,
-    /// Sorted by a hash of the node's name: arbitrary, but the same in every run.
-    Hash,
-    /// Zone by zone, oldest node first within each zone.
-    Zones,
-    /// Nodes with no pods to evict first, then in the order in which the cloud provider lists the instances.
-    EmptyFirst,
 }
 
 /// How many nodes are upgraded concurrently.

@@ -21,6 +21,7 @@ use crate::strategy::layers::rollback::RollbackNote;
 use crate::world::ids::{NodeId, PoolId};
 use crate::world::messages::command::CommandResponse;
 use crate::world::messages::reported::ReportedState;
+use crate::world::order::Order;
 use crate::world::spec::Spec;
 
 /// An upgrade tool that executes a `Plan`: an upgrade procedure described as stages of per-node steps.
@@ -140,6 +141,21 @@ impl PlanExecutor {
             total += if stage.together { times.max().unwrap_or_default() } else { times.sum::<Span>() };
         }
         total
+    }
+
+    /// The order in which the plan takes the nodes of a pool. `None` if no stage upgrades it.
+    pub(crate) fn order_of(&self, pool: PoolId, spec: &Spec) -> Option<Order> {
+        let pools = upgraded_pools(spec);
+        let has_pool = |group: &UpgradeGroup| match group {
+            UpgradeGroup::Masters => false,
+            UpgradeGroup::Workers(own) => *own == pool,
+            UpgradeGroup::AllWorkers | UpgradeGroup::Everything => true,
+        };
+        self.config.plan.stages.iter().enumerate().rev().find_map(|(index, stage)| {
+            let groups = select_groups(&stage.groups, &pools, spec, false).unwrap_or_default();
+            let group = groups.into_iter().find(has_pool)?;
+            Some(self.config.stage_for(index, group).order)
+        })
     }
 
     /// Changes the options of every stage.

@@ -2,7 +2,7 @@
 //! state between runs, so this is inferred from the cluster: an old version, a cordoned node or a surplus instance.
 
 use super::arrival::{UpgradeGroup, awaiting_replacement};
-use super::order::sort_for_upgrade;
+
 use super::plan::{NodeSelection, Stage, Step};
 use crate::base::{Collect, Time};
 use crate::strategy::actor::orders::Orders;
@@ -41,7 +41,7 @@ pub(super) fn select_nodes_to_upgrade(
     let cordoned = |node: NodeId| cluster.node(node).is_some_and(|object| object.unschedulable);
     let ids = machines.iter().map(|(node, _)| *node);
     let (finished, mut nodes): (Vec<_>, Vec<_>) = ids.partition(|node| is_upgraded(*node, cluster.instance(*node)));
-    sort_for_upgrade(&mut nodes, group, stage.order, cluster);
+    cluster.sort_nodes(&mut nodes, stage.order, group != UpgradeGroup::Masters);
     if let NodeSelection::First(amount) = stage.select {
         nodes.truncate(amount.of(machines.len()).max(1));
     }

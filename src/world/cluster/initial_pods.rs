@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::base::Id;
+use crate::base::{Id, IdVec};
 use crate::world::cluster::begin::{StartObstacle, UnschedulableAtStart};
 use crate::world::cluster::{World, ctx};
 use crate::world::components::scheduler::unschedulable::{Filter, Unschedulable};
 use crate::world::ids::{AppId, NodeId, PodId};
+use crate::world::order::{NodeOrder, Order};
 use crate::world::spec::app::{ExternalPolicy, WorkloadKind};
 use crate::world::spec::layout::{InitialPod, NodeState, PodHealth};
 use crate::world::store::change::Change;
@@ -64,14 +65,34 @@ impl World {
         let can_move = |app: &AppId| self.spec.can_pack(*app) && !anchored.contains(app);
         let mut unpacked: BTreeSet<AppId> = self.spec.apps.ids().filter(can_move).collect();
         let mut placement: Placement = self.spec.apps.ids().flat_map(|app| self.bound_pods(app)).collect();
+        let turns = self.upgrade_turns();
         while let Some(&app) = unpacked.first() {
             let peers = self.spec.peers(app).into_iter().filter(|peer| unpacked.remove(peer));
             let mut bound: Vec<_> = peers.flat_map(|peer| self.bound_pods(peer)).collect();
-            self.schedulers.pack(&mut bound, &mut ctx!(self));
+            self.schedulers.pack(&mut bound, &turns, &mut ctx!(self));
             self.keep_reachable(app, &mut bound);
             placement.extend(bound);
         }
         Ok(placement)
+    }
+
+    /// Numbers the nodes so that those of a pool have close numbers if this run upgrades them one after the other.
+    fn upgrade_turns(&self) -> IdVec<NodeId, u32> {
+        let nodes = self.cloud.instances();
+        let layout = self.store.layout();
+        // Reversing changes no distance.
+        let stated = if layout.node_order == NodeOrder::Shuffled { NodeOrder::Shuffled } else { NodeOrder::Listed };
+        let mut turns: IdVec<NodeId, u32> = nodes.ids().map(|node| node.0).collect();
+        for pool in self.spec.pools.ids() {
+            let listed: Vec<NodeId> = nodes.ids().filter(|node| nodes[*node].pool == Some(pool)).collect();
+            let mut sorted = listed.clone();
+            let order = layout.tool_orders.get(&pool).unwrap_or(&Order::List);
+            order.sort(&mut sorted, stated, &self.random_source, nodes);
+            for (node, place) in sorted.into_iter().zip(listed) {
+                turns[node] = place.0;
+            }
+        }
+        turns
     }
 
     /// Places each pod where `plan` says, or without one, where the scheduler does.

@@ -1,7 +1,7 @@
 //! The view of the cluster that upgrade tools and autoscalers get: what the Kubernetes API and the cloud API would
 //! return now.
 
-use crate::base::{DynSort, Id, Name, Time, Version};
+use crate::base::{Id, Name, Time, Version};
 use crate::engine::draws::{Draw, Draws};
 use crate::world::components::etcd::Etcd;
 use crate::world::components::kubelet::Kubelets;
@@ -11,11 +11,11 @@ use crate::world::ids::{AppId, MasterId, NodeId, PodId, PoolId, SetId};
 use crate::world::instance::{Instance, RefusedLaunch};
 use crate::world::messages::disturbance::ControlPlaneProcess;
 use crate::world::messages::membership::Membership;
+use crate::world::order::{NodeOrder, Order};
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
 use crate::world::spec::app::PodController;
 use crate::world::spec::cluster::ControlPlaneSpec;
-use crate::world::spec::layout::NodeOrder;
 use crate::world::store::Store;
 use crate::world::store::change::ApiError;
 use crate::world::store::objects::{NodeObject, PodObject};
@@ -351,12 +351,12 @@ impl<'a> ReportedState<'a> {
     }
     /// Puts node pools or workers into the order that the scenario asks for. `name` identifies each of them.
     pub(crate) fn reorder<T>(&self, items: &mut [T], name: impl Fn(&T) -> Name) {
-        let rank = |item: &T| self.draw(Purpose::Operator, Name::new("shuffle").with(name(item)), 0).bits();
-        match self.store().layout().node_order {
-            NodeOrder::Listed => {}
-            NodeOrder::Reversed => items.reverse(),
-            NodeOrder::Shuffled => items.dyn_sort_by_key(rank),
-        }
+        self.store().layout().node_order.apply(items, self.random_source, name);
+    }
+    /// Sorts nodes as a tool with this `order` does. The scenario's own order applies only to workers.
+    pub(crate) fn sort_nodes(&self, nodes: &mut [NodeId], order: Order, are_workers: bool) {
+        let stated = if are_workers { self.store().layout().node_order } else { NodeOrder::Listed };
+        order.sort(nodes, stated, self.random_source, self.instances);
     }
     /// The current request metrics of a ReplicaSet's pods, or `None` if they receive no requests.
     pub(crate) fn served_by(&self, app: AppId, set: SetId) -> Option<PodRequestMetrics> {

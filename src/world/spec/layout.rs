@@ -13,15 +13,7 @@ use crate::base::{Collect, Id, Span, Version};
 use crate::config::selector::{KARPENTER_POOL_LABEL, Selector};
 use crate::config::taint::{Taint, Toleration};
 use crate::world::ids::{AppId, MasterId, NodeId, PoolId, ZoneId};
-
-/// The order in which node pools and workers are upgraded, where the tool does not fix it.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) enum NodeOrder {
-    #[default]
-    Listed,
-    Reversed,
-    Shuffled,
-}
+use crate::world::order::{NodeOrder, Order};
 
 /// Individual nodes, scheduling constraints and the initial state of a cluster.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -40,6 +32,8 @@ pub(crate) struct ClusterLayout {
     /// Whether each workload's replicas start on as few nodes as its required constraints allow.
     pub(crate) packed: bool,
     pub(crate) node_order: NodeOrder,
+    /// The order in which the tool takes the nodes of each pool. Only packing reads it.
+    pub(crate) tool_orders: BTreeMap<PoolId, Order>,
     /// Whether one of the cluster's tools fails a drain if a pod that tolerates the cordon returns to the node.
     pub(crate) awaits_empty_nodes: bool,
     /// The hidden pool whose machines run the members of external etcd, one each. `None` if etcd is stacked.

@@ -134,11 +134,12 @@ impl Schedulers {
     }
 
     /// Moves a workload's bound pods onto as few of their nodes as the filters allow, after [`Schedulers::place`]. The
-    /// moves are written to `pods` and affect later calls, but nothing is bound again.
-    pub(crate) fn pack(&mut self, pods: &mut [(PodId, NodeId)], ctx: &mut Ctx<'_>) {
+    /// moves are written to `pods` and affect later calls, but nothing is bound again. `turns` numbers the nodes in the
+    /// order of their upgrade.
+    pub(crate) fn pack(&mut self, pods: &mut [(PodId, NodeId)], turns: &IdVec<NodeId, u32>, ctx: &mut Ctx<'_>) {
         if let Some(scheduler) = &mut self.initial_scheduler {
             scheduler.on_watch_events(Revision(0), ctx.store.revision(), false, &self.node_infos, ctx);
-            packing::pack(pods, &mut scheduler.cache, &self.node_infos, ctx);
+            packing::pack(pods, turns, &mut scheduler.cache, &self.node_infos, ctx);
         }
     }
 

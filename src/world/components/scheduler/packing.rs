@@ -7,14 +7,20 @@ use std::collections::BTreeMap;
 use super::cache::SchedulerCache;
 use super::cached_node::NodeInfos;
 use super::filters::{CacheSnapshot, PodSchedulingFilters};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, IdVec};
 use crate::world::ids::{NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 
 /// Moves each pod to the fullest of the workload's nodes that passes the filters. A pod that must stay alone then moves
-/// next to the fullest node, because most tools drain nodes in their order. Before that, pods leave the node
-/// pools that are not upgraded.
-pub(super) fn pack(pods: &mut [(PodId, NodeId)], cache: &mut SchedulerCache, node_infos: &NodeInfos, ctx: &Ctx<'_>) {
+/// to the node whose turn is closest to that of the fullest. Before that, pods leave the node pools that are not
+/// upgraded.
+pub(super) fn pack(
+    pods: &mut [(PodId, NodeId)],
+    turns: &IdVec<NodeId, u32>,
+    cache: &mut SchedulerCache,
+    node_infos: &NodeInfos,
+    ctx: &Ctx<'_>,
+) {
     let mut nodes = cache.search_order.nodes().collect_vec();
     let mut relocate = |pod: &mut (PodId, NodeId), targets: &[NodeId]| relocate(pod, targets, cache, node_infos, ctx);
     let is_upgraded = |node: NodeId| node_infos[node].location.pool.is_none_or(|pool| ctx.spec.pools[pool].upgrade);
@@ -32,7 +38,7 @@ pub(super) fn pack(pods: &mut [(PodId, NodeId)], cache: &mut SchedulerCache, nod
 
     let ranked = rank(pods);
     let Some(((anchor, _), others)) = ranked.split_first() else { return };
-    let distance = |node: NodeId| (node.0.abs_diff(anchor.0), node);
+    let distance = |node: NodeId| (turns[node].abs_diff(turns[*anchor]), node);
     let mut alone = others.iter().filter(|(_, pod_indexes)| pod_indexes.len() == 1).collect_vec();
     if !alone.is_empty() {
         nodes.dyn_sort_by_key(|node| (!is_upgraded(*node), distance(*node)));
