@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::{RandomSampler, UpAndRequiredReplicas, is_pod_reachable};
-use crate::base::{Collect, Span, Time};
+use crate::base::{IdSet, Span, Time};
 use crate::world::ids::{AppId, NodeId, PodId, ZoneId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
@@ -105,10 +105,6 @@ impl ReplicatedAppMembers {
         self.0.iter().filter(may_lead).filter_map(ReplicatedAppMember::pod)
     }
 
-    pub(super) fn is_in_sync(&self, pod: PodId) -> bool {
-        self.find_by_pod(pod).is_some_and(ReplicatedAppMember::is_in_sync)
-    }
-
     pub(super) fn mark_stopping(&mut self, pod: PodId) {
         let processes = self.0.iter_mut().filter_map(|member| member.process.as_mut());
         processes.filter(|process| process.pod == pod).for_each(|process| process.is_stopping = true);
@@ -129,9 +125,9 @@ impl ReplicatedAppMembers {
         for member in &mut self.0 {
             member.process.take_if(|process| !is_pod_reachable(process.pod, ctx));
         }
-        let known: BTreeSet<_> = self.0.iter().filter_map(ReplicatedAppMember::pod).collect_plain();
+        let known = pods_of(self.0.iter());
         let pods = application.workloads().flat_map(|app| ctx.store.pods_of(app)).copied();
-        for pod in pods.filter(|pod| !known.contains(pod) && is_pod_reachable(*pod, ctx)) {
+        for pod in pods.filter(|pod| !known.contains(*pod) && is_pod_reachable(*pod, ctx)) {
             self.add_member_process(pod, application, sampler, ctx);
         }
         for process in self.0.iter_mut().filter_map(|member| member.process.as_mut()) {
@@ -228,11 +224,13 @@ impl ReplicatedAppMembers {
 
     /// The number of pods that are Ready in Kubernetes while the application is still starting or syncing its data.
     pub(super) fn lagging_pod_count(&self, application: &ReplicatedApp, ctx: &Ctx<'_>) -> u32 {
+        let in_sync = pods_of(self.0.iter().filter(|member| member.is_in_sync()));
         let is_lagging = |pod: &&PodId| {
             let object = ctx.store.pods().now(**pod);
-            object.is_healthy() && object.node.is_some_and(|node| ctx.net.reaches(node)) && !self.is_in_sync(**pod)
+            object.is_healthy() && object.node.is_some_and(|node| ctx.net.reaches(node))
         };
-        application.workloads().flat_map(|app| ctx.store.pods_of(app)).filter(is_lagging).count() as u32
+        let pods = application.workloads().flat_map(|app| ctx.store.pods_of(app));
+        pods.filter(|pod| !in_sync.contains(**pod)).filter(is_lagging).count() as u32
     }
 
     /// Decides which pods are protected from eviction if an operator keeps one PodDisruptionBudget for the primary
@@ -284,6 +282,12 @@ impl ReplicatedAppMembers {
         };
         pods.iter().copied().map(select).collect()
     }
+}
+
+fn pods_of<'m>(members: impl Iterator<Item = &'m ReplicatedAppMember>) -> IdSet<PodId> {
+    let mut pods = IdSet::default();
+    members.filter_map(ReplicatedAppMember::pod).for_each(|pod| pods.set_membership(pod, true));
+    pods
 }
 
 /// The number of failure domains among `members`. A member that has never run counts as its own domain.
