@@ -6,7 +6,7 @@
 use serde_json::Value as Json;
 
 use super::draft::{Delta, Draft, Effect};
-use super::json::{drops_port, is_external, pod_labels, selects, services_of};
+use super::json::{SERVICE, drops_port, is_external, pod_labels, selects, services_of};
 use super::snapshot::{changed_keys, is_same, strings};
 use crate::base::Collect;
 use crate::config::Value;
@@ -38,7 +38,9 @@ fn is_service_guess(row: &Row) -> bool {
 impl Draft {
     pub(super) fn revise_services(&mut self, delta: &Delta<'_>, effect: &mut Effect) {
         let changed = delta.old.keys().chain(delta.new.keys()).filter(|key| delta.old.get(key) != delta.new.get(key));
-        let namespaces = changed.map(|key| &key.namespace).collect_set();
+        let changed = changed.collect_set();
+        let namespaces = changed.iter().map(|key| &key.namespace).collect_set();
+        let has_changed_service = changed.iter().any(|key| key.kind == SERVICE);
         let keys = delta.after.apps.keys().chain(self.deleted.keys());
         for key in keys.filter(|key| namespaces.contains(&key.namespace)).cloned().collect_set() {
             let name = self.name_of(&key);
@@ -46,6 +48,12 @@ impl Draft {
             let is_proxy = table.get("router").is_some();
             if table.get("traffic").is_none() && !is_proxy {
                 self.add_clients(&key, delta, effect);
+            } else if !has_changed_service
+                && !changed.contains(&key)
+                && delta.before.apps.get(&key) == delta.after.apps.get(&key)
+            {
+                // Matching it against each Service again would find nothing new.
+                continue;
             } else if let Some(workload) = delta.new.get(&key).or(self.deleted.get(&key)).cloned() {
                 self.follow_selectors(&key, &workload, delta, effect);
             } else if delta.before.apps.get(&key) != delta.after.apps.get(&key) {

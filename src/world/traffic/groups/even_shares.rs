@@ -1,4 +1,4 @@
-//! An optimization for workloads with thousands of healthy pods, so that one pod's change need not touch the others.
+//! An optimization for workloads with hundreds of healthy pods, so that one pod's change need not touch the others.
 //!
 //! While all endpoints are healthy, a client sends the same fraction of its requests to each. Its group then stores
 //! that one fraction and when each pod was an endpoint (`ClientEndpointHistory`), instead of a fraction for each pod.
@@ -22,7 +22,7 @@ use crate::world::traffic::shares::request_shares::{PodRequestFraction, RequestD
 
 /// A client with at least this many equally weighted endpoints stores one request fraction for all of them. With fewer,
 /// storing a fraction per pod is cheaper, mainly in memory.
-const MIN_EVEN_ENDPOINTS: usize = 1000;
+const MIN_EVEN_ENDPOINTS: usize = 100;
 
 impl InFlightRequestBatch {
     /// Returns the fraction of this interval's requests that went to or through the pod.
@@ -98,7 +98,7 @@ impl ClientGroup {
     }
 
     /// Applies a node's kube-proxy sync without recomputing every pod's share of requests. This works only while
-    /// thousands of healthy pods get equal shares. Returns `false` otherwise, and the caller must then recompute the
+    /// hundreds of healthy pods get equal shares. Returns `false` otherwise, and the caller must then recompute the
     /// group's connection outcomes.
     pub(crate) fn try_incremental_sync(
         &mut self,
@@ -204,7 +204,7 @@ impl ClientGroup {
     }
 
     /// Returns the pods that may have requests in flight. Empty unless the clients store one equal request share for
-    /// all pods, as they do for thousands of healthy ones.
+    /// all pods, as they do for hundreds of healthy ones.
     pub(crate) fn even_pods_in_flight(&self) -> impl Iterator<Item = PodId> + '_ {
         let has_requests =
             |period: EndpointPeriod| self.in_flight_intervals.iter().any(|past| period.contains(past.requests.from));

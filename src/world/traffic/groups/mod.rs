@@ -67,7 +67,7 @@ pub(crate) struct ClientGroup {
     /// The load balancer's target nodes, grouped by the pods that they forward to. Entries of the `shares` field name
     /// one of these groups instead of a single node.
     pub(crate) target_classes: Option<Arc<[EquivalentLbNodeSetSnapshot]>>,
-    /// Each client's current and recent endpoints. Filled only while thousands of healthy pods get equal shares of the
+    /// Each client's current and recent endpoints. Filled only while hundreds of healthy pods get equal shares of the
     /// requests, so that no share is stored per pod (see `even_shares`).
     pub(crate) endpoint_sets: Vec<ClientEndpointHistory>,
     /// Causes of failure after connecting, each with its fraction of the requests that reach a pod.
