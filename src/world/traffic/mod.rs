@@ -28,7 +28,8 @@
 //!   much variance.
 //! - A proxy (such as an ingress controller): its own latency is its median, and its backend is chosen at send time.
 //! - A load balancer with many nodes: while no connection can fail, each pod's share may lag by up to an eighth.
-//! - A large cluster's load balancers: a few healthy nodes stand for the others (`routing::aggregated`).
+//! - A large cluster's load balancers: a few healthy nodes stand for the others (`routing::aggregated`), whose number
+//!   may lag by 3%.
 //! - The downtime of individually simulated requests: sampled for retries, keep-alive pools, queues and interruptions.
 //! - Stale conntrack entries: tracked as expected values.
 //! - A resend after an interruption: counted with the next interval.

@@ -23,6 +23,18 @@ use crate::world::traffic::routing::target_classes::{
 };
 use crate::world::traffic::shares::request_shares::{PodRequestFraction, RequestDistribution};
 
+/// The weights of the representatives are updated once they are off by one part in this many of their sum. Each update
+/// makes all client groups of an ingress controller count their requests. An estimate.
+const WEIGHT_RESOLUTION: u32 = 32;
+
+/// Whether the same nodes stand for about as many others.
+fn is_close(old: &[(NodeId, u32)], new: &[(NodeId, u32)]) -> bool {
+    let has_same_nodes = old.iter().map(|(node, _)| node).eq(new.iter().map(|(node, _)| node));
+    let error: u32 = old.iter().zip(new).map(|((_, old), (_, new))| old.abs_diff(*new)).sum();
+    let total: u32 = new.iter().map(|(_, weight)| weight).sum();
+    has_same_nodes && error * WEIGHT_RESOLUTION <= total
+}
+
 impl Traffic {
     /// Updates a workload's external clients after `splice` replaced part of its load balancer's target list.
     pub(crate) fn on_targets_spliced(&mut self, app: AppId, splice: &TargetListChange, ctx: &mut Ctx<'_>) {
@@ -55,7 +67,7 @@ impl Traffic {
 
     /// Sets how many counted nodes each representative stands for. A client group notices at its next change.
     pub(crate) fn set_representatives(&mut self, weights: Vec<(NodeId, u32)>) {
-        if weights == self.backends.representatives {
+        if is_close(&self.backends.representatives, &weights) {
             return;
         }
         self.backends.representatives = weights;
