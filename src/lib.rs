@@ -206,6 +206,7 @@ pub mod results {
     pub use crate::sim::result::caveats::{Assumption, Caveats, Coverage};
     pub use crate::sim::result::commands::{CommandResult, RunbookLine};
     pub use crate::sim::result::downtime::Downtime;
+    pub use crate::sim::result::focus::FocusRuns;
     pub use crate::sim::result::invariants::InvariantResult;
     pub use crate::sim::result::outcome::{
         ApiFigures, ApplicationFigures, Cost, EtcdFigures, FiredFault, NodeCount, PodFigures, ProbeFigures, Reason,

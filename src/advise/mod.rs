@@ -24,14 +24,15 @@ use crate::search::decision;
 use crate::search::diagnosis::finding_sort_key;
 use crate::search::fixes::confirm::{MAX_INITIAL_FIX_SEARCH_SEEDS, SHORT_RUN};
 use crate::search::fixes::search::{CandidateFixWithResults, FixSearch};
-use crate::search::fixes::trials::{CandidateFixRunner, last_change_per_setting};
+use crate::search::fixes::trials::{CandidateFixRunner, FocusCases, last_change_per_setting};
 use crate::search::options::ENUMERATED_SEED;
 use crate::search::options::policy::Policy;
 use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
-use crate::search::runs::cases::none_if_unhealthy;
+use crate::search::runs::cases::{self, none_if_unhealthy};
 use crate::search::runs::progress::SearchStage;
 use crate::search::runs::seeds::SeedResults;
 use crate::search::sensitivity::{self, AssumptionReview};
+use crate::search::survey::extent::Extent;
 use crate::search::survey::{Request, Survey, without_replays};
 use crate::search::table::Column;
 use crate::sim::drivers::complete::pre_upgrade_problems;
@@ -81,15 +82,17 @@ pub fn advise(
 ) -> Result<Advice, SearchFailure> {
     let runner = BatchRunner::new(exec)?;
     let request = Request { is_timed: true, journal: runner.journal(), ..Request::new(runner.stop_flag()) };
-    let survey = Survey::take(scenario, request, &runner)?;
+    let survey = Survey::take(scenario, Request { extent: Extent::Preliminary, ..request }, &runner)?;
     survey.keep_interim(runner.journal());
     runner.report_progress(&SearchStage::Unchanged, 0, 0);
     let effective = survey.scenario.clone();
     let mut search = FixSearch::new(&effective, &runner, &options.keep, ENUMERATED_SEED);
     search.covers_run = true;
+    search.focus = FocusCases::of(&survey.table);
     let mut unchanged = search.simulate_original_scenario()?;
     let weight = search.trial_runner.run_weight();
     search.fixes_similar_workloads = weight > SHORT_RUN;
+    search.trial_runner.runs_only_cases = !cases::is_within_budget(&effective, survey.events);
     search.pace.allow(PACE_BUDGET / search.trial_runner.run_cost());
     let initial_seeds =
         (MAX_INITIAL_FIX_SEARCH_SEEDS * SHORT_RUN / weight).min(MAX_INITIAL_FIX_SEARCH_SEEDS).min(options.seeds);

@@ -16,7 +16,8 @@ use crate::search::decision::{self, Terms, Waive};
 use crate::search::options::SearchOptions;
 use crate::search::options::policy::Policy;
 use crate::search::runs::batch::{self, ExecOptions, NoJournal, SearchFailure};
-use crate::search::survey::{Extent, one_seed};
+use crate::search::survey::extent::Extent;
+use crate::search::survey::one_seed;
 use crate::search::worst_case::{self, MAX_RUNS};
 use crate::sim::result::invariants::InvariantResult;
 use crate::sim::result::outcome::Outcome;
@@ -84,7 +85,7 @@ impl Scenario {
         }
     }
 
-    fn search_with(&self, extent: Extent) -> Result<Outcome, SearchError> {
+    fn search_with(&self, extent: Extent<'_>) -> Result<Outcome, SearchError> {
         let search = |exec: &mut ExecOptions<'_>| worst_case::search(self, extent, RunOptions::default(), None, exec);
         let outcome = with_default_exec(search)?.run.outcome;
         self.record_reach(&outcome.invariants);

@@ -11,6 +11,7 @@ use crate::search::fixes::findings::test_fixes;
 use crate::search::options::policy::Policy;
 use crate::search::runs::batch::{BatchRunner, Journal, SearchFailure};
 use crate::search::sensitivity::AssumptionReview;
+use crate::search::survey::extent::Extent;
 use crate::search::survey::one_seed::protected_by_timing;
 use crate::search::survey::{Request, Survey, without_replays};
 use crate::search::table::Table;
@@ -87,7 +88,8 @@ impl VariantSurvey {
         runner: &BatchRunner<'_, '_>,
     ) -> Result<(Self, AssumptionReview), SearchFailure> {
         let stop = runner.stop_flag();
-        let mut survey = Survey::take(scenario, Request { journal, ..Request::new(stop) }, runner)?;
+        let mut survey =
+            Survey::take(scenario, Request { extent: Extent::Preliminary, journal, ..Request::new(stop) }, runner)?;
         survey.keep_interim(journal);
         let caveats = survey.test_assumptions(scenario, waive, runner)?;
         let invariants = without_replays(survey.invariants());
@@ -143,7 +145,7 @@ impl VariantSurvey {
         runner: &BatchRunner<'_, '_>,
     ) -> Result<(), SearchFailure> {
         let mut findings = row.table.findings();
-        test_fixes(&mut findings, scenario, self.events, runner)?;
+        test_fixes(&mut findings, scenario, &row.table, self.events, runner)?;
         row.findings = for_comparison(findings);
         Ok(())
     }

@@ -142,6 +142,14 @@ pub struct UnknownTarget {
 }
 
 impl FaultTarget {
+    /// The workload that the target names.
+    pub(crate) const fn workload(self) -> Option<AppId> {
+        let (FaultTarget::App(app) | FaultTarget::Pod { app, .. } | FaultTarget::HostOf { app, .. }) = self else {
+            return None;
+        };
+        Some(app)
+    }
+
     /// Parses a target label for a fault kind that accepts targets of type `target_kind`.
     ///
     /// # Errors

@@ -6,8 +6,9 @@ use super::fixes::findings::test_fixes;
 use super::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_enumerated_failure};
 use super::sensitivity::estimates;
 use super::sensitivity::trial::Trial;
+use super::survey::extent::Extent;
 use super::survey::one_seed::Concluded;
-use super::survey::{Extent, Request, Survey};
+use super::survey::{Request, Survey};
 use crate::scenario::loading::load::Scenario;
 use crate::sim::result::caveats::Caveats;
 use crate::sim::result::findings::Finding;
@@ -19,7 +20,7 @@ pub(crate) const MAX_RUNS: u64 = 1_000_000;
 /// `options` apply to the runs that the report quotes. `waive` is given if a gate is to judge the result.
 pub(crate) fn search(
     scenario: &Scenario,
-    extent: Extent,
+    extent: Extent<'_>,
     options: RunOptions<'_>,
     waive: Option<Waive<'_>>,
     exec: &mut ExecOptions<'_>,
@@ -45,9 +46,13 @@ pub(crate) fn explain(
     options: RunOptions<'_>,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
-    test_fixes(findings, &survey.scenario, survey.events, runner)?;
+    test_fixes(findings, &survey.scenario, &survey.table, survey.events, runner)?;
+    let (focused, others) = findings.iter_mut().partition(|finding| finding.focused);
     let trial = Trial::Cases(survey.totals.runs);
-    catch_enumerated_failure(|| estimates::review(&survey.scenario, findings, caveats, trial, options))
+    catch_enumerated_failure(|| estimates::review(&survey.scenario, others, caveats, trial, options))?;
+    let Some(focus) = &survey.focus else { return Ok(()) };
+    let trial = Trial::Cases(focus.totals.runs);
+    catch_enumerated_failure(|| estimates::review(&focus.scenario, focused, caveats, trial, options))
 }
 
 /// The verdict and the findings of a default [`search`], without the tests of fixes and of findings that rest on an

@@ -11,8 +11,9 @@ use crate::search::remedies::change::SettingChange;
 use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
 use crate::search::runs::progress::SearchStage;
 use crate::search::runs::seeds::SeedResults;
+use crate::search::survey::extent::Extent;
 use crate::search::survey::one_seed::Concluded;
-use crate::search::survey::{Extent, Request, Survey};
+use crate::search::survey::{Request, Survey};
 use crate::sim::result::caveats::Caveats;
 use crate::sim::result::findings::Finding;
 use crate::sim::result::outcome::Verdict;
@@ -214,6 +215,7 @@ impl PatchTrial {
             Guesses::Trusted => Caveats::default(),
         };
         let stress = survey.stress();
+        let in_focus = survey.focus_replay();
         let failures = std::mem::take(&mut survey.failures);
         let findings = survey.findings_without_replays();
         let Concluded { run, table } = survey.conclude(findings, caveats);
@@ -222,8 +224,8 @@ impl PatchTrial {
         let reason = outcome.reasons.first().map(|reason| stress.qualify(&reason.message));
         Ok(PatchTrial {
             verdict: outcome.verdict,
-            seed: outcome.seed,
-            overrides: stress.overrides(),
+            seed: in_focus.as_ref().map_or(outcome.seed, |replay| replay.seed),
+            overrides: in_focus.map_or_else(|| stress.overrides(), |replay| replay.overrides.to_vec()),
             figures: failures.figures,
             affected: Vec::from_iter(failures.affected),
             reason: reason.or_else(|| table.untested().next().map(str::to_owned)),

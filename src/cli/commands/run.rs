@@ -27,9 +27,9 @@ use crate::scenario::loading::load::{self, Scenario};
 use crate::search::decision::Waive;
 use crate::search::options::ENUMERATED_SEED;
 use crate::search::runs::batch::{ExecOptions, NoJournal, SearchFailure};
-use crate::search::survey::Extent;
+use crate::search::survey::extent::Extent;
 use crate::search::survey::one_seed::{self, Concluded};
-use crate::search::table::MEASURED_CASES;
+
 use crate::search::worst_case;
 use crate::sim::drivers::complete::FinishedRun;
 use crate::sim::result::outcome::{Outcome, Verdict};
@@ -127,11 +127,11 @@ fn simulate(
     let options = RunOptions { trace, progress: Some(&report), stop: Some(stop) };
     let waive: Waive<'_> = &|table| baseline_gate?.waivers(table);
     let waive = baseline_gate.map(|_| waive);
-    let extent = match run.runs {
-        Some(runs) => Extent::Exactly(runs),
-        // A comparison needs enough runs to tell a new finding from a rare one.
-        None if run.gate.baseline.is_some() => Extent::AtLeast(MEASURED_CASES),
-        None => Extent::Default,
+    let touched = baseline_gate.and_then(|gate| gate.touched(scenario));
+    let extent = match (run.runs, &touched) {
+        (Some(runs), _) => Extent::Exactly(runs),
+        (None, Some(touched)) => Extent::Gate(touched),
+        (None, None) => Extent::Default,
     };
     let search = |exec: &mut ExecOptions<'_>| match run.seed {
         Some(seed) => one_seed::run_seed(scenario, seed, options, waive, exec.progress, &*exec.journal)
@@ -162,7 +162,9 @@ fn save(
     folder.write(source::SAVED_SCENARIO_FILE, load::document(scenario).as_bytes())?;
     result::write_formats(folder, &run.write, RenderedResult::Run(outcome, trace.as_ref()), &run.input, command)?;
     // A relative path keeps the command in `report.txt` working if the directory is moved.
-    let runs = run.runs.or((run.gate.baseline.is_some() && run.seed.is_none()).then_some(outcome.runs));
+    let runs = run
+        .runs
+        .or((run.gate.baseline.is_some() && run.seed.is_none() && outcome.focus.is_none()).then_some(outcome.runs));
     let command = rerun_command(&[source::SAVED_SCENARIO_FILE.to_owned()], run.seed, runs);
     let page = text::render_for(outcome, trace.as_ref(), &Style { color: false, command }, ReportDestination::File);
     folder.write("report.txt", page.as_bytes())?;

@@ -9,6 +9,7 @@ use super::files::{OutputDir, parent_dir, read_text};
 use crate::ProveOptions;
 use crate::api::regressions::BaselineError;
 use crate::base::Collect;
+use crate::base::VecSet;
 use crate::cli::args::simulation::GateArgs;
 use crate::cli::exit::Failure;
 use crate::prove::accepted::format_options;
@@ -19,6 +20,7 @@ use crate::search::decision::{self, DEFAULT_FAIL_ON, Terms, layout};
 use crate::search::options::policy::Policy;
 use crate::search::table::{Table, plan_key, unnamed_plan_key};
 use crate::sim::result::gate::Gate;
+use crate::world::ids::AppId;
 
 /// Width at which to wrap the error message, whose lists of fault kinds can be long.
 const ERROR_WRAP_COLUMNS: usize = 80;
@@ -50,6 +52,11 @@ impl<'a> BaselineGate<'a> {
         let terms =
             Terms { baseline, fail_on: args.fail_on.unwrap_or(DEFAULT_FAIL_ON), is_update: args.update_baseline };
         Ok(args.is_set().then(|| BaselineGate { file, policy: Policy::of(scenario), terms }))
+    }
+
+    /// See [`Terms::touched`]. `None` without a baseline.
+    pub(crate) fn touched(&self, scenario: &Scenario) -> Option<VecSet<AppId>> {
+        self.file.map(|_| self.terms.touched(scenario))
     }
 
     /// See [`decision::waivers`].

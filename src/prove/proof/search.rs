@@ -18,7 +18,8 @@ use crate::search::fault_harm::objective::with_objective_for;
 use crate::search::options::proof::ProveOptions;
 use crate::search::options::{ENUMERATED_SEED, SearchOptions};
 use crate::search::runs::batch::{BatchRunner, ExecOptions, NoJournal, SearchFailure, catch_enumerated_failure};
-use crate::search::survey::{Extent, Request, Survey};
+use crate::search::survey::extent::Extent;
+use crate::search::survey::{Request, Survey};
 use crate::search::table::MEASURED_CASES;
 use crate::search::table::harm::Key;
 use crate::search::table::sample::Case;
@@ -115,13 +116,18 @@ impl<'a> Prover<'a> {
         survey.keep_interim(&*exec.journal);
         survey.table.describe_input(original);
         (0..=options.faults).for_each(|faults| survey.table.promise(record::column(faults)));
-        let simulated = survey.review.scenario_to_simulate(original).into_owned();
+        let mut simulated = survey.review.scenario_to_simulate(original).into_owned();
+        // The counterexample must come from runs that fail.
+        if let Some(focus) = survey.refuting_focus() {
+            simulated = simulated.focused(&focus.subjects);
+        }
         Ok(Prover { original, fault_free, simulated, options, mode, survey })
     }
 
     /// Searches seeds and faults, and again for as long as `waive` lets the findings without faults pass.
     fn search(&mut self, waive: Option<Waive<'_>>, exec: &mut ExecOptions<'_>) -> Result<Proof, SearchFailure> {
-        let cases = self.mode.covers_run.then_some(&self.survey.totals);
+        let totals = self.survey.refuting_focus().map_or(&self.survey.totals, |focus| &focus.totals);
+        let cases = self.mode.covers_run.then_some(totals);
         let mut latest = search_for_violation(&self.simulated, self.options, self.mode, cases, exec)?;
         let mut earlier = Vec::new();
         let mut waivers: Vec<Vec<String>> = Vec::new();
@@ -163,7 +169,9 @@ impl<'a> Prover<'a> {
             return Ok(true);
         };
         let stress = stage.stress(failing.seed, &self.simulated).unwrap_or(Stress::NONE);
-        if !is_waived && self.survey.has_case(Case { stress, seed: failing.seed }) {
+        let is_surveyed =
+            self.survey.refuting_focus().is_some() || self.survey.has_case(Case { stress, seed: failing.seed });
+        if !is_waived && is_surveyed {
             return Ok(true);
         }
         let scenario = with_objective_for(&self.simulated, self.options, 0).stressed(stress);

@@ -119,6 +119,10 @@ fn reproduce_command(outcome: &Outcome, style: &Style) -> Vec<String> {
         return style.command.clone();
     }
     let words = ["rollproof", "run", &outcome.scenario.name, "--strategy", &outcome.strategy].map(str::to_owned);
+    // A stated number of runs would leave out the focus.
+    if outcome.focus.is_some() {
+        return words.to_vec();
+    }
     let (option, value) = if outcome.runs > 1 { ("--seeds", outcome.runs) } else { ("--seed", outcome.seed) };
     words.into_iter().chain([option.to_owned(), value.to_string()]).collect_vec()
 }

@@ -206,7 +206,7 @@ impl Scenario {
     }
 
     /// Marks a gap as accepted if `accept` names it.
-    pub(super) fn with_acceptance(&self, gap: Gap) -> Gap {
+    pub(in crate::scenario) fn with_acceptance(&self, gap: Gap) -> Gap {
         let patterns = self.origin.table.get(ACCEPT.name).and_then(Value::as_array).into_iter().flatten();
         let accepted = patterns.filter_map(Value::as_str).any(|pattern| matches_wildcard(pattern, &gap.id));
         Gap { accepted, ..gap }

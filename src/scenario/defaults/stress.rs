@@ -1,5 +1,5 @@
 //! Unfavorable values for what inputs leave open: `placement`, `slow_start`, `busy_proxy`, `abrupt_stop`,
-//! `reverse_order` and `shuffle_order` in `[cluster]`.
+//! `reverse_order` and `shuffle_order` in `[cluster]`. For `focus`, see [`crate::scenario::derived::focus`].
 //!
 //! A key that the scenario does not set is called open, and the commands try it both ways.
 
@@ -40,6 +40,10 @@ keys! { pub(in crate::scenario) static STRESS_KEYS = [
     ABRUPT_STOP = optional("abrupt_stop", Shape::Schema(abrupt_stop_schema)),
     REVERSE_ORDER = optional("reverse_order", Shape::Schema(reverse_order_schema)),
     SHUFFLE_ORDER = optional("shuffle_order", Shape::Schema(shuffle_order_schema)),
+    FOCUS = optional("focus", Shape::List(&Shape::Text)).about(
+        "The only workloads to test. The run keeps all nodes, the clients of these workloads, and the workloads that \
+         they depend on. If this is not set, a search of a large cluster tries a focus of its own.",
+    ),
 ]}
 
 fn slow_start_schema() -> Json {
@@ -436,6 +440,11 @@ impl Scenario {
         self.spec.layout.templates(app).any(is_short) && self.is_imported(app)
     }
 
+    /// The longest time until kube-proxy, if it is busy, has applied a change of endpoints.
+    pub(crate) fn longest_routing_lag(&self) -> Span {
+        self.spec.longest_propagation().max(BUSY_PROXY_SYNC * 2)
+    }
+
     /// The workloads that start slowly because of `cluster.slow_start`.
     pub(crate) fn slowed(&self) -> Vec<AppId> {
         match self.stress.slow_start {
@@ -468,6 +477,7 @@ impl Scenario {
         let is_exposed = |app: &AppId| {
             !spec.apps[*app].is_daemon()
                 && !self.spec.is_template(*app)
+                && !self.omits(*app)
                 && !protected.contains(app)
                 && operators.pdb_policy_of(*app) == OperatorPdbPolicy::None
         };

@@ -1,5 +1,6 @@
 //! Derives other scenarios from one that is loaded.
 
 mod accepting;
+pub(crate) mod focus;
 mod inherit;
 pub(crate) mod scale_traffic;

@@ -63,6 +63,7 @@ pub struct Scenario {
     /// The node pools that set `price_per_hour`, each with that price.
     pub(crate) prices: Vec<(PoolId, f64)>,
     pub(in crate::scenario) stress: crate::scenario::defaults::stress::StatedStress,
+    pub(in crate::scenario) focus: Option<Arc<crate::scenario::derived::focus::Focus>>,
     /// The value of each workload's `app.NAME.role` key, such as `data-store`, or `None` if the key is unset.
     pub(in crate::scenario) roles: IdVec<AppId, Option<crate::world::spec::role::WorkloadRole>>,
     pub(crate) plan: ScenarioPlan,
@@ -508,17 +509,18 @@ fn build_scenario(
         limits: parsed_parts.limits,
         prices: parsed_parts.prices,
         stress: parsed_parts.stress,
+        focus: None,
         roles: parsed_parts.roles,
         plan,
         criteria,
         origin,
     };
-    add_derived_values(&mut scenario);
+    add_derived_values(&mut scenario, parsed_parts.focus);
     scenario
 }
 
 /// Adds what follows from several tables together.
-fn add_derived_values(scenario: &mut Scenario) {
+fn add_derived_values(scenario: &mut Scenario, focus: Option<crate::base::VecSet<AppId>>) {
     if let Some(rollback) = scenario.effective_rollback() {
         Arc::make_mut(&mut scenario.spec).new_node_errors = rollback.error_rate;
     }
@@ -527,6 +529,9 @@ fn add_derived_values(scenario: &mut Scenario) {
     scenario.add_derived_gaps();
     scenario.origin.assumed.extend(scenario.open_shutdowns());
     scenario.apply_stress();
+    if let Some(subjects) = focus {
+        scenario.state_focus(subjects);
+    }
 }
 
 /// The scenario as a standalone TOML file, with its name and all overrides included.

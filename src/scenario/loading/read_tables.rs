@@ -20,6 +20,7 @@ use crate::scenario::commands::prepared::{ParsedPrepared, read_prepared};
 use crate::scenario::defaults::assumed;
 use crate::scenario::defaults::cloud::{self, ManagedKubernetesCloud};
 use crate::scenario::defaults::stress::StatedStress;
+use crate::scenario::derived::focus;
 use crate::scenario::guesses::row::{Assumed, Guess};
 use crate::scenario::loading::context::{ReadContext, SCHEMA};
 use crate::scenario::loading::custom_definitions::Extensions;
@@ -65,6 +66,8 @@ pub(in crate::scenario) struct ParsedScenarioTables {
     pub(in crate::scenario) spec: Arc<Spec>,
     pub(in crate::scenario) pools_with_boot_time: VecSet<PoolId>,
     pub(in crate::scenario) stress: StatedStress,
+    /// The workloads that `cluster.focus` names.
+    pub(in crate::scenario) focus: Option<VecSet<AppId>>,
     pub(in crate::scenario) roles: IdVec<AppId, Option<crate::world::spec::role::WorkloadRole>>,
     pub(in crate::scenario) object_names: IdVec<AppId, ObjectName>,
     pub(in crate::scenario) accept_list: AcceptList,
@@ -192,8 +195,16 @@ impl InputGapsAndAssumptions {
         }
     }
 
-    fn add_warnings(&mut self, settings: &Settings<'_>, has_runbook: bool, accept: &Item<'_>) {
-        let pools = settings.spec.pools.iter().filter(|_| has_runbook);
+    fn add_warnings(
+        &mut self,
+        spec: &Spec,
+        objects: &IdVec<AppId, ObjectName>,
+        strategy: &SelectedStrategy,
+        has_runbook: bool,
+        accept: &Item<'_>,
+    ) {
+        let settings = Settings { spec, objects, platform: Platform::of(strategy.name()) };
+        let pools = spec.pools.iter().filter(|_| has_runbook);
         let retirements = pools.map(|pool| preflight::retired_pool(&pool.name));
         for mut problem in settings.warnings().into_iter().chain(retirements) {
             problem.accepted = is_accepted(&problem, accept);
@@ -323,13 +334,13 @@ fn read_expanded(mut ctx: ReadContext<'_>, root: &Table, name: &str, prior: Opti
     let accept = reader.get(gaps::ACCEPT);
     let runbook = strategy.parse_runbook(prior, (!problems.has_errors()).then_some((&spec, &spec.layout)));
     verdict_settings.add_etcd_problems(problems, &cluster, &strategy, runbook.as_deref(), &accept);
-    let settings = Settings { spec: &spec, objects: &objects, platform: Platform::of(strategy.name()) };
-    verdict_settings.add_warnings(&settings, runbook.is_some(), &accept);
+    verdict_settings.add_warnings(&spec, &objects, &strategy, runbook.is_some(), &accept);
     let accept_list = verdict_settings.accept(&ctx, &accept, &strategy, &objects, &mut spec);
     let limits = horizon::extend(&mut ctx, limits, (&strategy, &pools), runbook.as_deref(), rollback, &mut spec);
-    reader.finish();
-    count::finish(&mut ctx);
+    let focus = focus::read(&ctx, &reader.get(keys::CLUSTER), &spec, &objects);
+    ctx.finish(reader);
     ParsedScenarioTables {
+        focus,
         pool_strategies: pool_strategy::collect(&pools, &strategy),
         prices: pool::collect_pool_prices(&pools, problems),
         name,
@@ -379,6 +390,12 @@ impl<'a> ReadContext<'a> {
             counted: count::find(root),
             pdb_names: Default::default(),
         }
+    }
+
+    /// Reports the keys that nothing has read, and completes the resolved scenario.
+    fn finish(&mut self, root: Reader<'_>) {
+        root.finish();
+        count::finish(self);
     }
 
     /// Reads `[[resource_quota]]`, and resolves it together with all other keys that say where pods may run.

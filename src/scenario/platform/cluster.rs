@@ -11,6 +11,7 @@ use crate::base::{Collect, Span, Version};
 use crate::config::{Diagnostic, InputLocation, Item, Key, Reader, Table, code};
 use crate::engine::dist::Dist;
 use crate::scenario::defaults::stress::StatedStress;
+use crate::scenario::derived::focus;
 use crate::scenario::loading::context::ReadContext;
 use crate::scenario::settings::section::{PresetNameAndCitation, SelectedPreset, TableValues};
 use crate::strategy::entry::descriptor::Descriptor;
@@ -85,7 +86,7 @@ pub(crate) fn read_cluster_table(ctx: &mut ReadContext<'_>, item: &Item<'_>) -> 
     let stress = StatedStress::read(&mut cluster);
     ctx.slows_defaults = stress.slows_defaults();
     let pending = allows_pending.then(|| format!("{} = true", cluster_keys::ALLOW_PENDING_PODS.name));
-    let lines = pending.into_iter().chain(stress.toml_lines()).collect_vec();
+    let lines = pending.into_iter().chain(stress.toml_lines()).chain(focus::toml_line(&mut cluster)).collect_vec();
     if !lines.is_empty() {
         ctx.resolved_toml.write_table("[cluster]", &lines);
     }

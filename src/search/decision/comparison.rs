@@ -68,6 +68,10 @@ impl<'a> Comparison<'a> {
         if self.was_cut_short(harm) {
             return (Status::Known, summary);
         }
+        // A focus leaves out all that has changed, and the baseline's search may not have given the workload one.
+        if harm.is_focused && self.is_unchanged_for(harm) {
+            return (if self.has_entry(harm) { Status::Known } else { Status::Rare }, summary);
+        }
         if let Some(before) = self.entries.get(harm) {
             let growth = self.growth(harm, &now, before).or_else(|| self.new_cause(harm, &now, &before.figures));
             return match growth.or_else(|| self.newly_affected(harm)) {
@@ -275,7 +279,7 @@ impl<'a> Comparison<'a> {
 
     /// The conditions under which each of several cases showed the harm, with the number of those cases.
     fn certain_conditions(&self, harm: &Harm) -> impl Iterator<Item = (Condition, u64)> {
-        conditions(harm).filter(|(condition, hits)| *hits > 1 && *hits >= condition.among(self.table.totals.cases))
+        conditions(harm).filter(|(condition, hits)| *hits > 1 && *hits >= condition.among(self.table.cases_for(harm)))
     }
 
     /// Whether the baseline's search may have missed the harm, so that the change is not to blame for it.
@@ -328,6 +332,10 @@ impl<'a> Comparison<'a> {
     /// Whether nothing was added to the input or changed in it.
     pub(super) fn is_unchanged(&self) -> bool {
         self.inputs().is_some_and(|(before, now)| now.is_unchanged(before))
+    }
+
+    pub(super) fn is_touched(&self, workload: &str) -> bool {
+        self.inputs().is_none_or(|(before, now)| !now.is_unchanged_for(Some(workload), before))
     }
 
     fn is_unchanged_for(&self, harm: &Harm) -> bool {

@@ -26,10 +26,12 @@ use self::comparison::Comparison;
 use super::options::policy::Policy;
 use super::table::Table;
 use super::table::harm::{Harm, Origin};
-use crate::base::{Collect, DynSort};
+use crate::base::{Collect, DynSort, VecSet};
 use crate::scenario::caveats::accepted::Severity;
+use crate::scenario::loading::load::Scenario;
 use crate::sim::result::gate::{Gate, GateFinding, GateResult, Status};
 use crate::sim::result::outcome::Verdict;
+use crate::world::ids::AppId;
 
 /// Without `--fail-on`, whatever refutes a plan can fail the gate.
 pub(crate) const DEFAULT_FAIL_ON: Severity = Severity::Violation;
@@ -45,6 +47,19 @@ pub(crate) struct Terms {
 
 impl Terms {
     pub(crate) const NONE: Terms = Terms { baseline: None, fail_on: DEFAULT_FAIL_ON, is_update: false };
+
+    /// The workloads that have changed since the baseline, or that depend on one that has. All if the baseline does not
+    /// say, and none if it is being replaced.
+    pub(crate) fn touched(&self, scenario: &Scenario) -> VecSet<AppId> {
+        let Some(file) = self.baseline.as_ref().filter(|_| !self.is_update) else { return VecSet::new() };
+        let mut table = Table::new(scenario);
+        table.describe_input(scenario);
+        let file = file.adapted_to(&table);
+        let comparison = Comparison::new(&table, &file);
+        let apps = &scenario.spec.apps;
+        let is_touched = |app: &AppId| !scenario.spec.is_template(*app) && comparison.is_touched(&apps[*app].name);
+        apps.ids().filter(is_touched).collect_set()
+    }
 }
 
 /// How a search asks a gate whether to go on: [`waivers`], with the policy and the terms hidden.

@@ -65,6 +65,7 @@ pub(super) fn describe(
         estimate: None,
         breach: None,
         after_unblocking: false,
+        focused: false,
         accepted: diagnosed.accepted,
         is_tolerated: diagnosed.severity == Severity::Warning && !problem.accepted,
         violates_pdb: false,

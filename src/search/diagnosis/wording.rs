@@ -104,6 +104,7 @@ fn build_finding(
         estimate: None,
         breach: None,
         after_unblocking: false,
+        focused: false,
         accepted: problem.accepted,
         is_tolerated: problem.is_tolerated_dns_delay(),
         violates_pdb: evidence.pdb_violation.is_some(),

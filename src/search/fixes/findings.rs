@@ -1,7 +1,7 @@
 //! Tests the fixes that `run` prints, with a small budget of the search that `advise` makes.
 
 use super::search::{CandidateFixWithResults, FixSearch};
-use super::trials::last_change_per_setting;
+use super::trials::{FocusCases, last_change_per_setting};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::observe::invariants::AVAILABILITY;
 use crate::scenario::caveats::accepted::Severity;
@@ -19,6 +19,7 @@ use crate::search::remedies::summarize_changes;
 use crate::search::runs::batch::{BatchRunner, SearchFailure};
 use crate::search::runs::cases::{self, Cases, none_if_unhealthy};
 use crate::search::sensitivity;
+use crate::search::table::Table;
 use crate::sim::result::findings::{Finding, FixStatus};
 use crate::sim::result::trigger::Trigger;
 
@@ -34,10 +35,12 @@ const PACE_SEARCHES: u64 = 2;
 const MIN_ROUNDS: usize = 2;
 
 /// Replaces the fix of each finding that has changes to try with one that was tested, or else with words.
-/// `events` is the cost of one run. Nothing is tested if the budget of a search cannot pay for that.
+/// `table` has those findings, and `events` is the cost of one run. Nothing is tested if the budget of a search cannot
+/// pay for that.
 pub(crate) fn test_fixes(
     findings: &mut [Finding],
     scenario: &Scenario,
+    table: &Table,
     events: u64,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
@@ -58,6 +61,7 @@ pub(crate) fn test_fixes(
     let seeds = testable.iter().filter_map(|finding| Some(finding.replay.as_ref()?.seed)).collect_set();
     let mut search = FixSearch::new(scenario, runner, &[], ENUMERATED_SEED);
     search.slows_pods = false;
+    search.focus = FocusCases::of(table);
     search.trial_runner.runs_only_cases = !cases::has_cheap_runs(scenario, events);
     search.pace.allow(PACE_SEARCHES * cases::affordable(scenario, events));
     search.subjects = Some(testable.into_iter().map(subject).collect_set());

@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use super::pace::{PaceTrials, lateness};
 use super::peers::{self, ProblemInferredFromSimilarWorkload};
 use super::trials::{
-    CandidateFixRunner, MultiSeedResults, NormalAndSlowPodStartResults, ScenarioFixStep, ScenarioWithSeeds,
+    CandidateFixRunner, FocusCases, MultiSeedResults, NormalAndSlowPodStartResults, ScenarioFixStep, ScenarioWithSeeds,
     last_change_per_setting, with_slow_pod_starts,
 };
 use crate::base::{Collect, Span, VecMap, VecSet};
@@ -127,6 +127,8 @@ pub(crate) struct FixSearch<'p, 'w> {
     pub(crate) retries: usize,
     /// The seeds on which candidate fixes are compared. Seeds are only ever appended.
     pub(crate) seeds: Vec<u64>,
+    /// The further cases on which they are compared.
+    pub(crate) focus: Option<FocusCases>,
     /// Whether the fixes must also pass the cases of a default `run` that come after the requested seeds.
     pub(crate) covers_run: bool,
     pub(crate) pace: PaceTrials,
@@ -163,6 +165,7 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             rounds: MAX_FIX_SEARCH_ROUNDS,
             retries: MAX_FIX_SEARCH_RETRIES,
             seeds: vec![seed],
+            focus: None,
             covers_run: false,
             pace: PaceTrials::new(),
             cached_results: RefCell::default(),
@@ -215,8 +218,12 @@ impl<'p, 'w> FixSearch<'p, 'w> {
             changed_workloads: changed,
             drain_blockers: blockers.keys().copied().collect_vec(),
         };
-        let NormalAndSlowPodStartResults { normal_start, slow_start } =
+        let NormalAndSlowPodStartResults { mut normal_start, slow_start } =
             self.simulate_missing_seeds(candidate, &scenario, slow_start_scenario.as_ref())?;
+        if let Some(focus) = &self.focus {
+            let whole = std::mem::replace(&mut normal_start, self.trial_runner.run_focus(&scenario, focus)?);
+            normal_start.add_seeds(whole);
+        }
         let mut both = normal_start.clone();
         both.add_problems(slow_start.problems.values().filter(|problem| problem.subject.workload().is_some()).cloned());
         both.add_problems(self.problems_under_faults(&scenario)?);

@@ -14,6 +14,7 @@ use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::search::runs::batch::{BatchRunner, SearchFailure, run_seed_with_detail};
 use crate::search::runs::cases::{self, Cases};
 use crate::search::runs::seeds::SeedResults;
+use crate::search::table::Table;
 use crate::sim::drivers::complete::OutcomeDetailLevel;
 use crate::sim::result::outcome::{Outcome, Verdict};
 use crate::sim::simulation::RunOptions;
@@ -114,13 +115,30 @@ pub(crate) struct ScenarioWithSeeds<'a> {
     pub(crate) seeds: &'a [u64],
 }
 
+/// The cases of a survey's focus that show harm which those with all workloads do not.
+#[derive(Clone, Debug)]
+pub(crate) struct FocusCases {
+    subjects: VecSet<AppId>,
+    seeds: Vec<u64>,
+}
+
+impl FocusCases {
+    pub(crate) fn of(table: &Table) -> Option<FocusCases> {
+        let subjects = table.focus.as_ref()?.subjects.clone();
+        let findings = table.findings().into_iter().filter(|finding| finding.focused && !finding.accepted);
+        let seeds = findings.filter_map(|finding| Some(finding.replay?.seed)).collect_set();
+        seeds.first()?;
+        Some(FocusCases { subjects, seeds: Vec::from_iter(seeds) })
+    }
+}
+
 pub(crate) struct CandidateFixRunner<'p, 'w> {
     scenario: &'p Scenario,
     scenario_toml: String,
     runner: &'p BatchRunner<'p, 'w>,
     max_events_per_run: Cell<u64>,
     /// Whether a seed with unfavorable conditions is simulated only with them, as in a `run`.
-    pub(super) runs_only_cases: bool,
+    pub(crate) runs_only_cases: bool,
 }
 
 impl<'p, 'w> CandidateFixRunner<'p, 'w> {
@@ -157,6 +175,23 @@ impl<'p, 'w> CandidateFixRunner<'p, 'w> {
     pub(crate) fn run_seeds(&self, scenario: &Scenario, seeds: &[u64]) -> Result<MultiSeedResults, SearchFailure> {
         let runs = ScenarioWithSeeds { scenario, seeds };
         Ok(self.run_both(runs, None, &|| false)?.normal_start)
+    }
+
+    /// Simulates the cases of a focus, as the survey did.
+    pub(super) fn run_focus(&self, scenario: &Scenario, focus: &FocusCases) -> Result<MultiSeedResults, SearchFailure> {
+        let focused = scenario.focused(&focus.subjects);
+        let cases = Cases::new(&focused);
+        let stop = self.runner.stop_flag();
+        let simulate = |seed: &u64| {
+            let index = ScenarioIndex::new(cases.scenario(*seed));
+            let outcome = run_seed_with_detail(index.scenario, *seed, OutcomeDetailLevel::Findings, stop)?;
+            Ok::<_, SearchFailure>(MultiSeedResults::from_run(*seed, &outcome, &index, stop))
+        };
+        let mut all = MultiSeedResults::default();
+        for results in self.runner.map_parallel(&focus.seeds, simulate) {
+            all.add_seeds(results?);
+        }
+        Ok(all)
     }
 
     /// Simulates the scenario with normal pod start-up times and, if given, the one with slow start-ups, in one

@@ -6,8 +6,10 @@ use crate::scenario::caveats::gaps::Gap;
 use crate::scenario::guesses::row::{Assumed, Guess};
 use crate::scenario::loading::load::Scenario;
 use crate::search::options::policy::Policy;
+use crate::sim::result::downtime::raise;
 use crate::world::ids::AppId;
-use crate::world::spec::app::{AppSpec, OnSigterm, PdbSpec, PodController};
+use crate::world::spec::Spec;
+use crate::world::spec::app::{AppSpec, OnSigterm, PdbSpec, PodController, slowest};
 use crate::world::spec::role::WorkloadRole;
 
 /// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
@@ -18,6 +20,8 @@ pub(crate) struct ScenarioIndex<'p> {
     workloads_with_clients: VecSet<AppId>,
     /// For each workload whose pod addresses clients cache, the longest time between their DNS lookups.
     pub(super) address_caches: VecMap<AppId, Span>,
+    /// For each workload behind an ingress controller, the longest time until that applies a change of endpoints.
+    pub(super) router_lags: VecMap<AppId, Span>,
     unknown_start_up: VecSet<&'p str>,
     unknown_sigterm: VecSet<&'p str>,
 }
@@ -44,6 +48,7 @@ impl<'p> ScenarioIndex<'p> {
             pdbs,
             workloads_with_clients,
             address_caches,
+            router_lags: router_lags(&scenario.spec),
             unknown_start_up,
             unknown_sigterm,
         }
@@ -168,4 +173,14 @@ impl<'p> ScenarioIndex<'p> {
     pub(super) fn restricting_gap(&self, workload: &str) -> Option<&'p Gap> {
         self.scenario.gaps.iter().find(|gap| gap.restricts.iter().any(|name| matches_wildcard(name, workload)))
     }
+}
+
+fn router_lags(spec: &Spec) -> VecMap<AppId, Span> {
+    let mut lags = VecMap::new();
+    for group in spec.groups.iter() {
+        if let Some(router) = group.via.and_then(|proxy| spec.apps[proxy].router) {
+            raise(&mut lags, group.app, router.sync_gap + slowest(&router.apply));
+        }
+    }
+    lags
 }

@@ -317,6 +317,19 @@ impl ScenarioIndex<'_> {
         self.shutdown_delay(app) <= self.balancer_delay(app) || self.scenario.stops_soon(app)
     }
 
+    /// Whether unlucky timings could route a request to a pod that does not serve yet, or that stops before it answers.
+    pub(in crate::search) fn has_little_margin(&self, app: AppId) -> bool {
+        let pod = self.app(app);
+        if pod.is_daemon() || self.clients_tolerate_shutdown(app) {
+            return false;
+        }
+        let cached = self.address_caches.get(&app).copied().unwrap_or_default();
+        let router = self.router_lags.get(&app).copied().unwrap_or_default();
+        let routed = self.balancer_delay(app) + self.scenario.longest_routing_lag().max(router) + cached;
+        let serving = if pod.server().on_sigterm == OnSigterm::Ignore { pod.grace } else { pod.delay_within_grace() };
+        pod.readiness.is_none() || serving < routed + pod.slow_request()
+    }
+
     /// How long the targets may stay as they are, because the drain also evicts the leader of their controller.
     fn takeover_time(&self, app: AppId) -> Span {
         let can_lose_leader = self.balancer_controller(app).is_some() || self.assumes(app, Guess::BalancerController);

@@ -16,8 +16,10 @@ use crate::search::runs::progress::SearchStage;
 use crate::sim::drivers::complete::OutcomeDetailLevel;
 use crate::sim::result::outcome::{Outcome, Verdict};
 
-/// The fewest cases of a search, which have each condition at least once, although not in each combination.
+/// The fewest cases that test a fix or an assumption. They have each condition at least once, although not in each combination.
 pub(crate) const MIN_CASES: u64 = 3;
+/// The fewest cases of a default search: two rounds of conditions, and as many runs without one.
+pub(crate) const MIN_SEARCH_CASES: u64 = SECOND_ROUND_END;
 /// The most cases of a search, which is also the default number of seeds of `advise`, and the most of `compare`.
 pub(crate) const MAX_CASES: u64 = 200;
 /// The fewest seeds of a default comparison. An estimate: twice as many as a confidence interval needs.
@@ -27,6 +29,8 @@ const BUDGET: u64 = 750_000;
 /// The budget for the seeds of all variants of a comparison. An estimate of ten seconds of CPU time, since a seed is
 /// simulated as it is written and mostly also under a condition.
 const COMPARISON_BUDGET: u64 = 5 * BUDGET;
+/// The budget of a gate, whose runs also measure the size of known harm. An estimate of six seconds of CPU time.
+const GATE_BUDGET: u64 = 6 * BUDGET;
 /// The cost of setting up and evaluating a run, in events. An estimate.
 const SETUP_EVENTS: u64 = 1_000;
 /// With fewer client groups than this, the size of a cluster changes no budget. An estimate.
@@ -137,6 +141,11 @@ pub(crate) fn affordable(scenario: &Scenario, events: u64) -> u64 {
     (BUDGET / cost(scenario, events.saturating_add(SETUP_EVENTS))).clamp(MIN_CASES, MAX_CASES)
 }
 
+/// Like [`affordable`], for a search whose result a gate compares with a baseline.
+pub(in crate::search) fn affordable_for_gate(scenario: &Scenario, events: u64) -> u64 {
+    GATE_BUDGET / cost(scenario, events.saturating_add(SETUP_EVENTS))
+}
+
 /// The number of seeds that fit into the budget of a comparison. Each variant comes with the events of its first run.
 pub(crate) fn affordable_seeds<'s>(variants: impl Iterator<Item = (&'s Scenario, u64)>) -> u64 {
     let costs = variants.map(|(scenario, events)| cost(scenario, events.saturating_add(SETUP_EVENTS)));
@@ -144,7 +153,7 @@ pub(crate) fn affordable_seeds<'s>(variants: impl Iterator<Item = (&'s Scenario,
 }
 
 /// Whether the fewest cases fit into the budget.
-pub(in crate::search) fn is_within_budget(scenario: &Scenario, events: u64) -> bool {
+pub(crate) fn is_within_budget(scenario: &Scenario, events: u64) -> bool {
     cost(scenario, events) <= BUDGET / MIN_CASES
 }
 
@@ -160,6 +169,10 @@ impl<'s> Cases<'s> {
         let open = plain.open_stress();
         let kinds = (1..=MAX_CASES).map(|seed| stress(seed, open)).filter(|stress| !stress.is_none()).collect_set();
         Cases { plain, open, stressed: kinds.into_iter().map(|stress| (stress, plain.stressed(stress))).collect_vec() }
+    }
+
+    pub(in crate::search) const fn plain(&self) -> &'s Scenario {
+        self.plain
     }
 
     pub(crate) fn stress(&self, seed: u64) -> Stress {
@@ -208,7 +221,8 @@ impl<'s> Cases<'s> {
 
     /// The seeds of a default search, which depend on the cost of the first run.
     fn seeds(&self, stop: &AtomicBool) -> Result<std::ops::RangeInclusive<u64>, SearchFailure> {
-        Ok(1..=self.run(1, stop)?.map_or(MIN_CASES, |first| affordable(self.plain, first.events)))
+        let affordable = self.run(1, stop)?.map_or(MIN_CASES, |first| affordable(self.plain, first.events));
+        Ok(1..=affordable.max(MIN_SEARCH_CASES))
     }
 
     /// The first case after `passed` that a default search would not pass. A command calls a scenario safe only if

@@ -7,6 +7,8 @@ use std::fmt;
 pub enum SearchStage {
     /// Runs without faults, under adverse conditions.
     WorstCase,
+    /// Further such runs, with only the workloads that depend on timing.
+    Focus,
     /// Guessed settings get worse values.
     Assumptions,
     /// A failing upgrade is retried with more node capacity or with connection draining.
@@ -51,6 +53,7 @@ impl fmt::Display for SearchStage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SearchStage::WorstCase => f.write_str("looking for the worst case"),
+            SearchStage::Focus => f.write_str("testing the workloads that depend on timing"),
             SearchStage::Assumptions => f.write_str("testing the assumptions"),
             SearchStage::Infrastructure => f.write_str("testing the assumed infrastructure"),
             SearchStage::RandomRuns(0) => f.write_str("random runs without faults"),

@@ -27,22 +27,23 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Estimate> {
 /// depends on timing.
 pub(crate) fn review(
     scenario: &Scenario,
-    findings: &mut [Finding],
+    mut findings: Vec<&mut Finding>,
     caveats: &mut Caveats,
     trial: Trial,
     options: RunOptions<'_>,
 ) -> Result<(), RunError> {
-    if !findings.iter().any(depends_on_timing) {
+    findings.retain(|finding| depends_on_timing(finding));
+    if findings.is_empty() {
         return Ok(());
     }
     let options = RunOptions { trace: false, progress: None, ..options };
     for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Faster) {
-        for finding in removed_findings(estimate, findings, trial, options)? {
+        for finding in removed_findings(estimate, &findings, trial, options)? {
             let decisive = DecisiveEstimate { key: estimate.key.clone(), condition: estimate.phrase.clone(), finding };
             caveats.estimates.push(decisive);
         }
     }
-    for finding in findings.iter_mut().filter(|finding| depends_on_timing(finding)) {
+    for finding in findings {
         let conditions = caveats.decisive_conditions(&finding.id);
         finding.estimate =
             conditions.map(|conditions| format!("that rests on an estimate, and does not happen {conditions}"));
@@ -74,11 +75,11 @@ pub(crate) fn is_in_scope(estimate: &Estimate, finding: &Finding) -> bool {
 /// by chance, so all are repeated, starting with those that showed it.
 fn removed_findings(
     estimate: &Estimate,
-    findings: &[Finding],
+    findings: &[&mut Finding],
     trial: Trial,
     options: RunOptions<'_>,
 ) -> Result<Vec<String>, RunError> {
-    let mut candidates = findings.iter().filter(|it| depends_on_timing(it) && is_in_scope(estimate, it)).collect_vec();
+    let mut candidates = findings.iter().filter(|finding| is_in_scope(estimate, finding)).collect_vec();
     if candidates.is_empty() {
         return Ok(Vec::new());
     }

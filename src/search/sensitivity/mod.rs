@@ -10,6 +10,7 @@ mod answers;
 mod calls;
 pub(crate) mod estimates;
 pub(crate) mod monitor;
+mod retest;
 pub(crate) mod trial;
 mod variants;
 mod varied;
@@ -33,6 +34,7 @@ use crate::sim::result::outcome::{Outcome, Verdict};
 use crate::sim::simulation::{RunError, RunOptions};
 use crate::world::messages::fact::Fact;
 use monitor::Monitor;
+use retest::Retest;
 use trial::{Trial, run_if_simulable};
 use varied::{Failure, Stakes, VariedRun, untested};
 
@@ -232,17 +234,13 @@ impl AssumptionReview {
         let mut entries = scenario.guesses();
         let stakes = stakes(pass, table);
         let mut assumptions = self.test(scenario, &entries, &stakes, trial, monitor)?;
-        let is_open = assumptions.iter().any(|it| it.consequence.is_some() && !policy.accepts(it.topic));
         let is_pass = pass.is_some_and(|pass| pass.kind != PassKind::Minor);
-        let counted = entries.iter().filter(|entry| !policy.accepts(entry.topic)).cloned();
-        let (moving, others): (Vec<_>, Vec<_>) = counted.partition(|entry| entry.topic.row().moves_pods);
-        let further_cases = trial.extended(table.totals.cases, is_open);
-        self.retest(scenario, moving, &mut assumptions, (&stakes, further_cases), monitor)?;
-        // One case is enough to ask a question, but not to let a plan hold.
-        if is_pass && !is_open {
-            let conditions = trial.rest_of_first_round(table.totals.cases);
-            self.retest(scenario, others, &mut assumptions, (&stakes, conditions), monitor)?;
+        let counted = entries.iter().filter(|entry| !policy.accepts(entry.topic)).cloned().collect_vec();
+        let retest = Retest { review: self, stakes: &stakes, policy: &policy, is_pass, monitor };
+        if let Some(focus) = &table.focus {
+            retest.in_focus(scenario, focus, &counted, &mut assumptions)?;
         }
+        retest.further(scenario, counted, &mut assumptions, trial, table.cases_to_vary())?;
         if table.totals.most_faults > 0 {
             assumptions.iter_mut().for_each(varied::doubt_under_faults);
         }
@@ -299,28 +297,6 @@ impl AssumptionReview {
         Ok(assumptions)
     }
 
-    /// Gives the topics of `entries` that have done no harm so far the runs of `trial` too.
-    fn retest(
-        &self,
-        scenario: &Scenario,
-        mut entries: Vec<Assumed>,
-        assumptions: &mut [Assumption],
-        (stakes, trial): (&Stakes, Trial),
-        monitor: Monitor<'_, '_>,
-    ) -> Result<(), RunError> {
-        if trial.seeds().is_empty() {
-            return Ok(());
-        }
-        entries.retain(|entry| assumptions.iter().all(|it| it.topic != entry.topic || it.flips_verdict == Some(false)));
-        let own = assumptions.iter_mut().filter(|it| entries.iter().any(|entry| entry.topic == it.topic));
-        for (earlier, later) in own.zip(self.test(scenario, &entries, stakes, trial, monitor)?) {
-            if later.flips_verdict == Some(true) {
-                *earlier = later;
-            }
-        }
-        Ok(())
-    }
-
     /// The values that `effective` has in place of the blamed guesses.
     fn replaced(&self, effective: &Scenario) -> answers::Replaced {
         let mut replaced = answers::Replaced::new();
@@ -354,7 +330,7 @@ fn drain_note(scenario: &Scenario, table: &Table) -> Option<String> {
 
 fn coverage(scenario: &Scenario) -> Coverage {
     let apps = &scenario.spec.apps;
-    let workloads = apps.ids().filter(|app| !scenario.spec.is_template(*app)).collect_vec();
+    let workloads = apps.ids().filter(|app| !scenario.spec.is_template(*app) && !scenario.omits(*app)).collect_vec();
     let empty = workloads.iter().filter(|app| apps[**app].replicas == 0 && !apps[**app].is_daemon()).collect_vec();
     Coverage {
         workloads: workloads.len(),

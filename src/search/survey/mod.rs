@@ -1,66 +1,54 @@
 //! The one loop over the [cases](super::runs::cases) without faults. Every command with a verdict starts here, so all
 //! of them list the same findings.
 //!
-//! Most runs are reduced to a [`Sample`]. The few that a report quotes are simulated again in full.
+//! Most runs are reduced to a [`Sample`](super::table::sample::Sample). The few that a report quotes are simulated
+//! again in full. If runs are long, a [focus] gives further ones to the workloads that need them.
 
 pub(crate) mod blockers;
+pub(crate) mod extent;
+pub(crate) mod focus;
 mod interim;
 pub(crate) mod one_seed;
+mod runs;
 
 use std::sync::atomic::AtomicBool;
 
+use self::extent::{Allotment, Extent};
+use self::focus::{Focus, Focusing};
+use self::runs::{Runs, Tally};
 use super::decision::Waive;
-use super::diagnosis::{Examination, add_findings, ensure_recurs, examine, violated_closures};
 use super::options::ENUMERATED_SEED;
 use super::options::policy::Policy;
-use super::remedies::scenario_index::ScenarioIndex;
 use super::runs::batch::{BatchRunner, Journal, NoJournal, SearchFailure, catch_enumerated_failure, catch_run_failure};
-use super::runs::cases::{self, Cases, Condition, FIRST_ROUND_END, MIN_CASES, none_if_unhealthy};
+use super::runs::cases::{Cases, Condition, FIRST_ROUND_END, MIN_CASES};
 use super::runs::seeds::SeedResults;
-use super::runs::tally::{RunAggregator, RunSummary, RunTotals};
+use super::runs::tally::RunTotals;
 use super::sensitivity::monitor::Monitor;
 use super::sensitivity::trial::Trial;
 use super::sensitivity::{self, AssumptionReview};
-use super::table::harm::Key;
-use super::table::sample::{Case, Sample};
-use super::table::series::Exposure;
+use super::table::sample::Case;
 use super::table::{Column, MEASURED_CASES, Table};
-use crate::base::{Collect, VecMap, VecSet};
+use crate::base::{Collect, VecSet};
 use crate::scenario::defaults::stress::Stress;
 use crate::scenario::loading::load::Scenario;
 use crate::search::runs::progress::SearchStage;
-use crate::sim::drivers::complete::{self, FinishedRun, OutcomeDetailLevel};
+use crate::sim::drivers::complete::{self, FinishedRun};
 use crate::sim::result::caveats::Caveats;
 use crate::sim::result::findings::Finding;
 use crate::sim::result::invariants::InvariantResult;
 use crate::sim::result::measured::Measured;
-use crate::sim::result::outcome::{Outcome, Verdict};
+use crate::sim::result::outcome::Verdict;
 use crate::sim::result::replay::Replay;
-use crate::sim::result::scene;
-use crate::sim::result::worst::Worst;
 use crate::sim::simulation::RunOptions;
 use crate::strategy::entry::TargetVersionUse;
-use crate::world::ids::AppId;
-use crate::world::spec::app::slowest;
 
-/// The number of runs in a batch, which keeps memory from growing with their total. An estimate.
-const BATCH: usize = 256;
 /// With at most this many cases for each finding of the first, so many get quoted that it costs less to simulate all in
 /// full than to repeat those. An estimate.
 const CASES_PER_FINDING: u64 = 4;
 
-/// How many cases a survey simulates.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Extent {
-    /// As many as fit into the budget of a default `run`.
-    Default,
-    AtLeast(u64),
-    Exactly(u64),
-}
-
 #[derive(Clone, Copy)]
 pub(crate) struct Request<'a> {
-    pub(crate) extent: Extent,
+    pub(crate) extent: Extent<'a>,
     /// The options of the runs that a report quotes.
     pub(crate) options: RunOptions<'a>,
     /// Whether the cases after the first are skipped once the time budget has run out.
@@ -84,7 +72,7 @@ impl<'a> Request<'a> {
 /// The results of a scenario's cases.
 pub(crate) struct Survey {
     pub(crate) table: Table,
-    /// The run that a report describes: the mildest that fails, or else the first.
+    /// The run that a report describes: the mildest with all workloads that fails, or else the first.
     pub(crate) shown: FinishedRun,
     /// The guesses about the infrastructure that the survey has replaced.
     pub(crate) review: AssumptionReview,
@@ -92,8 +80,9 @@ pub(crate) struct Survey {
     pub(crate) scenario: Scenario,
     /// The number of events of the first case.
     pub(crate) events: u64,
-    /// Whether each assumption gets several runs, because they are cheap or the caller has asked for a longer search.
-    is_thorough: bool,
+    allotment: Allotment,
+    pub(crate) focus: Option<Focus>,
+    /// Those of the cases with all workloads.
     pub(crate) totals: RunTotals,
     pub(crate) failures: Failures,
 }
@@ -151,8 +140,8 @@ impl Survey {
         if !sensitivity::guesses_infrastructure(&self.scenario) {
             return Ok(review);
         }
-        // With harm in every run, stating all suspects costs less than trying them on each quoted seed.
-        if self.table.harms().any(|harm| harm.is_real() && harm.total_hits() == self.totals.runs) {
+        // With harm in every run or in a focus, stating all suspects costs less than trying them on each quoted seed.
+        if self.table.harms().any(|harm| harm.is_focused || harm.is_real() && harm.total_hits() == self.totals.runs) {
             return Ok(AssumptionReview::of_suspects(&self.scenario, self.failures.lacked_nodes));
         }
         let monitor = Monitor::new(runner);
@@ -179,39 +168,48 @@ impl Survey {
         runner: &BatchRunner<'_, '_>,
     ) -> Result<Survey, SearchFailure> {
         let scenario = review.scenario_to_simulate(original).for_search().into_owned();
-        let runs = Runs { original, cases: Cases::new(&scenario), overrides: review.overrides(&scenario) };
-        let mut tally = Tally::new(&scenario);
+        let overrides = review.overrides(&scenario);
+        let runs = Runs::new(original, &scenario, overrides);
+        let mut tally = runs.tally();
         let (first, examination) = runs.in_full(ENUMERATED_SEED, request.options)?;
         let events = examination.events;
         tally.add(runs.summarize(&first.outcome, examination));
-        let affordable = cases::affordable(original, events);
-        let is_cheap = cases::has_cheap_runs(original, events);
-        let (count, is_thorough) = match request.extent {
-            Extent::Default => (affordable, is_cheap),
-            Extent::AtLeast(least) => (affordable.max(least), least > MIN_CASES || is_cheap),
-            Extent::Exactly(count) => (count, true),
-        };
+        let allotment = request.extent.allot(original, events);
         let most_kept = MEASURED_CASES.min(CASES_PER_FINDING * first.outcome.findings.len() as u64);
-        let keeps_runs = count <= most_kept && first.outcome.verdict == Verdict::Refuted;
-        let added = runs.add_remaining(&mut tally, count, request, keeps_runs, runner);
-        let Tally { mut table, totals, failures, mut worst, kept, violated } = tally;
-        table.overrides.clone_from(&runs.overrides);
-        table.exposures = exposures(runs.cases.most_stressed());
-        let so_far = || interim::of_cases(&table, &first.outcome.findings, failures.lacked_nodes, original);
+        let keeps_runs = allotment.if_refuted <= most_kept && first.outcome.verdict == Verdict::Refuted;
+        let extend = |tally: &mut Tally, last: u64| {
+            runner.report_progress(&SearchStage::WorstCase, tally.last_seed.min(last), last);
+            runs.add(tally, last, request, keeps_runs, runner)
+        };
+        let mut added = extend(&mut tally, allotment.if_refuted);
+        if added.is_ok() && !tally.table.has_open_harm() && allotment.cases > allotment.if_refuted {
+            added = extend(&mut tally, allotment.cases);
+        }
+        let so_far = || interim::of_cases(&tally.table, &first.outcome.findings, tally.failures.lacked_nodes, original);
         request.journal.keep_interim(&so_far);
         added?;
-        worst.closest_trigger = worst.closest.as_ref().and_then(|usage| table.usage_trigger(usage));
-        let mut shown = match failures.mildest_refuted.or(failures.mildest_undecided) {
+        let focusing = match allotment.needs_focus {
+            true => focus::search(&tally.table, &scenario, original, request, runner)?,
+            false => Focusing::Needless,
+        };
+        if matches!(focusing, Focusing::Impossible) {
+            extend(&mut tally, MEASURED_CASES)?;
+        }
+        let mut shown = match tally.failures.mildest_refuted.or(tally.failures.mildest_undecided) {
             Some(case) if case.seed != ENUMERATED_SEED => {
                 drop(first);
-                runs.repeat(case.seed, &violated, request.options)?
+                runs.repeat(case.seed, &tally, request.options)?
             }
             Some(_) | None => first,
         };
+        runs.quote(&mut tally, Some(&mut shown.outcome), request.options)?;
+        tally.worst.closest_trigger = tally.worst.closest.as_ref().and_then(|usage| tally.table.usage_trigger(usage));
+        let focus = focusing.add_to(&mut tally);
+        let Tally { mut table, totals, failures, worst, .. } = tally;
         shown.outcome.worst = worst;
-        runs.quote(&mut table, &mut shown.outcome, kept, &violated, request.options)?;
+        table.varied_cases = Some(allotment.varied);
         table.add_ambiguities(&Policy::of(original));
-        Ok(Survey { table, shown, review, scenario, events, is_thorough, totals: totals.finish(), failures })
+        Ok(Survey { table, shown, review, scenario, events, allotment, focus, totals: totals.finish(), failures })
     }
 
     /// The review with one more guess replaced, if that lets the shown run pass.
@@ -248,6 +246,17 @@ impl Survey {
         case.seed <= self.totals.runs && case.stress == Cases::stress_of(&self.scenario, case.seed)
     }
 
+    /// The focus, if only its runs refute the plan.
+    pub(crate) fn refuting_focus(&self) -> Option<&Focus> {
+        self.focus.as_ref().filter(|_| self.table.is_refuted_only_in_focus())
+    }
+
+    /// A failing run of the [refuting focus](Self::refuting_focus).
+    pub(crate) fn focus_replay(&self) -> Option<Replay> {
+        self.refuting_focus()?;
+        self.table.findings().into_iter().find(|finding| finding.focused && !finding.accepted)?.replay
+    }
+
     /// The conditions of the shown run.
     pub(crate) fn stress(&self) -> Stress {
         Cases::stress_of(&self.scenario, self.shown.outcome.seed)
@@ -269,9 +278,9 @@ impl Survey {
 
     /// Each condition once if the survey is thorough, and otherwise only the first case.
     pub(crate) fn cases_per_assumption(&self, policy: &Policy) -> u64 {
-        match self.totals.runs {
-            runs if policy.tests_assumptions_fully() => runs,
-            runs if runs > MIN_CASES && self.is_thorough => FIRST_ROUND_END,
+        match self.allotment.varied {
+            _ if policy.tests_assumptions_fully() => self.totals.runs,
+            runs if runs > MIN_CASES && self.allotment.is_thorough => FIRST_ROUND_END,
             _ => 1,
         }
     }
@@ -292,6 +301,7 @@ impl Survey {
         outcome.findings = findings;
         outcome.runs = self.totals.runs;
         outcome.runs_refuted = self.totals.refuted;
+        outcome.focus = self.focus.as_ref().map(Focus::runs);
         one_seed::conclude(self.shown, self.table, &self.scenario, caveats)
     }
 }
@@ -301,242 +311,12 @@ pub(crate) fn without_replays(invariants: Vec<InvariantResult>) -> Vec<Invariant
     invariants.into_iter().map(|result| InvariantResult { replay: None, ..result }).collect_vec()
 }
 
-/// What a survey keeps of one case.
-struct Summary {
-    case: Case,
-    verdict: Verdict,
-    sample: Sample,
-    totals: RunSummary,
-    figures: SeedResults,
-    /// The figures of this run of which the survey keeps the worst.
-    lows: Worst,
-    replay: Replay,
-    affected: VecSet<String>,
-    lacked_nodes: bool,
-    violated: VecSet<String>,
-    kept: Option<Vec<Finding>>,
-}
-
-/// The findings of the runs that were simulated in full, by seed.
-type Kept = VecMap<u64, Vec<Finding>>;
-
-/// By seed, the names of the violated invariants that a program has given as Rust closures.
-type Violated = VecMap<u64, VecSet<String>>;
-
-struct Tally {
-    table: Table,
-    totals: RunAggregator,
-    failures: Failures,
-    worst: Worst,
-    kept: Kept,
-    violated: Violated,
-}
-
-impl Tally {
-    fn new(scenario: &Scenario) -> Tally {
-        Tally {
-            table: Table::new(scenario),
-            totals: RunAggregator::default(),
-            failures: Failures::default(),
-            worst: Worst::default(),
-            kept: Kept::new(),
-            violated: Violated::new(),
-        }
-    }
-
-    fn add(&mut self, run: Summary) {
-        self.table.add_sample(run.sample);
-        self.totals.add(run.totals);
-        self.kept.extend(run.kept.map(|kept| (run.case.seed, kept)));
-        if !run.violated.is_empty() {
-            self.violated.insert(run.case.seed, run.violated);
-        }
-        self.worst.add(run.lows, &run.replay);
-        let failures = &mut self.failures;
-        failures.figures.add_seeds(run.figures);
-        let mildest = match run.verdict {
-            Verdict::Holds => return,
-            Verdict::Refuted => &mut failures.mildest_refuted,
-            Verdict::Undecided => &mut failures.mildest_undecided,
-        };
-        *mildest = Some(mildest.map_or(run.case, |case| case.min(run.case)));
-        failures.first.get_or_insert(run.case.seed);
-        failures.affected.extend(run.affected);
-        failures.lacked_nodes |= run.lacked_nodes;
-    }
-}
-
-struct Runs<'a> {
-    /// The unmodified input, which has the file and line of each workload.
-    original: &'a Scenario,
-    cases: Cases<'a>,
-    /// The `--set` arguments that turn `original` into the plain case.
-    overrides: Vec<String>,
-}
-
-impl Runs<'_> {
-    /// Adds the cases after the first, up to `count`.
-    fn add_remaining(
-        &self,
-        tally: &mut Tally,
-        count: u64,
-        request: Request<'_>,
-        keeps_runs: bool,
-        runner: &BatchRunner<'_, '_>,
-    ) -> Result<(), SearchFailure> {
-        let stop = runner.stop_flag();
-        let is_out_of_time = runner.is_out_of_time_callback();
-        runner.report_progress(&SearchStage::WorstCase, 1, count);
-        for seeds in (ENUMERATED_SEED + 1..=count).collect_vec().chunks(BATCH) {
-            let results = runner.map_parallel(seeds, |seed| match request.is_timed && is_out_of_time() {
-                true => Err(SearchFailure::Over),
-                false if keeps_runs => none_if_unhealthy(self.keep(*seed, request.options.trace, stop)),
-                false => none_if_unhealthy(self.summarize_seed(*seed, stop)),
-            });
-            for (seed, result) in seeds.iter().zip(results) {
-                let column = Column::Cases(Condition::of(*seed));
-                match result {
-                    Ok(Some(summary)) => tally.add(summary),
-                    Ok(None) => tally.table.rule_out(column, "the pods do not fit on the nodes"),
-                    Err(SearchFailure::Over) => tally.table.leave_untested(column, "the time budget ran out"),
-                    Err(failure) => return Err(failure),
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn summarize_seed(&self, seed: u64, stop: &AtomicBool) -> Result<Summary, SearchFailure> {
-        let scenario = self.cases.scenario(seed);
-        let options = RunOptions::cancellable(stop);
-        catch_run_failure(seed, Vec::new, || {
-            let mut finished = complete::run_with_detail_level(OutcomeDetailLevel::Findings, scenario, seed, options)?;
-            let examination = add_findings(&mut finished, scenario, self.original, options)?;
-            Ok(self.summarize(&finished.outcome, examination))
-        })
-    }
-
-    fn keep(&self, seed: u64, trace: bool, stop: &AtomicBool) -> Result<Summary, SearchFailure> {
-        let options = RunOptions { trace, ..RunOptions::cancellable(stop) };
-        let (finished, examination) = self.in_full(seed, options)?;
-        let summary = self.summarize(&finished.outcome, examination);
-        Ok(Summary { kept: Some(into_quotes(finished)), ..summary })
-    }
-
-    fn summarize(&self, outcome: &Outcome, examination: Examination) -> Summary {
-        let seed = outcome.seed;
-        let case = Case { stress: self.cases.stress(seed), seed };
-        let column = Column::Cases(Condition::of(seed));
-        Summary {
-            case,
-            verdict: outcome.verdict,
-            sample: Sample::new(column, case, seed <= MEASURED_CASES, outcome, examination.safe),
-            totals: RunSummary::of(outcome, &[], &self.original.spec),
-            figures: SeedResults { exposed_s: examination.exposed_s, ..SeedResults::from_run(outcome) },
-            lows: outcome.lows(&self.original.spec),
-            replay: Replay::new(seed, &self.overrides_of(seed)),
-            affected: sensitivity::workloads_at_risk(self.original, outcome),
-            lacked_nodes: outcome.disruption.pending_pods > 0,
-            violated: violated_closures(outcome),
-            kept: None,
-        }
-    }
-
-    fn overrides_of(&self, seed: u64) -> Vec<String> {
-        [self.overrides.clone(), self.cases.stress(seed).overrides()].concat()
-    }
-
-    /// Simulates a case as its replay would.
-    fn in_full(&self, seed: u64, options: RunOptions<'_>) -> Result<(FinishedRun, Examination), SearchFailure> {
-        let scenario = self.cases.scenario(seed);
-        let (mut finished, examination) =
-            catch_run_failure(seed, Vec::new, || examine(scenario, self.original, seed, options))?;
-        let outcome = &mut finished.outcome;
-        outcome.overrides = self.overrides_of(seed);
-        let replay = Replay::new(seed, &outcome.overrides);
-        outcome.findings.iter_mut().for_each(|finding| finding.replay = Some(replay.clone()));
-        Ok((finished, examination))
-    }
-
-    /// Simulates a case again in full. Fails if a violation in [`Violated`] does not recur: its closure has state.
-    fn repeat(&self, seed: u64, violated: &Violated, options: RunOptions<'_>) -> Result<FinishedRun, SearchFailure> {
-        let (again, _) = self.in_full(seed, options)?;
-        if let Some(names) = violated.get(&seed) {
-            catch_run_failure(seed, Vec::new, || ensure_recurs(names, &again.outcome))?;
-        }
-        Ok(again)
-    }
-
-    /// Quotes each finding from a run that has its figure: `shown`, whose findings move into the table, or another.
-    fn quote(
-        &self,
-        table: &mut Table,
-        shown: &mut Outcome,
-        mut kept: Kept,
-        violated: &Violated,
-        options: RunOptions<'_>,
-    ) -> Result<(), SearchFailure> {
-        let mut findings = std::mem::take(&mut shown.findings);
-        let shown_keys = findings.iter().map(Key::of_finding).collect_set();
-        let case_to_quote = table.cases_to_quote(shown.seed, &shown_keys);
-        let cases = case_to_quote.values().copied().collect_set();
-        findings.retain(|finding| !case_to_quote.contains_key(&Key::of_finding(finding)));
-        findings.into_iter().for_each(|finding| table.quote(finding));
-        for case in cases {
-            let mut findings = match kept.remove(&case.seed) {
-                Some(findings) => findings,
-                None => into_quotes(self.repeat(case.seed, violated, options)?),
-            };
-            let mut seen = VecSet::new();
-            findings.retain(|finding| case_to_quote.get(&Key::of_finding(finding)) == Some(&case));
-            findings.retain(|finding| seen.insert(Key::of_finding(finding)));
-            findings.into_iter().for_each(|finding| table.quote(finding));
-        }
-        Ok(())
-    }
-}
-
-/// The findings of a run, for the report of another.
-fn into_quotes(mut run: FinishedRun) -> Vec<Finding> {
-    let mut findings = std::mem::take(&mut run.outcome.findings);
-    scene::attach(&mut findings, run.outcome, run.trace);
-    findings
-}
-
-/// The conditions that act on each workload of a scenario that has them all.
-fn exposures(scenario: &Scenario) -> VecMap<AppId, Exposure> {
-    let index = ScenarioIndex::new(scenario);
-    let slowed = scenario.slowed().into_iter().collect_set();
-    let unproxied = unproxied_workloads(scenario);
-    let detaching = scenario.detaching_workloads().into_iter().collect_set();
-    let mut exposures = VecMap::new();
-    for (app, spec) in scenario.spec.apps.entries() {
-        let conditions = Stress {
-            packed: index.may_share_a_node(app),
-            slow_start: slowed.contains(&app),
-            busy_proxy: scenario.is_imported(app) && !unproxied.contains(&app),
-            abrupt_stop: detaching.contains(&app),
-            ..Stress::SHUFFLED
-        };
-        let start_up = conditions.slow_start.then(|| slowest(&spec.start_up));
-        exposures.insert(app, Exposure { conditions, start_up });
-    }
-    exposures
-}
-
-/// The workloads whose clients all call the pods of a headless Service, and so bypass kube-proxy.
-fn unproxied_workloads(scenario: &Scenario) -> VecSet<AppId> {
-    let groups = scenario.spec.groups.entries();
-    let (direct, proxied): (Vec<_>, Vec<_>) = groups.partition(|(_, group)| group.dns_cache_settings().is_some());
-    let proxied = proxied.into_iter().map(|(_, group)| group.app).collect_set();
-    direct.into_iter().map(|(_, group)| group.app).filter(|app| !proxied.contains(app)).collect_set()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::scenario::loading::load;
     use crate::search::runs::batch::ExecOptions;
+    use crate::search::runs::cases;
 
     #[test]
     fn a_longer_search_tests_the_assumptions_of_a_large_cluster_under_each_condition() {
@@ -552,7 +332,7 @@ mod tests {
             is_out_of_time: &|| false,
             journal: &mut NoJournal,
         };
-        let request = Request { extent: Extent::AtLeast(FIRST_ROUND_END), ..Request::new(&stop) };
+        let request = Request { extent: Extent::AtLeast(cases::MIN_SEARCH_CASES + 1), ..Request::new(&stop) };
         let survey = Survey::take(&scenario, request, &BatchRunner::new(&mut exec).unwrap()).unwrap();
         assert!(!cases::has_cheap_runs(&scenario, survey.events));
         assert_eq!(survey.cases_per_assumption(&Policy::of(&scenario)), FIRST_ROUND_END);

@@ -78,7 +78,8 @@ pub(crate) fn run_seed(
     run.outcome.invariants = table.invariants(&effective);
     let mut concluded = conclude(run, table, &effective, caveats);
     let outcome = &mut concluded.run.outcome;
-    estimates::review(&effective, &mut outcome.findings, &mut outcome.caveats, Trial::Seed(seed), run_options)?;
+    let findings = outcome.findings.iter_mut().collect_vec();
+    estimates::review(&effective, findings, &mut outcome.caveats, Trial::Seed(seed), run_options)?;
     Ok(concluded)
 }
 
@@ -119,6 +120,13 @@ fn is_scaled_under_pdb(scenario: &Scenario, app: AppId) -> bool {
     is_scaled_up && scenario.spec.budgets.iter().any(|budget| budget.apps.contains(&app))
 }
 
+/// The violation behind a finding of another run than the one that is shown.
+fn reason_of(finding: &Finding) -> Reason {
+    let message = format!("{}: {}", finding.object, finding.problem);
+    let at_s = finding.at_s.unwrap_or_default();
+    Reason { invariant: finding.invariant.clone(), at_s, message, cause: finding.chain.clone() }
+}
+
 /// Gives a run of `scenario` the verdict and the workloads of `table`.
 pub(crate) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, caveats: Caveats) -> Concluded {
     let outcome = &mut run.outcome;
@@ -131,6 +139,10 @@ pub(crate) fn conclude(mut run: FinishedRun, table: Table, scenario: &Scenario, 
         outcome.unprotected = protected_by_timing(scenario, &outcome.workloads);
     }
     outcome.caveats = Caveats { failed_commands: outcome.upgrade.tolerated_failures(), ..caveats };
+    if outcome.reasons.is_empty() {
+        let in_focus = outcome.findings.iter().filter(|finding| finding.focused && !finding.accepted);
+        outcome.reasons.extend(in_focus.map(reason_of));
+    }
     if outcome.verdict == Verdict::Undecided {
         for (name, message) in table.margins.unproven() {
             if outcome.reasons.iter().all(|reason| reason.invariant != name) {

@@ -17,7 +17,8 @@ impl Table {
     pub(crate) fn quote_seed(&mut self, finding: Finding, case: Case) {
         let mut harm = Harm::of_finding(&finding, Column::Seeds, case);
         let key = harm.key.clone();
-        if self.has_unaccepted_twin(&key) && !self.has_harm(&key) {
+        let is_focused = self.harms.get(&key).is_some_and(|known| known.is_focused);
+        if is_focused || self.has_unaccepted_twin(&key) && !self.has_harm(&key) {
             return;
         }
         // One run does not show that its conditions are needed.
@@ -29,13 +30,13 @@ impl Table {
     }
 
     /// Whether the harm is accepted, but exceeds its limit in another run.
-    fn has_unaccepted_twin(&self, key: &Key) -> bool {
+    pub(super) fn has_unaccepted_twin(&self, key: &Key) -> bool {
         key.is_accepted && self.has_harm(&Key { is_accepted: false, ..key.clone() })
     }
 
     /// The run to quote for each harm that the run of `shown_seed`, with the findings `shown`, does not show at the
     /// size that a report prints. Harms share a run where they can, because each costs a simulation.
-    pub(in crate::search) fn cases_to_quote(&self, shown_seed: u64, shown: &VecSet<Key>) -> VecMap<Key, Case> {
+    pub(in crate::search) fn cases_to_quote(&self, shown_seed: Option<u64>, shown: &VecSet<Key>) -> VecMap<Key, Case> {
         let mut chosen = VecMap::new();
         let mut seeds = VecSet::new();
         for harm in self.harms().filter(|harm| shown.contains(&harm.key) || !self.has_unaccepted_twin(&harm.key)) {
@@ -44,7 +45,7 @@ impl Table {
                 None if shown.contains(&harm.key) => continue,
                 None => vec![harm.mildest],
             };
-            if shown.contains(&harm.key) && cases.iter().any(|case| case.seed == shown_seed) {
+            if shown.contains(&harm.key) && cases.iter().any(|case| Some(case.seed) == shown_seed) {
                 continue;
             }
             let mildest = cases.first().copied().unwrap_or(harm.mildest);
@@ -75,8 +76,9 @@ impl Table {
         let harm = &self.harms[&key];
         let app = finding.workload.as_ref().and_then(|name| self.apps.get(name)).copied();
         finding.downtime_s = harm.worst_downtime_s;
-        finding.magnitude = self.magnitude(harm, app);
-        finding.trigger = self.trigger(harm, app, Span::ZERO);
+        let source = self.source(harm);
+        finding.magnitude = source.magnitude(harm, app);
+        finding.trigger = source.trigger(harm, app, Span::ZERO);
         finding.needs = match app {
             Some(_) => harm.known_needs().and(self.exposure(app).explaining(harm.series.worst).conditions),
             None => harm.known_needs(),

@@ -104,6 +104,8 @@ pub(crate) struct Harm {
     pub(in crate::search) hits: VecMap<Column, u64>,
     /// Whether only sampling shows the harm, so that a search can miss it.
     pub(in crate::search) is_sampled: bool,
+    /// Whether its runs are those of a focus.
+    pub(in crate::search) is_focused: bool,
     /// Whether clients are known to tolerate the harm.
     is_tolerated: bool,
     /// Whether the workload's PodDisruptionBudget was violated in a run with the harm.
@@ -148,6 +150,7 @@ impl Harm {
             workload: finding.workload.clone(),
             hits: VecMap::from([(column, 1)]),
             is_sampled: !finding.is_preflight(),
+            is_focused: false,
             is_tolerated: finding.is_tolerated,
             violates_pdb: finding.violates_pdb,
             affects: finding.affects.iter().cloned().collect_set(),
@@ -206,6 +209,7 @@ impl Harm {
             workload: risk.worst.workload.clone(),
             hits: VecMap::from([(Column::Faults(risk.faults), hits)]),
             is_sampled: risk.needs_sampling,
+            is_focused: false,
             is_tolerated: false,
             violates_pdb: false,
             affects: VecSet::new(),
@@ -262,6 +266,11 @@ impl Harm {
     /// Whether the harm is certain and clients notice it, so that it refutes the plan unless it is accepted.
     pub(in crate::search) fn is_real(&self) -> bool {
         self.severity != Severity::Warning && !self.is_tolerated
+    }
+
+    /// Whether the harm refutes the plan.
+    pub(in crate::search) fn is_open(&self) -> bool {
+        self.is_real() && !self.key.is_accepted
     }
 
     /// The number of faults that it takes.

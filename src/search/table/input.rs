@@ -248,19 +248,11 @@ fn dependencies(scenario: &Scenario) -> VecSet<(AppId, AppId)> {
     for app in spec.apps.ids() {
         pairs.extend(shared.iter().map(|server| (app, *server)));
         pairs.extend(scenario.spec.apps[app].also_selects.iter().map(|peer| (app, *peer)));
-        for other in scheduled_against(scenario, app) {
+        for other in spec.scheduled_against(app) {
             pairs.extend([(app, other), (other, app)]);
         }
     }
     pairs
-}
-
-/// The workloads that the scheduling rules of `app` select.
-fn scheduled_against(scenario: &Scenario, app: AppId) -> impl Iterator<Item = AppId> {
-    let rules = &scenario.spec.layout.workload_layout(app).rules;
-    let terms = rules.anti_affinity.iter().chain(&rules.affinity).chain(&rules.attractions);
-    let spreads = rules.spreads.iter().flat_map(|spread| &spread.apps);
-    terms.flat_map(|term| &term.apps).chain(spreads).chain(&rules.port_conflicts).copied()
 }
 
 fn cluster_hash(scenario: &Scenario) -> String {

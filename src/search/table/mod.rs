@@ -7,6 +7,7 @@
 mod ambiguity;
 mod downtimes;
 mod findings;
+pub(super) mod focus;
 pub(crate) mod harm;
 pub(super) mod input;
 pub(crate) mod sample;
@@ -15,6 +16,7 @@ mod shape;
 mod workloads;
 
 use self::downtimes::Downtimes;
+use self::focus::FocusTable;
 use self::input::Input;
 use self::workloads::WorkloadRow;
 use super::runs::cases::Condition;
@@ -116,6 +118,9 @@ pub struct Table {
     /// The invariants that the worse value of an assumption violates, each with a warning.
     invariant_warnings: VecSet<(String, String)>,
     pub(crate) totals: Totals,
+    /// How many cases may be repeated with the worse value of an assumption. `None` stands for all.
+    pub(super) varied_cases: Option<u64>,
+    pub(super) focus: Option<Box<FocusTable>>,
     downtimes: Downtimes,
     /// The workloads by their names in the scenario.
     apps: VecMap<String, AppId>,
@@ -278,6 +283,16 @@ impl Table {
         self.harms().any(|harm| harm.is_real() && !harm.origin.is_under_faults())
     }
 
+    /// Whether some harm refutes the plan.
+    pub(super) fn has_open_harm(&self) -> bool {
+        self.harms().any(Harm::is_open)
+    }
+
+    /// The number of cases that may be repeated with the worse value of an assumption.
+    pub(super) fn cases_to_vary(&self) -> u64 {
+        self.varied_cases.map_or(self.totals.cases, |most| most.min(self.totals.cases))
+    }
+
     pub(super) fn has_accepted_harm(&self) -> bool {
         self.harms().any(|harm| harm.is_real() && harm.key.is_accepted)
     }
@@ -301,6 +316,11 @@ impl Table {
         self.columns.contains_key(&column)
     }
 
+    /// The number of cases that could have shown the harm.
+    pub(super) fn cases_for(&self, harm: &Harm) -> u64 {
+        self.source(harm).totals.cases
+    }
+
     /// The number of runs that could have shown the harm.
     pub(super) fn runs_for(&self, harm: &Harm) -> u64 {
         let runs = |column: &Column| match self.columns.get(column) {
@@ -309,7 +329,7 @@ impl Table {
         };
         match harm.origin.is_under_faults() {
             true => harm.hits.keys().map(runs).sum(),
-            false => self.totals.cases + harm.hits.get(&Column::Seeds).copied().unwrap_or(0),
+            false => self.cases_for(harm) + harm.hits.get(&Column::Seeds).copied().unwrap_or(0),
         }
     }
 
@@ -317,19 +337,19 @@ impl Table {
     /// has no such time.
     pub(crate) fn time_at_risk(&self, harm: &Harm) -> Option<f64> {
         let is_timed = harm.origin == Origin::Run && matches!(harm.severity, Severity::Outage | Severity::Errors);
-        let runs = self.totals.measured.max(1);
+        let runs = self.source(harm).totals.measured.max(1);
         (is_timed && !harm.causes.is_empty()).then(|| harm.at_risk_s / runs as f64)
     }
 
     /// Like [`Table::time_at_risk`], for its downtime.
     pub(crate) fn mean_downtime(&self, harm: &Harm) -> Option<f64> {
-        let runs = self.totals.measured.max(1);
+        let runs = self.source(harm).totals.measured.max(1);
         harm.worst_downtime_s.map(|_| harm.downtime_s / runs as f64)
     }
 
     /// Whether all harm that refutes the plan is minor, and nothing could hide more.
     pub(crate) fn is_minor(&self) -> bool {
-        let open = self.harms().filter(|harm| harm.is_real() && !harm.key.is_accepted).collect_vec();
+        let open = self.harms().filter(|harm| harm.is_open()).collect_vec();
         let is_small = |harm: &&Harm| harm.worst_downtime_s.is_some_and(|worst| worst <= MINOR_DOWNTIME.as_secs_f64());
         let has_doubt = self.gaps.iter().any(|gap| !gap.accepted) || self.margins.unproven().next().is_some();
         let is_explained = !open.is_empty() && !self.has_unexplained_failure;
@@ -348,6 +368,11 @@ impl Table {
         stops.any(|harm| harm.key.row == Row::Procedure || !self.has_completed())
     }
 
+    /// Whether all promised runs were made, and some completed the upgrade under each condition.
+    pub(super) fn is_covered(&self) -> bool {
+        self.has_completed() && self.untested().next().is_none()
+    }
+
     /// Whether the whole upgrade was simulated under each condition that has cases.
     fn has_completed(&self) -> bool {
         let mut simulated = self.columns.iter().filter(|(_, coverage)| !matches!(coverage, Coverage::NotApplicable(_)));
@@ -357,9 +382,13 @@ impl Table {
     pub(crate) fn invariants(&self, scenario: &Scenario) -> Vec<InvariantResult> {
         let is_blocked = self.harms().any(|harm| harm.severity == Severity::Blocks && !harm.key.is_accepted);
         let has_gap = self.gaps.iter().any(|gap| !gap.accepted);
-        let is_covered = self.has_completed() && self.untested().next().is_none();
-        let overrides = [&*self.pins, &self.overrides].concat();
-        let mut results = self.margins.results(scenario, &overrides, is_covered && !is_blocked && !has_gap);
+        let is_proven = self.is_covered() && !is_blocked && !has_gap;
+        let results_of = |table: &Table| {
+            let overrides = [&*self.pins, &table.overrides].concat();
+            table.margins.results(scenario, &overrides, is_proven)
+        };
+        let mut results = results_of(self);
+        self.add_focus_violations(&mut results, &results_of);
         for result in &mut results {
             let own = self.invariant_warnings.iter().filter(|(name, _)| *name == result.name);
             result.warnings.extend(own.map(|(_, warning)| warning.clone()));

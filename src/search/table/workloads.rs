@@ -19,6 +19,8 @@ pub(super) struct WorkloadRow {
     pub(super) object: ObjectName,
     group: Option<String>,
     has_clients: bool,
+    /// Whether `cluster.focus` leaves it out.
+    is_out_of_focus: bool,
     /// Whether some of its clients send requests, and do not only hold streams.
     has_requests: bool,
     /// The workload and the proxies that its requests pass, each with its name in the scenario.
@@ -43,7 +45,17 @@ impl WorkloadRow {
             let path = paths[&app].iter().map(named).collect_vec();
             let has_clients = served.contains(&app);
             let has_requests = requested.contains(&app);
-            rows.push(WorkloadRow { app, object, group, has_clients, has_requests, path, is_clean: true });
+            let is_out_of_focus = scenario.is_out_of_focus(app);
+            rows.push(WorkloadRow {
+                app,
+                object,
+                group,
+                has_clients,
+                is_out_of_focus,
+                has_requests,
+                path,
+                is_clean: true,
+            });
         }
         rows
     }
@@ -89,8 +101,9 @@ impl Table {
     }
 
     fn worst_run(&self, app: AppId) -> Option<WorstRun> {
-        let case = self.downtimes.suffered.get(&app)?.worst_case;
-        let overrides = [&*self.pins, &self.overrides, &case.stress.overrides()].concat();
+        let source = self.worst_source(app);
+        let case = source.downtimes.suffered.get(&app)?.worst_case;
+        let overrides = [&*self.pins, &source.overrides, &case.stress.overrides()].concat();
         Some(WorstRun { conditions: case.stress.names(), replay: Replay::new(case.seed, &overrides) })
     }
 
@@ -121,7 +134,10 @@ impl Table {
 
     fn downtime(&self, row: &WorkloadRow) -> Option<Downtime> {
         let is_measured = row.has_requests && self.totals.cases > 0;
-        self.downtimes.suffered(row.app).or(is_measured.then_some(Downtime { usual: 0.0, worst: 0.0 }))
+        self.worst_source(row.app)
+            .downtimes
+            .suffered(row.app)
+            .or(is_measured.then_some(Downtime { usual: 0.0, worst: 0.0 }))
     }
 
     fn status(&self, row: &WorkloadRow, harms: &[&Harm]) -> WorkloadStatus {
@@ -142,6 +158,6 @@ impl Table {
     fn is_tested(&self, row: &WorkloadRow) -> bool {
         let is_on_path = |gap: &Gap| row.path.iter().any(|(object, name)| gap.is_about(object, name));
         let has_gap = self.gaps.iter().any(|gap| !gap.accepted && is_on_path(gap));
-        self.has_completed() && !has_gap && self.untested().next().is_none()
+        self.is_covered() && !has_gap && !row.is_out_of_focus
     }
 }

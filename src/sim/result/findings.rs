@@ -108,6 +108,9 @@ pub struct Finding {
     /// Whether the problem appears only after the drain blockers are removed. It then comes from an additional
     /// simulation without them, to which the times in `chain` refer.
     pub after_unblocking: bool,
+    /// Whether only the runs of a focus showed the problem, which leave out unrelated workloads. Absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub focused: bool,
     /// Whether the finding was accepted, so that it is listed but does not refute the upgrade. Always true for a
     /// warning.
     pub accepted: bool,
@@ -176,7 +179,8 @@ impl PartialEq for Finding {
         equal!(
             id severity invariant object workload group runbook problem cause explanation details fix fix_status
             fix_assumes fix_overrides affects downtime_s magnitude seconds size_s at_risk_s causes lost at_s chain
-            after_unblocking accepted is_tolerated runs_affected violates_pdb replay runs needs is_testable guesses
+            after_unblocking focused accepted is_tolerated runs_affected violates_pdb replay runs needs is_testable
+            guesses
             can_scale breach trigger
         )
     }
@@ -287,6 +291,11 @@ impl Finding {
 
     /// When the problem occurs, such as `in 3 of 40 runs` or `if replicas share a node`. `None` if it always does.
     pub(crate) fn condition(&self) -> Option<String> {
+        let focus = self.focused.then(|| "when tested without unrelated workloads".to_owned());
+        self.trigger_phrase().into_iter().chain(focus).reduce(|trigger, focus| format!("{trigger}, {focus}"))
+    }
+
+    fn trigger_phrase(&self) -> Option<String> {
         let trigger = self.trigger.filter(|trigger| !trigger.is_certain() && !self.is_preflight())?;
         Some(match (trigger, self.needs.phrase()) {
             (Trigger::Chance { .. }, Some(order)) => format!("{}, only {order}", trigger.phrase()),

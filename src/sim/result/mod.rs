@@ -7,6 +7,7 @@ pub(crate) mod commands;
 pub(crate) mod disruption;
 pub(crate) mod downtime;
 pub(crate) mod findings;
+pub(crate) mod focus;
 pub(crate) mod gate;
 pub(crate) mod invariants;
 pub(crate) mod magnitude;

@@ -47,10 +47,13 @@ pub struct Outcome {
     /// The scenario keys that a search set for this run, each as `PATH=VALUE`. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overrides: Vec<String>,
-    /// Number of runs that the verdict covers.
+    /// Number of runs with all workloads that the verdict covers.
     pub runs: u64,
     /// Number of these runs that violated an invariant.
     pub runs_refuted: u64,
+    /// The further runs of the workloads that depend on timing. Absent unless a large cluster needed them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub focus: Option<super::focus::FocusRuns>,
     /// Name of the upgrade strategy.
     pub strategy: String,
     /// What the model of the strategy rests on.

@@ -88,6 +88,18 @@ impl Worst {
             self.etcd_margin = run.etcd_margin;
         }
     }
+
+    /// Adds the figures of some workloads in another search.
+    pub(crate) fn add_workloads(&mut self, other: Worst, includes: &dyn Fn(&String) -> bool) {
+        for (name, replay) in other.replays.min_ready.iter().filter(|(name, _)| includes(name)) {
+            let min_ready = BTreeMap::from([(name.clone(), other.min_ready[name])]);
+            self.add(Worst { min_ready, ..Worst::default() }, replay);
+        }
+        for (name, replay) in other.replays.downtime_s.iter().filter(|(name, _)| includes(name)) {
+            let downtime_s = BTreeMap::from([(name.clone(), other.downtime_s[name])]);
+            self.add(Worst { downtime_s, ..Worst::default() }, replay);
+        }
+    }
 }
 
 impl WorstReplays {

@@ -5,6 +5,7 @@ pub(crate) mod cluster;
 pub(crate) mod containers;
 pub(crate) mod controller_limits;
 pub(crate) mod counted;
+mod focus;
 pub(crate) mod layout;
 pub(crate) mod network;
 pub(crate) mod node_edits;

@@ -109,7 +109,7 @@ fn object_use(steps: &[Arc<RunbookStep>]) -> ObjectUse {
 impl Planner {
     pub(crate) fn new(cluster: &Scenario) -> Planner {
         let workspace = Workspace::new(cluster.origin.folders.clone());
-        Planner { cluster: Arc::new(cluster.clone()), workspace, start: None, done: Vec::new(), last_load: None }
+        Planner { cluster: Arc::new(cluster.unfocused()), workspace, start: None, done: Vec::new(), last_load: None }
     }
 
     /// The objects after the last runbook.
