@@ -100,7 +100,7 @@ impl Store {
         let ordinal = workload.pods_created;
         workload.pods_created += 1;
         let id = self.pods.create_pod(set, ordinal, now, self.revision);
-        self.pod_ordinals_or_nodes.extend(index.map(|index| (id, index)));
+        *self.pod_ordinals_or_nodes.entry(id, None) = index;
         self.pods_by_app[app].push(id);
         self.inherit_predecessor_health(id, app, index);
         self.record_change(ModifiedObject::Pod(id));

@@ -84,8 +84,8 @@ pub struct Store {
     volume_owners: CopyOnWrite<IdVec<VolumeId, AppId>>,
     local_volumes: IdVec<AppId, Vec<Option<LocalVolume>>>,
     zones: CopyOnWrite<IdVec<NodeId, ZoneId>>,
-    /// The ordinal of each StatefulSet pod and the node id of each DaemonSet pod, in order of creation.
-    pod_ordinals_or_nodes: Vec<(PodId, u32)>,
+    /// The ordinal of each StatefulSet pod and the node id of each DaemonSet pod.
+    pod_ordinals_or_nodes: IdVec<PodId, Option<u32>>,
     pods_by_app: IdVec<AppId, Vec<PodId>>,
     pods_by_node: IdVec<NodeId, Vec<PodId>>,
     workload_infos: IdVec<AppId, WorkloadVolumesAndPdbs>,
@@ -125,7 +125,7 @@ impl Store {
             volume_owners: CopyOnWrite::default(),
             local_volumes: spec.apps.iter().map(local_volumes::unprovisioned_volumes).collect(),
             zones: CopyOnWrite::default(),
-            pod_ordinals_or_nodes: Vec::new(),
+            pod_ordinals_or_nodes: IdVec::new(),
             pods_by_app: IdVec::new(),
             pods_by_node: IdVec::new(),
             workload_infos: IdVec::new(),
@@ -241,8 +241,7 @@ impl Store {
     }
     /// A StatefulSet pod's ordinal or a DaemonSet pod's node id. `None` for other pods.
     pub fn index_of(&self, pod: PodId) -> Option<u32> {
-        let place = self.pod_ordinals_or_nodes.binary_search_by_key(&pod, |(pod, _)| *pod).ok()?;
-        self.pod_ordinals_or_nodes.get(place).map(|(_, index)| *index)
+        *self.pod_ordinals_or_nodes.get(pod)?
     }
     /// The node that a DaemonSet's pod is for.
     pub fn daemon_node(&self, pod: PodId, spec: &Spec) -> Option<NodeId> {

@@ -19,10 +19,11 @@ const TARGET_COUNT_RESOLUTION: u32 = 8;
 impl ClientGroup {
     /// Whether a change to the pod can affect these clients: they use DNS, can reach it, or recently sent to it.
     pub(crate) fn is_affected_by_pod(&self, pod: PodId) -> bool {
+        if self.addressing.is_some() || self.can_reach_pod(pod) {
+            return true;
+        }
         let periods = self.endpoint_periods_of(pod);
         self.in_flight_intervals.iter().any(|past| self.batch_has_requests_to(past, pod, &periods))
-            || self.can_reach_pod(pod)
-            || self.addressing.is_some()
     }
     /// Whether these clients' chances of losing a request depend only on the endpoints in their kube-proxy rules. If
     /// so, the chances need no recomputing until those endpoints change.
@@ -116,7 +117,7 @@ impl ClientGroup {
     }
     pub(crate) fn can_reach_pod(&self, pod: PodId) -> bool {
         if !self.endpoint_sets.is_empty() {
-            return self.request_fraction_at_pod(pod) > 0.0;
+            return self.sends_to(pod);
         }
         self.clients.iter().any(|client| {
             client.connect_outcomes.can_route_to(pod)

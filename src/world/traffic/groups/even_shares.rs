@@ -193,6 +193,16 @@ impl ClientGroup {
         }
     }
 
+    /// Whether that fraction is above zero.
+    pub(crate) fn sends_to(&self, pod: PodId) -> bool {
+        match &self.shares {
+            RequestDistribution::PerPod(_) => self.request_fraction_at_pod(pod) > 0.0,
+            RequestDistribution::Even(parts) => {
+                parts.iter().zip(&self.endpoint_sets).any(|(part, endpoints)| *part > 0.0 && endpoints.contains(pod))
+            }
+        }
+    }
+
     /// Returns, for each client, the periods during which the pod was one of its endpoints. This history is kept only
     /// while requests are spread evenly over all endpoints; otherwise the result is empty.
     #[inline]
