@@ -2,7 +2,7 @@
 
 use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::scenario::loading::load::Scenario;
-use crate::search::diagnosis::examine;
+use crate::search::diagnosis::{examine, examine_as_run};
 use crate::search::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
 use crate::search::runs::metrics::RunMetrics;
 use crate::search::table::sample::Case;
@@ -18,7 +18,8 @@ pub(super) fn add(
     runs: &[RunMetrics],
     runner: &BatchRunner<'_, '_>,
 ) -> Result<(), SearchFailure> {
-    let mut cases = first_failures(table, runs);
+    let failures = first_failures(table, runs);
+    let mut cases = failures.clone();
     for (app, (downtime, case)) in worst_downtimes(runs) {
         if downtime > table.worst_downtime(app) {
             table.raise_downtime(app, case, downtime);
@@ -29,8 +30,13 @@ pub(super) fn add(
     let stop = runner.stop_flag();
     let outcomes = runner.map_parallel(&cases, |case| {
         let scenario = scenario.stressed(case.stress);
-        let simulate = || examine(&scenario, &scenario, case.seed, RunOptions::cancellable(stop));
-        catch_run_failure(case.seed, Vec::new, simulate).map(|(run, _)| run.outcome)
+        let options = RunOptions::cancellable(stop);
+        let simulate = || match failures.contains(case) {
+            true => examine(&scenario, &scenario, case.seed, options).map(|(run, _)| run),
+            // The search has already looked behind the blockers, and the downtime is that of the run itself.
+            false => examine_as_run(&scenario, case.seed, options),
+        };
+        catch_run_failure(case.seed, Vec::new, simulate).map(|run| run.outcome)
     });
     for (case, outcome) in cases.into_iter().zip(outcomes) {
         add_outcome(table, case, outcome?);

@@ -42,7 +42,7 @@ use wording::describe_problem;
 
 /// The most additional runs of a blocked upgrade. Each run removes all drain blockers found so far. The first run finds
 /// every blocker that the manifests show, so further runs are for blockers that depend on where pods land.
-const MAX_UNBLOCKED_RERUNS: usize = 4;
+pub(super) const MAX_UNBLOCKED_RERUNS: usize = 4;
 
 /// The longest run that is traced although no trace was requested. An estimate of a few hundred megabytes.
 const TRACE_EVENT_LIMIT: u64 = 5_000_000;
@@ -64,6 +64,21 @@ pub(crate) fn examine(
     seed: u64,
     options: RunOptions<'_>,
 ) -> Result<(FinishedRun, Examination), RunError> {
+    examine_with(MAX_UNBLOCKED_RERUNS, scenario, original, seed, options)
+}
+
+/// Like [`examine`], but a blocked upgrade is not simulated again.
+pub(crate) fn examine_as_run(scenario: &Scenario, seed: u64, options: RunOptions<'_>) -> Result<FinishedRun, RunError> {
+    examine_with(0, scenario, scenario, seed, options).map(|(run, _)| run)
+}
+
+fn examine_with(
+    reruns: usize,
+    scenario: &Scenario,
+    original: &Scenario,
+    seed: u64,
+    options: RunOptions<'_>,
+) -> Result<(FinishedRun, Examination), RunError> {
     let mut finished = complete::run(scenario, seed, options)?;
     // No rule knows the cause of a violated invariant, so only its chain of events explains it.
     if !options.trace && !finished.outcome.stated.breaches.is_empty() && finished.outcome.events <= TRACE_EVENT_LIMIT {
@@ -71,7 +86,7 @@ pub(crate) fn examine(
         ensure_recurs(&violated_closures(&finished.outcome), &again.outcome)?;
         finished.trace = again.trace;
     }
-    let examination = add_findings(&mut finished, scenario, original, options)?;
+    let examination = add_findings(&mut finished, scenario, original, reruns, options)?;
     finished.trace = finished.trace.filter(|_| options.trace);
     Ok((finished, examination))
 }
@@ -93,11 +108,12 @@ pub(super) fn ensure_recurs(violated: &VecSet<String>, again: &Outcome) -> Resul
 }
 
 /// Stores the findings in `finished`, a run of the scenario `simulated`. `original_scenario` is the unmodified input,
-/// which supplies the file and line of each workload.
+/// which supplies the file and line of each workload. A blocked upgrade gets at most `reruns` further runs.
 pub(super) fn add_findings(
     finished: &mut FinishedRun,
     simulated: &Scenario,
     original_scenario: &Scenario,
+    reruns: usize,
     run_options: RunOptions<'_>,
 ) -> Result<Examination, RunError> {
     let harmed = simulated.as_harmed(&finished.outcome.problems);
@@ -113,7 +129,7 @@ pub(super) fn add_findings(
     let exposed_s = finished.outcome.requests.exposed_s;
     collector.report_delayed_dns_queries(finished);
     let (mut safe, mut events) = (collector.unharmed_workloads(finished), finished.outcome.events);
-    for _ in 0..MAX_UNBLOCKED_RERUNS {
+    for _ in 0..reruns {
         if !is_blocked {
             break;
         }

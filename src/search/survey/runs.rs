@@ -6,7 +6,9 @@ use super::{Failures, Request};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::scenario::defaults::stress::Stress;
 use crate::scenario::loading::load::Scenario;
-use crate::search::diagnosis::{Examination, add_findings, ensure_recurs, examine, violated_closures};
+use crate::search::diagnosis::{
+    Examination, MAX_UNBLOCKED_RERUNS, add_findings, ensure_recurs, examine, violated_closures,
+};
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::search::runs::batch::{BatchRunner, SearchFailure, catch_run_failure};
 use crate::search::runs::cases::{Cases, Condition, none_if_unhealthy};
@@ -158,7 +160,7 @@ impl<'a> Runs<'a> {
         let options = RunOptions::cancellable(stop);
         catch_run_failure(seed, Vec::new, || {
             let mut finished = complete::run_with_detail_level(OutcomeDetailLevel::Findings, scenario, seed, options)?;
-            let examination = add_findings(&mut finished, scenario, self.original, options)?;
+            let examination = add_findings(&mut finished, scenario, self.original, MAX_UNBLOCKED_RERUNS, options)?;
             Ok(self.summarize(&finished.outcome, examination))
         })
     }
