@@ -140,7 +140,8 @@ impl<'a> Comparison<'a> {
             return None;
         }
         let runs = self.earlier_cases().min(self.table.totals.cases) as f64;
-        let is_noisy = self.is_unchanged_for(harm) && before.share.min(now.share) * runs < MIN_SAMPLE;
+        let is_sparse = before.share.min(now.share) * runs < MIN_SAMPLE;
+        let is_noisy = self.is_unchanged_for(harm) && (is_sparse || is_compound(now, before));
         // Runs that had an outage may now have only errors.
         let worse = self.entries.get_worse(harm).map(|worse| &worse.figures);
         if let Some(growth) = growth(harm, now, before, worse).filter(|_| !is_noisy) {
@@ -538,6 +539,12 @@ fn growth(harm: &Harm, now: &Figures, before: &Figures, worse: Option<&Figures>)
         (true, true) => downtime_growth(now, before, worse).or_else(|| duration_growth(harm, now, before, worse)),
         (_, false) => downtime_growth(now, before, worse),
     }
+}
+
+/// Whether neither the share of the runs nor the size in one of them has doubled. Chance can double their product.
+fn is_compound(now: &Figures, before: &Figures) -> bool {
+    let Some((old, new)) = before.sizes_with(now).filter(|_| !now.cuts_streams) else { return false };
+    !has_grown(before.share, now.share, 0.0) && !has_grown(old / before.share, new / now.share, 0.0)
 }
 
 /// Says how much more downtime the harm causes, if that is a regression.

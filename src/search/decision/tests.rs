@@ -225,6 +225,18 @@ fn known_harm_fails_once_it_is_much_more_frequent() {
 }
 
 #[test]
+fn harm_that_is_a_little_longer_and_more_frequent_fails_only_near_a_change() {
+    let before = Fixture::new(&[]);
+    let known = before.baseline(&[before.outage(|seed| seed > 120)]);
+    for (change, expected) in [("app.peer.replicas=3", Fails), ("app.other.replicas=3", Passes)] {
+        let fixture = Fixture::new(&[change]);
+        let mut grown = fixture.outage(|seed| seed > 70);
+        grown.finding.downtime_s = Some(17.0);
+        assert_eq!(fixture.judge(&[grown], &known), expected, "{change}");
+    }
+}
+
+#[test]
 fn known_harm_fails_once_a_clean_condition_always_has_it() {
     let fixture = Fixture::new(&[]);
     let now = [fixture.outage(is_packed_and_slow)];
