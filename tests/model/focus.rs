@@ -35,7 +35,7 @@ fn workload(name: &str, keys: &str, from: &str) -> String {
 }
 
 fn text(strategy: &str, sound: u32, workloads: &str) -> String {
-    let crowd = workload("crowd", &format!("count = {sound}\n{SOUND}"), "pool:clients");
+    let crowd = workload("crowd", &format!("count = {sound}\ncpu = 10\nmemory = 20\n{SOUND}"), "pool:clients");
     format!(
         "schema = 1\nstrategy = {strategy}\ncluster.version = {{ from = '1.35.0', to = '1.36.0' }}\n\
          [[node_pool]]\nname = 'workers'\ncount = 12\nzones = 3\n{}{}{workloads}",
@@ -46,6 +46,12 @@ fn text(strategy: &str, sound: u32, workloads: &str) -> String {
 
 fn cluster(strategy: &str, sound: u32, workloads: &str) -> Scenario {
     parse("crowd.toml", &text(strategy, sound, workloads), &[])
+}
+
+/// A crowd whose stated placement keeps a search from forcing the case. Two nodes rarely hold both replicas.
+fn crowd_with_rare_harm(victims: &str) -> Scenario {
+    let strategy = "{ name = 'eks-managed', max_unavailable = 2 }";
+    parse("crowd.toml", &text(strategy, CROWD, victims), &["cluster.placement=scheduler"])
 }
 
 fn search(scenario: &Scenario) -> Outcome {
@@ -136,6 +142,15 @@ fn a_focus_keeps_callers_calls_and_shared_budgets() {
     assert_eq!(status(&outcome, "middle"), WorkloadStatus::Safe);
     assert_eq!(["caller", "crowd-1"].map(|name| status(&outcome, name)), [WorkloadStatus::NotTested; 2]);
     assert_eq!(outcome.verdict, Verdict::Undecided);
+    let accepting = scenario.accepting(&["setting:cluster.focus".to_owned()]).expect("the gap exists");
+    let window = rollproof::internals::ReportDestination::Window(80);
+    let summary = rollproof::internals::text::render_for(
+        &accepting.run(1).expect("the run ends"),
+        None,
+        &Default::default(),
+        window,
+    );
+    assert!(!summary.contains("no ready pods"), "a workload that is left out has no outage: {summary}");
 }
 
 #[test]
@@ -149,14 +164,15 @@ fn a_focus_invents_no_harm() {
     set_indices(1).for_each(|index| assert_focus_invents_nothing(index, 4, 6));
 }
 
-/// Karpenter passes over the nodes whose pods a PDB protects at the moment, so no placement can force the case.
 #[test]
 fn a_crowd_hides_no_harm_and_each_finding_replays() {
-    let workloads = workload("victim", &format!("count = 6\n{}", FLAWS[0]), "pool:clients");
-    let scenario = cluster(STRATEGIES[0], CROWD, &workloads);
+    let scenario = crowd_with_rare_harm(&workload("victim", &format!("count = 4\n{}", FLAWS[0]), "pool:clients"));
     let outcome = search(&scenario);
-    let hidden = (1..=6).filter(|number| status(&outcome, &format!("victim-{number}")) != WorkloadStatus::Harmed);
-    assert_eq!(hidden.count(), 0, "the crowd hides its harm");
+    let is_found_only_in_focus = |name: String| {
+        let mut own = outcome.findings.iter().filter(|finding| finding.workload.as_ref() == Some(&name));
+        status(&outcome, &name) == WorkloadStatus::Harmed && own.all(|finding| finding.focused)
+    };
+    assert!((1..=4).map(|number| format!("victim-{number}")).any(is_found_only_in_focus), "the crowd hides its harm");
     assert!(outcome.runs >= 12 && outcome.focus.as_ref().is_some_and(|focus| focus.runs == FOCUS_RUNS));
     let mut focused = outcome.findings.iter().filter(|finding| finding.focused).peekable();
     assert!(focused.peek().is_some() && focused.all(|finding| finding.fix_status == FixStatus::Tested));
@@ -194,16 +210,22 @@ mod slow {
         assert_eq!((outcome.runs, outcome.focus), (1, None));
     }
 
+    #[test]
+    fn dropped_requests_do_not_keep_a_workload_from_the_runs_that_show_its_outage() {
+        let flaw = FLAWS[0].replace("15s", "0s");
+        let outcome = search(&crowd_with_rare_harm(&workload("victim", &format!("count = 4\n{flaw}"), "pool:clients")));
+        assert!(outcome.findings.iter().any(|finding| finding.focused && finding.severity == Severity::Outage));
+    }
+
     /// A crowd in which only the focus shows harm.
     fn hiding_crowd() -> Scenario {
-        let crowds = (0..20).map(|index| {
-            cluster(STRATEGIES[0], 2 * CROWD, &workload(&format!("victim-{index}"), FLAWS[0], "pool:clients"))
-        });
+        let crowds =
+            (0..20).map(|index| crowd_with_rare_harm(&workload(&format!("victim-{index}"), FLAWS[0], "pool:clients")));
         let mut hiding = crowds.filter(|scenario| {
             let outcome = search(scenario);
             outcome.verdict == Verdict::Refuted && outcome.runs_refuted == 0
         });
-        hiding.next().expect("Karpenter often spares a workload in a crowd")
+        hiding.next().expect("a dozen runs often miss rare harm")
     }
 
     #[test]

@@ -251,7 +251,7 @@ fn print_alias_note(term: &str, name: &str, terminal: &Terminal) {
 pub(crate) fn print_schema(schema_kind: SchemaKind, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let schema = match schema_kind {
         SchemaKind::Scenario => schema::schema(),
-        SchemaKind::Result => crate::sim::result::outcome::schema(),
+        SchemaKind::Result => schemars::schema_for!(crate::Outcome).to_value(),
     };
     terminal.print(&format!("{schema:#}\n"))?;
     Ok(Exit::Success)

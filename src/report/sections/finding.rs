@@ -188,7 +188,7 @@ fn jobs_note(outcome: &Outcome) -> Option<String> {
 fn unavailable_workloads_note(outcome: &Outcome) -> Option<String> {
     let is_left_out = |app: &String| {
         outcome.requests.by_app.contains_key(app)
-            || outcome.scaled_to_zero.contains(app)
+            || outcome.without_pods.contains(app)
             || outcome.timed_jobs.contains(app)
     };
     let mut down = outcome.pods.min_ready.iter().filter(|(app, ready)| **ready == 0 && !is_left_out(app));

@@ -7,7 +7,6 @@ use crate::config::{Diagnostic, InputLocation, code};
 use crate::fault::spec::FaultSpec;
 use crate::fault::trigger::Trigger;
 use crate::scenario::loading::load::Scenario;
-use crate::world::ids::AppId;
 
 /// Starts the id of a fault's gap. The fault's kind follows.
 pub(crate) const FAULT_PREFIX: &str = "fault:";
@@ -39,11 +38,6 @@ impl Scenario {
         let is_gap = |it: &&Diagnostic| [code::NO_EFFECT, code::MISREAD].contains(&it.code);
         let problems = self.warnings.problems.iter().filter(is_gap);
         problems.filter(|problem| problem.place != InputLocation::Nowhere).filter_map(gap).collect_vec()
-    }
-
-    /// The workloads that the input gives no replicas.
-    pub(crate) fn scaled_to_zero(&self) -> impl Iterator<Item = AppId> {
-        self.spec.apps.ids().filter(|app| self.spec.apps[*app].replicas == 0 && !self.omits(*app))
     }
 
     /// Whether there are workloads, and none ever has a pod.

@@ -8,7 +8,6 @@ use super::runs::{Runs, Tally};
 use crate::base::{Collect, VecSet};
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::loading::load::Scenario;
-
 use crate::search::remedies::scenario_index::ScenarioIndex;
 use crate::search::runs::batch::{BatchRunner, SearchFailure};
 use crate::search::runs::cases;
@@ -59,7 +58,9 @@ pub(super) fn search(
     let mut subjects = timing_dependent(scenario);
     // Minor harm may still grow enough to change what the report suggests.
     if !whole.is_minor() {
-        subjects.retain(|app| !whole.is_refuted_for(&scenario.spec.apps[*app].name));
+        let unprotected = scenario.unprotected().into_iter().collect_set();
+        let worst = |app: &AppId| if unprotected.contains(app) { Severity::Outage } else { Severity::Errors };
+        subjects.retain(|app| !whole.is_refuted_for(&scenario.spec.apps[*app].name, worst(app)));
     }
     if let Extent::Gate(touched) = request.extent {
         subjects.extend(touched.iter().copied());

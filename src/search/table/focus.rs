@@ -6,6 +6,7 @@
 use super::Table;
 use super::harm::{Harm, Key, Origin, Row};
 use crate::base::VecSet;
+use crate::scenario::caveats::accepted::Severity;
 use crate::sim::result::downtime::raise;
 use crate::sim::result::findings::Finding;
 use crate::sim::result::invariants::{InvariantResult, Standing};
@@ -18,9 +19,10 @@ pub(in crate::search) struct FocusTable {
 }
 
 impl Table {
-    /// Whether a run has shown harm to the workload that refutes the plan.
-    pub(in crate::search) fn is_refuted_for(&self, workload: &str) -> bool {
-        let mut own = self.harms().filter(|harm| harm.workload.as_deref() == Some(workload));
+    /// Whether a run has shown harm to the workload that refutes the plan, and is at least as bad as `severity`.
+    pub(in crate::search) fn is_refuted_for(&self, workload: &str, severity: Severity) -> bool {
+        let mut own =
+            self.harms().filter(|harm| harm.workload.as_deref() == Some(workload) && harm.severity <= severity);
         own.any(|harm| harm.is_open() && harm.origin == Origin::Run && !harm.is_of_tasks)
     }
 

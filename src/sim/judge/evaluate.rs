@@ -156,7 +156,7 @@ fn outcome_with_figures(
         faults_fired: if run.totals_only { Vec::new() } else { run.faults.fired_faults(&run.world, ended_at) },
         existing_problems: run.existing_problems.to_vec(),
         timed_jobs: scenario.spec.timed_jobs().map(str::to_owned).collect_vec(),
-        scaled_to_zero: scenario.scaled_to_zero().map(|app| scenario.spec.apps[app].name.clone()).collect(),
+        without_pods: scenario.spec.apps.iter().filter(|app| app.replicas == 0).map(|app| app.name.clone()).collect(),
         backdrop: Backdrop::default(),
         impact: run.collect_client_impact(),
         verdict,

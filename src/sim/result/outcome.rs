@@ -77,9 +77,9 @@ pub struct Outcome {
     pub existing_problems: Vec<String>,
     #[serde(skip)]
     pub(crate) backdrop: super::backdrop::Backdrop,
-    /// The workloads that start with no replicas.
+    /// The workloads that start with no replicas, or that a focus leaves out.
     #[serde(skip)]
-    pub(crate) scaled_to_zero: Vec<String>,
+    pub(crate) without_pods: Vec<String>,
     /// The Jobs with a `task_time`.
     #[serde(skip)]
     pub(crate) timed_jobs: Vec<String>,
@@ -592,10 +592,4 @@ pub struct Cost {
     /// Node-hours used above the cluster's normal size, for example by surge nodes. A managed control plane is not
     /// counted.
     pub extra_node_hours: f64,
-}
-
-/// Returns the JSON Schema (draft 2020-12) of a serialized [`Outcome`].
-#[cfg(feature = "cli")]
-pub(crate) fn schema() -> serde_json::Value {
-    schemars::schema_for!(Outcome).to_value()
 }
