@@ -64,7 +64,8 @@ fn pods_that_no_pool_of_the_input_admits_are_a_gap() {
 
 #[test]
 fn an_operator_has_clients_only_if_a_route_leads_to_it() {
-    let yaml = Server::sound("web").yaml() + &Server::single("widget-operator").yaml();
+    let operator = Server { placement: "serviceAccountName: widgets,", ..Server::single("widget-operator") };
+    let yaml = Server::sound("web").yaml() + &operator.yaml();
     run(&yaml, "").assert_code(HOLDS);
     let spec = "spec: {defaultBackend: {service: {name: widget-operator-deployment, port: {number: 8080}}}}";
     let route = manifest("networking.k8s.io/v1", "Ingress", "name: ui, namespace: shop", spec);
