@@ -91,7 +91,8 @@ impl NodeGroupUpgrade {
             return self.next_pending_node_index(stage, turn).is_some();
         }
         let zone = self.unfinished_zone(turn);
-        self.pending_nodes.iter().any(|node| self.admits(*node, zone, stage, turn))
+        // The nodes that are passed over collect at the front.
+        self.pending_nodes.iter().rev().any(|node| self.admits(*node, zone, stage, turn))
     }
 
     /// Returns the index in `pending_nodes` of the next node to upgrade. With a reboot lock, only a node whose agent
