@@ -5,8 +5,7 @@ use serde::Serialize;
 use super::result::Advice;
 use crate::base::{Collect, IntOrPercent, VecMap};
 use crate::scenario::guesses::row::Guess;
-use crate::search::catalog;
-use crate::search::catalog::rule::Property;
+use crate::scenario::loading::load::Scenario;
 use crate::search::diagnosis::problems::DiagnosedProblem;
 use crate::search::diagnosis::wording::describe_problem;
 use crate::search::fixes::confirm::SHORT_RUN;
@@ -135,23 +134,28 @@ impl SettingRange {
     }
 }
 
+impl Scenario {
+    /// Whether a window or a quota bounds the number of nodes at a time.
+    pub(super) fn limits_pace(&self) -> bool {
+        self.criteria.max_duration.is_some() || self.spec.quota.is_some()
+    }
+}
+
 impl FixSearch<'_, '_> {
     /// Whether ranges can be right, and are worth their runs.
     fn needs_ranges(&self, advice: &Advice) -> bool {
         let scenario = self.index.scenario;
-        let is_pace_cause = |cause: &str| catalog::id_has(cause, Property::DependsOnPace);
-        let is_limited = scenario.criteria.max_duration.is_some()
-            || scenario.spec.quota.is_some()
-            || self.index.paces().iter().any(|pace| advice.changes.iter().any(|change| change.path == pace.path()));
+        // No value holds while a gap keeps the verdict open, whatever its runs show.
+        if scenario.gaps.iter().any(|gap| !gap.accepted) {
+            return false;
+        }
+        let changes_pace = |pace: &Pace| advice.changes.iter().any(|change| change.path == pace.path());
+        let is_limited = scenario.limits_pace() || self.index.paces().iter().any(changes_pace);
         let is_cheap = self.trial_runner.run_weight() <= SHORT_RUN;
         let states_node_count = !scenario.assumes(Guess::NodeCount);
-        match advice.verdict_on_guesses() {
+        match advice.verdict {
             Verdict::Holds => is_limited || is_cheap && states_node_count,
-            // No value holds while a gap keeps the verdict open, whatever its runs show.
-            Verdict::Refuted => {
-                let has_gap = scenario.gaps.iter().any(|gap| !gap.accepted);
-                !has_gap && advice.findings.iter().all(|finding| is_pace_cause(finding.cause))
-            }
+            Verdict::Refuted => advice.fails_only_by_pace(),
             Verdict::Undecided => false,
         }
     }

@@ -1,6 +1,7 @@
 //! What the user must accept, once the advice is followed, for `run` to pass.
 
 use super::patch::trial::PatchTrial;
+use super::verification::Guesses;
 use crate::base::Collect;
 use crate::scenario::loading::load::Scenario;
 use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure};
@@ -35,7 +36,7 @@ impl Remainder {
             }
             ids.extend(added);
             let Ok(accepting) = fixed.clone().accepting(&ids) else { break };
-            let trial = PatchTrial::run_seeds(&accepting, 1, &BatchRunner::new(exec)?)?;
+            let trial = PatchTrial::run_seeds(&accepting, 1, Guesses::Tested, &BatchRunner::new(exec)?)?;
             if trial.verdict == Verdict::Holds || trial.caveats.holds_on_guesses {
                 return Ok(Some(Remainder { ids, caveats: trial.caveats }));
             }

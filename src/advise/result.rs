@@ -7,6 +7,8 @@ use serde::Serialize;
 use crate::base::{Collect, DynSort};
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::workload::objects::ObjectName;
+use crate::search::catalog;
+use crate::search::catalog::rule::Property;
 use crate::search::diagnosis::problems::{AffectedObject, DiagnosedProblem};
 use crate::search::diagnosis::{self, wording};
 use crate::search::fixes::search::{CandidateFixWithResults, FixSearch};
@@ -177,6 +179,17 @@ impl Advice {
 
     pub(crate) fn passes_its_runs(&self) -> bool {
         self.verdict_on_guesses() == Verdict::Holds
+    }
+
+    /// What the runs with a fault have established. `None` unless they were asked for.
+    pub(super) fn fault_evidence(&self) -> Option<Evidence> {
+        (self.with_faults.is_some() || self.under_faults.incomplete).then_some(self.under_faults)
+    }
+
+    /// Whether the number of nodes at a time could be all that refutes the advised scenario.
+    pub(super) fn fails_only_by_pace(&self) -> bool {
+        let depends_on_pace = |finding: &Finding| catalog::id_has(finding.cause, Property::DependsOnPace);
+        self.verdict == Verdict::Refuted && self.findings.iter().all(depends_on_pace)
     }
 
     /// Stores the changes as what is known so far. Without any, the survey says more.

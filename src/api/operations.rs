@@ -148,23 +148,18 @@ impl Scenario {
     /// # Errors
     /// Fails if `options` keeps a key that the scenario does not have, or if a run could not be completed.
     pub fn advise(&self, options: &AdviseOptions) -> Result<Advice, SearchError> {
-        with_default_exec(|exec_options| self.advise_with(options, exec_options))
-    }
-
-    /// Searches for fixes, like [`Scenario::advise`], with the caller's threads, progress display and time budget.
-    pub(crate) fn advise_with(
-        &self,
-        options: &AdviseOptions,
-        exec_options: &mut ExecOptions<'_>,
-    ) -> Result<Advice, SearchError> {
-        let unknown = options.unknown(self);
-        if !unknown.is_empty() {
-            return Err(SearchError::InvalidArguments(unknown.join("\n")));
-        }
-        let mut advice = crate::advise::advise(self, options, exec_options)?;
-        advice.places = self.origin.manifest_locations.as_ref().map(|_| self.locations()).unwrap_or_default();
+        self.check_kept_keys(options)?;
+        let advice = with_default_exec(|exec_options| crate::advise::advise(self, options, exec_options))?;
         self.record_reach(&advice.invariants);
         Ok(advice)
+    }
+
+    pub(crate) fn check_kept_keys(&self, options: &AdviseOptions) -> Result<(), SearchError> {
+        let unknown = options.unknown(self);
+        match unknown.is_empty() {
+            true => Ok(()),
+            false => Err(SearchError::InvalidArguments(unknown.join("\n"))),
+        }
     }
 
     /// Searches seeds and faults for an invariant violation, using all CPU cores.

@@ -182,7 +182,7 @@ fn a_crowd_hides_no_harm_and_each_finding_replays() {
 #[cfg(feature = "slow")]
 mod slow {
     use rollproof::internals::advise::advise;
-    use rollproof::{AdviseOptions, ProveOptions};
+    use rollproof::{Advice, AdviseOptions, ProveOptions};
 
     use super::*;
     use crate::common::{exec_options, prove};
@@ -217,6 +217,29 @@ mod slow {
         assert!(outcome.findings.iter().any(|finding| finding.focused && finding.severity == Severity::Outage));
     }
 
+    fn advice_for(scenario: &Scenario) -> Advice {
+        advise(scenario, &AdviseOptions::default().seeds(4), &mut exec_options(0)).expect("the search ends")
+    }
+
+    #[test]
+    fn fixes_that_are_found_in_a_focus_are_confirmed_with_all_workloads() {
+        let victims = workload("lone", "replicas = 1", "pool:clients") + &workload("hasty", FLAWS[3], "pool:clients");
+        let advice = advice_for(&cluster(STRATEGIES[1], 3 * CROWD, &victims));
+        assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 12));
+        assert!(advice.changes.iter().all(|change| ["lone", "hasty"].contains(&change.of.as_str())));
+        assert!(advice.workloads.iter().all(|workload| workload.status != WorkloadStatus::NotTested));
+        assert_eq!(search(&parse("fixed.toml", &advice.document, &[])).verdict, Verdict::Holds);
+    }
+
+    #[test]
+    fn replicas_that_fit_only_in_a_focus_get_more_nodes() {
+        let victims = workload("lone", "count = 20\nreplicas = 1\ncpu = 150\nmemory = 20", "pool:clients");
+        let full = ["node_pool.workers.cpu=2000", "app.crowd.cpu=25"];
+        let advice = advice_for(&parse("crowd.toml", &text("{ name = 'gke-surge' }", 4 * CROWD, &victims), &full));
+        assert!(advice.changes.iter().any(|change| change.path == "node_pool.workers.count"), "{:?}", advice.changes);
+        assert_eq!(search(&parse("fixed.toml", &advice.document, &[])).verdict, advice.verdict);
+    }
+
     /// A crowd in which only the focus shows harm.
     fn hiding_crowd() -> Scenario {
         let crowds =
@@ -232,7 +255,7 @@ mod slow {
     fn harm_that_only_a_focus_shows_is_advised_on_and_refutes_a_proof() {
         let scenario = hiding_crowd();
         assert!(!search(&scenario).reasons.is_empty());
-        let advice = advise(&scenario, &AdviseOptions::default().seeds(4), &mut exec_options(0)).expect("advice");
+        let advice = advice_for(&scenario);
         assert!(advice.holds() && !advice.changes.is_empty(), "{advice:?}");
         let proof = prove(&scenario, &ProveOptions::default().faults(0), &mut exec_options(0)).expect("a proof");
         assert_eq!(proof.verdict, Verdict::Refuted);

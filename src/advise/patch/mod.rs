@@ -22,6 +22,7 @@ use crate::patch::{PatchOutcome, PlannedPatches, plan_patches};
 use crate::scenario::loading::load::Scenario;
 use crate::search::remedies::change::SettingChange;
 use crate::search::runs::batch::ExecOptions;
+use crate::sim::result::verdict::Evidence;
 
 /// The changes of an [`Advice`] as Kubernetes patches.
 #[derive(Clone, Debug, Serialize)]
@@ -40,6 +41,9 @@ pub struct Patch {
     /// The changes of `manual`.
     #[serde(skip)]
     left_out: Vec<SettingChange>,
+    /// That of the advice, for all its changes.
+    #[serde(skip)]
+    under_faults: Option<Evidence>,
     #[serde(skip)]
     draft: PlannedPatches,
 }
@@ -98,7 +102,16 @@ impl Patch {
         let manual = by_hand.into_iter().map(manual).collect_vec();
         let restarts =
             draft.files.iter().filter(|file| file.restarts_pods).map(|file| file.title.clone()).collect_vec();
-        Ok(Patch { included, manual, notes: review_notes(&draft), restarts, deferred: deferred.len(), left_out, draft })
+        Ok(Patch {
+            included,
+            manual,
+            notes: review_notes(&draft),
+            restarts,
+            deferred: deferred.len(),
+            left_out,
+            under_faults: advice.fault_evidence(),
+            draft,
+        })
     }
 
     /// The files of the patch folder, as names and contents: a kustomize component, and a script that runs kubectl.

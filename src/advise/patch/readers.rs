@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use super::search::PatchSearch;
-use super::trial::{Guesses, PatchTrial};
+use super::trial::PatchTrial;
+use crate::advise::verification::Guesses;
 use crate::base::{Collect, VecSet};
 use crate::import::objects::ObjectFilter;
 use crate::import::sources::files::InputFiles;
@@ -140,15 +141,15 @@ impl PatchSearch<'_> {
             return Ok(Some(Harm::of_count(&name, format!("would then have fewer replicas of {name}"))));
         }
         let runner = BatchRunner::new(exec)?;
-        let new = PatchTrial::run(&after.scenario, 1, Guesses::Trusted, &runner)?;
+        let new = PatchTrial::run_seeds(&after.scenario, 1, Guesses::Trusted, &runner)?;
         let open = new.findings.iter().filter(|finding| !finding.accepted).collect_vec();
-        if new.is_never_healthy() || new.is_cut_short {
+        if new.verification.is_never_healthy() || new.verification.is_cut_short {
             return Ok(Some(Harm::general("cannot be simulated to test that")));
         }
         if open.is_empty() {
             return Ok(None);
         }
-        let old = PatchTrial::run(&before.scenario, new.figures.seeds, Guesses::Trusted, &runner)?;
+        let old = PatchTrial::run_seeds(&before.scenario, new.figures.seeds, Guesses::Trusted, &runner)?;
         let worse = open.into_iter().find(|finding| !old.has_as_bad_as(finding));
         Ok(worse.map(|finding| Harm {
             text: format!("would then get the finding {}", finding.id),

@@ -3,9 +3,11 @@
 use super::Patch;
 use super::readers::Reach;
 use super::trial::{PatchTrial, PatchVerdicts};
+use crate::advise::Verified;
 use crate::advise::clash::Clash;
 use crate::advise::remainder::Remainder;
 use crate::advise::result::Advice;
+use crate::advise::verification::Guesses;
 use crate::base::Collect;
 use crate::config::DiagnosticRecord;
 use crate::import::Options;
@@ -47,6 +49,8 @@ pub(crate) type Loader<'a> = &'a dyn Fn(&Patch, Imported) -> Result<Scenario, Pa
 
 pub(crate) struct PatchSearch<'a> {
     pub(crate) advice: &'a Advice,
+    /// The fewest seeds on which the patched manifests are simulated.
+    pub(crate) seeds: u64,
     pub(crate) scenario: &'a Scenario,
     /// What `files` were read from.
     pub(crate) input: &'a Input,
@@ -70,6 +74,25 @@ pub(crate) struct TestedPatch {
 impl TestedPatch {
     const fn untested(patch: Patch) -> TestedPatch {
         TestedPatch { patch, verdicts: None, clash: None, patched: None }
+    }
+
+    /// The trial that has all advised changes, if there is one.
+    pub(crate) fn complete(&self) -> Option<&PatchTrial> {
+        let verdicts = self.verdicts.as_ref()?;
+        verdicts.with_manual.as_ref().or(self.patch.manual.is_empty().then_some(&verdicts.patch_only))
+    }
+
+    /// The advice with the verdict on all its changes.
+    pub(crate) fn conclude(&self, verified: &Verified) -> Advice {
+        let proposed = verified.proposed.clone();
+        if let Some(trial) = self.complete() {
+            return trial.conclude(proposed);
+        }
+        let mut verification = verified.verification.clone();
+        if self.clash.is_some() && self.verdicts.is_none() {
+            verification.leave_open("the runbook cannot run on the patched manifests");
+        }
+        verification.conclude(proposed)
     }
 
     /// What is left to accept once the patch is applied and the steps by hand are made.
@@ -143,9 +166,10 @@ impl PatchSearch<'_> {
             return Ok(TestedPatch { clash: Some(clash), ..TestedPatch::untested(patch) });
         }
         let patched = loaded?;
-        let verdicts = patch.verify(&patched, self.advice.after.seeds, exec)?;
+        let verdicts = patch.verify(&patched, self.seeds, exec)?;
         // A runbook may undo a change once it is no longer needed.
-        let holds = verdicts.patch_only.verdict == Verdict::Holds || verdicts.patch_only.caveats.holds_on_guesses;
+        let alone = &verdicts.patch_only;
+        let holds = alone.verdict == Verdict::Holds || alone.caveats.holds_on_guesses;
         let clash = Clash::find(self.scenario, &patched).filter(|_| !holds);
         Ok(TestedPatch { patch, verdicts: Some(verdicts), clash, patched: Some(patched) })
     }
@@ -158,9 +182,10 @@ impl PatchSearch<'_> {
             return Ok(Vec::new());
         };
         let mut added = alone.findings.iter().filter(|it| !it.accepted && !complete.has_as_bad_as(it)).collect_vec();
-        let breaks_start = alone.is_never_healthy() && !complete.is_never_healthy();
+        let breaks_start = alone.verification.is_never_healthy() && !complete.verification.is_never_healthy();
         if !added.is_empty() {
-            let before = PatchTrial::run_seeds(self.scenario, alone.figures.seeds, &BatchRunner::new(exec)?)?;
+            let before =
+                PatchTrial::run_seeds(self.scenario, alone.figures.seeds, Guesses::Trusted, &BatchRunner::new(exec)?)?;
             added.retain(|finding| !before.has_as_bad_as(finding));
         }
         if added.is_empty() && !breaks_start {

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use crate::advise::AdviseOptions;
 use crate::advise::patch::Patch;
 use crate::advise::patch::search::{PatchFailure, PatchSearch, TestedPatch};
-use crate::advise::patch::trial::PatchVerdicts;
+use crate::advise::proposal::Proposal;
 use crate::advise::remainder::Remainder;
 use crate::advise::result::Advice;
+use crate::advise::{self, AdviseOptions};
 
 use crate::import::summary::Imported;
 
@@ -21,7 +21,6 @@ use crate::scenario::loading::load::Scenario;
 use crate::search::runs::batch::{ExecOptions, NoJournal};
 use crate::sim::result::findings::Finding;
 use crate::sim::result::outcome::Verdict;
-use crate::sim::result::verdict::Evidence;
 use serde::Serialize;
 
 use super::{init, patch};
@@ -74,7 +73,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
         let mut exec = ExecOptions { is_out_of_time: &is_over_budget, journal, ..*exec };
         adviser.search(&advise_options, &mut exec)
     });
-    let Advised { advice, tested, remainder } = watch.finish(terminal, found, NOTHING_WRITTEN)?;
+    let Advised { advice, delivered, tested, remainder } = watch.finish(terminal, found, NOTHING_WRITTEN)?;
     #[cfg(feature = "playground")]
     if let Some(TestedPatch { patch, clash: None, .. }) = &tested
         && let Some((file, diff)) = options.edits.as_ref().zip(patch.diff())
@@ -84,7 +83,7 @@ pub(crate) fn run_advise_command(args: &Args, options: &AdviseArgs, terminal: &m
     }
     let delivery =
         tested.as_ref().map(|it| WrittenPatch::new(&it.patch, it.verdicts.as_ref()).with_clash(it.clash.as_ref()));
-    report_advice(args, &NextSteps { options, source: &source, remainder }, advice, delivery, terminal)
+    report_advice(args, &NextSteps { options, source: &source, remainder }, advice, &delivered, delivery, terminal)
 }
 
 struct Adviser<'a> {
@@ -96,7 +95,10 @@ struct Adviser<'a> {
 
 /// The results of all that `advise` simulates.
 struct Advised {
+    /// With the verdict on all changes.
     advice: Advice,
+    /// With the verdict on what the command writes, for JSON and the exit code.
+    delivered: Advice,
     tested: Option<TestedPatch>,
     /// What is left to accept, if this command is the last step before that.
     remainder: Option<Remainder>,
@@ -104,15 +106,27 @@ struct Advised {
 
 impl Adviser<'_> {
     fn search(&self, options: &AdviseOptions, exec: &mut ExecOptions<'_>) -> Result<Advised, Failure> {
-        let advice = self.scenario.advise_with(options, exec)?;
+        self.scenario.check_kept_keys(options)?;
+        let mut tested: Option<TestedPatch> = None;
+        let mut deliver = |proposal: &Proposal, exec: &mut ExecOptions<'_>| {
+            let to_patch = self.manifests.filter(|_| self.writes_patch || !proposal.advice.changes.is_empty());
+            tested = to_patch.map(|manifests| self.patch(proposal, manifests, exec)).transpose()?;
+            Ok(tested.as_ref().and_then(TestedPatch::complete).map(|trial| trial.verification.clone()))
+        };
+        let verified = advise::search(self.scenario, options, &mut deliver, exec).map_err(|failure| match failure {
+            PatchFailure::Search(error) => search_error_to_failure(error),
+            PatchFailure::Unusable { .. } => Failure::Internal { message: failure.to_string(), seed: None },
+        })?;
+        let advice = match &tested {
+            Some(tested) => tested.conclude(&verified),
+            None => verified.verification.conclude(verified.proposed.clone()),
+        };
+        let delivered = match tested.as_ref().and_then(|tested| tested.verdicts.as_ref()) {
+            Some(verdicts) if self.writes_patch => verdicts.patch_only.conclude(verified.proposed),
+            Some(_) | None => advice.clone(),
+        };
         let has_changes = !advice.changes.is_empty();
-        let to_patch = self.manifests.filter(|_| self.writes_patch || has_changes);
-        let mut tested = to_patch.map(|manifests| self.patch(&advice, manifests, exec)).transpose()?;
-        let remainder = match &mut tested {
-            Some(TestedPatch { patch, verdicts: Some(verdicts), .. }) if options.faults > 0 => {
-                verdicts.require_fault_tolerance(patch, &advice);
-                Ok(None)
-            }
+        let remainder = match &tested {
             _ if options.faults > 0 => Ok(None),
             _ if !has_changes && self.manifests.is_some() && !advice.minor => {
                 Remainder::find(self.scenario, &advice.findings, &advice.caveats, exec)
@@ -120,19 +134,20 @@ impl Adviser<'_> {
             Some(tested) if self.writes_patch && has_changes => tested.remainder(exec),
             Some(_) | None => Ok(None),
         };
-        Ok(Advised { advice, tested, remainder: remainder.map_err(search_error_to_failure)? })
+        Ok(Advised { advice, delivered, tested, remainder: remainder.map_err(search_error_to_failure)? })
     }
 
     fn patch(
         &self,
-        advice: &Advice,
+        proposal: &Proposal,
         manifests: &ImportedManifests,
         exec: &mut ExecOptions<'_>,
-    ) -> Result<TestedPatch, Failure> {
+    ) -> Result<TestedPatch, PatchFailure> {
         let ImportedManifests { input, files, options, imported } = manifests;
         let load = |patch: &Patch, imported| self.load_patched(patch, imported, manifests);
         let search = PatchSearch {
-            advice,
+            advice: &proposal.advice,
+            seeds: proposal.seeds,
             scenario: self.scenario,
             input,
             files,
@@ -140,10 +155,7 @@ impl Adviser<'_> {
             load: &load,
             is_written: self.writes_patch,
         };
-        search.run(imported.apps, exec).map_err(|failure| match failure {
-            PatchFailure::Search(error) => search_error_to_failure(error),
-            PatchFailure::Unusable { .. } => Failure::Internal { message: failure.to_string(), seed: None },
-        })
+        search.run(imported.apps, exec)
     }
 
     /// The scenario of the patched manifests, with the options of the command line.
@@ -189,22 +201,12 @@ fn report_advice(
     args: &Args,
     next: &NextSteps<'_>,
     mut advice: Advice,
+    delivered: &Advice,
     mut delivery: Option<WrittenPatch<'_>>,
     terminal: &mut Terminal,
 ) -> Result<Exit, Failure> {
     let NextSteps { options, source, .. } = next;
     let scenario_text = options.apply.as_ref().map(|file| (file, fixed_toml(source, &advice)));
-    if let Some(WrittenPatch { clash: Some(_), verified: None, .. }) = &delivery {
-        advice.verdict = Evidence { violated: false, incomplete: true }.and(advice.verdict).simulated();
-    }
-    // `advice` gets the verdict with all changes. `result`, for JSON and the exit code, gets that of what is delivered.
-    let mut result = advice.clone();
-    if let Some(WrittenPatch { patch, verified: Some(PatchVerdicts { patch_only, with_manual, .. }), .. }) = &delivery {
-        let complete = with_manual.as_ref().or(patch.manual.is_empty().then_some(patch_only));
-        complete.into_iter().for_each(|trial| trial.correct(&mut advice));
-        let delivered = if options.patch.is_some() { Some(patch_only) } else { complete };
-        delivered.into_iter().for_each(|trial| trial.correct(&mut result));
-    }
     let folder = options.patch.as_deref().zip(delivery.as_mut().filter(|it| it.clash.is_none()));
     let written = folder.map_or(Ok(()), |(folder, it)| write_patch(folder, it, advice.clone(), next, terminal));
     // The scenario comes second, because it may be inside the patch folder.
@@ -217,9 +219,9 @@ fn report_advice(
     let page = |on: &Terminal| {
         advise_text::screen(&advice, delivery.as_ref(), applied.as_deref(), on.color_and_width(), on.detail())
     };
-    let json = AdviceJsonOutput { advice: &result, patch: delivery.as_ref() };
+    let json = AdviceJsonOutput { advice: delivered, patch: delivery.as_ref() };
     result::print_result(args, terminal, &json, page, written)?;
-    Ok(result.verdict.into())
+    Ok(delivered.verdict.into())
 }
 
 /// What the report needs to show the way from the advice to a pass.

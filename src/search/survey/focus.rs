@@ -2,9 +2,9 @@
 //!
 //! They are simulated in a [focus](crate::scenario::derived::focus), where each gets the runs that it would get alone.
 
-use super::Request;
 use super::extent::Extent;
 use super::runs::{Runs, Tally};
+use super::{Request, Survey};
 use crate::base::{Collect, VecSet};
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::loading::load::Scenario;
@@ -69,8 +69,7 @@ pub(super) fn search(
     if subjects.is_empty() || !whole.is_covered() {
         return Ok(Focusing::Needless);
     }
-    // A share of all requests is a larger share of fewer.
-    if scenario.has_focus() || scenario.criteria.objective.max_lost_share.is_some() {
+    if !allows_focus(scenario) {
         return Ok(Focusing::Impossible);
     }
     let focused = scenario.focused(&subjects);
@@ -88,6 +87,11 @@ pub(super) fn search(
     tally.table.keep_missed_by(whole);
     runs.quote(&mut tally, None, request.options)?;
     Ok(Focusing::Done(Box::new(Focused { subjects, scenario: focused, tally })))
+}
+
+fn allows_focus(scenario: &Scenario) -> bool {
+    // A share of all requests is a larger share of fewer.
+    !scenario.has_focus() && scenario.criteria.objective.max_lost_share.is_none()
 }
 
 /// The workloads that nothing but timing may keep from harm: no PDB keeps them or their quorum serving, their pods stop
@@ -110,10 +114,30 @@ fn timing_dependent(scenario: &Scenario) -> VecSet<AppId> {
 
 /// Whether the runs of the focus have fewer pods than the further cases that `whole` would need after `done`.
 fn is_worthwhile(focused: &Scenario, whole: &Scenario, done: u64) -> bool {
-    let pods = |scenario: &Scenario| scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum::<u64>();
     // However many cases there are, other workloads can make harm rarer by getting in the way of a drain.
     let further = MEASURED_CASES.saturating_sub(done).max(MEASURED_CASES / 2);
     MEASURED_CASES * pods(focused) < further * pods(whole)
+}
+
+fn pods(scenario: &Scenario) -> u64 {
+    scenario.spec.apps.iter().map(|app| u64::from(app.replicas)).sum()
+}
+
+impl Survey {
+    /// The surveyed scenario with a focus on the workloads that are harmed, or that may be in further runs. `None` if
+    /// that keeps most of the pods, or cannot stand for them all.
+    pub(crate) fn focus_for_fixes(&self) -> Option<Scenario> {
+        let whole = &self.scenario;
+        if !allows_focus(whole) {
+            return None;
+        }
+        let open = self.table.findings().into_iter().filter(|finding| !finding.accepted);
+        let harmed = open.filter_map(|finding| finding.workload).collect_set();
+        let mut subjects = timing_dependent(whole);
+        subjects.extend(whole.spec.apps.ids().filter(|app| harmed.contains(&whole.spec.apps[*app].name)));
+        let focused = whole.focused(&subjects);
+        (2 * pods(&focused) <= pods(whole)).then_some(focused)
+    }
 }
 
 impl Focusing {

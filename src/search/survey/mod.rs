@@ -270,10 +270,24 @@ impl Survey {
         waive: Option<Waive<'_>>,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<Caveats, SearchFailure> {
+        let mut table = std::mem::take(&mut self.table);
+        let caveats = self.test_assumptions_in(&mut table, original, waive, runner);
+        self.table = table;
+        caveats
+    }
+
+    /// Like [`Survey::test_assumptions`], for a table to which the caller has added results of its own.
+    pub(crate) fn test_assumptions_in(
+        &self,
+        table: &mut Table,
+        original: &Scenario,
+        waive: Option<Waive<'_>>,
+        runner: &BatchRunner<'_, '_>,
+    ) -> Result<Caveats, SearchFailure> {
         let monitor = Monitor::new(runner);
-        let pass = self.review.pass(original, &self.scenario, &self.table, waive);
+        let pass = self.review.pass(original, &self.scenario, table, waive);
         let trial = Trial::Cases(self.cases_per_assumption(&Policy::of(original)));
-        catch_enumerated_failure(|| self.review.caveats(&self.scenario, pass.as_ref(), &mut self.table, trial, monitor))
+        catch_enumerated_failure(|| self.review.caveats(&self.scenario, pass.as_ref(), table, trial, monitor))
     }
 
     /// Each condition once if the survey is thorough, and otherwise only the first case.

@@ -1,4 +1,4 @@
-//! The verdict of a single run, or of one step of a search. A whole result gets its verdict from `prove::decision`.
+//! The verdict of a single run, or of one step of a search. A whole result gets its verdict from `search::decision`.
 
 use super::caveats::Caveats;
 use super::outcome::Verdict;

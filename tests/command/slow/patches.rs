@@ -104,6 +104,6 @@ fn timed_out_patch_verification_reports_its_seed_count_and_any_failure_found() {
     let trial = patch.verify(&patched, 3, &mut work).unwrap().patch_only;
     assert_eq!((trial.verdict, trial.figures.seeds), (Verdict::Undecided, 1));
     (advice.verdict, advice.after.failing) = (Verdict::Refuted, 1);
-    trial.correct(&mut advice);
+    let advice = trial.conclude(advice);
     assert_eq!((advice.verdict, advice.out_of_time), (Verdict::Refuted, true));
 }
