@@ -56,6 +56,9 @@ const COMPARE: Job =
     job("compare cluster --jobs 1 --strategies eks-managed,eksctl,karpenter-drift --out ranks", ANY_VERDICT)
         .writes("ranks");
 const PROOF: Job = job("prove cluster --jobs 1 --accept assumed --out proof", ANY_VERDICT).writes("proof");
+/// One fault refutes even the sound cluster.
+const PROOF_THAT_HOLDS: Job =
+    job("prove cluster --jobs 1 --accept assumed --faults 0 --bound 0.01 --out holds", SUCCESS).writes("holds");
 /// The effort is far below the default, so that a large cluster finishes.
 const RARE: Job = job(
     "rare cluster --jobs 1 --of ready:app-1 --effort 20 --replicates 4 \
@@ -63,7 +66,7 @@ const RARE: Job = job(
     ANY_VERDICT,
 );
 
-pub const COMMANDS: [(&str, Work); 18] = [
+pub const COMMANDS: [(&str, Work); 19] = [
     ("check", Work::Flawed(job("check cluster", ANY_VERDICT))),
     ("import", Work::Flawed(job("import cluster", SUCCESS))),
     ("run --seed 1", Work::Flawed(ONE_RUN)),
@@ -77,6 +80,7 @@ pub const COMMANDS: [(&str, Work); 18] = [
     ("prove", Work::Flawed(Job { exits: REFUTED, ..PROOF })),
     ("prove --fail-fast", Work::Flawed(job("prove cluster --jobs 1 --fail-fast --out fast", REFUTED).writes("fast"))),
     ("prove, sound", Work::Sound(PROOF)),
+    ("prove that holds", Work::Sound(PROOF_THAT_HOLDS)),
     ("verify, sound", Work::Sound(job("verify proof/**/certificate.json --jobs 1", SUCCESS).after(&PROOF))),
     ("rare, sound", Work::Sound(RARE)),
     ("shell, 100 commands", Work::Sound(job("shell cluster", SUCCESS))),

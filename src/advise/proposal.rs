@@ -56,6 +56,7 @@ impl<'a> Proposer<'a> {
         let Some(focused) = self.survey.focus_for_fixes() else { return Ok(None) };
         let mut search = self.start(&focused, runner);
         search.fixes_similar_workloads = true;
+        search.trial_runner.runs_only_cases = true;
         // Each forced condition would otherwise show new problems and restart the search.
         let calibrated = self.calibrate(&mut search, cases::FIRST_ROUND_END);
         let Some(mut unchanged) = none_if_unhealthy(calibrated)? else { return Ok(None) };
@@ -130,7 +131,7 @@ impl<'a> Proposer<'a> {
         let on_first_seed = search.simulate_original_scenario()?;
         let weight = search.trial_runner.run_weight();
         search.fixes_similar_workloads |= weight > SHORT_RUN;
-        search.trial_runner.runs_only_cases = !cases::is_within_budget(&self.survey.scenario, self.survey.events);
+        search.trial_runner.runs_only_cases |= !cases::is_within_budget(&self.survey.scenario, self.survey.events);
         search.pace.allow(PACE_BUDGET / search.trial_runner.run_cost());
         let affordable = (MAX_INITIAL_FIX_SEARCH_SEEDS * SHORT_RUN / weight).min(MAX_INITIAL_FIX_SEARCH_SEEDS);
         search.seeds = (1..=affordable.max(min_seeds).min(self.options.seeds).max(1)).collect_vec();

@@ -159,10 +159,15 @@ impl Verification {
     /// Whether these runs fail only as the search for `proposed` has foreseen.
     pub(super) fn agrees_with(&self, proposed: &Advice) -> bool {
         let fails_alike = (self.figures.failing > 0) == (proposed.after.failing > 0);
+        fails_alike && self.unforeseen_by(proposed).is_empty() && !self.is_never_healthy()
+    }
+
+    /// The harm of these runs that `proposed` does not list.
+    fn unforeseen_by(&self, proposed: &Advice) -> Vec<Finding> {
         let mut harmful = self.findings();
         harmful.retain(|finding| !finding.accepted && finding.severity != Severity::Warning);
-        let is_foreseen = harmful.iter().all(|finding| has_as_bad(&proposed.findings, finding));
-        fails_alike && is_foreseen && !self.is_never_healthy()
+        harmful.retain(|finding| !has_as_bad(&proposed.findings, finding));
+        harmful
     }
 
     /// Gives `advice` the verdict of these runs together with those of the search for its changes.
@@ -191,8 +196,9 @@ impl Verification {
     }
 
     fn add_failures(&self, advice: &mut Advice) {
+        let unforeseen = self.unforeseen_by(advice);
         // The report quotes a failing run of these if there is one, so the count of seeds must include it.
-        if advice.after.failing == 0 && self.figures.failing > 0 {
+        if self.figures.failing > 0 && (advice.after.failing == 0 || !unforeseen.is_empty()) {
             advice.after = self.figures;
         }
         if advice.changes.is_empty() {
@@ -204,6 +210,8 @@ impl Verification {
             advice.remains.extend(advice.findings.iter().map(RemainingProblem::from_finding));
         } else {
             result::copy_sizes(advice.findings.iter_mut(), &self.findings());
+            advice.remains.extend(unforeseen.iter().map(RemainingProblem::from_finding));
+            advice.findings.extend(unforeseen);
             advice.findings.dyn_sort_by_key(finding_sort_key);
         }
         if let Some(reason) = &self.why_idle {

@@ -91,4 +91,28 @@ mod slow {
         let report = assert_no_worse(&servers, 2, "kubeadm");
         assert!(report.contains("Left out: "), "{report}");
     }
+
+    #[test]
+    fn a_sleep_does_not_wait_for_the_node_that_replicas_need() {
+        let hasty = Server { sleep: 0, ..Server::sound("web") };
+        let servers = [Server { placement: SHUNS_DB, ..Server::single("api") }, Server::single("db"), hasty];
+        let facts = "[pool.workers]\ncount = 2\nzones = 1\n";
+        let dir = TestDir::with_files(&[("all.yaml", &manifests(&servers)), ("facts.toml", facts)]);
+        let plan = "--facts facts.toml --to 1.35 --strategy kubeadm --accept assumed";
+        let patch = &dir.run(&format!("advise all.yaml {plan} --seeds 4 --patch fixes -o json")).json()["patch"];
+        let included = patch["included"].to_string();
+        assert!(included.contains("app.web.pre_stop") && !included.contains("app.db.replicas"), "{patch}");
+    }
+
+    #[test]
+    fn the_result_of_a_partial_patch_has_a_finding_for_each_harmed_workload() {
+        let servers = [Server { placement: APART, ..Server::single("web") }, Server::single("kept")];
+        let facts = "[pool.workers]\ncount = 1\nzones = 1\n";
+        let dir = TestDir::with_files(&[("all.yaml", &manifests(&servers)), ("facts.toml", facts)]);
+        let plan = "--facts facts.toml --to 1.35 --strategy eks-managed --accept assumed --keep app.kept";
+        let result = dir.run(&format!("advise all.yaml {plan} --seeds 4 --patch fixes -o json")).json();
+        let findings = result["findings"].as_array().expect("a list of findings");
+        let harmed = ["web", "kept"].map(|name| findings.iter().any(|it| it["workload"] == name));
+        assert_eq!(harmed, [true, true], "{findings:?}");
+    }
 }

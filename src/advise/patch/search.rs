@@ -197,13 +197,14 @@ impl PatchSearch<'_> {
         Ok(self.likeliest_causes(patched, &|name| harmed.contains(name)))
     }
 
-    /// Narrows the changes with these indexes down to those of the harmed workloads, and then to those that decide
-    /// whether their pods find a node and may leave one.
+    /// Narrows the changes with these indexes down to those of the harmed workloads, if any, and then to those that
+    /// decide whether their pods find a node and may leave one.
     pub(super) fn likeliest_causes(&self, all: Vec<usize>, is_harmed: &dyn Fn(&str) -> bool) -> Vec<usize> {
         let change = |index: &usize| &self.advice.setting_changes[*index];
         let own = all.iter().copied().filter(|index| change(index).workload().is_some_and(is_harmed)).collect_vec();
-        let placement = own.iter().copied().filter(|index| is_placement(change(index))).collect_vec();
-        [placement, own, all].into_iter().find(|indexes| !indexes.is_empty()).unwrap_or_default()
+        let suspects = if own.is_empty() { all } else { own };
+        let placement = suspects.iter().copied().filter(|index| is_placement(change(index))).collect_vec();
+        if placement.is_empty() { suspects } else { placement }
     }
 }
 
