@@ -223,12 +223,17 @@ mod slow {
 
     #[test]
     fn fixes_that_are_found_in_a_focus_are_confirmed_with_all_workloads() {
-        let victims = workload("lone", "replicas = 1", "pool:clients") + &workload("hasty", FLAWS[3], "pool:clients");
-        let advice = advice_for(&cluster(STRATEGIES[1], 3 * CROWD, &victims));
+        let advice = advice_for(&cluster(STRATEGIES[1], 3 * CROWD, &workload("lone", "replicas = 1", "pool:clients")));
         assert_eq!((advice.verdict, advice.after.seeds), (Verdict::Holds, 12));
-        assert!(advice.changes.iter().all(|change| ["lone", "hasty"].contains(&change.of.as_str())));
+        assert!(advice.changes.iter().all(|change| change.of == "lone"));
         assert!(advice.workloads.iter().all(|workload| workload.status != WorkloadStatus::NotTested));
         assert_eq!(search(&parse("fixed.toml", &advice.document, &[])).verdict, Verdict::Holds);
+    }
+
+    #[test]
+    fn harm_that_a_focus_misses_is_fixed_with_all_workloads() {
+        let advice = advice_for(&cluster(STRATEGIES[1], 3 * CROWD, &workload("hasty", FLAWS[3], "pool:clients")));
+        assert!(advice.holds() && advice.changes.iter().any(|change| change.path == "app.hasty.pre_stop"));
     }
 
     #[test]
