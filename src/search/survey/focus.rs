@@ -18,6 +18,10 @@ use crate::search::table::{MEASURED_CASES, Table};
 use crate::sim::result::focus::FocusRuns;
 use crate::world::ids::AppId;
 
+/// A focus for fixes has at least this many times fewer pods than the cluster. An estimate of what outweighs the risk
+/// of having to search again with all workloads.
+const MIN_SAVING: u64 = 2;
+
 /// The focus of a survey. Its harm is in the survey's table.
 pub(crate) struct Focus {
     pub(crate) subjects: VecSet<AppId>,
@@ -136,7 +140,7 @@ impl Survey {
         let mut subjects = timing_dependent(whole);
         subjects.extend(whole.spec.apps.ids().filter(|app| harmed.contains(&whole.spec.apps[*app].name)));
         let focused = whole.focused(&subjects);
-        (2 * pods(&focused) <= pods(whole)).then_some(focused)
+        (MIN_SAVING * pods(&focused) <= pods(whole)).then_some(focused)
     }
 }
 
