@@ -95,13 +95,13 @@ mod slow {
     #[test]
     fn a_sleep_does_not_wait_for_the_node_that_replicas_need() {
         let hasty = Server { sleep: 0, ..Server::sound("web") };
-        let servers = [Server { placement: SHUNS_DB, ..Server::single("api") }, Server::single("db"), hasty];
-        let facts = "[pool.workers]\ncount = 2\nzones = 1\n";
+        let servers = [Server::single("api"), Server::single("cart"), Server::single("mail"), hasty];
+        let facts = "[pool.workers]\ncount = 2\nzones = 1\nmax_pods = 4\n";
         let dir = TestDir::with_files(&[("all.yaml", &manifests(&servers)), ("facts.toml", facts)]);
-        let plan = "--facts facts.toml --to 1.35 --strategy kubeadm --accept assumed";
+        let plan = "--facts facts.toml --to 1.35 --strategy gke-surge --accept assumed";
         let patch = &dir.run(&format!("advise all.yaml {plan} --seeds 4 --patch fixes -o json")).json()["patch"];
         let included = patch["included"].to_string();
-        assert!(included.contains("app.web.pre_stop") && !included.contains("app.db.replicas"), "{patch}");
+        assert!(included.contains("app.api.pre_stop") && !included.contains("app.api.replicas"), "{patch}");
     }
 
     #[test]
