@@ -81,7 +81,7 @@ pub(super) fn build_import_result(
         for row in &table.lines {
             match row.origin {
                 Origin::Taken(_) => counts.taken += 1,
-                Origin::Guessed(_) => counts.guessed += 1,
+                Origin::Guessed(..) => counts.guessed += 1,
                 Origin::Asked(_) => {}
             }
         }
@@ -91,7 +91,7 @@ pub(super) fn build_import_result(
     Imported {
         scenario: render_scenario(&draft.tables, &ledger.unused, files.release_coverage(), helm, &files.file_names)
             + &gaps::render_gaps(&gaps)
-            + &super::facts::assumed::render_assumptions_toml(&draft.tables),
+            + &super::output::assumed::render(&draft.tables),
         messages,
         counts,
         apps: draft.workload_count,
@@ -175,7 +175,7 @@ impl Imported {
     fn assumes(&self, key: &str) -> bool {
         let cluster = self.tables.iter().find(|table| matches!(table.header, Header::Cluster));
         let line = cluster.and_then(|table| table.find_line_by_key(key));
-        line.is_some_and(|line| matches!(line.origin, Origin::Guessed(_)))
+        line.is_some_and(|line| matches!(line.origin, Origin::Guessed(..)))
     }
 
     fn line_with(&self, values: &str) -> String {
@@ -222,7 +222,7 @@ impl Imported {
             for row in &table.lines {
                 let (origin, detail) = match &row.origin {
                     Origin::Taken(location) => ("taken", location.format(&self.file_names)),
-                    Origin::Guessed(reason) => ("guessed", reason.clone()),
+                    Origin::Guessed(_, reason) => ("guessed", reason.clone()),
                     Origin::Asked(option) => ("asked", (*option).to_owned()),
                 };
                 let (key, value) = (if origin == "taken" { "place" } else { "reason" }, row.value.to_string());

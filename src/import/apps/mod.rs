@@ -31,6 +31,8 @@ use super::objects::{Labels, Object};
 use super::output::tables::{Header, ScenarioTable, ValueWithOrigin};
 use super::syntax::tree::{Location, YamlRef};
 use crate::config::selector::Selector;
+use crate::import::output::basis::Basis;
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::containers::{ContainerKind, ContainerRole};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,6 +115,16 @@ impl<'a> PodContainer<'a> {
     /// The dotted path of a setting such as `pre_stop`. The application's settings are in the workload's own table.
     pub(super) fn setting(&self, key: &str) -> String {
         if self.role == ContainerRole::Application { key.to_owned() } else { self.key(key) }
+    }
+
+    /// The basis of a guessed [setting](Self::setting): `own` for the application, and `other` for a further container.
+    /// Nothing rests on one that requests do not need, which is a guess of its own.
+    pub(super) fn basis(&self, own: Guess, other: Guess) -> Basis {
+        match self.role == ContainerRole::Application {
+            true => own.into(),
+            false if self.needed => other.into(),
+            false => Basis::Derived,
+        }
     }
 
     /// Whether the container declares a port with this number or name.

@@ -16,6 +16,7 @@ use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Header, LineValue, Origin, ScenarioTable, toml_int_or_percent, toml_table};
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::app::PdbRule;
 
 const MIN_AVAILABLE_KEY: &str = "min_available";
@@ -57,9 +58,10 @@ impl PdbLimit {
             Some(least) if self.key == MIN_AVAILABLE_KEY => PdbLimit {
                 key: MAX_UNAVAILABLE_KEY,
                 value: selected_pod_count.saturating_sub(least as usize).into(),
-                origin: Origin::assumed(format!(
-                    "the PodDisruptionBudget requires {least} of the {selected_pod_count} pods it selects"
-                )),
+                origin: Origin::assumed(
+                    Guess::PartialPdb,
+                    format!("the PodDisruptionBudget requires {least} of the {selected_pod_count} pods it selects"),
+                ),
             },
             Some(_) | None => self,
         }
@@ -187,9 +189,6 @@ fn pdb_limit_to_simulate(
     }
 }
 
-/// The topic of the guess that a PodDisruptionBudget for some pods of a workload limits them all.
-pub(crate) const PARTIAL_PDB: &str = "partial-pdb";
-
 fn states_limit(pdb: &Object<'_>) -> bool {
     PdbLimit::from_pdb(pdb).is_ok()
         && pdb.yaml.get("spec.minAvailable").or(pdb.yaml.get("spec.maxUnavailable")).is_some()
@@ -280,9 +279,6 @@ pub(crate) fn import_pdbs<'a>(
             [(only, _)] if !apps[*only].table.has_key("pdb") && keeps_name(*only) => {
                 let always = policy.map(|policy| ("unhealthy_pod_eviction", policy.into()));
                 apps[*only].pdb = Some(*budget);
-                if matches!(origin, Origin::Guessed(_)) {
-                    apps[*only].table.assumptions.push((PARTIAL_PDB, format!("{key} = {value}")));
-                }
                 apps[*only].table.add_line("pdb", toml_table([(key, value)].into_iter().chain(always)), origin);
                 if apps[*only].name != budget.name {
                     apps[*only].table.add_from_input("pdb_name", budget.name, location);

@@ -7,11 +7,13 @@ use super::network::client_exemptions;
 use super::network::services::{PortPurpose, Service};
 use super::settings::configured_env;
 use super::software::{args_and_env, is_controller, leader_election_enabled, name_contains_listed_word, suggests};
-use super::{App, WorkloadKind, image_name, queue_workers, scaling, stores};
+use super::{App, WorkloadKind, image_name, queue_workers, scaling};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::basis::Basis;
 use crate::import::profiles::recognized::{self, Trait};
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::role::WorkloadRole;
 
 /// A kind of stateful product, the role that it has, and its description in the generated scenario file.
@@ -55,7 +57,7 @@ pub(crate) fn add_inferred_roles(apps: &mut [App<'_>], services: &[Service<'_>],
     }
     for (app, services) in apps.iter_mut().zip(selecting) {
         if let Some(InferredWorkloadRole { role, reason }) = infer_role(app, &services, lookup) {
-            app.table.add_assumed("role", role.name(), reason);
+            app.table.add_assumed(Basis::Advice, "role", role.name(), reason);
         }
     }
 }
@@ -70,7 +72,7 @@ pub(crate) fn database<'a>(app: &App<'a>) -> Option<(YamlRef<'a>, &'a str)> {
     // An image's name is weak evidence: without clients, the pod more likely runs that database's client tools.
     let is_exposed = matches!(app.workload_kind, WorkloadKind::Deployment | WorkloadKind::StatefulSet)
         && app.has_clients()
-        && (!app.is_replicated() || app.table.assumes(stores::IN_SYNC));
+        && (!app.is_replicated() || app.table.assumes(Guess::InSync));
     app.containers().map(|it| (it, software_name_from_image(it))).find(is_database).filter(|_| is_exposed)
 }
 

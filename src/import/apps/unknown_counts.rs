@@ -6,10 +6,12 @@ use crate::base::{Collect, VecSet};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::{UnsimulatedInput, UnsimulatedInputKind, unrendered_file_id};
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, ValueWithOrigin, toml_table};
 use crate::import::syntax::fingerprint::canonical;
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 
 const REASON: &str = "the count is a variable, so a safe workload without clients stands in";
 /// The fewest replicas that can serve throughout a drain.
@@ -35,11 +37,11 @@ const COUNT_KEY_ENDINGS: [&str; 12] = [
 type FormatLocation<'f> = &'f dyn Fn(YamlRef<'_>) -> String;
 
 pub(super) fn assumed() -> ValueWithOrigin<u32> {
-    ValueWithOrigin::assumed(1, REASON)
+    ValueWithOrigin::assumed(Basis::StandIn, 1, REASON)
 }
 
 pub(in crate::import) fn is_stand_in(app: &App<'_>) -> bool {
-    app.replicas.origin == Origin::assumed(REASON)
+    app.replicas.origin.basis() == Some(Basis::StandIn)
 }
 
 /// The gaps of the objects that have a variable count: workloads, the resources from which an operator makes them, and
@@ -121,7 +123,7 @@ pub(crate) fn add_stand_ins(apps: &mut [App<'_>], budgets: &mut [ScenarioTable],
         let keeps_pdb = has_blocking_pdb(app);
         let is_counted = |key: &str| key.split('.').next().is_some_and(|table| COUNTED_TABLES.contains(&table));
         app.table.lines.retain(|line| !is_counted(&line.key) && (keeps_pdb || line.key != "pdb"));
-        app.table.assumptions.clear();
+        app.table.implied.retain(|line| !line.origin.is(Guess::SpareCopies));
         let mut is_protected = keeps_pdb;
         for budget in budgets.iter_mut().filter(|budget| names(budget.value("apps")).contains(&app.name)) {
             allow_one_eviction(budget);
@@ -132,7 +134,7 @@ pub(crate) fn add_stand_ins(apps: &mut [App<'_>], budgets: &mut [ScenarioTable],
         }
         app.replicas.value = SAFE_REPLICAS;
         if !is_protected {
-            app.table.add_assumed("pdb", toml_table([("max_unavailable", 1_u32.into())]), REASON);
+            app.table.add_assumed(Basis::StandIn, "pdb", toml_table([("max_unavailable", 1_u32.into())]), REASON);
         }
     }
 }
@@ -149,7 +151,7 @@ fn allow_one_eviction(budget: &mut ScenarioTable) {
         return;
     }
     budget.lines.retain(|line| line.key != "min_available");
-    budget.replace_line("max_unavailable", 1_u32, Origin::assumed(REASON));
+    budget.replace_line("max_unavailable", 1_u32, Origin::assumed(Basis::StandIn, REASON));
 }
 
 /// Whether it gets the requests of other workloads: as their router, or behind their Service.

@@ -10,6 +10,7 @@ use crate::import::objects::{Object, labels_at, template_lacks_containers};
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 
 /// The workloads, sorted by namespace and name, and a warning for each one that is skipped. `has_task` tells
 /// whether the user states a `task_time`, and thereby that a Job runs.
@@ -90,13 +91,15 @@ fn app_from_template<'a>(object: &Object<'a>, workload_kind: WorkloadKind) -> Re
 }
 
 /// Kubernetes advises leaving the count out if something else scales the workload, so the default may not be the truth.
-pub(crate) const NO_REPLICAS_REASON: &str = "the manifest has no `replicas`, and 1 is the API's default";
+const NO_REPLICAS_REASON: &str = "the manifest has no `replicas`, and 1 is the API's default";
 
 fn declared_replicas(object: &Object<'_>, workload_kind: WorkloadKind) -> ValueWithOrigin<u32> {
     let path = if workload_kind == WorkloadKind::Job { "spec.parallelism" } else { "spec.replicas" };
     let Some(given) = object.yaml.get(path) else {
         return match workload_kind {
-            WorkloadKind::Deployment | WorkloadKind::StatefulSet => ValueWithOrigin::assumed(1, NO_REPLICAS_REASON),
+            WorkloadKind::Deployment | WorkloadKind::StatefulSet => {
+                ValueWithOrigin::assumed(Guess::Replicas, 1, NO_REPLICAS_REASON)
+            }
             WorkloadKind::DaemonSet | WorkloadKind::Job | WorkloadKind::Pod => {
                 ValueWithOrigin::from_input(1, object.yaml.location_of("spec"))
             }

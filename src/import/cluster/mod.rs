@@ -23,6 +23,8 @@ use super::output::gaps::UnsimulatedInput;
 use super::output::tables::{Header, LineValue, Origin, ScenarioTable, TomlLine, UnsupportedField, ValueWithOrigin};
 use super::syntax::tree::{Location, YamlRef};
 use crate::base::{Collect, Version};
+use crate::import::output::basis::Basis;
+use crate::scenario::guesses::row::Guess;
 use pool::{Format, MAX_POOL_NODES, NodePool};
 use readers::nodes::LiveNode;
 use readers::terraform::plan;
@@ -104,7 +106,7 @@ impl UpgradeTool {
     }
 
     pub(super) fn from_assumed_name(tool_name: &'static str, reason: &str) -> UpgradeTool {
-        UpgradeTool { name: ValueWithOrigin::assumed(tool_name, reason), setting_lines: Vec::new() }
+        UpgradeTool { name: ValueWithOrigin::assumed(Guess::Strategy, tool_name, reason), setting_lines: Vec::new() }
     }
 }
 
@@ -140,7 +142,8 @@ fn start_before_definition(cluster: &mut Cluster, objects: &[Object<'_>], reques
     let defined = cluster.version.take_if(|it| it.is_read() && it.value.has_minor_of(target))?;
     let text = format!("the cluster's definition already has {}, so the upgrade to it is simulated", defined.value);
     let help = "name the version that runs with --from, or raise --to to test the next upgrade";
-    cluster.version = Some(ValueWithOrigin::assumed(before, "the minor version before that of the definition"));
+    cluster.version =
+        Some(ValueWithOrigin::assumed(Basis::Version, before, "the minor version before that of the definition"));
     cluster.target_version = Some(defined);
     let is_stated = request.start_version.is_some() || request.facts.is_some_and(|facts| facts.from.is_some());
     (!is_stated).then(|| Message::warning(code::DOUBTFUL, "", text).with_help(help))
@@ -164,7 +167,8 @@ impl Cluster {
     /// The number of zones that have workers.
     pub(super) fn zone_count(&self) -> ValueWithOrigin<u32> {
         let counts = self.pools.iter().filter_map(|pool| pool.zone_count.clone());
-        let mut widest = counts.max_by_key(|count| count.value).unwrap_or(ValueWithOrigin::assumed(1, "no pool"));
+        let mut widest =
+            counts.max_by_key(|count| count.value).unwrap_or(ValueWithOrigin::assumed(Basis::Derived, 1, "no pool"));
         let names = self.pools.iter().flat_map(|pool| &pool.zone_names).collect_set();
         widest.value = widest.value.max(names.len() as u32);
         widest

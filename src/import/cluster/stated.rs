@@ -3,6 +3,7 @@
 use super::Cluster;
 use crate::base::Version;
 use crate::config::taint::Taint;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{Origin, TomlLine, ValueWithOrigin};
 use crate::import::syntax::tree::Location;
 use crate::import::syntax::versions::{DEFAULT_START_VERSION, parse_partial_version};
@@ -51,10 +52,12 @@ impl<'o> Statements<'o> {
         match (&cluster.version, self.target_version) {
             (Some(known), _) => known.clone(),
             (None, Some(to)) if to.minor > 0 => ValueWithOrigin::assumed(
+                Basis::Version,
                 Version::new(to.major, to.minor - 1, 0),
                 "no version found in the input; using the minor version before --to",
             ),
             (None, _) => ValueWithOrigin::assumed(
+                Basis::Version,
                 DEFAULT_START_VERSION,
                 "no version found in the input; using a recent minor version",
             ),

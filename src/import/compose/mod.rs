@@ -33,6 +33,9 @@ use super::profiles::ProductProfiles;
 use super::profiles::products::DetectedInstallations;
 use super::syntax::tree::{Location, YamlRef};
 use crate::base::{Collect, Version};
+use crate::import::apps::network::requests;
+use crate::import::output::basis::Basis;
+use crate::scenario::guesses::row::Guess;
 use upgrade_plan::{UpgradeRequest, start_version};
 
 /// The warning for an input without clients, which a report says by itself.
@@ -238,6 +241,7 @@ fn convert_workloads<'p, 'a>(
     messages.extend(termination::import_pod_termination(&mut apps, &context));
     apps.iter_mut().for_each(|app| start::import_container_starts(app, lookup));
     products.add_replication_settings(&mut apps);
+    apps.iter_mut().for_each(|app| requests::assume_request_times(&mut app.table));
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
     facts.iter().for_each(|facts| facts.apply_balancer_facts(&mut apps, &mut messages));
     for app in apps.iter_mut().filter(|app| request.has_task(&app.object, &app.name)) {
@@ -352,12 +356,12 @@ fn build_cluster_table(
         None if cluster.settings.iter().any(|line| line.key == "control_plane.replicas") => {}
         None => {
             let reason = "managed control plane (no control-plane nodes found in the input)";
-            table.add_assumed("control_plane.replicas", 3, reason);
+            table.add_assumed(Guess::PlaneCount, "control_plane.replicas", 3, reason);
         }
     }
     inventory.write_control_plane(cluster, &mut table);
     let reason = "a pod that fits on no node stays Pending, as in Kubernetes";
-    table.add_assumed("allow_pending_pods", true, reason);
+    table.add_assumed(Basis::Default, "allow_pending_pods", true, reason);
     table.lines.extend(cluster.settings.iter().cloned());
     table.unsupported_fields.splice(0..0, cluster.unsupported_fields.iter().cloned());
     table.unused.splice(0..0, cluster.unused.iter().cloned());
@@ -367,7 +371,9 @@ fn build_cluster_table(
 
 fn build_node_pool_table(pool: &NodePool, inventory: &NodeInventory) -> ScenarioTable {
     let mut table = ScenarioTable::new(Header::NodePool);
-    let origin = pool.defined_at.map_or_else(|| Origin::assumed("no node pool found in the input"), Origin::Taken);
+    let origin = pool
+        .defined_at
+        .map_or_else(|| Origin::assumed(Basis::Scaffold, "no node pool found in the input"), Origin::Taken);
     table.add_line("name", &pool.name, origin);
     let rows = [
         ("count", &pool.count),
@@ -410,7 +416,7 @@ fn client_node_pool_table() -> ScenarioTable {
         ("runs_apps", false.into(), "the nodes that host simulated clients run no workloads"),
         ("in_load_balancer", false.into(), "the nodes that host simulated clients are not load balancer targets"),
     ] {
-        table.add_assumed(key, value, reason);
+        table.add_assumed(Basis::Scaffold, key, value, reason);
     }
     table
 }

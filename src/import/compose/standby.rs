@@ -9,6 +9,7 @@ use crate::import::apps::App;
 use crate::import::apps::scheduling::node_sizing;
 use crate::import::cluster::Cluster;
 use crate::import::cluster::pool::{MAX_POOL_NODES, NodePool};
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{UnsupportedField, ValueWithOrigin};
 use crate::world::cluster::World;
 
@@ -39,7 +40,8 @@ pub(in crate::import) fn settle_pools(cluster: &mut Cluster, apps: &[App<'_>], r
             continue;
         }
         let mut filled = cluster.pools.clone();
-        filled[index].count = Some(ValueWithOrigin::assumed(1, "the pool is empty, but the autoscaler would fill it"));
+        filled[index].count =
+            Some(ValueWithOrigin::assumed(Basis::Derived, 1, "the pool is empty, but the autoscaler would fill it"));
         let after = pending_with(&filled);
         if has_no_nodes || total(&after) < total(&unplaced) {
             cluster.pools = filled;

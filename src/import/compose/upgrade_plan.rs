@@ -7,10 +7,12 @@ use crate::import::cluster::{Cluster, UpgradeTool};
 use crate::import::facts::FactsFile;
 use crate::import::message::{Message, code};
 use crate::import::objects::Object;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{Header, Origin, ScenarioTable, TomlLine, ValueWithOrigin};
 use crate::import::sources::files::ServerVersion;
 use crate::import::syntax::versions::{next_minor, parse_partial_version, parse_version_option};
 use crate::scenario::commands::manifests::RunbookMarks;
+use crate::scenario::guesses::row::Guess;
 use crate::strategy::catalog;
 
 /// The upgrade that the user asked for, and the other inputs that do not come from Kubernetes objects.
@@ -92,7 +94,7 @@ pub(in crate::import) fn top_level_scenario_table(cluster: &Cluster) -> Scenario
         Some(name) => {
             table.add_line("name", crate::import::output::naming::to_dns_label(&name.value), name.origin.clone())
         }
-        None => table.add_assumed("name", UNNAMED_CLUSTER, "no cluster name found in the input"),
+        None => table.add_assumed(Basis::Scaffold, "name", UNNAMED_CLUSTER, "no cluster name found in the input"),
     }
     table
 }
@@ -109,7 +111,9 @@ fn target_version(from: Version, cluster: &Cluster, request: &UpgradeRequest<'_>
         (Some(to), _) if is_patch_of(from, to) => ValueWithOrigin { value: from, origin: Origin::Asked("--to") },
         (Some(to), _) => ValueWithOrigin { value: to, origin: Origin::Asked("--to") },
         (None, Some(planned)) => planned.clone(),
-        (None, None) => ValueWithOrigin::assumed(next_minor(from), "next minor version; change with --to"),
+        (None, None) => {
+            ValueWithOrigin::assumed(Basis::Version, next_minor(from), "next minor version; change with --to")
+        }
     }
 }
 
@@ -117,7 +121,7 @@ fn target_version(from: Version, cluster: &Cluster, request: &UpgradeRequest<'_>
 pub(in crate::import) fn assumed_target(cluster: &Cluster, request: &UpgradeRequest<'_>) -> Option<Version> {
     let from = start_version(cluster, request);
     let to = target_version(from.value, cluster, request);
-    [from.origin, to.origin].iter().all(|origin| matches!(origin, Origin::Guessed(_))).then_some(to.value)
+    [from.origin, to.origin].iter().all(|origin| matches!(origin, Origin::Guessed(..))).then_some(to.value)
 }
 
 pub(in crate::import) fn add_version_keys(table: &mut ScenarioTable, cluster: &Cluster, request: &UpgradeRequest<'_>) {
@@ -136,7 +140,10 @@ const FALLBACK_UPGRADE_STRATEGY: &str = "eks-managed";
 fn detected_tool(cluster: &Cluster) -> UpgradeTool {
     cluster.strategy.clone().unwrap_or_else(|| {
         let reason = "the input names no provider or upgrade tool; change with --strategy";
-        UpgradeTool { name: ValueWithOrigin::assumed(FALLBACK_UPGRADE_STRATEGY, reason), setting_lines: Vec::new() }
+        UpgradeTool {
+            name: ValueWithOrigin::assumed(Guess::Strategy, FALLBACK_UPGRADE_STRATEGY, reason),
+            setting_lines: Vec::new(),
+        }
     })
 }
 
@@ -152,8 +159,8 @@ pub(in crate::import) fn choose_strategy<'o>(
     let defining = cluster.defining_tool.clone().filter(|tool| tool.value == detected.value);
     let name = first_some([cluster.stated_strategy.clone(), defining]).unwrap_or(detected);
     match &name.origin {
-        Origin::Guessed(evidence) => {
-            ValueWithOrigin::assumed(name.value, format!("this upgrade tool, because {evidence}"))
+        Origin::Guessed(_, evidence) => {
+            ValueWithOrigin::assumed(Guess::Strategy, name.value, format!("this upgrade tool, because {evidence}"))
         }
         Origin::Taken(_) | Origin::Asked(_) => name,
     }
@@ -184,7 +191,7 @@ pub(in crate::import) fn build_strategy_table(
     let from = start_version(cluster, request).value;
     let to = target_version(from, cluster, request).value;
     if to.major == from.major && to.minor > from.minor + 1 {
-        table.add_assumed("hops", "each-minor", "the control plane cannot skip minor versions");
+        table.add_assumed(Basis::Derived, "hops", "each-minor", "the control plane cannot skip minor versions");
     }
     table
 }

@@ -2,10 +2,10 @@
 
 use super::workloads::{UserOverridesByWorkload, with_gap};
 use crate::import::apps::App;
-use crate::import::apps::network::balancers::{CONTROLLER_ASSUMPTION, CONTROLLER_KEY, HEALTH_CHECK_FIELD, POLICY_KEY};
-use crate::import::facts::assumed::assumed_line;
+use crate::import::apps::network::balancers::{CONTROLLER_KEY, HEALTH_CHECK_FIELD, POLICY_KEY};
 use crate::import::message::Message;
 use crate::import::output::tables::{Origin, TomlLine};
+use crate::scenario::guesses::row::Guess;
 
 const PRESET_KEY: &str = "load_balancer.preset";
 /// The presets of the load balancers that the AWS Load Balancer Controller can manage.
@@ -16,8 +16,7 @@ impl UserOverridesByWorkload<'_> {
         for (index, app) in apps.iter_mut().enumerate() {
             let own = self.entries.get(&index).map(|entry| entry.overrides).filter(|it| !it.balancer.is_empty());
             let mut facts = own.map(|own| own.balancer.clone()).unwrap_or_default();
-            let is_guessed =
-                assumed_line(&app.table, PRESET_KEY).is_some() && facts.iter().all(|it| it.key != PRESET_KEY);
+            let is_guessed = app.table.is_assumed(PRESET_KEY) && facts.iter().all(|it| it.key != PRESET_KEY);
             for fact in self.patterns_of(app).into_iter().flat_map(|pattern| &pattern.balancer).filter(|_| is_guessed) {
                 if facts.iter().all(|known| known.key != fact.key) {
                     facts.push(fact.clone());
@@ -76,5 +75,7 @@ fn forget_imported(app: &mut App<'_>, preset: &str) {
         _ => is_other && (key.starts_with("l2_") || key.starts_with("load_balancer.")),
     };
     app.table.lines.retain(|line| !is_obsolete(&line.key));
-    app.table.assumptions.retain(|(topic, _)| !is_other || *topic != CONTROLLER_ASSUMPTION);
+    if is_other {
+        app.table.settle(Guess::BalancerController, PRESET_KEY);
+    }
 }

@@ -6,10 +6,11 @@ use crate::base::{Collect, DynSort};
 use crate::import::apps::App;
 use crate::import::apps::network::clients;
 use crate::import::apps::scheduling::live;
-use crate::import::facts::assumed::assumed_line;
 use crate::import::message::Message;
+use crate::import::output::basis::Basis;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, TomlLine};
+use crate::scenario::guesses::row::Guess;
 
 const CLIENT_TRAFFIC_TOML_KEY_PREFIX: &str = "traffic.";
 /// The value of a client group's `from` key that places its simulated clients on a dedicated node pool in the cluster.
@@ -26,7 +27,12 @@ impl ClientGroup {
     fn new(name: String, client_location: &str, origin: Origin) -> ClientGroup {
         let mut table = ScenarioTable::default();
         table.add_line("from", client_location, origin);
-        table.add_assumed("rps", clients::ASSUMED_CLIENT_RPS, "the facts file gives no request rate");
+        table.add_assumed(
+            Guess::RequestRate,
+            "rps",
+            clients::ASSUMED_CLIENT_RPS,
+            "the facts file gives no request rate",
+        );
         ClientGroup { name, table }
     }
 
@@ -46,7 +52,7 @@ impl ClientGroup {
     /// Whether a fact may fill `key`: an assumed `rps`, or any other key that is unset, unless these are DNS clients.
     fn guesses(&self, key: &str) -> bool {
         match key {
-            "rps" => assumed_line(&self.table, key).is_some(),
+            "rps" => self.table.is_assumed(key),
             _ => !self.table.has_key(key) && !self.table.has_key("dns_queries"),
         }
     }
@@ -56,15 +62,19 @@ impl ClientGroup {
         let ClientGroup { name, mut table } = self;
         match table.find_line_by_key("connections").cloned() {
             None if table.has_key("dns_queries") => {}
-            None => table.add_assumed("connections", "new", "the facts file gives no client type"),
+            None => table.add_assumed(Guess::KeepAlive, "connections", "new", "the facts file gives no client type"),
             Some(row) if row.value.as_str() == Some("new") => {}
             Some(row) => {
                 table.lines.retain(|row| row.key != "dns_queries");
                 table.replace_line("connections", "kept-alive", row.origin);
-                table.replace_line("pool", "last-used", Origin::assumed("the connection pool of most HTTP clients"));
+                table.replace_line(
+                    "pool",
+                    "last-used",
+                    Origin::assumed(Basis::Default, "the connection pool of most HTTP clients"),
+                );
                 if !table.has_key("idempotent") {
                     let reason = "some requests, such as POST, are not resent";
-                    table.add_assumed("idempotent", false, reason);
+                    table.add_assumed(Basis::Worst, "idempotent", false, reason);
                 }
             }
         }
@@ -96,7 +106,7 @@ impl UserOverridesByWorkload<'_> {
                 continue;
             }
             if groups.iter().all(|group| !group.guesses("rps")) {
-                app.table.assumed_port = None;
+                app.table.settle(Guess::ServingPort, "port");
             }
             app.table.lines.retain(|row| !row.key.starts_with(CLIENT_TRAFFIC_TOML_KEY_PREFIX));
             let sends = |group: &ClientGroup| group.table.value("rps").is_some_and(|rps| rps.as_f64() != Some(0.0));
@@ -169,7 +179,7 @@ fn fill<'a>(groups: &mut [ClientGroup], facts: &WorkloadOverrides, find: &dyn Fn
 
 /// Removes the clients that were assumed only because the workload declares a port.
 fn drop_unexposed_clients(table: &mut ScenarioTable) {
-    if table.assumed_port.take().is_some() {
+    if table.settle(Guess::ServingPort, "port") {
         table.lines.retain(|row| !row.key.starts_with(CLIENT_TRAFFIC_TOML_KEY_PREFIX));
     }
 }

@@ -4,7 +4,6 @@
 //! records the line that it came from. A stored or hashed scenario therefore includes these values.
 
 mod accept;
-pub(super) mod assumed;
 mod balancers;
 mod clients;
 pub(super) mod cluster;

@@ -8,9 +8,9 @@ use super::{WorkloadOverrides, WorkloadRef, settings};
 use crate::base::{Collect, DynSort};
 use crate::config::nearest;
 use crate::import::apps::{App, PodContainer};
-use crate::import::facts::assumed::{assumed_line, assumes_latency};
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::TomlLine;
+use crate::scenario::guesses::row::Guess;
 
 /// The settings for which the scenario's default is the import's guess.
 const DEFAULTED_KEYS: [&str; 5] = ["image_pull", "shutdown_timeout", "task_time", "max_downtime", "max_exposed"];
@@ -72,15 +72,15 @@ impl<'f> UserOverridesByWorkload<'f> {
 fn is_guessed(app: &App<'_>, part: Option<&PodContainer<'_>>, fact: &TomlLine) -> bool {
     let table = &app.table;
     let key = scenario_key(part, &fact.key);
-    let is_unverified = |key: &String| table.unverified_hooks.contains(key);
+    let is_unverified = |key: &String| table.has_unverified_hook(key);
     match fact.key.as_str() {
-        "latency" => assumes_latency(table),
+        "latency" => table.assumes(Guess::Latency),
         "has_sleep" => is_unverified(&scenario_key(part, "pre_stop")),
         // The duration of a sidecar's hook confirms that the hook works.
         "pre_stop" if key != fact.key && is_unverified(&key) => table.value(&key) == Some(&fact.value),
         name if DEFAULTED_KEYS.contains(&name) && !table.has_key(&key) => true,
         // Replication estimates come from a product profile, so a pattern does not replace them.
         name if name.starts_with("replication.") => false,
-        name => settings::find(name).map_or_else(|| assumed_line(table, &key).is_some(), |it| (it.is_guessed)(table)),
+        name => settings::find(name).map_or_else(|| table.is_assumed(&key), |it| it.is_guessed(table)),
     }
 }

@@ -1,13 +1,12 @@
 //! The facts about a workload that answer one guess of the import, and have no use without it.
 
-use crate::import::apps::pdbs::PARTIAL_PDB;
-use crate::import::apps::scheduling::volumes::{COMMON_CLAIM_REASON, SHARED_CLAIM_REASON};
-use crate::import::facts::assumed::{assumed_line, assumes_cpu_time};
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, TomlLine, toml_table};
+use crate::scenario::guesses::row::Guess;
 
 pub(super) struct Setting {
     key: &'static str,
-    pub(super) is_guessed: fn(&ScenarioTable) -> bool,
+    /// The guesses that it answers.
+    guesses: &'static [Guess],
     pub(super) apply: fn(&mut ScenarioTable, &TomlLine),
     /// Why a workload without the guess has no use for the fact, and what to do instead.
     pub(super) unused: (&'static str, &'static str),
@@ -16,38 +15,41 @@ pub(super) struct Setting {
 const SETTINGS: &[Setting] = &[
     Setting {
         key: "cpu_time",
-        is_guessed: assumes_cpu_time,
-        apply: |table, fact| set_entry(table, "hpa", "cpu_time", fact),
+        guesses: &[Guess::CpuTime],
+        apply: |table, fact| {
+            set_entry(table, "hpa", "cpu_time", fact);
+            table.settle(Guess::CpuTime, "hpa.cpu_time");
+        },
         unused: ("has no clients, or no autoscaler on CPU", "only such an autoscaler depends on it"),
     },
     Setting {
         key: "shared_claim",
-        is_guessed: |table| {
-            let reasons = [SHARED_CLAIM_REASON, COMMON_CLAIM_REASON].map(Origin::assumed);
-            table.find_line_by_key("volume").is_some_and(|line| reasons.contains(&line.origin))
-        },
+        guesses: &[Guess::Claim, Guess::SharedClaim, Guess::CommonClaim],
         apply: |table, fact| {
             let volume = if fact.value.is_true() { "none".into() } else { toml_table([]) };
             table.replace_line("volume", volume, fact.origin.clone());
         },
-        unused: ("shares no claim that the input lacks", "add the PersistentVolumeClaim to the input instead"),
+        unused: ("mounts no claim that the input lacks", "add the PersistentVolumeClaim to the input instead"),
     },
     Setting {
         key: "native_sidecar",
-        is_guessed: |table| assumed_line(table, "sidecar").is_some(),
+        guesses: &[Guess::NativeSidecar],
         apply: |table, fact| set_entry(table, "sidecar", "native", fact),
         unused: ("has no mesh proxy of unknown kind", "the manifests settle this"),
     },
     Setting {
         key: "max_unavailable",
-        is_guessed: |table| table.assumes(PARTIAL_PDB),
-        apply: |table, fact| {
-            set_entry(table, "pdb", "max_unavailable", fact);
-            table.assumptions.retain(|(topic, _)| *topic != PARTIAL_PDB);
-        },
+        guesses: &[Guess::PartialPdb],
+        apply: |table, fact| set_entry(table, "pdb", "max_unavailable", fact),
         unused: ("has no PodDisruptionBudget for only some of its pods", "edit the PodDisruptionBudget instead"),
     },
 ];
+
+impl Setting {
+    pub(super) fn is_guessed(&self, table: &ScenarioTable) -> bool {
+        self.guesses.iter().any(|guess| table.assumes(*guess))
+    }
+}
 
 pub(super) fn find(key: &str) -> Option<&'static Setting> {
     SETTINGS.iter().find(|setting| setting.key == key)
@@ -60,7 +62,7 @@ fn set_entry(table: &mut ScenarioTable, name: &str, key: &str, fact: &TomlLine) 
         entries.retain(|(known, _)| known != key);
         entries.push((key.to_owned(), fact.value.clone()));
     }
-    if matches!(line.origin, Origin::Guessed(_)) {
+    if matches!(line.origin, Origin::Guessed(..)) {
         line.origin = fact.origin.clone();
     }
 }

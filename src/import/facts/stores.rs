@@ -2,8 +2,8 @@
 
 use super::workloads::{UserOverridesByWorkload, with_gap};
 use crate::import::apps::App;
-use crate::import::apps::stores::{IN_SYNC, SPARE_COPIES};
 use crate::import::message::Message;
+use crate::scenario::guesses::row::Guess;
 
 pub(super) const SPARE_COPIES_KEY: &str = "spare_copies";
 const CATCH_UP_KEY: &str = "replication.catch_up";
@@ -15,12 +15,11 @@ impl UserOverridesByWorkload<'_> {
             let own = self.entries.get(&index).map(|entry| entry.overrides);
             let entries = own.into_iter().chain(self.patterns_of(app));
             let mut facts = entries.flat_map(|entry| &entry.process_settings);
-            if let Some(fact) = facts.clone().find(|it| it.key == CATCH_UP_KEY && app.table.assumes(IN_SYNC)) {
+            if let Some(fact) = facts.clone().find(|it| it.key == CATCH_UP_KEY && app.table.assumes(Guess::InSync)) {
                 app.table.replace_line(CATCH_UP_KEY, fact.value.clone(), fact.origin.clone());
-                app.table.assumptions.retain(|(topic, _)| *topic != IN_SYNC);
             }
-            if let Some(fact) = facts.find(|it| it.key == SPARE_COPIES_KEY && app.table.assumes(SPARE_COPIES)) {
-                app.table.assumptions.retain(|(topic, _)| *topic != SPARE_COPIES);
+            if let Some(fact) = facts.find(|it| it.key == SPARE_COPIES_KEY && app.table.assumes(Guess::SpareCopies)) {
+                app.table.settle(Guess::SpareCopies, "role");
                 if !fact.value.is_true() {
                     app.table.replace_line("replication.copies", 1_u32, fact.origin.clone());
                     app.table.replace_line("replication.min_in_sync", 1_u32, fact.origin.clone());

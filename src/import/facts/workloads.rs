@@ -4,11 +4,10 @@ use super::stores::SPARE_COPIES_KEY;
 use super::{ContainerFacts, FactsFile, MAX_HINTS, WorkloadOverrides, WorkloadRef, did_you_mean_hint, settings};
 use crate::base::{Collect, VecMap};
 use crate::import::apps::lifecycle::hooks::hook_only_sleeps;
-use crate::import::apps::lifecycle::sigterm::REACTION_ASSUMPTIONS;
 use crate::import::apps::{App, PodContainer};
 use crate::import::message::{Message, code};
 use crate::import::output::gaps::UnsimulatedInput;
-use crate::import::output::tables::{Origin, ScenarioTable, TomlLine};
+use crate::import::output::tables::{ScenarioTable, TomlLine};
 use crate::import::syntax::tree::Location;
 
 /// The entries of a facts file that name a workload of the input.
@@ -148,7 +147,7 @@ impl<'f> UserOverridesByWorkload<'f> {
         at: Location,
     ) -> Option<Message> {
         if let Some(setting) = settings::find(&fact.key) {
-            if !(setting.is_guessed)(&app.table) {
+            if !setting.is_guessed(&app.table) {
                 return Some(self.unused(app, fact, at, setting.unused));
             }
             (setting.apply)(&mut app.table, fact);
@@ -156,14 +155,14 @@ impl<'f> UserOverridesByWorkload<'f> {
         }
         let key = scenario_key(part, &fact.key);
         let existing = app.table.lines.iter().position(|row| row.key == key);
-        let is_assumed = existing.is_some_and(|at| matches!(app.table.lines[at].origin, Origin::Guessed(_)));
+        let is_assumed = app.table.is_assumed(&key);
         let (is_true, is_alone) = (fact.value.is_true(), app.parts.len() == 1);
         let hook = part.and_then(|part| part.yaml.get("lifecycle.preStop"));
         let why = match fact.key.as_str() {
             SPARE_COPIES_KEY => return None,
             // Repeating the duration confirms that the hook works.
-            "pre_stop" if app.table.unverified_hooks.contains(&key) && app.table.value(&key) == Some(&fact.value) => {
-                app.table.unverified_hooks.retain(|hook| *hook != key);
+            "pre_stop" if app.table.has_unverified_hook(&key) && app.table.value(&key) == Some(&fact.value) => {
+                app.table.verify_hook(&key);
                 return None;
             }
             "pre_stop" if !is_assumed && hook.is_none_or(hook_only_sleeps) => {
@@ -177,7 +176,7 @@ impl<'f> UserOverridesByWorkload<'f> {
             }
             "has_sleep" => {
                 let key = key.replace("has_sleep", "pre_stop");
-                app.table.unverified_hooks.retain(|hook| *hook != key);
+                app.table.verify_hook(&key);
                 if !is_true {
                     app.table.replace_line(&key, "0s", fact.origin.clone());
                 }
@@ -186,7 +185,8 @@ impl<'f> UserOverridesByWorkload<'f> {
             "needed" if is_alone && is_true => return None,
             "needed" if is_alone => ("has no other container", "only one of several containers can be unneeded"),
             _ => {
-                app.table.assumptions.retain(|(topic, _)| !REACTION_ASSUMPTIONS.contains(topic) || key != "on_sigterm");
+                // Whether a store has spare copies does not follow from its role.
+                app.table.implied.retain(|line| line.key != key || key == "role");
                 let line = TomlLine { key, ..fact.clone() };
                 match existing {
                     Some(at) => app.table.lines[at] = line,

@@ -3,12 +3,14 @@
 
 use std::fmt;
 
+use super::basis::Basis;
 use super::gaps::UnsimulatedInput;
 use crate::base::Collect;
 use crate::config::printed::{printed_key, printed_string, printed_value};
 use crate::config::{Value, escaped};
 use crate::import::objects::Definition;
 use crate::import::syntax::tree::{Location, YamlRef};
+use crate::scenario::guesses::row::Guess;
 
 /// The source of a value in an imported scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,14 +18,34 @@ pub(crate) enum Origin {
     /// Read from this location in the input.
     Taken(Location),
     /// Assumed for this reason, because the input does not specify it.
-    Guessed(String),
+    Guessed(Basis, String),
     /// The value was set by the command-line option that this variant holds.
     Asked(&'static str),
 }
 
 impl Origin {
-    pub(crate) fn assumed(reason: impl Into<String>) -> Origin {
-        Origin::Guessed(reason.into())
+    pub(crate) fn assumed(basis: impl Into<Basis>, reason: impl Into<String>) -> Origin {
+        Origin::Guessed(basis.into(), reason.into())
+    }
+
+    /// `None` unless the value is assumed.
+    pub(crate) const fn basis(&self) -> Option<Basis> {
+        match self {
+            Origin::Guessed(basis, _) => Some(*basis),
+            Origin::Taken(_) | Origin::Asked(_) => None,
+        }
+    }
+
+    pub(crate) fn is(&self, guess: Guess) -> bool {
+        self.basis() == Some(Basis::Topic(guess))
+    }
+
+    /// The origin of a value that follows from this one. If that is assumed, the new value has `basis`.
+    pub(crate) fn passed_on(self, basis: impl Into<Basis>) -> Origin {
+        match self {
+            Origin::Guessed(_, reason) => Origin::assumed(basis, reason),
+            Origin::Taken(_) | Origin::Asked(_) => self,
+        }
     }
 }
 
@@ -39,8 +61,8 @@ impl<T> ValueWithOrigin<T> {
         ValueWithOrigin { value, origin: Origin::Taken(location) }
     }
 
-    pub(crate) fn assumed(value: T, reason: impl Into<String>) -> ValueWithOrigin<T> {
-        ValueWithOrigin { value, origin: Origin::assumed(reason) }
+    pub(crate) fn assumed(basis: impl Into<Basis>, value: T, reason: impl Into<String>) -> ValueWithOrigin<T> {
+        ValueWithOrigin { value, origin: Origin::assumed(basis, reason) }
     }
 
     pub(crate) const fn is_read(&self) -> bool {
@@ -207,12 +229,8 @@ pub(crate) struct ScenarioTable {
     pub(crate) unused: Vec<String>,
     /// Objects that the input refers to but does not contain, where that is not a gap. One phrase each.
     pub(crate) left_out: Vec<String>,
-    /// The port on which the workload is assumed to have clients, although no Service selects it.
-    pub(crate) assumed_port: Option<LineValue>,
-    /// The `pre_stop` keys of the hooks that run a program which the image may lack.
-    pub(crate) unverified_hooks: Vec<String>,
-    /// Further entries of `[assumed]` for the workload: a topic, and the assumed setting as TOML.
-    pub(crate) assumptions: Vec<(&'static str, String)>,
+    /// The guesses that are not written as lines: defaults of the scenario, and second doubts about a written value.
+    pub(crate) implied: Vec<TomlLine>,
     /// Advice that is written as comments at the end of the table: a sentence, and a TOML line that the user could add.
     pub(crate) hint: Option<(String, String)>,
 }
@@ -236,8 +254,24 @@ impl ScenarioTable {
         self.add_line(key, value, Origin::Taken(location));
     }
 
-    pub(crate) fn add_assumed(&mut self, key: &str, value: impl Into<LineValue>, reason: impl Into<String>) {
-        self.add_line(key, value, Origin::assumed(reason));
+    pub(crate) fn add_assumed(
+        &mut self,
+        basis: impl Into<Basis>,
+        key: &str,
+        value: impl Into<LineValue>,
+        reason: impl Into<String>,
+    ) {
+        self.add_line(key, value, Origin::assumed(basis, reason));
+    }
+
+    /// Records a guess that no line of its own stands for.
+    pub(crate) fn imply(&mut self, guess: Guess, key: &str, value: impl Into<LineValue>) {
+        self.implied.push(TomlLine::new(key, value, Origin::assumed(guess, "")));
+    }
+
+    /// Removes the implied guess about `key`, and returns whether there was one.
+    pub(crate) fn settle(&mut self, guess: Guess, key: &str) -> bool {
+        self.implied.extract_if(.., |line| line.origin.is(guess) && line.key == key).count() > 0
     }
 
     pub(crate) fn add_sourced_number(&mut self, key: &str, number: &ValueWithOrigin<u32>) {
@@ -256,8 +290,26 @@ impl ScenarioTable {
         self.find_line_by_key(key).map(|line| &line.value)
     }
 
-    pub(crate) fn assumes(&self, topic: &str) -> bool {
-        self.assumptions.iter().any(|(known, _)| *known == topic)
+    pub(crate) fn assumes(&self, guess: Guess) -> bool {
+        self.lines.iter().chain(&self.implied).any(|line| line.origin.is(guess))
+    }
+
+    /// Whether the line of `key` has an assumed value.
+    pub(crate) fn is_assumed(&self, key: &str) -> bool {
+        self.find_line_by_key(key).is_some_and(|line| line.origin.basis().is_some())
+    }
+
+    /// Whether the hook of this `pre_stop` key runs a program which the image may lack.
+    pub(crate) fn has_unverified_hook(&self, key: &str) -> bool {
+        self.implied.iter().any(|line| line.key == key)
+    }
+
+    pub(crate) fn verify_hook(&mut self, key: &str) {
+        self.implied.retain(|line| line.key != key);
+    }
+
+    pub(crate) fn has_clients(&self) -> bool {
+        self.lines.iter().any(|line| line.key.starts_with("traffic."))
     }
 
     pub(crate) fn has_key(&self, key: &str) -> bool {

@@ -73,7 +73,7 @@ fn write_commented_line(text: &mut String, row: &TomlLine, header: &Header, file
     let line = format!("{} = {}", row.key, toml_value_with_unit(row, header));
     let origin = match &row.origin {
         Origin::Taken(location) => format!("read {}", location.format(file_names)),
-        Origin::Guessed(reason) => format!("assumed: {}", escaped(reason)),
+        Origin::Guessed(_, reason) => format!("assumed: {}", escaped(reason)),
         Origin::Asked(option) => format!("set by {option}"),
     };
     let _ = match line.chars().count() + origin.chars().count() + 4 > MAX_TOML_LINE_WIDTH {

@@ -18,6 +18,7 @@ use crate::import::message::{Message, code};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::objects::{Object, ObjectId};
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, toml_array};
 use crate::import::syntax::pattern::GlobPattern;
@@ -360,7 +361,7 @@ impl<'p, 'a> DetectedInstallations<'p, 'a> {
                 let has_bare_pods = app.object.kind == Kind::Pod && app.workload_kind == WorkloadKind::StatefulSet;
                 if has_bare_pods && !app.table.has_key("pod_management") {
                     let reason = "an operator replaces each pod on its own";
-                    app.table.add_assumed("pod_management", "Parallel", reason);
+                    app.table.add_assumed(Basis::Default, "pod_management", "Parallel", reason);
                 }
             }
         }

@@ -6,10 +6,22 @@ use super::operator_rule::{LiteralOrComputedValue, ReplicationAndOperatorRule, S
 use crate::config::table::value_of;
 use crate::config::{CatalogEntry, Diagnostics, Reader, Setting, SettingKind, SettingValues, Table, Value};
 use crate::import::objects::Object;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, Origin, TomlLine};
 use crate::import::syntax::tree::Location;
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::operator_keys::REPLICATION_SETTINGS_SCHEMA;
+
+/// The settings that differ between installations, so that a profile can only estimate them. Its other values are the
+/// product's defaults.
+const ESTIMATED_KEYS: [(&str, Guess); 5] = [
+    ("replication.catch_up", Guess::CatchUp),
+    ("replication.client_retry", Guess::ClientRetry),
+    ("replication.copies", Guess::Copies),
+    ("replication.failover_time", Guess::Failover),
+    ("replication.switchover_time", Guess::Switchover),
+];
 
 /// Prefixes of the settings that every workload of an installation gets, and not only its main one.
 const SHARED_KEY_PREFIXES: [&str; 2] = ["operator.resource", "operator.fields."];
@@ -21,6 +33,13 @@ pub(super) struct InstallationSettings {
     pub(super) unsimulated_inputs: Vec<UnsimulatedInput>,
 }
 
+/// The origin of a value that a profile gives `key`.
+fn assumed(profile: &ProductProfile, key: &str) -> Origin {
+    let topic = ESTIMATED_KEYS.iter().find(|(estimated, _)| *estimated == key);
+    let basis = topic.map_or(Basis::Default, |(_, guess)| Basis::Topic(*guess));
+    Origin::assumed(basis, format!("profile of {}", profile.product_name))
+}
+
 impl InstallationSettings {
     /// Collects the scenario settings from `rule`, skipping those whose conditions are false for `variables`.
     /// `workload` is the main workload of the software, such as a database's StatefulSet.
@@ -30,13 +49,12 @@ impl InstallationSettings {
         variables: &ExprVariables<'_>,
         workload: &Object<'_>,
     ) -> InstallationSettings {
-        let (mut settings, assumed) =
-            (InstallationSettings::default(), Origin::assumed(format!("profile of {}", profile.product_name)));
+        let mut settings = InstallationSettings::default();
         let holds = |condition: &Expression| condition.evaluates_to_true(variables);
         for case in rule.conditional_settings.iter().filter(|case| case.conditions.iter().all(holds)) {
             for ScenarioKeyAssignment { key, value } in &case.assignments {
                 let is_known = case.replication_keys_not_guessed.contains(key);
-                let origin = if is_known { Origin::Taken(workload.yaml.location()) } else { assumed.clone() };
+                let origin = if is_known { Origin::Taken(workload.yaml.location()) } else { assumed(profile, key) };
                 match value {
                     LiteralOrComputedValue::Literal(value) => settings.set_setting(key, value.clone(), origin),
                     LiteralOrComputedValue::Computed(entry, setting, template) => {
@@ -56,14 +74,14 @@ impl InstallationSettings {
             }));
         }
         if rule.is_replicated {
-            settings.add_default_timings(&assumed);
+            settings.add_default_timings(profile);
         }
         settings
     }
 
     /// Sets each unset replication timing, such as the failover time, to its default. Only values that are written to
     /// the scenario are listed as guesses, and then simulated again with more pessimistic values.
-    fn add_default_timings(&mut self, origin: &Origin) {
+    fn add_default_timings(&mut self, profile: &ProductProfile) {
         let switches =
             self.setting_value("replication.switchover").is_some_and(|value| value.as_str() != Some("never"));
         let used = [("catch_up", true), ("failover_time", self.has_leader()), ("switchover_time", switches)];
@@ -71,7 +89,7 @@ impl InstallationSettings {
         {
             let key = format!("replication.{}", setting.key);
             if self.setting_value(&key).is_none() {
-                self.set_setting(&key, value_of(setting.default), origin.clone());
+                self.set_setting(&key, value_of(setting.default), assumed(profile, &key));
             }
         }
     }

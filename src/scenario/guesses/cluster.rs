@@ -113,6 +113,17 @@ guesses! {
         options: &["zones=N", "count=N"],
         stated: Some(state_zones),
     }
+    PlaneCount "plane-count" {
+        subject: Subject::ControlPlane,
+        keys: &["replicas"],
+        applies: |scenario| !scenario.spec.control_plane.managed,
+        worse: Edited(shrink_plane),
+        about: "the number of control-plane nodes",
+        claim: "The control plane has several nodes",
+        statement: |it| format!("The control plane has {} nodes", it.value),
+        condition: Text("If it has only one"),
+        options: &["replicas=N"],
+    }
     PlaneZones "plane-zones" {
         subject: Subject::ControlPlane,
         keys: &["zones"],
@@ -169,6 +180,12 @@ fn enlarge(edit: &mut Edit<'_>, keys: &[&str]) -> bool {
     let is_stated = |guess: Guess| guess.row().keys.iter().any(|key| edit.has(key)) && !edit.assumes(guess);
     let are_both_guessed = !is_stated(Guess::NodeCount) && !is_stated(Guess::NodeSize);
     are_both_guessed && edit.map(keys, |capacity| capacity.saturating_mul(CAPACITY_FACTOR))
+}
+
+/// Leaves one control-plane node, which is the default of kubeadm and k3s.
+fn shrink_plane(edit: &mut Edit<'_>) -> bool {
+    edit.map(&["zones"], |_| 1);
+    edit.map(&["replicas"], |_| 1)
 }
 
 /// The import writes the pool's present size as its minimum.

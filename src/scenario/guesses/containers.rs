@@ -22,6 +22,7 @@ guesses! {
     ContainerHook "container-pre-stop" {
         subject: Subject::Container,
         keys: &["pre_stop"],
+        needs_requests: true,
         worse: Worse::Text("0s"),
         about: "the duration of another container's preStop hook",
         claim: "Sidecars keep serving while they stop",
@@ -54,6 +55,7 @@ guesses! {
     Needed "needed" {
         subject: Subject::Container,
         keys: &["needed"],
+        needs_requests: true,
         worse: Worse::Edited(|edit| edit.set_flag("needed", true)),
         about: "whether requests need a container",
         claim: "The main container serves on its own",

@@ -63,7 +63,8 @@ impl Guess {
 impl Scenario {
     /// All that a verdict could rest on. The entries of one topic follow each other.
     pub(crate) fn guesses(&self) -> Vec<Assumed> {
-        self.origin.assumed.iter().cloned().chain(all().flat_map(|row| (row.unstated)(self))).collect_vec()
+        let listed = self.origin.assumed.iter().filter(|entry| (entry.topic.row().applies)(self));
+        listed.cloned().chain(all().flat_map(|row| (row.unstated)(self))).collect_vec()
     }
 
     pub(crate) fn assumes(&self, guess: Guess) -> bool {

@@ -62,6 +62,10 @@ pub(crate) struct Row {
     pub(crate) keys: &'static [&'static str],
     /// The entries that follow from the strategy, in hand-written scenarios too.
     pub(crate) unstated: fn(&Scenario) -> Vec<Assumed>,
+    /// Whether the guess can matter with the scenario's strategy.
+    pub(crate) applies: fn(&Scenario) -> bool,
+    /// Whether only a workload that serves requests has the guess, because it can harm nothing else.
+    pub(crate) needs_requests: bool,
 
     pub(crate) worse: Worse,
     /// Whether the worse value changes where pods run, so that only a few placements may show its harm.
@@ -107,6 +111,8 @@ impl Row {
         subject: Subject::Workload,
         keys: &[],
         unstated: |_| Vec::new(),
+        applies: |_| true,
+        needs_requests: false,
         worse: Worse::Already,
         moves_pods: false,
         eases_faults: false,

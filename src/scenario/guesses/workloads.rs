@@ -60,6 +60,15 @@ guesses! {
         fact: Fact::Flag("shared_claim"),
         hint: "false if it is ReadWriteOnce",
     }
+    StorageClass "storage-class" {
+        keys: &["volume"],
+        worse: Worse::Untested,
+        about: "the kind of volume that a StorageClass provides",
+        claim: "Volumes are what their class suggests",
+        statement: |it| format!("The StorageClass of {} provides the usual volumes for its name", it.names),
+        options: &["volume.binds=node|zone|region"],
+        fact: Fact::None,
+    }
     Role "role" {
         explains: explain_role,
         label: Some((10, "the role")),
@@ -77,6 +86,7 @@ guesses! {
     }
     HookProgram "hook-program" {
         keys: &["pre_stop"],
+        needs_requests: true,
         worse: Worse::Text("0s"),
         premise: Some((6, "that its preStop hook finds `sleep`")),
         about: "that the image contains the program that a preStop hook runs",

@@ -6,8 +6,10 @@ use crate::config::quantity::label_of;
 use crate::import::apps::network::services::{Service, client_ports_by_workload};
 use crate::import::apps::software::{is_bystander, is_database_helper, is_reverse_proxy, is_worker};
 use crate::import::apps::{App, PodContainer, is_mesh_proxy};
+use crate::import::output::basis::Basis;
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::containers::{ContainerKind, ContainerRole};
 
 /// Fills in each workload's `parts`, and lists the containers of a pod that has several. Call this after simulated
@@ -115,7 +117,8 @@ fn write_roles(app: &mut App<'_>, serves_alone: bool) {
                     true => "requests may pass through this container",
                     false => "its name suggests logging, monitoring or another task beside the requests",
                 };
-                table.add_assumed(&part.key("needed"), part.needed, reason);
+                let basis = if part.needed { Basis::Worst } else { Guess::Needed.into() };
+                table.add_assumed(basis, &part.key("needed"), part.needed, reason);
             }
         }
     }

@@ -10,6 +10,7 @@ use crate::import::output::tables::{Origin, ValueWithOrigin, toml_seconds, toml_
 use crate::import::profiles::ProductProfiles;
 use crate::import::profiles::mesh::{NativeInjection, ProxySettings, ServiceMesh, built_in_meshes};
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 
 /// The pod annotation that overrides Istio's proxy configuration.
 pub(crate) const ISTIO_PROXY_CONFIG_ANNOTATION: &str = "proxy.istio.io/config";
@@ -55,11 +56,13 @@ pub(crate) fn import_mesh_sidecar(
     // A proxy that is known to be a native sidecar outlives the application, so no finding depends on that guess.
     if sidecar.injection == Injection::Possible && !(native_setting.value && native_setting.is_read()) {
         let proxy = &sidecar.settings.mesh.container;
-        native_setting.origin =
-            Origin::assumed(format!("the Namespace is not in the input, and may enable injection of {proxy}"));
+        native_setting.origin = Origin::assumed(
+            Guess::NativeSidecar,
+            format!("the Namespace is not in the input, and may enable injection of {proxy}"),
+        );
     }
     let ValueWithOrigin { value: is_native, origin } = native_setting;
-    let is_assumed = matches!(origin, Origin::Guessed(_));
+    let is_assumed = matches!(origin, Origin::Guessed(..));
     let seconds = sidecar.time_serving().as_secs_f64() as u64;
     let native = (is_native || is_assumed).then(|| ("native", is_native.into()));
     // An assumed native sidecar is also tested as a regular container, so it needs its delay.
@@ -114,10 +117,14 @@ impl<'a> Sidecar<'a> {
         if let Some(container) = self.declared.filter(|container| !is_placeholder(*container, self.settings.mesh)) {
             return observe(&container);
         }
-        let is_version_known = !matches!(version.origin, Origin::Guessed(_));
+        let is_version_known = !matches!(version.origin, Origin::Guessed(..));
         let assume = |is_native| {
             let proxy = &self.settings.mesh.container;
-            ValueWithOrigin::assumed(is_native, format!("the input does not show whether {proxy} is a native sidecar"))
+            ValueWithOrigin::assumed(
+                Guess::NativeSidecar,
+                is_native,
+                format!("the input does not show whether {proxy} is a native sidecar"),
+            )
         };
         let live = self.live.iter().map(observe).min_by_key(|observed| observed.value);
         match (self.settings.native_injection(), live) {

@@ -5,9 +5,11 @@ use super::start::init_seconds;
 use crate::base::{Collect, DynSort};
 use crate::import::apps::{App, parse_unix_seconds, running_containers};
 use crate::import::objects::Object;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, toml_seconds, toml_table, toml_uniform};
 use crate::import::syntax::tree::{Location, YamlRef};
+use crate::scenario::guesses::row::Guess;
 
 /// Live pods that took longer than this many seconds to become Ready, on top of their probes' delays, are ignored when
 /// estimating start-up time. Such a pod probably recovered from a failure. An estimate.
@@ -101,6 +103,7 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
         // raise its initial delay: the real probe let those pods start.
         match measured.filter(|start_up| key == killing_probe && start_up.max_seconds > probe.seconds_until_failure()) {
             Some(start_up) => app.table.add_assumed(
+                Basis::Derived,
                 key,
                 Probe { initial_delay_seconds: start_up.max_seconds, ..probe }.to_toml(),
                 "initial delay raised to `start_up`, because the live pods pass this probe before they are Ready",
@@ -113,11 +116,11 @@ pub(crate) fn import_probe_settings(app: &mut App<'_>) {
         Some(bounds) if is_probed => app.table.add_from_input("start_up", bounds.to_toml(), bounds.location),
         Some(bounds) if bounds.min_seconds > 0 => {
             let reason = "the live pods took this long to become Ready, but the application has no probe of its own";
-            app.table.add_assumed("start_up", bounds.to_toml(), reason);
+            app.table.add_assumed(Guess::StartUp, "start_up", bounds.to_toml(), reason);
         }
         Some(_) | None => {
             let reason = "manifests do not specify start-up times; live pods with a readiness probe show them";
-            app.table.add_assumed("start_up", toml_uniform(ASSUMED_START_UP_RANGE), reason);
+            app.table.add_assumed(Guess::StartUp, "start_up", toml_uniform(ASSUMED_START_UP_RANGE), reason);
         }
     }
 }

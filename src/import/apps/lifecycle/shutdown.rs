@@ -6,6 +6,7 @@ use crate::import::apps::settings::{configured_duration, nonempty_config_map_val
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::Origin;
 use crate::import::profiles::ProductProfiles;
+use crate::scenario::guesses::row::Guess;
 
 /// Adds the shutdown settings of known software, such as CoreDNS's `lameduck` period. Returns whether those settings
 /// describe the workload's preStop hook.
@@ -37,7 +38,8 @@ pub(crate) fn import_shutdown_settings<'a>(
         (None, Some(assumed)) if lacks_config() => {
             let product = &profile.product_name;
             let reason = format!("{product}'s configuration is not in the input, and this is the usual value");
-            (assumed, Origin::assumed(reason))
+            let guess = if shutdown.is_in_pre_stop { Guess::PreStop } else { Guess::Lameduck };
+            (assumed, Origin::assumed(guess, reason))
         }
         (None, _) => (shutdown.default_duration, Origin::Taken(location)),
     };
@@ -74,7 +76,7 @@ fn import_gateway_drain(app: &mut App<'_>, lookup: &ObjectIndex<'_>, profiles: &
     app.table.add_from_input("lameduck", duration.to_string(), location);
     app.table.add_from_input("lameduck_fails_readiness", fails_readiness, location);
     let reason = "the gateway asks clients to close their connections, and requests end within its drain duration";
-    app.table.add_assumed("on_sigterm", "drain", reason);
+    app.table.add_assumed(Guess::Sigterm, "on_sigterm", "drain", reason);
 }
 
 fn has_readiness_path(app: &App<'_>, path: Option<&str>) -> bool {

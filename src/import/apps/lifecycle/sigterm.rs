@@ -9,9 +9,11 @@ use crate::import::apps::network::clients;
 use crate::import::apps::settings::{configured_duration, settings_of};
 use crate::import::apps::{App, PodContainer, flag_value, image_name};
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::Origin;
 use crate::import::profiles::recognized;
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::containers::ContainerRole;
 
 /// A value of `on_sigterm`.
@@ -38,11 +40,11 @@ impl SigtermReaction {
     }
 
     /// The entry of `[assumed]` that says what else is known of the reaction.
-    const fn assumption(self) -> Option<&'static str> {
+    const fn guess(self) -> Option<Guess> {
         match self {
-            Self::Handler => Some(HANDLER_ASSUMPTION),
-            Self::LateDrain => Some(NOTICE_ASSUMPTION),
-            Self::Exit => Some(EXIT_ASSUMPTION),
+            Self::Handler => Some(Guess::SigtermHandler),
+            Self::LateDrain => Some(Guess::CloseNotice),
+            Self::Exit => Some(Guess::EarlyExit),
             Self::Unknown | Self::CloseIdle | Self::Drain | Self::Ignore => None,
         }
     }
@@ -64,11 +66,6 @@ const GUNICORN_VARIABLE: &str = "GUNICORN_CMD_ARGS";
 /// The limit of gunicorn's graceful shutdown, as an argument and in its configuration file.
 const GUNICORN_TIMEOUT_SETTINGS: [&str; 2] = ["graceful-timeout", "graceful_timeout"];
 const SIGTERM: &str = "SIGTERM";
-/// The assumptions that end when the workload's `on_sigterm` is stated.
-pub(crate) const REACTION_ASSUMPTIONS: [&str; 3] = [EXIT_ASSUMPTION, HANDLER_ASSUMPTION, NOTICE_ASSUMPTION];
-const EXIT_ASSUMPTION: &str = "early-exit";
-const HANDLER_ASSUMPTION: &str = "sigterm-handler";
-const NOTICE_ASSUMPTION: &str = "close-notice";
 /// Programs that stay PID 1 and forward signals to their child.
 const PID_1_INIT_PROGRAMS: [&str; 5] = ["tini", "tini-static", "dumb-init", "catatonit", "docker-init"];
 /// Programs that replace themselves with the rest of their command.
@@ -122,7 +119,7 @@ fn shutdown_timeout<'a>(app: &App<'a>, part: &PodContainer<'_>, lookup: &ObjectI
     }
     Some(match GUNICORN_TIMEOUT_SETTINGS.iter().find_map(|setting| configured_duration(app, setting, lookup)) {
         Some((timeout, location)) => (timeout, Origin::Taken(location)),
-        None => (GUNICORN_GRACEFUL_TIMEOUT, Origin::assumed("gunicorn's default")),
+        None => (GUNICORN_GRACEFUL_TIMEOUT, Origin::assumed(Basis::Default, "gunicorn's default")),
     })
 }
 
@@ -162,10 +159,11 @@ fn import_sigterm_reaction(app: &mut App<'_>, part: Option<&PodContainer<'_>>, g
         SigtermReaction::Ignore => "ignore",
     };
     let key = part.map_or_else(|| "on_sigterm".to_owned(), |part| part.setting("on_sigterm"));
-    if let Some(topic) = reaction.assumption().filter(|_| key == "on_sigterm") {
-        app.table.assumptions.push((topic, format!("{key} = \"{name}\"")));
+    if let Some(guess) = reaction.guess().filter(|_| key == "on_sigterm") {
+        app.table.imply(guess, &key, name);
     }
-    app.table.add_assumed(&key, name, reason);
+    let basis = part.map_or(Guess::Sigterm.into(), |part| part.basis(Guess::Sigterm, Guess::ContainerSigterm));
+    app.table.add_assumed(basis, &key, name, reason);
 }
 
 impl ContainerProcess<'_> {

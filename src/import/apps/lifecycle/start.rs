@@ -8,6 +8,7 @@ use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{LineValue, Origin, toml_millis, toml_seconds};
 use crate::import::syntax::tree::{Location, YamlRef};
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::containers::{ContainerKind, ContainerRole};
 
 /// The run time of an init container that nothing in the input shows, in milliseconds. An estimate.
@@ -25,7 +26,7 @@ pub(crate) fn import_container_starts<'a>(app: &mut App<'a>, lookup: &ObjectInde
             (_, _, Some(probe)) => Some(("probed", (true.into(), Origin::Taken(probe.location())))),
             (_, _, None) => {
                 let reason = "it has no probe, and manifests do not specify start-up times";
-                part.needed.then(|| ("start_up", (toml_seconds(0), Origin::assumed(reason))))
+                part.needed.then(|| ("start_up", (toml_seconds(0), Origin::assumed(Guess::ContainerStart, reason))))
             }
         };
         if let Some((key, (value, origin))) = line {
@@ -45,7 +46,7 @@ fn indirect_probe<'a>(app: &App<'a>, lookup: &ObjectIndex<'a>) -> Option<(bool, 
     let may_pass =
         |it: &YamlRef<'_>| it.field("tcpSocket").is_none() && !it.text_at("httpGet.path").is_some_and(proxy_answers);
     Some(match proxy.filter(may_pass) {
-        Some(_) => (true, Origin::assumed("the proxy passes its probe on to the application")),
+        Some(_) => (true, Origin::assumed(Guess::Probed, "the proxy passes its probe on to the application")),
         None => (false, Origin::Taken(proxy.unwrap_or(first).location())),
     })
 }
@@ -67,7 +68,7 @@ fn init_time(app: &App<'_>, init: &PodContainer<'_>) -> (LineValue, Origin) {
     }
     let command = init.yaml.command_and_args().filter_map(YamlRef::text).collect_vec();
     let reason = "manifests do not specify how long an init container runs; live pods show it";
-    (toml_millis(sleep_millis(&command).max(ASSUMED_INIT_MILLIS)), Origin::assumed(reason))
+    (toml_millis(sleep_millis(&command).max(ASSUMED_INIT_MILLIS)), Origin::assumed(Guess::ContainerStart, reason))
 }
 
 /// The seconds for which an init container or native sidecar of a live pod delayed the next container.

@@ -11,6 +11,7 @@ use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::tables::{Origin, toml_millis, toml_seconds};
 use crate::import::profiles::ProductProfiles;
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::containers::{ContainerKind, ContainerRole};
 
 /// The first Kubernetes minor version that enables the preStop `sleep` action by default. Source: KEP-3960.
@@ -115,14 +116,16 @@ fn write_pre_stop_settings(
         // The preStop hook presumably fits into the grace period, so cap its estimated duration at half the grace
         // period.
         PreStopEffect::Estimated { millis, reason } => {
-            (grace_seconds.map_or(millis, |count| millis.min(count.saturating_mul(500))), Origin::assumed(reason))
+            let origin = Origin::assumed(part.basis(Guess::PreStop, Guess::ContainerHook), reason);
+            (grace_seconds.map_or(millis, |count| millis.min(count.saturating_mul(500))), origin)
         }
     };
     app.table.add_line(&part.setting("pre_stop"), toml_millis(millis), origin);
     let program = at.items_at("exec.command").next().and_then(YamlRef::text).map(path_base_name);
     let is_utility = program.is_some_and(|program| program == "sleep" || SHELLS.contains(&program));
     if is_utility && matches!(hook, PreStopEffect::Sleeps { .. }) && part.needed && !images::has_shell(part.yaml) {
-        app.table.unverified_hooks.push(part.setting("pre_stop"));
+        let guess = if part.role == ContainerRole::Application { Guess::HookProgram } else { Guess::ContainerHook };
+        app.table.imply(guess, &part.setting("pre_stop"), toml_millis(millis));
     }
     if matches!(hook, PreStopEffect::Sleeps { is_sleep_action: true, .. }) && !app.table.has_key("pre_stop_kind") {
         app.table.add_from_input("pre_stop_kind", "sleep", at.location());

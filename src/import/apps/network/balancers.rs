@@ -11,9 +11,11 @@ use crate::base::{Collect, first_some};
 use crate::import::apps::App;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, TomlLine, ValueWithOrigin, toml_seconds};
 use crate::import::syntax::tree::{Location, YamlRef};
+use crate::scenario::guesses::row::Guess;
 
 pub(crate) const AWS_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/aws-load-balancer-";
 pub(crate) const AZURE_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
@@ -21,7 +23,6 @@ pub(crate) const ALB_ANNOTATION_PREFIX: &str = "alb.ingress.kubernetes.io/";
 pub(crate) const APP_GATEWAY_ANNOTATION_PREFIX: &str = "appgw.ingress.kubernetes.io/";
 pub(crate) const POLICY_KEY: &str = "load_balancer.external_traffic_policy";
 pub(crate) const CONTROLLER_KEY: &str = "balancer_controller";
-pub(crate) const CONTROLLER_ASSUMPTION: &str = "balancer-controller";
 /// The end of the id of a gap that stated health checks close.
 pub(crate) const HEALTH_CHECK_FIELD: &str = "health-check";
 /// The draining timeout of an Application Gateway that enables draining without setting one, in seconds. An estimate.
@@ -91,9 +92,13 @@ pub(crate) struct LoadBalancer {
 impl LoadBalancer {
     fn new(preset: &'static str, targets: BalancerTargetType, origin: Origin, location: Location) -> Self {
         let mut table = ScenarioTable::default();
-        let service = if targets == BalancerTargetType::Unknown { origin.clone() } else { Origin::Taken(location) };
+        let service = if targets == BalancerTargetType::Unknown {
+            origin.clone().passed_on(Basis::Derived)
+        } else {
+            Origin::Taken(location)
+        };
         table.add_line("service", "LoadBalancer", service);
-        table.add_line("load_balancer.preset", preset, origin);
+        table.add_line("load_balancer.preset", preset, origin.passed_on(Guess::LoadBalancer));
         Self::with_table(preset, targets, location, table)
     }
 
@@ -116,7 +121,7 @@ impl LoadBalancer {
     }
 
     pub(crate) fn assumed_of_unknown_type(reason: &str, source_location: Location) -> Self {
-        Self::new("generic", BalancerTargetType::Unknown, Origin::assumed(reason), source_location)
+        Self::new("generic", BalancerTargetType::Unknown, Origin::assumed(Guess::LoadBalancer, reason), source_location)
     }
 
     pub(crate) fn for_service(
@@ -312,7 +317,7 @@ impl LoadBalancer {
         balancer.set_health_check_settings(ALB_HEALTH_CHECK_ANNOTATIONS.map(find));
         balancer.apply_attributes(find("target-group-attributes"));
         if ingress.kind_name != "Ingress" {
-            let origin = Origin::assumed("the default for a Gateway's target groups");
+            let origin = Origin::assumed(Basis::Default, "the default for a Gateway's target groups");
             balancer.table.replace_line("load_balancer.unhealthy_threshold", ALB_GATEWAY_FAILED_CHECKS, origin);
             balancer.apply_target_group_config(aws_controller::target_group_configuration(&backend.object, aws.lookup));
         }
@@ -359,7 +364,12 @@ impl LoadBalancer {
             Ok(_) => "the load balancer of this standalone NEG is not in the input",
             Err(_) => "the NEG annotation is not valid JSON, so it may expose a standalone NEG",
         };
-        Some(Self::new("google-http", BalancerTargetType::Pods, Origin::assumed(reason), at.location()))
+        Some(Self::new(
+            "google-http",
+            BalancerTargetType::Pods,
+            Origin::assumed(Guess::LoadBalancer, reason),
+            at.location(),
+        ))
     }
 
     /// How likely it is to drop requests: by target type, then the `Local` policy, then being an unknown cloud's.
@@ -479,7 +489,7 @@ pub(crate) fn write_load_balancer<'a>(app: &mut App<'a>, balancers: &[LoadBalanc
         match &aws.workload {
             Some((name, location)) => chosen.table.add_from_input(CONTROLLER_KEY, name, *location),
             None if chosen.targets == BalancerTargetType::Pods => {
-                app.table.assumptions.push((CONTROLLER_ASSUMPTION, format!("preset = \"{}\"", chosen.preset)));
+                app.table.imply(Guess::BalancerController, "load_balancer.preset", chosen.preset);
             }
             None => {}
         }

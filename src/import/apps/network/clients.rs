@@ -23,6 +23,7 @@ use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{LineValue, ScenarioTable, ValueWithOrigin, toml_table};
 use crate::import::profiles::ProductProfiles;
+use crate::scenario::guesses::row::Guess;
 
 /// The assumed requests per second of a group of simulated clients. The rate affects how many requests fail, but not
 /// how long an outage lasts.
@@ -220,7 +221,9 @@ fn add_unexposed_clients(apps: &mut [App<'_>], context: &ClientImportContext<'_,
         }
         app.unexposed_port = unexposed_ports::serving_port(app);
         if let Some(port) = app.unexposed_port {
-            app.table.assumed_port = port.as_u32().map(LineValue::from).or(port.text().map(LineValue::from));
+            if let Some(port) = port.as_u32().map(LineValue::from).or(port.text().map(LineValue::from)) {
+                app.table.imply(Guess::ServingPort, "port", port);
+            }
             sources.internal_rps = Some(ASSUMED_CLIENT_RPS);
         }
     }
@@ -324,7 +327,7 @@ fn write_client_traffic<'a>(
     let mut group = |name: &str, from: &str, keys: Vec<(&str, LineValue)>, rps: u32, reason: &str| {
         let key = format!("traffic.{}", names.allocate_first_unused(&[name]));
         let keys = [("from", from.into())].into_iter().chain(keys).chain([("rps", rps.into())]);
-        app.table.add_assumed(&key, toml_table(keys), reason);
+        app.table.add_assumed(Guess::RequestRate, &key, toml_table(keys), reason);
     };
     let unknown_rate = "manifests do not specify request rates";
     if let Some(rps) = traffic_sources.external_rps {

@@ -52,7 +52,7 @@ pub(crate) fn detect_cloud(
         .or_else(|| lookup.all_of_kind("ClusterConfig").find_map(of_eksctl))
         .or_else(|| CLOUD_BY_TERRAFORM_TYPE.into_iter().find_map(of_terraform));
     // The default strategy is one of EKS, and says nothing about the cluster.
-    let is_guess = |cloud: &Cloud| *cloud == Cloud::Aws && matches!(strategy.origin, Origin::Guessed(_));
+    let is_guess = |cloud: &Cloud| *cloud == Cloud::Aws && matches!(strategy.origin, Origin::Guessed(..));
     let implied = cloud_of_strategy(strategy.value).filter(|cloud| !is_guess(cloud));
     let stated = provider.filter(|it| implied.is_none() || Provider::of_strategy(strategy.value) == Some(it.value));
     let stated = stated.and_then(|it| Some(ValueWithOrigin::from_input(cloud_of_provider(it.value)?, it.location)));

@@ -17,6 +17,7 @@ mod health_checks;
 mod nginx_retries;
 mod pod_addresses;
 mod podless_services;
+pub(crate) mod requests;
 mod routers;
 pub(crate) mod routes;
 pub(crate) mod service_options;

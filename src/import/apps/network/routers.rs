@@ -10,6 +10,7 @@ use crate::import::apps::scheduling::live;
 use crate::import::apps::settings::configured_duration;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::toml_table;
 use crate::import::profiles::network::GatewayDataPlaneKind;
 use crate::import::profiles::proxy::ProxyRule;
@@ -66,7 +67,7 @@ impl ProxyWorkload {
         // Source: istio `pilot/pkg/networking/core/route/retry/retry.go`, where `defaultRetryOn` lacks `reset`.
         settings.extend(mesh_retries.map(|_| ("resends", false.into())));
         let value = if settings.len() == 1 { self.preset.into() } else { toml_table(settings) };
-        app.table.add_assumed("router", value, reason);
+        app.table.add_assumed(Basis::Default, "router", value, reason);
         if self.is_nginx {
             let gaps = nginx_retries::config_map_gaps(app, lookup);
             app.table.unsimulated_inputs.extend(gaps);

@@ -12,6 +12,7 @@ use crate::import::apps::{App, WorkloadKind};
 use crate::import::cluster::pool::ASSUMED_POOL_ZONE_COUNT;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Labels, Object};
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{Origin, ScenarioTable, toml_array, toml_table};
 use crate::import::syntax::tree::{Location, YamlRef};
@@ -285,7 +286,10 @@ impl<'a> AffinityResolver<'_, 'a> {
             toml_table(keys)
         };
         let origin = match terms.iter().find_map(|term| term.replaced_topology_key) {
-            Some(key) => Origin::assumed(format!("the input has no Nodes, so each node is its own `{key}` domain")),
+            Some(key) => Origin::assumed(
+                Basis::Derived,
+                format!("the input has no Nodes, so each node is its own `{key}` domain"),
+            ),
             None => Origin::Taken(first.yaml.location()),
         };
         table.add_line(key, toml_array(terms.iter().map(inline)), origin);

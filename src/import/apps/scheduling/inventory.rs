@@ -10,6 +10,7 @@ use crate::import::cluster::readers::karpenter::template::LabelChoices;
 use crate::import::cluster::readers::nodes::LiveNode;
 use crate::import::cluster::readers::provider::GKE_POOL_LABEL;
 use crate::import::cluster::{Cluster, PoolLabels};
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{LineValue, Origin, ScenarioTable, toml_array, toml_table};
 use crate::scenario::commands::manifests::RunbookMarks;
 
@@ -212,7 +213,8 @@ impl NodeInventory {
 
     /// Sets `zone_names`, `labels`, `taints` and `nodes` in a node pool's table.
     pub(crate) fn write_pool(&self, pool: &NodePool, table: &mut ScenarioTable) {
-        let origin = || pool.defined_at.map_or_else(|| Origin::assumed("the input has no Nodes"), Origin::Taken);
+        let origin =
+            || pool.defined_at.map_or_else(|| Origin::assumed(Basis::Derived, "the input has no Nodes"), Origin::Taken);
         let has_node = |zone: &String| pool.nodes.iter().any(|node| node.zone.as_ref() == Some(zone));
         if let Some(zones) = pool.zone_count.as_ref().filter(|_| !pool.zone_names.iter().all(has_node)) {
             table.add_line("zone_names", toml_array(&pool.zone_names), zones.origin.clone());
@@ -234,7 +236,7 @@ impl NodeInventory {
     /// Sets the names and taints of the control-plane nodes in the `[cluster]` table.
     pub(crate) fn write_control_plane(&self, cluster: &Cluster, table: &mut ScenarioTable) {
         if cluster.control_plane.is_none() {
-            table.add_assumed("control_plane.hidden", true, "the input has no control-plane nodes");
+            table.add_assumed(Basis::Scaffold, "control_plane.hidden", true, "the input has no control-plane nodes");
         }
         let nodes = &cluster.control_plane_nodes[..cluster.control_plane_nodes.len().min(MAX_CONTROL_PLANE_NODES)];
         let Some(first) = nodes.first() else { return };

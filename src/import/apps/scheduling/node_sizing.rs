@@ -6,11 +6,11 @@ use crate::import::cluster::defaults::instance_types::TYPICAL_NODE_SIZE;
 use crate::import::cluster::pool::{ASSUMED_POOL_ZONE_COUNT, MAX_POOL_NODES, NodePool};
 use crate::import::output::tables::{LineValue, ValueWithOrigin};
 use crate::import::syntax::quantity::CpuAndMemory;
+use crate::scenario::guesses::row::Guess;
 
 /// The scenario comment that marks a node size as estimated from the pods' requests.
-pub(crate) const ESTIMATED_NODE_SIZE_REASON: &str = "node size not found in the input; sized to fit the largest pods";
-pub(crate) const ESTIMATED_NODE_COUNT_REASON: &str =
-    "node count not found in the input; enough for all pods plus 50% headroom";
+const ESTIMATED_NODE_SIZE_REASON: &str = "node size not found in the input; sized to fit the largest pods";
+const ESTIMATED_NODE_COUNT_REASON: &str = "node count not found in the input; enough for all pods plus 50% headroom";
 
 /// The pods' requests for one resource, in millicores or MiB.
 #[derive(Default)]
@@ -43,7 +43,7 @@ impl ResourceDemand {
     /// at least `min_capacity`.
     fn estimate_node_capacity(&self, min_capacity: u32) -> ValueWithOrigin<u32> {
         let capacity = self.largest_pod.saturating_mul(2).saturating_add(self.daemon_sets).max(min_capacity);
-        ValueWithOrigin::assumed(capacity, ESTIMATED_NODE_SIZE_REASON)
+        ValueWithOrigin::assumed(Guess::NodeSize, capacity, ESTIMATED_NODE_SIZE_REASON)
     }
 }
 
@@ -73,7 +73,8 @@ pub(crate) fn estimate_node_pools(pools: &mut Vec<NodePool>, apps: &[App<'_>], c
     let one_per_node = replicated().filter(|app| needs_a_node_per_pod(app)).map(|app| app.replicas.value).max();
     if pools.is_empty() && !control_plane_runs_workloads {
         let mut pool = NodePool::new("workers", None);
-        pool.zone_count = Some(ValueWithOrigin::assumed(ASSUMED_POOL_ZONE_COUNT, "no Nodes found in the input"));
+        pool.zone_count =
+            Some(ValueWithOrigin::assumed(Guess::ZoneCount, ASSUMED_POOL_ZONE_COUNT, "no Nodes found in the input"));
         pools.push(pool);
     }
     let untainted_pools = pools.iter().filter(|pool| !pool.is_tainted() && !pool.is_empty()).count().max(1) as u64;
@@ -91,6 +92,10 @@ pub(crate) fn estimate_node_pools(pools: &mut Vec<NodePool>, apps: &[App<'_>], c
         let min_count = ASSUMED_POOL_ZONE_COUNT.max(one_per_node.unwrap_or(0) + 1);
         let count = needed.div_ceil(untainted_pools).min(MAX_POOL_NODES.into()).max(min_count.into()) as u32;
         let count = pool.limits.map_or(count, |limits| limits.clamp(count));
-        pool.count = Some(ValueWithOrigin::assumed(count.max(pool.nodes.len() as u32), ESTIMATED_NODE_COUNT_REASON));
+        pool.count = Some(ValueWithOrigin::assumed(
+            Guess::NodeCount,
+            count.max(pool.nodes.len() as u32),
+            ESTIMATED_NODE_COUNT_REASON,
+        ));
     }
 }

@@ -9,6 +9,7 @@ use crate::import::apps::{App, WorkloadKind};
 use crate::import::cluster::readers::provider::{gke_arm_taint, gke_gpu_taint};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::NODE_AFFINITY_PATH;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::toml_array;
 use crate::import::syntax::tree::YamlRef;
@@ -31,7 +32,12 @@ pub(crate) fn import_node_placement(app: &mut App<'_>, inventory: &NodeInventory
     } else if assumes_tolerations {
         tolerations.extend(inventory.pool_taints().map(toleration_of));
         let value = toml_array(tolerations.iter().collect_set().into_iter().map(|it| it.to_string()));
-        app.table.add_assumed("tolerations", value, "the pods run somewhere, but no pool of the input admits them");
+        app.table.add_assumed(
+            Basis::Derived,
+            "tolerations",
+            value,
+            "the pods run somewhere, but no pool of the input admits them",
+        );
     } else if tolerates_any_taint(&tolerations, app.workload_kind, inventory) {
         let value = toml_array(tolerations.iter().map(|it| it.to_string()));
         app.table.add_from_input("tolerations", value, location);
@@ -140,10 +146,10 @@ fn import_node_selector(
         app.table.unsimulated_inputs.push(gap.with_location(location).restricting(&app.name));
     } else if let Some(key) = unknown {
         let reason = format!("the input has no Nodes, so the selector on `{key}` is ignored");
-        app.table.add_assumed("node_selector", value, reason);
+        app.table.add_assumed(Basis::Derived, "node_selector", value, reason);
     } else if let Some(key) = karpenter_keys.first() {
         let reason = format!("Karpenter launches a node that has the selected `{key}`, so any node stands for it");
-        app.table.add_assumed("node_selector", value, reason);
+        app.table.add_assumed(Basis::Derived, "node_selector", value, reason);
     } else if !terms.is_empty() {
         app.table.add_from_input("node_selector", value, location);
     }

@@ -8,8 +8,9 @@ use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::gaps::UnsimulatedInput;
-use crate::import::output::tables::{Origin, ValueWithOrigin, toml_table};
+use crate::import::output::tables::{ValueWithOrigin, toml_table};
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 
 /// Substrings of the provisioner and StorageClass names of node-local volumes. Sources: Kubernetes documentation,
 /// "Local" volumes; Rancher's local-path-provisioner; OpenEBS; TopoLVM.
@@ -59,10 +60,10 @@ enum VolumePlacement {
 
 type Placement = ValueWithOrigin<VolumePlacement>;
 
-pub(crate) const MISSING_CLAIM_REASON: &str = "zonal disk (the PersistentVolumeClaim is not in the input)";
-pub(crate) const SHARED_CLAIM_REASON: &str =
+const MISSING_CLAIM_REASON: &str = "zonal disk (the PersistentVolumeClaim is not in the input)";
+const SHARED_CLAIM_REASON: &str =
     "shared storage (the PersistentVolumeClaim is not in the input, and several replicas mount it)";
-pub(crate) const COMMON_CLAIM_REASON: &str =
+const COMMON_CLAIM_REASON: &str =
     "shared storage (the PersistentVolumeClaim is not in the input, and several workloads mount it)";
 
 /// For each claim, by its `NAMESPACE/NAME`, the number of pods of each workload that mount it.
@@ -168,7 +169,7 @@ fn deletion_gap(app: &App<'_>, lookup: &ObjectIndex<'_>) -> Option<UnsimulatedIn
 /// The strictest placement ranks highest. Of claims that any node can mount, that is one which is only assumed to be
 /// such.
 fn rank(placement: &Placement) -> (VolumePlacement, bool) {
-    let is_guess = [SHARED_CLAIM_REASON, COMMON_CLAIM_REASON].map(Origin::assumed).contains(&placement.origin);
+    let is_guess = placement.origin.is(Guess::SharedClaim) || placement.origin.is(Guess::CommonClaim);
     (placement.value, is_guess)
 }
 
@@ -235,9 +236,11 @@ fn placements_of_claims(app: &App<'_>, spec: YamlRef<'_>, mounts: &Mounts, looku
     let has_replicas = app.workload_kind == WorkloadKind::Deployment && app.replicas.value > 1;
     for name in claims_in(spec) {
         let missing = || match (has_replicas, other_user(app, name, mounts)) {
-            (true, _) => ValueWithOrigin::assumed(VolumePlacement::Anywhere, SHARED_CLAIM_REASON),
-            (false, Some(_)) => ValueWithOrigin::assumed(VolumePlacement::Anywhere, COMMON_CLAIM_REASON),
-            (false, None) => ValueWithOrigin::assumed(VolumePlacement::SameZone, MISSING_CLAIM_REASON),
+            (true, _) => ValueWithOrigin::assumed(Guess::SharedClaim, VolumePlacement::Anywhere, SHARED_CLAIM_REASON),
+            (false, Some(_)) => {
+                ValueWithOrigin::assumed(Guess::CommonClaim, VolumePlacement::Anywhere, COMMON_CLAIM_REASON)
+            }
+            (false, None) => ValueWithOrigin::assumed(Guess::Claim, VolumePlacement::SameZone, MISSING_CLAIM_REASON),
         };
         let claim = Claim::named(app.object.namespace, name, lookup);
         found.push(claim.map_or_else(missing, |claim| placement_of_claim(claim, lookup)));
@@ -270,10 +273,15 @@ fn placement_of_claim(Claim { yaml: claim, volume }: Claim<'_>, lookup: &ObjectI
     match provisioner {
         Some(at) => ValueWithOrigin::from_input(binding, at.location()),
         None if binding == VolumePlacement::SameZone => ValueWithOrigin::assumed(
+            Guess::StorageClass,
             binding,
             "each pod has a zonal disk with default timings (the StorageClass is not in the input)",
         ),
-        None => ValueWithOrigin::assumed(binding, "based on the name of the StorageClass, which is not in the input"),
+        None => ValueWithOrigin::assumed(
+            Guess::StorageClass,
+            binding,
+            "based on the name of the StorageClass, which is not in the input",
+        ),
     }
 }
 

@@ -2,9 +2,11 @@
 
 use super::{assigned_value, assume_in_sync, config_lines, software_of};
 use crate::import::apps::App;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::profiles::recognized::Product;
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 
 /// The number of copies if only the least number in sync is stated. An estimate.
 const USUAL_COPIES: u32 = 3;
@@ -27,8 +29,13 @@ pub(super) fn import(app: &mut App<'_>, config: &str) {
     }
     let copies = software_of(app).find_map(|it| configured(it, config, members).or_else(|| implied(it, app, config)));
     let Some(copies) = copies.filter(|it| it.needed <= it.total && it.total <= members) else { return };
-    app.table.add_assumed("replication.copies", copies.total, "all data has the default number of copies");
-    app.table.add_assumed("replication.min_in_sync", copies.needed, "a write needs this many of them");
+    app.table.add_assumed(
+        Guess::Copies,
+        "replication.copies",
+        copies.total,
+        "all data has the default number of copies",
+    );
+    app.table.add_assumed(Basis::Default, "replication.min_in_sync", copies.needed, "a write needs this many of them");
     assume_in_sync(app);
 }
 

@@ -8,16 +8,13 @@ use super::{App, WorkloadKind, role_evidence};
 use crate::base::Collect;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, Origin};
 use crate::import::profiles::recognized::{self, Product, Trait};
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 use crate::world::spec::role::WorkloadRole;
-
-/// The id of the assumption that a Ready member is in sync.
-pub(crate) const IN_SYNC: &str = "in-sync";
-/// The id of the assumption that no data is on only one pod.
-pub(crate) const SPARE_COPIES: &str = "spare-copies";
 
 /// Gives quorum software a majority, and names what is assumed of any other store with several pods. Call this once
 /// the facts have been applied, for a workload that no profile recognizes.
@@ -43,12 +40,17 @@ pub(crate) fn import_replication<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>
         }
     }
     if !app.is_replicated() && (app.table.has_key("volume") || software_of(app).next().is_some()) {
-        app.table.assumptions.push((SPARE_COPIES, format!("role = {}", role.value)));
+        app.table.imply(Guess::SpareCopies, "role", role.value);
     }
 }
 
 fn add_majority(app: &mut App<'_>) {
-    app.table.add_assumed("replication.quorum", "majority", "this software needs a majority of its members");
+    app.table.add_assumed(
+        Basis::Worst,
+        "replication.quorum",
+        "majority",
+        "this software needs a majority of its members",
+    );
     assume_in_sync(app);
 }
 
@@ -61,8 +63,12 @@ fn add_pair_gap(app: &mut App<'_>) {
 
 fn assume_in_sync(app: &mut App<'_>) {
     if !app.table.has_key("replication.catch_up") {
-        app.table.add_assumed("replication.catch_up", "0s", "without a profile, a Ready member counts as in sync");
-        app.table.assumptions.push((IN_SYNC, "catch_up = \"0s\"".to_owned()));
+        app.table.add_assumed(
+            Guess::InSync,
+            "replication.catch_up",
+            "0s",
+            "without a profile, a Ready member counts as in sync",
+        );
     }
 }
 

@@ -3,9 +3,11 @@
 use super::AUTOSCALER_ACTOR;
 use crate::import::cluster::Cluster;
 use crate::import::cluster::pool::NodePool;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{Origin, TomlLine};
 use crate::import::syntax::tree::Location;
+use crate::scenario::guesses::row::Guess;
 
 /// The key of a pool in both a facts file and a scenario.
 const MAX_SIZE: &str = "max_size";
@@ -27,7 +29,7 @@ pub(super) fn apply(cluster: &mut Cluster) {
     let actor = cluster.add_actor(AUTOSCALER_ACTOR, deployed.unwrap_or(location));
     if deployed.is_none() {
         let reason = "the pools keep their size, since the input may lack some of their pods";
-        actor.add_assumed("scale_down", false, reason);
+        actor.add_assumed(Basis::Default, "scale_down", false, reason);
     }
 }
 
@@ -45,10 +47,12 @@ fn add_range(pool: &mut NodePool, provisioner: Option<Location>) -> Option<Locat
     let count = pool.count.as_ref().filter(|count| count.is_read() && count.value > 0).map(|count| count.value);
     let (most, origin, location) = match stated {
         Some((most, location)) => (most, Origin::Taken(location), location),
-        None => (count?.saturating_mul(ASSUMED_GROWTH), Origin::assumed(NO_RANGE_REASON), provisioner?),
+        None => {
+            (count?.saturating_mul(ASSUMED_GROWTH), Origin::assumed(Guess::PoolGrowth, NO_RANGE_REASON), provisioner?)
+        }
     };
     let least = count.unwrap_or(1).min(most);
-    pool.lines.push(TomlLine::new("min_size", least, Origin::assumed("the pool does not shrink")));
+    pool.lines.push(TomlLine::new("min_size", least, Origin::assumed(Basis::Derived, "the pool does not shrink")));
     pool.lines.push(TomlLine::new(MAX_SIZE, most, origin));
     Some(location)
 }

@@ -10,7 +10,9 @@ pub(crate) mod zones;
 use super::pool::{Format, Machine, NodePool};
 use super::{Cluster, ControlPlaneNodes};
 use crate::base::Collect;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{UnsupportedField, ValueWithOrigin};
+use crate::scenario::guesses::row::Guess;
 
 /// The number of control-plane nodes if the input does not show it. An estimate.
 pub(super) const ASSUMED_CONTROL_PLANE_NODES: u32 = 3;
@@ -44,8 +46,16 @@ impl Cluster {
     /// Assumes the size of a self-hosted control plane, unless it is known.
     pub(super) fn assume_control_plane(&mut self) {
         let count = match self.lacks_endpoint {
-            true => ValueWithOrigin::assumed(1, "without `controlPlaneEndpoint`, kubeadm joins no second node"),
-            false => ValueWithOrigin::assumed(ASSUMED_CONTROL_PLANE_NODES, "the input has no control-plane nodes"),
+            true => ValueWithOrigin::assumed(
+                Basis::Worst,
+                1,
+                "without `controlPlaneEndpoint`, kubeadm joins no second node",
+            ),
+            false => ValueWithOrigin::assumed(
+                Guess::PlaneCount,
+                ASSUMED_CONTROL_PLANE_NODES,
+                "the input has no control-plane nodes",
+            ),
         };
         self.control_plane.get_or_insert(ControlPlaneNodes { count, zone_count: None, allocatable: None });
     }
@@ -61,7 +71,11 @@ impl NodePool {
         let stated = min.into_iter().chain(self.count.clone()).max_by_key(|count| count.value);
         stated.or_else(|| {
             let (count, reason) = tool_default_count(self.format)?;
-            Some(ValueWithOrigin::assumed(self.limits.map_or(count, |limits| limits.clamp(count)), reason))
+            Some(ValueWithOrigin::assumed(
+                Basis::Default,
+                self.limits.map_or(count, |limits| limits.clamp(count)),
+                reason,
+            ))
         })
     }
 
@@ -102,10 +116,15 @@ fn size_machines(pool: &mut NodePool) {
     let reason = format!("based on instance type {name}, minus reserved resources");
     for (slot, size) in [(&mut pool.cpu, allocatable.size.millicores), (&mut pool.memory, allocatable.size.memory_mib)]
     {
-        *slot = slot.take().filter(ValueWithOrigin::is_read).or(Some(ValueWithOrigin::assumed(size, &reason)));
+        *slot = slot.take().filter(ValueWithOrigin::is_read).or(Some(ValueWithOrigin::assumed(
+            Basis::Derived,
+            size,
+            &reason,
+        )));
     }
     let reason = format!("the VPC CNI's limit for {name}, unless user data sets maxPods");
-    pool.max_pods = pool.max_pods.take().or(allocatable.pods.map(|pods| ValueWithOrigin::assumed(pods, reason)));
+    pool.max_pods =
+        pool.max_pods.take().or(allocatable.pods.map(|pods| ValueWithOrigin::assumed(Basis::Derived, pods, reason)));
 }
 
 /// Keeps the empty pools that an autoscaler can fill, for `standby` to decide on.

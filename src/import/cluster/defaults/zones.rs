@@ -5,9 +5,9 @@ use crate::import::cluster::Cluster;
 use crate::import::cluster::pool::{ASSUMED_POOL_ZONE_COUNT, NodePool};
 use crate::import::cluster::readers::nodes::LiveNode;
 use crate::import::output::tables::ValueWithOrigin;
+use crate::scenario::guesses::row::Guess;
 
-pub(in crate::import) const SHARED_ZONES_REASON: &str =
-    "the input gives the control plane no zones; those of the workers";
+const SHARED_ZONES_REASON: &str = "the input gives the control plane no zones; those of the workers";
 
 impl Cluster {
     /// Keeps a control plane of unknown zones in those of the workers. A required spread over zones counts the zones of
@@ -20,7 +20,7 @@ impl Cluster {
         let zones = self.zone_count().value;
         let Some(plane) = &mut self.control_plane else { return };
         if plane.zone_count.is_none() && zones < plane.count.value.min(ASSUMED_POOL_ZONE_COUNT) {
-            plane.zone_count = Some(ValueWithOrigin::assumed(zones, SHARED_ZONES_REASON));
+            plane.zone_count = Some(ValueWithOrigin::assumed(Guess::PlaneZones, zones, SHARED_ZONES_REASON));
         }
     }
 }
@@ -30,9 +30,11 @@ pub(super) fn apply(cluster: &mut Cluster) {
     place_subnets(&mut cluster.pools, &named);
     for pool in &mut cluster.pools {
         let assumed = match (pool.has_node_objects(), named.len() as u32) {
-            (true, _) => ValueWithOrigin::assumed(1, "the nodes in this pool have no zone label"),
-            (false, 0 | 1) => ValueWithOrigin::assumed(ASSUMED_POOL_ZONE_COUNT, "the input gives the pool no zones"),
-            (false, count) => ValueWithOrigin::assumed(count, "the zones of the other pools"),
+            (true, _) => ValueWithOrigin::assumed(Guess::ZoneCount, 1, "the nodes in this pool have no zone label"),
+            (false, 0 | 1) => {
+                ValueWithOrigin::assumed(Guess::ZoneCount, ASSUMED_POOL_ZONE_COUNT, "the input gives the pool no zones")
+            }
+            (false, count) => ValueWithOrigin::assumed(Guess::ZoneCount, count, "the zones of the other pools"),
         };
         pool.zone_count.get_or_insert(assumed);
         spread(&mut pool.nodes, pool.zone_count.as_ref());
@@ -58,7 +60,7 @@ fn place_subnets(pools: &mut [NodePool], named: &VecSet<String>) {
             own.extend(seen.iter().zip(zones.iter().cycle()).find(|(it, _)| *it == subnet).map(|(_, zone)| zone));
         }
         let reason = "one zone per subnet, and at most three; the subnets are not in the input";
-        pool.zone_count = Some(ValueWithOrigin::assumed(own.len() as u32, reason));
+        pool.zone_count = Some(ValueWithOrigin::assumed(Guess::ZoneCount, own.len() as u32, reason));
         if own.len() < zones.len() && !is_alone {
             pool.zone_names = own.into_iter().cloned().collect_vec();
         }

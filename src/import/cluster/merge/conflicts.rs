@@ -35,7 +35,7 @@ impl Conflicts {
 
     /// Adds `later` to `lines`, unless the input has set its key. `table` is its table in the facts file.
     pub(super) fn add_line(&mut self, table: &str, lines: &mut Vec<TomlLine>, later: TomlLine) {
-        lines.retain(|line| line.key != later.key || !matches!(line.origin, Origin::Guessed(_)));
+        lines.retain(|line| line.key != later.key || !matches!(line.origin, Origin::Guessed(..)));
         match (lines.iter().find(|line| line.key == later.key), &later.origin) {
             (Some(known), Origin::Taken(location)) if known.value.to_string() != later.value.to_string() => {
                 self.add(&format!("{table}.{}", later.key), *location, &later.value, &known.value);

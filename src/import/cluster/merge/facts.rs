@@ -13,6 +13,7 @@ use crate::import::cluster::readers::provider::tool_from_version;
 use crate::import::cluster::stated::{ClusterFacts, PoolFacts, Provider, Stated, Statements};
 use crate::import::cluster::{Cluster, UpgradeTool};
 use crate::import::objects::Object;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{Origin, ScenarioTable, TomlLine, ValueWithOrigin};
 use crate::import::syntax::tree::Location;
@@ -67,7 +68,7 @@ impl Cluster {
             match (self.actor_tables.iter_mut().find(|actor| actor.value("name") == Some(&name)), &line.origin) {
                 (Some(actor), _) => conflicts.add_line("cluster.autoscaler", &mut actor.lines, line.clone()),
                 (None, Origin::Taken(at)) => table.add_unsupported_field(&line.key, "no node pool autoscales", *at),
-                (None, Origin::Guessed(_) | Origin::Asked(_)) => {}
+                (None, Origin::Guessed(..) | Origin::Asked(_)) => {}
             }
         }
         let known = catalog::find(chosen).map_or(&[][..], |strategy| strategy.entry.settings);
@@ -104,7 +105,7 @@ impl Cluster {
             (None, Some(Stated { value: to, .. })) if !found.is_read() && request.target_version.is_none() => {
                 let before = Version::new(to.major, to.minor.saturating_sub(1), 0);
                 let reason = "no version found in the input; using the minor version before the target";
-                self.version.get_or_insert_with(|| ValueWithOrigin::assumed(before, reason));
+                self.version.get_or_insert_with(|| ValueWithOrigin::assumed(Basis::Version, before, reason));
             }
             (Some(_) | None, _) => {}
         }

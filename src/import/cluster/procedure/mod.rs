@@ -53,7 +53,7 @@ pub(in crate::import) fn read(
         cluster_api::STRATEGY => cluster_api::check(&mut reader, objects),
         _ => {}
     }
-    let is_guess = matches!(chosen.origin, Origin::Guessed(_));
+    let is_guess = matches!(chosen.origin, Origin::Guessed(..));
     for (kind, tool) in TOOL_BY_KIND.into_iter().filter(|(_, tool)| *tool != chosen.value) {
         of_kind(kind).iter().for_each(|object| leave_out(&mut reader, object, tool, is_guess));
     }

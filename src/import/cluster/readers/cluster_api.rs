@@ -11,6 +11,7 @@ use crate::import::cluster::upgrade_tools::{toml_duration, toml_percentage};
 use crate::import::cluster::{Cluster, ControlPlaneNodes, UpgradeTool};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
+use crate::import::output::basis::Basis;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{Origin, TomlLine, UnsupportedField, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::{Location, YamlRef};
@@ -59,7 +60,8 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
     if let Some(spec) = template.and_then(|it| it.yaml.get("spec.template.spec")) {
         read_plane_settings(&mut cluster, spec, &mut rows);
         if spec.field("kubeadmConfigSpec").is_some() {
-            let count = ValueWithOrigin::assumed(1, "the topology does not set the control plane's `replicas`");
+            let count =
+                ValueWithOrigin::assumed(Basis::Worst, 1, "the topology does not set the control plane's `replicas`");
             cluster.control_plane.get_or_insert(ControlPlaneNodes { count, zone_count: None, allocatable: None });
         }
     }
@@ -158,7 +160,7 @@ fn read_capi_node_pool<'a>(
     read_capi_rolling_update(&mut pool, &get);
     if let Some(replicas) = pool_spec.field("replicas") {
         pool.count = super::read_count(Some(replicas))
-            .or_else(|| Some(ValueWithOrigin::assumed(1, "`replicas` is an unsubstituted variable")));
+            .or_else(|| Some(ValueWithOrigin::assumed(Basis::Worst, 1, "`replicas` is an unsubstituted variable")));
     }
     let mut domains = ["failureDomains", "template.spec.failureDomain", "failureDomain"].into_iter();
     if let Some(domains) = domains.find_map(get) {

@@ -10,6 +10,7 @@ use crate::import::cluster::upgrade_tools::{self, EKS_AUTO_STRATEGY_NAME};
 use crate::import::cluster::{Cluster, UpgradeTool};
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::{Object, labels_at};
+use crate::import::output::basis::Basis;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::{UnsupportedField, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::quantity::parse_mebibytes;
@@ -147,7 +148,8 @@ fn read_machine(group: YamlRef<'_>) -> Machine {
 
 /// The unit of `memory` is GiB unless it has one.
 fn read_instance_selector(pool: &mut NodePool, selector: YamlRef<'_>) {
-    let assumed = |size| ValueWithOrigin::assumed(size, "based on `instanceSelector`, minus reserved resources");
+    let assumed =
+        |size| ValueWithOrigin::assumed(Basis::Derived, size, "based on `instanceSelector`, minus reserved resources");
     let mebibytes = |text: &str| parse_mebibytes(&format!("{text}Gi")).or(parse_mebibytes(text.trim_end_matches('B')));
     pool.cpu = selector.field("vCPUs").and_then(YamlRef::as_u32).and_then(rough_millicores).map(assumed);
     pool.memory = selector.text_at("memory").and_then(mebibytes).and_then(rough_memory).map(assumed);

@@ -5,6 +5,7 @@ use crate::base::{Collect, VecSet};
 use crate::import::cluster::Cluster;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{Origin, TomlLine};
 use crate::import::syntax::tree::{Location, YamlRef};
@@ -57,10 +58,10 @@ fn add_external(cluster: &mut Cluster, endpoints: &Endpoints) {
     if members > 1 {
         cluster.add_cluster_table_key("etcd.replicas", members, endpoints.location);
     } else {
-        let origin = Origin::assumed("the input lists one etcd endpoint, which may hide more members");
+        let origin = Origin::assumed(Basis::Worst, "the input lists one etcd endpoint, which may hide more members");
         cluster.settings.push(TomlLine::new("etcd.replicas", members, origin));
     }
-    let origin = Origin::assumed("the input does not say where etcd's members are");
+    let origin = Origin::assumed(Basis::Worst, "the input does not say where etcd's members are");
     cluster.settings.push(TomlLine::new("etcd.zones", 1_u32, origin));
 }
 

@@ -5,6 +5,7 @@ use crate::import::cluster::pool::{Format, NodePool};
 use crate::import::cluster::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes, UpgradeTool};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::versions::version_from_image_tag;
 
@@ -24,8 +25,8 @@ pub(super) fn read_kind_cluster(objects: &[Object<'_>]) -> Cluster {
     let reason = "kind nodes share one host, whose size is not in the input";
     let allocatable = (workers == 0).then(|| ControlPlaneAllocatable {
         location,
-        millicores: ValueWithOrigin::assumed(KIND_CLUSTER_NODE_MILLICORES, reason),
-        memory_mib: ValueWithOrigin::assumed(KIND_CLUSTER_NODE_MEMORY_MIB, reason),
+        millicores: ValueWithOrigin::assumed(Basis::Derived, KIND_CLUSTER_NODE_MILLICORES, reason),
+        memory_mib: ValueWithOrigin::assumed(Basis::Derived, KIND_CLUSTER_NODE_MEMORY_MIB, reason),
     });
     let count = ValueWithOrigin::from_input(masters, location);
     cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable });

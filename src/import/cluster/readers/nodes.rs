@@ -11,6 +11,7 @@ use crate::import::cluster::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes
 use crate::import::objects::kinds::Kind;
 use crate::import::objects::selector::node_selector_terms;
 use crate::import::objects::{Labels, Object};
+use crate::import::output::basis::Basis;
 use crate::import::output::naming::UniqueNameAllocator;
 use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::quantity::{CpuAndMemory, parse_resources};
@@ -218,7 +219,7 @@ fn zone_count(nodes: &[NodeObject<'_>]) -> ValueWithOrigin<u32> {
     let all = nodes.iter().filter_map(NodeObject::zone).collect_set();
     match nodes.iter().find(|node| node.zone().is_some()) {
         Some(node) => ValueWithOrigin::from_input(all.len() as u32, node.location()),
-        None => ValueWithOrigin::assumed(1, "the control-plane nodes have no zone label"),
+        None => ValueWithOrigin::assumed(Basis::Derived, 1, "the control-plane nodes have no zone label"),
     }
 }
 

@@ -12,9 +12,11 @@ use crate::import::cluster::readers::nodes::LiveNode;
 use crate::import::cluster::{Cluster, ControlPlaneAllocatable, ControlPlaneNodes};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::ValueWithOrigin;
 use crate::import::syntax::quantity::CpuAndMemory;
 use crate::import::syntax::tree::{Location, YamlRef};
+use crate::scenario::guesses::row::Guess;
 
 /// An inferred node's capacity, as a multiple of the busiest node's load. The headroom lets every drain finish.
 const NODE_CAPACITY_HEADROOM_FACTOR: u32 = 2;
@@ -86,12 +88,12 @@ fn assumed_node_capacity(
     default_capacity: u32,
 ) -> Option<ValueWithOrigin<u32>> {
     let needed = hosts.iter().map(usage_of_node).max()?.saturating_mul(NODE_CAPACITY_HEADROOM_FACTOR);
-    (needed > default_capacity).then(|| ValueWithOrigin::assumed(needed, INFERRED_NODE_SIZING_REASON))
+    (needed > default_capacity).then(|| ValueWithOrigin::assumed(Basis::Worst, needed, INFERRED_NODE_SIZING_REASON))
 }
 
 fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> ValueWithOrigin<u32> {
     let reason = "the input has no Node objects with zone labels; one zone per node, up to 3";
-    ValueWithOrigin::assumed((hosts.len() as u32).clamp(1, ASSUMED_POOL_ZONE_COUNT), reason)
+    ValueWithOrigin::assumed(Guess::ZoneCount, (hosts.len() as u32).clamp(1, ASSUMED_POOL_ZONE_COUNT), reason)
 }
 
 fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> {
@@ -120,7 +122,7 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
     let reason = "the input has no Nodes; these are the nodes that its DaemonSet pods run on";
     Some(NodePool {
         format: Format::Pods,
-        count: is_complete.then(|| ValueWithOrigin::assumed(hosts.len() as u32, reason)),
+        count: is_complete.then(|| ValueWithOrigin::assumed(Basis::Derived, hosts.len() as u32, reason)),
         zone_count: Some(assumed_zone_count(hosts)),
         cpu: assumed_node_capacity(hosts, |host| host.requested.millicores, TYPICAL_NODE_SIZE.millicores),
         memory: assumed_node_capacity(hosts, |host| host.requested.memory_mib, TYPICAL_NODE_SIZE.memory_mib),
@@ -133,14 +135,17 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
 
 fn infer_control_plane(cluster: &mut Cluster, hosts: &[InferredNode<'_>]) {
     let Some(first) = hosts.first() else {
-        let count =
-            ValueWithOrigin::assumed(ASSUMED_CONTROL_PLANE_NODES, "the API server's static pod does not name its node");
+        let count = ValueWithOrigin::assumed(
+            Guess::PlaneCount,
+            ASSUMED_CONTROL_PLANE_NODES,
+            "the API server's static pod does not name its node",
+        );
         cluster.control_plane = Some(ControlPlaneNodes { count, zone_count: None, allocatable: None });
         return;
     };
     let size = |used: fn(&InferredNode<'_>) -> u32, usual: u32| {
         assumed_node_capacity(hosts, used, usual)
-            .unwrap_or_else(|| ValueWithOrigin::assumed(usual, "node size not found in the input"))
+            .unwrap_or_else(|| ValueWithOrigin::assumed(Basis::Derived, usual, "node size not found in the input"))
     };
     let runs_workloads = cluster.pools.is_empty() || hosts.iter().any(|host| host.runs_pod_without_toleration);
     let schedulable = runs_workloads.then(|| ControlPlaneAllocatable {

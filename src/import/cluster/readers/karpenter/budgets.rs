@@ -5,6 +5,7 @@
 
 use crate::base::{Collect, IntOrPercent, Span};
 use crate::config::quantity::{span, whole_percentage};
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{LineValue, Origin, TomlLine, UnsupportedField};
 use crate::import::syntax::tree::{Location, YamlRef};
 
@@ -41,7 +42,7 @@ impl ScheduledDisruptionBudget {
         if self.nodes.of_rounding_up(1) == 0 {
             return (self.start_time_of_day, self.origin.clone());
         }
-        (ONE_DAY - self.duration, Origin::assumed("the upgrade starts when the scheduled budget ends"))
+        (ONE_DAY - self.duration, Origin::assumed(Basis::Scaffold, "the upgrade starts when the scheduled budget ends"))
     }
 }
 
@@ -82,7 +83,7 @@ pub(super) fn read_disruption_budgets(
         (Some(node_pool), None) => (DEFAULT_NODE_DISRUPTION_BUDGET, Origin::Taken(node_pool.location())),
         (None, None) => (
             DEFAULT_NODE_DISRUPTION_BUDGET,
-            Origin::assumed("Karpenter's default; the NodePool object is not in the input"),
+            Origin::assumed(Basis::Default, "Karpenter's default; the NodePool object is not in the input"),
         ),
     });
     let toml = |nodes: IntOrPercent| match nodes {
@@ -166,7 +167,9 @@ fn parse_daily_schedule(budget: YamlRef<'_>, nodes: IntOrPercent) -> Option<Sche
     let starts = Span::mins(below(hour, 24)? * 60 + below(minute, 60)?);
     let origin = match weekdays {
         "*" => Origin::Taken(budget.location()),
-        _ if lasts < ONE_DAY => Origin::assumed(format!("the upgrade runs on a day when schedule `{cron}` applies")),
+        _ if lasts < ONE_DAY => {
+            Origin::assumed(Basis::Scaffold, format!("the upgrade runs on a day when schedule `{cron}` applies"))
+        }
         _ => return None,
     };
     Some(ScheduledDisruptionBudget { nodes, start_time_of_day: starts, duration: lasts, origin })

@@ -10,6 +10,7 @@ use crate::import::cluster::readers::max_pods;
 use crate::import::cluster::readers::nodes::selected_node_labels;
 use crate::import::objects::Object;
 use crate::import::objects::kinds::Kind;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{UnsupportedField, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 
@@ -106,7 +107,9 @@ pub(super) fn limit_size(pool: &mut NodePool, node_pool: YamlRef<'_>, provider: 
     let cores = upper_bound(node_pool, ["instance-cpu", "sku-cpu"]).into_iter().chain(by_size).min();
     let cpu = cores.and_then(rough_millicores);
     let memory = upper_bound(node_pool, ["instance-memory", "sku-memory"]).and_then(rough_memory);
-    let assumed = |size| ValueWithOrigin::assumed(size, "the largest node that the NodePool's requirements allow");
+    let assumed = |size| {
+        ValueWithOrigin::assumed(Basis::Derived, size, "the largest node that the NodePool's requirements allow")
+    };
     pool.cpu = sizes.iter().map(|it| it.millicores).max().into_iter().chain(cpu).min().map(assumed);
     pool.memory = sizes.iter().map(|it| it.memory_mib).max().into_iter().chain(memory).min().map(assumed);
     pool.set_zones(allowed_values(node_pool, ZONE_LABEL).unwrap_or_default(), node_pool.location());

@@ -11,6 +11,7 @@ use crate::import::cluster::readers::karpenter;
 use crate::import::cluster::readers::provider::AKS_SPOT_LABEL;
 use crate::import::cluster::subnets::{AZURE_CNI_MAX_PODS, AddressRange, IpAddressesPerNode, NodeGroupSubnet};
 use crate::import::objects::Object;
+use crate::import::output::basis::Basis;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{LineValue, Origin, TomlLine, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::YamlRef;
@@ -139,9 +140,10 @@ fn read_aks_subnets(reader: &mut NodePoolReader<'_>, pool: &mut NodePool, resour
     let pods_share_subnet = is_flat && !has_pod_subnet;
     let max_pods = pool.max_pods.as_ref().map(|max_pods| max_pods.value);
     if pods_share_subnet && max_pods.is_none() {
-        pool.max_pods = Some(ValueWithOrigin::assumed(AZURE_CNI_MAX_PODS, "the default of Azure CNI"));
+        pool.max_pods = Some(ValueWithOrigin::assumed(Basis::Default, AZURE_CNI_MAX_PODS, "the default of Azure CNI"));
     } else if plugin == Some("azure") && !is_flat && max_pods.is_none() {
-        pool.max_pods = Some(ValueWithOrigin::assumed(OVERLAY_MAX_PODS, "the default of Azure CNI Overlay"));
+        pool.max_pods =
+            Some(ValueWithOrigin::assumed(Basis::Default, OVERLAY_MAX_PODS, "the default of Azure CNI Overlay"));
     }
     let subnet = resource.0.yaml.field("subnet");
     let nodes =

@@ -11,6 +11,7 @@ use crate::import::cluster::upgrade_tools::toml_duration;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::{Origin, TomlLine, ValueWithOrigin, toml_int_or_percent};
 use crate::import::syntax::tree::YamlRef;
+use crate::scenario::guesses::row::Guess;
 
 const REGIONAL_CLUSTER_ZONE_COUNT: u32 = 3;
 /// The default maximum number of pods per node in a GKE Standard cluster.
@@ -142,10 +143,14 @@ fn read_zones(pool: &mut NodePool, resource: TerraformClusterOrPool<'_>, cluster
         zones.extend(location.filter(|location| is_zone(location)));
     }
     pool.zone_count = Some(match location {
-        Some(_) => {
-            ValueWithOrigin::assumed(REGIONAL_CLUSTER_ZONE_COUNT, "a regional GKE cluster has three zones by default")
+        Some(_) => ValueWithOrigin::assumed(
+            Guess::ZoneCount,
+            REGIONAL_CLUSTER_ZONE_COUNT,
+            "a regional GKE cluster has three zones by default",
+        ),
+        None => {
+            ValueWithOrigin::assumed(Guess::ZoneCount, 1, "the input does not say whether the GKE cluster is regional")
         }
-        None => ValueWithOrigin::assumed(1, "the input does not say whether the GKE cluster is regional"),
     });
     pool.set_zones(zones, resource.0.yaml.location());
 }

@@ -8,6 +8,7 @@ use crate::import::message::{Message, code};
 use crate::import::objects::Object;
 use crate::import::objects::kinds::{AKS_CLUSTER_TF_TYPE, GKE_CLUSTER_TF_TYPE};
 use crate::import::objects::pool_change::PoolChange;
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{Origin, TomlLine, ValueWithOrigin};
 use crate::import::syntax::tree::YamlRef;
 use crate::import::syntax::versions::parse_partial_version;
@@ -170,7 +171,11 @@ impl<'a> Plan<'a, '_> {
         if let Some((step, from, to)) = self.pools.iter().filter_map(raised).max_by_key(|(.., to)| *to) {
             let previous = Version::new(to.major, to.minor.saturating_sub(1), 0);
             let from = match from < previous {
-                true => ValueWithOrigin::assumed(previous, "nodes that skip minor versions are replaced only once"),
+                true => ValueWithOrigin::assumed(
+                    Basis::Version,
+                    previous,
+                    "nodes that skip minor versions are replaced only once",
+                ),
                 false => step.resource.with_source_location(from),
             };
             return Some((step, from, step.resource.with_source_location(to)));
@@ -178,7 +183,7 @@ impl<'a> Plan<'a, '_> {
         let step = *self.pools.iter().find(|step| step.change() == PoolChange::Rolled)?;
         let from = self.control_plane.and_then(|it| it.from).or(step.from)?;
         let to = Version::new(from.major, from.minor, from.patch.saturating_add(1));
-        let to = ValueWithOrigin::assumed(to, "the plan replaces nodes, but raises no version");
+        let to = ValueWithOrigin::assumed(Basis::Version, to, "the plan replaces nodes, but raises no version");
         Some((step, step.resource.with_source_location(from), to))
     }
 
