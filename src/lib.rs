@@ -203,6 +203,7 @@ pub mod results {
     pub use crate::search::runs::seeds::SeedResults;
     pub use crate::search::runs::tally::{Counts, RunTotals};
     pub use crate::sim::drivers::runbook::{ClusterStatus, EtcdStatus};
+    pub use crate::sim::result::answers::Answer;
     pub use crate::sim::result::caveats::{Assumption, Caveats, Coverage};
     pub use crate::sim::result::commands::{CommandResult, RunbookLine};
     pub use crate::sim::result::downtime::Downtime;

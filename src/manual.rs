@@ -43,7 +43,8 @@ pages! {
     "docs/reference/lab-reference.md" as "lab-reference", "grade a class, and write a lab";
     "docs/reference/library-reference.md" as "library-reference",
         "comparisons, generators and custom strategies in Rust";
-    "docs/reference/verdict-reference.md" as "verdict-reference", "allowances, the search, assumptions and estimates";
+    "docs/reference/verdict-reference.md" as "verdict-reference", "allowances, the search and estimates";
+    "docs/reference/assumptions.md" as "assumptions", "each guess: its question, and how to answer it";
     "docs/reference/preflight.md" as "preflight", "failures that need no simulation";
     "docs/reference/advice-reference.md" as "advice-reference", "how fixes are chosen, and what is patched";
     "docs/reference/gate-reference.md" as "gate-reference", "what passes a CI job; the rules of baselines";

@@ -83,11 +83,26 @@ pub(crate) fn search<E: From<SearchFailure>>(
     exec: &mut ExecOptions<'_>,
 ) -> Result<Verified, E> {
     let survey = survey_unchanged(scenario, &BatchRunner::new(exec)?)?;
-    let proposer = Proposer { original: scenario, survey: &survey, options };
+    let mut verified = propose_and_verify(scenario, &survey, options, deliver, exec)?;
+    if !(exec.is_out_of_time)() && !verified.proposed.fixes.is_empty() {
+        let findings = survey.findings_with_causes(&BatchRunner::new(exec)?)?;
+        result::copy_causes(verified.proposed.fixes.iter_mut().map(|fix| &mut fix.finding), &findings);
+    }
+    Ok(verified)
+}
+
+fn propose_and_verify<E: From<SearchFailure>>(
+    scenario: &Scenario,
+    survey: &Survey,
+    options: &AdviseOptions,
+    deliver: Delivery<'_, E>,
+    exec: &mut ExecOptions<'_>,
+) -> Result<Verified, E> {
+    let proposer = Proposer { original: scenario, survey, options };
     let mut verify = |proposal: &Proposal, exec: &mut ExecOptions<'_>| -> Result<Verification, E> {
         match deliver(proposal, exec)? {
             Some(verification) => Ok(verification),
-            None => Ok(Verification::of_proposal(proposal, scenario, &survey, &BatchRunner::new(exec)?)?),
+            None => Ok(Verification::of_proposal(proposal, scenario, survey, &BatchRunner::new(exec)?)?),
         }
     };
     let in_focus = proposer.in_focus(&BatchRunner::new(exec)?)?;

@@ -104,6 +104,9 @@ pub struct Advice {
     pub(crate) measured: Option<crate::sim::result::measured::Measured>,
     /// The verdict on the scenario with the changes.
     pub verdict: Verdict,
+    /// What the search for the changes has established. The verification decides what that comes to.
+    #[serde(skip)]
+    pub(super) searched: Evidence,
     /// Whether that verdict is `refuted` only by a few requests, which `--max-downtime 5s` would allow.
     pub minor: bool,
     /// What the verdict does not cover: manifest contents that could not be simulated, and values that were assumed.
@@ -174,7 +177,21 @@ impl Advice {
 
     /// The verdict if every open assumption is right.
     pub(crate) const fn verdict_on_guesses(&self) -> Verdict {
-        if self.caveats.holds_on_guesses { Verdict::Holds } else { self.verdict }
+        match (self.caveats.holds_on_guesses, self.caveats.fails_on_guesses) {
+            (true, _) => Verdict::Holds,
+            (false, true) => Verdict::Refuted,
+            (false, false) => self.verdict,
+        }
+    }
+
+    /// Forgets what failed in the search, because the verification has passed with `figures`.
+    #[cfg(feature = "cli")]
+    pub(super) fn withdraw_failures(&mut self, figures: SeedResults) {
+        self.searched = Evidence::default();
+        self.after = figures;
+        self.findings.clear();
+        self.remains.clear();
+        self.ranges.clear();
     }
 
     pub(crate) fn passes_its_runs(&self) -> bool {
@@ -189,7 +206,7 @@ impl Advice {
     /// Whether the number of nodes at a time could be all that refutes the advised scenario.
     pub(super) fn fails_only_by_pace(&self) -> bool {
         let depends_on_pace = |finding: &Finding| catalog::id_has(finding.cause, Property::DependsOnPace);
-        self.verdict == Verdict::Refuted && self.findings.iter().all(depends_on_pace)
+        self.verdict_on_guesses() == Verdict::Refuted && self.findings.iter().all(depends_on_pace)
     }
 
     /// Stores the changes as what is known so far. Without any, the survey says more.
@@ -219,6 +236,16 @@ impl Advice {
         let positions = paths.into_iter().enumerate().rev().map(|(position, path)| (path, position)).collect_map();
         self.changes.dyn_sort_by_key(|change| positions.get(&change.path).copied());
         self.setting_changes.dyn_sort_by_key(|change| positions.get(&change.path()).copied());
+    }
+}
+
+/// Says beside each finding what its namesake among `tested` rests on.
+pub(super) fn copy_causes<'f>(findings: impl Iterator<Item = &'f mut Finding>, tested: &[Finding]) {
+    for finding in findings {
+        if let Some(own) = tested.iter().find(|other| other.id == finding.id && !other.rests_on.is_empty()) {
+            finding.rests_on.clone_from(&own.rests_on);
+            finding.estimate.clone_from(&own.estimate);
+        }
     }
 }
 
@@ -304,6 +331,10 @@ impl FixSearch<'_, '_> {
         let at_limit = hit_limit.then(|| RemainingProblem { of: LIMIT.to_owned(), why: why.to_owned() });
         let (fixes, changes) = self.advised_changes(original_scenario, unchanged, state);
         let out_of_time = self.is_out_of_time();
+        let searched = Evidence {
+            violated: after.failing > 0 && !findings.is_empty(),
+            incomplete: after.failing > 0 || out_of_time,
+        };
         Ok(Advice {
             schema: 1,
             scenario: ScenarioId { name: scenario.name.clone(), hash: scenario.hash.clone() },
@@ -312,11 +343,8 @@ impl FixSearch<'_, '_> {
             strategy: scenario.plan.strategy.name().to_owned(),
             strategy_evidence: scenario.strategy_evidence(),
             measured: None,
-            verdict: Evidence {
-                violated: after.failing > 0 && !findings.is_empty(),
-                incomplete: after.failing > 0 || out_of_time,
-            }
-            .simulated(),
+            verdict: searched.simulated(),
+            searched,
             minor: false,
             caveats: Caveats::default(),
             existing_problems: Vec::new(),

@@ -172,8 +172,8 @@ impl Verification {
 
     /// Gives `advice` the verdict of these runs together with those of the search for its changes.
     pub(crate) fn conclude(&self, mut advice: Advice) -> Advice {
-        let searched = Evidence::from(advice.verdict);
-        let passed_search = advice.passes_its_runs();
+        let searched = advice.searched;
+        let passed_search = searched == Evidence::default();
         self.add_failures(&mut advice);
         let mut all = self.clone();
         advice.findings.iter().for_each(|finding| all.table.quote(finding.clone()));
@@ -185,7 +185,9 @@ impl Verification {
         }
         advice.verdict = all.verdict();
         let holds_on_guesses = decision::holds_on_guesses(&all.table, &all.policy);
-        advice.caveats = Caveats { holds_on_guesses, ..all.caveats };
+        let fails_on_guesses = decision::fails_on_guesses(&all.table, &all.policy);
+        advice.caveats = Caveats { holds_on_guesses, fails_on_guesses, ..all.caveats };
+        result::copy_causes(advice.findings.iter_mut(), &all.table.findings());
         advice.measured = all.measured;
         advice.invariants = all.invariants;
         advice.workloads = all.table.workloads_without_replays();

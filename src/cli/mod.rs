@@ -85,6 +85,10 @@ pub fn main(pages: &[Page]) -> ExitCode {
 
 fn run_subcommand(args: &Args, pages: &[Page], terminal: &mut Terminal) -> Result<Exit, Failure> {
     match &args.command {
+        #[cfg(feature = "playground")]
+        Command::Init(init) if !init.answer.is_empty() => {
+            commands::answer::run(&init.answer[0], &init.answer[1], terminal)
+        }
         Command::Init(init) => init::run_init_command(init, terminal),
         Command::Run(run) => run::run(args, run, terminal),
         Command::Prove(prove) => prove::run_prove_command(args, prove, None, terminal),

@@ -6,7 +6,6 @@ use crate::compare::ranking::{is_clearly_longer, is_clearly_worse};
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::workload::objects::ObjectName;
 use crate::search::runs::metrics::RunMetrics;
-use crate::sim::result::outcome::Verdict;
 
 /// What the ranking needs to know about a variant's clients and their limits.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,7 +44,7 @@ impl Clients {
 impl VariantResult {
     /// Whether all harm that the variant does is allowed.
     pub(crate) fn is_within_limits(&self) -> bool {
-        self.passes_on_every_seed() && self.verdict != Verdict::Refuted
+        self.passes_on_every_seed() && !self.fails()
     }
 
     /// The mean downtime of a run's worst workload, in seconds.

@@ -33,7 +33,8 @@ use crate::search::runs::batch::{BatchRunner, ExecOptions, SearchFailure, catch_
 use crate::search::runs::cases::{self, Cases};
 use crate::search::runs::metrics::RunMetrics;
 use crate::search::runs::progress::SearchStage;
-use crate::search::sensitivity::AssumptionReview;
+use crate::search::sensitivity::Inquiry;
+use crate::search::sensitivity::capacity::AssumptionReview;
 use crate::search::sensitivity::monitor::Monitor;
 use crate::search::sensitivity::trial::Trial;
 use crate::sim::MODEL_VERSION;
@@ -183,7 +184,8 @@ impl Comparison {
     /// some manifest contents were not simulated, or a variant that wins or ties is itself undecided. An open
     /// assumption does not count: it is listed in `caveats`, and makes only the variant's own verdict `undecided`.
     pub(crate) fn ranking_verdict(&self) -> Verdict {
-        let is_open = self.contenders().any(|row| row.verdict == Verdict::Undecided && !row.holds_on_guesses);
+        let is_open =
+            self.contenders().any(|row| row.verdict == Verdict::Undecided && !row.holds_on_guesses && !row.fails());
         match is_open || self.is_cut_short() || self.caveats.has_open_input() {
             true => Verdict::Undecided,
             false => Verdict::Holds,
@@ -374,14 +376,23 @@ fn best_caveats(
     review: &AssumptionReview,
     runner: &BatchRunner<'_, '_>,
 ) -> Result<Caveats, SearchFailure> {
-    if !review.blames_infrastructure() {
+    if !review.blames_capacity() {
         return Ok(survey.caveats.clone());
     }
-    let mut table = row.table.clone();
-    let pass = review.pass(scenario, scenario, &table, None);
     let trial = Trial::Cases(survey.cases_per_assumption);
+    let searched = Trial::Cases(row.search_runs);
     let monitor = Monitor::new(runner);
-    catch_enumerated_failure(|| review.caveats(scenario, pass.as_ref(), &mut table, trial, monitor))
+    let inquiry = Inquiry {
+        original: scenario,
+        effective: scenario,
+        review,
+        waive: None,
+        searched,
+        trial,
+        is_cheap: false,
+        monitor,
+    };
+    catch_enumerated_failure(|| inquiry.caveats(&mut row.table.clone()))
 }
 
 /// The versions before and after the upgrade, if all variants have those of `scenario`.

@@ -18,7 +18,6 @@ use crate::base::{Collect, DynSort, first_some};
 use crate::search::fault_harm::cost::to_nanos;
 use crate::search::fault_harm::risk::Chance;
 use crate::search::runs::metrics::RunMetrics;
-use crate::sim::result::outcome::Verdict;
 use crate::statistics::{holm, paired, probability};
 
 /// A metric in which the compared variants can differ.
@@ -234,7 +233,7 @@ impl ComparedMetric {
         match self {
             ComparedMetric::Loss | ComparedMetric::Exposure if self.is_allowed_in(one, other) => by_shortfall(),
             ComparedMetric::Refuted => {
-                let doubts = |row: &VariantResult| (is_refuted(row), row.has_own_gap());
+                let doubts = |row: &VariantResult| (row.fails(), row.has_own_gap());
                 other.holds.cmp(&one.holds).then(doubts(one).cmp(&doubts(other)))
             }
             ComparedMetric::Completed => other.upgraded_seeds().cmp(&one.upgraded_seeds()),
@@ -301,10 +300,6 @@ fn difference_interval(first: Option<Chance>, second: Option<Chance>) -> [f64; 2
     [second_low - first_high, second_high - first_low]
 }
 
-pub(super) fn is_refuted(row: &VariantResult) -> bool {
-    row.verdict == Verdict::Refuted
-}
-
 /// The variant that meets its `objective.max_duration`, and all else, with the fewest extra nodes.
 pub(super) fn smallest_fit(rows: &[VariantResult]) -> Option<&VariantResult> {
     let fits = |row: &&VariantResult| {
@@ -344,7 +339,7 @@ pub(super) fn rank_variants(
         (NoWinner::FaultMissed, !first.faults_missed.is_empty()),
         (NoWinner::RollbackIgnored, first.ignores_rollback),
         (NoWinner::NotCompleted, first.upgraded_seeds() == 0),
-        (NoWinner::OwnGap, first.has_own_gap() && !is_refuted(first)),
+        (NoWinner::OwnGap, first.has_own_gap() && !first.fails()),
         (NoWinner::ObjectivesNotMet, !first.could_win()),
         (NoWinner::DilutedLoss, rows.iter().any(|other| first.needs_more_traffic_than(other))),
         (NoWinner::RiskNotMeasured, requires_risk_measurement && rows.iter().any(lacks_risk)),
@@ -379,7 +374,7 @@ fn compare_with_first(first: &VariantResult, rows: &[VariantResult], confidence:
     for ((index, other), p) in rows[1..].iter().enumerate().zip(pairwise_mcnemar_p_values(rows, is_refuted_run)) {
         let difference = |figure: ComparedMetric| figure.difference(first, other, confidence);
         let is_significant = |lead: &Difference| {
-            let cannot_win = is_refuted(other) || other.has_own_gap() || other.ignores_rollback;
+            let cannot_win = other.fails() || other.has_own_gap() || other.ignores_rollback;
             if lead.figure == ComparedMetric::Refuted && first.passes_on_every_seed() && cannot_win {
                 return true;
             }

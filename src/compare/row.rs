@@ -231,6 +231,11 @@ pub struct FinalState {
 }
 
 impl VariantResult {
+    /// Whether the variant is refuted if its guesses are right.
+    pub(crate) fn fails(&self) -> bool {
+        self.verdict == Verdict::Refuted || self.table.fails_on_guesses()
+    }
+
     /// The number of seeds on which the variant actually upgraded the cluster.
     pub(crate) const fn upgraded_seeds(&self) -> u64 {
         if self.skips_upgrade { 0 } else { self.completed }
@@ -280,7 +285,7 @@ impl VariantResult {
 
     /// Whether a seed hit a limit, and the search does not refute the variant either.
     pub(crate) fn is_left_open(&self) -> bool {
-        self.is_cut_short() && self.verdict != Verdict::Refuted
+        self.is_cut_short() && !self.fails()
     }
 
     /// Whether the variant did what the comparison asks for, and nothing refutes it.

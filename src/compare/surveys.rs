@@ -10,7 +10,7 @@ use crate::search::decision::{self, Waive};
 use crate::search::fixes::findings::test_fixes;
 use crate::search::options::policy::Policy;
 use crate::search::runs::batch::{BatchRunner, Journal, SearchFailure};
-use crate::search::sensitivity::AssumptionReview;
+use crate::search::sensitivity::capacity::AssumptionReview;
 use crate::search::survey::extent::Extent;
 use crate::search::survey::one_seed::protected_by_timing;
 use crate::search::survey::{Request, Survey, without_replays};
@@ -24,8 +24,8 @@ use crate::sim::result::worst::Worst;
 use crate::world::spec::cluster::PoolSpec;
 
 pub(super) struct Surveyed {
-    /// The variants to simulate. If one fails only because of a guessed node capacity or load balancer, all of them
-    /// have the more favorable infrastructure, so that they stay comparable.
+    /// The variants to simulate. If one fails only because of a guessed node capacity, all of them have more, so
+    /// that they stay comparable.
     pub(super) variants: Vec<Variant>,
     pub(super) review: AssumptionReview,
     pub(super) surveys: Vec<VariantSurvey>,
@@ -59,13 +59,13 @@ impl Surveyed {
             let (survey, review) =
                 VariantSurvey::take(&variant.plan, waive, &journal, runner).map_err(|it| variant.blame(it))?;
             surveys.push(survey);
-            if review.blames_infrastructure() {
+            if review.blames_capacity() {
                 blaming.push((&variant.plan.hash, review));
             }
         }
         // The order in which the variants were given must not affect the result.
         let review = blaming.into_iter().min_by_key(|(hash, _)| *hash).map(|(_, review)| review).unwrap_or_default();
-        for (variant, found) in variants.iter_mut().zip(&mut surveys).filter(|_| review.blames_infrastructure()) {
+        for (variant, found) in variants.iter_mut().zip(&mut surveys).filter(|_| review.blames_capacity()) {
             let survey = Survey::under(review.clone(), &variant.plan, Request::new(runner.stop_flag()), runner)?;
             found.first_failure = survey.failures.first.or(found.first_failure);
         }
@@ -122,7 +122,7 @@ impl VariantSurvey {
         seeds::add(&mut table, scenario, &row.runs, runner)?;
         row.verdict = decision::verdict(&table, &policy);
         row.holds_on_guesses = decision::holds_on_guesses(&table, &policy);
-        if row.verdict == Verdict::Undecided || row.is_left_open() {
+        if row.verdict == Verdict::Undecided && !table.fails_on_guesses() || row.is_left_open() {
             row.why_undecided = open_question(&table);
         }
         row.findings = for_comparison(table.findings());

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::Variant;
 use super::row::VariantResult;
 use crate::base::Collect;
-use crate::compare::ranking::{is_clearly_longer, is_refuted, is_same_contender};
+use crate::compare::ranking::{is_clearly_longer, is_same_contender};
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::guesses::estimates::{End, Estimate};
 use crate::scenario::loading::load::Scenario;
@@ -67,7 +67,7 @@ pub(super) fn find(
     let mut rivals = others.iter().filter(|(row, _)| may_lose_on_timing(row, best)).collect_vec();
     rivals.dedup_by(|(next, _), (row, _)| is_same_contender(row, next));
     let rivals = rivals.into_iter().map(|(row, rival)| (row, rival, estimates::all(&rival.plan)));
-    let rivals = rivals.filter(|(row, _, of_rival)| !is_refuted(row) || of_rival.iter().any(|it| may_clear(it, row)));
+    let rivals = rivals.filter(|(row, _, of_rival)| !row.fails() || of_rival.iter().any(|it| may_clear(it, row)));
     for (row, rival, of_rival) in rivals.take(MAX_RIVALS) {
         let only_of_rival = of_rival.iter().filter(|estimate| counterpart(&of_winner, estimate).is_none());
         for estimate in of_winner.iter().chain(only_of_rival) {
@@ -77,7 +77,7 @@ pub(super) fn find(
             if upsets.iter().any(|known| known.key == estimate.key) {
                 continue;
             }
-            let is_upset = match is_refuted(row) {
+            let is_upset = match row.fails() {
                 true => varied.is_some_and(|it| may_clear(it, row)) && recovers(second, first, row, runner)?,
                 false => beats(second, first, runner)?,
             };
@@ -107,7 +107,7 @@ pub(super) fn find_miss(
 
 fn may_lose_on_timing(row: &VariantResult, best: &VariantResult) -> bool {
     let mut pairs = row.runs.iter().zip(&best.runs).take(MIN_CASES as usize);
-    let is_behind = is_refuted(row) || pairs.any(|(own, other)| is_ahead(other, own));
+    let is_behind = row.fails() || pairs.any(|(own, other)| is_ahead(other, own));
     let is_available = row.shortfalls.iter().all(|metric| metric.is_of_requests());
     row.is_comparable() && is_available && is_behind && !row.has_flaws()
 }

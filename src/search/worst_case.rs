@@ -32,8 +32,8 @@ pub(crate) fn search(
     if waive.is_some() {
         survey.table.describe_input(scenario);
     }
-    let mut findings = survey.table.findings();
     let mut caveats = survey.test_assumptions(scenario, waive, &runner)?;
+    let mut findings = survey.table.findings();
     explain(&survey, &mut findings, &mut caveats, options, &runner)?;
     Ok(survey.conclude(findings, caveats))
 }

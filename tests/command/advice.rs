@@ -35,6 +35,7 @@ fn pods_that_the_liveness_probe_keeps_from_starting_get_a_startup_probe() {
 #[cfg(feature = "slow")]
 mod slow {
     use super::*;
+    use crate::common::answers;
 
     #[test]
     fn a_guessed_start_up_gets_no_startup_probe() {
@@ -165,11 +166,10 @@ spec:
             {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}\n";
             let dir =
                 TestDir::with_files(&[("in/web.yaml", web), ("in/db.yaml", &format!("{}\n---\n{more}", store.yaml()))]);
-            let report = dir.run(&format!("advise in --strategy kubectl-drain --seeds 1 --keep {keep} --patch fixes"));
+            let report =
+                dir.run(&format!("advise in --strategy kubectl-drain --seeds 1 --keep {keep} --patch fixes --full"));
             let report = report.assert_code(1).assert_says("To pass, accept what has no fix").stdout;
-            let next = report.lines().skip_while(|line| !line.starts_with("NEXT"));
-            let lines: Vec<_> = next.filter(|line| line.starts_with("    ") && !line.starts_with("     ")).collect();
-            dir.write("in/rollproof-facts.toml", lines.join("\n"));
+            dir.write("in/rollproof-facts.toml", answers::favourable(&answers::printed(&report)));
             if keep != "app" {
                 let mut git = std::process::Command::new("git");
                 assert!(git.args(["apply", "fixes/fixes.diff"]).current_dir(dir.path()).status().unwrap().success());

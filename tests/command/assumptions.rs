@@ -1,7 +1,7 @@
 //! An open assumption makes a pass UNDECIDED, and the report prints the step that closes it.
 
 use crate::common::servers::{APART, Server};
-use crate::common::{TestDir, scaled, set_indices};
+use crate::common::{TestDir, answers, scaled, set_indices};
 use crate::harness::{CommandOutput, output_of};
 
 const RUN: &str = "run apps --to 1.35 --strategy eks --seeds 4 --no-out";
@@ -21,15 +21,13 @@ fn with_sleep_program(server: &Server) -> String {
     server.yaml().replace("{sleep: {seconds: 15}}", "{exec: {command: [sleep, '15']}}")
 }
 
-/// The indented lines after `NEXT`.
+/// The printed questions, with the answers under which a sound workload holds.
 fn printed(report: &CommandOutput) -> String {
-    let lines = report.stdout.lines().skip_while(|line| !line.starts_with("NEXT"));
-    let lines = lines.filter_map(|line| line.strip_prefix("    ")).filter(|line| !line.starts_with(' '));
-    lines.map(|line| format!("{line}\n")).collect()
+    answers::favourable(&answers::printed(&report.stdout))
 }
 
 #[test]
-fn the_printed_lines_make_careful_manifests_hold() {
+fn favourable_answers_make_careful_manifests_hold() {
     let dir = sound();
     let report = dir.run(RUN).assert_code(3).assert_says("UNDECIDED: the manifests have no flaw, but");
     let report = report.assert_says("If clients keep connections open, web drops a few requests.");
@@ -45,11 +43,12 @@ fn an_input_without_a_place_for_facts_gets_the_option_that_names_them() {
 }
 
 #[test]
-fn a_scenario_that_fits_its_window_by_an_estimate_gets_the_command_that_states_it() {
+fn a_scenario_that_fits_its_window_by_an_estimate_gets_the_option_that_states_it() {
     let dir = TestDir::with_files(&[("plan.toml", WINDOW)]);
     let report = dir.run("run plan.toml --seeds 3 --no-out").assert_code(3);
-    let command = printed(&report.assert_has("--set node_pool.workers.node_time="));
-    dir.run(&format!("{} --no-out", command.trim().trim_start_matches("rollproof "))).assert_code(0);
+    let lines = printed(&report);
+    let option = lines.lines().find_map(|line| line.strip_prefix("# --set ")?.split(' ').next()).expect("an option");
+    dir.run(&format!("run plan.toml --seeds 3 --no-out --set {option}")).assert_code(0);
 }
 
 #[test]
@@ -112,16 +111,15 @@ mod slow {
         dir.run("advise plan.toml --seeds 3").assert_code(0).assert_has("strategy.max_surge");
     }
 
-    /// The guessed load balancer is one that the guessed provider does not have.
     #[test]
-    fn the_load_balancer_is_asked_for_only_after_the_strategy() {
+    fn the_load_balancer_is_asked_for_together_with_the_strategy() {
         let balanced = Server { service_type: "LoadBalancer", sleep: 60, ..Server::sound("web") };
         let dir = project(&[balanced, Server { placement: APART, ..Server::sound("api") }]);
         let run = RUN.replace("--strategy eks ", "");
         let lines = printed(&dir.run(&run).assert_code(3).assert_has("ASSUMED Load balancers"));
-        assert!(lines.contains("strategy = ") && !lines.contains("load_balancer"), "{lines}");
+        assert!(lines.contains("strategy = ") && lines.contains("load_balancer"), "{lines}");
         dir.write(FACTS, lines);
-        dir.run(&run).assert_code(1).assert_says("connection draining");
+        dir.run(&run).assert_code(0);
     }
 
     /// A fix turns a failure into a pass, whose assumptions the baseline could not have.
@@ -155,8 +153,8 @@ mod slow {
 
     #[test]
     fn the_printed_proof_command_has_each_gate_option_once() {
-        let dir = TestDir::with_files(&[("window.toml", WINDOW)]);
-        let report = dir.run("prove window.toml --faults 0 --seeds 8 --bound 0.5 --fail-on errors --out saved");
+        let command = "prove - --to 1.35 --strategy gke --faults 0 --seeds 8 --bound 0.5 --fail-on errors --out saved";
+        let report = TestDir::new().run_with_stdin(command, Server::sound("web").yaml());
         let command = report.stdout.split("\n\n").find(|part| part.contains("rollproof prove")).expect("a next step");
         assert_eq!(command.matches("--fail-on").count(), 1, "{command}");
     }
@@ -176,8 +174,8 @@ mod slow {
         let dir = sound();
         let first = "[workload.'*']\nlatency = '20ms'\n";
         dir.write(FACTS, first);
-        let lines = printed(&dir.run(RUN).assert_code(3).assert_says("in [workload.\"*\"] of apps/"));
-        assert!(lines.starts_with("connections = "), "{lines}");
+        let lines = printed(&dir.run(RUN).assert_code(3).assert_says("in [workload.\"*\"]"));
+        assert!(lines.contains("connections = ") && !lines.contains("[workload.\"*\"]\n"), "{lines}");
         dir.write(FACTS, format!("{first}{lines}"));
         dir.run(RUN).assert_code(0);
     }

@@ -100,8 +100,9 @@ fn openshift_takes_as_long_as_its_documentation_says() {
 fn a_finding_says_that_it_rests_on_the_estimated_catch_up_time() {
     let dir = TestDir::with_files(&[("in.yaml", KAFKA)]);
     let command = "run in.yaml --to 1.34 --seed 1 --no-out";
-    let report = dir.run(command).assert_code(1).assert_says("(assumed: the catch-up time)");
-    report.assert_says("does not happen if a restarted member catches up in 30 s");
+    let result = dir.run(&format!("{command} -o json")).assert_code(3).json();
+    assert_eq!(result["findings"][0]["rests_on"], serde_json::json!(["catch-up"]));
+    dir.run(&format!("{command} --accept assumed")).assert_code(1).assert_says("(assumed: the catch-up time)");
     let stated = dir.run(&format!("{command} --set app.events-broker.replication.catch_up=5m")).assert_code(1);
     assert!(!stated.text().contains("catch-up time"), "{}", stated.text());
 }

@@ -5,6 +5,7 @@
 mod command;
 mod library;
 mod reference;
+mod topics;
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};

@@ -45,6 +45,7 @@ mod page;
 mod patch_alone;
 mod pins;
 mod preflight;
+mod questions;
 mod rare;
 mod reports;
 mod revisions;

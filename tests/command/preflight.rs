@@ -52,7 +52,8 @@ fn assert_findings(manifests: &str, options: &str, expected: &[&str]) {
     let has_gap = expected.iter().any(|it| it.starts_with("gap"));
     let is_refuted = expected.iter().any(|it| !it.starts_with("warning") && !it.starts_with("gap"));
     let code = if is_refuted { 1 } else { 3 * i32::from(has_gap) };
-    let output = with_input(manifests).run(&format!("run in.yaml --seed 1 --no-out -o json {options}"));
+    let output = with_input(manifests)
+        .run(&format!("run in.yaml --seed 1 --no-out -o json --accept assumed:plane-count {options}"));
     let result = output.assert_code(code).json();
     let text = |value: &Value| value.as_str().expect("a string").to_owned();
     let findings = result["findings"].as_array().expect("a list").iter().filter(|it| it["invariant"] == "preflight");

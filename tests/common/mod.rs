@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test program uses its part")]
 
+pub mod answers;
 pub mod servers;
 
 use std::path::{Path, PathBuf};

@@ -19,7 +19,13 @@ fn upgrade(pod: &str, others: &str) -> Outcome {
          spec: {{{pod} containers: [{{name: web, image: web}}]}}}}}}"
     );
     let yaml = flow_style_manifest("apps/v1", "Deployment", "name: web, namespace: shop", &spec) + others;
-    parse("web.toml", &import_yaml_text(&yaml).scenario, &["strategy={name = \"kubeadm\"}"]).run(1).expect("a run")
+    parse(
+        "web.toml",
+        &import_yaml_text(&yaml).scenario,
+        &["strategy={name = \"kubeadm\"}", "cluster.control_plane.replicas=3"],
+    )
+    .run(1)
+    .expect("a run")
 }
 
 fn causes(outcome: &Outcome) -> Vec<&str> {

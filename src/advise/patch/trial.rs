@@ -97,11 +97,7 @@ impl PatchTrial {
     /// manifests are what the user will apply. So a failure that they do not have on the same seeds no longer counts.
     pub fn conclude(&self, mut proposed: Advice) -> Advice {
         if proposed.after.failing > 0 && !proposed.out_of_time && self.verification.passes_all_seeds() {
-            proposed.verdict = Verdict::Holds;
-            proposed.after = self.figures;
-            proposed.findings.clear();
-            proposed.remains.clear();
-            proposed.ranges.clear();
+            proposed.withdraw_failures(self.figures);
         }
         self.verification.conclude(proposed)
     }

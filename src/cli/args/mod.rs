@@ -171,6 +171,10 @@ pub(crate) struct InitArgs {
     /// Copy this built-in scenario (see `rollproof list scenarios`)
     #[arg(long, value_name = "NAME")]
     pub(crate) from: Option<String>,
+    /// Print the text of a facts file with these answers instead, for the playground's editor
+    #[cfg(feature = "playground")]
+    #[arg(long, num_args = 2, value_names = ["TEXT", "JSON"], allow_hyphen_values = true, hide = true)]
+    pub(crate) answer: Vec<String>,
 }
 
 /// Command-line arguments of `rollproof import`.
@@ -289,6 +293,8 @@ pub(crate) enum ListCategory {
     /// Problems that check, run and prove report
     #[value(aliases = aliases::list_category_aliases("rules"))]
     Rules,
+    /// Values that are assumed if the input does not give them
+    Assumptions,
     /// Report formats for --write
     #[value(aliases = aliases::list_category_aliases("formats"))]
     Formats,

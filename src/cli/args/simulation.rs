@@ -179,10 +179,10 @@ pub(crate) struct RunArgs {
     #[arg(env = "ROLLPROOF_NO_OUT", help_heading = OUTPUT_FILE_HELP_HEADING)]
     pub(crate) no_out: bool,
 
-    /// Write the facts file with the open assumptions' guesses to this file as JSON, for the playground's editor
+    /// Write the path of the facts file to this file, for the playground's editor
     #[cfg(feature = "playground")]
     #[arg(long, value_name = "FILE", hide = true)]
-    pub(crate) answers: Option<PathBuf>,
+    pub(crate) facts_path: Option<PathBuf>,
 }
 
 /// Command-line arguments of `rollproof shell`.

@@ -10,6 +10,7 @@ use crate::report::comparison::compare_formats::{self, ComparisonFormat};
 use crate::report::formats::{self, Format};
 use crate::report::layout::look::DEFAULT_COLUMNS;
 use crate::report::layout::safe::wrapped;
+use crate::scenario::guesses::row::Row;
 use crate::scenario::loading::{schema, shipped};
 use crate::scenario::settings::aliases;
 use crate::search::catalog::all as all_rules;
@@ -21,7 +22,7 @@ use serde_json::json;
 
 use crate::cli::args::{Args, ListArgs, ListCategory, OutputFormat, SchemaKind, ShowArgs};
 use crate::cli::commands::guide;
-use crate::cli::commands::{rules, scenarios};
+use crate::cli::commands::{rules, scenarios, topics};
 use crate::cli::exit::{Exit, Failure, unknown_name_help};
 use crate::cli::output::terminal::Terminal;
 use crate::cli::pages::Page;
@@ -73,6 +74,11 @@ impl ListEntry {
             summary: measure.about().to_owned(),
             manual_text: lines.join("\n"),
         }
+    }
+
+    fn from_topic(row: &Row, columns: usize) -> ListEntry {
+        let manual_text = topics::manual(row, columns);
+        ListEntry { name: row.guess.id().to_owned(), summary: row.question.to_owned(), manual_text }
     }
 
     fn from_rule(rule: &Rule, columns: usize) -> ListEntry {
@@ -127,6 +133,11 @@ fn all_category_listings(columns: usize) -> Vec<CategoryListing> {
             Measure::ALL.map(|it| ListEntry::from_measure(it, columns)).into(),
         ),
         category(ListCategory::Rules, "rules", all_rules().map(|it| ListEntry::from_rule(it, columns)).collect_vec()),
+        category(
+            ListCategory::Assumptions,
+            "assumptions",
+            topics::all().map(|it| ListEntry::from_topic(it, columns)).collect_vec(),
+        ),
         category(ListCategory::Formats, "formats", formats.collect_vec()),
     ]
 }
@@ -189,18 +200,21 @@ fn categories_as_json(listed: &[CategoryListing]) -> String {
 /// Prints the manual of one strategy, scenario, fault, rule or other entry.
 pub(crate) fn run_show_command(args: &Args, show: &ShowArgs, terminal: &mut Terminal) -> Result<Exit, Failure> {
     let columns = output_width(args, terminal);
-    // Rules are looked up separately, so that they never hide another entry or one of its aliases.
-    let others = all_category_listings(columns).into_iter().filter(|category| category.kind != ListCategory::Rules);
+    // Rules and topics are looked up separately, so that they never hide another entry or one of its aliases.
+    let is_apart = |kind| [ListCategory::Rules, ListCategory::Assumptions].contains(&kind);
+    let others = all_category_listings(columns).into_iter().filter(|category| !is_apart(category.kind));
     let mut entries = others.flat_map(|category| category.entries).collect_vec();
     // `rollproof list` omits scenarios in subdirectories, so also look up the requested name as a scenario.
     entries.extend(scenarios::find_scenario_entry(&show.name, columns));
+    let topic = topics::find(&show.name).filter(|_| entries.iter().all(|entry| entry.name != show.name));
+    entries.extend(topic.map(|row| ListEntry::from_topic(row, columns)));
     let names = entries.iter().map(|entry| entry.name.as_str()).collect_vec();
-    let name = aliases::resolve(&show.name, &names);
+    let name = topic.map(|row| row.guess.id()).or_else(|| aliases::resolve(&show.name, &names));
     let non_rule = entries.iter().find(|entry| Some(entry.name.as_str()) == name);
     let matching_rules = rules::find(name.unwrap_or(&show.name));
     let rule_entries = matching_rules.iter().map(|rule| ListEntry::from_rule(rule, columns)).collect_vec();
     let Some(entry) = non_rule.or(rule_entries.first()) else { return Err(unknown_entry(&show.name, names)) };
-    if non_rule.is_some() {
+    if non_rule.is_some() && topic.is_none() {
         print_alias_note(&show.name, &entry.name, terminal);
     }
     if let Some(rule) = rules::find(&show.name).first().filter(|_| matching_rules.is_empty()) {

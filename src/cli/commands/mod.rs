@@ -1,6 +1,8 @@
 //! The subcommands of `rollproof`.
 
 pub(super) mod advise;
+#[cfg(feature = "playground")]
+pub(super) mod answer;
 pub(super) mod catalogue;
 pub(super) mod check;
 pub(super) mod compare;
@@ -12,6 +14,7 @@ pub(super) mod init;
 pub(super) mod lab;
 mod lab_start;
 mod lab_status;
+mod labelled;
 pub(super) mod manual;
 #[cfg(unix)]
 pub(super) mod measure;
@@ -23,4 +26,5 @@ mod rules;
 pub(super) mod run;
 mod scenarios;
 pub(super) mod shell;
+mod topics;
 pub(super) mod verify;

@@ -1,7 +1,7 @@
 //! Rule entries for `list` and `show`.
 
+use super::labelled::labelled;
 use crate::base::Collect;
-use crate::report::layout::safe::wrapped;
 use crate::search::catalog;
 use crate::search::catalog::rule::Rule;
 use serde_json::{Value, json};
@@ -24,7 +24,6 @@ pub(super) fn find(name: &str) -> Vec<&'static Rule> {
 }
 
 pub(super) fn manual(rule: &Rule, columns: usize) -> String {
-    const LABEL_COLUMNS: usize = 15;
     let severity = rule.severity.map(|severity| format!("usually {}", severity.name()));
     let aliases = Some(names(rule).skip(1).collect_vec().join(", ")).filter(|names| !names.is_empty());
     let checked = if rule.checks.is_empty() { "no, it takes a simulation" } else { "yes, if the settings show it" };
@@ -36,13 +35,7 @@ pub(super) fn manual(rule: &Rule, columns: usize) -> String {
         ("Other names:", aliases.as_deref()),
         ("Source:", Some(rule.source)),
     ];
-    let mut page = wrapped(&format!("{} (rule): {}", rule.id(), rule.explanation), columns).join("\n") + "\n\n";
-    for (label, text) in rows.into_iter().filter_map(|(label, text)| Some((label, text?))) {
-        let lines = wrapped(text, columns.saturating_sub(LABEL_COLUMNS + 1));
-        let text = lines.join(&format!("\n {:LABEL_COLUMNS$}", ""));
-        page += &format!("{:LABEL_COLUMNS$} {text}\n", format!("  {label}"));
-    }
-    page
+    labelled(&format!("{} (rule): {}", rule.id(), rule.explanation), &rows, columns)
 }
 
 pub(super) fn to_json(rule: &Rule) -> Value {

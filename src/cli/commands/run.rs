@@ -61,8 +61,8 @@ fn suggest_next_step(outcome: &mut Outcome, run: &RunArgs, source: &ScenarioSour
     }
     suggest_charts(outcome, &run.input);
     #[cfg(feature = "playground")]
-    if let Some((file, (path, text))) = run.answers.as_ref().zip(target.answered(&outcome.caveats)) {
-        super::init::create_file(file, &json::render(&serde_json::json!({ "file": path, "text": text })))?;
+    if let Some((file, path)) = run.facts_path.as_ref().zip(target.facts_path()) {
+        super::init::create_file(file, &path.to_string_lossy())?;
     }
     Ok(())
 }

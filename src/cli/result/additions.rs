@@ -2,13 +2,13 @@
 
 use toml_edit::{DocumentMut, Item};
 
-use crate::base::{Collect, DynSort};
-use crate::sim::result::answers::{self, Answer, dotted};
+use crate::base::DynSort;
+use crate::sim::result::answers::{self, Answer, Listing, dotted};
 
 /// The key of a strategy's name, where the strategy is a table.
 const NAME: &str = "name";
 
-pub(super) struct Additions {
+pub(in crate::cli) struct Additions {
     document: DocumentMut,
     /// The answers for tables that the file has, with those that come last in the file first.
     keys: Vec<Answer>,
@@ -18,7 +18,7 @@ pub(super) struct Additions {
 
 impl Additions {
     /// `text` is that of the facts file.
-    pub(super) fn new<'a>(text: &str, answers: impl Iterator<Item = &'a Answer>) -> Additions {
+    pub(in crate::cli) fn new<'a>(text: &str, answers: impl Iterator<Item = &'a Answer>) -> Additions {
         let document: DocumentMut = text.parse().unwrap_or_default();
         let mut additions = Additions { document, keys: Vec::new(), tables: Vec::new() };
         let answers = answers::distinct(answers);
@@ -52,9 +52,9 @@ impl Additions {
         // A strategy that is only a name cannot take a setting.
         let name_path = &path[..=table.len()];
         if let Some(name) = self.find(name_path).and_then(Item::as_str).filter(|_| key.len() > 1) {
-            let hint = "in place of the line with only the name";
+            let help = "In place of the line with only the name:";
             let key = vec![key[0].clone(), NAME.to_owned()];
-            let renamed = Answer { table: table.to_vec(), key, value: format!("\"{name}\""), hint };
+            let renamed = Answer { table: table.to_vec(), key, choices: vec![format!("\"{name}\"")], help };
             self.keys.extend((!self.keys.contains(&renamed)).then_some(renamed));
         }
         let placed = Answer { table: table.to_vec(), key: key.to_vec(), ..answer };
@@ -73,50 +73,60 @@ impl Additions {
     }
 
     /// What the user must add. A comment names a table that the file has, because a second header is an error.
-    pub(super) fn lines(&self) -> Vec<String> {
-        let mut lines = Vec::new();
+    pub(super) fn lines(&self, mut listing: Listing) -> Vec<String> {
         for table in self.keys.chunk_by(|one, next| one.table == next.table) {
-            lines.extend(self.only_table().is_none().then(|| format!("# in [{}]:", dotted(&table[0].table))));
-            lines.extend(table.iter().map(|answer| answer.line(true)));
+            listing.lines.extend(self.only_table().is_none().then(|| format!("# in [{}]:", dotted(&table[0].table))));
+            table.iter().for_each(|answer| listing.add_key(answer));
         }
-        let tables = answers::to_toml(self.tables.iter(), true).unwrap_or_default();
-        lines.into_iter().chain(tables.lines().map(str::to_owned)).collect_vec()
+        listing.add_tables(self.tables.iter());
+        listing.lines
     }
 
-    /// The text of the file with the answers.
+    /// The text of the file with the first choice of each answer.
     #[cfg(any(feature = "playground", test))]
-    pub(super) fn merged(mut self) -> String {
-        for answer in &self.keys {
+    pub(in crate::cli) fn merged(mut self) -> String {
+        for answer in self.keys.iter().chain(&self.tables) {
             let mut item = self.document.as_item_mut();
-            for key in answer.table.iter().chain(&answer.key) {
+            for (depth, key) in answer.table.iter().chain(&answer.key).enumerate() {
                 if !item.is_table_like() {
-                    *item = Item::None;
+                    let mut table = toml_edit::Table::new();
+                    table.set_implicit(true);
+                    table.set_dotted(depth > answer.table.len());
+                    *item = Item::Table(table);
                 }
                 item = &mut item[key];
             }
-            *item = answer.value.parse().unwrap_or_default();
+            *item = answer.choices.first().map(|value| to_item(value)).unwrap_or_default();
         }
-        let tables = answers::to_toml(self.tables.iter(), true).unwrap_or_default();
-        let text = format!("{}\n\n{tables}", self.document.to_string().trim_end());
-        format!("{}\n", text.trim())
+        self.document.to_string()
     }
+}
+
+/// What is no TOML, such as `20s`, is a string.
+#[cfg(any(feature = "playground", test))]
+fn to_item(value: &str) -> Item {
+    value.parse().unwrap_or_else(|_| toml_edit::value(value))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::base::Collect;
 
     fn answer(table: &[&str], key: &[&str], value: &str) -> Answer {
         let owned = |path: &[&str]| path.iter().map(|key| (*key).to_owned()).collect_vec();
-        Answer { table: owned(table), key: owned(key), value: value.to_owned(), hint: "" }
+        Answer { table: owned(table), key: owned(key), choices: vec![value.to_owned()], help: "" }
     }
 
     #[test]
     fn only_the_keys_are_asked_for_a_table_that_the_file_has() {
         let answers = [answer(&["workload", "*"], &["latency"], "\"20ms\"")];
-        assert_eq!(Additions::new("", answers.iter()).lines(), ["[workload.\"*\"]", "latency = \"20ms\""]);
+        assert_eq!(
+            Additions::new("", answers.iter()).lines(Listing::default()),
+            ["[workload.\"*\"]", "# latency = \"20ms\""]
+        );
         let additions = Additions::new("[workload.'*']\nrps = 1\n", answers.iter());
-        assert_eq!(additions.lines(), ["latency = \"20ms\""]);
+        assert_eq!(additions.lines(Listing::default()), ["# latency = \"20ms\""]);
         assert_eq!(additions.only_table().as_deref(), Some("workload.\"*\""));
     }
 

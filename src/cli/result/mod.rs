@@ -1,7 +1,7 @@
 //! Writes a result in the requested formats, and prints it even if that fails, so that a full disk does not lose the
 //! verdict.
 
-mod additions;
+pub(super) mod additions;
 pub(super) mod prompt;
 mod regions;
 

@@ -10,15 +10,31 @@ use crate::cli::input::source::{self, ScenarioSource};
 use crate::cli::storage::files::read_text;
 use crate::import::sources::packaging::unpackaged_place;
 use crate::report::formats::reproduce;
+use crate::report::layout::command::shell_quoted_line;
 use crate::scenario::guesses::ALL_ASSUMED;
 use crate::scenario::guesses::FACTS_FILE;
-use crate::scenario::guesses::row::Guess;
-use crate::sim::result::answers::{Answer, Prompt};
+use crate::sim::result::answers::{self, Answer, Listing, Prompt};
 use crate::sim::result::caveats::{Assumption, Caveats};
 use crate::sim::result::outcome::Verdict;
 
 /// The reason of an accepted id, as TOML, until the user writes the real one.
 const REASON: &str = "\"TODO: why\"";
+
+/// How much of the questions a list of lines has.
+#[derive(Clone, Copy)]
+struct Extent {
+    /// The most subjects of each question.
+    subjects: usize,
+    /// The most ids to accept.
+    ids: usize,
+    is_terse: bool,
+}
+
+const WHOLE: Extent = Extent { subjects: usize::MAX, ids: usize::MAX, is_terse: false };
+/// Estimates of what leaves room for the rest of a report.
+const EXCERPTS: [Extent; 2] = [Extent { subjects: 1, ..WHOLE }, Extent { subjects: 1, ids: 2, is_terse: true }];
+/// The path for which `--strategy` stands.
+const STRATEGY_PATH: &str = "strategy.name";
 
 /// Where the user can state real values: the facts file of manifests, or the command line.
 pub(crate) struct Target<'a> {
@@ -44,33 +60,17 @@ impl<'a> Target<'a> {
         Target { command, facts, input }
     }
 
-    /// `None` if the input is a scenario.
-    fn additions(&self, open: &[&Assumption], accepted: &[String]) -> Option<Additions> {
-        let path = &self.facts.as_ref()?.path;
-        let text = read_text(path).ok().filter(|_| path.is_file()).unwrap_or_default();
-        let accept = |id: &String| Answer {
-            table: vec!["accept".to_owned()],
-            key: vec![id.clone()],
-            value: REASON.to_owned(),
-            hint: "",
-        };
-        let accepted = accepted.iter().map(accept).collect_vec();
-        Some(Additions::new(&text, accepted.iter().chain(open.iter().flat_map(|it| &it.answers))))
-    }
-
-    /// The path of the facts file, and its text with the guesses of the open assumptions. `None` if none is open.
+    /// The path of the facts file. `None` if the input is a scenario.
     #[cfg(feature = "playground")]
-    pub(crate) fn answered(&self, caveats: &Caveats) -> Option<(&Path, String)> {
-        let open = caveats.questions();
-        let additions = self.additions(&open, &[]).filter(|_| !open.is_empty())?;
-        Some((&self.facts.as_ref()?.path, additions.merged()))
+    pub(crate) fn facts_path(&self) -> Option<&Path> {
+        Some(&self.facts.as_ref()?.path)
     }
 
     /// Gives `caveats` their prompt, if the open assumptions decide the verdict or the `exit` code. Returns it as the
     /// one-line steps of a result's `next`.
     pub(crate) fn ask(&self, caveats: &mut Caveats, exit: Verdict) -> Option<Vec<String>> {
-        let open = caveats.questions();
-        if open.is_empty() || exit != Verdict::Undecided && !caveats.holds_on_guesses {
+        let open = caveats.open_assumptions().collect_vec();
+        if open.is_empty() || exit != Verdict::Undecided && !caveats.holds_on_guesses && !caveats.fails_on_guesses {
             return None;
         }
         let mut prompt = self.prompt(&open, &[]);
@@ -87,37 +87,63 @@ impl<'a> Target<'a> {
 
     /// The prompt to accept `ids`, and to state the values that are open once they are, which `caveats` has.
     pub(crate) fn ask_to_accept(&self, ids: &[String], caveats: &Caveats) -> Prompt {
-        self.prompt(&caveats.questions(), ids)
+        self.prompt(&caveats.open_assumptions().collect_vec(), ids)
     }
 
     fn prompt(&self, open: &[&Assumption], accepted: &[String]) -> Prompt {
-        let additions = self.additions(open, accepted);
-        // A value that `--set` has added, or a runbook, has no place in a facts file.
-        let unanswered = open.iter().filter(|it| additions.is_none() || it.answers.is_empty());
-        let mut options = unanswered.flat_map(|it| set_options(it)).collect_vec();
-        options.dedup();
-        options.extend(accepted.iter().filter(|_| additions.is_none()).map(|id| ["--accept".to_owned(), id.clone()]));
         let request = match (accepted.is_empty(), open.is_empty()) {
             (true, _) => "State the real values",
             (false, true) => "To pass, accept what has no fix",
             (false, false) => "To pass, accept what has no fix, and state the real values",
         };
-        let mut prompt = Prompt { lead: format!("{request}:"), ..Prompt::default() };
-        if let Some((place, additions)) = self.facts.as_ref().zip(additions.filter(|it| !it.is_empty())) {
-            let table = additions.only_table().map(|table| format!("[{table}] of ")).unwrap_or_default();
-            prompt.lead = format!("{request} in {table}{}:", place.path.display());
-            prompt.lines = additions.lines();
-            options.extend((!place.is_found).then(|| ["--facts".to_owned(), place.path.display().to_string()]));
+        let Some(place) = &self.facts else { return self.prompt_for_options(request, open, accepted) };
+        let text = read_text(&place.path).ok().filter(|_| place.path.is_file()).unwrap_or_default();
+        let acceptances = accepted.iter().map(|id| acceptance(id)).collect_vec();
+        let additions = |extent: Extent| {
+            let answers = by_topic(open, |it| &it.answers, extent.subjects);
+            Additions::new(&text, acceptances.iter().take(extent.ids).chain(answers))
+        };
+        let all = additions(WHOLE);
+        if all.is_empty() {
+            return self.prompt_for_options(request, open, accepted);
+        }
+        // A value that `--set` has added, or a runbook, has no place in a facts file.
+        let others = open.iter().copied().filter(|it| it.answers.is_empty()).collect_vec();
+        let lines = |extent: Extent| {
+            [additions(extent).lines(Listing::new(extent.is_terse)), option_lines(&others, extent)].concat()
+        };
+        let table = all.only_table().map(|table| format!("[{table}] of ")).unwrap_or_default();
+        let lead = format!("{request} in {table}{}:", place.path.display());
+        let mut prompt = Prompt { lead, lines: lines(WHOLE), excerpts: EXCERPTS.map(lines), ..Prompt::default() };
+        let facts = (!place.is_found).then(|| ["--facts".to_owned(), place.path.display().to_string()]);
+        self.add_command(&mut prompt, facts.as_slice());
+        prompt
+    }
+
+    fn prompt_for_options(&self, request: &str, open: &[&Assumption], accepted: &[String]) -> Prompt {
+        let place = match is_in_action() {
+            _ if open.is_empty() => "",
+            true => " in the Action's `args`",
+            false => " with these options",
+        };
+        let lines = |extent| option_lines(open, extent);
+        let lead = format!("{request}{place}:");
+        let mut prompt = Prompt { lead, lines: lines(WHOLE), excerpts: EXCERPTS.map(lines), ..Prompt::default() };
+        self.add_command(&mut prompt, &accepted.iter().map(|id| ["--accept".to_owned(), id.clone()]).collect_vec());
+        prompt
+    }
+
+    /// Says how to run the command again with `options`, if there are any.
+    fn add_command(&self, prompt: &mut Prompt, options: &[[String; 2]]) {
+        if options.is_empty() {
+            return;
         }
         if is_in_action() {
-            prompt.remarks.extend(action_inputs(&options));
-        } else if !options.is_empty() {
+            let inputs = options.iter().map(|[name, value]| format!("`{}: {value}`", name.trim_start_matches('-')));
+            prompt.remarks.push(format!("Give the Action {}.", inputs.collect_vec().join(", ")));
+        } else {
             prompt.command = [self.command.clone(), options.concat()].concat();
         }
-        if open.iter().any(|it| it.is_measurable()) {
-            prompt.remarks.push("`rollproof measure` finds start_up and on_sigterm by running the server.".to_owned());
-        }
-        prompt
     }
 
     fn acceptance(&self) -> String {
@@ -126,7 +152,7 @@ impl<'a> Target<'a> {
             true => format!("add `{ALL_ASSUMED}` to the Action's `accept`"),
             false => format!("add --accept {ALL_ASSUMED}"),
         };
-        format!("To rely on the guesses instead, {accept}.")
+        format!("Uncomment what is true. If unsure, see `rollproof show KEY`, or {accept}.")
     }
 }
 
@@ -149,19 +175,32 @@ impl FactsPlace {
     }
 }
 
-/// Each option that states the guess on the command line, with its value.
-fn set_options(assumption: &Assumption) -> Vec<[String; 2]> {
-    match assumption.values.get("name").filter(|_| assumption.topic == Guess::Strategy) {
-        Some(name) => vec![["--strategy".to_owned(), name.trim_matches('"').to_owned()]],
-        None => assumption.sets.iter().map(|set| ["--set".to_owned(), set.clone()]).collect_vec(),
-    }
+fn acceptance(id: &str) -> Answer {
+    Answer { table: vec!["accept".to_owned()], key: vec![id.to_owned()], choices: vec![REASON.to_owned()], help: "" }
 }
 
-/// The inputs of the GitHub Action that stand for `options`.
-fn action_inputs(options: &[[String; 2]]) -> Option<String> {
-    let input = |[option, value]: &[String; 2]| match option.as_str() {
-        "--set" => format!("`--set={value}` in `args`"),
-        _ => format!("`{}: {value}`", option.trim_start_matches('-')),
-    };
-    (!options.is_empty()).then(|| format!("Give the Action {}.", options.iter().map(input).collect_vec().join(", ")))
+/// The answers of each topic, for at most `most` tables or paths.
+fn by_topic<'a>(open: &[&'a Assumption], of: fn(&Assumption) -> &Vec<Answer>, most: usize) -> Vec<&'a Answer> {
+    let mut answers = Vec::new();
+    for entries in open.chunk_by(|one, next| one.topic == next.topic) {
+        let own = answers::distinct(entries.iter().flat_map(|entry| of(entry)));
+        let keys_per_subject = entries[0].values.len().max(1);
+        answers.extend(own.into_iter().take(most.saturating_mul(keys_per_subject)));
+    }
+    answers
+}
+
+/// The options that answer `open`, as comments.
+fn option_lines(open: &[&Assumption], extent: Extent) -> Vec<String> {
+    let mut listing = Listing::new(extent.is_terse);
+    for answer in by_topic(open, |it| &it.sets, extent.subjects) {
+        listing.explain(answer.help);
+        let values = answer.choices.iter().map(|value| value.trim_matches('"'));
+        let options = values.map(|value| match answer.key[0].as_str() {
+            STRATEGY_PATH => ["--strategy".to_owned(), value.to_owned()],
+            path => ["--set".to_owned(), format!("{path}={value}")],
+        });
+        listing.add_alternatives(options.map(|words| format!("# {}", shell_quoted_line(&words))));
+    }
+    listing.lines
 }

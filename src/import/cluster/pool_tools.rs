@@ -5,6 +5,7 @@ use crate::base::Collect;
 use crate::base::words::listed;
 use crate::config::table::value_of;
 use crate::config::{self, CatalogEntry, Diagnostics, Reader, SettingValues, Severity, Table};
+use crate::import::output::basis::Basis;
 use crate::import::output::tables::{Origin, ScenarioTable, TomlLine, UnsupportedField};
 use crate::strategy::catalog::{can_mix, check_settings};
 use crate::strategy::entry::descriptor::{Descriptor, Platform};
@@ -59,7 +60,9 @@ pub(crate) fn assign_upgrade_settings(
 }
 
 fn nest_under_strategy(line: TomlLine) -> TomlLine {
-    TomlLine { key: format!("strategy.{}", line.key), ..line }
+    // The kind of a pool's definition shows its tool.
+    let origin = line.origin.passed_on(Basis::Derived);
+    TomlLine { key: format!("strategy.{}", line.key), value: line.value, origin }
 }
 
 /// Returns the node pool's upgrade tool if it differs from the cluster's. If the two tools cannot be simulated

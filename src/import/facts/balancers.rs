@@ -2,12 +2,11 @@
 
 use super::workloads::{UserOverridesByWorkload, with_gap};
 use crate::import::apps::App;
-use crate::import::apps::network::balancers::{CONTROLLER_KEY, HEALTH_CHECK_FIELD, POLICY_KEY};
+use crate::import::apps::network::balancers::{CONTROLLER_KEY, HEALTH_CHECK_FIELD, POLICY_KEY, PRESET_KEY};
 use crate::import::message::Message;
 use crate::import::output::tables::{Origin, TomlLine};
 use crate::scenario::guesses::row::Guess;
 
-const PRESET_KEY: &str = "load_balancer.preset";
 /// The presets of the load balancers that the AWS Load Balancer Controller can manage.
 const AWS_PRESETS: [&str; 5] = ["nlb", "nlb-local", "nlb-ip", "alb", "alb-ip"];
 

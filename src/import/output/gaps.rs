@@ -170,6 +170,12 @@ impl UnsimulatedInput {
         self
     }
 
+    /// Lets a baseline cover the gap for as long as `content` stays, whatever else changes in its object.
+    pub(crate) fn only_about(mut self, content: &str) -> Self {
+        self.fingerprint.old_content = self.fingerprint.content.replace(fingerprint::hash(content));
+        self
+    }
+
     /// Records that the input may keep new pods of this workload from running, or already limits their evictions.
     pub(crate) fn restricting(mut self, workload: &str) -> Self {
         self.restricts.push(workload.to_owned());

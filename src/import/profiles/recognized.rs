@@ -71,7 +71,7 @@ pub(in crate::import) enum Trait {
     SingleReplica,
     /// A cache, or a proxy through which an application reaches its database.
     DatabaseHelper,
-    /// It accompanies a database or message broker, but keeps none of its data.
+    /// It keeps no data of its own, although it accompanies a database or has a volume.
     KeepsNoData,
     /// It processes background jobs.
     Worker,

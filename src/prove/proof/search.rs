@@ -141,6 +141,7 @@ impl<'a> Prover<'a> {
             waivers.push(ids);
         }
         record::add_coverage(&mut self.survey.table, &latest);
+        self.survey.table.is_waived = !waivers.is_empty();
         let proof = earlier.into_iter().rfold(latest, |further, first| beyond::join(first, further));
         Ok(Proof { waivers: waive.map(|_| waivers), ..proof })
     }
@@ -231,7 +232,9 @@ impl<'a> Prover<'a> {
             let mut exec = ExecOptions { stop, journal: &mut NoJournal, ..*exec };
             survey.test_assumptions(&fault_free, waive, &BatchRunner::new(&mut exec)?)
         })?;
-        if let Some(objection) = proof.caveats.objection().filter(|_| proof.verdict == Verdict::Holds) {
+        if let Some(objection) =
+            proof.caveats.objection().filter(|_| proof.verdict == Verdict::Holds || proof.caveats.fails_on_guesses)
+        {
             proof.finding = objection;
         }
         proof.verdict = decision::verdict(&survey.table, &proof.policy);

@@ -1,6 +1,6 @@
 //! Lays out text for a terminal: width, colour, wrapped paragraphs and quoted command lines.
 
-pub(super) mod command;
+pub(crate) mod command;
 pub(super) mod figures;
 pub(crate) mod look;
 pub(super) mod page;

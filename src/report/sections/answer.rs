@@ -17,6 +17,7 @@ pub(crate) fn sentence(proof: &Proof) -> String {
         _ if proof.levels.is_empty() => None,
         Verdict::Holds => Some(proven(proof)),
         Verdict::Refuted => harm_without_faults(proof).or_else(|| harm_under_faults(proof)),
+        Verdict::Undecided if proof.caveats.fails_on_guesses => harm_without_faults(proof),
         Verdict::Undecided if proof.caveats.holds_on_guesses => {
             objection(&proof.caveats, &proof.workloads, &proof.findings)
         }

@@ -8,6 +8,7 @@ use crate::report::layout::command::shell_quoted_lines;
 use crate::report::layout::page::{ColorRole, Page};
 use crate::report::layout::parts::{Form, Weight};
 use crate::scenario::caveats::accepted::Severity;
+use crate::scenario::caveats::gaps::Doubt;
 use crate::scenario::guesses;
 use crate::sim::result::answers::Prompt;
 use crate::sim::result::caveats::{Assumption, Caveats};
@@ -15,8 +16,6 @@ use crate::sim::result::caveats::{Assumption, Caveats};
 const LABEL: &str = "ASSUMED ";
 /// The most topics that keep their line in a report that lacks room.
 const MAX_SHORT_LINES: usize = 4;
-/// The most lines of a facts file that such a report keeps. An estimate of what leaves room for the verdict.
-const MAX_SHORT_ANSWERS: usize = 12;
 /// Less downtime than this is described as a few requests. An estimate of what readers call brief.
 const BRIEF_DOWNTIME: Span = Span::secs(1);
 
@@ -32,7 +31,9 @@ pub(super) fn print_summary(page: &mut Page, caveats: &Caveats, form: Form) {
     let mut printed = 0;
     let mut others = Vec::new();
     for row in guesses::all() {
-        let decisive = assumptions.iter().filter(|it| it.topic == row.guess && it.consequence.is_some()).collect_vec();
+        // A finding names its own cause, and the prompt has the follow-ups.
+        let own = assumptions.iter().filter(|it| it.topic == row.guess && it.doubt == Doubt::Worse);
+        let decisive = own.filter(|it| it.consequence.is_some()).collect_vec();
         if !decisive.is_empty() && printed < most {
             let text = sentences(row.claim, &decisive).filter(|_| is_asking && !decisive[0].accepted);
             let text = text.unwrap_or_else(|| one_line(row.claim, &decisive, page.columns()));
@@ -42,6 +43,11 @@ pub(super) fn print_summary(page: &mut Page, caveats: &Caveats, form: Form) {
         } else if !decisive.is_empty() {
             others.push(row.guess.id());
         }
+    }
+    let follow_ups = caveats.open_assumptions().filter(|it| it.doubt == Doubt::FollowUp).map(|it| it.id).collect_set();
+    if is_asking && !follow_ups.is_empty() {
+        let text = format!("Depending on the answers, also: {}", Vec::from_iter(follow_ups).join(", "));
+        page.styled_paragraph(ColorRole::Warning, LABEL, &text);
     }
     if !others.is_empty() {
         let also = if printed > 0 { "also " } else { "" };
@@ -81,7 +87,7 @@ fn one_line(claim: &str, decisive: &[&Assumption], room: usize) -> String {
     let line = |result: &str| format!("{claim}; if not, {result}");
     let named = affected.first().map(|name| line(&format!("{name} is at risk")));
     match (affected.len(), named.filter(|text| LABEL.len() + columns(text) <= room)) {
-        (0, _) => line("the upgrade may fail"),
+        (0, _) => line(decisive.iter().map(|it| it.effect).max().unwrap_or_default()),
         (1, Some(named)) => named,
         (1, None) => line("1 workload is at risk"),
         (count, _) => line(&format!("{} are at risk", counted(count as u64, "workload"))),
@@ -92,15 +98,21 @@ fn one_line(claim: &str, decisive: &[&Assumption], room: usize) -> String {
 pub(crate) fn print_prompt(page: &mut Page, prompt: &Prompt) {
     page.blank_line();
     page.styled_paragraph(ColorRole::Heading, "NEXT    ", &prompt.lead);
-    // A wrapped line could not be pasted.
-    let lines = prompt.lines.iter().map(|line| format!("    {}", escaped(line))).collect_vec();
     let command = if prompt.command.is_empty() { Vec::new() } else { shell_quoted_lines("   ", &prompt.command) };
     page.part(Weight::Lead, |page, form| {
-        let is_cut = form == Form::Line && lines.len() + command.len() > MAX_SHORT_ANSWERS;
-        if is_cut {
-            return page.line(&format!("    … {} lines, which --full shows", lines.len() + command.len()));
+        let lines = match form {
+            Form::Long => &prompt.lines,
+            Form::Short => &prompt.excerpts[0],
+            Form::Line => &prompt.excerpts[1],
+        };
+        // A wrapped line could not be pasted.
+        page.verbatim(&lines.iter().map(|line| format!("    {}", escaped(line))).collect_vec());
+        if lines.len() < prompt.lines.len() {
+            page.line(&format!(
+                "    # … and {}, which --full shows",
+                counted((prompt.lines.len() - lines.len()) as u64, "more line")
+            ));
         }
-        page.verbatim(&lines);
         if !lines.is_empty() && !command.is_empty() {
             page.paragraph("        ", Prompt::THEN);
         }

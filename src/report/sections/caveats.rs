@@ -109,10 +109,9 @@ fn print_existing_problems(page: &mut Page, problems: &[String], form: Form) {
 /// Prints an assumption that can change the verdict, with the ways to state the real value that no prompt gives.
 fn print_assumption(page: &mut Page, assumption: &Assumption, has_prompt: bool) {
     let Some(consequence) = &assumption.consequence else { return };
-    let measure = if assumption.is_measurable() { " Check this with `rollproof measure`." } else { "" };
     let id = assumption.topic.gap_id();
     let accepted = if assumption.accepted { "Accepted" } else { "Id" };
-    page.paragraph("ASSUMED  ", &format!("{}. {consequence}.{measure} {accepted}: {id}", assumption.message));
+    page.paragraph("ASSUMED  ", &format!("{}. {consequence}. {accepted}: {id}", assumption.message));
     let fact = assumption.fact.as_ref().filter(|_| !has_prompt);
     let Some(fact) = fact else { return page.paragraph("         ", &assumption.option) };
     page.paragraph("         ", &format!("State the real value in {FACTS_FILE}:"));

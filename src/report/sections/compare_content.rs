@@ -73,7 +73,7 @@ impl VariantStatus {
         let row = &comparison.rows[index];
         if index == 0 && comparison.winner.is_some() {
             VariantStatus::Winner
-        } else if row.verdict == Verdict::Refuted || row.has_flaws() {
+        } else if row.fails() || row.has_flaws() {
             VariantStatus::Unsafe
         } else if !row.could_win() || row.upgraded_seeds() < comparison.seeds {
             VariantStatus::Inconclusive
@@ -91,7 +91,8 @@ impl VariantStatus {
             VariantStatus::Safe if row.expected_lost > 0.0 => "allowed loss",
             VariantStatus::Safe => "holds",
             VariantStatus::Unsafe if row.violations.keys().eq([crate::sim::result::outcome::DURATION]) => "too slow",
-            VariantStatus::Unsafe if row.verdict != Verdict::Refuted => "unsafe with one fault",
+            VariantStatus::Unsafe if row.fails() && row.verdict == Verdict::Undecided => "unsafe on a guess",
+            VariantStatus::Unsafe if !row.fails() => "unsafe with one fault",
             VariantStatus::Unsafe if row.minor => "minor loss",
             VariantStatus::Unsafe => "unsafe",
             VariantStatus::Inconclusive if !row.faults_missed.is_empty() => "fault missed",

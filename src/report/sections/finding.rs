@@ -24,7 +24,8 @@ pub fn finding(outcome: &Outcome) -> String {
 
 /// [`Caveats::objection`], which says so if manifests lack nothing but facts.
 pub(in crate::report) fn objection(caveats: &Caveats, workloads: &[Workload], findings: &[Finding]) -> Option<String> {
-    let Some(unknowns) = caveats.unknowns().filter(|_| !caveats.has_open_input()) else { return caveats.objection() };
+    let unknowns = caveats.unknowns().filter(|_| !caveats.has_open_input() && !caveats.fails_on_guesses);
+    let Some(unknowns) = unknowns else { return caveats.objection() };
     let is_imported = workloads.iter().any(|workload| workload.object.namespace.is_some());
     Some(match findings.iter().any(|finding| finding.severity != Severity::Warning) {
         true => format!("only accepted harm was found, but {unknowns}"),

@@ -49,7 +49,10 @@ fn with_cluster_harm(counts: String, findings: &[Finding]) -> String {
 /// `findings` must be sorted worst first.
 fn count_workloads(findings: &[Finding], is_minor: bool, safe: usize) -> Option<String> {
     let mut worst: VecMap<&str, Severity> = VecMap::new();
-    let open = findings.iter().filter(|finding| !finding.accepted && finding.breach.is_none());
+    let open = findings.iter().filter(|finding| !finding.accepted);
+    let is_all_guessed = open.clone().all(|finding| !finding.rests_on.is_empty());
+    let guessed = open.clone().filter(|finding| !finding.rests_on.is_empty() && !is_all_guessed);
+    let open = open.filter(|finding| finding.breach.is_none() && (finding.rests_on.is_empty() || is_all_guessed));
     let killed = open.clone().filter(|finding| finding.is_of_tasks()).count();
     let (erased, open): (Vec<_>, Vec<_>) = open.filter(|finding| !finding.is_of_tasks()).partition(|it| loses_data(it));
     for finding in &open {
@@ -68,10 +71,13 @@ fn count_workloads(findings: &[Finding], is_minor: bool, safe: usize) -> Option<
     clauses.extend(losses(&losing, findings, is_minor));
     clauses.push(clause(killed, "has tasks killed", "have tasks killed"));
     clauses.push(clause(count_with(Severity::Violation), "has its PDB violated", "have their PDBs violated"));
-    clauses.push(clause(safe, "is safe", "are safe"));
+    let guessed = guessed.filter_map(|finding| finding.workload.as_deref()).filter(|name| !worst.contains_key(name));
+    clauses.push(clause(guessed.collect_set().len(), "depends on a guess", "depend on a guess"));
+    clauses.push(clause(if is_all_guessed { 0 } else { safe }, "is safe", "are safe"));
     clauses.retain(|(count, ..)| *count > 0);
     let counts =
         clauses.iter().enumerate().map(|(index, clause)| format_clause(clause, index == 0)).collect_vec().join(", ");
+    let counts = if is_all_guessed { format!("{counts}, if a guess is right") } else { counts };
     Some([counts].into_iter().chain(violated_invariants(findings)).collect_vec().join("; "))
 }
 
@@ -103,8 +109,10 @@ fn losses(losing: &[&Finding], all: &[Finding], is_minor: bool) -> Vec<Clause> {
     let most = losing.iter().map(|finding| finding.usual_s()).fold(0.0, f64::max);
     let size = format_duration(most);
     let usually = if first.runs > 1 { "usually " } else { "" };
-    let with_figure =
-        (count, format!("{usually}has {size} of downtime"), format!("have downtime ({usually}{size} or less)"));
+    let mut largest = losing.iter().filter(|finding| finding.usual_s() >= most);
+    let guess = if largest.all(|it| it.has_guessed_size() && it.rests_on.is_empty()) { ", on a guess" } else { "" };
+    let one = format!("{usually}has {size} of downtime{guess}");
+    let with_figure = (count, one, format!("have downtime ({usually}{size} or less{guess})"));
     match first.tier() {
         _ if is_minor => vec![few(count)],
         _ if losing.iter().any(|finding| finding.magnitude.is_endless) => vec![no_figure],

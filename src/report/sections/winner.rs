@@ -19,7 +19,6 @@ use crate::report::sections::{compare_times, pool_times, risk_text};
 use crate::search::fault_harm::risk::Chance;
 use crate::search::runs::metrics::RunEnding;
 use crate::sim::result::findings::Finding;
-use crate::sim::result::outcome::Verdict;
 
 /// The maximum number of variants that one sentence or list names. The remaining variants are only counted.
 pub(super) const MAX_VARIANTS_LISTED_BY_NAME: usize = 4;
@@ -83,7 +82,7 @@ fn measured_ties(comparison: &Comparison) -> Vec<&Tie> {
 /// Whether all variants are refuted, and nothing ranks them.
 fn fail_alike(comparison: &Comparison) -> bool {
     let equal = comparison.ties.iter().filter(|tie| tie.ranked_by.is_none()).count() + comparison.no_effect.len();
-    comparison.verdict() == Verdict::Refuted && equal + 1 == comparison.rows.len()
+    comparison.rows.iter().all(VariantResult::fails) && equal + 1 == comparison.rows.len()
 }
 
 /// Whether a variant ties with the first only because there are too few seeds for any test.
@@ -354,7 +353,7 @@ fn why_ranked_lower(row: &VariantResult, lead: &Difference, seeds: u64) -> Optio
     let harm = || failure(row).map(|harm| format!(". {harm}")).unwrap_or_default();
     match lead.figure {
         Refuted if row.refuted > 0 => Some(format!("is refuted {}{}", on_seeds(row.refuted), harm())),
-        Refuted if row.holds == seeds && row.verdict != Verdict::Refuted => Some("has a gap of its own".to_owned()),
+        Refuted if row.holds == seeds && !row.fails() => Some("has a gap of its own".to_owned()),
         Refuted if row.holds == seeds => Some(format!("is refuted by `rollproof run`{}", harm())),
         Refuted => Some(format!("is undecided {}", on_seeds(seeds - row.holds))),
         Completed => Some(format!("does not complete the upgrade {}", on_seeds(seeds - row.upgraded_seeds()))),

@@ -237,6 +237,7 @@ fn print_rows(page: &mut Page, comparison: &Comparison, table: &MetricTable, nam
 fn group_of(row: &VariantResult) -> Option<&'static str> {
     match row.verdict {
         Verdict::Refuted => Some(REFUTED_ROWS),
+        Verdict::Undecided if row.fails() => Some(REFUTED_ROWS),
         Verdict::Undecided | Verdict::Holds => row.why_undecided.as_ref().map(|_| UNDECIDED_ROWS),
     }
 }

@@ -82,7 +82,8 @@ fn print_report(page: &mut Page, outcome: &Outcome, trace: Option<&Trace>, style
         page.block(|page| print_run_caveats(page, outcome, &rows));
     }
     // Without an open finding, only the failed checks say why the upgrade does not hold.
-    if !page.is_full() && (outcome.verdict == Verdict::Undecided || outcome.findings.iter().all(|it| it.accepted)) {
+    let is_open = outcome.verdict == Verdict::Undecided && !outcome.caveats.fails_on_guesses;
+    if !page.is_full() && (is_open || outcome.findings.iter().all(|it| it.accepted)) {
         page.abridged(Weight::Lead, |page| reasons::print_violations(page, outcome));
     }
     match (outcome.next_command.as_slice(), &outcome.caveats.prompt) {

@@ -100,7 +100,20 @@ pub(crate) enum GapKind {
         topic: Guess,
         /// That of the harm under the worse value. `None` if it could not be simulated.
         severity: Option<Severity>,
+        doubt: Doubt,
     },
+}
+
+/// Why an assumption is open. If several reasons apply, the first counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Doubt {
+    /// Its worse value would end a pass.
+    #[default]
+    Worse,
+    /// Its better value removes a finding.
+    Cause,
+    /// The answer to another open assumption can make it decide the verdict.
+    FollowUp,
 }
 
 impl Gap {
@@ -124,6 +137,10 @@ impl Gap {
 
     pub(crate) fn is_input(&self) -> bool {
         self.kind == GapKind::Input
+    }
+
+    pub(crate) const fn is_follow_up(&self) -> bool {
+        matches!(self.kind, GapKind::Assumption { doubt: Doubt::FollowUp, .. })
     }
 
     /// Whether a baseline's hash is that of this gap's input.

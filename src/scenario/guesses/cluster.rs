@@ -1,25 +1,27 @@
 //! Guesses about the upgrade tool, the nodes and the load balancers.
 
+use super::deregistration::{self, DEREGISTRATION_KEY};
 use super::edit::Edit;
 use super::estimates;
 use super::row::Clause::{Text, Worded};
 use super::row::Worse::Edited;
-use super::row::{Assumed, Better, Dependence, Fact, Guess, Harm, Question, Words, guesses};
+use super::row::{Assumed, Better, Choices, Dependence, Guess, Harm, Larger, Words, guesses};
 use super::subject::Subject;
 use crate::base::{Collect, Span};
 use crate::config::Value;
+use crate::scenario::defaults::cloud::ManagedKubernetesCloud::{self, Amazon, AutoMode, Azure, Google};
 use crate::scenario::loading::load::Scenario;
 use crate::strategy::catalog::related;
 use crate::world::spec::app::{AppSpec, ExternalPolicy};
 
 /// How many times larger than guessed the real cluster may be. An estimate.
 const CAPACITY_FACTOR: i64 = 2;
-/// The connection draining timeout that AWS applies when draining is enabled.
-const AWS_DRAINING_TIMEOUT: &str = "300s";
 /// The load balancer preset that drops requests most readily: a Classic ELB has no connection draining by default.
 const NO_DRAINING_PRESET: &str = "elb-classic";
 /// The load balancer preset that is slowest to notice that a node has no pod left under `externalTrafficPolicy: Local`.
 const SLOWEST_CHECK_PRESET: &str = "nlb-local";
+/// A load balancer preset that notices that quickly.
+const FAST_CHECK_PRESET: &str = "haproxy";
 /// A preStop hook of this length outlasts the health checks of [`SLOWEST_CHECK_PRESET`]; an estimate.
 const SAFE_PRE_STOP: Span = Span::secs(40);
 /// The load balancer preset of an unknown provider. It causes no request failures itself.
@@ -41,18 +43,22 @@ guesses! {
         about: "which tool upgrades the cluster",
         claim: "You use the tool above (--strategy)",
         statement: |it| format!("The upgrade strategy is `{}`", it.value),
-        condition: Worded(|_, it| format!("If the upgrade strategy is `{}`", related(it.value(0)).entry.name)),
-        hint: "see `rollproof list strategies`",
+        condition: Worded(
+            |_, it| format!("If the upgrade strategy is `{}`", related(it.value(0)).entry.name),
+            "With a related tool, such as one without surge nodes",
+        ),
+        question: "Which tool upgrades the cluster?",
+        help: "The tool that replaces your nodes. `rollproof list strategies` has all.",
+        details: "`provider = \"eks\"`, `\"gke\"` or `\"aks\"` selects the usual tool of that cloud, and its load \
+            balancer.",
     }
     NodeCount "node-count" {
         subject: Subject::Pool,
         keys: COUNT,
         worse: Edited(|edit| edit.map(COUNT, tighten)),
-        better: Some(Better {
+        larger: Some(Larger {
             edit: |edit| enlarge(edit, COUNT),
-            keys: COUNT,
             statement: |it| format!("The node count of {} is twice the estimate of {}", it.names, it.value),
-            condition: "With only the estimated node capacity",
         }),
         explains: explain_nodes,
         label: Some((3, "the nodes")),
@@ -62,16 +68,18 @@ guesses! {
         statement: |it| format!("The node count of {} is {}", it.names, it.value),
         condition: Text("With a third fewer nodes"),
         options: &["count=N"],
+        question: "How many nodes does the pool have?",
+        help: "Count the lines of `kubectl get nodes`, or see the pool's desired size.",
+        details: "The import estimates enough nodes for the pods to fill two thirds of them. A live cluster, or a \
+            Terraform plan, shows the real number.",
     }
     NodeSize "node-size" {
         subject: Subject::Pool,
         keys: SIZE,
         worse: Edited(|edit| edit.map(SIZE, tighten)),
-        better: Some(Better {
+        larger: Some(Larger {
             edit: |edit| enlarge(edit, SIZE),
-            keys: SIZE,
             statement: |it| size_statement(&it, "twice the estimated "),
-            condition: "With only the estimated node capacity",
         }),
         moves_pods: true,
         about: "the allocatable CPU and memory of a pool's nodes",
@@ -79,7 +87,9 @@ guesses! {
         statement: |it| size_statement(&it, ""),
         condition: Text("With nodes that are a third smaller"),
         options: &["cpu=CPU", "memory=MEMORY"],
-        hint: "allocatable millicores and MiB",
+        question: "How large are the nodes?",
+        help: "Allocatable millicores and MiB, from `kubectl describe node`.",
+        details: "`machine_type`, such as `\"m5.xlarge\"`, states both at once.",
     }
     PoolGrowth "pool-growth" {
         subject: Subject::Pool,
@@ -92,15 +102,13 @@ guesses! {
         statement: |it| format!("The autoscaler can grow {} to {} nodes", it.names, it.value),
         condition: Text("If it adds no node"),
         options: &["max_size=N"],
-        hint: "the autoscaler's limit",
+        question: "Up to how many nodes can the autoscaler give the pool?",
+        help: "The maximum size of the node group, in your cloud's console or Terraform.",
     }
     ZoneCount "zone-count" {
         subject: Subject::Pool,
         keys: &["zones"],
-        worse: Edited(|edit| {
-            edit.table.set("zones", 1_u32);
-            true
-        }),
+        worse: Edited(merge_zones),
         explains: explain_zones,
         label: Some((11, "the zones")),
         moves_pods: true,
@@ -111,7 +119,15 @@ guesses! {
         },
         condition: Text("If they are all in one zone"),
         options: &["zones=N", "count=N"],
-        stated: Some(state_zones),
+        better: Some(Better {
+            suspects: |harm| explain_zones(harm).is_some() || harm.has_pending_pod && harm.spec().has_zonal_volume(),
+            edit: merge_zones,
+            phrase: "the nodes are all in one zone",
+        }),
+        question: "Over how many zones is the pool spread?",
+        help: "See `kubectl get nodes -L topology.kubernetes.io/zone`.",
+        details: "One zone is worse for a tool that upgrades zone by zone, and better for a pod whose volume binds \
+            it to a zone.",
     }
     PlaneCount "plane-count" {
         subject: Subject::ControlPlane,
@@ -123,6 +139,9 @@ guesses! {
         statement: |it| format!("The control plane has {} nodes", it.value),
         condition: Text("If it has only one"),
         options: &["replicas=N"],
+        question: "How many control-plane nodes are there?",
+        help: "See `kubectl get nodes -l node-role.kubernetes.io/control-plane`.",
+        details: "With one node, the API and etcd stop while it is upgraded.",
     }
     PlaneZones "plane-zones" {
         subject: Subject::ControlPlane,
@@ -136,32 +155,73 @@ guesses! {
         statement: |_| "The control-plane nodes are in the zones of the workers".to_owned(),
         condition: Text("If the control plane spans three zones"),
         options: &["zones=N"],
+        question: "Over how many zones are the control-plane nodes spread?",
+        help: "See `kubectl get nodes -L topology.kubernetes.io/zone`.",
     }
     LoadBalancer "load-balancer" {
         subject: Subject::Nested("load_balancer"),
         keys: &["preset"],
-        worse: Edited(|edit| {
-            let is_late = edit.spec().is_some_and(can_stop_unnoticed);
-            edit.set_text("preset", if is_late { SLOWEST_CHECK_PRESET } else { NO_DRAINING_PRESET })
-        }),
+        worse: Edited(|edit| edit.spec().is_some_and(|app| edit.set_text("preset", worst_preset(edit.scenario, app)))),
         better: Some(Better {
-            edit: drain_connections,
-            keys: &["on_down", "draining"],
-            statement: |it| format!("The load balancer of {} has connection draining enabled", it.names),
-            condition: "Without connection draining",
+            suspects: may_be_quicker,
+            edit: |edit| {
+                let is_generic = edit.text("preset") == Some(GENERIC_PRESET);
+                edit.set_text("preset", if is_generic { FAST_CHECK_PRESET } else { GENERIC_PRESET })
+            },
+            phrase: "its load balancer follows the pods within seconds",
         }),
         explains: explain_balancer,
         label: Some((6, "the load balancer")),
         premise: Some((3, "safe removal of load balancer targets")),
-        follows: Some(Guess::Strategy),
         about: "the type of a workload's load balancer",
         claim: "Load balancers remove targets safely",
         statement: |it| format!("The load balancer of {} is simulated with the `{}` preset", it.names, it.value),
-        condition: Worded(describe_worst_balancer),
+        condition: Worded(describe_worst_balancer, "With the cloud's own load balancer, or else a Classic ELB or an NLB"),
         options: &["preset=PRESET"],
-        // Once a provider is stated, the preset is no guess that a pattern could fill.
-        fact: Fact::Named,
-        hint: "or elb-classic, nlb, alb, ...",
+        meets_habits: true,
+        choices: Choices::GuessLast,
+        question: "Which load balancer sends traffic to the workload?",
+        help: "See its Service or ingress controller. \"generic\" is none, or a proxy that follows the pods.",
+        details: "`generic` follows the endpoints at once, as a proxy in the cluster does. The presets \
+            `elb-classic`, `nlb`, `nlb-ip`, `alb`, `alb-ip`, `google`, `google-http`, `azure`, `azure-http` and \
+            `haproxy` have the delays of those products.",
+    }
+    IngressClass "ingress-class" {
+        subject: Subject::Nested("load_balancer"),
+        keys: &["preset"],
+        better: Some(Better {
+            suspects: |harm| harm.assumed.is_some() && harm.drops_requests,
+            edit: |edit| edit.set_text("preset", GENERIC_PRESET),
+            phrase: "a proxy in the cluster serves its Ingress",
+        }),
+        about: "that GKE's load balancer serves an Ingress without a class",
+        claim: "GKE serves each classless Ingress",
+        statement: |it| format!("The Ingress of {} has no class, so GKE's load balancer serves it", it.names),
+        options: &["preset=google-http|generic"],
+        question: "Which controller serves an Ingress without a class?",
+        help: "See the class in `kubectl get ingress`. With one such as nginx or traefik, answer \"generic\".",
+        details: "Adding the default IngressClass to the input answers this too.",
+    }
+    Deregistration "deregistration" {
+        keys: &[DEREGISTRATION_KEY],
+        unstated: deregistration::entries,
+        better: Some(Better {
+            suspects: deregistration::may_cause,
+            edit: deregistration::hasten,
+            phrase: deregistration::PHRASE,
+        }),
+        explains: deregistration::explain,
+        label: Some((12, "the deregistration time")),
+        claim: "Targets take minutes to deregister",
+        statement: |it| {
+            format!("The load balancer of {} takes up to {} to deregister a target, which is an estimate", it.names, it.value)
+        },
+        options: &["load_balancer.deregistration=TIME"],
+        choices: Choices::Computed(deregistration::offer),
+        question: "For how long does a deregistered target still get new connections?",
+        help: "Deregister one target under load, and see when its last new connection arrives.",
+        details: "The defaults, 100 to 140 s for an NLB and 60 to 80 s for an Application Gateway, come from reports of \
+            users, and not from the providers.",
     }
     StopDelay "stop-delay" {
         estimates: |scenario| Vec::from_iter(estimates::stop_delay(scenario)),
@@ -184,7 +244,7 @@ fn enlarge(edit: &mut Edit<'_>, keys: &[&str]) -> bool {
 
 /// Leaves one control-plane node, which is the default of kubeadm and k3s.
 fn shrink_plane(edit: &mut Edit<'_>) -> bool {
-    edit.map(&["zones"], |_| 1);
+    merge_zones(edit);
     edit.map(&["replicas"], |_| 1)
 }
 
@@ -195,15 +255,14 @@ fn forbid_growth(edit: &mut Edit<'_>) -> bool {
     true
 }
 
-fn size_statement(words: &Words<'_>, factor: &str) -> String {
-    format!("Each node of {} has {factor}{}m CPU and {}Mi memory", words.names, words.value, words.second)
+fn merge_zones(edit: &mut Edit<'_>) -> bool {
+    let has_one = edit.table.get("zones").and_then(Value::as_u64) == Some(1);
+    edit.table.set("zones", 1_u32);
+    !has_one
 }
 
-/// Also states a guessed node count, because the number of nodes in a zone depends on it.
-fn state_zones(question: &Question<'_>) -> Vec<(&'static str, String)> {
-    let counts = question.scenario.origin.assumed.iter().filter(|entry| entry.topic == Guess::NodeCount);
-    let own = counts.filter(|entry| entry.applies_to.iter().any(|name| name == question.name));
-    own.flat_map(|entry| entry.values.clone()).chain(question.first()).collect_vec()
+fn size_statement(words: &Words<'_>, factor: &str) -> String {
+    format!("Each node of {} has {factor}{}m CPU and {}Mi memory", words.names, words.value, words.second)
 }
 
 fn explain_nodes(harm: &Harm<'_>) -> Option<String> {
@@ -228,24 +287,33 @@ fn can_stop_unnoticed(app: &AppSpec) -> bool {
     is_local && app.pre_stop.min(app.grace) < SAFE_PRE_STOP
 }
 
-fn drain_connections(edit: &mut Edit<'_>) -> bool {
-    if edit.has("draining") || edit.has("on_down") || edit.text("preset") == Some(GENERIC_PRESET) {
-        return false;
+/// The preset that loses most requests, among those that the cluster can have.
+fn worst_preset(scenario: &Scenario, app: &AppSpec) -> &'static str {
+    let cloud = ManagedKubernetesCloud::from_scenario_toml(&scenario.origin.table);
+    let is_local = app.balancer.as_ref().is_some_and(|balancer| balancer.policy == ExternalPolicy::Local);
+    match cloud {
+        Some(cloud @ (Google | Azure)) => cloud.default_balancer_preset(is_local).0,
+        Some(Amazon | AutoMode) | None if can_stop_unnoticed(app) => SLOWEST_CHECK_PRESET,
+        Some(Amazon | AutoMode) | None => NO_DRAINING_PRESET,
     }
-    edit.set_text("on_down", "keep");
-    edit.set_text("draining", AWS_DRAINING_TIMEOUT)
 }
 
 fn describe_worst_balancer(scenario: &Scenario, assumed: &Assumed) -> String {
-    let is_affected = |app: &&AppSpec| can_stop_unnoticed(app) && assumed.applies_to.contains(&app.name);
-    let text = match scenario.spec.apps.iter().filter(is_affected).count() {
-        0 => "With a Classic ELB without connection draining",
-        all if all == assumed.applies_to.len() => {
-            "With an NLB, which follows `externalTrafficPolicy: Local` by health checks"
-        }
-        _ => "With an NLB for `externalTrafficPolicy: Local` and a Classic ELB otherwise",
+    let apps = scenario.spec.apps.iter().filter(|app| assumed.applies_to.contains(&app.name));
+    let presets = apps.map(|app| worst_preset(scenario, app)).collect_set();
+    let text = match (presets.contains(SLOWEST_CHECK_PRESET), presets.contains(NO_DRAINING_PRESET)) {
+        (false, false) => "With the cloud's own load balancer",
+        (false, true) => "With a Classic ELB without connection draining",
+        (true, false) => "With an NLB, which follows `externalTrafficPolicy: Local` by health checks",
+        (true, true) => "With an NLB for `externalTrafficPolicy: Local` and a Classic ELB otherwise",
     };
     text.to_owned()
+}
+
+/// A load balancer with pods as targets is known to be one, so only its settings are guessed.
+fn may_be_quicker(harm: &Harm<'_>) -> bool {
+    let checks_nodes = harm.spec().balancer.as_ref().is_some_and(|balancer| !balancer.to_pods);
+    checks_nodes && harm.assumed.is_some() && harm.depends_on(Dependence::BalancerDelay)
 }
 
 fn explain_balancer(harm: &Harm<'_>) -> Option<String> {

@@ -2,9 +2,9 @@
 
 use super::edit::Edit;
 use super::row::Clause::Text;
-use super::row::{Guess, Worse, guesses};
+use super::row::{Choices, Guess, Worse, guesses};
 use super::subject::Subject;
-use super::workloads::slow_down;
+use super::workloads::{REACTIONS, slow_down};
 use crate::config::quantity::span;
 use crate::world::spec::app::SLOW_START_UP;
 
@@ -18,6 +18,8 @@ guesses! {
         statement: |it| format!("Container {} needs {} to start or to finish", it.names, it.value),
         condition: Text("If it needs a minute longer"),
         options: &["start_up=TIME"],
+        question: "How long does the container take to start, or an init container to finish?",
+        help: "Compare `startedAt` and `finishedAt` in `kubectl get pod -o yaml`.",
     }
     ContainerHook "container-pre-stop" {
         subject: Subject::Container,
@@ -29,7 +31,9 @@ guesses! {
         statement: |it| format!("Container {} keeps serving for {} once its pod terminates", it.names, it.value),
         condition: Text("If it exits immediately"),
         options: &["pre_stop=TIME"],
-        hint: "how long the hook really takes",
+        meets_habits: true,
+        question: "How long does the container keep serving once its pod terminates?",
+        help: "Time the hook with `kubectl exec`. It takes 0s if the image lacks its program.",
     }
     ContainerSigterm "container-sigterm" {
         subject: Subject::Container,
@@ -40,7 +44,11 @@ guesses! {
         statement: |it| format!("Container {} handles SIGTERM as `{}`", it.names, it.value),
         condition: Text("If it exits immediately"),
         options: &["on_sigterm=exit|close-idle|drain"],
-        hint: "exit, close-idle, drain or ignore",
+        meets_habits: true,
+        choices: Choices::Of(REACTIONS),
+        question: "What does the container do on SIGTERM?",
+        help: "Read its SIGTERM handler, or run `rollproof measure` on its image.",
+        details: "The values are those of `sigterm`.",
     }
     Probed "probed" {
         keys: &["probed"],
@@ -50,7 +58,8 @@ guesses! {
         statement: |it| format!("The proxy of {} passes its readiness probe on to the application", it.names),
         condition: Text("If the proxy answers the probe itself"),
         options: &["probed=true|false"],
-        hint: "false if the proxy answers the probe",
+        question: "Does the proxy pass its readiness probe on to the application?",
+        help: "Look up the probe's path in the proxy's configuration: false if the proxy answers it itself.",
     }
     Needed "needed" {
         subject: Subject::Container,
@@ -62,7 +71,9 @@ guesses! {
         statement: |it| format!("Container {} is not on the path of requests", it.names),
         condition: Text("If requests need it"),
         options: &["needed=true|false"],
-        hint: "true if requests fail without it",
+        meets_habits: true,
+        question: "Do requests fail without the container?",
+        help: "True if requests pass through this container, or the application calls it.",
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::row::{Assumed, Guess};
+use super::row::{Assumed, Guess, Offer, Question, offer_times, whole_seconds};
 use crate::base::words::format_duration;
 use crate::base::{Collect, Span, VecMap};
 use crate::config::printed::printed_key;
@@ -10,7 +10,7 @@ use crate::engine::dist::Dist;
 use crate::scenario::loading::load::Scenario;
 use crate::strategy::entry::descriptor::{Descriptor, StrategyEvidence};
 use crate::world::ids::{AppId, PoolId};
-use crate::world::spec::operators::worst_case;
+use crate::world::spec::operators::{ReplicatedApp, worst_case};
 
 /// The ends of the range of a provider's pace, in percent of the simulated time to replace a node. An estimate, from
 /// the published upgrades in `docs/validation.md`.
@@ -120,8 +120,15 @@ pub(super) fn slower_condition(scenario: &Scenario, assumed: &Assumed) -> String
     assumed.topic.slower_end(scenario).map(|estimate| format!("If {}", estimate.phrase)).unwrap_or_default()
 }
 
-fn whole_seconds(time: Span) -> Span {
-    Span::secs(time.as_secs_f64().round() as u64)
+pub(super) fn offer_node_time(question: &Question<'_>) -> Vec<Offer> {
+    let [faster, slower] = PACE_PERCENTS.map(|(_, percent)| whole_seconds(question.time() * percent / 100));
+    offer_times("node_time", &[question.time(), slower, faster])
+}
+
+pub(super) fn offer_setting(question: &Question<'_>) -> Vec<Offer> {
+    let setting = question.scenario.plan.strategy.descriptor().estimate;
+    let guess = question.assumed.values.iter().map(|(_, value)| value.clone());
+    Vec::from_iter(setting.map(|setting| (setting.key, guess.chain([setting.slow.to_owned()]).collect_vec())))
 }
 
 fn pace(scenario: &Scenario, end: End, percent: u64) -> Option<Estimate> {
@@ -185,6 +192,12 @@ pub(super) fn stop_delay(scenario: &Scenario) -> Option<Estimate> {
     })
 }
 
+/// `None` if the application catches up in seconds anyway.
+pub(super) fn fast_catch_up(application: &ReplicatedApp) -> Option<Span> {
+    let time = worst_case(&application.catch_up_time) / FAST_CATCH_UP_DIVISOR;
+    (time >= Span::secs(1)).then_some(time)
+}
+
 pub(super) fn catch_up(scenario: &Scenario) -> Option<Estimate> {
     let assumed = scenario.subjects_of(Guess::CatchUp).collect_set();
     assumed.first()?;
@@ -194,8 +207,7 @@ pub(super) fn catch_up(scenario: &Scenario) -> Option<Estimate> {
     let mut times = Vec::new();
     for application in &mut Arc::make_mut(&mut other.spec).operators.applications {
         let name = &scenario.spec.apps[application.app].name;
-        let time = worst_case(&application.catch_up_time) / FAST_CATCH_UP_DIVISOR;
-        if assumed.contains(name.as_str()) && time >= Span::secs(1) {
+        if let Some(time) = fast_catch_up(application).filter(|_| assumed.contains(name.as_str())) {
             application.catch_up_time = Dist::Fixed(time);
             names.push(name);
             members.extend(application.workloads());

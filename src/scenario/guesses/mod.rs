@@ -5,6 +5,7 @@
 
 mod cluster;
 mod containers;
+mod deregistration;
 pub(crate) mod edit;
 pub(crate) mod estimates;
 mod replication;
@@ -101,8 +102,15 @@ mod tests {
 
     #[test]
     fn each_guess_that_can_be_open_has_a_fact() {
-        for row in all().filter(|row| !matches!(row.worse, Worse::Already | Worse::Untested)) {
+        for row in all().filter(|row| row.better.is_some() || !matches!(row.worse, Worse::Already | Worse::Untested)) {
             assert!(row.fact != Fact::None && !row.claim.is_empty(), "{:?}", row.guess);
+        }
+    }
+
+    #[test]
+    fn each_guess_that_reports_name_has_a_question_and_help() {
+        for row in all().filter(|row| !row.claim.is_empty()) {
+            assert!(row.question.ends_with('?') && row.help.ends_with('.'), "{:?}", row.guess);
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::edit::Edit;
 use super::estimates;
 use super::row::Clause::Text;
-use super::row::{Dependence, Fact, Harm, Words, Worse, guesses};
+use super::row::{Better, Choices, Dependence, Fact, Harm, Words, Worse, guesses};
 use super::subject::Subject;
 use crate::base::Span;
 use crate::config::{Table, Value};
@@ -33,6 +33,9 @@ guesses! {
         statement: |it| format!("Members of {} are in sync as soon as they are Ready", it.names),
         condition: Text("If members need minutes to catch up"),
         options: &["catch_up=TIME"],
+        question: "How long after it is Ready is a restarted member in sync?",
+        help: "0s if its readiness probe waits for the catch-up. Otherwise time that in the log of a restarted \
+            member.",
     }
     SpareCopies "spare-copies" {
         keys: &["role"],
@@ -42,9 +45,10 @@ guesses! {
         statement: |it| format!("The replication of {} is not simulated, so any Ready pod serves all data", it.names),
         condition: Text("If some data has only one copy"),
         options: &["replication.copies=N", "replication.min_in_sync=N"],
-        stated: Some(|_| vec![("replication.quorum", "\"none\"".to_owned())]),
-        fact: Fact::Flag("spare_copies"),
-        hint: "false if some data is on only one pod",
+        fact: Fact::Flag("spare_copies", true),
+        choices: Choices::Computed(|_| vec![("replication.quorum", vec!["\"none\"".to_owned()])]),
+        question: "Does all data have a copy on another pod?",
+        help: "See its replication factor. True also if the pods hold only a cache, or no data.",
     }
     PartialPdb "partial-pdb" {
         subject: Subject::Nested("pdb"),
@@ -58,7 +62,8 @@ guesses! {
         condition: Text("If the other pods are evicted together"),
         options: &["max_unavailable=N"],
         fact: Fact::Key("max_unavailable"),
-        hint: "of all its pods",
+        question: "How many of all its pods may be evicted at once?",
+        help: "Add the pods that the PDB does not select to the disruptions that it allows.",
     }
     CatchUp "catch-up" {
         subject: REPLICATION,
@@ -72,7 +77,13 @@ guesses! {
         statement: value_statement,
         condition: Text("If members take much longer to catch up"),
         options: &["catch_up=TIME"],
-        fact: Fact::Named,
+        better: Some(Better {
+            suspects: |harm| harm.assumed.is_some() && (harm.depends_on(Dependence::CatchUp) || !harm.drops_requests),
+            edit: hasten_catch_up,
+            phrase: "a restarted member catches up ten times faster",
+        }),
+        question: "How long does a restarted member take to catch up?",
+        help: "Restart one member, and watch its replication lag or its log.",
     }
     Switchover "switchover-time" {
         subject: REPLICATION,
@@ -84,7 +95,8 @@ guesses! {
         statement: value_statement,
         condition: Text("If a handover of the leadership takes much longer"),
         options: &["switchover_time=TIME"],
-        fact: Fact::Named,
+        question: "How long does a handover of the leadership take?",
+        help: "Time a planned switchover, in the operator's events or log.",
     }
     Failover "failover-time" {
         subject: REPLICATION,
@@ -95,7 +107,8 @@ guesses! {
         statement: value_statement,
         condition: Text("If replacing a lost leader takes much longer"),
         options: &["failover_time=TIME"],
-        fact: Fact::Named,
+        question: "How long does it take to replace a lost leader?",
+        help: "Add the election timeout or lease in its configuration to the time of a promotion.",
     }
     ClientRetry "client-retry" {
         subject: REPLICATION,
@@ -107,7 +120,8 @@ guesses! {
         statement: value_statement,
         condition: Text("If clients do not retry"),
         options: &["client_retry=TIME"],
-        fact: Fact::Named,
+        question: "For how long do clients retry?",
+        help: "See the retry settings of the client library: 0s if it does not retry.",
     }
     Copies "copies" {
         subject: REPLICATION,
@@ -118,7 +132,8 @@ guesses! {
         statement: value_statement,
         condition: Text("With one copy fewer"),
         options: &["copies=N"],
-        fact: Fact::Named,
+        question: "How many copies does the data have?",
+        help: "The lowest replication factor of its topics, indices or keyspaces.",
     }
 }
 
@@ -131,6 +146,12 @@ fn delay(edit: &mut Edit<'_>, key: &str, time: fn(&ReplicatedApp) -> Option<Dist
     let application = edit.app.and_then(|app| edit.scenario.spec.operators.replicated_app_of(app));
     let Some(time) = application.and_then(time) else { return false };
     edit.set_text(key, &(worst_case(&time) * SLOW_FACTOR).max(MIN_SLOW_TIME).to_string())
+}
+
+fn hasten_catch_up(edit: &mut Edit<'_>) -> bool {
+    let application = edit.app.and_then(|app| edit.scenario.spec.operators.replicated_app_of(app));
+    let time = application.and_then(estimates::fast_catch_up);
+    time.is_some_and(|time| edit.set_text("catch_up", &time.to_string()))
 }
 
 /// Lets a workload whose replication is not stated need each of its pods.

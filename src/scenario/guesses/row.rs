@@ -2,14 +2,16 @@
 
 use super::edit::Edit;
 use super::estimates::Estimate;
-use super::subject::Subject;
+use super::subject::{Subject, workload_of};
+use crate::base::{Collect, Span};
 use crate::config::SettingValues;
+use crate::config::quantity::span;
 use crate::scenario::loading::load::Scenario;
 use crate::world::ids::AppId;
 use crate::world::spec::app::AppSpec;
 
 /// A kind of value that rollproof must guess: the id of a [`Row`]. Each row defines one constant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Guess(pub(super) &'static str);
 
 impl Guess {
@@ -44,7 +46,7 @@ impl Assumed {
     /// The workloads that are or have the subjects.
     pub(crate) fn workloads(&self) -> impl Iterator<Item = &str> {
         let subjects = self.applies_to.iter().filter(|_| self.topic.row().subject.is_of_workload());
-        subjects.filter_map(|subject| subject.split('/').next())
+        subjects.map(|subject| workload_of(subject))
     }
 
     /// The value of the row's key with this index, without quotes.
@@ -53,8 +55,8 @@ impl Assumed {
     }
 }
 
-/// Scenario keys, each with its value as TOML.
-type Settings = Vec<(&'static str, String)>;
+/// A scenario key, and the values that a question offers for it as TOML, the likely one first.
+pub(crate) type Offer = (&'static str, Vec<String>);
 
 pub(crate) struct Row {
     pub(crate) guess: Guess,
@@ -72,11 +74,15 @@ pub(crate) struct Row {
     pub(crate) moves_pods: bool,
     /// Whether the guess helps the cluster to recover from faults. Worse values are tested without any, so it is then open.
     pub(crate) eases_faults: bool,
-    /// A guess whose real value can select this one's, so that it is asked first.
-    pub(crate) follows: Option<Guess>,
+    /// Whether it describes the clients of a whole cluster, so that one answer covers all workloads.
+    pub(crate) is_habit: bool,
+    /// Whether its worse value may do harm only together with that of a habit.
+    pub(crate) meets_habits: bool,
     /// A guess that matters only if this one is false, and is made worse with it.
     pub(crate) dependent: Option<Guess>,
     /// Replaces the guess if that alone makes the upgrade fail.
+    pub(crate) larger: Option<Larger>,
+    /// A finding that this value removes rests on the guess.
     pub(crate) better: Option<Better>,
     /// The ends of its range. A report says so if the faster one removes a finding.
     pub(crate) estimates: fn(&Scenario) -> Vec<Estimate>,
@@ -97,11 +103,14 @@ pub(crate) struct Row {
     pub(crate) condition: Clause,
     /// What to `--set` in the subject's table.
     pub(crate) options: &'static [&'static str],
-    /// The scenario keys and TOML values that state the guess for one subject, if they are not the entry's own.
-    pub(crate) stated: Option<fn(&Question<'_>) -> Settings>,
+
+    pub(crate) question: &'static str,
+    /// How to find the real value. A report prints it above the keys, in at most two lines.
+    pub(crate) help: &'static str,
+    /// What `rollproof show` and the manual add to that.
+    pub(crate) details: &'static str,
+    pub(crate) choices: Choices,
     pub(crate) fact: Fact,
-    /// The comment on the line that states the value.
-    pub(crate) hint: &'static str,
 }
 
 impl Row {
@@ -116,8 +125,10 @@ impl Row {
         worse: Worse::Already,
         moves_pods: false,
         eases_faults: false,
-        follows: None,
+        is_habit: false,
+        meets_habits: false,
         dependent: None,
+        larger: None,
         better: None,
         estimates: |_| Vec::new(),
         explains: |_| None,
@@ -128,9 +139,11 @@ impl Row {
         statement: |words| words.row.claim.to_owned(),
         condition: Clause::Text(""),
         options: &[],
-        stated: None,
+        question: "",
+        help: "",
+        details: "",
+        choices: Choices::Tested,
         fact: Fact::Same,
-        hint: "",
     };
 }
 
@@ -141,12 +154,33 @@ pub(crate) enum Fact {
     None,
     /// With the scenario's keys.
     Same,
-    /// With the scenario's keys, under the workload's exact name: a pattern would fill no workload or too many.
-    Named,
-    /// With this key of the workload, and the guessed value.
+    /// With this key of the workload, and the same values.
     Key(&'static str),
-    /// With this key of the workload set to true.
-    Flag(&'static str),
+    /// With this boolean key of the workload. The value is the one that confirms the guess.
+    Flag(&'static str, bool),
+}
+
+/// The values that a question offers. None may be worse than what is tested, or it could raise a further question.
+#[derive(Clone, Copy)]
+pub(crate) enum Choices {
+    /// For each key of the row: the guess, its worse value and its better one.
+    Tested,
+    /// The same, with the guess last.
+    GuessLast,
+    /// These values for the row's first key, as TOML.
+    Of(&'static [&'static str]),
+    Computed(fn(&Question<'_>) -> Vec<Offer>),
+}
+
+/// An [`Offer`] of durations, in whole seconds and without repetitions.
+pub(super) fn offer_times(key: &'static str, times: &[Span]) -> Vec<Offer> {
+    let mut values = times.iter().map(|time| format!("\"{}\"", whole_seconds(*time))).collect_vec();
+    values.dedup();
+    vec![(key, values)]
+}
+
+pub(super) fn whole_seconds(time: Span) -> Span {
+    Span::secs(time.as_secs_f64().round() as u64)
 }
 
 /// One subject of a guess.
@@ -159,9 +193,9 @@ pub(crate) struct Question<'a> {
 }
 
 impl Question<'_> {
-    /// The entry's first key with its value.
-    pub(super) fn first(&self) -> Settings {
-        Vec::from_iter(self.assumed.values.first().cloned())
+    /// The guess, if it is a duration.
+    pub(super) fn time(&self) -> Span {
+        span(self.assumed.value(0)).unwrap_or_default()
     }
 
     pub(super) fn spec(&self) -> Option<&AppSpec> {
@@ -188,20 +222,28 @@ pub(crate) enum Worse {
     Slower,
 }
 
+/// More capacity than the import has estimated.
+#[derive(Clone, Copy)]
+pub(crate) struct Larger {
+    pub(crate) edit: fn(&mut Edit<'_>) -> bool,
+    pub(crate) statement: fn(Words<'_>) -> String,
+}
+
+/// A plausible better value.
 #[derive(Clone, Copy)]
 pub(crate) struct Better {
+    /// Whether the guess may cause the problem. Only then is the value simulated.
+    pub(crate) suspects: fn(&Harm<'_>) -> bool,
     pub(crate) edit: fn(&mut Edit<'_>) -> bool,
-    /// The keys that `edit` changes.
-    pub(crate) keys: &'static [&'static str],
-    pub(crate) statement: fn(Words<'_>) -> String,
-    /// The original guess, as the start of a sentence.
-    pub(crate) condition: &'static str,
+    /// The value, as a clause that follows "if".
+    pub(crate) phrase: &'static str,
 }
 
 #[derive(Clone, Copy)]
 pub(crate) enum Clause {
     Text(&'static str),
-    Worded(fn(&Scenario, &Assumed) -> String),
+    /// The text is for the manual, which has no scenario.
+    Worded(fn(&Scenario, &Assumed) -> String, &'static str),
 }
 
 /// The parts of a statement.
@@ -220,8 +262,9 @@ pub(crate) struct Harm<'a> {
     pub(crate) app: AppId,
     /// The entry of the row's guess that applies to the workload.
     pub(crate) assumed: Option<&'a Assumed>,
-    /// What each of its causes depends on, main cause first.
-    pub(crate) causes: &'a [&'static [Dependence]],
+    /// What its main cause depends on, and what any of its causes does.
+    pub(crate) main_cause: Dependences,
+    pub(crate) causes: Dependences,
     pub(crate) balancer_preset: Option<&'a str>,
     pub(crate) has_pending_pod: bool,
     pub(crate) cannot_spare_a_pod: bool,
@@ -239,12 +282,16 @@ impl Harm<'_> {
     }
 
     pub(super) fn depends_on(&self, dependence: Dependence) -> bool {
-        self.causes.iter().any(|cause| cause.contains(&dependence))
+        self.causes.has(dependence)
     }
 
     /// Whether a second replica would remove one of its causes.
     pub(super) fn lacks_replica(&self) -> bool {
         self.depends_on(Dependence::OwnReplicas) || self.depends_on(Dependence::BackendReplicas)
+    }
+
+    pub(super) fn assumes(&self, guess: Guess) -> bool {
+        self.scenario.subjects_of(guess).any(|name| name == self.spec().name)
     }
 
     /// `sentence`, if the workload has the guess and the problem has the dependence.
@@ -265,12 +312,30 @@ pub(crate) enum Dependence {
     /// Whether several nodes can mount its volume.
     VolumeAccess,
     SigtermHandler,
+    /// Whether its pods finish their requests, and close their connections with notice.
+    GracefulStop,
     /// How soon a load balancer notices that a node has no pod to serve.
     BalancerDelay,
+    /// How soon a load balancer stops using a node that is deregistered.
+    Deregistration,
     /// Whether its pods vote.
     Quorum,
     /// How long a new member takes to get in sync.
     CatchUp,
+}
+
+/// A set of [`Dependence`]s, with one bit each.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Dependences(u16);
+
+impl Dependences {
+    pub(crate) fn of<'d>(all: impl IntoIterator<Item = &'d Dependence>) -> Dependences {
+        Dependences(all.into_iter().fold(0, |bits, dependence| bits | 1 << *dependence as u16))
+    }
+
+    pub(super) const fn has(self, dependence: Dependence) -> bool {
+        self.0 & 1 << dependence as u16 != 0
+    }
 }
 
 /// Defines `ROWS`, and a `Guess` constant for each. A row has the constant's name, the id and the fields of [`Row`].

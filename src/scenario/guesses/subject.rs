@@ -61,6 +61,11 @@ impl Subject {
     }
 }
 
+/// The workload in the name of a subject, which is `WORKLOAD`, `WORKLOAD/CLIENTS` or `WORKLOAD/CONTAINER`.
+pub(crate) fn workload_of(subject: &str) -> &str {
+    subject.split_once('/').map_or(subject, |(workload, _)| workload)
+}
+
 /// The sub-tables of the TOML table `key` in `parent`, each with its name.
 fn named_child_tables_mut<'t>(
     parent: &'t mut Table,

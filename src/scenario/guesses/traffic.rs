@@ -2,16 +2,18 @@
 
 use super::edit::Edit;
 use super::row::Clause::Text;
-use super::row::{Dependence, Fact, Guess, Harm, Question, Worse, guesses};
+use super::row::{Choices, Dependence, Fact, Guess, Harm, Offer, Question, Worse, guesses, offer_times};
 use super::subject::Subject;
-use crate::base::Span;
+use super::workloads::REACTIONS;
 use crate::world::spec::network::CONTROLLER_TAKEOVER;
 use crate::world::spec::operators::worst_case;
 
 /// The factor by which the real request rate may plausibly exceed the assumed one. An estimate.
 const RATE_FACTOR: i64 = 10;
-/// The 99th percentile of the assumed latency, which is an estimate.
-const SLOWEST_USUAL_REQUEST: Span = Span::millis(20);
+/// The latencies that the question offers: of a typical API, and of a slow one. Estimates, of which one request in a
+/// million takes as long as the worse value.
+const LATENCIES: &[&str] =
+    &["{ lognormal = { median = \"20ms\", p99 = \"200ms\" } }", "{ lognormal = { median = \"500ms\", p99 = \"2s\" } }"];
 
 guesses! {
     KeepAlive "keep-alive" {
@@ -28,8 +30,15 @@ guesses! {
         statement: |it| format!("Clients of {} open a new connection for each request", it.names),
         condition: Text("If clients keep connections open"),
         options: &["connections=new|keep-alive"],
-        stated: Some(|it| it.first()),
-        hint: "or \"keep-alive\"",
+        is_habit: true,
+        meets_habits: true,
+        choices: Choices::Of(&["\"keep-alive\"", "\"new\""]),
+        question: "Do clients keep their connections open?",
+        help: "Browsers, proxies, gRPC and most HTTP libraries keep them alive, unless the server turns that \
+            off.",
+        details: "Answer `\"new\"` only if every client connects for each request, as `curl` in a script or PHP \
+            without persistent connections does. On a pod, `ss -tn state established` shows the same client ports \
+            for minutes if they are kept. If clients can resend every request, also state `idempotent = true`.",
     }
     Latency "latency" {
         keys: &["latency"],
@@ -41,9 +50,15 @@ guesses! {
         statement: |it| format!("Requests to {} take milliseconds", it.names),
         condition: Text("If they take 10 s"),
         options: &["latency=TIME"],
-        // The default is a distribution, but its 99th percentile is easier to edit.
-        stated: Some(|_| vec![("latency", format!("\"{SLOWEST_USUAL_REQUEST}\""))]),
-        hint: "of the slowest requests",
+        is_habit: true,
+        meets_habits: true,
+        choices: Choices::Of(LATENCIES),
+        question: "How long do requests take?",
+        help: "Prometheus: histogram_quantile(0.5 and 0.99) of the request duration.",
+        details: "The query is `histogram_quantile(0.99, sum by (le) \
+            (rate(http_request_duration_seconds_bucket[1d])))`, with the name of your metric. An access log has the \
+            same times. A single value, such as `\"3s\"`, is the time of every request. A workload's own entry \
+            overrides that of `\"*\"`.",
     }
     ServingPort "serving-port" {
         keys: &["port"],
@@ -54,6 +69,8 @@ guesses! {
         statement: |it| format!("Clients call {} on port {}, although no Service selects it", it.names, it.value),
         options: &["traffic.users.rps=N"],
         fact: Fact::None,
+        question: "Does anything call the port?",
+        help: "State `rps = 0` if nothing does.",
     }
     RequestRate "request-rate" {
         subject: Subject::Clients,
@@ -64,7 +81,9 @@ guesses! {
         statement: |it| format!("Each simulated client sends {} requests per second to {}", it.value, it.names),
         condition: Text("At 10 times the assumed request rate"),
         options: &["rps=N"],
-        hint: "requests per second",
+        meets_habits: true,
+        question: "How many requests per second does the workload get?",
+        help: "In Prometheus, sum(rate(http_requests_total[1h])) at the time of the upgrade.",
     }
     CpuTime "cpu-time" {
         subject: Subject::Nested("hpa"),
@@ -78,7 +97,9 @@ guesses! {
         condition: Text("If the autoscaler stays at its minimum"),
         options: &["cpu_time=TIME"],
         fact: Fact::Key("cpu_time"),
-        hint: "CPU time of one request",
+        choices: Choices::Of(&["\"5ms\"", "\"1ms\""]),
+        question: "How much CPU time does a request take?",
+        help: "Divide the cores that `kubectl top pods` shows by the requests per second.",
     }
     BalancerController "balancer-controller" {
         subject: Subject::Nested("load_balancer"),
@@ -89,8 +110,11 @@ guesses! {
         statement: |it| format!("The controller of the load balancer of {} always has a leader", it.names),
         condition: Text("If a drain also evicts that leader"),
         options: &["deregistration=TIME"],
-        stated: Some(state_deregistration),
-        fact: Fact::Named,
+        meets_habits: true,
+        choices: Choices::Computed(offer_deregistration),
+        question: "How long does it take to deregister a target, even if the controller is evicted?",
+        help: "Longer if a drain can evict the leader of the AWS Load Balancer Controller. Or add that \
+            controller to the input.",
     }
     SigtermHandler "sigterm-handler" {
         keys: &["on_sigterm"],
@@ -103,7 +127,9 @@ guesses! {
         claim: "Node.js programs handle SIGTERM",
         statement: |it| format!("Pods of {} close their server on SIGTERM", it.names),
         options: &["on_sigterm=close-idle|ignore"],
-        hint: "or \"ignore\" if it has no handler",
+        choices: Choices::Of(REACTIONS),
+        question: "Does the Node.js program handle SIGTERM?",
+        help: "Look for process.on(\"SIGTERM\") in its code. Without it, answer \"ignore\".",
     }
     CloseNotice "close-notice" {
         keys: &["on_sigterm"],
@@ -113,12 +139,15 @@ guesses! {
         statement: |it| format!("Pods of {} announce the close of keep-alive connections on SIGTERM", it.names),
         condition: Text("If they close them unannounced, as gunicorn 23 does"),
         options: &["on_sigterm=drain|close-idle"],
-        hint: "or \"close-idle\", as for gunicorn 23",
+        meets_habits: true,
+        question: "Does the server announce the close of a connection?",
+        help: "gunicorn 27 with threads is \"drain\", and gunicorn 23 \"close-idle\".",
     }
     FailedCalls "failed-calls" {
+        keys: &["max_downtime"],
         claim: "Callers survive their failed calls",
-        fact: Fact::Named,
-        hint: "enough for its failed calls too",
+        question: "How much downtime may the caller have, if its failed calls count?",
+        help: "Allow this much if the caller needs the workloads behind it. Otherwise accept the assumption.",
     }
 }
 
@@ -135,9 +164,10 @@ fn stop_scaling(edit: &mut Edit<'_>) -> bool {
     hpa.map(|hpa| edit.table.set("max", hpa.min)).is_some()
 }
 
-fn state_deregistration(question: &Question<'_>) -> Vec<(&'static str, String)> {
-    let balancer = question.spec().and_then(|app| app.balancer.as_ref());
-    Vec::from_iter(balancer.map(|balancer| ("deregistration", balancer.deregistration.to_string())))
+fn offer_deregistration(question: &Question<'_>) -> Vec<Offer> {
+    let Some(balancer) = question.spec().and_then(|app| app.balancer.as_ref()) else { return Vec::new() };
+    let time = worst_case(&balancer.deregistration);
+    offer_times("deregistration", &[time + CONTROLLER_TAKEOVER, time])
 }
 
 /// Adds a change of the controller's leader to a deregistration whose time is not stated.

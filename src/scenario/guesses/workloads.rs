@@ -5,16 +5,22 @@
 
 use super::edit::Edit;
 use super::row::Clause::{Text, Worded};
-use super::row::{Assumed, Dependence, Fact, Harm, Worse, guesses};
+use super::row::{
+    Assumed, Better, Choices, Dependence, Fact, Guess, Harm, Offer, Question, Worse, guesses, offer_times,
+};
 use super::subject::Subject;
-use crate::base::Span;
+use crate::base::{Collect, Span};
 use crate::config::Table;
 use crate::scenario::loading::load::Scenario;
-use crate::world::spec::app::{PodController, SLOW_START_UP, slowest};
+use crate::world::spec::app::{OnSigterm, PodController, SLOW_START_UP};
 use crate::world::spec::role::WorkloadRole;
 
 /// The longest time that a pod takes to start if the scenario sets no start-up time.
 const DEFAULT_START_UP_MAX: Span = Span::secs(2);
+/// The start-up time that the question offers first, unless a probe waits longer. An estimate.
+const USUAL_START_UP: Span = Span::secs(10);
+/// The values of `on_sigterm`, the commonest first.
+pub(super) const REACTIONS: &[&str] = &["\"close-idle\"", "\"exit\"", "\"drain\"", "\"ignore\""];
 
 guesses! {
     Replicas "replicas" {
@@ -26,6 +32,8 @@ guesses! {
         statement: |it| format!("The replica count of {} is {}, because the manifests give none", it.names, it.value),
         options: &["replicas=N"],
         fact: Fact::None,
+        question: "How many replicas does the workload have?",
+        help: "Add `replicas` or its autoscaler to the manifests.",
     }
     Claim "claim" {
         keys: &["volume"],
@@ -35,7 +43,15 @@ guesses! {
         claim: "Missing claims are ReadWriteOnce",
         statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is ReadWriteOnce", it.names),
         options: &["volume=none"],
-        fact: Fact::None,
+        fact: Fact::Flag("shared_claim", false),
+        better: Some(Better {
+            suspects: |harm| harm.assumed.is_some() && (explain_missing_pvc(harm).is_some() || !harm.drops_requests),
+            edit: |edit| edit.set_text("volume", "none"),
+            phrase: "its claim is ReadWriteMany",
+        }),
+        question: "Can several nodes mount the PersistentVolumeClaim?",
+        help: "True if `kubectl get pvc` shows RWX as its access mode.",
+        details: "Adding the claim to the input answers this too.",
     }
     // Several replicas of one workload mount the PVC.
     SharedClaim "shared-claim" {
@@ -46,8 +62,10 @@ guesses! {
         statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is shared storage", it.names),
         condition: Text("If it is ReadWriteOnce"),
         options: &["volume=none"],
-        fact: Fact::Flag("shared_claim"),
-        hint: "false if it is ReadWriteOnce",
+        fact: Fact::Flag("shared_claim", true),
+        question: "Can several nodes mount the claim that the replicas share?",
+        help: "True if `kubectl get pvc` shows RWX as its access mode.",
+        details: "Adding the claim to the input answers this too.",
     }
     // Several workloads mount the PVC.
     CommonClaim "common-claim" {
@@ -57,8 +75,10 @@ guesses! {
         claim: "Unlisted PVCs are ReadWriteMany",
         statement: |it| format!("A PersistentVolumeClaim of {} that is not in the input is shared storage", it.names),
         options: &["volume=none"],
-        fact: Fact::Flag("shared_claim"),
-        hint: "false if it is ReadWriteOnce",
+        fact: Fact::Flag("shared_claim", true),
+        question: "Can several nodes mount the claim that several workloads share?",
+        help: "True if `kubectl get pvc` shows RWX as its access mode.",
+        details: "Adding the claim to the input answers this too.",
     }
     StorageClass "storage-class" {
         keys: &["volume"],
@@ -68,6 +88,10 @@ guesses! {
         statement: |it| format!("The StorageClass of {} provides the usual volumes for its name", it.names),
         options: &["volume.binds=node|zone|region"],
         fact: Fact::None,
+        question: "Does the StorageClass provide local volumes?",
+        help: "Add the output of `kubectl get storageclass -o yaml` to the input.",
+        details: "A class without a telling name is taken for zonal disks, which is the default on EKS, GKE and \
+            AKS.",
     }
     Role "role" {
         explains: explain_role,
@@ -82,7 +106,9 @@ guesses! {
         statement: |it| format!("Terminating pods of {} keep serving for {}", it.names, it.value),
         condition: Text("If terminating pods stop serving immediately"),
         options: &["pre_stop=TIME"],
-        hint: "how long the hook really takes",
+        meets_habits: true,
+        question: "How long does the preStop hook take?",
+        help: "Time the hook's command or URL with `kubectl exec`.",
     }
     HookProgram "hook-program" {
         keys: &["pre_stop"],
@@ -94,8 +120,11 @@ guesses! {
         statement: |it| format!("The image of {} contains the `sleep` program that its preStop hook runs", it.names),
         condition: Text("If the hook fails, which the native `sleep` action cannot"),
         options: &["pre_stop=TIME"],
-        fact: Fact::Flag("has_sleep"),
-        hint: "false if the image has no `sleep`",
+        fact: Fact::Flag("has_sleep", true),
+        meets_habits: true,
+        question: "Does the image have the program that its preStop hook runs?",
+        help: "Try `kubectl exec POD -- sleep 1`. Distroless and scratch images have no `sleep`.",
+        details: "The native `sleep` action of a hook needs no program.",
     }
     Lameduck "lameduck" {
         keys: &["lameduck"],
@@ -105,7 +134,9 @@ guesses! {
         statement: |it| format!("Terminating pods of {} keep serving for {}", it.names, it.value),
         condition: Text("If terminating pods stop serving immediately"),
         options: &["lameduck=TIME"],
-        hint: "how long it serves after SIGTERM",
+        meets_habits: true,
+        question: "How long does the server keep serving after SIGTERM?",
+        help: "For CoreDNS, `lameduck` in its Corefile: 0s without that line. Or run `rollproof measure`.",
     }
     NativeSidecar "native-sidecar" {
         subject: Subject::Nested("sidecar"),
@@ -120,7 +151,9 @@ guesses! {
         condition: Text("If the proxy is a regular container"),
         options: &["native=true|false"],
         fact: Fact::Key("native_sidecar"),
-        hint: "false for a regular container",
+        meets_habits: true,
+        question: "Is the proxy of the mesh a native sidecar?",
+        help: "True if `kubectl get pod -o yaml` lists the proxy under `initContainers`.",
     }
     Sigterm "sigterm" {
         keys: &["on_sigterm"],
@@ -135,7 +168,23 @@ guesses! {
         },
         condition: Text("If pods exit immediately on SIGTERM"),
         options: &["on_sigterm=exit|close-idle|drain"],
-        hint: "exit, close-idle, drain or ignore",
+        meets_habits: true,
+        better: Some(Better {
+            suspects: may_stop_better,
+            edit: stop_gracefully,
+            phrase: "its pods `drain` on SIGTERM",
+        }),
+        choices: Choices::Computed(offer_reactions),
+        question: "What does the server do on SIGTERM?",
+        help: "If its code or framework finishes requests on SIGTERM: \"close-idle\", or with `Connection: \
+            close` first: \"drain\". Or run `rollproof measure`.",
+        details: "Search the code for SIGTERM, and the documentation of its server or framework for \"graceful \
+            shutdown\", which most of them have. `close-idle` stops listening, closes idle connections and finishes \
+            its requests, as Go's `Shutdown`, Node.js's `server.close`, uvicorn and nginx do. `drain` first answers \
+            with `Connection: close` or GOAWAY, as gunicorn 27 with threads and gRPC's `GracefulStop` do. `exit` \
+            cuts the requests in flight: Go and Java without a handler, and `npm start`. `ignore` serves until it is \
+            killed: Node.js without a handler as PID 1, or a program below a shell without `exec`. State a pause \
+            before the shutdown as `lameduck`, and its limit as `shutdown_timeout`.",
     }
     EarlyExit "early-exit" {
         keys: &["on_sigterm"],
@@ -143,6 +192,10 @@ guesses! {
         claim: "Some programs exit at once on SIGTERM",
         statement: |it| format!("The program of {} is of a kind that exits at once on SIGTERM", it.names),
         options: &["on_sigterm=exit|close-idle|drain"],
+        choices: Choices::Of(REACTIONS),
+        question: "Does the program exit at once on SIGTERM?",
+        help: "Run `rollproof measure` on its image.",
+        details: "A package manager such as `npm start` does, and so does nginx without its own stop signal.",
     }
     TaskTime "task-time" {
         keys: &["on_sigterm"],
@@ -151,9 +204,10 @@ guesses! {
         statement: |it| format!("Pods of {} have no task that needs their long grace period", it.names),
         condition: Text("If a pod needs its whole grace period"),
         options: &["task_time=TIME"],
-        stated: Some(|_| vec![("task_time", "\"0s\"".to_owned())]),
-        fact: Fact::Named,
-        hint: "how long a pod needs to finish its work",
+        fact: Fact::Key("task_time"),
+        choices: Choices::Computed(offer_task_time),
+        question: "How long does a pod need to finish its work?",
+        help: "The longest job that it finishes after SIGTERM: 0s if it has none.",
     }
     StartUp "start-up" {
         keys: &["start_up"],
@@ -161,11 +215,12 @@ guesses! {
         about: "how long a workload's pods take to start serving",
         claim: "Pods start serving within seconds",
         statement: |it| format!("Pods of {} start serving within seconds", it.names),
-        condition: Worded(describe_slow_start),
+        condition: Worded(describe_slow_start, "If pods need all that a startup probe allows, or else up to 60 s"),
         options: &["start_up=TIME"],
-        // The default is a distribution, but its upper end is easier to edit.
-        stated: Some(|it| Vec::from_iter(it.spec().map(|app| ("start_up", format!("\"{}\"", slowest(&app.start_up)))))),
-        hint: "until a new pod serves",
+        choices: Choices::Computed(offer_start_up),
+        question: "How long does a new pod take until it serves?",
+        help: "The time from its start to Ready in `kubectl get pod -o yaml`. Or run `rollproof measure`.",
+        details: "A live cluster shows it for each workload that has a readiness probe.",
     }
 }
 
@@ -173,6 +228,47 @@ guesses! {
 pub(super) fn slow_down(edit: &mut Edit<'_>) -> bool {
     let slower = edit.spec().map(|app| app.slowest_start_up()).filter(|time| *time > DEFAULT_START_UP_MAX);
     slower.is_some_and(|time| edit.set_text("start_up", &time.to_string()))
+}
+
+fn offer_start_up(question: &Question<'_>) -> Vec<Offer> {
+    let Some(app) = question.spec() else { return Vec::new() };
+    let slowest = app.slowest_start_up();
+    let delays = [app.startup, app.readiness].into_iter().flatten().map(|probe| probe.initial_delay);
+    let usual = delays.fold(USUAL_START_UP, Span::max);
+    offer_times("start_up", &[usual.min(slowest), slowest])
+}
+
+fn offer_task_time(question: &Question<'_>) -> Vec<Offer> {
+    offer_times("task_time", &[Span::ZERO, question.spec().map_or(Span::ZERO, |app| app.grace)])
+}
+
+/// A guess other than `exit` has evidence, so it comes first.
+fn offer_reactions(question: &Question<'_>) -> Vec<Offer> {
+    let mut values = REACTIONS.iter().map(|value| (*value).to_owned()).collect_vec();
+    let guess = values.iter().position(|value| *value == question.assumed.values[0].1);
+    if let Some(index) = guess.filter(|_| question.assumed.value(0) != "exit") {
+        values[..=index].rotate_right(1);
+    }
+    vec![("on_sigterm", values)]
+}
+
+/// Whether only the program's own code shows how it stops. The reaction of a known server or launcher is settled.
+fn has_unknown_stop(on_sigterm: OnSigterm, assumes: &dyn Fn(Guess) -> bool) -> bool {
+    assumes(Guess::SigtermHandler) || on_sigterm == OnSigterm::Exit && !assumes(Guess::EarlyExit)
+}
+
+/// With an allowance, the requests in flight can also be what makes other harm exceed it.
+fn may_stop_better(harm: &Harm<'_>) -> bool {
+    let has_allowance = harm.scenario.criteria.allowances.is_set();
+    // A main cause stays, unless it is that of a load balancer, which may be a guess too.
+    let causes = if harm.spec().balancer.is_some() { harm.causes } else { harm.main_cause };
+    let cuts_requests = causes.has(Dependence::GracefulStop) || has_allowance && harm.drops_requests;
+    cuts_requests && harm.assumed.is_some() && has_unknown_stop(harm.spec().on_sigterm, &|guess| harm.assumes(guess))
+}
+
+fn stop_gracefully(edit: &mut Edit<'_>) -> bool {
+    let is_unknown = edit.spec().is_some_and(|app| has_unknown_stop(app.on_sigterm, &|guess| edit.assumes(guess)));
+    is_unknown && edit.set_text("on_sigterm", "drain")
 }
 
 /// An empty `volume` table describes a ReadWriteOnce volume with default settings.
@@ -205,7 +301,7 @@ fn explain_missing_pvc(harm: &Harm<'_>) -> Option<String> {
 fn explain_role(harm: &Harm<'_>) -> Option<String> {
     const STATELESS: &str = "`role = \"stateless\"` in rollproof-facts.toml";
     let role = harm.scenario.workload_role(harm.app);
-    let needs_replica = harm.causes.first()?.contains(&Dependence::OwnReplicas);
+    let needs_replica = harm.main_cause.has(Dependence::OwnReplicas);
     let is_guess = matches!(role, WorkloadRole::Singleton | WorkloadRole::DataStore)
         && harm.spec().volume.is_none()
         && harm.spec().controller == PodController::Controller

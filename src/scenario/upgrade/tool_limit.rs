@@ -73,7 +73,9 @@ impl Scenario {
         let pod = &self.spec.apps[app];
         // No tool waits for the pods of a DaemonSet.
         let is_drained = !pod.is_daemon() && pod.replicas > 0 && !self.spec.is_template(app);
-        let is_unknown = is_drained && pod.task_time.is_none();
+        // The profile of a replicated application says how its members stop.
+        let is_profiled = self.spec.operators.replicated_app_of(app).is_some();
+        let is_unknown = is_drained && pod.task_time.is_none() && !is_profiled;
         is_unknown && self.time_to_stop(app).is_some_and(|limit| limit <= self.longest_stop(app).min(pod.grace))
     }
 

@@ -106,6 +106,7 @@ rules! {
         },
         properties: &[Property::ShortShutdown],
         keys: &["on_sigterm"],
+        depends_on: &[Dependence::GracefulStop],
     }
     IgnoresSigterm "ignores-sigterm" Errors {
         explanation: "The process ignores SIGTERM, so SIGKILL cuts its open connections.",
@@ -152,7 +153,7 @@ rules! {
         source: HEALTH,
         remedy: Fix::Workload(|index, app| index.transit_node_remedy(app)),
         properties: &[Property::SuddenStop],
-        depends_on: &[Dependence::BalancerDelay],
+        depends_on: &[Dependence::BalancerDelay, Dependence::Deregistration],
     }
     NoLoadBalancerTargets "no-targets" Outage {
         explanation: "The load balancer loses its old targets before the new ones are healthy.",

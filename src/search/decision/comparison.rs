@@ -6,9 +6,10 @@
 use super::baseline::{AcceptedResult, BaselineFile};
 use super::causes::{self, Relation};
 use super::entries::{Entries, Entry};
+use super::growth::{GROWTH_FACTOR, GROWTH_SECONDS, growth, has_grown, is_compound};
 use super::snapshot::{Figures, NOISE, Snapshot, conditions, id_of, stored_key, subject_of};
 use super::{UPDATE, open_harms};
-use crate::base::words::{abbreviated_list, counted, format_duration, listed};
+use crate::base::words::{abbreviated_list, counted, listed};
 use crate::base::{Collect, VecSet};
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::caveats::gaps::Gap;
@@ -23,12 +24,6 @@ use crate::search::table::{Column, Table};
 use crate::sim::result::gate::{GateFinding, Status};
 use crate::sim::{MODEL_VERSION, predates_topics};
 
-/// A figure is worse if it grows by more than this factor and by more than the margin for its kind. An estimate.
-const GROWTH_FACTOR: f64 = 2.0;
-/// The margin for a size, in seconds. An estimate.
-const GROWTH_SECONDS: f64 = 5.0;
-/// The margin for the downtime of one occurrence, in seconds. It varies less than time at risk does. An estimate.
-const GROWTH_DOWNTIME: f64 = 1.0;
 /// The margin for the fraction of runs that show a finding. An estimate.
 const GROWTH_SHARE: f64 = 0.5;
 /// The fewest runs whose share or mean time is compared if the input gives no reason for a change. An estimate.
@@ -39,6 +34,8 @@ const SIGNIFICANCE: f64 = 0.01;
 const MAX_RARE_SHARE: f64 = 0.25;
 /// The first model whose proofs went on to sample faults after they had found a flaw.
 const FIRST_MODEL_PAST_FLAWS: u32 = 20;
+/// The first model whose baselines have the workloads of a topic.
+const FIRST_MODEL_WITH_SUBJECTS: u32 = 55;
 /// The most workloads or gaps that one sentence names.
 pub(super) const MAX_NAMED: usize = 3;
 
@@ -366,6 +363,26 @@ impl<'a> Comparison<'a> {
         self.snapshot.is_some_and(|snapshot| snapshot.open_topics().any(|open| open == topic.id()))
     }
 
+    /// Whether the baseline has the workload among those for which the topic's worse value is severe. One that is
+    /// unchanged counts too, because a search can miss it.
+    pub(super) fn covers(&self, topic: Guess, workload: &str) -> bool {
+        let Some((snapshot, (before, now))) = self.snapshot.zip(self.inputs()) else { return true };
+        match snapshot.model.parse().is_ok_and(|model: u32| model < FIRST_MODEL_WITH_SUBJECTS) {
+            true => before.has_workload(workload),
+            false => snapshot.lists(topic, workload) || now.is_same(workload, before),
+        }
+    }
+
+    pub(super) fn is_added(&self, workload: &str) -> bool {
+        self.inputs().is_some_and(|(before, _)| !before.has_workload(workload))
+    }
+
+    /// Whether the baseline has accepted the guesses that cause the harm.
+    pub(super) fn accepts_causes(&self, harm: &Harm) -> bool {
+        let is_listed = harm.workload.as_ref().is_some_and(|name| !self.is_added(name));
+        is_listed && harm.rests_on.iter().all(|guess| self.has_topic(*guess))
+    }
+
     pub(super) fn predates_topics(&self) -> bool {
         self.model().is_some_and(predates_topics)
     }
@@ -381,8 +398,12 @@ impl<'a> Comparison<'a> {
         let harmed = affected.map(String::as_str).chain(self.entries.subjects()).collect_set();
         let is_harmed = |name: &str| now.members.get(name).is_some_and(|it| harmed.contains(&*it.object.qualified()));
         let was_guessed = snapshot.assumed.contains_key(topic.id());
-        // A longer search of the same input can find more.
-        if was_guessed && self.is_unchanged() {
+        let is_of_older_model = snapshot.model != MODEL_VERSION;
+        // A longer search of the same input can find more, and so can a model with further topics.
+        if (was_guessed || is_of_older_model) && self.is_unchanged() {
+            return true;
+        }
+        if is_of_older_model && !was_guessed && gap.concerns.is_empty() && now.is_unchanged_for(None, before) {
             return true;
         }
         // A guess was never tested if each workload that had it failed anyway.
@@ -527,60 +548,10 @@ impl<'a> Comparison<'a> {
     }
 }
 
-/// Says how the harm has grown, if that is a regression. `worse` is the stored outage of a workload with errors.
-fn growth(harm: &Harm, now: &Figures, before: &Figures, worse: Option<&Figures>) -> Option<String> {
-    if before.downtime_s.is_none() || now.downtime_s.is_none() {
-        return duration_growth(harm, now, before, worse);
-    }
-    let did_cut = before.cuts_streams || worse.is_some_and(|worse| worse.cuts_streams);
-    match (did_cut, now.cuts_streams) {
-        (false, true) => Some("it now interrupts long-lived streams".to_owned()),
-        // Downtime does not measure streams.
-        (true, true) => downtime_growth(now, before, worse).or_else(|| duration_growth(harm, now, before, worse)),
-        (_, false) => downtime_growth(now, before, worse),
-    }
-}
-
-/// Whether neither the share of the runs nor the size in one of them has doubled. Chance can double their product.
-fn is_compound(now: &Figures, before: &Figures) -> bool {
-    let Some((old, new)) = before.sizes_with(now).filter(|_| !now.cuts_streams) else { return false };
-    !has_grown(before.share, now.share, 0.0) && !has_grown(old / before.share, new / now.share, 0.0)
-}
-
-/// Says how much more downtime the harm causes, if that is a regression.
-fn downtime_growth(now: &Figures, before: &Figures, worse: Option<&Figures>) -> Option<String> {
-    let (old, new) = before.downtime_s.zip(now.downtime_s)?;
-    // The total of rare harm is small however large it is.
-    let is_each_larger = old > 0.0 && has_grown(old / before.share, new / now.share, GROWTH_DOWNTIME);
-    let margin = if is_each_larger { 0.0 } else { GROWTH_SECONDS };
-    let old = old + worse.and_then(|worse| worse.downtime_s).unwrap_or(0.0);
-    has_grown(old, new, margin)
-        .then(|| format!("its mean downtime was {}, and is now {}", format_duration(old), format_duration(new)))
-}
-
-/// Like [`downtime_growth`], for harm whose downtime is not known.
-fn duration_growth(harm: &Harm, now: &Figures, before: &Figures, worse: Option<&Figures>) -> Option<String> {
-    let sizes = before.seconds.zip(now.seconds);
-    let is_each_longer = sizes.is_some_and(|(before, now)| has_grown(before, now, GROWTH_SECONDS));
-    let (before, now) = match before.at_risk_s.zip(now.at_risk_s) {
-        Some((own, now)) => (own + worse.and_then(|it| it.at_risk_s).unwrap_or(0.0), now),
-        None => sizes.map(|(old, new)| (old * before.share, new * now.share))?,
-    };
-    // The total of rare harm is small however long it lasts.
-    let margin = if is_each_longer { 0.0 } else { GROWTH_SECONDS };
-    let figure = if harm.workload.is_some() && !harm.is_stated { "time at risk" } else { "duration" };
-    has_grown(before, now, margin)
-        .then(|| format!("its {figure} was {}, and is now {}", format_duration(before), format_duration(now)))
-}
-
 /// Whether the cause only adds dropped requests to an outage.
 fn is_outweighed(cause: &str, harm: &Harm) -> bool {
     let usual = catalog::all().find(|rule| rule.id() == cause).and_then(|rule| rule.severity);
     harm.severity == Severity::Outage && usual > Some(Severity::Outage)
-}
-
-fn has_grown(before: f64, now: f64, margin: f64) -> bool {
-    now >= before * GROWTH_FACTOR && now > before + margin
 }
 
 /// The probability that all `hits` fall into `runs` and none into `other_runs`, if every run is as likely to have one.

@@ -24,9 +24,8 @@ impl Section {
     fn at(path: &[&str]) -> Option<Section> {
         match path {
             ["findings", _, "findings"] => Some(Section::Findings),
-            ["findings", _, "gaps" | "gap_contents" | "assumed"] | ["findings", _, "input", "workloads"] => {
-                Some(Section::Names)
-            }
+            ["findings", _, "gaps" | "gap_contents" | "assumed" | "assumed_for"]
+            | ["findings", _, "input", "workloads"] => Some(Section::Names),
             ["flaws" | "residual_risks", _] => Some(Section::Risks),
             _ => None,
         }

@@ -10,6 +10,7 @@ mod budget;
 mod causes;
 mod comparison;
 mod entries;
+mod growth;
 #[cfg(feature = "cli")]
 pub(crate) mod layout;
 mod renames;
@@ -26,6 +27,7 @@ use self::comparison::Comparison;
 use super::options::policy::Policy;
 use super::table::Table;
 use super::table::harm::{Harm, Origin};
+use crate::base::words::listed;
 use crate::base::{Collect, DynSort, VecSet};
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::loading::load::Scenario;
@@ -68,9 +70,9 @@ pub(crate) type Waive<'a> = &'a dyn Fn(&Table) -> Option<Vec<String>>;
 pub(crate) fn decide(table: &Table, policy: &Policy, terms: &Terms) -> Gate {
     let baseline = terms.baseline.as_ref().map(|file| file.adapted_to(table));
     let comparison = baseline.as_ref().map(|file| Comparison::new(table, file));
-    let mut findings = judge_harms(table, policy, terms, comparison.as_ref());
-    findings.dyn_sort_by_key(|it| (!it.fails, it.status, it.severity, it.id.clone()));
     let mut doubts = Doubts::new(table, terms, comparison.as_ref());
+    let mut findings = judge_harms(table, policy, terms, comparison.as_ref(), &mut doubts);
+    findings.dyn_sort_by_key(|it| (!it.fails, it.status, it.severity, it.id.clone()));
     let assumed = assumptions::judge(table, policy, terms, comparison.as_ref());
     doubts.open.extend(assumed.open.iter().cloned());
     let result = if terms.is_update {
@@ -93,7 +95,7 @@ pub(crate) fn decide(table: &Table, policy: &Policy, terms: &Terms) -> Gate {
         is_partial_update: terms.is_update && table.untested().next().is_some(),
     };
     wording::add_notes(&mut gate, table, terms, comparison.as_ref());
-    gate.notes.splice(..0, assumed.note);
+    gate.notes.splice(..0, assumed.notes);
     gate
 }
 
@@ -104,8 +106,14 @@ pub(crate) fn verdict(table: &Table, policy: &Policy) -> Verdict {
 /// Whether the open assumptions are all that keeps the table from holding.
 pub(crate) fn holds_on_guesses(table: &Table, policy: &Policy) -> bool {
     !table.open_assumptions.is_empty()
+        && !table.fails_on_guesses()
         && !is_refuted(table, policy)
         && Doubts::new(table, &Terms::NONE, None).open.is_empty()
+}
+
+/// Whether the table is undecided because all its harm rests on open assumptions.
+pub(crate) fn fails_on_guesses(table: &Table, policy: &Policy) -> bool {
+    table.fails_on_guesses() && !is_refuted(table, policy)
 }
 
 pub(crate) fn is_refuted(table: &Table, policy: &Policy) -> bool {
@@ -120,7 +128,8 @@ pub(crate) fn waivers(table: &Table, policy: &Policy, terms: &Terms) -> Option<V
     if decide(table, policy, terms).result == GateResult::Fails {
         return None;
     }
-    let findings = open_harms(table).filter(|harm| harm.is_real() && !harm.origin.is_under_faults());
+    let findings =
+        open_harms(table).filter(|harm| harm.is_real() && !harm.origin.is_under_faults() && !harm.is_doubted());
     Some(Vec::from_iter(findings.flat_map(ids_to_accept).collect_set()))
 }
 
@@ -148,8 +157,15 @@ fn severity(harm: &Harm, policy: &Policy) -> Severity {
     }
 }
 
-/// Gives each harm that is not accepted its status, and says whether it fails.
-fn judge_harms(table: &Table, policy: &Policy, terms: &Terms, baseline: Option<&Comparison<'_>>) -> Vec<GateFinding> {
+/// Gives each harm that is not accepted its status, and says whether it fails. Harm that would fail only if a guess
+/// is right joins the `doubts` instead.
+fn judge_harms(
+    table: &Table,
+    policy: &Policy,
+    terms: &Terms,
+    baseline: Option<&Comparison<'_>>,
+    doubts: &mut Doubts,
+) -> Vec<GateFinding> {
     let mut findings = Vec::new();
     for harm in open_harms(table) {
         let mut finding = GateFinding::new(&harm.id, severity(harm, policy), Status::Open, &harm.summary);
@@ -166,6 +182,11 @@ fn judge_harms(table: &Table, policy: &Policy, terms: &Terms, baseline: Option<&
             finding.detail = format!("{}: {}", object.qualified(), finding.detail);
         }
         finding.fails = finding.status.counts() && weight <= terms.fail_on;
+        if finding.fails && harm.is_doubted() && !baseline.is_some_and(|baseline| baseline.accepts_causes(harm)) {
+            finding.fails = false;
+            let ids = harm.rests_on.iter().map(|guess| guess.gap_id()).collect_vec();
+            doubts.open.push(format!("{} rests on {}", harm.id, listed(&ids)));
+        }
         findings.push(finding);
     }
     if let Some(baseline) = baseline {

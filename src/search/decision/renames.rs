@@ -69,7 +69,8 @@ impl BaselineFile {
 
 impl<'a> Renames<'a> {
     /// Pairs each vanished workload with a new one of its kind that has equal settings and runs the same program, if
-    /// possible of the same name. Settings may differ if only one vanished and one new workload run that program.
+    /// possible of the same name. Settings may differ if only one vanished and one new workload run that program, and
+    /// they share their name or their namespace.
     fn find(before: &Digest, now: &'a Input) -> Renames<'a> {
         let mut unpaired = now.members.iter().map(|(name, it)| (it.object.to_string(), (name, it))).collect_map();
         let mut pairs = Vec::new();
@@ -94,8 +95,8 @@ impl<'a> Renames<'a> {
             });
         }
         for &(old_name, object, _, program) in &vanished {
-            let fits =
-                |it: &Member| is_alike(object, it, false) && it.program.is_some() && may_run(it, program, object);
+            let is_related = |it: &Member| is_alike(object, it, namespace_in(object) != it.object.namespace.as_deref());
+            let fits = |it: &Member| is_related(it) && it.program.is_some() && may_run(it, program, object);
             let candidates = unpaired.values().filter(|(_, member)| program.is_some() && fits(member)).collect_vec();
             let &[&(name, member)] = candidates.as_slice() else { continue };
             let rivals = vanished.iter().filter(|(_, other, _, program)| may_run(member, *program, other));
@@ -113,9 +114,11 @@ impl<'a> Renames<'a> {
         rekey(&mut snapshot.findings, |key, figures| self.renamed_id(key, figures.kind.as_deref()));
         rekey(&mut snapshot.gaps, |id, _| self.renamed_id(id, None));
         rekey(&mut snapshot.gap_contents, |id, _| self.renamed_id(id, None));
+        let present =
+            |old: &str| self.0.iter().find(|pair| pair.old_name == old).map_or(old, |pair| pair.name).to_owned();
+        rekey(&mut snapshot.assumed_for, |old, _| present(old));
         let Some(input) = &mut snapshot.input else { return };
-        let present = |old: &str| self.0.iter().find(|pair| pair.old_name == old).map(|pair| pair.name.to_owned());
-        rekey(&mut input.workloads, |old, _| present(old).unwrap_or_else(|| old.to_owned()));
+        rekey(&mut input.workloads, |old, _| present(old));
     }
 
     fn apply_to_risk(&self, risk: &mut StoredRisk) {
@@ -148,6 +151,10 @@ fn is_alike(stored: &str, member: &Member, needs_same_name: bool) -> bool {
 
 fn name_in(object: &str) -> &str {
     object.rsplit([' ', '/']).next().unwrap_or_default()
+}
+
+fn namespace_in(object: &str) -> Option<&str> {
+    Some(object.rsplit(' ').next()?.split_once('/')?.0)
 }
 
 /// Whether `member` may run the program of the `stored` object. An image can be renamed with its workload.

@@ -7,6 +7,7 @@ use crate::base::placeholders::skip_nulls;
 use crate::base::{Collect, VecMap, VecSet};
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::caveats::gaps::GapKind;
+use crate::scenario::guesses::row::Guess;
 use crate::search::runs::cases::Condition;
 use crate::search::table::harm::{Harm, Key};
 use crate::search::table::input::Digest;
@@ -37,6 +38,9 @@ pub(crate) struct Snapshot {
     /// Whether each guessed topic is open. The others keep their line, so that git merges two updates.
     #[serde(default, skip_serializing_if = "VecMap::is_empty", deserialize_with = "skip_nulls")]
     pub(super) assumed: VecMap<String, bool>,
+    /// For each workload, by its name in the scenario, the open topics whose worse value is severe for it.
+    #[serde(default, skip_serializing_if = "VecMap::is_empty", deserialize_with = "skip_nulls")]
+    pub(super) assumed_for: VecMap<String, VecSet<String>>,
     /// `None` in some entries of earlier releases.
     pub(super) input: Option<Digest>,
 }
@@ -80,6 +84,18 @@ impl Snapshot {
         self.assumed.iter().filter(|(_, is_open)| **is_open).map(|(topic, _)| topic)
     }
 
+    pub(super) fn lists(&self, topic: Guess, workload: &str) -> bool {
+        self.assumed_for.get(workload).is_some_and(|topics| topics.contains(topic.id()))
+    }
+
+    /// Adds the open topics of `old`, for a result that has not tested them.
+    pub(super) fn keep_topics_of(&mut self, old: &Snapshot) {
+        self.assumed.extend(old.open_topics().map(|topic| (topic.clone(), true)));
+        for (workload, topics) in &old.assumed_for {
+            self.assumed_for.entry(workload.clone()).or_default().extend(topics.iter().cloned());
+        }
+    }
+
     pub(super) fn new(table: &Table) -> Snapshot {
         let findings = open_harms(table).filter(|harm| !harm.origin.is_under_faults());
         let gaps = table.gaps.iter().filter(|gap| !gap.accepted && gap.is_local());
@@ -91,6 +107,7 @@ impl Snapshot {
             gaps: gaps.clone().map(|gap| (gap.id.clone(), gap.objects)).collect_map(),
             gap_contents: gaps.filter_map(|gap| Some((gap.id.clone(), gap.content.clone()?))).collect_map(),
             assumed: stored_topics(table),
+            assumed_for: topics_by_workload(table),
             input: table.input.as_ref().map(|input| input.digest.clone()),
         }
     }
@@ -157,8 +174,21 @@ fn stored_topics(table: &Table) -> VecMap<String, bool> {
     let guessed = table.guesses.iter().map(|entry| (entry.topic.id().to_owned(), false));
     let mut topics = guessed.collect_map();
     for gap in &table.open_assumptions {
-        if let GapKind::Assumption { topic, .. } = gap.kind {
+        // A guess that moves pods can be a follow-up only because it was not tested fully.
+        if let GapKind::Assumption { topic, .. } = gap.kind
+            && !(gap.is_follow_up() && topic.row().moves_pods)
+        {
             topics.insert(topic.id().to_owned(), true);
+        }
+    }
+    topics
+}
+
+fn topics_by_workload(table: &Table) -> VecMap<String, VecSet<String>> {
+    let mut topics: VecMap<String, VecSet<String>> = VecMap::new();
+    for (topic, workloads) in &table.severe_assumptions {
+        for workload in workloads {
+            topics.entry(workload.clone()).or_default().insert(topic.id().to_owned());
         }
     }
     topics

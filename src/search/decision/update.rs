@@ -77,7 +77,7 @@ impl BaselineFile {
             snapshot.keep_figures_of(old);
             kept.restore_findings(&mut snapshot, old);
             if !table.is_complete() {
-                snapshot.assumed.extend(old.open_topics().map(|topic| (topic.clone(), true)));
+                snapshot.keep_topics_of(old);
                 snapshot.etcd_tolerance = snapshot.etcd_tolerance.into_iter().chain(old.etcd_tolerance).min();
             }
         }

@@ -26,6 +26,9 @@ pub(super) fn reason(
     match result {
         GateResult::Passes if terms.is_update => reason_to_save(findings, known_gaps, assumed.known.len() as u64),
         GateResult::Passes => reason_to_pass(findings, known_gaps, assumed, terms),
+        GateResult::Undecided if findings.iter().any(|it| it.status.counts() && it.severity <= terms.fail_on) => {
+            format!("each {noun}{threshold} rests on a guess")
+        }
         GateResult::Undecided => format!("no {noun}{threshold} was found, but one could be hidden"),
         GateResult::Fails => {
             let failures = findings.iter().filter(|finding| finding.fails).count();

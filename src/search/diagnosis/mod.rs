@@ -8,7 +8,7 @@ mod causes;
 pub(crate) mod checks;
 mod delays;
 pub(crate) mod explain;
-mod guesses;
+pub(super) mod guesses;
 mod location;
 mod operators;
 mod preflight;

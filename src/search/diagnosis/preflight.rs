@@ -74,6 +74,8 @@ pub(super) fn describe(
         runs: 0,
         needs: Default::default(),
         trigger: None,
+        suspects: Vec::new(),
+        rests_on: Vec::new(),
         guesses: Vec::new(),
         can_scale: false,
         group: None,

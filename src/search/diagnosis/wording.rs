@@ -47,6 +47,14 @@ pub(crate) fn describe_problem(
     }
 }
 
+/// The workload's object, or else the cluster.
+fn object_of(scenario: &Scenario, app: Option<AppId>) -> ObjectName {
+    match app {
+        Some(app) => scenario.workload_object_name(app).clone(),
+        None => ObjectName { kind: "Cluster".to_owned(), namespace: None, name: scenario.name.clone() },
+    }
+}
+
 fn build_finding(
     index: &ScenarioIndex<'_>,
     original_scenario: &Scenario,
@@ -58,16 +66,13 @@ fn build_finding(
     }
     let (scenario, evidence) = (index.scenario, &problem.evidence);
     let app = problem.subject.target().filter(|_| !problem.subject.is_stated());
-    let object = match app {
-        Some(app) => scenario.workload_object_name(app).clone(),
-        None => ObjectName { kind: "Cluster".to_owned(), namespace: None, name: scenario.name.clone() },
-    };
+    let object = object_of(scenario, app);
     let rule = problem.causes.first().unwrap_or(&RootCause::OtherInvariant).rule();
     let runbook_line = problem.runbook.as_ref();
     let runbook_location = runbook_line.filter(|it| it.is_cause).map(|it| it.line.location.clone());
     let remedy = remedy_for(index, problem);
     let details = app.map_or_else(|| cluster_details(index, problem), |app| problem_details(index, app, problem));
-    let guesses = app.map(|app| super::guesses::find(index, app, problem)).unwrap_or_default();
+    let guesses = app.map(|app| super::guesses::explain(index, app, problem)).unwrap_or_default();
     let field = super::location::of_cause(original_scenario, app, rule.cause, &remedy);
     let own_location = app.and_then(|app| original_scenario.workload_source_location(app));
     let guessed = guesses.iter().map(|(_, sentence)| Some(sentence.clone()));
@@ -114,6 +119,8 @@ fn build_finding(
         needs: Default::default(),
         trigger: None,
         guesses: guesses.iter().map(|(guess, _)| *guess).collect_vec(),
+        suspects: super::guesses::suspects(index, problem),
+        rests_on: Vec::new(),
         can_scale: app.is_some_and(|app| !index.cannot_spare_a_pod(app)),
     }
 }

@@ -19,6 +19,7 @@ use crate::world::spec::cluster::OnDown;
 use crate::world::spec::containers::ContainerRole;
 use crate::world::spec::network::CONTROLLER_TAKEOVER;
 use crate::world::spec::role::WorkloadRole;
+use crate::world::spec::traffic::Connections;
 
 /// The seconds by which a suggested preStop sleep exceeds the time that a load balancer or DNS cache keeps using the
 /// pod. Endpoint updates take about 1 s in a healthy cluster; the rest is a margin for a busy control plane. An
@@ -396,7 +397,10 @@ impl ScenarioIndex<'_> {
         let spec = self.app(app);
         let grace = seconds_rounded_up(spec.pre_stop + slowest(&spec.latency)) + SHUTDOWN_RANGE_S.end();
         let longer = self.duration_change(app, ManifestChange::GracePeriod, grace, "grace period");
-        let outlast = (self.request_secs(app) > 0).then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
+        // No sleep outlasts the requests that keep arriving on an open connection.
+        let mut groups = self.scenario.spec.groups.iter().filter(|group| group.app == app);
+        let can_outlast = self.request_secs(app) > 0 && groups.any(|group| group.connections == Connections::New);
+        let outlast = can_outlast.then(|| self.pre_stop_changes(app, self.needed_pre_stop_s(app)));
         let retry = "make clients retry a request whose connection closes, or allow that race with `max_downtime`";
         Remedy::or_else(retry)
             .in_words(if self.is_graceful_product(app) { retry } else { "" })

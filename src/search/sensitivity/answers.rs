@@ -1,11 +1,10 @@
-//! Writes each guess as answers (lines of a facts file) and as the `--set` options that would state it. Its subjects
-//! are the workloads, client groups or node pools that it applies to.
+//! Writes each question as answers: keys of a facts file, and paths for `--set`, each with the values to choose from.
 
-use super::wording::workload_name_prefix;
+use super::variants::{self, Editor, Selection, Settings};
 use crate::base::{Collect, VecMap, VecSet};
 use crate::config::printed::printed_key;
-use crate::scenario::guesses::row::{Assumed, Fact, Guess, Question, Row};
-use crate::scenario::guesses::subject::Subject;
+use crate::scenario::guesses::row::{Assumed, Choices, Fact, Guess, Offer, Question, Row};
+use crate::scenario::guesses::subject::{Subject, workload_of};
 use crate::scenario::loading::load::Scenario;
 use crate::sim::result::answers::{self, ALL, Answer};
 use crate::sim::result::caveats::Assumption;
@@ -14,54 +13,76 @@ use crate::world::spec::traffic::ClientGroupSpec;
 
 const WORKLOAD: &str = "workload";
 
-/// The scenario keys and values of each subject whose guess the search has replaced.
-pub(super) type Replaced = VecMap<(&'static str, String), Vec<(&'static str, String)>>;
-
-struct Line {
-    /// The index of its entry.
-    entry: usize,
-    answer: Answer,
-    /// Whether `[workload."*"]` would fill this subject.
-    takes_pattern: bool,
-}
-
-/// Gives each of the `assumptions` the answers for its entry.
-pub(super) fn add(scenario: &Scenario, entries: &[Assumed], replaced: &Replaced, assumptions: &mut [Assumption]) {
+/// Gives each of the `assumptions` the answers for its entry. `scenario` has a larger value for the `enlarged` guesses.
+pub(super) fn add(scenario: &Scenario, entries: &[Assumed], enlarged: &[Guess], assumptions: &mut [Assumption]) {
     let names = Names::new(scenario);
-    let mut lines = Vec::new();
-    for (entry, assumed) in entries.iter().enumerate() {
-        let row = assumed.topic.row();
-        for name in assumed.applies_to.iter().filter(|_| row.fact != Fact::None) {
-            let question = Question { scenario, assumed, name, app: names.app_of(row, name) };
-            let own = replaced.get(&(row.guess.id(), name.clone()));
-            let settings = own.cloned().or(row.stated.map(|state| state(&question)));
-            for (key, value) in settings.unwrap_or_else(|| assumed.values.clone()) {
-                let path = row.subject.path(&table_name(scenario, assumed, name, own.is_some()));
-                assumptions[entry].sets.push(format!("{path}.{key}={}", value.trim_matches('"')));
-                let takes_pattern = row.subject.is_of_workload() && row.fact != Fact::Named && own.is_none();
-                lines.extend(names.answer(&question, key, value).map(|answer| Line { entry, answer, takes_pattern }));
-            }
-        }
-    }
     // A hand-written scenario takes no facts file.
     let is_imported =
         scenario.spec.apps.ids().any(|app| scenario.is_imported(app)) || !scenario.origin.assumed.is_empty();
-    for (entry, answer) in with_patterns(&lines).into_iter().filter(|_| is_imported) {
-        assumptions[entry].answers.push(answer);
-    }
-    for assumption in assumptions {
-        assumption.sets.dedup();
-        assumption.fact = answers::to_toml(assumption.answers.iter(), true);
+    for (assumed, assumption) in entries.iter().zip(assumptions) {
+        let row = assumed.topic.row();
+        let is_open = !assumption.culprits.is_empty();
+        let asked = assumed.applies_to.iter().filter(|name| !is_open || assumption.culprits.contains_key(*name));
+        let count = if is_open && !row.is_habit { usize::MAX } else { 1 };
+        let subjects = asked.take(count).filter(|_| row.fact != Fact::None).cloned().collect_set();
+        let tested = match is_open && matches!(row.choices, Choices::Tested | Choices::GuessLast) {
+            true => tested_values(scenario, assumed.topic, &subjects, enlarged),
+            false => Vec::new(),
+        };
+        for name in &subjects {
+            let question = Question { scenario, assumed, name, app: names.app_of(row, name) };
+            for (key, choices) in offers(&question, &tested, enlarged.contains(&assumed.topic)) {
+                assumption.sets.push(answer(row, Vec::new(), &[&set_path(row, name, key)], choices.clone()));
+                assumption.answers.extend(names.answer(&question, key, choices).filter(|_| is_imported));
+            }
+        }
+        assumption.fact = answers::to_toml(&assumption.answers);
     }
 }
 
-/// The subject's name in `--set`, which is `*` if the entry has every table of its kind.
-fn table_name(scenario: &Scenario, assumed: &Assumed, name: &str, is_replaced: bool) -> String {
-    let count = assumed.applies_to.len();
-    let is_every = |total: usize| count > 1 && count == total && !is_replaced && assumed.topic != Guess::StartUp;
-    match assumed.topic.row().subject {
-        Subject::Workload if is_every(scenario.spec.apps.len()) => ALL.to_owned(),
-        Subject::Clients if is_every(scenario.spec.groups.len()) => format!("{ALL}/{ALL}"),
+/// The other values of `guess` that a search tests, each by subject.
+fn tested_values(
+    scenario: &Scenario,
+    guess: Guess,
+    subjects: &VecSet<String>,
+    enlarged: &[Guess],
+) -> Vec<VecMap<String, Settings>> {
+    let selection = Selection::from([(guess, subjects.clone())]);
+    let editors: &[Editor] = match enlarged.contains(&guess) {
+        true => &[|_, _| true],
+        false => &[variants::make_worse, variants::make_better],
+    };
+    let values = |edit: &Editor| {
+        let (root, changed) = variants::edit_table(scenario, &selection, *edit);
+        variants::values(root, guess, &changed)
+    };
+    editors.iter().map(values).collect_vec()
+}
+
+fn offers(question: &Question<'_>, tested: &[VecMap<String, Settings>], is_enlarged: bool) -> Vec<Offer> {
+    let row = question.assumed.topic.row();
+    let with_tested = |(key, guess): &(&'static str, String), is_last: bool| {
+        let settings = tested.iter().filter_map(|values| values.get(question.name)).flatten();
+        let mut values =
+            settings.filter(|(own, value)| own == key && value != guess).map(|it| it.1.clone()).collect_vec();
+        values.dedup();
+        values.insert(if is_last { values.len() } else { 0 }, guess.clone());
+        (*key, values)
+    };
+    let guesses = question.assumed.values.iter();
+    match row.choices {
+        Choices::Tested => guesses.map(|guess| with_tested(guess, is_enlarged)).collect_vec(),
+        Choices::GuessLast => guesses.map(|guess| with_tested(guess, true)).collect_vec(),
+        Choices::Of(values) => vec![(row.keys[0], values.iter().map(|value| (*value).to_owned()).collect_vec())],
+        Choices::Computed(offer) => offer(question),
+    }
+}
+
+/// The path of the subject's key for `--set`. That of a habit covers every table of its kind.
+fn set_path(row: &Row, name: &str, key: &str) -> String {
+    let name = match row.subject {
+        Subject::Clients if row.is_habit => format!("{ALL}/{ALL}"),
+        _ if row.is_habit => ALL.to_owned(),
         Subject::Clients | Subject::Container => name.to_owned(),
         Subject::Strategy
         | Subject::ControlPlane
@@ -69,39 +90,8 @@ fn table_name(scenario: &Scenario, assumed: &Assumed, name: &str, is_replaced: b
         | Subject::Pool
         | Subject::Workload
         | Subject::Nested(_) => printed_key(name),
-    }
-}
-
-/// The answers of each entry. A key gets a pattern with its commonest value, unless the exceptions that this needs
-/// are more lines.
-fn with_patterns(lines: &[Line]) -> Vec<(usize, Answer)> {
-    let (alike, named): (Vec<&Line>, Vec<&Line>) = lines.iter().partition(|line| line.takes_pattern);
-    let mut answers = named.into_iter().map(|line| (line.entry, line.answer.clone())).collect_vec();
-    for of_key in group(&alike, |line| line.answer.key.clone()).values() {
-        let by_value = group(of_key, |line| line.answer.value.clone());
-        let Some(usual) = by_value.values().max_by_key(|lines| lines.len()).map(|lines| &lines[0].answer) else {
-            continue;
-        };
-        let pattern = Answer { table: vec![WORKLOAD.to_owned(), ALL.to_owned()], ..usual.clone() };
-        let others = of_key.iter().map(|line| &line.answer).filter(|answer| answer.value != usual.value);
-        let exceptions = answers::distinct(others);
-        for (entry, own) in group(of_key, |line| line.entry) {
-            let named = answers::distinct(own.iter().map(|line| &line.answer));
-            let is_shorter = exceptions.len() < named.len();
-            let chosen = if is_shorter { [&[&pattern][..], &exceptions].concat() } else { named };
-            let hint = own[0].answer.hint;
-            answers.extend(chosen.into_iter().map(|answer| (entry, Answer { hint, ..answer.clone() })));
-        }
-    }
-    answers
-}
-
-fn group<'l, K: Ord>(lines: &[&'l Line], key: impl Fn(&Line) -> K) -> VecMap<K, Vec<&'l Line>> {
-    let mut groups: VecMap<K, Vec<&Line>> = VecMap::new();
-    for line in lines {
-        groups.entry(key(line)).or_default().push(line);
-    }
-    groups
+    };
+    format!("{}.{key}", row.subject.path(&name))
 }
 
 /// Finds the subjects of a scenario, and their names in a facts file.
@@ -129,7 +119,7 @@ impl<'s> Names<'s> {
     }
 
     fn app_of(&self, row: &Row, subject: &str) -> Option<AppId> {
-        self.apps.get(workload_name_prefix(subject)).copied().filter(|_| row.subject.is_of_workload())
+        self.apps.get(workload_of(subject)).copied().filter(|_| row.subject.is_of_workload())
     }
 
     /// `None` for a workload that does not come from manifests.
@@ -141,19 +131,24 @@ impl<'s> Names<'s> {
     }
 
     /// The fact that stands for a scenario key of the subject.
-    fn answer(&self, question: &Question<'_>, key: &str, value: String) -> Option<Answer> {
+    fn answer(&self, question: &Question<'_>, key: &str, choices: Vec<String>) -> Option<Answer> {
         let row = question.assumed.topic.row();
         let part = question.name.split_once('/').map_or("", |(_, part)| part);
         let table = match row.subject {
             Subject::Strategy | Subject::ControlPlane | Subject::Actor => vec!["cluster".to_owned()],
             Subject::Pool => vec!["pool".to_owned(), question.name.to_owned()],
             Subject::Workload | Subject::Nested(_) | Subject::Clients | Subject::Container => {
-                self.table_of(question.app?)?
+                let own = self.table_of(question.app?)?;
+                if row.is_habit { vec![WORKLOAD.to_owned(), ALL.to_owned()] } else { own }
             }
         };
         let within = match row.subject {
-            Subject::Strategy if row.guess == Guess::Strategy => return Some(answer(row, table, &["strategy"], value)),
-            Subject::Clients if row.guess == Guess::RequestRate => return self.rate(row, table, question.app?, part),
+            Subject::Strategy if row.guess == Guess::Strategy => {
+                return Some(answer(row, table, &["strategy"], choices));
+            }
+            Subject::Clients if row.guess == Guess::RequestRate => {
+                return self.rate(row, table, question.app?, part, choices);
+            }
             Subject::Strategy => vec!["strategy"],
             Subject::ControlPlane => vec!["control_plane"],
             Subject::Actor => vec!["autoscaler"],
@@ -162,27 +157,26 @@ impl<'s> Names<'s> {
             Subject::Pool | Subject::Workload | Subject::Clients => Vec::new(),
         };
         Some(match row.fact {
-            Fact::Key(key) => answer(row, table, &[key], value),
-            Fact::Flag(key) => answer(row, table, &[key], true.to_string()),
-            Fact::None | Fact::Same | Fact::Named => {
-                answer(row, table, &within.into_iter().chain(key.split('.')).collect_vec(), value)
+            Fact::Key(key) => answer(row, table, &[key], choices),
+            Fact::Flag(key, guess) => answer(row, table, &[key], vec![guess.to_string(), (!guess).to_string()]),
+            Fact::None | Fact::Same => {
+                answer(row, table, &within.into_iter().chain(key.split('.')).collect_vec(), choices)
             }
         })
     }
 
     /// A facts file has one rate for each caller, and one for all other clients together.
-    fn rate(&self, row: &Row, table: Vec<String>, app: AppId, name: &str) -> Option<Answer> {
+    fn rate(&self, row: &Row, table: Vec<String>, app: AppId, name: &str, rates: Vec<String>) -> Option<Answer> {
         let groups = self.groups.get(&app)?;
-        let own = groups.iter().find(|group| group.name == name)?;
-        if own.caller().is_some() {
-            return Some(answer(row, table, &["callers", ALL, "rps"], own.rate.as_f64().to_string()));
+        if let Some(caller) = groups.iter().find(|group| group.name == name)?.caller() {
+            return Some(answer(row, table, &["callers", self.table_of(caller)?.last()?, "rps"], rates));
         }
-        let others = groups.iter().filter(|group| group.caller().is_none());
-        let total: f64 = others.map(|group| group.rate.as_f64()).sum();
-        Some(answer(row, table, &["rps"], total.to_string()))
+        let others = groups.iter().filter(|group| group.caller().is_none()).count() as f64;
+        let totals = rates.iter().filter_map(|rate| Some((rate.parse::<f64>().ok()? * others).to_string()));
+        Some(answer(row, table, &["rps"], totals.collect_vec()))
     }
 }
 
-fn answer(row: &Row, table: Vec<String>, key: &[&str], value: String) -> Answer {
-    Answer { table, key: key.iter().map(|part| (*part).to_owned()).collect_vec(), value, hint: row.hint }
+fn answer(row: &Row, table: Vec<String>, key: &[&str], choices: Vec<String>) -> Answer {
+    Answer { table, key: key.iter().map(|part| (*part).to_owned()).collect_vec(), choices, help: row.help }
 }

@@ -28,7 +28,8 @@ pub(super) fn assumption(scenario: &Scenario, table: &Table) -> Option<(Assumed,
         downtime: Some(downtime),
         condition,
         affected: names.clone(),
-        culprits: names,
+        culprits: names.into_iter().map(|name| (name, Some(Severity::Outage))).collect_map(),
+        effect: "a caller is down",
         option: format!("--set app.{}.max_downtime={enough}", printed_key(scenario.table_name(worst))),
         ..untested(&entry)
     };

@@ -3,6 +3,7 @@
 //! A finding is always that of the default values. If the faster end of an estimate would remove it, the report says
 //! so.
 
+use super::causes;
 use super::trial::Trial;
 use crate::base::Collect;
 use crate::scenario::caveats::accepted::Severity;
@@ -12,7 +13,9 @@ use crate::scenario::loading::load::Scenario;
 use crate::search::catalog;
 use crate::search::catalog::rule::Property;
 use crate::search::diagnosis::examine;
+use crate::search::options::policy::Policy;
 use crate::search::runs::cases::MIN_CASES;
+use crate::search::table::harm::Key;
 use crate::sim::result::caveats::{Caveats, DecisiveEstimate};
 use crate::sim::result::findings::Finding;
 use crate::sim::result::outcome::{DURATION, Outcome, UpgradeResult};
@@ -23,8 +26,8 @@ pub(crate) fn all(scenario: &Scenario) -> Vec<Estimate> {
     guesses::all().flat_map(|row| (row.estimates)(scenario)).collect_vec()
 }
 
-/// Finds the estimates that decide a finding, and adds them to it and to `caveats`. Simulates nothing if no finding
-/// depends on timing.
+/// Finds the estimates and the accepted guesses that decide a finding, and adds them to it and to `caveats`. Simulates
+/// nothing if no finding could rest on one.
 pub(crate) fn review(
     scenario: &Scenario,
     mut findings: Vec<&mut Finding>,
@@ -32,23 +35,48 @@ pub(crate) fn review(
     trial: Trial,
     options: RunOptions<'_>,
 ) -> Result<(), RunError> {
-    findings.retain(|finding| depends_on_timing(finding));
-    if findings.is_empty() {
-        return Ok(());
-    }
     let options = RunOptions { trace: false, progress: None, ..options };
-    for estimate in all(scenario).iter().filter(|estimate| estimate.end == End::Faster) {
-        for finding in removed_findings(estimate, &findings, trial, options)? {
-            let decisive = DecisiveEstimate { key: estimate.key.clone(), condition: estimate.phrase.clone(), finding };
-            caveats.estimates.push(decisive);
+    let policy = Policy::of(scenario);
+    let certain = findings.iter().map(|finding| &**finding).filter(|finding| finding.rests_on.is_empty()).collect_vec();
+    let accepted = causes::find(scenario, &certain, &|guess| policy.accepts(guess), trial.for_remark(), options)?;
+    let decisive = decisive_estimates(scenario, &certain, trial, options)?;
+    for finding in &mut findings {
+        let own = decisive.iter().filter(|it| it.finding == finding.id);
+        let conditions = own.map(|it| format!("if {} ({})", it.condition, it.key)).collect_vec();
+        if let Some(cause) = accepted.iter().find(|cause| cause.key == Key::of_finding(finding)) {
+            finding.estimate = Some(cause.clause());
+            caveats.estimates.extend(causes::decisive(
+                &cause.guesses,
+                &finding.id,
+                finding.workload.as_deref().unwrap_or_default(),
+            ));
+        } else if !conditions.is_empty() {
+            finding.estimate =
+                Some(format!("that rests on an estimate, and does not happen {}", conditions.join(", or ")));
         }
     }
-    for finding in findings {
-        let conditions = caveats.decisive_conditions(&finding.id);
-        finding.estimate =
-            conditions.map(|conditions| format!("that rests on an estimate, and does not happen {conditions}"));
-    }
+    caveats.estimates.extend(decisive);
     Ok(())
+}
+
+fn decisive_estimates(
+    scenario: &Scenario,
+    findings: &[&Finding],
+    trial: Trial,
+    options: RunOptions<'_>,
+) -> Result<Vec<DecisiveEstimate>, RunError> {
+    let timed = findings.iter().copied().filter(|finding| depends_on_timing(finding)).collect_vec();
+    // The faster end of a guess that has a better value is that value.
+    let rows = guesses::all().filter(|row| row.better.is_none() && !timed.is_empty());
+    let mut decisive = Vec::new();
+    for estimate in rows.flat_map(|row| (row.estimates)(scenario)).filter(|estimate| estimate.end == End::Faster) {
+        let candidates = timed.iter().copied().filter(|finding| is_in_scope(&estimate, finding)).collect_vec();
+        for finding in removed_findings(&estimate.scenario, candidates, &[], trial, options)? {
+            let condition = estimate.phrase.clone();
+            decisive.push(DecisiveEstimate { key: estimate.key.clone(), condition, finding: finding.id.clone() });
+        }
+    }
+    Ok(decisive)
 }
 
 /// Whether the finding is that the upgrade, or a recovery, took too long.
@@ -71,27 +99,30 @@ pub(crate) fn is_in_scope(estimate: &Estimate, finding: &Finding) -> bool {
     is_named || is_late(finding)
 }
 
-/// The ids of the findings that none of the runs shows with this value. Other timing can hide a finding in one run
-/// by chance, so all are repeated, starting with those that showed it.
-fn removed_findings(
-    estimate: &Estimate,
-    findings: &[&mut Finding],
+/// Those of the `candidates` that no run of `varied` shows. Other timing can hide a finding in one run by chance, so all
+/// are repeated, starting with those that showed it. Unless `known` is empty, a finding also stays if its workload gets
+/// one that is not among those.
+pub(super) fn removed_findings<'f>(
+    varied: &Scenario,
+    mut candidates: Vec<&'f Finding>,
+    known: &[&Finding],
     trial: Trial,
     options: RunOptions<'_>,
-) -> Result<Vec<String>, RunError> {
-    let mut candidates = findings.iter().filter(|finding| is_in_scope(estimate, finding)).collect_vec();
+) -> Result<Vec<&'f Finding>, RunError> {
     if candidates.is_empty() {
         return Ok(Vec::new());
     }
     let replays = candidates.iter().filter_map(|finding| Some(finding.replay.as_ref()?.seed)).collect_set();
-    let (first, rest): (Vec<u64>, Vec<u64>) = trial.seeds().partition(|seed| replays.contains(seed));
-    let cases = trial.cases(&estimate.scenario);
-    for seed in first.into_iter().chain(rest) {
-        let scenario = cases.as_ref().map_or(&estimate.scenario, |cases| cases.scenario(seed));
+    let rest = trial.seeds().filter(|seed| !replays.contains(seed));
+    let cases = trial.cases(varied);
+    for seed in replays.iter().copied().chain(rest) {
+        let scenario = cases.as_ref().map_or(varied, |cases| cases.scenario(seed));
         match examine(scenario, scenario, seed, options) {
             // An upgrade that stops early does not show what its later drains would do.
             Ok((_, examination)) if examination.safe.is_none() => candidates.clear(),
-            Ok((run, _)) => candidates.retain(|finding| !persists(finding, &run.outcome)),
+            Ok((run, _)) => {
+                candidates.retain(|it| !persists(it, &run.outcome) && !is_replaced(it, known, &run.outcome))
+            }
             Err(RunError::NeverHealthy(_) | RunError::Invariant(_)) if !replays.contains(&seed) => {}
             Err(RunError::NeverHealthy(_) | RunError::Invariant(_) | RunError::Broken { .. }) => candidates.clear(),
             Err(stopped @ RunError::Stopped { .. }) => return Err(stopped),
@@ -100,7 +131,7 @@ fn removed_findings(
             break;
         }
     }
-    Ok(candidates.into_iter().map(|finding| finding.id.clone()).collect_vec())
+    Ok(candidates)
 }
 
 /// Whether the upgrade exceeds `max_duration` with this estimate. Durations vary little, so a few runs suffice.
@@ -108,6 +139,12 @@ pub(crate) fn misses_window(estimate: &Estimate, trial: Trial, options: RunOptio
     let mut is_late =
         |_: &Scenario, outcome: Outcome| outcome.reasons.iter().any(|reason| reason.invariant == DURATION);
     trial.at_most(MIN_CASES).run_until(&estimate.scenario, options, &mut is_late)
+}
+
+/// Whether the finding's workload has another one in the run, which is not `known`.
+fn is_replaced(finding: &Finding, known: &[&Finding], outcome: &Outcome) -> bool {
+    let mut own = outcome.findings.iter().filter(|other| !other.accepted && other.workload == finding.workload);
+    !known.is_empty() && own.any(|other| known.iter().all(|it| it.id != other.id))
 }
 
 /// Whether the run has the finding too. A run that is cut short by a blocked drain does not meet a window.

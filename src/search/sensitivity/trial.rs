@@ -24,6 +24,11 @@ impl Trial {
         if let Trial::Cases(count) = self { Trial::Cases(count.min(runs)) } else { self }
     }
 
+    /// Each condition once, which is enough for a remark that cannot change the verdict.
+    pub(in crate::search) fn for_remark(self) -> Trial {
+        self.at_most(FIRST_ROUND_END)
+    }
+
     /// The cases after this trial's, among the `searched` ones, for a guess that moves pods. If the verdict `is_open`
     /// anyway, the second round of conditions finds most of what is still to ask.
     pub(super) fn extended(self, searched: u64, is_open: bool) -> Trial {

@@ -1,103 +1,31 @@
-//! What the runs with another value of a guess have shown.
+//! What the runs with the worse value of one guess have shown.
 
+use super::failure::{self, Failure, Known};
 use super::trial::Trial;
-use super::{variants, wording, workloads_at_risk};
-use crate::base::{Collect, Span, VecMap, VecSet};
+use super::{variants, wording};
+use crate::base::{Collect, VecMap, VecSet};
 use crate::scenario::caveats::accepted::Severity;
-use crate::scenario::guesses::row::{Assumed, Worse};
+use crate::scenario::caveats::gaps::Doubt;
+use crate::scenario::guesses::row::{Assumed, Guess, Worse};
+use crate::scenario::guesses::subject::workload_of;
 use crate::scenario::loading::load::Scenario;
-use crate::search::diagnosis::blame::Blame;
-use crate::search::diagnosis::problems::{DiagnosedProblem, diagnose_problems};
-use crate::search::diagnosis::wording::describe_problem;
-use crate::search::remedies::scenario_index::ScenarioIndex;
-use crate::search::table::harm::Key;
 use crate::sim::result::caveats::Assumption;
-use crate::sim::result::outcome::{Outcome, Verdict};
+use crate::sim::result::outcome::{Outcome, UpgradeResult};
 use crate::sim::simulation::{RunError, RunOptions};
 
+/// How often a trial starts again without the subjects that have stopped the upgrade. The question is then open for all
+/// that remain. An estimate.
+const MAX_RESTARTS: usize = 3;
+
 /// What a worse value could still refute.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Stakes {
     pub(super) has_pass: bool,
     /// The names of the invariants that hold.
     pub(super) invariants: VecSet<String>,
     /// Whether the first failure is not enough, because a gate may exempt its severity.
     pub(super) needs_worst: bool,
-    /// The harm to the cluster that the gate lets pass, and that no id can accept.
-    pub(super) known: VecSet<Key>,
-}
-
-/// The harm in the runs that fail with the other value.
-#[derive(Clone)]
-pub(super) struct Failure {
-    /// The first of the runs with the worst severity.
-    outcome: Outcome,
-    /// `None` if no finding explains the failure, as when the run reaches a limit.
-    severity: Option<Severity>,
-    /// The downtime of each workload whose clients were at risk.
-    affected: VecMap<String, Span>,
-    /// The workloads that made a run fail in another way.
-    at_fault: VecSet<String>,
-}
-
-impl Failure {
-    /// `None` if the run holds, or has only `known` harm.
-    pub(super) fn of(scenario: &Scenario, outcome: Outcome, known: &VecSet<Key>) -> Option<Failure> {
-        if outcome.verdict == Verdict::Holds {
-            return None;
-        }
-        let index = ScenarioIndex::new(scenario);
-        let key = |problem: &DiagnosedProblem| Key::of_finding(&describe_problem(&index, scenario, problem, None));
-        let mut problems = diagnose_problems(&index, &outcome, &Blame::none(scenario, &outcome));
-        let has_accepted = problems.iter().any(|problem| problem.accepted);
-        problems.retain(|problem| !problem.accepted);
-        let is_explained = !problems.is_empty();
-        problems.retain(|problem| known.is_empty() || !known.contains(&key(problem)));
-        if is_explained && problems.is_empty() {
-            return None;
-        }
-        let name = |app| scenario.spec.apps[app].name.clone();
-        let culprits = problems.iter().filter_map(|problem| problem.subject.target());
-        let slow = outcome.upgrade.causes.slow_workloads.iter().copied();
-        let at_fault = culprits.chain(slow).map(name).collect_set();
-        let downtimes = outcome.downtime.suffered.iter().map(|(app, time)| (name(*app), *time)).collect_map();
-        let downtime = |name: &String| downtimes.get(name).copied().unwrap_or_default();
-        let mut at_risk = workloads_at_risk(scenario, &outcome);
-        if has_accepted {
-            let own = problems.iter().filter_map(|problem| outcome.problems.get(&problem.subject.target()?));
-            let groups = own.flat_map(|problems| &problems.client_groups_at_risk);
-            let affected_apps = groups.map(|group| name(scenario.spec.groups[*group].app)).collect_set();
-            at_risk.retain(|name| affected_apps.contains(name));
-        }
-        let affected = at_risk.iter().map(|it| (it.clone(), downtime(it))).collect_map();
-        let severity = problems.iter().map(|problem| problem.severity).min();
-        Some(Failure { outcome, severity, affected, at_fault })
-    }
-
-    /// Adds workloads that are at risk in other runs.
-    pub(super) fn extend(&mut self, affected: &VecSet<String>) {
-        for name in affected {
-            self.affected.entry(name.clone()).or_default();
-        }
-    }
-
-    fn merge(mut self, other: Failure) -> Failure {
-        if other.severity < self.severity {
-            self.severity = other.severity;
-            self.outcome = other.outcome;
-        }
-        for (name, downtime) in other.affected {
-            let known = self.affected.entry(name).or_default();
-            *known = downtime.max(*known);
-        }
-        self.at_fault.extend(other.at_fault);
-        self
-    }
-
-    fn concerns(&self, subject: &str) -> bool {
-        let workload = wording::workload_name_prefix(subject);
-        self.affected.contains_key(workload) || self.at_fault.contains(workload)
-    }
+    pub(super) known: Known,
 }
 
 /// The runs with other values for one guess, such as the node count. They show whether the verdict depends on it.
@@ -108,43 +36,91 @@ pub(super) struct VariedRun {
     /// Whether the scenario with those values could be simulated.
     pub(super) is_simulated: bool,
     pub(super) failure: Option<Failure>,
+    /// The subjects that the failure is due to, each with the severity of its harm.
+    pub(super) culprits: VecMap<String, Option<Severity>>,
     /// The invariants that hold with the assumed values, and not with these.
-    pub(super) violated: VecSet<String>,
+    violated: VecSet<String>,
 }
 
 impl VariedRun {
-    /// `entries` are those of one topic.
+    /// The record of a `failure` that is due to all `changed` subjects.
+    pub(super) fn of_failure(changed: VecSet<String>, failure: Option<Failure>) -> VariedRun {
+        let severity = failure.as_ref().and_then(|failure| failure.severity);
+        let culprits = changed.iter().map(|subject| (subject.clone(), severity)).collect_map();
+        VariedRun { changed, is_simulated: true, failure, culprits, violated: VecSet::new() }
+    }
+
+    /// Simulates the worse value of `guess` for `subjects`, until each of them has done harm.
     pub(super) fn worsen(
         scenario: &Scenario,
-        entries: &[Assumed],
+        guess: Guess,
+        subjects: &VecSet<String>,
         stakes: &Stakes,
         trial: Trial,
-        run_options: RunOptions<'_>,
+        options: RunOptions<'_>,
     ) -> Result<VariedRun, RunError> {
-        let guess = entries[0].topic;
+        let mut run = VariedRun::default();
         if matches!(guess.row().worse, Worse::Unknown) {
-            let changed = entries.iter().flat_map(|entry| entry.applies_to.clone()).collect_set();
-            return Ok(VariedRun { changed, ..VariedRun::default() });
+            return Ok(VariedRun { changed: subjects.clone(), ..run });
         }
-        let Some(worse) = variants::worsen(scenario, guess) else { return Ok(VariedRun::default()) };
-        let mut run = VariedRun { changed: worse.changed, ..VariedRun::default() };
-        let Ok(scenario) = &worse.scenario else { return Ok(run) };
-        trial.run_until(scenario, run_options, &mut |scenario, outcome| {
-            run.add(scenario, outcome, stakes);
-            let is_settled = !stakes.has_pass || run.failure.is_some() && !stakes.needs_worst;
-            is_settled && run.violated.len() == stakes.invariants.len()
-        })?;
+        let mut open = subjects.clone();
+        // An upgrade that one subject stops does not show what the others would do.
+        for _ in 0..=MAX_RESTARTS {
+            let Some(worse) = variants::worsen(scenario, guess, &open) else { return Ok(run) };
+            run.changed.extend(worse.changed.iter().cloned());
+            let Ok(varied) = &worse.scenario else { return Ok(run) };
+            let mut has_stopped = false;
+            trial.run_until(varied, options, &mut |scenario, outcome| {
+                let is_complete = outcome.upgrade.result == UpgradeResult::Completed;
+                has_stopped = run.add(scenario, outcome, &worse.changed, stakes) && !is_complete;
+                has_stopped && stakes.invariants.is_empty() || run.is_settled(stakes)
+            })?;
+            open = worse.changed;
+            open.retain(|subject| !run.culprits.contains_key(subject));
+            if !has_stopped || open.is_empty() {
+                return Ok(run);
+            }
+        }
+        let severity = run.failure.as_ref().and_then(|failure| failure.severity);
+        run.culprits.extend(open.into_iter().map(|subject| (subject, severity)));
         Ok(run)
     }
 
-    fn add(&mut self, scenario: &Scenario, outcome: Outcome, stakes: &Stakes) {
+    /// Returns whether the run fails.
+    fn add(&mut self, scenario: &Scenario, outcome: Outcome, changed: &VecSet<String>, stakes: &Stakes) -> bool {
         self.is_simulated = true;
         let breached = outcome.stated.breaches.iter().map(|breach| &breach.claim.name);
         self.violated.extend(breached.filter(|name| stakes.invariants.contains(*name)).cloned());
-        if stakes.has_pass && (self.failure.is_none() || stakes.needs_worst) {
-            let latest = Failure::of(scenario, outcome, &stakes.known);
-            self.failure = self.failure.take().into_iter().chain(latest).reduce(Failure::merge);
+        let failure = stakes.has_pass.then(|| Failure::of(scenario, outcome, &stakes.known)).flatten();
+        let Some(failure) = failure else { return false };
+        self.merge(VariedRun { culprits: failure.culprits(changed), failure: Some(failure), ..VariedRun::default() });
+        true
+    }
+
+    fn is_settled(&self, stakes: &Stakes) -> bool {
+        let has_all = self.culprits.len() == self.changed.len() && !stakes.needs_worst;
+        (!stakes.has_pass || has_all) && self.violated.len() == stakes.invariants.len()
+    }
+
+    pub(super) fn merge(&mut self, other: VariedRun) {
+        self.changed.extend(other.changed);
+        self.is_simulated |= other.is_simulated;
+        self.failure = self.failure.take().into_iter().chain(other.failure).reduce(Failure::merge);
+        for (subject, severity) in other.culprits {
+            failure::worsen(&mut self.culprits, subject, severity);
         }
+        self.violated.extend(other.violated);
+    }
+
+    /// Whether the worse value ends the pass, or could not be simulated.
+    pub(super) fn is_open(&self) -> bool {
+        self.failure.is_some() || !self.is_simulated && !self.changed.is_empty()
+    }
+
+    /// The subjects that have a worse value, and have done no harm with it so far.
+    pub(super) fn unharmed(&self) -> VecSet<String> {
+        let subjects = self.changed.iter().filter(|subject| self.is_simulated && !self.culprits.contains_key(*subject));
+        subjects.cloned().collect_set()
     }
 
     /// A warning for each invariant that this run's values violate, with its name.
@@ -159,29 +135,27 @@ impl VariedRun {
         self.violated.iter().map(|name| (name.clone(), warning.clone())).collect_vec()
     }
 
-    /// Says whether the other value changes the verdict for the subjects of one entry. It names the changed workloads
-    /// that were harmed or, if none was, everything that was changed.
+    /// Says whether the other value changes the verdict for the subjects of one entry.
     pub(super) fn describe(&self, scenario: &Scenario, assumed: &Assumed, is_replaced: bool) -> Assumption {
         let keeps_verdict = || Assumption { flips_verdict: Some(false), ..untested(assumed) };
         let mut subjects = assumed.applies_to.iter().filter(|name| self.changed.contains(*name)).collect_vec();
-        if subjects.is_empty() {
-            return keeps_verdict();
-        }
-        if !self.is_simulated {
+        if !self.is_simulated && !subjects.is_empty() {
             let consequence = Some("A worse value could not be tested".to_owned());
-            return Assumption { consequence, culprits: workloads_of(assumed, &subjects), ..untested(assumed) };
+            let culprits = subjects.into_iter().map(|subject| (subject.clone(), None)).collect_map();
+            return Assumption { consequence, culprits, ..untested(assumed) };
         }
-        let Some(failure) = &self.failure else { return keeps_verdict() };
+        subjects.retain(|subject| self.culprits.contains_key(*subject));
+        let Some((failure, first)) = self.failure.as_ref().zip(subjects.first()) else { return keeps_verdict() };
         let mut affected = failure.affected.keys().cloned().collect_vec();
-        if assumed.topic.row().subject.is_of_workload() && self.changed.iter().any(|it| failure.concerns(it)) {
-            subjects.retain(|subject| failure.concerns(subject));
-            let own = subjects.iter().map(|subject| wording::workload_name_prefix(subject)).collect_set();
-            // A proxy or a DNS server harms the clients of others.
-            if affected.iter().any(|name| own.contains(name.as_str())) {
-                affected.retain(|name| own.contains(name.as_str()));
-            }
+        let own = subjects.iter().map(|subject| workload_of(subject)).collect_set();
+        // A proxy or a DNS server harms the clients of others.
+        if assumed.topic.row().subject.is_of_workload() && affected.iter().any(|name| own.contains(name.as_str())) {
+            affected.retain(|name| own.contains(name.as_str()));
         }
-        let Some(first) = subjects.first() else { return keeps_verdict() };
+        // Dropped requests would play down worse harm to the cluster itself.
+        if failure.at_fault.values().min().is_some_and(|worst| *worst > failure.severity) {
+            affected.clear();
+        }
         let condition = wording::describe_condition(scenario, assumed, is_replaced);
         let downtime = affected.iter().map(|name| failure.affected[name]).max().filter(|time| !time.is_zero());
         let effect = wording::describe_run_failure(scenario, &failure.outcome, &affected, downtime);
@@ -189,12 +163,13 @@ impl VariedRun {
             message: wording::describe_assumption(assumed, &subjects, is_replaced),
             flips_verdict: Some(true),
             consequence: Some(format!("{condition}, {effect}")),
+            effect: wording::name_run_failure(&failure.outcome),
             severity: failure.severity,
             downtime,
             condition,
             option: wording::override_option(assumed, first),
             affected,
-            culprits: workloads_of(assumed, &subjects),
+            culprits: subjects.iter().map(|subject| ((*subject).clone(), self.culprits[*subject])).collect_map(),
             ..untested(assumed)
         }
     }
@@ -205,16 +180,36 @@ pub(super) fn doubt_under_faults(assumption: &mut Assumption) {
     if assumption.topic.row().eases_faults && assumption.flips_verdict == Some(false) {
         assumption.flips_verdict = None;
         assumption.consequence = Some("A worse value was not tested with faults".to_owned());
+        assumption.culprits = assumption.of.iter().map(|subject| (subject.clone(), None)).collect_map();
     }
 }
 
-fn workloads_of(assumed: &Assumed, subjects: &[&String]) -> Vec<String> {
-    let subjects = subjects.iter().filter(|_| assumed.topic.row().subject.is_of_workload());
-    subjects.map(|subject| wording::workload_name_prefix(subject).to_owned()).collect_vec()
+/// Opens an assumption for `subjects` too. If it was not open, `doubt` and `consequence` say why it is.
+pub(super) fn reopen(
+    assumption: &mut Assumption,
+    assumed: &Assumed,
+    subjects: &VecSet<String>,
+    doubt: Doubt,
+    consequence: String,
+) {
+    let own = assumed.applies_to.iter().filter(|name| subjects.contains(*name)).collect_vec();
+    let Some(first) = own.first() else { return };
+    if assumption.consequence.is_none() {
+        assumption.message = wording::describe_assumption(assumed, &own, false);
+        assumption.option = wording::override_option(assumed, first);
+        assumption.flips_verdict = (doubt == Doubt::Cause).then_some(true);
+        assumption.consequence = Some(consequence);
+        assumption.doubt = doubt;
+    }
+    for subject in own {
+        // No gate has to know these subjects, so their severity is the lowest.
+        assumption.culprits.entry(subject.clone()).or_insert(Some(Severity::Warning));
+    }
 }
 
 pub(super) fn untested(assumed: &Assumed) -> Assumption {
     let subject = assumed.applies_to.first().map_or("NAME", String::as_str);
+    let row = assumed.topic.row();
     Assumption {
         id: assumed.topic.id(),
         topic: assumed.topic,
@@ -226,12 +221,16 @@ pub(super) fn untested(assumed: &Assumed) -> Assumption {
         severity: None,
         downtime: None,
         accepted: false,
+        doubt: Doubt::Worse,
         condition: String::new(),
+        effect: "",
         affected: Vec::new(),
+        question: row.question,
+        help: row.help,
         fact: None,
         answers: Vec::new(),
         sets: Vec::new(),
-        culprits: Vec::new(),
+        culprits: VecMap::new(),
         invariant_warnings: Vec::new(),
         option: wording::override_option(assumed, subject),
     }

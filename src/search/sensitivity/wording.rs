@@ -3,21 +3,16 @@
 use crate::base::words::format_duration;
 use crate::base::{Collect, Span};
 use crate::scenario::guesses::row::{Assumed, Clause, Guess, Words};
-use crate::scenario::guesses::subject::Subject;
+use crate::scenario::guesses::subject::{Subject, workload_of};
 use crate::scenario::loading::load::Scenario;
 use crate::sim::result::outcome::{DURATION, Outcome, UpgradeResult, Verdict};
 
 /// The maximum number of names, such as of workloads, that one sentence about an assumed value lists.
 const MAX_NAMES_PER_SENTENCE: usize = 3;
 
-/// The workload name in `subject`, which is `workload`, `workload/client-group` or `workload/container`.
-pub(super) fn workload_name_prefix(subject: &str) -> &str {
-    subject.split_once('/').map_or(subject, |(workload, _)| workload)
-}
-
 /// Formats names with their noun, such as "workloads `a` and `b`". A long list ends in "and 2 more".
-fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
-    let mut names = item_names.iter().map(|name| format!("`{}`", workload_name_prefix(name.as_ref()))).collect_vec();
+pub(super) fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
+    let mut names = item_names.iter().map(|name| format!("`{}`", workload_of(name.as_ref()))).collect_vec();
     names.dedup();
     if names.len() > MAX_NAMES_PER_SENTENCE {
         let more = names.len() - MAX_NAMES_PER_SENTENCE;
@@ -32,7 +27,7 @@ fn format_name_list(noun: &str, item_names: &[impl AsRef<str>]) -> String {
 }
 
 /// Describes what was assumed about `subjects`. `is_replaced` means that the first guess alone made the upgrade fail,
-/// so that the kinder value of its row (`better`) is assumed, and the first guess becomes the failing value.
+/// so that the larger value of its row is assumed, and the first guess becomes the failing value.
 pub(super) fn describe_assumption(assumed: &Assumed, subjects: &[&String], is_replaced: bool) -> String {
     let row = assumed.topic.row();
     let mut names = format_name_list(if row.subject == Subject::Pool { "node pool" } else { "workload" }, subjects);
@@ -41,17 +36,16 @@ pub(super) fn describe_assumption(assumed: &Assumed, subjects: &[&String], is_re
         let own = own.iter().take(MAX_NAMES_PER_SENTENCE).map(|name| format!("`{name}`")).collect_vec();
         names = format!("{} of {names}", own.join(" or "));
     }
-    let statement = row.better.filter(|_| is_replaced).map_or(row.statement, |better| better.statement);
+    let statement = row.larger.filter(|_| is_replaced).map_or(row.statement, |larger| larger.statement);
     statement(Words { row, names, value: assumed.value(0), second: assumed.value(1) })
 }
 
 /// The value with which the upgrade fails, as the start of a sentence, such as `With a third fewer nodes`.
 pub(super) fn describe_condition(scenario: &Scenario, assumed: &Assumed, is_replaced: bool) -> String {
-    let row = assumed.topic.row();
-    match (row.better.filter(|_| is_replaced), row.condition) {
-        (Some(better), _) => better.condition.to_owned(),
-        (None, Clause::Text(text)) => text.to_owned(),
-        (None, Clause::Worded(word)) => word(scenario, assumed),
+    match assumed.topic.row().condition {
+        _ if is_replaced => "With only the estimated node capacity".to_owned(),
+        Clause::Text(text) => text.to_owned(),
+        Clause::Worded(word, _) => word(scenario, assumed),
     }
 }
 
@@ -84,6 +78,17 @@ pub(super) fn describe_run_failure(
         (UpgradeResult::Completed, ..) => {
             format!("{} {harm}{}", format_name_list("workload", affected), size.unwrap_or_default())
         }
+    }
+}
+
+/// Like [`describe_run_failure`], in a few words and without the workloads.
+pub(super) fn name_run_failure(outcome: &Outcome) -> &'static str {
+    let is_late = outcome.reasons.first().is_some_and(|reason| reason.invariant == DURATION);
+    match outcome.upgrade.result {
+        UpgradeResult::Horizon if outcome.verdict == Verdict::Undecided => "a run reaches a limit",
+        UpgradeResult::Failed | UpgradeResult::Stalled | UpgradeResult::Horizon => "the upgrade may fail",
+        UpgradeResult::Completed if is_late => "the upgrade is late",
+        UpgradeResult::Completed => "an invariant is violated",
     }
 }
 

@@ -23,9 +23,10 @@ use super::runs::batch::{BatchRunner, Journal, NoJournal, SearchFailure, catch_e
 use super::runs::cases::{Cases, Condition, FIRST_ROUND_END, MIN_CASES};
 use super::runs::seeds::SeedResults;
 use super::runs::tally::RunTotals;
+use super::sensitivity::capacity::{self, AssumptionReview};
 use super::sensitivity::monitor::Monitor;
 use super::sensitivity::trial::Trial;
-use super::sensitivity::{self, AssumptionReview};
+use super::sensitivity::{Inquiry, causes};
 use super::table::sample::Case;
 use super::table::{Column, MEASURED_CASES, Table};
 use crate::base::{Collect, VecSet};
@@ -74,7 +75,7 @@ pub(crate) struct Survey {
     pub(crate) table: Table,
     /// The run that a report describes: the mildest with all workloads that fails, or else the first.
     pub(crate) shown: FinishedRun,
-    /// The guesses about the infrastructure that the survey has replaced.
+    /// The guesses about the capacity that the survey has replaced.
     pub(crate) review: AssumptionReview,
     /// The scenario with those replacements.
     pub(crate) scenario: Scenario,
@@ -102,19 +103,15 @@ pub(crate) struct Failures {
 }
 
 impl Survey {
-    /// Surveys the scenario. If all its harm is due to a guessed node capacity or load balancer, the result is that of
-    /// more capacity or of connection draining.
+    /// Surveys the scenario. If all its harm is due to an estimated node capacity, the result is that of more capacity.
     pub(crate) fn take(
         scenario: &Scenario,
         request: Request<'_>,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<Survey, SearchFailure> {
         let mut as_guessed = Survey::under(AssumptionReview::default(), scenario, request, runner)?;
-        let mut improved: Option<Survey> = None;
-        // Each pass replaces another guess, and there are only two: the capacity and the load balancer.
-        while let Some(review) = improved.as_ref().unwrap_or(&as_guessed).next_review(runner)? {
-            improved = Some(Survey::under(review, scenario, request, runner)?);
-        }
+        let review = as_guessed.blame_capacity(runner)?;
+        let improved = review.map(|review| Survey::under(review, scenario, request, runner)).transpose()?;
         let to_pin = match improved {
             // More nodes also hide harm by chance, so they must remove all of it.
             Some(survey) if !survey.table.has_harm_without_faults() => return Ok(survey),
@@ -123,7 +120,7 @@ impl Survey {
         };
         // The guesses stay. But a replay judges them by its one seed, so it could replace one and then not show its
         // finding. A pin prevents that: it is a `--set` argument that states the guessed value.
-        as_guessed.table.pins = to_pin.pins(scenario);
+        as_guessed.table.pins = to_pin.overrides(scenario);
         for replay in as_guessed.shown.outcome.worst.replays.iter_mut() {
             as_guessed.table.pin(replay);
         }
@@ -136,9 +133,8 @@ impl Survey {
         request: Request<'_>,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<AssumptionReview, SearchFailure> {
-        let mut review = AssumptionReview::default();
-        if !sensitivity::guesses_infrastructure(&self.scenario) {
-            return Ok(review);
+        if !capacity::guesses_capacity(&self.scenario) {
+            return Ok(AssumptionReview::default());
         }
         // With harm in every run or in a focus, stating all suspects costs less than trying them on each quoted seed.
         if self.table.harms().any(|harm| harm.is_focused || harm.is_real() && harm.total_hits() == self.totals.runs) {
@@ -152,12 +148,15 @@ impl Survey {
         }
         for seed in seeds {
             let scenario = self.scenario.stressed(Cases::stress_of(&self.scenario, seed));
-            catch_run_failure(seed, Vec::new, || {
+            let review = catch_run_failure(seed, Vec::new, || {
                 let run = complete::run(&scenario, seed, request.options)?;
-                review.blame(&scenario, &run, &VecSet::new(), monitor)
+                AssumptionReview::blame(&scenario, &run, &VecSet::new(), monitor)
             })?;
+            if let Some(review) = review {
+                return Ok(review);
+            }
         }
-        Ok(review)
+        Ok(AssumptionReview::default())
     }
 
     /// Surveys the scenario with the guesses that `review` has replaced.
@@ -212,17 +211,15 @@ impl Survey {
         Ok(Survey { table, shown, review, scenario, events, allotment, focus, totals: totals.finish(), failures })
     }
 
-    /// The review with one more guess replaced, if that lets the shown run pass.
-    fn next_review(&self, runner: &BatchRunner<'_, '_>) -> Result<Option<AssumptionReview>, SearchFailure> {
+    /// The review that enlarges the capacity, if that lets the shown run pass.
+    fn blame_capacity(&self, runner: &BatchRunner<'_, '_>) -> Result<Option<AssumptionReview>, SearchFailure> {
         if self.shown.outcome.verdict != Verdict::Refuted || self.table.has_accepted_harm() {
             return Ok(None);
         }
         let monitor = Monitor::new(runner);
         let scenario = self.scenario.stressed(self.stress());
-        let mut review = self.review.clone();
-        let replace_guess = || review.blame(&scenario, &self.shown, &self.failures.affected, monitor);
-        let is_replaced = catch_run_failure(self.shown.outcome.seed, Vec::new, replace_guess)?;
-        Ok(is_replaced.then_some(review))
+        let blame = || AssumptionReview::blame(&scenario, &self.shown, &self.failures.affected, monitor);
+        catch_run_failure(self.shown.outcome.seed, Vec::new, blame)
     }
 
     pub(crate) fn keep_interim(&self, journal: &dyn Journal) {
@@ -262,7 +259,7 @@ impl Survey {
         Cases::stress_of(&self.scenario, self.shown.outcome.seed)
     }
 
-    /// Tests the worse value of each assumption against whatever holds, and returns the caveats. `original` is the
+    /// Tests the other values of each assumption, and returns the caveats. `original` is the
     /// surveyed scenario. `waive` names the findings that a gate lets pass.
     pub(crate) fn test_assumptions(
         &mut self,
@@ -284,10 +281,26 @@ impl Survey {
         waive: Option<Waive<'_>>,
         runner: &BatchRunner<'_, '_>,
     ) -> Result<Caveats, SearchFailure> {
-        let monitor = Monitor::new(runner);
-        let pass = self.review.pass(original, &self.scenario, table, waive);
-        let trial = Trial::Cases(self.cases_per_assumption(&Policy::of(original)));
-        catch_enumerated_failure(|| self.review.caveats(&self.scenario, pass.as_ref(), table, trial, monitor))
+        let inquiry = Inquiry {
+            original,
+            effective: &self.scenario,
+            review: &self.review,
+            waive,
+            searched: Trial::Cases(self.totals.runs),
+            trial: Trial::Cases(self.cases_per_assumption(&Policy::of(original))),
+            is_cheap: !self.allotment.needs_focus,
+            monitor: Monitor::new(runner),
+        };
+        catch_enumerated_failure(|| inquiry.caveats(table))
+    }
+
+    /// The findings, each with the guesses that it rests on.
+    pub(crate) fn findings_with_causes(&self, runner: &BatchRunner<'_, '_>) -> Result<Vec<Finding>, SearchFailure> {
+        let mut table = self.table.clone();
+        let options = RunOptions::cancellable(runner.stop_flag());
+        let trial = Trial::Cases(self.totals.runs).for_remark();
+        catch_enumerated_failure(|| causes::doubt(&self.scenario, &mut table, trial, options))?;
+        Ok(table.findings())
     }
 
     /// Each condition once if the survey is thorough, and otherwise only the first case.

@@ -13,9 +13,10 @@ use crate::search::options::policy::Policy;
 use crate::search::runs::batch::{Journal, NoJournal};
 use crate::search::runs::cases::Condition;
 use crate::search::runs::progress::SearchStage;
+use crate::search::sensitivity::capacity::AssumptionReview;
 use crate::search::sensitivity::monitor::Monitor;
 use crate::search::sensitivity::trial::Trial;
-use crate::search::sensitivity::{AssumptionReview, estimates, workloads_at_risk};
+use crate::search::sensitivity::{Inquiry, estimates, workloads_at_risk};
 use crate::search::table::sample::{Case, Sample};
 use crate::search::table::{Column, Table};
 use crate::sim::drivers::complete::FinishedRun;
@@ -57,29 +58,41 @@ pub(crate) fn run_seed(
     let monitor = Monitor::of_seed(run_options, stage);
     let (mut run, examination) = examine(scenario, scenario, seed, run_options)?;
     let mut table = table_of_one(scenario, &run.outcome, examination);
-    let mut review = AssumptionReview::default();
     let affected = workloads_at_risk(scenario, &run.outcome);
-    let is_guess_replaced = !table.has_accepted_harm() && review.blame(scenario, &run, &affected, monitor)?;
+    let review = match table.has_accepted_harm() {
+        true => AssumptionReview::default(),
+        false => AssumptionReview::blame(scenario, &run, &affected, monitor)?.unwrap_or_default(),
+    };
     let effective = review.scenario_to_simulate(scenario);
-    if is_guess_replaced {
+    if review.blames_capacity() {
         let examination;
         (run, examination) = examine(&effective, scenario, seed, run_options)?;
         table = table_of_one(&effective, &run.outcome, examination);
     }
     journal.keep_interim(&|| interim::of_table(&table, &effective));
-    run.outcome.findings = table.findings();
     table.overrides = review.overrides(&effective);
     run.outcome.worst.add(run.outcome.lows(&scenario.spec), &Replay::new(seed, &table.overrides));
     if waive.is_some() {
         table.describe_input(scenario);
     }
-    let pass = review.pass(scenario, &effective, &table, waive);
-    let caveats = review.caveats(&effective, pass.as_ref(), &mut table, Trial::Seed(seed), monitor)?;
+    let trial = Trial::Seed(seed);
+    let inquiry = Inquiry {
+        original: scenario,
+        effective: &effective,
+        review: &review,
+        waive,
+        searched: trial,
+        trial,
+        is_cheap: true,
+        monitor,
+    };
+    let caveats = inquiry.caveats(&mut table)?;
+    run.outcome.findings = table.findings();
     run.outcome.invariants = table.invariants(&effective);
     let mut concluded = conclude(run, table, &effective, caveats);
     let outcome = &mut concluded.run.outcome;
     let findings = outcome.findings.iter_mut().collect_vec();
-    estimates::review(&effective, findings, &mut outcome.caveats, Trial::Seed(seed), run_options)?;
+    estimates::review(&effective, findings, &mut outcome.caveats, trial, run_options)?;
     Ok(concluded)
 }
 

@@ -4,8 +4,9 @@ use super::harm::{Harm, Key};
 use super::sample::Case;
 use super::series::{Exposure, RunCounts, Series};
 use super::{Column, Table};
-use crate::base::{DynSort, Span, VecMap, VecSet};
+use crate::base::{Collect, DynSort, Span, VecMap, VecSet};
 use crate::scenario::defaults::stress::Stress;
+use crate::scenario::guesses::row::Guess;
 use crate::search::diagnosis::finding_sort_key;
 use crate::sim::result::findings::Finding;
 use crate::sim::result::magnitude::{Magnitude, UsualCause};
@@ -115,12 +116,24 @@ impl Table {
         own.copied().unwrap_or_default()
     }
 
+    /// Records that the better values of `guesses` remove a quoted finding. `clause` says so.
+    pub(in crate::search) fn doubt(&mut self, key: &Key, guesses: Vec<Guess>, clause: &str) {
+        if let Some(harm) = self.harms.get_mut(key) {
+            harm.rests_on = guesses;
+        }
+        for example in self.examples.iter_mut().filter(|example| Key::of_finding(example) == *key) {
+            example.estimate = Some(clause.to_owned());
+        }
+    }
+
     /// The quoted findings, worst first, each with the number of runs that showed it.
     pub(crate) fn findings(&self) -> Vec<Finding> {
         let mut findings = self.examples.clone();
         for finding in &mut findings {
             let harm = &self.harms[&Key::of_finding(finding)];
             finding.runs = self.runs_for(harm);
+            finding.suspects = harm.suspects.iter().copied().collect_vec();
+            finding.rests_on = harm.rests_on.iter().map(|guess| guess.id()).collect_vec();
             finding.runs_affected = Some(harm.total_hits());
             if let Some(replay) = &mut finding.replay {
                 self.pin(replay);

@@ -7,6 +7,7 @@ use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::observe::invariants;
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::defaults::stress::Stress;
+use crate::scenario::guesses::row::Guess;
 use crate::scenario::workload::objects::ObjectName;
 use crate::search::fault_harm::risk::Risk;
 use crate::search::fault_harm::violations::HarmMetric;
@@ -135,6 +136,10 @@ pub(crate) struct Harm {
     pub(in crate::search) is_of_tasks: bool,
     /// How far the worst measured run was beyond such a limit.
     pub(in crate::search) excess: Option<u32>,
+    /// The guesses whose better value may remove the harm. Empty if some run has it without any of them.
+    pub(super) suspects: VecSet<Guess>,
+    /// The guesses, none of them accepted, whose better values do remove it.
+    pub(in crate::search) rests_on: Vec<Guess>,
 }
 
 impl Harm {
@@ -166,6 +171,8 @@ impl Harm {
             is_stated: finding.breach.is_some(),
             is_of_tasks: finding.is_of_tasks(),
             excess: None,
+            suspects: finding.suspects.iter().copied().collect_set(),
+            rests_on: Vec::new(),
         }
     }
 
@@ -225,6 +232,8 @@ impl Harm {
             is_stated: risk.example.reading.is_some(),
             is_of_tasks: false,
             excess: risk.example.excess(),
+            suspects: VecSet::new(),
+            rests_on: Vec::new(),
         }
     }
 
@@ -261,6 +270,10 @@ impl Harm {
         self.magnitude.raise(other.magnitude);
         self.sizes.extend(other.sizes);
         self.excess = self.excess.max(other.excess);
+        match self.suspects.is_empty() || other.suspects.is_empty() {
+            true => self.suspects = VecSet::new(),
+            false => self.suspects.extend(other.suspects),
+        }
     }
 
     /// Whether the harm is certain and clients notice it, so that it refutes the plan unless it is accepted.
@@ -271,6 +284,11 @@ impl Harm {
     /// Whether the harm refutes the plan.
     pub(in crate::search) fn is_open(&self) -> bool {
         self.is_real() && !self.key.is_accepted
+    }
+
+    /// Whether the harm refutes the plan only if a guess is right.
+    pub(in crate::search) fn is_doubted(&self) -> bool {
+        self.is_open() && !self.rests_on.is_empty()
     }
 
     /// The number of faults that it takes.

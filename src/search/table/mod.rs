@@ -19,12 +19,13 @@ use self::downtimes::Downtimes;
 use self::focus::FocusTable;
 use self::input::Input;
 use self::workloads::WorkloadRow;
+use super::options::policy::Policy;
 use super::runs::cases::Condition;
 use crate::base::{Collect, Span, VecMap, VecSet};
 use crate::import::compose::upgrade_plan::UNNAMED_CLUSTER;
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::caveats::gaps::Gap;
-use crate::scenario::guesses::row::Assumed;
+use crate::scenario::guesses::row::{Assumed, Guess};
 use crate::scenario::loading::load::Scenario;
 use crate::scenario::upgrade::allowance::MINOR_DOWNTIME;
 use crate::sim::result::caveats::Assumption;
@@ -114,6 +115,8 @@ pub struct Table {
     pub(super) has_drained: bool,
     /// A gap for each topic that is not accepted, and whose worse value would end a pass or cannot be simulated.
     pub(super) open_assumptions: Vec<Gap>,
+    /// The workloads of each such topic whose worse value blocks the upgrade, causes an outage, or has no known size.
+    pub(super) severe_assumptions: VecMap<Guess, VecSet<String>>,
     pub(crate) guesses: Vec<Assumed>,
     /// The invariants that the worse value of an assumption violates, each with a warning.
     invariant_warnings: VecSet<(String, String)>,
@@ -144,6 +147,8 @@ pub struct Table {
     pub(crate) has_unexplained_failure: bool,
     /// Whether a run stopped at a command that cannot be simulated.
     pub(crate) is_halted: bool,
+    /// Whether a gate has let its findings pass. It has then accepted the guesses that cause them.
+    pub(crate) is_waived: bool,
     /// Whether only some of the objective's invariants were checked.
     pub(crate) is_partial: bool,
 }
@@ -260,6 +265,11 @@ impl Table {
             None => self.leave_untested(Column::Assumptions, "the assumptions were not tested with worse values"),
             Some(runs) => {
                 self.open_assumptions = Assumption::gaps(assumptions);
+                for assumption in assumptions.iter().filter(|it| !it.accepted) {
+                    let severe = assumption.workloads().filter(|(_, severity)| *severity <= Some(Severity::Outage));
+                    let names = severe.map(|(name, _)| name.to_owned());
+                    self.severe_assumptions.entry(assumption.topic).or_default().extend(names);
+                }
                 self.add_runs(Column::Assumptions, runs);
             }
         }
@@ -286,6 +296,23 @@ impl Table {
     /// Whether some harm refutes the plan.
     pub(super) fn has_open_harm(&self) -> bool {
         self.harms().any(Harm::is_open)
+    }
+
+    /// Whether a guess may cause some of the harm that refutes the plan.
+    pub(super) fn has_suspects(&self) -> bool {
+        self.harms().any(|harm| harm.is_open() && !harm.suspects.is_empty())
+    }
+
+    /// Whether all such harm may be due to guesses that the user has not accepted.
+    pub(super) fn has_only_suspects(&self, policy: &Policy) -> bool {
+        let is_suspect = |harm: &Harm| harm.suspects.iter().any(|guess| !policy.accepts(*guess));
+        self.has_open_harm() && self.harms().filter(|harm| harm.is_open()).all(is_suspect)
+    }
+
+    /// Whether the plan has harm, and all of it rests on guesses.
+    pub(crate) fn fails_on_guesses(&self) -> bool {
+        let mut open = self.harms().filter(|harm| harm.is_open() && harm.origin != Origin::ResidualRisk).peekable();
+        open.peek().is_some() && open.all(Harm::is_doubted) && !self.has_unexplained_failure
     }
 
     /// The number of cases that may be repeated with the worse value of an assumption.
@@ -353,7 +380,12 @@ impl Table {
         let is_small = |harm: &&Harm| harm.worst_downtime_s.is_some_and(|worst| worst <= MINOR_DOWNTIME.as_secs_f64());
         let has_doubt = self.gaps.iter().any(|gap| !gap.accepted) || self.margins.unproven().next().is_some();
         let is_explained = !open.is_empty() && !self.has_unexplained_failure;
-        self.is_mild && is_explained && open.iter().all(is_small) && self.is_complete() && !has_doubt
+        self.is_mild
+            && is_explained
+            && !self.fails_on_guesses()
+            && open.iter().all(is_small)
+            && self.is_complete()
+            && !has_doubt
     }
 
     /// Whether all promised runs were made, to the end of the upgrade.

@@ -5,18 +5,22 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::answers::{self, Answer, Prompt};
-use crate::base::words::counted;
-use crate::base::{Collect, Span};
+use crate::base::words::{abbreviated_list, counted};
+use crate::base::{Collect, Span, VecMap};
 use crate::scenario::caveats::accepted::Severity;
-use crate::scenario::caveats::gaps::{Gap, GapKind};
+use crate::scenario::caveats::gaps::{Doubt, Gap, GapKind};
 use crate::scenario::guesses::FACTS_FILE;
 use crate::scenario::guesses::row::Guess;
+use crate::scenario::guesses::subject::workload_of;
 
 /// The value of [`Reason::invariant`](super::outcome::Reason::invariant) for unsimulated input (a gap) that the user
 /// has not accepted.
 pub(crate) const GAP: &str = "gap";
 /// The value of [`Reason::invariant`](super::outcome::Reason::invariant) for an open assumption.
 pub(crate) const ASSUMPTION: &str = "assumption";
+
+/// The most tables of a facts file that the remedy of a gap names.
+const MAX_NAMED_TABLES: usize = 3;
 
 /// What a verdict does not cover, and what it takes for granted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -38,7 +42,7 @@ pub struct Caveats {
     pub failed_commands: Vec<String>,
     /// Values that were assumed because the input does not specify them.
     pub assumptions: Vec<Assumption>,
-    /// The estimates that decide a finding. Absent if `run` found none.
+    /// The estimates and guesses that decide a finding. Absent if `run` found none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) estimates: Vec<DecisiveEstimate>,
     /// The number of workloads that are checked for lost requests.
@@ -49,6 +53,9 @@ pub struct Caveats {
     /// Whether the open assumptions are all that keeps the result from holding.
     #[serde(skip)]
     pub(crate) holds_on_guesses: bool,
+    /// Whether the result has findings, and each rests on an open assumption.
+    #[serde(skip)]
+    pub(crate) fails_on_guesses: bool,
     /// How to close the open assumptions. Only the command knows where the input is.
     #[serde(skip)]
     pub(crate) prompt: Option<Prompt>,
@@ -90,7 +97,7 @@ impl Coverage {
 }
 
 /// A value that was assumed because the input does not specify it. It is open if it has a `consequence`, is not
-/// accepted, and the plan has no other flaw.
+/// accepted, and the plan has no flaw that is certain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 #[non_exhaustive]
@@ -104,10 +111,10 @@ pub struct Assumption {
     pub values: BTreeMap<&'static str, String>,
     /// The workloads, clients (`app/group`) or node pools that an assumed value applies to, or `strategy`.
     pub of: Vec<String>,
-    /// Whether the upgrade fails when this assumed value is replaced by a plausible worse one. Null if that was not
-    /// tested, because the upgrade fails anyway or the worse value could not be simulated.
+    /// Whether a plausible other value changes the verdict. Null if that was not tested, because the upgrade fails
+    /// anyway or the other value could not be simulated.
     pub flips_verdict: Option<bool>,
-    /// What happens with a worse value than the assumed one. Null if that is harmless or was not tested.
+    /// What happens with that other value. Null if nothing changes, or if it was not tested.
     pub consequence: Option<String>,
     /// The severity of that harm. Null if there is none, or if the worse value could not be simulated.
     pub severity: Option<Severity>,
@@ -121,29 +128,37 @@ pub struct Assumption {
     pub affected: Vec<String>,
     /// The command-line option that replaces an assumed value with your cluster's real one.
     pub option: String,
-    /// The lines of a facts file (--facts) that replace this assumed value, once you correct the
-    /// values in them. Null if a facts file cannot state the value.
+    /// What the user must know to replace the assumed value. The wording may change between releases.
+    pub question: &'static str,
+    /// How to find that out. The wording may change between releases.
+    pub help: &'static str,
+    /// The keys of a facts file (--facts) that answer the question, for each subject that it is open for. Otherwise
+    /// those of the first subject. Empty if a facts file cannot state the value.
+    pub answers: Vec<Answer>,
+    /// The same as text, with each key commented out. Null if there are no answers.
     pub fact: Option<String>,
+    #[serde(skip)]
+    pub(crate) doubt: Doubt,
+    /// What the upgrade does with the worse value, in a few words, if no workload is at risk.
+    #[serde(skip)]
+    pub(crate) effect: &'static str,
     #[serde(skip)]
     pub(crate) topic: Guess,
     /// The worse value, as the start of a sentence. Empty without a `consequence`.
     #[serde(skip)]
     pub(crate) condition: String,
-    /// The lines of `fact`.
+    /// The answers for a scenario. The only part of each key is a path for `--set`.
     #[serde(skip)]
-    pub(crate) answers: Vec<Answer>,
-    /// The same for a scenario, as the values of `--set`.
+    pub(crate) sets: Vec<Answer>,
+    /// The subjects among `of` for which the assumption is open, each with the severity of its harm if that is known.
     #[serde(skip)]
-    pub(crate) sets: Vec<String>,
-    /// The workloads among `of` whose worse value makes the upgrade fail.
-    #[serde(skip)]
-    pub(crate) culprits: Vec<String>,
+    pub(crate) culprits: VecMap<String, Option<Severity>>,
     /// A warning for each invariant that holds, but not with the worse value, by the invariant's name.
     #[serde(skip)]
     pub(crate) invariant_warnings: Vec<(String, String)>,
 }
 
-/// An estimate whose range includes a value without a finding. The verdict is that of its default value.
+/// An estimate or a guess whose range includes a value without a finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "cli", derive(schemars::JsonSchema))]
 pub(crate) struct DecisiveEstimate {
@@ -171,15 +186,18 @@ impl Assumption {
         Some(format!("{}. {}", self.message, self.consequence.as_ref()?))
     }
 
-    /// Whether `rollproof measure` finds the real value.
-    pub(crate) fn is_measurable(&self) -> bool {
-        [Guess::Sigterm, Guess::CloseNotice, Guess::StartUp, Guess::Lameduck].contains(&self.topic)
+    /// The workloads that are or have its culprits, each with the severity of its harm.
+    pub(crate) fn workloads(&self) -> impl Iterator<Item = (&str, Option<Severity>)> {
+        let culprits = self.culprits.iter().filter(|_| self.topic.row().subject.is_of_workload());
+        culprits.map(|(subject, severity)| (workload_of(subject), *severity))
     }
 
     /// One gap for each topic whose worse value matters, unless it is accepted.
     pub(crate) fn gaps(all: &[Assumption]) -> Vec<Gap> {
         let open = all.iter().filter(|it| it.consequence.is_some() && !it.accepted).collect_vec();
-        open.chunk_by(|one, next| one.topic == next.topic).map(topic_gap).collect_vec()
+        let gaps = open.chunk_by(|one, next| one.topic == next.topic).map(topic_gap);
+        let (follow_ups, deciding): (Vec<Gap>, Vec<Gap>) = gaps.partition(Gap::is_follow_up);
+        [deciding, follow_ups].concat()
     }
 }
 
@@ -187,11 +205,13 @@ impl Assumption {
 fn topic_gap(entries: &[&Assumption]) -> Gap {
     let topic = entries[0].topic;
     let message = entries.iter().filter_map(|entry| entry.doubt()).collect_vec().join(". ");
+    let doubt = entries.iter().map(|entry| entry.doubt).min().unwrap_or_default();
+    let deciding = entries.iter().filter(|entry| entry.doubt == doubt);
     // Harm of an unknown size counts as the worst.
-    let severity = entries.iter().map(|entry| entry.severity).min().flatten();
+    let severity = deciding.clone().map(|entry| entry.severity).min().flatten();
     Gap {
-        kind: GapKind::Assumption { topic, severity },
-        concerns: entries.iter().flat_map(|entry| entry.culprits.clone()).collect_vec(),
+        kind: GapKind::Assumption { topic, severity, doubt },
+        concerns: deciding.flat_map(|entry| entry.workloads()).map(|(name, _)| name.to_owned()).collect_vec(),
         ..Gap::new(topic.gap_id(), message, &remedy(entries))
     }
 }
@@ -199,13 +219,12 @@ fn topic_gap(entries: &[&Assumption]) -> Gap {
 /// How to state the real value of a topic with these entries.
 fn remedy(entries: &[&Assumption]) -> String {
     let first = entries[0];
-    let start = match first.is_measurable() {
-        true => "Find the real value with `rollproof measure`, and set it",
-        false => "Set the real value",
-    };
-    let lines = answers::to_toml(entries.iter().flat_map(|entry| &entry.answers), false);
-    let fact = lines.map(|lines| format!(", or in {FACTS_FILE}: {}", lines.replace('\n', " ")));
-    format!("{start} with {}{}", first.option, fact.unwrap_or_default())
+    let answers = answers::distinct(entries.iter().flat_map(|entry| &entry.answers));
+    let Some(answer) = answers.first() else { return format!("{} State it with {}", first.help, first.option) };
+    let tables = answers.iter().map(|answer| format!("[{}]", answers::dotted(&answer.table))).collect_set();
+    let tables = abbreviated_list(&Vec::from_iter(tables), MAX_NAMED_TABLES, "more table");
+    let choices = answer.choices.join(" or ");
+    format!("{} State {} = {choices} in {tables} of {FACTS_FILE}", first.help, answers::dotted(&answer.key))
 }
 
 impl Caveats {
@@ -238,23 +257,11 @@ impl Caveats {
         self.assumptions.iter().filter(move |it| has_gap && it.consequence.is_some() && !it.accepted)
     }
 
-    /// The open assumptions, without those that the answer to another one may settle.
-    pub(crate) fn questions(&self) -> Vec<&Assumption> {
-        let is_open = |guess: Guess| self.open_assumptions().any(|it| it.topic == guess);
-        self.open_assumptions().filter(|it| !it.topic.row().follows.is_some_and(is_open)).collect_vec()
-    }
-
-    /// The values that remove the finding with this id, as `if ... (KEY), or if ...`.
-    pub(crate) fn decisive_conditions(&self, finding: &str) -> Option<String> {
-        let estimates = self.estimates.iter().filter(|it| it.finding == finding);
-        let conditions = estimates.map(|it| format!("if {} ({})", it.condition, it.key));
-        conditions.reduce(|all, next| format!("{all}, or {next}"))
-    }
-
     /// Such as `2 unknown facts could cause errors`. `None` without an open assumption.
     pub(crate) fn unknowns(&self) -> Option<String> {
-        let topics = self.open_assumptions().map(|it| it.id).collect_set().len();
-        let severities = self.open_assumptions().filter_map(|it| it.severity).collect_set();
+        let deciding = || self.open_assumptions().filter(|it| it.doubt != Doubt::FollowUp);
+        let topics = deciding().map(|it| it.id).collect_set().len();
+        let severities = deciding().filter_map(|it| it.severity).collect_set();
         let effect = match severities.first() {
             Some(_) if severities.len() > 1 => "could cause harm",
             Some(Severity::Blocks) => "could block a drain",
@@ -269,6 +276,7 @@ impl Caveats {
     /// an assumption is open. `None` if neither applies.
     pub fn objection(&self) -> Option<String> {
         match self.input_gaps().filter(|gap| !gap.accepted).count() {
+            _ if self.fails_on_guesses => Some("harm was found, but it rests on a guess".to_owned()),
             0 => self.unknowns().map(|unknowns| format!("no flaw found, but {unknowns}")),
             1 => Some("no violation found, but 1 gap (input that is not simulated) could hide one".to_owned()),
             count => Some(format!("no violation found, but {count} gaps (input that is not simulated) could hide one")),

@@ -140,8 +140,15 @@ pub struct Finding {
     /// The values that the finding or its fix depends on, and that the input does not give.
     #[serde(skip)]
     pub(crate) guesses: Vec<Guess>,
-    /// A clause that says which other value of an estimate removes the problem. Equality ignores it, because only `run`
-    /// tests that.
+    /// The guesses whose better value may remove the problem.
+    #[serde(skip)]
+    pub(crate) suspects: Vec<Guess>,
+    /// The ids of the open assumptions whose better value removes the problem. If every finding has one, the verdict is
+    /// `undecided`. Absent if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub rests_on: Vec<&'static str>,
+    /// A clause that says which other value of a guess or an estimate removes the problem. Equality ignores it, because
+    /// not every command tests that.
     #[serde(skip)]
     pub(crate) estimate: Option<String>,
     /// Whether the workload can safely get another replica.
@@ -172,7 +179,7 @@ impl PartialEq for Finding {
         macro_rules! equal {
             ($($field:ident)*) => {{
                 // The pattern stops compiling if a new field is not listed.
-                let Finding { location: _, cause_location: _, scene: _, estimate: _, $($field),* } = self;
+                let Finding { location: _, cause_location: _, scene: _, estimate: _, rests_on: _, $($field),* } = self;
                 $(*$field == other.$field)&&*
             }};
         }
@@ -180,8 +187,7 @@ impl PartialEq for Finding {
             id severity invariant object workload group runbook problem cause explanation details fix fix_status
             fix_assumes fix_overrides affects downtime_s magnitude seconds size_s at_risk_s causes lost at_s chain
             after_unblocking focused accepted is_tolerated runs_affected violates_pdb replay runs needs is_testable
-            guesses
-            can_scale breach trigger
+            guesses suspects can_scale breach trigger
         )
     }
 }
@@ -232,6 +238,11 @@ impl Finding {
         }
     }
 
+    /// Whether its size may be that of a guess which has a better value, such as the zones.
+    pub(crate) fn has_guessed_size(&self) -> bool {
+        self.guesses.iter().any(|guess| guess.row().better.is_some())
+    }
+
     /// The rank and the name of each guess that a title names.
     pub(crate) fn guess_labels(&self) -> impl Iterator<Item = (u8, &'static str)> {
         // Only the fix depends on the role, and one replica is the default of Kubernetes.
@@ -240,7 +251,7 @@ impl Finding {
     }
 
     fn with_guesses(&self, harm: &str) -> String {
-        let phrases = self.guess_labels().map(|(_, phrase)| phrase).collect_vec();
+        let phrases = self.guess_labels().map(|(_, phrase)| phrase).filter(|_| self.rests_on.is_empty()).collect_vec();
         let assumed = (!phrases.is_empty()).then(|| format!(" (assumed: {})", phrases.join(", ")));
         let estimate = self.estimate.as_ref().map(|clause| format!("; {clause}"));
         format!("{harm}{}{}", assumed.unwrap_or_default(), estimate.unwrap_or_default())

@@ -103,7 +103,8 @@ fn timed_out_patch_verification_reports_its_seed_count_and_any_failure_found() {
     work.is_out_of_time = &|| true;
     let trial = patch.verify(&patched, 3, &mut work).unwrap().patch_only;
     assert_eq!((trial.verdict, trial.figures.seeds), (Verdict::Undecided, 1));
-    (advice.verdict, advice.after.failing) = (Verdict::Refuted, 1);
+    advice.after.failing = 1;
+    advice.findings = advice.fixes.iter().map(|fix| fix.finding.clone()).collect();
     let advice = trial.conclude(advice);
     assert_eq!((advice.verdict, advice.out_of_time), (Verdict::Refuted, true));
 }

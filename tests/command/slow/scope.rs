@@ -198,9 +198,7 @@ fn an_assumption_that_would_flip_the_verdict_names_its_workload_and_option() {
     assert_eq!(start_up["affected"], json!(["bare"]));
     assert_eq!(start_up["option"], "--set app.bare.start_up=TIME");
     assert_eq!(assumptions(&ran, "request-rate")[0]["flips_verdict"], false);
-    input
-        .run(&["run", "--seed", "1", "--no-out", "--full"], &no_pauses)
-        .assert_says("Check this with `rollproof measure`.");
+    input.run(&["run", "--seed", "1", "--no-out", "--full"], &no_pauses).assert_says("`rollproof measure`");
 }
 
 #[test]
@@ -271,14 +269,14 @@ fn a_violation_caused_only_by_the_assumed_load_balancer_is_reported_as_an_assump
     "#;
     let input = InputDir::new("plan.toml", plan);
     let ran = input.run(&["run"], &["--full"]);
-    let assumed = "ASSUMED The load balancer of workload `web` has connection";
-    ran.assert_code(3).assert_says(assumed);
+    ran.assert_code(3).assert_says("Id: assumed:load-balancer");
     input.dir.run_args(&["explain", &input.result_file_path("output", "result.json").to_string_lossy()]).assert_code(0);
     assert_eq!(
         input.run(&["run"], &["--set", "app.web.load_balancer=elb-classic"]).code,
         Some(1),
         "the type is explicit"
     );
+    assert_eq!(input.run(&["run"], &["--accept", "assumed"]).code, Some(1), "the guess is accepted");
     assert_eq!(input.run(&["run"], &["--set", "app.web.pre_stop=0s"]).code, Some(1), "the workload is the cause");
 }
 

@@ -152,7 +152,10 @@ fn a_report_with_questions_stays_within_the_limit_of_every_report() {
 #[test]
 fn a_comparison_fits_one_screen() {
     let (dir, line) = (workspace(), "compare storefront --strategies kops,kubeadm --seeds 3");
-    dir.write("storefront/rollproof-facts.toml", "[workload.'*']\nconnections = 'new'\nhas_sleep = true\n");
+    dir.write(
+        "storefront/rollproof-facts.toml",
+        "cluster.control_plane.replicas = 3\n[workload.'*']\nconnections = 'new'\nhas_sleep = true\n",
+    );
     assert_one_screen(&dir.run(line).assert_says("from Kubernetes 1."), "storefront: ");
     assert_ends_with_verdict(&dir.run(&format!("{line} --full")).assert_stdout_has("\nSAFETY MARGINS"));
 }

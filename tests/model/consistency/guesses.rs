@@ -3,6 +3,7 @@
 use rollproof::{Outcome, Scenario, Verdict};
 
 use super::{import_as_is as import, pdb, search, service, sets, workload};
+use crate::common::answers::favourable;
 use crate::common::{assert_contains, by_tier, flow_style_manifest, is_sample, owned_strings};
 use crate::sets::ManifestSet;
 
@@ -23,7 +24,7 @@ fn web(pod: &str) -> String {
         + &pdb("web", "maxUnavailable: 1")
 }
 
-/// The facts file with the guess of each open assumption.
+/// The facts file with a favourable answer to each open assumption.
 fn answers(outcome: &Outcome) -> toml::Table {
     fn merge(into: &mut toml::Table, from: toml::Table) {
         for (key, value) in from {
@@ -35,13 +36,13 @@ fn answers(outcome: &Outcome) -> toml::Table {
     }
     let mut facts = toml::Table::new();
     for assumption in outcome.caveats.assumptions.iter().filter(|it| it.consequence.is_some()) {
-        merge(&mut facts, assumption.fact.as_ref().expect("a fact").parse().expect("TOML"));
+        merge(&mut facts, favourable(assumption.fact.as_ref().expect("a fact")).parse().expect("TOML"));
     }
     facts
 }
 
 #[test]
-fn the_guesses_as_facts_make_a_sound_set_hold() {
+fn favourable_answers_make_a_sound_set_hold() {
     for index in sets(by_tier(1, 2)) {
         // Every third set is sound.
         let set = ManifestSet::generate(index * 3);
@@ -152,7 +153,7 @@ fn facts_state_the_settings_of_the_cluster_without_naming_the_strategy() {
 
 #[test]
 fn the_only_stated_pool_has_the_labels_that_pods_select() {
-    let facts = format!("{CLIENT_FACTS}[pool.workers]\ncount = 3\n");
+    let facts = format!("{CLIENT_FACTS}[cluster]\ncontrol_plane.replicas = 3\n[pool.workers]\ncount = 3\n");
     let outcome = search(&import(&web("nodeSelector: {tier: front},"), &facts, "kubeadm", &[]), RUNS);
     assert_eq!(outcome.verdict, Verdict::Holds);
 }

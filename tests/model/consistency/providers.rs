@@ -78,5 +78,5 @@ fn a_claim_of_two_deployments_is_a_gap_if_only_one_node_can_attach_it() {
         let claim = flow_style_manifest("v1", "PersistentVolumeClaim", "name: files, namespace: shop", &spec);
         assert_eq!(run(&(yaml.clone() + &claim), "kubeadm").verdict, verdict, "{mode}");
     }
-    assert_eq!(assumed_ids(&run(&yaml, "kubeadm")), ["common-claim"]);
+    assert_eq!(assumed_ids(&run(&yaml, "kubeadm")), ["plane-count", "common-claim"]);
 }

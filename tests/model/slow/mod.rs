@@ -9,6 +9,7 @@ mod large_proofs;
 mod planted;
 mod progress;
 pub mod properties;
+mod recording;
 mod scorecard;
 mod services;
 mod shortcuts;

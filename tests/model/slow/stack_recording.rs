@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rollproof::internals::InputFiles;
 use rollproof::results::WorkloadStatus;
 use rollproof::{Outcome, Scenario, Verdict};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::recording::recorded_scenario;
 use super::tally::Tally;
 use crate::common::{repository_root, scaled};
 
@@ -90,15 +90,7 @@ impl Row {
     fn scenario(&self, input: &Input, manifests: &Manifests) -> Scenario {
         let all = &manifests[&self.manifests];
         let items: Vec<&Value> = input.objects.iter().map(|index| &all[*index]).collect();
-        let list = json!({ "apiVersion": "v1", "kind": "List", "items": items }).to_string();
-        let mut files = InputFiles::of_text("manifests.json", &list).expect("manifests");
-        if let Some(facts) = &input.facts {
-            files = files.with_facts("facts.toml", facts).expect("facts");
-        }
-        let options = rollproof::ImportOptions { to: Some("1.34".into()), ..Default::default() };
-        let text = rollproof::internals::import::import(&files, &options).expect("an import").scenario;
-        rollproof::internals::scenario::parse("recorded.toml", &text, input.set.as_slice(), Some("kubeadm"))
-            .expect("a scenario")
+        recorded_scenario(&items, input.facts.as_deref(), &input.set)
     }
 
     /// Skips the search if its first run already harms the workload, because a search that refutes is slow.

@@ -1,10 +1,10 @@
 //! Compares verdicts and predicted losses with upgrades of real kubelets, which `.ci/conformance --traffic` recorded.
 
-use rollproof::internals::InputFiles;
 use rollproof::{Outcome, Scenario, Verdict};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 
+use super::recording::recorded_scenario;
 use super::tally::Tally;
 use crate::common::{repository_root, run};
 
@@ -46,15 +46,10 @@ impl Workload {
     }
 
     fn scenario(&self, has_facts: bool) -> Scenario {
-        let list = json!({ "apiVersion": "v1", "kind": "List", "items": self.manifests }).to_string();
-        let mut input = InputFiles::of_text("manifests.json", &list).expect("manifests");
-        if has_facts {
-            input = input.with_facts("facts.toml", &self.facts).expect("facts");
+        match has_facts {
+            true => recorded_scenario(&self.manifests, Some(&self.facts), &self.set),
+            false => recorded_scenario(&self.manifests, None, &[]),
         }
-        let options = rollproof::ImportOptions { to: Some("1.34".into()), ..Default::default() };
-        let text = rollproof::internals::import::import(&input, &options).expect("an import").scenario;
-        let overrides = if has_facts { self.set.as_slice() } else { &[] };
-        rollproof::internals::scenario::parse("recorded.toml", &text, overrides, Some("kubeadm")).expect("a scenario")
     }
 }
 

@@ -21,6 +21,7 @@ pub(crate) const AWS_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/aw
 pub(crate) const AZURE_LB_ANNOTATION_PREFIX: &str = "service.beta.kubernetes.io/azure-load-balancer-";
 pub(crate) const ALB_ANNOTATION_PREFIX: &str = "alb.ingress.kubernetes.io/";
 pub(crate) const APP_GATEWAY_ANNOTATION_PREFIX: &str = "appgw.ingress.kubernetes.io/";
+pub(crate) const PRESET_KEY: &str = "load_balancer.preset";
 pub(crate) const POLICY_KEY: &str = "load_balancer.external_traffic_policy";
 pub(crate) const CONTROLLER_KEY: &str = "balancer_controller";
 /// The end of the id of a gap that stated health checks close.
@@ -98,7 +99,7 @@ impl LoadBalancer {
             Origin::Taken(location)
         };
         table.add_line("service", "LoadBalancer", service);
-        table.add_line("load_balancer.preset", preset, origin.passed_on(Guess::LoadBalancer));
+        table.add_line(PRESET_KEY, preset, origin.passed_on(Guess::LoadBalancer));
         Self::with_table(preset, targets, location, table)
     }
 
@@ -122,6 +123,24 @@ impl LoadBalancer {
 
     pub(crate) fn assumed_of_unknown_type(reason: &str, source_location: Location) -> Self {
         Self::new("generic", BalancerTargetType::Unknown, Origin::assumed(Guess::LoadBalancer, reason), source_location)
+    }
+
+    /// Stands for a proxy in the cluster, which follows the endpoints as the `generic` preset does.
+    pub(crate) fn absent_proxy(reason: String, location: Location) -> Self {
+        let origin = Origin::assumed(Basis::Derived, reason);
+        let mut balancer = Self::new("generic", BalancerTargetType::Unknown, origin.clone(), location);
+        balancer.table.replace_line(PRESET_KEY, "generic", origin);
+        balancer.table.left_out.push("an ingress controller is not in the input".to_owned());
+        balancer
+    }
+
+    /// The load balancer of an Ingress without a class, which has no BackendConfig.
+    pub(crate) fn gke_by_default(ingress: &Object<'_>) -> Self {
+        let location = ingress.yaml.location();
+        let mut balancer = Self::new("google-http", BalancerTargetType::Pods, Origin::Taken(location), location);
+        let reason = "the Ingress has no class, and the input has no default IngressClass";
+        balancer.table.replace_line(PRESET_KEY, "google-http", Origin::assumed(Guess::IngressClass, reason));
+        balancer
     }
 
     pub(crate) fn for_service(
@@ -378,6 +397,11 @@ impl LoadBalancer {
         (self.targets, is_local, self.table.has_key("cloud_balancer"))
     }
 
+    /// Of two with the same risk, one whose type is a guess may be the worse.
+    fn rank(&self) -> impl Ord {
+        (self.risk(), self.table.assumes(Guess::LoadBalancer))
+    }
+
     /// Whether simulating this load balancer, the riskiest, makes a gap for `other` needless: their settings are equal,
     /// this one and hence both are unidentified, or `other` has the lowest risk and adds no failure.
     fn covers(&self, other: &LoadBalancer) -> bool {
@@ -470,7 +494,7 @@ impl LoadBalancer {
 /// Writes a workload's load balancer to the scenario. A scenario allows only one, so this picks the one most likely to
 /// drop requests. Any other with different settings is a gap.
 pub(crate) fn write_load_balancer<'a>(app: &mut App<'a>, balancers: &[LoadBalancer], aws: &AwsController<'_, 'a>) {
-    let Some(mut chosen) = balancers.iter().min_by_key(|it| std::cmp::Reverse(it.risk())).cloned() else { return };
+    let Some(mut chosen) = balancers.iter().min_by_key(|it| std::cmp::Reverse(it.rank())).cloned() else { return };
     app.table.unsimulated_inputs.extend(other_balancers_gap(&app.object, &chosen, balancers));
     app.gate_label = match chosen.preset {
         "nlb-ip" | "alb-ip" if chosen.is_auto_mode => Some(AUTO_MODE_GATE_LABEL),
@@ -489,12 +513,13 @@ pub(crate) fn write_load_balancer<'a>(app: &mut App<'a>, balancers: &[LoadBalanc
         match &aws.workload {
             Some((name, location)) => chosen.table.add_from_input(CONTROLLER_KEY, name, *location),
             None if chosen.targets == BalancerTargetType::Pods => {
-                app.table.imply(Guess::BalancerController, "load_balancer.preset", chosen.preset);
+                app.table.imply(Guess::BalancerController, PRESET_KEY, chosen.preset);
             }
             None => {}
         }
     }
     app.table.lines.append(&mut chosen.table.lines);
+    app.table.left_out.append(&mut chosen.table.left_out);
     app.table.unsupported_fields.append(&mut chosen.table.unsupported_fields);
     app.table.unsimulated_inputs.extend(balancers.iter().flat_map(|it| &it.table.unsimulated_inputs).cloned());
 }

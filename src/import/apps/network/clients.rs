@@ -278,6 +278,12 @@ fn add_clients_for_route(
             }
             RouteFrontend::Alb { auto_mode } => LoadBalancer::alb_for_ingress(object, backend, auto_mode, &chooser.aws),
             RouteFrontend::GoogleHttp => LoadBalancer::gke_for_route(object, backend, chooser.context.object_index),
+            RouteFrontend::GoogleByDefault => LoadBalancer::gke_by_default(object),
+            RouteFrontend::AbsentProxy => {
+                let Object { kind_name, name, .. } = object;
+                let note = format!("the controller of {kind_name} {name} is not in the input");
+                LoadBalancer::absent_proxy(note, object.yaml.location())
+            }
             RouteFrontend::AzureHttp => LoadBalancer::azure_for_ingress(object),
             RouteFrontend::Nlb => LoadBalancer::gateway_nlb(object, backend, &chooser.aws),
             RouteFrontend::TargetGroup => LoadBalancer::for_target_group_binding(object, backend),

@@ -29,9 +29,12 @@ pub(super) fn route_gaps(
     }
     let (products, proxy) = match route.frontend {
         RouteFrontend::Proxy(proxy) => (profiles_of(&apps[proxy.app_index], profiles), Some(&apps[proxy.app_index])),
-        RouteFrontend::Unknown => (possible_proxies(&route.object, lookup, profiles), None),
+        RouteFrontend::AbsentProxy | RouteFrontend::Unknown => {
+            (possible_proxies(&route.object, lookup, profiles), None)
+        }
         RouteFrontend::Alb { .. }
         | RouteFrontend::GoogleHttp
+        | RouteFrontend::GoogleByDefault
         | RouteFrontend::AzureHttp
         | RouteFrontend::Nlb
         | RouteFrontend::TargetGroup

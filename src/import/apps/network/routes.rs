@@ -31,6 +31,8 @@ pub(crate) enum RouteFrontend<'a> {
         auto_mode: bool,
     },
     GoogleHttp,
+    /// GKE's load balancer, unless a default IngressClass outside the input takes the Ingress.
+    GoogleByDefault,
     /// An Azure Application Gateway, which sends requests directly to pods.
     AzureHttp,
     Nlb,
@@ -40,6 +42,8 @@ pub(crate) enum RouteFrontend<'a> {
     PerNodeProxy(Object<'a>),
     /// An ingress controller or gateway proxy that is one of the imported workloads.
     Proxy(ProxyWorkload),
+    /// A known proxy that runs in the cluster, but is not in the input.
+    AbsentProxy,
     /// A load balancer or ingress controller that is not in the input or has no built-in model.
     Unknown,
 }
@@ -123,9 +127,7 @@ impl<'a> RouteResolver<'_, 'a> {
         if route.kind == Kind::Ingress {
             vec![self.ingress_frontend(route)]
         } else if route.kind_name == INGRESS_ROUTE {
-            vec![
-                self.proxies.find_ingress_controller(&["traefik"]).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy),
-            ]
+            vec![self.proxy_frontend(&["traefik"])]
         } else if route.kind_name == TARGET_GROUP_BINDING {
             // A binding that the controller made only repeats an Ingress, a route or a Service.
             Vec::from_iter((!is_made_by_controller(route)).then_some(RouteFrontend::TargetGroup))
@@ -167,19 +169,39 @@ impl<'a> RouteResolver<'_, 'a> {
             // These ingress classes select GKE's load balancer. Source: kubernetes/ingress-gce `pkg/utils/utils.go`,
             // `IsGCEIngress`.
             (None, Some("gce" | "gce-internal" | "gce-regional-external")) => RouteFrontend::GoogleHttp,
-            (None, None) if self.cloud == Some(Cloud::Google) => RouteFrontend::GoogleHttp,
+            (None, None) if self.cloud == Some(Cloud::Google) => self.classless_on_gke(ingress),
             (Some("azure/application-gateway"), _)
             | (_, Some("azure-application-gateway" | "azure/application-gateway")) => RouteFrontend::AzureHttp,
-            _ => {
-                let names = class_names(ingress, self.object_index);
-                self.proxies.find_ingress_controller(&names).map_or(RouteFrontend::Unknown, RouteFrontend::Proxy)
-            }
+            _ => self.proxy_frontend(&class_names(ingress, self.object_index)),
+        }
+    }
+
+    /// `names` are those of an ingress class and its controller.
+    fn proxy_frontend(&self, names: &[&str]) -> RouteFrontend<'a> {
+        match self.proxies.find_ingress_controller(names) {
+            Some(proxy) => RouteFrontend::Proxy(proxy),
+            None if self.profiles.proxy_named_in(names).is_some() => RouteFrontend::AbsentProxy,
+            None => RouteFrontend::Unknown,
+        }
+    }
+
+    /// Admission gives an Ingress the default class, so a live one without a class is GKE's. Source: kubernetes
+    /// `plugin/pkg/admission/network/defaultingressclass`.
+    fn classless_on_gke(&self, ingress: &Object<'a>) -> RouteFrontend<'a> {
+        let annotations = ingress.yaml.entries_at("metadata.annotations");
+        let domains = annotations.filter_map(|(key, _)| Some(key.split_once('/')?.0)).collect_vec();
+        if self.profiles.proxy_named_in(&domains).is_some() {
+            self.proxy_frontend(&domains)
+        } else if ingress.is_exported_from_cluster() {
+            RouteFrontend::GoogleHttp
+        } else {
+            RouteFrontend::GoogleByDefault
         }
     }
 
     /// Replaces an unknown frontend with what the annotations and policies of the backend Service show.
     fn refine(&self, frontend: RouteFrontend<'a>, route: &Object<'a>, service: &Object<'a>) -> RouteFrontend<'a> {
-        if !matches!(frontend, RouteFrontend::Unknown) {
+        if !matches!(frontend, RouteFrontend::Unknown | RouteFrontend::GoogleByDefault) {
             return frontend;
         }
         let shown = if route.kind_name == "Ingress" {

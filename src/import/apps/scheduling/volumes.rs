@@ -148,7 +148,7 @@ fn shared_disk_gap(app: &App<'_>, mounts: &Mounts, lookup: &ObjectIndex<'_>) -> 
     );
     let fix = "use ReadWriteMany storage, or give each its own claim";
     let gap = UnsimulatedInput::for_unsupported_field("persistentVolumeClaim", &app.object, message, fix);
-    Some(gap.restricting(&app.name))
+    Some(gap.only_about(&format!("{claim} {user}")).restricting(&app.name))
 }
 
 /// Only the running pod delays such a deletion. Source: Kubernetes documentation, "Storage Object in Use Protection".

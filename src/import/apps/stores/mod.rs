@@ -39,7 +39,9 @@ pub(crate) fn import_replication<'a>(app: &mut App<'a>, lookup: &ObjectIndex<'a>
             add_majority(app);
         }
     }
-    if !app.is_replicated() && (app.table.has_key("volume") || software_of(app).next().is_some()) {
+    let is_dataless = |container| Trait::KeepsNoData.is_in_name(role_evidence::software_name_from_image(container));
+    let has_data = app.table.has_key("volume") && !app.application().is_some_and(|it| is_dataless(it.yaml));
+    if !app.is_replicated() && (has_data || software_of(app).next().is_some()) {
         app.table.imply(Guess::SpareCopies, "role", role.value);
     }
 }

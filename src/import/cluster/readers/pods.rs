@@ -91,9 +91,9 @@ fn assumed_node_capacity(
     (needed > default_capacity).then(|| ValueWithOrigin::assumed(Basis::Worst, needed, INFERRED_NODE_SIZING_REASON))
 }
 
-fn assumed_zone_count(hosts: &[InferredNode<'_>]) -> ValueWithOrigin<u32> {
+fn assumed_zone_count(basis: Basis, hosts: &[InferredNode<'_>]) -> ValueWithOrigin<u32> {
     let reason = "the input has no Node objects with zone labels; one zone per node, up to 3";
-    ValueWithOrigin::assumed(Guess::ZoneCount, (hosts.len() as u32).clamp(1, ASSUMED_POOL_ZONE_COUNT), reason)
+    ValueWithOrigin::assumed(basis, (hosts.len() as u32).clamp(1, ASSUMED_POOL_ZONE_COUNT), reason)
 }
 
 fn to_live_nodes(hosts: &[InferredNode<'_>], taints: &[Taint]) -> Vec<LiveNode> {
@@ -123,7 +123,7 @@ fn infer_worker_pool(hosts: &[InferredNode<'_>]) -> Option<NodePool> {
     Some(NodePool {
         format: Format::Pods,
         count: is_complete.then(|| ValueWithOrigin::assumed(Basis::Derived, hosts.len() as u32, reason)),
-        zone_count: Some(assumed_zone_count(hosts)),
+        zone_count: Some(assumed_zone_count(Guess::ZoneCount.into(), hosts)),
         cpu: assumed_node_capacity(hosts, |host| host.requested.millicores, TYPICAL_NODE_SIZE.millicores),
         memory: assumed_node_capacity(hosts, |host| host.requested.memory_mib, TYPICAL_NODE_SIZE.memory_mib),
         max_pods: assumed_node_capacity(hosts, |host| host.pods, DEFAULT_MAX_PODS),
@@ -156,6 +156,9 @@ fn infer_control_plane(cluster: &mut Cluster, hosts: &[InferredNode<'_>]) {
     let taint = (!runs_workloads).then(|| Taint::new(CONTROL_PLANE_TAINT_KEY, "NoSchedule"));
     cluster.control_plane_nodes = to_live_nodes(hosts, taint.as_slice());
     let count = ValueWithOrigin::from_input(hosts.len() as u32, first.location);
-    cluster.control_plane =
-        Some(ControlPlaneNodes { count, zone_count: Some(assumed_zone_count(hosts)), allocatable: schedulable });
+    cluster.control_plane = Some(ControlPlaneNodes {
+        count,
+        zone_count: Some(assumed_zone_count(Basis::Derived, hosts)),
+        allocatable: schedulable,
+    });
 }
