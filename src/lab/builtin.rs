@@ -7,6 +7,7 @@ use super::fields::parse_toml;
 use super::format::parse_lab_folder;
 use crate::base::Collect;
 use crate::config::{Diagnostics, Sources, parse};
+use crate::scenario::guesses::FACTS_FILE;
 
 struct EmbeddedFolder {
     name: &'static str,
@@ -56,11 +57,19 @@ static EMBEDDED_BUILTIN_LAB_FOLDERS: &[EmbeddedFolder] = &[
     embed!("bad-image", ["plan.toml"], ["plan.toml"]),
 ];
 
-/// The starting scenarios of earlier releases whose locked values have changed since, by lab.
-static EARLIER_PLANS: &[(&str, &str)] = &[
-    ("skew", include_str!("earlier/skew/plan.toml")),
-    ("counterexample", include_str!("earlier/counterexample/plan.toml")),
-    ("bad-image", include_str!("earlier/bad-image/plan.toml")),
+/// The starting files of earlier releases whose locked values have changed since, each with its labs and its name.
+static EARLIER_FILES: &[(&[&str], &str, &str)] = &[
+    (&["skew"], "plan.toml", include_str!("earlier/skew/plan.toml")),
+    (&["counterexample"], "plan.toml", include_str!("earlier/counterexample/plan.toml")),
+    (&["bad-image"], "plan.toml", include_str!("earlier/bad-image/plan.toml")),
+    (&["activity"], FACTS_FILE, include_str!("earlier/activity/rollproof-facts.toml")),
+    (&["termination"], FACTS_FILE, include_str!("earlier/termination/rollproof-facts.toml")),
+    (&["grace"], FACTS_FILE, include_str!("earlier/grace/rollproof-facts.toml")),
+    (
+        &["two-nodes", "pre-stop", "probes", "budget", "capacity"],
+        FACTS_FILE,
+        include_str!("earlier/budget/rollproof-facts.toml"),
+    ),
 ];
 
 /// The texts of the labs that asked other questions in earlier releases.
@@ -150,8 +159,9 @@ pub(crate) fn files_of_lab(name: &str) -> Option<FileSet> {
     EMBEDDED_BUILTIN_LAB_FOLDERS.iter().find(|folder| folder.name == name).map(EmbeddedFolder::contents_by_path)
 }
 
-pub(crate) fn earlier_plans(name: &str) -> impl Iterator<Item = &'static str> {
-    EARLIER_PLANS.iter().filter(move |(lab, _)| *lab == name).map(|(_, plan)| *plan)
+/// The texts that the lab's starting `file` had in earlier releases.
+pub(super) fn earlier_files(lab: &str, file: &str) -> impl Iterator<Item = &'static str> {
+    EARLIER_FILES.iter().filter(move |(labs, name, _)| labs.contains(&lab) && *name == file).map(|(.., text)| *text)
 }
 
 /// The lab with the task, scenario and checks of release 0.2. `None` if today's lab can grade such a directory.

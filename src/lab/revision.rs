@@ -1,7 +1,7 @@
 //! Grades a directory that was started before its lab changed, by combining the student's edits with the lab's files.
 
 use super::builtin;
-use super::definition::{LAB_SCENARIO_FILE_NAME, LabDefinition, StudentEditableKeys};
+use super::definition::{LabDefinition, StudentEditableKeys};
 use super::fields::{self, FileValuesByKeyPath};
 use super::submission::LabSubmission;
 use crate::base::Collect;
@@ -73,11 +73,11 @@ pub(crate) fn update(submission: &mut LabSubmission, lab: &LabDefinition, is_rev
 }
 
 fn is_of_earlier_release(lab: &LabDefinition, name: &str, own: &str, editable: &[String]) -> bool {
-    if lab.folder.is_some() || lab.is_first_edition || name != LAB_SCENARIO_FILE_NAME {
+    if lab.folder.is_some() || lab.is_first_edition {
         return false;
     }
-    builtin::earlier_plans(&lab.name)
-        .any(|plan| changed_keys(name, plan, own, editable).is_some_and(|keys| keys.is_empty()))
+    builtin::earlier_files(&lab.name, name)
+        .any(|text| changed_keys(name, text, own, editable).is_some_and(|keys| keys.is_empty()))
 }
 
 /// `None` if a file has a syntax error, which the grade reports.

@@ -391,3 +391,20 @@ mod slow {
         assert_eq!(json(&["lab", "answers", "13"]).1[0]["changes"][1], "+   maxUnavailable: 1");
     }
 }
+
+#[test]
+fn the_solution_of_a_lab_on_manifests_holds_on_its_own_facts() {
+    let home = TestDir::new();
+    for number in crate::common::by_tier(12, 7)..=crate::common::by_tier(12, 14) {
+        let lab = format!("lab{number}");
+        home.run(&format!("lab export {number} {lab}")).assert_code(0);
+        for entry in fs::read_dir(home.join(format!("{lab}/solution"))).expect("the folder exists") {
+            let entry = entry.expect("the entry is readable");
+            fs::copy(entry.path(), home.join(format!("{lab}/start")).join(entry.file_name())).expect("a copy");
+        }
+        let runbook =
+            if number == 7 { format!("--to 1.15.10 --runbook {lab}/start/runbook.sh") } else { String::new() };
+        let seeds = crate::common::by_tier(2, 40);
+        home.run(&format!("run {lab}/start {runbook} --seeds {seeds} --no-out")).assert_code(0);
+    }
+}
