@@ -6,6 +6,7 @@ import { cards, readReport, verdict } from "./findings.js";
 import { PARTS, showReport } from "./frame.js";
 import { Inputs } from "./inputs.js";
 import { DIFF_FILE, PATCH_FOLDER, commentsOf } from "./patch.js";
+import { Questions } from "./questions.js";
 import { Runner, describeFailure } from "./runner.js";
 
 /** How long after the last key a check starts, in milliseconds. */
@@ -15,7 +16,7 @@ const BAD_INPUT = 2;
 const EDITS_FILE = "edits.json";
 const FIXED_SCENARIO = "fixed.toml";
 const REPORT_FILE = "report.txt";
-const ANSWERS_FILE = "answers.json";
+const FACTS_PATH_FILE = "facts-path.txt";
 const REPLAY = { title: "Replay", part: PARTS.replay };
 
 export class Check {
@@ -24,8 +25,9 @@ export class Check {
   /** Counts the changes of the input, so that the result of an older one is never shown. */
   #revision = 0;
   #report;
-  /** The facts file with the guesses of the open assumptions, as `file` and `text`. */
-  #answers;
+  #questions;
+  /** The name of the facts file in the editor. It may not exist yet. */
+  #factsName;
 
   /** `onChange` is called with the `Inputs` when they change. */
   constructor(onChange) {
@@ -36,7 +38,7 @@ export class Check {
     });
     $("rerun").onclick = () => this.#schedule(0);
     $("apply").onclick = () => this.#attempt(() => this.#advise());
-    $("add-facts").onclick = () => this.#addFacts();
+    $("add-facts").onclick = () => this.#attempt(() => this.#addFacts());
     $("save-patch").onclick = () => downloadZip(`${PATCH_FOLDER}.zip`, this.inputs.patch.folder(this.inputs.editor.files));
     $("save-report").onclick = () => download("report.html", this.#report.html);
     this.inputs.start();
@@ -63,7 +65,7 @@ export class Check {
     $("check").dataset.state = state;
     $("answer").ariaBusy = String(state === "stale" || state === "preview");
     $("rerun").hidden = state !== "failed";
-    $("apply").hidden = $("add-facts").hidden = $("save-report").hidden = true;
+    $("apply").hidden = $("questions").hidden = $("save-report").hidden = true;
   }
 
   #showText(message, state) {
@@ -88,7 +90,7 @@ export class Check {
     args.push("--color=always", "--write=html");
     const preview = await this.#runner.run([...args, "--seed=1"], inputs.files);
     if (preview.code === REFUTED) this.#show(preview, "preview");
-    this.#show(await this.#runner.run([...args, `--answers=${ANSWERS_FILE}`], inputs.files), "done");
+    this.#show(await this.#runner.run([...args, `--facts-path=${FACTS_PATH_FILE}`], inputs.files), "done");
   }
 
   #show(result, state) {
@@ -108,17 +110,28 @@ export class Check {
     if (state !== "done") return;
     $("replay").hidden = $("save-report").hidden = !report;
     // With `--fail-on` or `--baseline`, a refuted plan can exit 0.
-    $("apply").hidden = report?.outcome.verdict !== "refuted";
-    this.#answers = result.files.has(ANSWERS_FILE) ? JSON.parse(text(result.files.get(ANSWERS_FILE))) : undefined;
-    $("add-facts").hidden = !this.#answers || !inputs.fileAt(this.#answers.file);
+    $("apply").hidden = report?.outcome.verdict !== "refuted" && !report?.outcome.findings.some(({ rests_on }) => rests_on);
+    this.#factsName = result.files.has(FACTS_PATH_FILE) ? inputs.fileAt(text(result.files.get(FACTS_PATH_FILE))) : undefined;
+    if (report && this.#factsName) this.#ask(report.outcome);
     if (report) showReport($("check-replay"), report.html, REPLAY);
     else $("check-replay").replaceChildren();
   }
 
-  #addFacts() {
+  #ask(outcome) {
+    const enable = () => ($("add-facts").disabled = this.#questions.chosen.length === 0);
+    this.#questions = new Questions(outcome, enable);
+    $("question-list").replaceChildren(...this.#questions.nodes);
+    $("questions").hidden = this.#questions.nodes.length === 0;
+    enable();
+  }
+
+  async #addFacts() {
     const { inputs } = this;
-    const name = inputs.fileAt(this.#answers.file);
-    inputs.editor.write(name, this.#answers.text);
+    const name = this.#factsName;
+    const words = ["init", "--answer", inputs.editor.files.get(name) ?? "", JSON.stringify(this.#questions.chosen)];
+    const result = await this.#runner.run(words, new Map());
+    if (result.code !== 0) throw new Error(unstyled(result.stderr));
+    inputs.editor.write(name, result.stdout);
     inputs.editor.show(name);
     inputs.changed(false);
   }

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PHONE, assertAccessible, assertInView, assertNothingCutOff, file, frame, importModule, longShot } from "./harness.mjs";
-import { native, open, paste, result, shot, tempDir, test, unzip } from "./harness.mjs";
+import { TRUE_ANSWERS, choose, native, open, paste, result, shot, tempDir, test, unzip } from "./harness.mjs";
 
 const shop = (name) => readFileSync(`scenarios/shop/${name}`, "utf8");
 const WEB = shop("web.yaml");
@@ -226,6 +226,7 @@ test("the advice edits manifests whatever their file is called", async (t) => {
   await page.selectOption("#strategy", "eks-managed");
   assert.match(await apply(page), NO_FLAW);
   await download(t, page, { "app.yaml.txt": WEB });
+  await choose(page, TRUE_ANSWERS);
   await page.getByRole("button", { name: "Add the facts" }).click();
   assert.match(await result(page), /^✓ HOLDS/);
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { file, frame, longShot, native, open, paste, result, shot, tempDir, test, unzip } from "./harness.mjs";
+import { TRUE_ANSWERS, choose } from "./harness.mjs";
 
 const WEB = readFileSync("scenarios/shop/web.yaml", "utf8");
 const SHOP = ["shop", "--to", "1.36", "--strategy", "eks-managed"];
@@ -63,9 +64,14 @@ test("shop is refuted as by the command, and holds with the advice and the facts
   const comparable = ([name, text]) => [name, name === "fixes.diff" ? text.split("\n").sort() : text];
   assert.deepEqual(contents(downloaded).map(comparable), contents(dir).map(withoutFolder).map(comparable));
 
+  const selected = await page.locator("#questions select").evaluateAll((all) => all.map(({ value }) => value));
+  assert.deepEqual(selected, ["", "", "", "", ""]);
+  assert.ok(await page.isDisabled("#add-facts"));
+  await shot(page, "questions");
+  await choose(page, TRUE_ANSWERS);
   await page.getByRole("button", { name: "Add the facts" }).click();
   assert.match(await result(page), /^✓ HOLDS/);
-  assert.match(await page.textContent("#check .cm-content"), /connections = "new"/);
+  assert.match(await page.textContent("#check .cm-content"), /connections = "keep-alive"/);
   assert.ok(await page.isHidden("#add-facts"));
 });
 

@@ -183,3 +183,13 @@ export async function unzip(page, button, dir) {
     writeFileSync(join(dir, name), bytes);
   }
 }
+
+/** Chooses a value in the form of questions for each label of `answers`. */
+export async function choose(page, answers) {
+  for (const [label, value] of Object.entries(answers)) {
+    for (const select of await page.locator("#questions label", { hasText: label }).locator("select").all()) await select.selectOption(value);
+  }
+}
+
+/** The answers under which a workload with a preStop sleep holds. */
+export const TRUE_ANSWERS = { connections: '"keep-alive"', latency: { index: 1 }, on_sigterm: '"drain"' };

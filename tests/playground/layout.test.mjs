@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { DESKTOP, LAPTOP, PHONE, assertAccessible, assertInView, assertNothingCutOff } from "./harness.mjs";
-import { chooseLab, frame, idle, longShot, native, open, result, shot, tabTo, test } from "./harness.mjs";
+import { TRUE_ANSWERS, choose, chooseLab, frame, idle, longShot, native, open, result, shot, tabTo, test } from "./harness.mjs";
 
 const MIN_TERMINAL_LINES = 12;
 const LABS = JSON.parse(native(["lab", "-o", "json"]).stdout).map(({ lab }) => lab);
@@ -113,6 +113,7 @@ test("a finding is replayed and fixed, and a lab is worked, by keyboard alone", 
   await activate("Apply the advice");
   await page.waitForSelector("#advice:visible");
   assert.match(await result(page), /^\? UNDECIDED/);
+  await choose(page, TRUE_ANSWERS);
   await activate("Add the facts");
   assert.match(await result(page), /^✓ HOLDS/);
 
