@@ -100,6 +100,22 @@ fn an_open_assumption_fails_nothing_that_an_earlier_release_stored() {
 }
 
 #[test]
+fn the_files_of_release_0_4_keep_their_exit_code() {
+    let home = TestDir::new();
+    let path = |name: &str| fixture_path("questions").join(name).to_string_lossy().into_owned();
+    let manifest = path("web.yaml");
+    let run = ["run", &manifest, "--to", "1.36", "--strategy", "eks", "--no-out"];
+    for options in [
+        &["--facts", &path("facts.toml")][..],
+        &["--baseline", &path("baseline.json")],
+        &["--baseline", &path("finding.json"), "--facts", &path("slow-facts.toml")],
+    ] {
+        home.run_args(&[&run, options].concat()).assert_code(0);
+    }
+    home.run_args(&["verify", &path("certificate.json")]).assert_code(0);
+}
+
+#[test]
 fn a_baseline_from_an_older_simulator_version_is_compared_with_a_note() {
     let home = TestDir::new();
     std::fs::copy(fixture_path("baseline.json"), home.join("baseline.json")).expect("the fixture is copied");
