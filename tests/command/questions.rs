@@ -108,13 +108,15 @@ fn asked(result: &Value) -> BTreeSet<String> {
     assumptions.flat_map(|it| list(it, "answers")).map(path).collect()
 }
 
-fn indices() -> std::ops::Range<u64> {
-    set_indices(scaled(by_tier(1, 12), 200))
+/// The quick tier tries only the set `telling`, on which the property's mutant fails.
+fn indices(telling: u64) -> std::ops::Range<u64> {
+    let is_quick = by_tier(true, false) && !is_sample();
+    if is_quick { telling..telling + 1 } else { set_indices(scaled(12, 200)) }
 }
 
 #[test]
 fn pasting_the_printed_lines_changes_no_verdict() {
-    for index in indices() {
+    for index in indices(0) {
         let case = Case::generate(index, &["", SLOW_CLIENTS]);
         let before = case.result("");
         case.append(&case.questions());
@@ -125,7 +127,7 @@ fn pasting_the_printed_lines_changes_no_verdict() {
 
 #[test]
 fn no_choice_among_the_answers_raises_a_further_question() {
-    for index in indices() {
+    for index in indices(4) {
         let mut case = Case::generate(index, &["", "", SLOW_CLIENTS, "[workload.'*']\nlatency = '3s'\n"]);
         let stated = case.dir.read(FACTS);
         let questions = case.questions();
@@ -141,20 +143,20 @@ fn no_choice_among_the_answers_raises_a_further_question() {
 
 #[test]
 fn an_answer_about_one_workload_closes_no_question_of_another() {
+    // The habits of the clients are meant for all workloads.
+    let is_habit = |text: &str| text.contains("connections") || text.contains("latency");
     let mut answered = 0;
-    for index in indices() {
+    for index in indices(9) {
         let case = Case::generate(index, &["", "", FAST_CLIENTS]);
-        let is_of_web = |key: &String| key.starts_with("workload shop/web");
         let before = asked(&case.result("--exclude shop/api"));
         let text = case.questions_with("--exclude shop/web");
         let tables = text.split_inclusive('\n').skip_while(|line| !line.starts_with("[workload"));
-        // The habits of the clients are meant for all workloads.
-        let own: String =
-            tables.filter(|line| !line.contains("connections = ") && !line.contains("latency = ")).collect();
+        let own: String = tables.filter(|line| !is_habit(line)).collect();
         answered += usize::from(own.contains(" = "));
         case.append(&favourable(&own));
         let after = asked(&case.result(""));
-        let closed: Vec<_> = before.difference(&after).filter(|key| is_of_web(key)).collect();
+        let closed: Vec<_> =
+            before.difference(&after).filter(|key| key.starts_with("workload ") && !is_habit(key)).collect();
         assert!(closed.is_empty(), "set {index}: {closed:?} are closed by\n{own}");
     }
     assert!(answered > 0 || is_sample());
@@ -163,7 +165,7 @@ fn an_answer_about_one_workload_closes_no_question_of_another() {
 #[test]
 fn accepting_a_guess_never_hides_a_finding_that_it_causes() {
     let mut caused = 0;
-    for index in indices() {
+    for index in indices(0) {
         let case = Case::generate(index, &[SLOW_CLIENTS]);
         let open = case.result("");
         let guessed: Vec<_> = list(&open, "findings").filter(|it| it.get("rests_on").is_some()).collect();
