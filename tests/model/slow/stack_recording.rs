@@ -106,9 +106,9 @@ impl Row {
     fn verdict(&self, outcome: &Outcome) -> Verdict {
         let workload = outcome.workloads.iter().find(|it| it.object.name == self.workload).expect("the workload");
         match workload.status {
+            _ if outcome.verdict == Verdict::Undecided => Verdict::Undecided,
             WorkloadStatus::Harmed => Verdict::Refuted,
             WorkloadStatus::NotTested => Verdict::Undecided,
-            _ if outcome.verdict == Verdict::Undecided => Verdict::Undecided,
             _ => Verdict::Holds,
         }
     }
