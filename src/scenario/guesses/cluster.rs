@@ -180,11 +180,13 @@ guesses! {
         options: &["preset=PRESET"],
         meets_habits: true,
         choices: Choices::GuessLast,
-        question: "Which load balancer sends traffic to the workload?",
-        help: "See its Service or ingress controller. \"generic\" is none, or a proxy that follows the pods.",
-        details: "`generic` follows the endpoints at once, as a proxy in the cluster does. The presets \
-            `elb-classic`, `nlb`, `nlb-ip`, `alb`, `alb-ip`, `google`, `google-http`, `azure`, `azure-http` and \
-            `haproxy` have the delays of those products.",
+        question: "Which load balancer brings the requests to the nodes?",
+        help: "See `kubectl get service -A`, for the workload or its ingress controller. \"generic\" if clients come \
+            through none.",
+        details: "`generic` follows the endpoints at once. The presets `elb-classic`, `nlb`, `nlb-ip`, `alb`, `alb-ip`, \
+            `google`, `google-http`, `azure`, `azure-http` and `haproxy` have the delays of those products. Behind an \
+            ingress controller, it is better to add that controller's manifests, so that its pods are tested too. Do so \
+            if they are the load balancer's targets.",
     }
     IngressClass "ingress-class" {
         subject: Subject::Nested("load_balancer"),

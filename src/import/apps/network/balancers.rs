@@ -125,11 +125,9 @@ impl LoadBalancer {
         Self::new("generic", BalancerTargetType::Unknown, Origin::assumed(Guess::LoadBalancer, reason), source_location)
     }
 
-    /// Stands for a proxy in the cluster, which follows the endpoints as the `generic` preset does.
-    pub(crate) fn absent_proxy(reason: String, location: Location) -> Self {
-        let origin = Origin::assumed(Basis::Derived, reason);
-        let mut balancer = Self::new("generic", BalancerTargetType::Unknown, origin.clone(), location);
-        balancer.table.replace_line(PRESET_KEY, "generic", origin);
+    /// Stands for a proxy in the cluster and the load balancer in front of it, which can lose requests to a node.
+    pub(crate) fn absent_proxy(reason: &str, location: Location) -> Self {
+        let mut balancer = Self::assumed_of_unknown_type(reason, location);
         balancer.table.left_out.push("an ingress controller is not in the input".to_owned());
         balancer
     }

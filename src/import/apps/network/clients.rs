@@ -282,7 +282,7 @@ fn add_clients_for_route(
             RouteFrontend::AbsentProxy => {
                 let Object { kind_name, name, .. } = object;
                 let note = format!("the controller of {kind_name} {name} is not in the input");
-                LoadBalancer::absent_proxy(note, object.yaml.location())
+                LoadBalancer::absent_proxy(&note, object.yaml.location())
             }
             RouteFrontend::AzureHttp => LoadBalancer::azure_for_ingress(object),
             RouteFrontend::Nlb => LoadBalancer::gateway_nlb(object, backend, &chooser.aws),
