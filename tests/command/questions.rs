@@ -223,10 +223,19 @@ fn an_ingress_without_a_class_on_gke_is_a_guess_unless_its_annotations_name_a_pr
 }
 
 #[test]
-fn no_load_balancer_is_asked_for_behind_a_proxy_in_the_cluster() {
-    project(&with_ingress("", "ingressClassName: nginx,"), FAST_CLIENTS)
-        .run(&format!("{RUN} --strategy aks"))
-        .assert_code(0);
+fn the_load_balancer_in_front_of_an_absent_proxy_is_a_question() {
+    let dir = project(&with_ingress("", "ingressClassName: nginx,"), FAST_CLIENTS);
+    let result = dir.run(&format!("{RUN} --strategy eks -o json")).assert_code(3).json();
+    assert!(ids(&result, "gaps").contains("assumed:load-balancer"));
+    assert!(!dir.run(&format!("{RUN} --strategy aks --full")).stdout.contains("elb-classic"));
+}
+
+#[test]
+fn a_hook_is_asked_for_with_a_reaction_that_uses_up_a_part_of_the_allowance() {
+    let yaml = Server::sound("api").yaml().replace("{sleep: {seconds: 15}}", "{exec: {command: [sleep, '15']}}");
+    let run = "run apps --to 1.35 --seeds 4 --no-out --strategy gke --max-downtime 1s -o json";
+    let result = project(&yaml, SLOW_CLIENTS).run(run).assert_code(3).json();
+    assert!(asked(&result).contains("workload shop/api has_sleep"), "{:?}", asked(&result));
 }
 
 #[test]

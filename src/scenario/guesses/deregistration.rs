@@ -14,6 +14,7 @@ pub(super) const DEREGISTRATION_KEY: &str = "load_balancer.deregistration";
 const LONG: Span = Span::secs(60);
 /// The fastest that such a load balancer plausibly is. An estimate.
 const FAST: Span = Span::secs(45);
+/// States [`FAST`], which a test checks.
 pub(super) const PHRASE: &str = "the load balancer deregisters a target in 45 s";
 
 /// The longest time that the workload's preset takes. `None` if that is short, or if the scenario states a time.
@@ -63,4 +64,14 @@ pub(super) fn hasten(edit: &mut Edit<'_>) -> bool {
 
 pub(super) fn offer(question: &Question<'_>) -> Vec<Offer> {
     offer_times(DEREGISTRATION_KEY, &[question.time(), FAST])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_phrase_states_the_tested_time() {
+        assert!(PHRASE.ends_with(&format_duration(FAST.as_secs_f64())));
+    }
 }

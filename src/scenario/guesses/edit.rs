@@ -27,7 +27,7 @@ impl<'a> Edit<'a> {
         self.table.get(key).is_some()
     }
 
-    pub(super) fn text(&self, key: &str) -> Option<&str> {
+    pub(crate) fn text(&self, key: &str) -> Option<&str> {
         self.table.get(key)?.as_str()
     }
 
