@@ -153,6 +153,7 @@ pub use crate::sim::result::outcome::{Outcome, Verdict};
 pub use crate::sim::simulation::RunError;
 pub use crate::strategy::entry::descriptor::StrategyEvidence;
 pub use crate::world::spec::app::OnSigterm;
+pub use crate::world::spec::needs::NeedStep;
 #[cfg(feature = "proptest")]
 pub use api::cases;
 pub use import::Options as ImportOptions;

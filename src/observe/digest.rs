@@ -1,4 +1,4 @@
-//! The run digest: a hash of all trace events (`Fact`s) except `TaskKilled`, in the order in which they were emitted.
+//! The run digest: a hash of all trace events (`Fact`s) except `TaskKilled` and `SlowPull`, in their order.
 //!
 //! Each event is encoded as a fixed number for its kind, the names of the objects involved, and little-endian integers.
 //! Floats, links between events and allocation-order IDs are excluded. A new kind of event gets a new number, so
@@ -45,7 +45,7 @@ impl Digest {
 
     /// Adds a trace event and its time to the hash.
     pub(crate) fn observe(&mut self, observed: &ObservedEvent, names: &impl StableNames) {
-        if matches!(observed.fact, Fact::TaskKilled { .. }) {
+        if matches!(observed.fact, Fact::TaskKilled { .. } | Fact::SlowPull { .. }) {
             return;
         }
         let mut words = [0_u64; 6];
@@ -227,7 +227,9 @@ fn type_tag(fact: &Fact) -> u64 {
         Fact::ClientServed { .. } => 84,
         Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::PodInSync { .. } => 110,
         Fact::EvictionDenied { .. } | Fact::OperatorDeletes { .. } => 111,
-        Fact::PodCompleted { .. } | Fact::TaskKilled { .. } => 112,
+        Fact::PodCompleted { .. } | Fact::TaskKilled { .. } | Fact::SlowPull { .. } => 112,
+        Fact::AppServes { .. } => 113,
+        Fact::AppWaits { .. } => 114,
     }
 }
 
@@ -348,6 +350,8 @@ fn encode_app_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6])
             put(&[names.app(app).0, u64::from(up), u64::from(needed), u64::from(lagging)])
         }
         Fact::AppLeaderIs { app, leader } => put(&[names.app(app).0, encode_optional_pod(leader, names)]),
+        Fact::AppServes { app, serves } => put(&[names.app(app).0, u64::from(serves)]),
+        Fact::AppWaits { app, step, target } => put(&[names.app(app).0, step as u64, names.app(target).0]),
         Fact::EvictionDenied { pod, webhook } => put(&[names.pod(pod).0, webhook.index() as u64]),
         _ => 1,
     }
@@ -374,6 +378,7 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         | Fact::OperatorDeletes { pod }
         | Fact::PodCompleted { pod }
         | Fact::TaskKilled { pod, .. }
+        | Fact::SlowPull { pod, .. }
         | Fact::Evicted { pod } => put(&[names.pod(pod).0]),
         Fact::PodPreempted { pod, by } => put(&[names.pod(pod).0, names.pod(by).0]),
         Fact::PodBound { pod, node } => put(&[names.pod(pod).0, names.node(node).0]),
@@ -416,6 +421,7 @@ fn encode_event(fact: &Fact, names: &impl StableNames, words: &mut [u64; 6]) -> 
         Fact::RequestsLost { .. } | Fact::Exposed { .. } | Fact::ExposureBegan { .. } | Fact::ExposureEnded { .. } => {
             encode_request_loss_event(fact, names, words)
         }
+        Fact::AppServes { .. } | Fact::AppWaits { .. } => encode_app_event(fact, names, words),
         Fact::AppQuorumIs { .. } | Fact::AppLeaderIs { .. } | Fact::EvictionDenied { .. } => {
             encode_app_event(fact, names, words)
         }

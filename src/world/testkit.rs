@@ -178,6 +178,7 @@ pub(crate) fn small_spec() -> Spec {
         counted: Default::default(),
         operators: Default::default(),
         network: Default::default(),
+        needs: Default::default(),
         revisions: Default::default(),
         new_node_errors: Default::default(),
         has_window: false,
@@ -277,7 +278,6 @@ fn web_workload() -> AppSpec {
         also_selects: Vec::new(),
         selected_by: Vec::new(),
         pdb_jobs: Vec::new(),
-        balancer_controller: None,
         announcement: None,
     }
 }

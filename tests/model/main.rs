@@ -49,6 +49,7 @@ mod limits;
 mod live_dumps;
 mod managed_planes;
 mod manifests;
+mod needs;
 mod operators;
 mod pins;
 mod platforms;

@@ -3,6 +3,7 @@
 
 use super::values::{AppKind, DurationValue};
 use crate::config::{Table, Value};
+use crate::world::spec::needs::NeedStep;
 
 /// A pool of identical nodes: `[[node_pool]]` in TOML.
 ///
@@ -198,6 +199,23 @@ impl App {
     /// Adds a group of clients that send requests to this workload, replacing any earlier group with the same name.
     pub fn traffic(mut self, group: Traffic) -> App {
         self.traffic.push((group.name, group.table));
+        self
+    }
+    /// Makes `step` wait while the workload called `other` has no serving pod. For [`NeedStep::Serve`], requests fail.
+    ///
+    /// ```
+    /// use rollproof::{App, NeedStep};
+    ///
+    /// let web = App::new("web").needs(NeedStep::Pull, "registry").needs(NeedStep::Serve, "files");
+    /// ```
+    pub fn needs(mut self, step: NeedStep, other: &str) -> App {
+        if step == NeedStep::Register {
+            return self.with_toml_key("balancer_controller", other);
+        }
+        let needs = self.table.ensure_table("needs");
+        let known = needs.get(step.key()).and_then(Value::as_array).into_iter().flatten().cloned();
+        let names = Value::array(known.chain([other.into()]));
+        needs.set(step.key(), names);
         self
     }
     fn with_pdb(self, key: &str, pods: impl Into<Value>) -> App {

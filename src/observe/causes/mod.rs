@@ -51,7 +51,7 @@ fn event_subject(fact: &Fact) -> EventSubject {
         Fact::Evicted { pod } | Fact::EvictionRefused { pod, .. } | Fact::PodPreempted { pod, .. } => Pod(pod),
         Fact::PodDeleting { pod } | Fact::PodTerminating { pod } | Fact::PodKilled { pod } => Pod(pod),
         Fact::PodExited { pod } | Fact::PodSilent { pod } | Fact::PodGone { pod } => Pod(pod),
-        Fact::PodCompleted { pod } => Pod(pod),
+        Fact::PodCompleted { pod } | Fact::SlowPull { pod, .. } => Pod(pod),
         Fact::TaskKilled { .. } => NoEffect,
         Fact::MachineLaunched { node } | Fact::MachineUp { node } => Node(node),
         Fact::MachineStopping { node } | Fact::MachineOff { node } => Node(node),
@@ -65,6 +65,7 @@ fn event_subject(fact: &Fact) -> EventSubject {
         Fact::RulesProgrammed { app, .. } | Fact::RouterFollows { app, .. } => EndpointPropagation(app),
         Fact::AppScaled { app, .. } | Fact::RolloutStalled { app } | Fact::RolloutIs { app, .. } => App(app),
         Fact::AppQuorumIs { app, .. } | Fact::AppLeaderIs { app, .. } => App(app),
+        Fact::AppServes { app, .. } | Fact::AppWaits { app, .. } => App(app),
         Fact::PodInSync { pod } | Fact::EvictionDenied { pod, .. } | Fact::OperatorDeletes { pod } => Pod(pod),
         Fact::StepBegan { unit, .. } => UpgradeStep(unit),
         Fact::ClientServed { client, .. } => match client {

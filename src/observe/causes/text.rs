@@ -93,6 +93,8 @@ fn describe_pod_event(fact: &Fact, names: &DisplayNames) -> Option<String> {
             format!("pod {} is stuck: it requests an API version that is no longer served", name(pod))
         }
         Fact::PullFailed { pod } => format!("pod {} failed to pull its image", name(pod)),
+        Fact::SlowPull { pod, is_done: false } => format!("pod {} began to pull its image", name(pod)),
+        Fact::SlowPull { pod, is_done: true } => format!("pod {} has pulled its image", name(pod)),
         Fact::PodReady { pod, ready: true } => format!("pod {} became Ready", name(pod)),
         Fact::PodReady { pod, ready: false } => format!("pod {} is no longer Ready", name(pod)),
         Fact::PodDeleting { pod } => format!("pod {} began terminating", name(pod)),
@@ -264,6 +266,11 @@ fn describe_operator_event(fact: &Fact, names: &DisplayNames) -> Option<String> 
         Fact::AppLeaderIs { app, leader: None } => format!("{} has no leader", workload_name(names, app)),
         Fact::AppLeaderIs { app, leader: Some(pod) } => {
             format!("pod {} is the leader of {}", pod_name(names, pod), workload_name(names, app))
+        }
+        Fact::AppServes { app, serves: false } => format!("{} no longer serves", workload_name(names, app)),
+        Fact::AppServes { app, serves: true } => format!("{} serves again", workload_name(names, app)),
+        Fact::AppWaits { app, step, target } => {
+            format!("{} cannot {} without {}", workload_name(names, app), step.phrase(), workload_name(names, target))
         }
         Fact::PodInSync { pod } => format!("pod {} has caught up", pod_name(names, pod)),
         Fact::EvictionDenied { pod, webhook } => {

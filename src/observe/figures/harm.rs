@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::RunStatistics;
 use super::covered::IntervalUnion;
+use super::waits::NeedWaits;
 use crate::base::{IdVec, Span, Time, VecMap};
 use crate::observe::ObservedEvent;
 use crate::world::cluster::World;
@@ -16,6 +17,7 @@ use crate::world::messages::fact::{Fact, LossCause};
 use crate::world::spec::Spec;
 use crate::world::spec::traffic::Connections;
 use crate::world::store::Store;
+use crate::world::tables::serving::ServingTable;
 use crate::world::traffic::Traffic;
 
 /// The failures whose culprit depends on which workloads have Ready pods at the time.
@@ -51,7 +53,10 @@ pub(crate) enum RequestFailureSymptom {
 pub(crate) enum PodStartupStage {
     Creation,
     Scheduling,
+    /// Until the container runs, apart from a slow pull.
     VolumesAndImage,
+    /// An image pull that is traced because it is slow.
+    Pull,
     ProcessStartup,
     Readiness,
 }
@@ -238,6 +243,7 @@ pub(crate) struct WorkloadImpactTracker {
     is_starting: IdVec<PodId, bool>,
     /// The pods that got SIGKILL while they were terminating.
     killed: BTreeSet<PodId>,
+    pub(crate) waits: NeedWaits,
     last_preempted: Option<PodId>,
     pdb_violations: u64,
 }
@@ -250,11 +256,13 @@ pub(crate) struct RunState<'a> {
     pub(crate) store: &'a Store,
     pub(crate) statistics: &'a RunStatistics,
     pub(crate) traffic: &'a Traffic,
+    serving: &'a ServingTable,
 }
 
 impl<'a> RunState<'a> {
     pub(crate) fn new(world: &'a World, statistics: &'a RunStatistics) -> RunState<'a> {
-        RunState { spec: world.spec(), store: world.store(), statistics, traffic: world.traffic() }
+        let serving = world.serving();
+        RunState { spec: world.spec(), store: world.store(), statistics, traffic: world.traffic(), serving }
     }
 
     fn has_ready_pod(&self, service: AppId) -> bool {
@@ -306,6 +314,7 @@ impl WorkloadImpactTracker {
             Fact::PodKilled { pod } if !state.store.pods().now(pod).is_live() => {
                 self.killed.insert(pod);
             }
+            Fact::AppServes { .. } | Fact::AppWaits { .. } => self.waits.observe(trace_event),
             Fact::PodExited { pod } => *self.is_starting.entry(pod, false) = false,
             fact => {
                 if let Some((pod, stage)) = completed_startup_stage(fact) {
@@ -395,6 +404,10 @@ impl WorkloadImpactTracker {
         let clients = &state.spec.groups[group];
         let entry = clients.via.unwrap_or(clients.app);
         let owner = pod.map(|pod| state.store.pods().app(pod));
+        let failing = owner.filter(|_| loss == LossCause::ServerError);
+        if let Some(lacked) = failing.and_then(|app| state.serving.lacked_by(&state.spec.needs, clients, app)) {
+            return (lacked, RequestFailureSymptom::NoEndpoints);
+        }
         let is_cached = clients.dns_cache_settings().is_some() && state.has_ready_pod(entry);
         let lacks_container = |pod| {
             let app = state.store.pods().app(pod);
@@ -503,6 +516,8 @@ pub(crate) fn completed_startup_stage(fact: Fact) -> Option<(PodId, PodStartupSt
         Fact::PodCreated { pod } => Some((pod, PodStartupStage::Creation)),
         Fact::PodBound { pod, .. } => Some((pod, PodStartupStage::Scheduling)),
         Fact::PodStarted { pod } | Fact::PodRestarted { pod } => Some((pod, PodStartupStage::VolumesAndImage)),
+        Fact::SlowPull { pod, is_done: false } => Some((pod, PodStartupStage::VolumesAndImage)),
+        Fact::SlowPull { pod, is_done: true } => Some((pod, PodStartupStage::Pull)),
         Fact::PodListens { pod } => Some((pod, PodStartupStage::ProcessStartup)),
         Fact::PodReady { pod, ready: true } => Some((pod, PodStartupStage::Readiness)),
         _ => None,

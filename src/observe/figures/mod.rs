@@ -11,6 +11,7 @@ mod probed;
 mod removals;
 mod replacements;
 pub(crate) mod tasks;
+pub(crate) mod waits;
 
 use std::sync::Arc;
 

@@ -44,8 +44,8 @@ impl Sharing {
         let node_agents = spec.apps.entries().filter(|(_, app)| app.is_kube_proxy || app.is_cni).map(|(id, _)| id);
         let proxies = spec.groups.iter().filter_map(|group| group.via);
         let webhooks = spec.webhooks.iter().map(|webhook| webhook.app);
-        let controllers = spec.apps.iter().filter_map(|app| app.balancer_controller);
-        let servers = spec.network.dns_apps.iter().copied().chain(controllers);
+        let needed = spec.needs.all().iter().map(|need| need.target);
+        let servers = spec.network.dns_apps.iter().copied().chain(needed);
         let mut solitary = IdSet::default();
         for app in node_agents.chain(proxies).chain(webhooks).chain(servers) {
             solitary.set_membership(app, true);

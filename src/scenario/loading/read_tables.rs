@@ -259,6 +259,7 @@ fn base_spec(
         counted: ctx.counted.clone(),
         operators: Default::default(),
         network: Default::default(),
+        needs: Default::default(),
         revisions: Default::default(),
         new_node_errors: Ratio::ZERO,
         has_window: false,
@@ -439,6 +440,7 @@ impl<'a> ReadContext<'a> {
         spec.layout = Arc::new(layout);
         spec.probes = probe::read_synthetic_probes(self, &reader.get(keys::PROBE), spec);
         services::resolve(apps, spec, self.problems);
+        crate::scenario::workload::needs::resolve(apps, spec, self.problems);
     }
 
     /// Settles who runs the control plane and how, and adds the pool of an external etcd.

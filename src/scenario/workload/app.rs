@@ -559,7 +559,6 @@ fn build_workload_spec(name: String, fields: &TableValues) -> AppSpec {
         also_selects: Vec::new(),
         selected_by: Vec::new(),
         pdb_jobs: Vec::new(),
-        balancer_controller: None,
         announcement: None,
     }
 }

@@ -1,6 +1,7 @@
 //! Setting definitions for `[app.NAME]`, its container probes, and its `volume`, `sidecar`, `hpa` and `flaw` tables.
 
 use super::containers::{APPLICATION_TABLE, CONTAINER_TABLE};
+use super::needs::NEED_KEYS;
 use super::network_records::{L2_ANNOUNCEMENT_PRESETS, SERVE_AFTER_SIGTERM_TABLE, SERVICE_OPTIONS_TABLE};
 use super::operators::{REPLICATION_TOML_TABLE, WORKLOAD_OPERATOR_TOML_TABLE};
 use super::pdb::PDB_TABLE;
@@ -74,6 +75,11 @@ keys! { pub(crate) static WORKLOAD_KEYS = [
     BALANCER_CONTROLLER = optional("balancer_controller", Shape::Text).about(
         "The workload whose leader changes the targets of `load_balancer` and opens readiness gates, such as the AWS \
          Load Balancer Controller. If omitted, there always is a leader.",
+    ),
+    NEEDS = optional("needs", Shape::Keys(NEED_KEYS)).about(
+        "The workloads that this one needs without calling them, such as its storage. `pull`, `start`, `serve`, \
+         `stop` and `fail_over` each have a list of names. While one of those has no serving pod, that step waits, \
+         or for `serve`, requests fail.",
     ),
     L2_ANNOUNCEMENT: Presets = preset_or_none("l2_announcement", &L2_ANNOUNCEMENT_PRESETS),
     READINESS: Nested = table_or_none("readiness", &CONTAINER_PROBE_TABLE),

@@ -6,6 +6,7 @@ pub(super) mod app;
 pub(super) mod app_records;
 mod containers;
 pub(super) mod count;
+pub(super) mod needs;
 pub(super) mod network;
 pub(super) mod network_records;
 pub(crate) mod objects;

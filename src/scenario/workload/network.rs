@@ -41,6 +41,7 @@ impl<'a> ParsedAnnouncement<'a> {
         spec.is_node_local = service.get(keys::INTERNAL_TRAFFIC_POLICY) == "Local";
         let speaker = ctx.read_and_record(reader, app_records::L2_SPEAKER);
         let balancer_controller = ctx.read_and_record(reader, app_records::BALANCER_CONTROLLER);
+        let needs = super::needs::read(ctx, reader);
         let also_selects = ctx.read_and_record(reader, app_records::ALSO_SELECTS);
         spec.lameduck = (!duration.is_zero()).then_some(Lameduck { duration, fails_readiness });
         ParsedAnnouncement {
@@ -48,6 +49,7 @@ impl<'a> ParsedAnnouncement<'a> {
             announcement: None,
             speaker,
             balancer_controller,
+            needs,
             also_selects,
         }
     }
@@ -152,25 +154,8 @@ pub(crate) fn resolve(apps: &[ParsedWorkload<'_>], spec: &mut Spec, problems: &D
             }
             _ => {}
         }
-        spec.apps[id].balancer_controller = resolve_balancer_controller(app, apps, problems);
         spec.apps[id].announcement = resolve_l2_announcement(app, apps, problems);
     }
-}
-
-fn resolve_balancer_controller(
-    app: &ParsedWorkload<'_>,
-    apps: &[ParsedWorkload<'_>],
-    problems: &Diagnostics,
-) -> Option<AppId> {
-    let item = &app.network.balancer_controller;
-    let names = apps.iter().map(|app| app.spec.name.as_str());
-    let controller = resolve_name(problems, item, item.string()?, "workload", names)?;
-    if app.spec.balancer.is_none() || app.network.has_l2_announcement() {
-        let message = format!("`{}` has no effect without a load balancer", item.path());
-        problems.report(Diagnostic::warning(code::NO_EFFECT, message, item.place()));
-        return None;
-    }
-    Some(AppId::from_index(controller))
 }
 
 fn check_single_kube_proxy(plugin: &ParsedWorkload<'_>, apps: &[ParsedWorkload<'_>], problems: &Diagnostics) {

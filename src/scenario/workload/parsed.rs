@@ -7,6 +7,7 @@ use crate::config::{InputLocation, Item, SettingValues};
 use crate::scenario::platform::layout::pods::ParsedPodPlacement;
 use crate::scenario::settings::section::TableValues;
 use crate::world::spec::app::{AppSpec, PdbRule, UnhealthyEviction};
+use crate::world::spec::needs::NeedStep;
 use crate::world::spec::network::L2Announcement;
 use crate::world::spec::operators::{CustomResource, OperatorPdbPolicy};
 use crate::world::spec::role::WorkloadRole;
@@ -56,6 +57,8 @@ pub(crate) struct ParsedAnnouncement<'a> {
     pub(super) announcement: Option<L2Announcement>,
     pub(super) speaker: Item<'a>,
     pub(super) balancer_controller: Item<'a>,
+    /// The lists of names in `needs`.
+    pub(super) needs: Vec<(NeedStep, Item<'a>)>,
     pub(super) also_selects: Item<'a>,
 }
 

@@ -8,6 +8,7 @@ mod containers;
 mod cutover;
 mod drains;
 pub(super) mod limits;
+mod needs;
 mod network;
 pub(super) mod operators;
 mod preflight;
@@ -35,6 +36,7 @@ use rule::{Check, Fix, Help, Hit, Property, RootCause, Rule, Signal};
 pub(super) static TABLE: &[&[Rule]] = &[
     drains::RULES,
     availability::RULES,
+    needs::RULES,
     tasks::RULES,
     rollback::RULES,
     cutover::RULES,
@@ -171,7 +173,7 @@ impl Rule {
         if remedy.manual_steps.is_empty() {
             remedy.manual_steps.clone_from(&remedy.words);
         }
-        if let Some(app) = app {
+        if let Some(app) = app.filter(|_| !self.properties.contains(&Property::FixedInAnother)) {
             remedy = index.adapt_to_gaps(app, remedy, self.severity != Some(Severity::Errors));
             remedy = index.adapt_to_operator(app, remedy);
         }

@@ -74,6 +74,8 @@ pub(crate) enum Property {
     FollowsWebhook,
     /// It remains when such a webhook is fixed.
     OutlastsWebhook,
+    /// Its remedy changes other workloads, so this one's operator and gaps do not restrict it.
+    FixedInAnother,
 }
 
 impl Rule {

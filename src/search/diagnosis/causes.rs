@@ -1,6 +1,6 @@
 //! Chooses the root cause of a workload's problem, from the evidence of one run and the workload's settings.
 
-use super::operators;
+use super::{needs, operators};
 use crate::base::{Collect, Span};
 use crate::observe::ObservedEvent;
 use crate::observe::figures::harm::{RequestFailureSymptom, UnreadyPeriod};
@@ -81,6 +81,9 @@ pub(super) fn blocking_cause(
     }
     if at_stop.webhook_denies_evictions {
         return Some(RootCause::EvictionDenied);
+    }
+    if needs::cannot_stop(&outcome.problems[&app]) {
+        return Some(RootCause::NeedDown);
     }
     if index.has_operator_pdb(app)
         && pdbs_block

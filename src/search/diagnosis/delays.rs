@@ -59,7 +59,7 @@ fn prolongs(stage: PodStartupStage, measure: Option<Measure>) -> bool {
 const fn next_stage(stage: PodStartupStage) -> Option<PodStartupStage> {
     match stage {
         PodStartupStage::Creation => Some(PodStartupStage::Scheduling),
-        PodStartupStage::Scheduling => Some(PodStartupStage::VolumesAndImage),
+        PodStartupStage::Scheduling | PodStartupStage::Pull => Some(PodStartupStage::VolumesAndImage),
         PodStartupStage::VolumesAndImage => Some(PodStartupStage::ProcessStartup),
         PodStartupStage::ProcessStartup => Some(PodStartupStage::Readiness),
         PodStartupStage::Readiness => None,

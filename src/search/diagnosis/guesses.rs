@@ -30,6 +30,7 @@ pub(in crate::search) fn suspects(index: &ScenarioIndex<'_>, problem: &Diagnosed
 fn harm_of<'a>(index: &'a ScenarioIndex<'_>, app: AppId, problem: &'a DiagnosedProblem) -> Harm<'a> {
     let evidence = &problem.evidence;
     let wait = unserved_period(problem).and_then(|down| down.slowest_startup_stage());
+    let wait = wait.filter(|_| super::needs::wait_of(problem).is_none());
     let is_forced =
         wait.is_some_and(|(stage, time)| stage == PodStartupStage::VolumesAndImage && time >= FORCED_DETACH_TIMEOUT);
     Harm {

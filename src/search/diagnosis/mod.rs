@@ -10,6 +10,7 @@ mod delays;
 pub(crate) mod explain;
 pub(super) mod guesses;
 mod location;
+mod needs;
 mod operators;
 mod preflight;
 pub(crate) mod problems;

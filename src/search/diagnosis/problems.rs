@@ -8,7 +8,7 @@ use super::causes::{
     hides_single_replica, is_scaled_to_zero, no_endpoints_cause, permanent_pdb_block_cause, unavailability_cause,
 };
 use super::runbook::{self, ResponsibleRunbookLine};
-use super::{operators, preflight, tasks};
+use super::{needs, operators, preflight, tasks};
 use crate::base::{Collect, DynSort};
 use crate::observe::figures::harm::RequestFailureSymptom;
 use crate::observe::{ObservedEvent, invariants};
@@ -203,6 +203,7 @@ fn diagnose(index: &ScenarioIndex<'_>, outcome: &Outcome, blame: &Blame<'_>) -> 
         problems.push(DiagnosedProblem { accepted: true, ..cluster_problem(index, outcome, blame, reason) });
     }
     for problem in &mut problems {
+        needs::blame(index, problem);
         runbook::blame_taint(problem, &outcome.upgrade);
         runbook::blame_probe(index, problem, outcome);
         problem.runbook = ResponsibleRunbookLine::find(index, problem, &outcome.upgrade);

@@ -24,6 +24,7 @@ use crate::sim::result::outcome::PREFLIGHT;
 use crate::sim::result::trigger::Repeats;
 use crate::world::behaviour::preflight::PreflightRule::DataLoss;
 use crate::world::ids::AppId;
+use crate::world::spec::app::ORDINARY_WAIT;
 use crate::world::spec::pace::FORCED_DETACH_TIMEOUT;
 use crate::world::spec::role::WorkloadRole;
 use crate::world::spec::traffic::ClientPlacement;
@@ -287,7 +288,10 @@ pub(super) fn unserved_period(problem: &DiagnosedProblem) -> Option<&UnreadyPeri
 pub(super) fn problem_start_event(problem: &DiagnosedProblem) -> Option<ObservedEvent> {
     let evidence = &problem.evidence;
     match problem.severity {
-        Severity::Blocks => evidence.at_stop.first_refused_eviction.or(evidence.pdb_violation),
+        Severity::Blocks => {
+            let waited = super::needs::wait_of(problem).map(|wait| wait.start_event);
+            first_some([evidence.at_stop.first_refused_eviction, evidence.pdb_violation, waited])
+        }
         Severity::Outage | Severity::Errors => {
             let quorum_loss = evidence.quorum_loss.map(|(state, _)| state.trace_event);
             first_some([
@@ -373,6 +377,7 @@ fn problem_details(index: &ScenarioIndex<'_>, app: AppId, problem: &DiagnosedPro
         return Some(details.to_owned());
     }
     let own = (problem.causes.first()?.rule().details)(index, app);
+    let own = sentences([own, super::needs::wait_of(problem).map(|wait| super::needs::describe(index, wait))]);
     let details = match (own.or_else(|| super::operators::quorum_details(index, app, problem)), pending) {
         (Some(details), Some(pending)) => Some(format!("{details} {pending}")),
         (Some(details), None) | (None, Some(details)) => Some(details),
@@ -407,8 +412,6 @@ pub(super) fn sentences(parts: impl IntoIterator<Item = Option<String>>) -> Opti
 
 /// What the pod that ended an outage was waiting for during most of that outage.
 fn describe_longest_wait(index: &ScenarioIndex<'_>, app: AppId, downtime: &UnreadyPeriod) -> Option<String> {
-    /// A wait up to this long is part of any start, and explains nothing. An estimate.
-    const ORDINARY_WAIT: Span = Span::secs(15);
     let longest = downtime.slowest_startup_stage().filter(|(_, span)| *span > ORDINARY_WAIT);
     let (stage, span) = longest.filter(|_| !downtime.was_readiness_failure_only())?;
     Some(describe_wait(index, app, stage, span))
@@ -429,6 +432,7 @@ pub(super) fn describe_wait(index: &ScenarioIndex<'_>, app: AppId, stage: PodSta
         }
         PodStartupStage::VolumesAndImage if attaches => "for its volume to move to the new node",
         PodStartupStage::VolumesAndImage => "for its image and container",
+        PodStartupStage::Pull => "for its image to be pulled",
         PodStartupStage::ProcessStartup => "for its process to start listening",
         PodStartupStage::Readiness => "for its readiness probe",
     };

@@ -81,7 +81,6 @@ fn without_details(spec: &Spec) -> Spec {
         app.also_selects.clear();
         app.selected_by.clear();
         app.pdb_jobs.clear();
-        app.balancer_controller = None;
         app.announcement = None;
         if let Some(volume) = &mut app.volume {
             volume.is_regional = false;

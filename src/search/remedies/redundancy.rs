@@ -1,11 +1,14 @@
 //! Suggests the replicas and PodDisruptionBudgets that keep a Service available.
 
+use super::Remedy;
 use super::change::SettingChange;
 use super::scenario_index::ScenarioIndex;
 use super::workload_change::ManifestChange;
 use crate::base::Collect;
+use crate::base::words::listed;
 use crate::world::ids::AppId;
 use crate::world::spec::app::{PdbSpec, PodController};
+use crate::world::spec::needs::NeedStep;
 
 impl ScenarioIndex<'_> {
     /// The changes to replica counts and PDBs with which a drain leaves a pod of the workload's Service Ready.
@@ -20,6 +23,23 @@ impl ScenarioIndex<'_> {
             changes.extend(self.inline_pdb_change(app, Some(own)));
         }
         changes
+    }
+
+    /// Keeps a pod serving of each workload that `app` needs.
+    pub(crate) fn need_remedy(&self, app: AppId) -> Remedy {
+        let needs = self.scenario.spec.needs.of(app).iter().filter(|need| need.step != NeedStep::Register);
+        let targets = needs.clone().map(|need| need.target).collect_set();
+        let mut remedy = Remedy::default();
+        for &target in targets.iter().filter(|target| self.can_lose_all_pods(**target)) {
+            let own = Remedy::default().with_best_practice_changes(self.redundancy_changes(target));
+            let own = self.adapt_to_operator(target, self.adapt_to_gaps(target, own, false));
+            remedy = remedy.with_best_practice_changes(self.for_peer(target, own.best_practices));
+        }
+        let names = targets.iter().map(|target| self.scenario.workload_object_name(*target).qualified()).collect_vec();
+        let has = |step| needs.clone().any(|need| need.step == step);
+        let registry = if has(NeedStep::Pull) { ", or pull the image from outside the cluster" } else { "" };
+        let storage = if has(NeedStep::Stop) { ", or use a storage class from outside the cluster" } else { "" };
+        remedy.in_words(format!("keep a pod of {} serving{registry}{storage}", listed(&names)))
     }
 
     /// Raises the workload to at least `replicas`. The workloads that share a Service with it split the traffic by

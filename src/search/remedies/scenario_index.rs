@@ -10,6 +10,7 @@ use crate::sim::result::downtime::raise;
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 use crate::world::spec::app::{AppSpec, OnSigterm, PdbSpec, PodController, slowest};
+use crate::world::spec::needs::NeedStep;
 use crate::world::spec::role::WorkloadRole;
 
 /// A scenario with an index of each workload's PodDisruptionBudgets, clients and assumed values.
@@ -89,7 +90,7 @@ impl<'p> ScenarioIndex<'p> {
 
     /// The workload whose leader changes the targets of this one's load balancer.
     pub(crate) fn balancer_controller(&self, app: AppId) -> Option<AppId> {
-        self.app(app).balancer_controller
+        self.scenario.spec.needs.targets(app, NeedStep::Register).next()
     }
 
     pub(crate) fn balancer_preset(&self, app: AppId) -> Option<&'p str> {

@@ -108,7 +108,8 @@ fn timing_dependent(scenario: &Scenario) -> VecSet<AppId> {
     let webhooks = spec.webhooks.iter().map(|webhook| webhook.app).collect_set();
     let is_at_stake = |app: &AppId| {
         let is_served = spec.services(*app).any(|service| index.has_clients(service));
-        let is_needed = is_served || webhooks.contains(app) || spec.operators.replicated_app_of(*app).is_some();
+        let is_awaited = webhooks.contains(app) || spec.needs.watched().contains(app);
+        let is_needed = is_served || is_awaited || spec.operators.replicated_app_of(*app).is_some();
         let is_exposed = is_needed && unprotected.contains(app) || is_served && index.has_little_margin(*app);
         watch.contains(*app) || is_exposed && !index.policy.exempts(*app, Severity::Outage)
     };

@@ -226,8 +226,8 @@ fn peers(scenario: &Scenario) -> VecMap<String, VecSet<String>> {
     peers
 }
 
-/// Pairs of a workload and one that it depends on: through a PodDisruptionBudget, a Service, a request, a scheduling
-/// rule, or because the other one serves DNS or a webhook.
+/// Pairs of a workload and one that it depends on: through a PodDisruptionBudget, a Service, a request, a need, a
+/// scheduling rule, or because the other one serves DNS or a webhook.
 fn dependencies(scenario: &Scenario) -> VecSet<(AppId, AppId)> {
     let spec = &scenario.spec;
     let mut pairs = VecSet::new();
@@ -242,7 +242,7 @@ fn dependencies(scenario: &Scenario) -> VecSet<(AppId, AppId)> {
             pairs.insert((caller, group.app));
         }
     }
-    pairs.extend(scenario.spec.balancer_controllers());
+    pairs.extend(spec.needs.all().iter().map(|need| (need.app, need.target)));
     let webhooks = spec.webhooks.iter().map(|webhook| webhook.app);
     let shared = webhooks.chain(scenario.spec.network.dns_apps.iter().copied()).collect_set();
     for app in spec.apps.ids() {

@@ -35,8 +35,9 @@ pub(crate) fn workload_classes(spec: &Spec) -> IdVec<AppId, u32> {
     for app in revised.chain(budgets.chain(spec.revisions.budgets()).flat_map(|budget| budget.apps.clone())) {
         traits[app].insert(format!("{app:?}"));
     }
-    for (_, controller) in spec.balancer_controllers() {
-        traits[controller].insert(format!("{controller:?}"));
+    for need in spec.needs.all() {
+        traits[need.app].insert(format!("{:?} {:?}", need.step, need.target));
+        traits[need.target].insert(format!("{:?}", need.target));
     }
     let mut known = BTreeMap::new();
     let number = |app: AppId| {

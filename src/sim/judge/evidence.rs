@@ -37,6 +37,7 @@ pub(in crate::sim) fn collect_workload_problems(
             all.entry(app).or_default().ready_pods_if_unavailable = Some(run.statistics.apps[app].healthy);
         }
     }
+    let waits = harms.waits.by_workload(world.now());
     record_dns_delays(run, &mut all);
     for (app, kills) in &run.statistics.killed_tasks.by_workload {
         all.entry(*app).or_default().kills = Some(*kills);
@@ -61,6 +62,7 @@ pub(in crate::sim) fn collect_workload_problems(
         }
     }
     for (app, evidence) in all.iter_mut() {
+        evidence.need_wait = waits.get(app).copied();
         evidence.scaled_to = availability::scaled_by_hand(&run.statistics, spec, *app).map(|(replicas, _)| replicas);
         evidence.leaderless = failover_behind(run, *app, evidence);
         evidence.follows_api_failure = follows_api_failure(run, evidence);

@@ -128,7 +128,6 @@ fn adopt_template(app: AppId, state: &RevisedState, spec: &mut Spec) {
         also_selects: own.also_selects,
         selected_by: own.selected_by,
         balancer: own.balancer,
-        balancer_controller: own.balancer_controller,
         announcement: own.announcement,
         router: own.router,
         ..spec.apps[state.template].clone()

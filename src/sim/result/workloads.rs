@@ -8,6 +8,7 @@ use crate::observe::figures::applications::QuorumState;
 use crate::observe::figures::failovers::ControlPlaneFailover;
 use crate::observe::figures::harm::{RequestFailureSymptom, RiskWindow, UnreadyPeriod};
 use crate::observe::figures::tasks::Kills;
+use crate::observe::figures::waits::NeedWait;
 use crate::scenario::caveats::accepted::Severity;
 use crate::scenario::loading::load::Scenario;
 use crate::world::ids::{AppId, FaultId, GroupId};
@@ -72,6 +73,8 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) is_over_quota: bool,
     /// The backend of a webhook that rejects the workload's missing pods at the end of the run, because it is down.
     pub(crate) rejected_by: Option<AppId>,
+    /// The workload's main wait for another that it needs.
+    pub(crate) need_wait: Option<NeedWait>,
     /// The workload's state, such as being held by a PDB, when an incomplete upgrade ended. All unset if it completed.
     pub(crate) at_stop: WorkloadStateAtRunEnd,
     pub(crate) delayed_queries: ConntrackDnsDelayDuration,

@@ -110,6 +110,7 @@ impl World {
         world.connect_clients();
         world.start_components();
         world.start_kubernetes_operators();
+        world.recheck_needs();
         world.apply_damage();
         Ok(world)
     }

@@ -82,6 +82,9 @@ impl World {
                 if self.operators.is_some() {
                     self.reconcile_affected_apps();
                 }
+                if let Change::Endpoints { app, .. } = change {
+                    self.recheck_needs_for(*app);
+                }
                 Ok(())
             }
             Err(error) => {

@@ -67,7 +67,7 @@ impl World {
         let mut placement: Placement = self.spec.apps.ids().flat_map(|app| self.bound_pods(app)).collect();
         let turns = self.upgrade_turns();
         while let Some(&app) = unpacked.first() {
-            let peers = self.spec.peers(app).into_iter().filter(|peer| unpacked.remove(peer));
+            let peers = self.spec.packed_with(app).into_iter().filter(|peer| unpacked.remove(peer));
             let mut bound: Vec<_> = peers.flat_map(|peer| self.bound_pods(peer)).collect();
             self.schedulers.pack(&mut bound, &turns, &mut ctx!(self));
             self.keep_reachable(app, &mut bound);

@@ -11,6 +11,7 @@ mod faults;
 mod inert_faults;
 mod initial_pods;
 mod instances;
+mod needs;
 mod notices;
 mod operators;
 mod processes;

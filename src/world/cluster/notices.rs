@@ -143,6 +143,7 @@ impl World {
             self.follow_stale_nodes(pod, app);
         }
         self.reconcile_app_of(app);
+        self.recheck_needs_for(app);
     }
 
     fn set_kube_proxy_pod_running(&mut self, pod: PodId, is_running: bool) {
@@ -202,6 +203,7 @@ impl World {
         self.balancers.node_changed(node, &mut ctx!(self));
         self.admit_target(node);
         self.reconcile_all_apps();
+        self.recheck_needs();
         self.changes.all();
     }
 

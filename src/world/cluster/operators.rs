@@ -108,6 +108,7 @@ impl World {
                 self.notify_watchers_of_write();
             }
         }
+        self.recheck_needs_for(self.spec.operators.applications[managed_app_index].app);
     }
 
     fn can_commit_writes(&self) -> bool {

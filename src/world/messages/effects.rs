@@ -12,6 +12,7 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::spec::Spec;
+use crate::world::spec::needs::NeedStep;
 use crate::world::store::Store;
 use crate::world::store::change::{ApiError, Change};
 use crate::world::store::history::Revision;
@@ -167,6 +168,13 @@ impl<'a> Ctx<'a> {
 }
 
 impl Ctx<'_> {
+    /// Whether the workload must wait with `step`, because one that it needs cannot serve. That is then traced.
+    #[inline]
+    pub(crate) fn waits(&mut self, app: AppId, step: NeedStep) -> bool {
+        let Some(lack) = self.serving.lack(&self.spec.needs, app, step) else { return false };
+        self.note(Fact::AppWaits { app, step, target: lack.target });
+        true
+    }
     /// Schedules `event` to occur after `span`.
     pub fn after(&mut self, span: Span, event: Event) {
         self.out.queue.push(self.now + span, event);

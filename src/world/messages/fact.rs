@@ -5,6 +5,7 @@ use crate::base::{Span, Time, Version};
 use crate::world::ids::{ActorId, AppId, FaultId, GroupId, MasterId, NodeId, PodId, PoolId, ProbeId, WebhookId};
 use crate::world::instance::LaunchFailure;
 use crate::world::messages::membership::Membership;
+use crate::world::spec::needs::NeedStep;
 use crate::world::store::change::ApiError;
 use crate::world::store::objects::{Component, Endpoint, NodeReady};
 use crate::world::tables::watch::ClientKind;
@@ -201,6 +202,8 @@ pub enum Fact {
     ApiMissed { pod: PodId },
     /// A pod's image pull failed because the registry returns errors.
     PullFailed { pod: PodId },
+    /// A pod began or finished an image pull that takes long enough to explain a delay. This is not part of the digest.
+    SlowPull { pod: PodId, is_done: bool },
     /// A pod's process started listening on its port.
     PodListens { pod: PodId },
     /// A pod's Ready condition changed in the API.
@@ -327,6 +330,10 @@ pub enum Fact {
     AppQuorumIs { app: AppId, up: u32, needed: u32, lagging: u32 },
     /// A replicated application has a new leader, or none.
     AppLeaderIs { app: AppId, leader: Option<PodId> },
+    /// A workload that others need has begun or ceased to serve.
+    AppServes { app: AppId, serves: bool },
+    /// A workload cannot take `step` until `target` serves.
+    AppWaits { app: AppId, step: NeedStep, target: AppId },
     /// A member of a replicated application has caught up with the others.
     PodInSync { pod: PodId },
     /// An admission webhook denied an eviction.

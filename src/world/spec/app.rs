@@ -431,13 +431,14 @@ pub struct AppSpec {
     pub(crate) selected_by: Vec<AppId>,
     /// The Jobs and CronJobs whose finished pods the workload's PodDisruptionBudget selects too.
     pub(crate) pdb_jobs: Vec<String>,
-    /// The workload whose leader changes the targets of this one's load balancer.
-    pub(crate) balancer_controller: Option<AppId>,
     pub(crate) announcement: Option<L2Announcement>,
 }
 
 /// The start-up time of a slow server, such as a JVM with a warm-up. An estimate.
 pub(crate) const SLOW_START_UP: Span = Span::secs(60);
+
+/// A wait up to this long is part of any start, and explains nothing. An estimate.
+pub(crate) const ORDINARY_WAIT: Span = Span::secs(15);
 
 /// The quantile (p99.9) that is taken as the worst case of a random delay that has no maximum.
 const WORST_CASE_QUANTILE: Ratio = Ratio::from_ppm(999_000);

@@ -2,6 +2,7 @@
 
 use super::Spec;
 use super::app::{AppSpec, PodController, ServiceKind, WorkloadKind};
+use super::needs::{Need, NeedStep};
 use super::traffic::{ClientGroupSpec, ClientPlacement};
 use crate::base::{Collect, IdSet, IdVec, Span, VecSet};
 use crate::engine::dist::Dist;
@@ -11,16 +12,18 @@ use crate::world::ids::AppId;
 type Links = IdVec<AppId, Vec<AppId>>;
 
 impl Spec {
-    /// The workloads that a test of `subjects` needs: their callers and proxies, what they call, the services of the
-    /// whole cluster, and all that is tied to any of those. `named` are kept too, but not their callers and calls.
+    /// The workloads that a test of `subjects` needs: their callers and proxies, what they call, what needs them, the
+    /// services of the whole cluster, and all that is tied to any of those. `named` are kept too, but not their
+    /// callers and calls.
     pub(crate) fn surroundings(&self, subjects: &VecSet<AppId>, named: &VecSet<AppId>) -> IdSet<AppId> {
         let served = subjects.iter().flat_map(|app| self.services(*app)).collect_set();
-        let is_client = |group: &&ClientGroupSpec| {
-            served.contains(&group.app) || group.via.is_some_and(|proxy| served.contains(&proxy))
-        };
+        let is_dependent = |need: &&Need| need.step != NeedStep::Register && served.contains(&need.target);
+        let dependents = self.needs.all().iter().filter(is_dependent).map(|need| need.app).collect_set();
+        let is_at_stake = |app: AppId| served.contains(&app) || dependents.contains(&app);
+        let is_client = |group: &&ClientGroupSpec| is_at_stake(group.app) || group.via.is_some_and(is_at_stake);
         let clients = self.groups.iter().filter(is_client).flat_map(ClientGroupSpec::workloads);
         let called = reach(subjects.iter().copied(), &self.calls());
-        let own = called.iter().chain(clients).chain(named.iter().copied());
+        let own = called.iter().chain(clients).chain(dependents.iter().copied()).chain(named.iter().copied());
         reach(own.chain(self.shared_services()), &self.ties())
     }
 
@@ -29,6 +32,7 @@ impl Spec {
         let groups = self.groups.iter().filter(|group| group.workloads().all(|app| kept.contains(app)));
         self.groups = groups.cloned().collect();
         self.budgets.retain(|budget| budget.apps.iter().all(|app| kept.contains(*app)));
+        self.needs.keep_only(kept);
         let operators = &mut self.operators;
         operators.applications.retain(|application| kept.contains(application.app));
         operators.application_index.clear();
@@ -69,7 +73,7 @@ impl Spec {
     }
 
     fn ties(&self) -> Links {
-        let mut links: Links = self.apps.ids().map(|app| self.needs(app)).collect();
+        let mut links: Links = self.apps.ids().map(|app| self.named_by(app)).collect();
         let applications = self.operators.applications.iter();
         let replicated = applications.clone().map(|application| application.workloads().collect_vec());
         let templates = self.layout.owners.iter().map(|(template, owner)| vec![*template, *owner]);
@@ -88,10 +92,10 @@ impl Spec {
     }
 
     /// The workloads that this one's own settings name.
-    fn needs(&self, app: AppId) -> Vec<AppId> {
+    fn named_by(&self, app: AppId) -> Vec<AppId> {
         let own = &self.apps[app];
         let mut needed = self.backends(app).chain(self.services(app)).chain(self.scheduled_against(app)).collect_vec();
-        needed.extend(own.balancer_controller);
+        needed.extend(self.needs.of(app).iter().map(|need| need.target));
         needed.extend(own.hpa.and_then(|hpa| hpa.metrics));
         needed.extend(own.announcement.and_then(|announcement| announcement.speaker));
         needed
@@ -128,7 +132,6 @@ impl AppSpec {
         self.task_time = None;
         self.service = ServiceKind::ClusterIp;
         self.balancer = None;
-        self.balancer_controller = None;
         self.announcement = None;
         // The time after which a run has stalled must not depend on whether a slow start was applied before this.
         self.start_up = Dist::Fixed(Span::ZERO);

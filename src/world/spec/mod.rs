@@ -7,6 +7,7 @@ pub(crate) mod controller_limits;
 pub(crate) mod counted;
 mod focus;
 pub(crate) mod layout;
+pub(crate) mod needs;
 pub(crate) mod network;
 pub(crate) mod node_edits;
 pub(crate) mod operator_keys;
@@ -29,6 +30,7 @@ use containers::Process;
 use controller_limits::ControllerLimits;
 use counted::CountedWorkloads;
 use layout::ClusterLayout;
+use needs::Needs;
 use network::NetworkSpec;
 use operators::OperatorManagedAppsSpec;
 use pace::PoolPace;
@@ -80,6 +82,7 @@ pub struct Spec {
     pub counted: CountedWorkloads,
     pub(crate) operators: OperatorManagedAppsSpec,
     pub(crate) network: NetworkSpec,
+    pub(crate) needs: Needs,
     pub(crate) revisions: Revisions,
     /// The share of requests that pods on nodes with the new image fail.
     pub(crate) new_node_errors: Ratio,

@@ -30,11 +30,6 @@ impl Spec {
     pub(crate) fn has_announcements(&self) -> bool {
         self.apps.iter().any(|app| app.announcement.is_some())
     }
-
-    /// Each workload whose load balancer has a controller, with that controller.
-    pub(crate) fn balancer_controllers(&self) -> impl Iterator<Item = (AppId, AppId)> {
-        self.apps.entries().filter_map(|(id, app)| Some((id, app.balancer_controller?)))
-    }
 }
 
 impl ClientGroupSpec {

@@ -31,9 +31,19 @@ impl Spec {
         self.services(app).flat_map(|service| self.backends(service)).collect_set()
     }
 
+    /// The workloads whose pods packing moves together with those of `app`: those of its Service and of its cycle of
+    /// needs. That includes `app`.
+    pub(crate) fn packed_with(&self, app: AppId) -> VecSet<AppId> {
+        let mut apps = self.peers(app);
+        if !self.needs.of(app).is_empty() {
+            apps.extend(self.needs.cycle(app).iter().map(|need| need.app));
+        }
+        apps
+    }
+
     /// Whether packing may move the workload's pods.
     pub(crate) fn can_pack(&self, app: AppId) -> bool {
-        let pods = self.peers(app).into_iter().map(|peer| self.apps[peer].replicas).sum();
+        let pods = self.packed_with(app).into_iter().map(|peer| self.apps[peer].replicas).sum();
         self.layout.can_pack(self, app, pods)
     }
 

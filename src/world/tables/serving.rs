@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use crate::base::IdVec;
-use crate::world::ids::PodId;
+use crate::world::ids::{AppId, PodId};
+use crate::world::spec::needs::{NeedStep, Needs};
+use crate::world::spec::traffic::ClientGroupSpec;
 
 /// How a pod's IP address responds to new and existing connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +28,16 @@ pub struct ServingTable {
     pods: IdVec<PodId, Serving>,
     /// The ingress controller pods that fail their readiness probe because they have no endpoints yet.
     unsynced: BTreeSet<PodId>,
+    /// The workloads that others need and that cannot serve now, in order.
+    pub(crate) lacks: Vec<Lack>,
+}
+
+/// A needed workload that cannot serve.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Lack {
+    pub(crate) target: AppId,
+    /// `target`, or the workload without which that cannot serve.
+    pub(crate) cause: AppId,
 }
 
 impl ServingTable {
@@ -40,6 +52,16 @@ impl ServingTable {
     /// Whether a kubelet probe of the pod would succeed: it accepts connections and answers.
     pub fn answers(&self, pod: PodId) -> bool {
         matches!(self.of(pod), Serving::Open | Serving::Leaving)
+    }
+    /// What keeps a workload from taking `step` now.
+    #[inline]
+    pub(crate) fn lack(&self, needs: &Needs, app: AppId, step: NeedStep) -> Option<Lack> {
+        self.lacks.iter().copied().find(|lack| needs.targets(app, step).any(|target| target == lack.target))
+    }
+    /// The workload for lack of which the requests of `clients` fail at a pod of `app`, or at their proxy.
+    pub(crate) fn lacked_by(&self, needs: &Needs, clients: &ClientGroupSpec, app: AppId) -> Option<AppId> {
+        let mut path = clients.via.into_iter().chain([app]);
+        path.find_map(|app| self.lack(needs, app, NeedStep::Serve)).map(|lack| lack.cause)
     }
     /// Whether the pod is an ingress controller that is not ready until its first endpoint sync.
     pub(crate) fn awaits_sync(&self, pod: PodId) -> bool {

@@ -10,7 +10,7 @@ use crate::scenario::guesses::row::Row;
 use crate::strategy::runbook::objects::ObjectKey;
 
 /// The keys whose values name workloads.
-const REFERENCES: [&str; 7] = ["apps", "also_selects", "via", "from", "of", "restricts", "concerns"];
+const REFERENCES: [&str; 8] = ["apps", "also_selects", "needs", "via", "from", "of", "restricts", "concerns"];
 
 #[derive(Debug)]
 pub(super) struct Snapshot {
@@ -29,7 +29,7 @@ impl Snapshot {
         let tables = root.ensure_table("app").entries.iter();
         let keys = tables.filter_map(|(name, app)| Some((name.name.clone(), object_of(app)?))).collect_vec();
         let names: BTreeMap<_, _> = keys.iter().map(|(name, key)| (name.clone(), name_of(key))).collect_plain();
-        adopt_table(&mut root, &names);
+        adopt_table(&mut root, false, &names);
 
         let mut apps = BTreeMap::new();
         let mut budgets = BTreeMap::new();
@@ -102,18 +102,18 @@ pub(super) fn is_same(one: Option<&Value>, other: Option<&Value>) -> bool {
 }
 
 /// Drops the locations, which are in no file of the scenario, and renames the workloads that the table refers to.
-fn adopt_table(table: &mut Table, names: &BTreeMap<String, String>) {
+fn adopt_table(table: &mut Table, is_reference: bool, names: &BTreeMap<String, String>) {
     table.place = InputLocation::Nowhere;
     for (key, value) in &mut table.entries {
         key.place = InputLocation::Nowhere;
-        adopt(value, REFERENCES.contains(&key.name.as_str()), names);
+        adopt(value, is_reference || REFERENCES.contains(&key.name.as_str()), names);
     }
 }
 
 fn adopt(value: &mut Value, is_reference: bool, names: &BTreeMap<String, String>) {
     value.place = InputLocation::Nowhere;
     if let Some(table) = value.as_table_mut() {
-        adopt_table(table, names);
+        adopt_table(table, is_reference, names);
     } else if let Some(items) = value.as_array_mut() {
         items.iter_mut().for_each(|item| adopt(item, is_reference, names));
     } else if let Some(text) = value.as_str().filter(|_| is_reference) {

@@ -8,6 +8,7 @@ use crate::world::ids::{AppId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
+use crate::world::spec::needs::NeedStep;
 use crate::world::spec::network::CONTROLLER_TAKEOVER;
 
 /// The `target` of the [`BalancerEvent::Settles`] with which an election ends. Its `app` is the controller.
@@ -26,15 +27,15 @@ pub(super) struct Leaders(BTreeMap<AppId, Lease>);
 
 impl Leaders {
     pub(super) fn begin(&mut self, ctx: &Ctx<'_>) {
-        for (_, controller) in ctx.spec.balancer_controllers() {
-            self.elect(controller, ctx);
+        for need in ctx.spec.needs.with_step(NeedStep::Register) {
+            self.elect(need.target, ctx);
         }
     }
 
     /// Whether the targets of this workload's load balancer can change now: its controller, if any, has a leader.
     pub(super) fn serve(&self, app: AppId, ctx: &Ctx<'_>) -> bool {
-        let controller = ctx.spec.apps[app].balancer_controller;
-        controller.is_none_or(|controller| matches!(self.0.get(&controller), Some(Lease::Held(_))))
+        let mut controllers = ctx.spec.needs.targets(app, NeedStep::Register);
+        controllers.all(|controller| matches!(self.0.get(&controller), Some(Lease::Held(_))))
     }
 
     pub(super) fn elect(&mut self, controller: AppId, ctx: &Ctx<'_>) {

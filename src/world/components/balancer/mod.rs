@@ -22,6 +22,7 @@ use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
 use crate::world::spec::app::{AppSpec, ExternalPolicy, ServiceBalancerSpec};
 use crate::world::spec::cluster::OnDown;
+use crate::world::spec::needs::{Need, NeedStep};
 use crate::world::store::change::Change;
 use crate::world::store::history::Revision;
 use crate::world::store::objects::{Endpoint, Phase, PodObject};
@@ -275,7 +276,7 @@ impl Balancers {
     /// Lets a controller's new leader make the changes that have waited for it.
     fn end_election(&mut self, controller: AppId, ctx: &mut Ctx<'_>) {
         self.leaders.elect(controller, ctx);
-        for (app, _) in ctx.spec.balancer_controllers().filter(|(_, own)| *own == controller) {
+        for Need { app, .. } in ctx.spec.needs.with_step(NeedStep::Register).filter(|it| it.target == controller) {
             let held = self.apps[app].as_mut().map(|balancer| std::mem::take(&mut balancer.held));
             self.sync_lb_targets(app, &held.unwrap_or_default(), ctx);
         }

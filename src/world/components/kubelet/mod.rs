@@ -12,6 +12,7 @@ mod containers;
 mod crash_loop;
 pub(crate) mod faults;
 pub(crate) mod lifecycle;
+mod needs;
 mod probes;
 mod probing;
 mod pulls;
@@ -37,6 +38,7 @@ use crate::world::ids::{AppId, ClientId, NodeId, PodId, PoolId};
 use crate::world::messages::effects::{ApiResult, Ctx, Notice};
 use crate::world::messages::event::Event;
 use crate::world::purpose::Purpose;
+use crate::world::spec::needs::NeedStep;
 use crate::world::store::ModifiedObject;
 use crate::world::store::history::Revision;
 use crate::world::store::objects::{Phase, PodObject};
@@ -177,6 +179,8 @@ pub(crate) struct Kubelets {
     /// When the last container of each terminating pod with several containers exits.
     last_exits: std::collections::BTreeMap<PodId, Time>,
     tasks: std::collections::BTreeMap<PodId, tasks::Task>,
+    /// The pods that wait for another workload, each with its step and the generation of its worker.
+    suspended: std::collections::BTreeMap<PodId, (NeedStep, u32)>,
 }
 
 impl Kubelets {
@@ -192,6 +196,7 @@ impl Kubelets {
             crash_faults: Vec::new(),
             last_exits: std::collections::BTreeMap::new(),
             tasks: std::collections::BTreeMap::new(),
+            suspended: std::collections::BTreeMap::new(),
         }
     }
 

@@ -10,6 +10,8 @@ use crate::world::ids::{AppId, NodeId, PodId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
+use crate::world::spec::app::{ORDINARY_WAIT, slowest};
+use crate::world::spec::needs::NeedStep;
 
 impl Kubelets {
     /// Sets the state of the image registry. A new slowdown factor does not affect pulls already in progress.
@@ -24,8 +26,16 @@ impl Kubelets {
     }
 
     /// Returns the image registry's state for this workload. A missing image counts as the registry being down.
-    fn registry_for(&self, app: AppId) -> Registry {
-        if self.missing_images.contains(&app) { Registry::Down } else { self.registry }
+    fn registry_for(&self, app: AppId, ctx: &mut Ctx<'_>) -> Registry {
+        let is_down = self.missing_images.contains(&app) || ctx.waits(app, NeedStep::Pull);
+        if is_down { Registry::Down } else { self.registry }
+    }
+
+    fn trace_slow_pull(&self, pod: PodId, is_done: bool, ctx: &mut Ctx<'_>) {
+        let usual = &ctx.spec.apps[ctx.store.pods().app(pod)].image_pull;
+        if self.registry != Registry::Slower(1) || slowest(usual) > ORDINARY_WAIT {
+            ctx.note(Fact::SlowPull { pod, is_done });
+        }
     }
 
     /// Starts the pod's container if its image is on the node, and otherwise queues an image pull.
@@ -38,6 +48,9 @@ impl Kubelets {
         }
         if let Some(worker) = self.workers.get_mut(pod) {
             worker.enter_stage(PodWorkerStage::Pulling);
+        }
+        if self.workers.get(pod).is_some_and(|worker| worker.failed_pulls == 0) {
+            self.trace_slow_pull(pod, false, ctx);
         }
         self.nodes[node].image_pull_queue.push_back(pod);
         if self.nodes[node].image_pull_queue.len() == 1 {
@@ -55,7 +68,7 @@ impl Kubelets {
                 let name = self.nodes[node].name.with(Name::new(&workload.name));
                 let ordinal = u64::from(self.nodes[node].incarnation);
                 let duration = workload.image_pull.sample(&mut ctx.draw(Purpose::ImagePull, name, ordinal));
-                let Registry::Slower(factor) = self.registry_for(app) else {
+                let Registry::Slower(factor) = self.registry_for(app, ctx) else {
                     self.nodes[node].image_pull_queue.pop_front();
                     self.on_pull_failed(pod, ctx);
                     continue;
@@ -72,11 +85,12 @@ impl Kubelets {
     pub(super) fn finish_pull(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
         let Some(worker) = self.workers.get(pod) else { return };
         let node = worker.node;
-        if self.registry_for(ctx.store.pods().app(pod)) == Registry::Down {
+        if self.registry_for(ctx.store.pods().app(pod), ctx) == Registry::Down {
             self.nodes[node].image_pull_queue.pop_front();
             self.on_pull_failed(pod, ctx);
         } else {
             self.nodes[node].mark_image_cached(ctx.store.pods().app(pod));
+            self.trace_slow_pull(pod, true, ctx);
         }
         self.start_next_pull(node, ctx);
     }

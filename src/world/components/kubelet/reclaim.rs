@@ -11,6 +11,7 @@ use crate::world::behaviour::Behaviour;
 use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
 use crate::world::purpose::Purpose;
+use crate::world::spec::needs::NeedStep;
 
 /// Time for the pod worker to reclaim a pod's resources, counted from the PLEG relist that it waits for. Volumes are
 /// unmounted during that wait. Source: `pkg/kubelet/pod_workers.go` (podCache.GetNewerThan), `pkg/kubelet/kubelet.go`
@@ -61,6 +62,9 @@ impl Kubelets {
         let Some(worker) = self.workers.get_mut(pod) else { return };
         if worker.object_removed {
             return self.forget_pod(pod);
+        }
+        if ctx.waits(ctx.store.pods().app(pod), NeedStep::Stop) {
+            return self.suspend(pod, NeedStep::Stop);
         }
         let node = worker.node;
         worker.enter_stage(PodWorkerStage::Done);

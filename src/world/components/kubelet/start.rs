@@ -13,6 +13,7 @@ use crate::world::messages::event::Event;
 use crate::world::messages::fact::Fact;
 use crate::world::purpose::Purpose;
 use crate::world::spec::layout::PodHealth;
+use crate::world::spec::needs::NeedStep;
 use crate::world::store::objects::PodObject;
 
 impl Kubelets {
@@ -99,6 +100,12 @@ impl Kubelets {
     }
 
     pub(super) fn start_container(&mut self, pod: PodId, ctx: &mut Ctx<'_>) {
+        if ctx.waits(ctx.store.pods().app(pod), NeedStep::Start) {
+            if let Some(worker) = self.workers.get_mut(pod) {
+                worker.enter_stage(PodWorkerStage::Backoff);
+            }
+            return self.suspend(pod, NeedStep::Start);
+        }
         let duration = ctx.spec.timings.container_start;
         let Some(duration) = self.sample_duration(pod, duration, Purpose::ContainerStart, ctx) else { return };
         // The kubelet starts one container after another.

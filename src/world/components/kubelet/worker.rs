@@ -24,7 +24,7 @@ pub(super) enum PodWorkerStage {
     Exited {
         at: Time,
     },
-    /// The container restart or image pull is in backoff.
+    /// The container restart or image pull is in backoff, or the start waits for another workload.
     Backoff,
     /// The kubelet has observed the pod's deletion, and the pod worker is about to stop the container.
     DeletionObserved,

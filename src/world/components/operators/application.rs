@@ -169,6 +169,11 @@ impl ReplicatedAppState {
         is_running && (accepts_writes || application.roles_selected_by_service() == PodsSelectedByService::Followers)
     }
 
+    /// Whether the application has lost its quorum or its leader. Lost copies of a volume concern only its own pods.
+    pub(crate) const fn is_interrupted(&self) -> bool {
+        matches!(self.data, ReplicatedDataLocation::Members(_)) && self.unavailable_since.is_some()
+    }
+
     /// Returns which pods of `app`, one of the application's workloads, can currently serve requests.
     pub(crate) fn app_availability(
         &self,

@@ -6,6 +6,7 @@ use crate::base::{Span, Time};
 use crate::world::ids::PodId;
 use crate::world::messages::effects::Ctx;
 use crate::world::spec::layout::PodHealth;
+use crate::world::spec::needs::NeedStep;
 use crate::world::spec::operators::{AppLeadershipSpec, LeaderSwitchover, ReplicatedApp};
 use LeadershipState::{Electing, Leader, Switching, Vacant};
 
@@ -52,18 +53,20 @@ impl LeadershipState {
         }
     }
 
-    /// Starts or completes every switchover or failover of the application's leader that is due now.
+    /// Starts or completes every switchover or failover of the application's leader that is due now. Without a workload
+    /// that it needs for that, the application can only lose its leader.
     pub(super) fn apply_due_transitions(
         &mut self,
         inputs: AppLeaderElectionInputs<'_>,
         sampler: &mut RandomSampler,
-        ctx: &Ctx<'_>,
+        ctx: &mut Ctx<'_>,
     ) {
         loop {
             let next = self.next_state(inputs, sampler, ctx);
-            if std::mem::replace(self, next) == next {
+            if next == *self || next != Vacant && ctx.waits(inputs.application.app, NeedStep::FailOver) {
                 return;
             }
+            *self = next;
         }
     }
 

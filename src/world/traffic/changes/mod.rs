@@ -4,6 +4,7 @@ pub(crate) mod containers;
 mod dns;
 mod ingress;
 pub(super) mod load_balancers;
+mod needs;
 mod process;
 mod replicated;
 mod services;

@@ -21,12 +21,13 @@ use crate::world::traffic::shares::request_shares::{PodRequestFraction, RequestD
 /// Adds the pods' server errors to `loss_fractions` and merges duplicates. Values are fractions of the requests that
 /// reach a pod.
 fn with_server_errors(
+    group: &ClientGroup,
     shares: &[PodRequestFraction],
     mut loss_fractions: Vec<(PodAndLossCause, f64)>,
     backends: &Backends,
 ) -> Arc<[(PodAndLossCause, f64)]> {
     let server_errors = |share: &PodRequestFraction| {
-        let errors = backends.error_response_fraction(share.pod);
+        let errors = group.error_fraction(share.pod, backends);
         (errors > 0.0).then_some(((Some(share.pod), LossCause::ServerError), share.fraction * errors))
     };
     if backends.may_return_errors {
@@ -78,14 +79,14 @@ impl ClientGroup {
         let shares = self.outcome_totals.request_shares();
         let Some(tier) = &self.proxy_tier else {
             if backends.may_return_errors {
-                self.downstream_losses = with_server_errors(&shares, Vec::new(), backends);
+                self.downstream_losses = with_server_errors(self, &shares, Vec::new(), backends);
             }
             self.shares = RequestDistribution::PerPod(shares);
             return;
         };
         let (mut shares, lost) = tier.forward_shares(&shares);
         if backends.may_return_errors || !lost.is_empty() || !self.downstream_losses.is_empty() {
-            self.downstream_losses = with_server_errors(&shares, lost, backends);
+            self.downstream_losses = with_server_errors(self, &shares, lost, backends);
         }
         let all: f64 = shares.iter().map(|share| share.fraction).sum();
         shares.iter_mut().for_each(|share| share.fraction /= all);
@@ -138,7 +139,7 @@ impl ClientGroup {
                 None => return Err((Some(connected_pod), LossCause::NoEndpoint)),
             },
         };
-        let errors = backends.error_response_fraction(pod);
+        let errors = self.error_fraction(pod, backends);
         if errors > 0.0 && draw.unit() < errors { Err((Some(pod), LossCause::ServerError)) } else { Ok(pod) }
     }
 }

@@ -130,7 +130,9 @@ impl ClientGroup {
     pub(crate) fn add_downtime(&mut self, (pod, loss): PodAndLossCause, seconds: f64, ctx: &Ctx<'_>) {
         if seconds > 0.0 {
             let owner = pod.map(|pod| ctx.store.pods().app(pod));
-            self.downtime.add(DowntimePart { owner, loss, seconds });
+            let failing = owner.filter(|_| loss == LossCause::ServerError);
+            let lacked = failing.and_then(|app| ctx.serving.lacked_by(&ctx.spec.needs, &ctx.spec.groups[self.id], app));
+            self.downtime.add(DowntimePart { owner: lacked.or(owner), loss, seconds });
         }
     }
 

@@ -12,7 +12,8 @@ pub(crate) fn gap_s(rate: Rate) -> f64 {
 /// The downtime that one kind of failure has caused.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DowntimePart {
-    /// The workload of the pods at which the requests failed. `None` if they reached no pod.
+    /// The workload of the pods at which the requests failed, or the one that those lacked. `None` if they reached no
+    /// pod.
     pub(crate) owner: Option<AppId>,
     pub(crate) loss: LossCause,
     pub(crate) seconds: f64,

@@ -4,6 +4,7 @@ use crate::base::IdSet;
 use crate::world::ids::AppId;
 use crate::world::spec::Spec;
 use crate::world::spec::app::{ExternalPolicy, upper_bound};
+use crate::world::spec::needs::NeedStep;
 use crate::world::spec::traffic::{ClientPlacement, Connections};
 use crate::world::traffic::requests::mode::{RequestMode, request_simulation_mode};
 
@@ -14,7 +15,7 @@ pub(crate) fn aggregated_balancers(spec: &Spec) -> Vec<AppId> {
     }
     let mut excluded = IdSet::default();
     spec.webhooks.iter().for_each(|webhook| excluded.set_membership(webhook.app, true));
-    spec.balancer_controllers().for_each(|(app, _)| excluded.set_membership(app, true));
+    spec.needs.with_step(NeedStep::Register).for_each(|need| excluded.set_membership(need.app, true));
     for group in spec.groups.iter().filter(|group| group.place == ClientPlacement::Outside) {
         // An open connection stays on its node, and with a changing rate it matters when each node leaves.
         let is_steady = group.connections == Connections::New

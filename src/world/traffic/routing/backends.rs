@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::target_classes::{BalancerTargets, ClassId};
 use crate::base::vec_growth::push_grow_slowly;
-use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Name};
+use crate::base::{CopyOnWrite, Id, IdSet, IdVec, Name, VecSet};
 use crate::world::ids::{AppId, NodeId, PodId, PoolId, SetId};
 use crate::world::messages::effects::Ctx;
 use crate::world::messages::fact::LossCause;
@@ -39,13 +39,15 @@ pub(crate) struct Backends {
     /// The workloads that serve cluster DNS, if none of their pods currently answers. Empty while DNS works.
     pub(crate) stopped_dns: Vec<AppId>,
     /// Whether any pod may answer with an error: its template is faulty, it belongs to a replicated application, it
-    /// has been degraded, or new nodes are faulty.
+    /// has been degraded or has lacked another workload, or new nodes are faulty.
     pub(crate) may_return_errors: bool,
     /// The share of requests that pods on `new_nodes` fail.
     pub(crate) new_node_errors: f64,
     pub(crate) new_nodes: IdSet<NodeId>,
     /// The pods that answer every request with an error, because a needed container is down.
     pub(crate) degraded: IdSet<PodId>,
+    /// The workloads whose pods do so, because another that they need to serve is down.
+    pub(crate) failing: VecSet<AppId>,
     /// The workloads whose Service has `internalTrafficPolicy: Local`.
     pub(crate) node_local_apps: IdSet<AppId>,
     /// For each workload of a replicated application, which of its pods can currently serve requests.
