@@ -54,10 +54,11 @@ guesses! {
         meets_habits: true,
         choices: Choices::Of(LATENCIES),
         question: "How long do requests take?",
-        help: "Prometheus: histogram_quantile(0.5 and 0.99) of the request duration.",
+        help: "Prometheus: histogram_quantile(0.5 and 0.99) of the request duration. Or time the usual and the \
+            slowest route: `curl -w '%{time_total}' URL`.",
         details: "The query is `histogram_quantile(0.99, sum by (le) \
-            (rate(http_request_duration_seconds_bucket[1d])))`, with the name of your metric. An access log has the \
-            same times. A single value, such as `\"3s\"`, is the time of every request. A workload's own entry \
+            (rate(http_request_duration_seconds_bucket[1d])))`, with the name of your metric. A load balancer's \
+            metrics have the same times, and a timeout in the code is an upper bound. A single value, such as `\"3s\"`, is the time of every request. A workload's own entry \
             overrides that of `\"*\"`.",
     }
     ServingPort "serving-port" {
@@ -83,7 +84,8 @@ guesses! {
         options: &["rps=N"],
         meets_habits: true,
         question: "How many requests per second does the workload get?",
-        help: "In Prometheus, sum(rate(http_requests_total[1h])) at the time of the upgrade.",
+        help: "In Prometheus, sum(rate(http_requests_total[1h])) at the time of the upgrade. Or count a minute of \
+            the access logs of all pods.",
     }
     CpuTime "cpu-time" {
         subject: Subject::Nested("hpa"),
