@@ -8,6 +8,7 @@ pub(super) mod jobs;
 mod label_index;
 pub(crate) mod lifecycle;
 pub(super) mod namespaces;
+pub(super) mod needs;
 pub(crate) mod network;
 pub(super) mod operator_workloads;
 mod pdb_jobs;

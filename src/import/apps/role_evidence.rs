@@ -220,7 +220,7 @@ fn singleton_reason(app: &App<'_>, services: &[&Service<'_>], lookup: &ObjectInd
     let single_instance = names.find(|name| Trait::SingleReplica.is_in_name(name) && !is_companion(name));
     let election = leader_election_enabled(app);
     let is_served = !services.is_empty() || app.unexposed_port.is_some() && app.has_clients();
-    let reason = if strategy("type") == Some("Recreate") {
+    let reason = if strategy("type") == Some("Recreate") && election != Some(true) {
         "the Recreate strategy, which never runs two pods".to_owned()
     } else if matches!(strategy("rollingUpdate.maxSurge"), Some("0" | "0%")) && election != Some(true) {
         "maxSurge 0, which never runs two pods".to_owned()

@@ -5,13 +5,13 @@ pub(crate) mod upgrade_plan;
 
 use super::apps::job_pods::JobPodIndex;
 use super::apps::lifecycle::termination::PreStopHookCheckContext;
-use super::apps::lifecycle::{containers, mesh, probes, start, termination, unsimulated};
+use super::apps::lifecycle::{containers, mesh, probes, pulls, start, termination, unsimulated};
 use super::apps::network::clients::ClientImportContext;
 use super::apps::network::{addons, clients, clouds, service_options, services, shared};
 use super::apps::scheduling::inventory::NodeInventory;
 use super::apps::scheduling::{affinity, live, node_sizing, placement, pod, quotas, volumes};
 use super::apps::{
-    App, WorkloadKind, custom_resources, eviction_annotations, injectors, jobs, operator_workloads, pdbs,
+    App, WorkloadKind, custom_resources, eviction_annotations, injectors, jobs, needs, operator_workloads, pdbs,
     proportional_scaling, role_evidence, rollout, scaling, stores, unknown_counts, webhooks, workloads,
 };
 use super::cluster::pool::NodePool;
@@ -240,6 +240,7 @@ fn convert_workloads<'p, 'a>(
     let context = PreStopHookCheckContext { object_index: lookup, profiles, version, format_location };
     messages.extend(termination::import_pod_termination(&mut apps, &context));
     apps.iter_mut().for_each(|app| start::import_container_starts(app, lookup));
+    pulls::estimate_pull_times(&mut apps, lookup);
     products.add_replication_settings(&mut apps);
     apps.iter_mut().for_each(|app| requests::assume_request_times(&mut app.table));
     facts.iter().for_each(|facts| facts.apply_process_facts(&mut apps, &mut messages));
@@ -249,6 +250,8 @@ fn convert_workloads<'p, 'a>(
     }
     add_stores(&mut apps, &products, lookup);
     facts.iter().for_each(|facts| facts.apply_store_facts(&mut apps, &mut messages));
+    find_needs(&needs::Input::new(&apps, &services, lookup), profiles).write(&mut apps);
+    facts.iter().for_each(|facts| facts.apply_need_facts(&mut apps, &mut messages));
     apps.iter_mut().for_each(unsimulated::report);
     shared::import_shared_services(&mut apps, &services, lookup);
     products.report_lone_followers(&mut apps, &services, lookup);
@@ -265,6 +268,12 @@ fn convert_workloads<'p, 'a>(
         messages,
         needs_client_node_pool: needs_pool,
     }
+}
+
+fn find_needs(input: &needs::Input<'_, '_>, profiles: &ProductProfiles) -> needs::Links {
+    let mut links = needs::Links::find(input);
+    profiles.add_needs(&mut links, input);
+    links
 }
 
 fn add_stores<'a>(apps: &mut [App<'a>], products: &DetectedInstallations<'_, '_>, lookup: &ObjectIndex<'a>) {

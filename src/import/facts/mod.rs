@@ -7,6 +7,7 @@ mod accept;
 mod balancers;
 mod clients;
 pub(super) mod cluster;
+mod needs;
 pub(super) mod parse;
 mod patterns;
 mod settings;
@@ -21,6 +22,7 @@ use crate::base::{Collect, first_some};
 use crate::config::printed::printed_key;
 use crate::config::{Value, nearest};
 use crate::observe::own::limit::location_key;
+use crate::world::spec::needs::NeedStep;
 
 /// How many unmatched entries of each kind get a "did you mean" hint, each of which costs a comparison with every known
 /// name. Estimate: more than anyone corrects at once.
@@ -61,6 +63,8 @@ struct WorkloadOverrides {
     balancer: Vec<TomlLine>,
     callers: Vec<CallerOverrides>,
     containers: Vec<ContainerFacts>,
+    /// Each list of `needs`, with its line.
+    needs: Vec<(NeedStep, Location, Vec<WorkloadRef>)>,
 }
 
 /// A `[workload."NAMESPACE/NAME".container.NAME]` table.

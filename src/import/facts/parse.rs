@@ -10,6 +10,7 @@ use crate::import::message::UnusableInput;
 use crate::import::output::tables::{Origin, TomlLine};
 use crate::import::syntax::tree::Location;
 use crate::observe::invariants;
+use crate::world::spec::needs::NeedStep;
 use crate::world::spec::operator_keys::{self, REPLICATION_SETTINGS_SCHEMA};
 use crate::world::spec::role::WorkloadRole;
 
@@ -271,6 +272,7 @@ impl FactsParser<'_> {
         };
         let containers = reader.optional("container").entries().iter().filter_map(container).collect_vec();
         let balancer = reader.optional("load_balancer").table().map(|it| self.parse_balancer(it)).unwrap_or_default();
+        let needs = reader.optional("needs").table().map(|it| self.parse_needs(it)).unwrap_or_default();
         reader.finish();
         Some(WorkloadOverrides {
             name,
@@ -279,7 +281,25 @@ impl FactsParser<'_> {
             balancer,
             callers,
             containers,
+            needs,
         })
+    }
+
+    fn parse_needs(&self, mut reader: Reader<'_>) -> Vec<(NeedStep, Location, Vec<WorkloadRef>)> {
+        let lists = NeedStep::KEYED.map(|step| (step, reader.optional(step.key())));
+        reader.finish();
+        let given = lists.into_iter().filter(|(_, list)| list.is_given());
+        let names = |list: &Item<'_>| list.items().iter().filter_map(|item| self.parse_needed(item)).collect_vec();
+        given.map(|(step, list)| (step, self.location(list.place()), names(&list))).collect_vec()
+    }
+
+    fn parse_needed(&self, item: &Item<'_>) -> Option<WorkloadRef> {
+        let text = item.string()?;
+        if !text.contains('/') || text.contains('*') {
+            let help = "write \"NAMESPACE/NAME\" or \"KIND NAMESPACE/NAME\"";
+            self.report_error(item.place(), format!("`{text}` does not name one workload"), help);
+        }
+        Some(WorkloadRef { text: text.to_owned(), location: self.location(item.place()) })
     }
 
     fn parse_balancer(&self, mut reader: Reader<'_>) -> Vec<TomlLine> {

@@ -363,7 +363,8 @@ const NODE_FIELD_RULES: FieldRuleSet = &[
                 "repair or remove the node",
             )
             .report_only_when(is_not_ready),
-            irrelevant_fields("*", "addresses, cached images and other reports of the kubelet"),
+            simulated_fields_rule("images"),
+            irrelevant_fields("*", "addresses and other reports of the kubelet"),
         ],
     ),
 ];
@@ -396,13 +397,13 @@ const PERSISTENT_VOLUME_FIELD_RULES: FieldRuleSet = &[
         "spec",
         &[
             simulated_fields_rule(
-                "awsElasticBlockStore azureDisk csi fc gcePersistentDisk hostPath iscsi local nodeAffinity rbd",
+                "awsElasticBlockStore azureDisk csi fc gcePersistentDisk hostPath iscsi local nfs nodeAffinity rbd",
             ),
             harmless_fields(
                 "cinder flexVolume flocker photonPersistentDisk portworxVolume scaleIO storageos vsphereVolume",
                 "the time to detach and attach this kind of volume is not simulated",
             ),
-            irrelevant_fields("azureFile cephfs glusterfs nfs quobyte", "it does not restrict scheduling"),
+            irrelevant_fields("azureFile cephfs glusterfs quobyte", "it does not restrict scheduling"),
             simulated_fields_rule("accessModes capacity claimRef storageClassName"),
             irrelevant_fields(
                 "mountOptions persistentVolumeReclaimPolicy volumeAttributesClassName volumeMode",

@@ -223,7 +223,8 @@ const VOLUME_FIELD_RULES: FieldRuleSet = &[
     )
     .report_only_when(|field| field.is_on_drained_pod()),
     irrelevant_fields("configMap downwardAPI gitRepo image projected secret", "the kubelet creates it on any node"),
-    irrelevant_fields("azureFile cephfs glusterfs nfs quobyte", "any number of nodes can mount it at once"),
+    simulated_fields_rule("nfs"),
+    irrelevant_fields("azureFile cephfs glusterfs quobyte", "any number of nodes can mount it at once"),
 ];
 
 fn is_job_tracking_finalizer(finalizer: YamlRef<'_>) -> bool {

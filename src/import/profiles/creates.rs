@@ -137,8 +137,9 @@ impl ProductProfiles {
     /// Builds the objects that known operators would create for the custom resources in `objects`, and changes the
     /// `kind` of each recognized custom resource to [`Kind::KnownCustomResource`].
     pub(crate) fn generate_operator_objects(&self, objects: &mut [Object<'_>]) -> Vec<Document> {
-        for object in objects.iter_mut().filter(|object| object.kind == Kind::Other) {
-            if self.iter().any(|profile| profile.recognizes_object_kind(object)) {
+        for object in objects.iter_mut().filter(|object| matches!(object.kind, Kind::Other | Kind::Irrelevant)) {
+            let is_known = object.kind == Kind::Other && self.iter().any(|it| it.recognizes_object_kind(object));
+            if is_known || self.iter().flat_map(|profile| &profile.needs).any(|rule| rule.is_shown_by(object)) {
                 object.kind = Kind::KnownCustomResource;
             }
         }

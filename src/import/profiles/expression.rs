@@ -9,7 +9,7 @@ use crate::import::syntax::yaml::parse_documents;
 
 /// The top-level Kubernetes object fields that an expression's path may start with. Other paths start with a variable
 /// from [`ExprVariables`].
-const OBJECT_TOP_LEVEL_FIELDS: [&str; 4] = ["metadata", "spec", "status", "data"];
+const OBJECT_TOP_LEVEL_FIELDS: [&str; 5] = ["metadata", "spec", "specs", "status", "data"];
 
 /// The result of evaluating a `$(...)` expression against Kubernetes objects.
 #[derive(Clone, Debug)]

@@ -12,6 +12,7 @@ mod expression;
 mod manifest;
 mod matcher;
 pub(super) mod mesh;
+mod needs;
 pub(super) mod network;
 mod operator_rule;
 mod parse;
@@ -48,6 +49,7 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "rabbitmq.toml",
     "longhorn.toml",
     "rook.toml",
+    "nfs.toml",
     "etcd.toml",
     "zookeeper.toml",
     "vault.toml",
@@ -92,6 +94,7 @@ pub(crate) struct ProductProfile {
     extra_resource_queries: Vec<ObjectQuery>,
     creation_rules: Vec<OperatorCreatedObjectsRule>,
     workload_rules: Vec<ProfileWorkloadRule>,
+    needs: Vec<needs::NeedRule>,
     network: network::L2AnnouncerAndGatewayApiSettings,
     mesh: Option<mesh::ServiceMesh>,
     pub(super) routing: Option<proxy::Routing>,

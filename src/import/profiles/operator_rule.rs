@@ -190,7 +190,7 @@ impl ReplicationAndOperatorRule {
 }
 
 /// Parses one string or each of a list of strings, and reports the errors.
-fn parse_string_or_list<T>(item: &Item<'_>, parse: impl Fn(&str) -> Result<T, String>) -> Vec<T> {
+pub(super) fn parse_string_or_list<T>(item: &Item<'_>, parse: impl Fn(&str) -> Result<T, String>) -> Vec<T> {
     let items = if item.is_string() { vec![item.clone()] } else { item.items() };
     let parsed = |item: &Item<'_>| parse(item.string()?).map_or_else(|problem| item.report_invalid(&problem), Some);
     items.iter().filter_map(parsed).collect_vec()

@@ -3,6 +3,7 @@
 use super::creates::OperatorCreatedObjectsRule;
 use super::matcher::WorkloadMatcher;
 use super::mesh::ServiceMesh;
+use super::needs::NeedRule;
 use super::network::{L2AnnouncerAndGatewayApiSettings, WorkloadNetworkSettings, parse_table};
 use super::operator_rule::ReplicationAndOperatorRule;
 use super::proxy::Routing;
@@ -14,7 +15,7 @@ use crate::config::{Diagnostics, FileKind, Reader, SourceId, Sources};
 const PROFILE_SCHEMA_VERSION: u32 = 1;
 const PROFILE: FileKind = FileKind {
     name: "a profile",
-    tables: &["workload", "creates", "mesh", "routing", "gateway", "l2"],
+    tables: &["workload", "creates", "mesh", "routing", "gateway", "l2", "need"],
     help: "pass a TOML file as described in `rollproof guide profiles`",
 };
 
@@ -33,7 +34,8 @@ pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Dia
     let network = L2AnnouncerAndGatewayApiSettings::parse(&mut reader);
     let mesh = parse_table(&reader.optional("mesh"), ServiceMesh::parse);
     let routing = parse_table(&reader.optional("routing"), Routing::parse);
-    let needs_workload = creates.is_empty() && network.is_empty() && mesh.is_none();
+    let needs = reader.optional("need").tables().into_iter().map(NeedRule::parse).collect_vec();
+    let needs_workload = creates.is_empty() && needs.is_empty() && network.is_empty() && mesh.is_none();
     let workloads = if needs_workload { reader.required("workload") } else { reader.optional("workload") };
     let workloads = workloads.tables().into_iter().map(|it| parse_workload_rule(it, product)).collect_vec();
     reader.finish();
@@ -44,6 +46,7 @@ pub(super) fn parse_profile_toml(sources: &Sources, id: SourceId, problems: &Dia
         extra_resource_queries: reads,
         creation_rules: creates,
         workload_rules: workloads,
+        needs,
         network,
         mesh,
         routing,

@@ -33,7 +33,7 @@ pub(crate) const MAX_WIDTH: usize = 100_000;
 pub(crate) const MAX_DOCUMENTS: usize = 500_000;
 
 /// Keys whose large values do not affect an upgrade and are dropped: field ownership, binary and secret data, CRD
-/// schemas, and a Node's images and attached volumes.
+/// schemas, images outside a `status`, and a Node's attached volumes.
 const DROPPED_MANIFEST_KEYS: [&str; 6] =
     ["managedFields", "binaryData", "stringData", "openAPIV3Schema", "images", "volumesAttached"];
 
@@ -338,10 +338,15 @@ impl<'t> YamlTreeBuilder<'t> {
         }
     }
 
-    /// Whether the next value describes a variable of a ClusterClass, whose schema has its default.
-    fn is_in_class_variable(&self) -> bool {
+    /// Whether the value of `key` has a Node's images, or describes a variable of a ClusterClass, whose schema has its
+    /// default.
+    fn is_read_after_all(&self, key: &str) -> bool {
+        self.is_within("variables") || key == "images" && self.is_within("status")
+    }
+
+    fn is_within(&self, wanted: &str) -> bool {
         let mut keys = self.open_collections.iter().filter_map(|open| open.key.as_ref());
-        keys.any(|key| matches!(key, MappingKeyState::ExpectingValue(name) if &**name == "variables"))
+        keys.any(|key| matches!(key, MappingKeyState::ExpectingValue(name) if &**name == wanted))
     }
 
     pub(crate) fn begin_collection(
@@ -359,7 +364,7 @@ impl<'t> YamlTreeBuilder<'t> {
             // Manifests never use a collection as a key, but `{{ .Values.x }}` parses as one.
             Some(MappingKeyState::ExpectingKey) => return Err(YamlParseError::UnrenderedTemplate { offset }),
             Some(MappingKeyState::ExpectingValue(name))
-                if DROPPED_MANIFEST_KEYS.contains(&&**name) && !self.keeps_all && !self.is_in_class_variable() =>
+                if DROPPED_MANIFEST_KEYS.contains(&&**name) && !self.keeps_all && !self.is_read_after_all(name) =>
             {
                 self.skipped_depth = 1;
                 return Ok(());

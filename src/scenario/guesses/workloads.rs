@@ -12,13 +12,15 @@ use super::subject::Subject;
 use crate::base::{Collect, Span};
 use crate::config::Table;
 use crate::scenario::loading::load::Scenario;
-use crate::world::spec::app::{OnSigterm, PodController, SLOW_START_UP};
+use crate::world::spec::app::{AppSpec, ORDINARY_WAIT, OnSigterm, PodController, SLOW_START_UP, slowest};
 use crate::world::spec::role::WorkloadRole;
 
 /// The longest time that a pod takes to start if the scenario sets no start-up time.
 const DEFAULT_START_UP_MAX: Span = Span::secs(2);
 /// The start-up time that the question offers first, unless a probe waits longer. An estimate.
 const USUAL_START_UP: Span = Span::secs(10);
+/// How many times longer than estimated a pull may take, as from a distant registry or onto a slow disk. An estimate.
+const SLOW_PULL_FACTOR: u64 = 5;
 /// The values of `on_sigterm`, the commonest first.
 pub(super) const REACTIONS: &[&str] = &["\"close-idle\"", "\"exit\"", "\"drain\"", "\"ignore\""];
 
@@ -183,7 +185,9 @@ guesses! {
             its requests, as Go's `Shutdown`, Node.js's `server.close`, uvicorn and nginx do. `drain` first answers \
             with `Connection: close` or GOAWAY, as gunicorn 27 with threads and gRPC's `GracefulStop` do. `exit` \
             cuts the requests in flight: Go and Java without a handler, and `npm start`. `ignore` serves until it is \
-            killed: Node.js without a handler as PID 1, or a program below a shell without `exec`. State a pause \
+            killed: Node.js without a handler as PID 1, or any program below a shell, whatever its handler. \
+            `kubectl exec POD -- cat /proc/1/comm` shows whether a shell has stayed: bash replaces itself with a lone \
+            command, and dash does not. An image's `STOPSIGNAL` is sent instead of SIGTERM. State a pause \
             before the shutdown as `lameduck`, and its limit as `shutdown_timeout`.",
     }
     EarlyExit "early-exit" {
@@ -222,6 +226,37 @@ guesses! {
         help: "The time from its start to Ready in `kubectl get pod -o yaml`. Or run `rollproof measure`.",
         details: "A live cluster shows it for each workload that has a readiness probe.",
     }
+    ImagePull "image-pull" {
+        keys: &["image_pull"],
+        worse: Worse::Edited(delay_pull),
+        better: Some(Better {
+            suspects: |harm| harm.assumed.is_some(),
+            edit: |edit| edit.set_text("image_pull", &ORDINARY_WAIT.to_string()),
+            phrase: "new nodes have or stream its image",
+        }),
+        about: "how long a large image takes to pull",
+        claim: "Images are pulled at 50 to 100 MB/s",
+        statement: |it| format!("The large image of {} is pulled at 50 to 100 MB/s", it.names),
+        condition: Text("If the pull takes five times as long"),
+        options: &["image_pull=TIME"],
+        choices: Choices::Computed(offer_pull),
+        question: "How long does a new node take to pull the image?",
+        help: "See the time in the `Pulled` event of a pod on a new node: `kubectl get events`.",
+        details: "The estimate follows from the size in a Node's `status.images`. Only pods with 1 GB of images or more have one.",
+    }
+}
+
+fn slow_pull(app: &AppSpec) -> Span {
+    slowest(&app.image_pull) * SLOW_PULL_FACTOR
+}
+
+fn delay_pull(edit: &mut Edit<'_>) -> bool {
+    edit.spec().is_some_and(|app| edit.set_text("image_pull", &slow_pull(app).to_string()))
+}
+
+fn offer_pull(question: &Question<'_>) -> Vec<Offer> {
+    let Some(app) = question.spec() else { return Vec::new() };
+    offer_times("image_pull", &[slowest(&app.image_pull), slow_pull(app), ORDINARY_WAIT])
 }
 
 /// Starts the workload as slowly as its probes tolerate, if that is slower than the default.

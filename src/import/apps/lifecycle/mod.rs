@@ -6,6 +6,7 @@ pub(crate) mod hooks;
 pub(crate) mod images;
 pub(crate) mod mesh;
 pub(crate) mod probes;
+pub(crate) mod pulls;
 mod shutdown;
 pub(crate) mod sigterm;
 pub(crate) mod start;

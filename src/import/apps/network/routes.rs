@@ -324,6 +324,13 @@ pub(crate) fn backends<'a>(route: &Object<'a>, namespace: &'a str) -> Vec<Backen
     references
 }
 
+/// The namespace and name of each Service that one rule of a route in `namespace` refers to.
+pub(crate) fn backends_in<'a>(rule: YamlRef<'a>, namespace: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let mut references = Vec::new();
+    collect_backends(rule, namespace, &mut references);
+    references.into_iter().map(|(service, _)| service)
+}
+
 /// Collects a route's references to Services: `backend.service.name`, `backend.serviceName`, `backendRefs[]`,
 /// `services[]`, `serviceRef`, `destination.host` and `to.name`.
 fn collect_backends<'a>(yaml: YamlRef<'a>, namespace: &'a str, backends: &mut Vec<BackendReference<'a>>) {

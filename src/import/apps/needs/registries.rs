@@ -1,0 +1,90 @@
+//! The registries from which workloads pull their images, and the routes that lead to one in the cluster.
+
+use crate::base::{Collect, VecMap};
+use crate::import::apps::App;
+use crate::import::apps::network::routes::backends_in;
+use crate::import::apps::network::services::Service;
+use crate::import::objects::Object;
+use crate::import::objects::lookup::ObjectIndex;
+use crate::import::syntax::tree::{Location, YamlRef};
+use crate::world::spec::needs::NeedStep;
+
+/// The start of the path of every pull. Source: OCI distribution specification, "Endpoints".
+const REGISTRY_PATH: &str = "/v2/";
+
+pub(super) struct Pull<'a> {
+    /// Without its port.
+    pub(super) host: &'a str,
+    /// A container that always pulls needs the registry for every start.
+    pub(super) step: NeedStep,
+    pub(super) location: Location,
+}
+
+/// The pulls of the images that name a registry.
+pub(super) fn pulls<'a>(app: &App<'a>) -> Vec<Pull<'a>> {
+    let containers = app.pod_spec.items_at("containers").chain(app.pod_spec.items_at("initContainers"));
+    containers.filter_map(pull_of).collect_vec()
+}
+
+/// Source: Kubernetes documentation, "Images", on the default pull policy.
+fn pull_of(container: YamlRef<'_>) -> Option<Pull<'_>> {
+    let image = container.field("image")?;
+    let (registry, path) = image.text()?.split_once('/')?;
+    let host = registry.split(':').next().filter(|host| host.contains('.'))?;
+    let is_latest = path.ends_with(":latest") || !path.contains([':', '@']);
+    let step = match container.text_at("imagePullPolicy") {
+        Some("Never") => return None,
+        Some("Always") => NeedStep::Start,
+        None if is_latest => NeedStep::Start,
+        Some(_) | None => NeedStep::Pull,
+    };
+    Some(Pull { host, step, location: image.location() })
+}
+
+/// The ingress controllers through which the workload's clients come.
+pub(super) fn proxies(app: &App<'_>, apps: &[App<'_>]) -> impl Iterator<Item = usize> + use<> {
+    let names = app.table.lines.iter().filter_map(|line| line.value.get("via")?.as_str());
+    names.filter_map(|name| apps.iter().position(|proxy| proxy.name == name)).collect_vec().into_iter()
+}
+
+/// For each host, the length of its longest path that covers [`REGISTRY_PATH`], and the namespace and name of that
+/// path's Service.
+pub(super) struct Routes<'a>(VecMap<&'a str, (usize, (&'a str, &'a str))>);
+
+impl<'a> Routes<'a> {
+    pub(super) fn new(index: &ObjectIndex<'a>) -> Routes<'a> {
+        let mut routes = Routes(VecMap::new());
+        for ingress in index.all_of_kind("Ingress") {
+            for rule in ingress.yaml.items_at("spec.rules") {
+                for path in rule.items_at("http.paths") {
+                    routes.add(rule.text_at("host"), path.text_at("path"), path, &ingress);
+                }
+            }
+        }
+        for route in index.all_of_kind("HTTPRoute") {
+            for host in route.yaml.items_at("spec.hostnames") {
+                for rule in route.yaml.items_at("spec.rules") {
+                    let paths = rule.items_at("matches").map(|it| it.text_at("path.value")).collect_vec();
+                    let paths = if paths.is_empty() { vec![None] } else { paths };
+                    paths.into_iter().for_each(|path| routes.add(host.text(), path, rule, &route));
+                }
+            }
+        }
+        routes
+    }
+
+    fn add(&mut self, host: Option<&'a str>, path: Option<&str>, rule: YamlRef<'a>, route: &Object<'a>) {
+        let path = path.unwrap_or_default();
+        let Some(host) = host.filter(|_| REGISTRY_PATH.starts_with(path)) else { return };
+        let Some(service) = backends_in(rule, route.namespace).next() else { return };
+        let known = self.0.entry(host).or_insert((path.len(), service));
+        if path.len() > known.0 {
+            *known = (path.len(), service);
+        }
+    }
+
+    pub(super) fn service_of<'s, 'o>(&self, host: &str, services: &'s [Service<'o>]) -> Option<&'s Service<'o>> {
+        let (_, (_, name)) = self.0.iter().find(|(known, _)| **known == host)?;
+        services.iter().find(|service| (service.object.namespace, service.object.name) == *name)
+    }
+}
