@@ -2,7 +2,7 @@
 
 use super::Spec;
 use super::app::{AppSpec, PodController, ServiceKind, WorkloadKind};
-use super::needs::{Need, NeedStep};
+use super::needs::NeedStep;
 use super::traffic::{ClientGroupSpec, ClientPlacement};
 use crate::base::{Collect, IdSet, IdVec, Span, VecSet};
 use crate::engine::dist::Dist;
@@ -17,13 +17,13 @@ impl Spec {
     /// callers and calls.
     pub(crate) fn surroundings(&self, subjects: &VecSet<AppId>, named: &VecSet<AppId>) -> IdSet<AppId> {
         let served = subjects.iter().flat_map(|app| self.services(*app)).collect_set();
-        let is_dependent = |need: &&Need| need.step != NeedStep::Register && served.contains(&need.target);
-        let dependents = self.needs.all().iter().filter(is_dependent).map(|need| need.app).collect_set();
-        let is_at_stake = |app: AppId| served.contains(&app) || dependents.contains(&app);
-        let is_client = |group: &&ClientGroupSpec| is_at_stake(group.app) || group.via.is_some_and(is_at_stake);
+        let at_stake = reach(served.iter().copied(), &self.dependents());
+        let is_client = |group: &&ClientGroupSpec| {
+            at_stake.contains(group.app) || group.via.is_some_and(|proxy| at_stake.contains(proxy))
+        };
         let clients = self.groups.iter().filter(is_client).flat_map(ClientGroupSpec::workloads);
         let called = reach(subjects.iter().copied(), &self.calls());
-        let own = called.iter().chain(clients).chain(dependents.iter().copied()).chain(named.iter().copied());
+        let own = called.iter().chain(clients).chain(at_stake.iter()).chain(named.iter().copied());
         reach(own.chain(self.shared_services()), &self.ties())
     }
 
@@ -53,6 +53,14 @@ impl Spec {
             if let ClientPlacement::App(caller) = group.place {
                 links[caller].extend(group.workloads());
             }
+        }
+        links
+    }
+
+    fn dependents(&self) -> Links {
+        let mut links: Links = self.apps.ids().map(|_| Vec::new()).collect();
+        for need in self.needs.all().iter().filter(|need| need.step != NeedStep::Register) {
+            links[need.target].push(need.app);
         }
         links
     }
