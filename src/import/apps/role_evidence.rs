@@ -101,6 +101,14 @@ fn infer_role(app: &App<'_>, services: &[&Service<'_>], lookup: &ObjectIndex<'_>
         .or_else(|| role_from_pod_storage(app, lookup))
         .or_else(|| singleton_reason(app, services, lookup).map(singleton))
         .or_else(infrastructure)
+        .or_else(|| elected_despite_recreate(app))
+}
+
+/// Without a role, a scenario takes one pod with the Recreate strategy for a singleton.
+fn elected_despite_recreate(app: &App<'_>) -> Option<InferredWorkloadRole> {
+    let recreates = app.object.yaml.text_at("spec.strategy.type") == Some("Recreate");
+    let is_elected = recreates && leader_election_enabled(app) == Some(true);
+    is_elected.then(|| InferredWorkloadRole::new(WorkloadRole::Stateless, "its pods elect a leader"))
 }
 
 /// Infers a role if a container or the workload's name indicates known stateful software, such as a database. Images

@@ -82,7 +82,7 @@ pub(crate) fn leader_election_enabled(app: &App<'_>) -> Option<bool> {
 }
 
 /// The words of the containers' commands, and their environment variables as `NAME=VALUE`.
-pub(super) fn args_and_env<'a>(app: &App<'a>) -> impl Iterator<Item = String> + use<'a> {
+pub(crate) fn args_and_env<'a>(app: &App<'a>) -> impl Iterator<Item = String> + use<'a> {
     app.containers().flat_map(|container| {
         let words = container.command_and_args().filter_map(YamlRef::text).map(str::to_owned);
         let assignment = |at: YamlRef<'_>| Some(format!("{}={}", at.text_at("name")?, at.text_at("value")?));

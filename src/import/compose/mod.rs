@@ -273,6 +273,7 @@ fn convert_workloads<'p, 'a>(
 fn find_needs(input: &needs::Input<'_, '_>, profiles: &ProductProfiles) -> needs::Links {
     let mut links = needs::Links::find(input);
     profiles.add_needs(&mut links, input);
+    links.check_registries(input);
     links
 }
 

@@ -297,7 +297,7 @@ impl FactsParser<'_> {
         let text = item.string()?;
         if !text.contains('/') || text.contains('*') {
             let help = "write \"NAMESPACE/NAME\" or \"KIND NAMESPACE/NAME\"";
-            self.report_error(item.place(), format!("`{text}` does not name one workload"), help);
+            self.report_error(item.place(), format!("`{text}` is not the full name of one workload"), help);
         }
         Some(WorkloadRef { text: text.to_owned(), location: self.location(item.place()) })
     }

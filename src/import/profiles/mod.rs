@@ -50,6 +50,7 @@ const BUILT_IN_PROFILE_FILES: &[(&str, &str)] = embedded! {
     "longhorn.toml",
     "rook.toml",
     "nfs.toml",
+    "harbor.toml",
     "etcd.toml",
     "zookeeper.toml",
     "vault.toml",
@@ -148,7 +149,7 @@ impl ProductProfiles {
         self.workload_rules().any(|(_, rule)| rule.operator.as_ref().is_some_and(is_specific) && rule.matches(app))
     }
 
-    /// Returns a warning for each `[[workload]]` and `[[creates]]` table of a `--profile` file that matches nothing.
+    /// Returns a warning for each `[[workload]]`, `[[creates]]` and `[[need]]` of a `--profile` file that matches nothing.
     pub(super) fn warn_about_unused_entries(&self, apps: &[App<'_>], objects: &[Object<'_>]) -> Vec<Message> {
         let mut warnings = Vec::new();
         for profile in &self.user_profiles {
@@ -173,6 +174,9 @@ impl ProductProfiles {
                     let help = "compare its `match` tables with the kinds, images and labels in the manifests";
                     warn("workload", index, "workload", help);
                 }
+            }
+            for (index, _) in profile.needs.iter().enumerate().filter(|(_, rule)| !rule.matches_input(apps)) {
+                warn("need", index, "workload", "compare its `match` and `target` tables with the manifests");
             }
         }
         warnings

@@ -3,6 +3,7 @@
 use super::ProductProfiles;
 use super::expression::{ExprValue, ExprVariables, Expression, ExpressionTemplate};
 use super::matcher::{WorkloadMatcher, parse_glob_patterns};
+use super::network::parse_table;
 use super::operator_rule::parse_string_or_list;
 use super::query::ObjectQuery;
 use crate::base::{Collect, VecSet};
@@ -10,13 +11,14 @@ use crate::config::selector::Selector;
 use crate::config::{Reader, code};
 use crate::import::apps::needs::mounts::Mount;
 use crate::import::apps::needs::{Input, Links};
+use crate::import::apps::software::args_and_env;
 use crate::import::apps::{App, WorkloadKind};
 use crate::import::objects::Object;
 use crate::import::syntax::pattern::GlobPattern;
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::world::spec::needs::NeedStep;
 
-const VARIABLES: [&str; 3] = ["item", "provisioner", "parameters"];
+const VARIABLES: [&str; 4] = ["item", "provisioner", "parameters", "claim"];
 
 #[derive(Clone, Debug)]
 pub(super) struct NeedRule {
@@ -32,8 +34,11 @@ pub(super) struct NeedRule {
 #[derive(Clone, Debug)]
 enum Source {
     Workload,
-    /// A volume of one of these provisioners.
-    Volume(Vec<GlobPattern>),
+    /// A volume of one of these provisioners or, if the input lacks its StorageClass, of these classes.
+    Volume {
+        provisioners: Vec<GlobPattern>,
+        classes: Vec<GlobPattern>,
+    },
     Resource(Resource),
 }
 
@@ -44,6 +49,8 @@ struct Resource {
     each: Option<Expression>,
     pods: Option<ExpressionTemplate>,
     is_cluster_wide: bool,
+    /// The label under which the selector sees a pod's namespace.
+    namespace_label: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -51,11 +58,18 @@ enum Target {
     Workload {
         matchers: Vec<WorkloadMatcher>,
         namespace: Option<ExpressionTemplate>,
-        /// The end of one of its arguments.
+        /// The end of one of its arguments, or of a variable as `NAME=VALUE`.
         argument: Option<ExpressionTemplate>,
+        /// Whether the need is not for this workload, but for what it needs itself.
+        is_inherited: bool,
     },
     Service(Option<ObjectQuery>),
     Host(Option<ExpressionTemplate>),
+    /// Pods that are not simulated.
+    Gap {
+        message: String,
+        fix: String,
+    },
 }
 
 /// One place in the input that shows a need.
@@ -89,6 +103,14 @@ impl NeedRule {
             && resource.scopes(object).iter().any(|(_, scope)| self.applies(scope))
     }
 
+    /// Whether `match` and `target` each fit a workload, as far as the rule has them.
+    pub(super) fn matches_input(&self, apps: &[App<'_>]) -> bool {
+        let fits =
+            |all: &[WorkloadMatcher]| all.is_empty() || all.iter().any(|it| apps.iter().any(|app| it.matches(app)));
+        let targets = if let Target::Workload { matchers, .. } = &self.target { &matchers[..] } else { &[] };
+        fits(&self.matchers) && fits(targets)
+    }
+
     fn applies(&self, scope: &ExprVariables<'_>) -> bool {
         self.conditions.iter().all(|condition| condition.evaluates_to_true(scope))
     }
@@ -96,7 +118,9 @@ impl NeedRule {
     fn evidence<'a>(&self, input: &Input<'_, 'a>) -> Vec<Evidence<'a>> {
         let mut all = match &self.source {
             Source::Workload => input.apps.iter().enumerate().map(Evidence::of_workload).collect_vec(),
-            Source::Volume(patterns) => input.mounts.iter().filter_map(|it| Evidence::of_mount(it, patterns)).collect(),
+            Source::Volume { provisioners, classes } => {
+                input.mounts.iter().filter_map(|mount| Evidence::of_mount(mount, provisioners, classes)).collect_vec()
+            }
             Source::Resource(resource) => resource.evidence(input),
         };
         let fits = |app: &App<'_>| self.matchers.is_empty() || self.matchers.iter().any(|it| it.matches(app));
@@ -115,7 +139,7 @@ impl NeedRule {
 
     /// Whether a volume's provisioner alone shows that pods of the cluster serve it.
     const fn is_storage_in_cluster(&self) -> bool {
-        matches!((&self.source, &self.target), (Source::Volume(_), Target::Workload { argument: None, .. }))
+        matches!((&self.source, &self.target), (Source::Volume { .. }, Target::Workload { argument: None, .. }))
     }
 }
 
@@ -128,7 +152,8 @@ impl Source {
     fn parse(reader: &mut Reader<'_>) -> Source {
         let provisioner = reader.optional("provisioner");
         if provisioner.is_given() {
-            return Source::Volume(parse_glob_patterns(&provisioner));
+            let classes = parse_glob_patterns(&reader.optional("classes"));
+            return Source::Volume { provisioners: parse_glob_patterns(&provisioner), classes };
         }
         let from = reader.optional("from");
         if !from.is_given() {
@@ -140,6 +165,7 @@ impl Source {
             each: parse_string_or_list(&reader.optional("each"), |text| Expression::parse(text, &[])).pop(),
             pods: parse_template(reader, "pods"),
             is_cluster_wide: reader.optional("cluster_wide").bool().unwrap_or(false),
+            namespace_label: reader.optional("namespace_label").string().map(str::to_owned),
         })
     }
 }
@@ -176,14 +202,20 @@ impl Resource {
         (location, scope): (Location, ExprVariables<'a>),
         apps: &[App<'_>],
     ) -> Option<Evidence<'a>> {
-        let selector = match self.pods.as_ref()?.evaluate(&scope)? {
+        let mut selector = match self.pods.as_ref()?.evaluate(&scope)? {
             ExprValue::Node(yaml) => Selector::from_label_selector(yaml),
             ExprValue::Text { text, .. } => text.parse().ok()?,
         };
+        // A prefix such as `k8s:` names the source of a label, whose own key has no colon.
+        for requirement in &mut selector.requirements {
+            requirement.key = requirement.key.rsplit(':').next().unwrap_or_default().to_owned();
+        }
         // Policies and operators concern the pods of the pod network.
         let is_selected = |app: &App<'_>| {
             let is_in_scope = self.is_cluster_wide || app.object.namespace == object.namespace;
-            is_in_scope && selector.fits(&app.labels) && !app.pod_spec.is_true_at("hostNetwork")
+            let namespace = self.namespace_label.as_deref().map(|label| (label, app.object.namespace));
+            let labels = app.labels.iter().copied().chain(namespace).collect_vec();
+            is_in_scope && selector.fits(&labels) && !app.pod_spec.is_true_at("hostNetwork")
         };
         let apps = (0..apps.len()).filter(|app| is_selected(&apps[*app])).collect_vec();
         Some(Evidence { apps, scope, location, covers_all: self.is_cluster_wide && selector.is_empty() })
@@ -196,13 +228,17 @@ impl<'a> Evidence<'a> {
         Evidence { apps: vec![index], scope, location: app.object.yaml.location(), covers_all: false }
     }
 
-    fn of_mount(mount: &Mount<'a>, patterns: &[GlobPattern]) -> Option<Evidence<'a>> {
-        let provisioner = mount.provisioner?;
-        patterns.iter().find(|pattern| pattern.fits(provisioner.text().unwrap_or_default()))?;
+    fn of_mount(mount: &Mount<'a>, provisioners: &[GlobPattern], classes: &[GlobPattern]) -> Option<Evidence<'a>> {
+        let (at, name, patterns) = match mount.provisioner {
+            Some(provisioner) => (provisioner, provisioner.text()?, provisioners),
+            None => (mount.claim?, mount.class_name?, classes),
+        };
+        patterns.iter().find(|pattern| pattern.fits(name))?;
         let mut scope = ExprVariables::default();
-        scope.define_variable("provisioner", [ExprValue::Node(provisioner)]);
+        scope.define_variable("provisioner", mount.provisioner.map(ExprValue::Node));
         scope.define_variable("parameters", mount.parameters.map(ExprValue::Node));
-        Some(Evidence { apps: vec![mount.app], scope, location: provisioner.location(), covers_all: false })
+        scope.define_variable("claim", mount.claim.map(ExprValue::Node));
+        Some(Evidence { apps: vec![mount.app], scope, location: at.location(), covers_all: false })
     }
 }
 
@@ -215,11 +251,20 @@ impl Target {
         if reader.optional("host").is_given() {
             return Target::Host(parse_template(reader, "host"));
         }
+        if let Some(gap) = parse_table(&reader.optional("gap"), Target::parse_gap) {
+            return gap;
+        }
         Target::Workload {
+            is_inherited: reader.optional("inherit").bool().unwrap_or(false),
             matchers: WorkloadMatcher::parse_alternatives(&reader.required("target")),
             namespace: parse_template(reader, "namespace"),
             argument: parse_template(reader, "argument"),
         }
+    }
+
+    fn parse_gap(reader: &mut Reader<'_>) -> Target {
+        let [message, fix] = ["message", "fix"].map(|key| reader.required(key).string().unwrap_or_default().to_owned());
+        Target::Gap { message, fix }
     }
 
     /// `None` if the input has no such workload, or does not show which of several installations is meant.
@@ -241,7 +286,7 @@ impl Target {
                 let services = input.services.iter().filter(|service| named.contains(&service.object.identity()));
                 found = services.flat_map(|service| &service.apps).copied().collect_vec();
             }
-            Target::Host(_) => return None,
+            Target::Host(_) | Target::Gap { .. } => return None,
         }
         let namespace_of = |app: &usize| input.apps[*app].object.namespace;
         if found.iter().map(namespace_of).collect_set().len() > 1 {
@@ -252,7 +297,7 @@ impl Target {
 }
 
 fn has_argument(app: &App<'_>, end: &str) -> bool {
-    app.containers().flat_map(YamlRef::command_and_args).filter_map(YamlRef::text).any(|word| word.ends_with(end))
+    args_and_env(app).any(|word| word.ends_with(end))
 }
 
 /// A volume that pods of the cluster serve, which the simulation cannot follow node by node.
@@ -303,13 +348,19 @@ impl ProductProfiles {
 
 impl NeedRule {
     fn link(&self, target: Option<usize>, evidence: &Evidence<'_>, links: &mut Links, input: &Input<'_, '_>) {
+        let (steps, at) = (&self.steps, evidence.location);
         for &app in &evidence.apps {
-            if let Some(target) = target.filter(|target| *target != app) {
-                links.add(app, &self.steps, target, evidence.location);
-            } else if let Target::Host(Some(host)) = &self.target
-                && let Some(host) = host.render(&evidence.scope)
-            {
-                links.add_host(app, &self.steps, &host, evidence.location, input);
+            match (&self.target, target.filter(|target| *target != app)) {
+                (Target::Workload { is_inherited: true, .. }, Some(other)) => links.inherit(app, steps, other, at),
+                (Target::Workload { .. } | Target::Service(_), Some(target)) => links.add(app, steps, target, at),
+                (Target::Workload { .. } | Target::Service(_), None) => {}
+                (Target::Host(host), _) => {
+                    let host = host.as_ref().and_then(|host| host.render(&evidence.scope)).unwrap_or_default();
+                    links.add_host(app, steps, &host, at, input);
+                }
+                (Target::Gap { message, fix }, _) => {
+                    links.add_gap(app, format!("{} {message}", input.apps[app].object.display_name()), fix, at, input);
+                }
             }
         }
     }

@@ -86,6 +86,8 @@ pub(in crate::import) enum Trait {
     ProportionalScaler,
     /// A controller whose replicas elect a leader by default.
     ElectsLeader,
+    /// It serves container images, which it keeps in its `data_directory` unless it has an object store.
+    Registry,
 }
 
 impl Trait {

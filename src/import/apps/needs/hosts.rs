@@ -22,3 +22,7 @@ fn has_address(service: &Service<'_>, host: &str) -> bool {
     let mut addresses = stated.chain(yaml.items_at("spec.externalIPs")).chain(assigned.flatten());
     !host.is_empty() && addresses.any(|address| address.text() == Some(host))
 }
+
+pub(super) fn has_node_port(service: &Service<'_>, number: &str) -> bool {
+    service.object.yaml.items_at("spec.ports").any(|port| port.text_at("nodePort") == Some(number))
+}

@@ -8,7 +8,7 @@ mod registries;
 
 use super::App;
 use super::network::services::Service;
-use crate::base::{VecMap, VecSet};
+use crate::base::{Collect, VecMap, VecSet};
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::output::gaps::UnsimulatedInput;
 use crate::import::output::tables::toml_array;
@@ -62,8 +62,11 @@ impl Links {
     fn add_registries(&mut self, input: &Input<'_, '_>) {
         let routes = registries::Routes::new(input.index);
         for (app, workload) in input.apps.iter().enumerate() {
-            for Pull { host, step, location } in registries::pulls(workload) {
-                let routed = routes.service_of(host, input.services);
+            for Pull { host, node_port, step, location } in registries::pulls(workload) {
+                let routed = match node_port {
+                    Some(port) => input.services.iter().find(|service| hosts::has_node_port(service, port)),
+                    None => routes.service_of(host, input.services),
+                };
                 let Some(registry) = routed.and_then(|service| input.largest(service.apps.iter().copied())) else {
                     self.add_host(app, &[step], host, location, input);
                     continue;
@@ -99,6 +102,27 @@ impl Links {
         if self.gaps.iter().all(|(known, _)| *known != app) {
             let gap = UnsimulatedInput::for_unsupported_field("needs", &input.apps[app].object, message.clone(), fix);
             self.gaps.push((app, gap.only_about(&message).with_location(at)));
+        }
+    }
+
+    /// Gives `app` what `other` needs for these steps.
+    pub(crate) fn inherit(&mut self, app: usize, steps: &[NeedStep], other: usize, location: Location) {
+        for step in steps {
+            let targets = self.found.get(&(other, *step)).map(|(_, targets)| targets.clone());
+            targets.into_iter().flatten().for_each(|target| self.add(app, &[*step], target, location));
+        }
+    }
+
+    /// Reports each needed registry that a drain empties. A second replica would not help, and would split its images.
+    pub(crate) fn check_registries(&mut self, input: &Input<'_, '_>) {
+        let needed = self.found.values().flat_map(|(_, targets)| targets).copied().collect_set();
+        for app in needed.into_iter().filter(|app| registries::has_ephemeral_images(&input.apps[*app])) {
+            let App { object, name, .. } = &input.apps[app];
+            let message =
+                format!("{} keeps images in an emptyDir, so new nodes may not find them", object.display_name());
+            let fix = "keep them in a PersistentVolumeClaim or an object store, or accept this gap for a cache";
+            let gap = UnsimulatedInput::for_unsupported_field("emptyDir", object, message, fix);
+            self.gaps.push((app, gap.restricting(name)));
         }
     }
 

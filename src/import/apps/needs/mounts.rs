@@ -10,6 +10,9 @@ pub(crate) struct Mount<'a> {
     pub(crate) app: usize,
     /// The pod's volume, or the `spec` of a PersistentVolume.
     pub(super) source: Option<YamlRef<'a>>,
+    pub(crate) claim: Option<YamlRef<'a>>,
+    /// The name of the claim's StorageClass.
+    pub(crate) class_name: Option<&'a str>,
     /// The name of its CSI driver, or of the provisioner of its StorageClass.
     pub(crate) provisioner: Option<YamlRef<'a>>,
     /// The CSI volume's attributes, or else the parameters of its StorageClass.
@@ -25,9 +28,10 @@ pub(super) fn find<'a>(apps: &[App<'a>], index: &ObjectIndex<'a>) -> Vec<Mount<'
         for entry in volumes.chain(workload.object.yaml.items_at("spec.volumeClaimTemplates")) {
             // The claims of one template have the same storage.
             let Some(claim) = Claim::behind(entry, &workload.object, 1, index).pop() else { continue };
-            let (_, class) = storage_class_of(claim.yaml, index);
+            let (class_name, class) = storage_class_of(claim.yaml, index);
             let source = claim.volume.and_then(|volume| volume.yaml.field("spec"));
-            mounts.push(Mount::new(app, source, class.map(|class| class.yaml)));
+            let mount = Mount::new(app, source, class.map(|class| class.yaml));
+            mounts.push(Mount { claim: Some(claim.yaml), class_name, ..mount });
         }
     }
     mounts
@@ -38,6 +42,7 @@ impl<'a> Mount<'a> {
         let read =
             |own, of_class| first_some([source.and_then(|it| it.get(own)), class.and_then(|it| it.get(of_class))]);
         let provisioner = read("csi.driver", "provisioner");
-        Mount { app, source, provisioner, parameters: read("csi.volumeAttributes", "parameters") }
+        let parameters = read("csi.volumeAttributes", "parameters");
+        Mount { app, source, claim: None, class_name: None, provisioner, parameters }
     }
 }

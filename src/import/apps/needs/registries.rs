@@ -6,15 +6,18 @@ use crate::import::apps::network::routes::backends_in;
 use crate::import::apps::network::services::Service;
 use crate::import::objects::Object;
 use crate::import::objects::lookup::ObjectIndex;
+use crate::import::profiles::recognized::Trait;
 use crate::import::syntax::tree::{Location, YamlRef};
 use crate::world::spec::needs::NeedStep;
 
 /// The start of the path of every pull. Source: OCI distribution specification, "Endpoints".
 const REGISTRY_PATH: &str = "/v2/";
+const NODE_HOSTS: [&str; 2] = ["localhost", "127.0.0.1"];
 
 pub(super) struct Pull<'a> {
-    /// Without its port.
     pub(super) host: &'a str,
+    /// The port, if the host is the node itself.
+    pub(super) node_port: Option<&'a str>,
     /// A container that always pulls needs the registry for every start.
     pub(super) step: NeedStep,
     pub(super) location: Location,
@@ -30,7 +33,11 @@ pub(super) fn pulls<'a>(app: &App<'a>) -> Vec<Pull<'a>> {
 fn pull_of(container: YamlRef<'_>) -> Option<Pull<'_>> {
     let image = container.field("image")?;
     let (registry, path) = image.text()?.split_once('/')?;
-    let host = registry.split(':').next().filter(|host| host.contains('.'))?;
+    let (host, port) = registry.split_once(':').unwrap_or((registry, ""));
+    let node_port = NODE_HOSTS.contains(&host).then_some(port);
+    if !host.contains('.') && node_port.is_none() {
+        return None;
+    }
     let is_latest = path.ends_with(":latest") || !path.contains([':', '@']);
     let step = match container.text_at("imagePullPolicy") {
         Some("Never") => return None,
@@ -38,7 +45,17 @@ fn pull_of(container: YamlRef<'_>) -> Option<Pull<'_>> {
         None if is_latest => NeedStep::Start,
         Some(_) | None => NeedStep::Pull,
     };
-    Some(Pull { host, step, location: image.location() })
+    Some(Pull { host, node_port, step, location: image.location() })
+}
+
+/// Whether the workload keeps images in an emptyDir.
+pub(super) fn has_ephemeral_images(app: &App<'_>) -> bool {
+    let volumes = app.pod_spec.items_at("volumes").filter(|volume| volume.node.child("emptyDir").is_some());
+    let ephemeral = volumes.filter_map(|volume| volume.text_at("name")).collect_vec();
+    let mounts = app.containers().flat_map(|container| container.items_at("volumeMounts"));
+    let mounts = mounts.filter(|mount| mount.text_at("name").is_some_and(|name| ephemeral.contains(&name)));
+    let mut paths = mounts.filter_map(|mount| mount.text_at("mountPath")).map(|path| path.trim_end_matches('/'));
+    paths.any(|path| Trait::Registry.products().any(|product| product.data_directory.as_deref() == Some(path)))
 }
 
 /// The ingress controllers through which the workload's clients come.
