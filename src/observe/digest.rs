@@ -146,6 +146,7 @@ const fn encode_launch_failure(why: LaunchFailure) -> u64 {
         LaunchFailure::Quota => 0,
         LaunchFailure::Zone => 1,
         LaunchFailure::Failed | LaunchFailure::SubnetFull(_) => 2,
+        LaunchFailure::NoHost => 3,
     }
 }
 

@@ -51,6 +51,8 @@ pub enum LaunchFailure {
     Failed,
     /// The subnet with this index in the scenario has too few free IP addresses.
     SubnetFull(u16),
+    /// Every bare-metal host that the node group can use runs a node.
+    NoHost,
 }
 
 impl LaunchFailure {
@@ -59,6 +61,7 @@ impl LaunchFailure {
         match self {
             LaunchFailure::Quota => "the cloud account's instance quota is exhausted",
             LaunchFailure::Zone => "the zone has insufficient capacity",
+            LaunchFailure::NoHost => "no bare-metal host is free",
             LaunchFailure::Failed | LaunchFailure::SubnetFull(_) => "the instance failed to start",
         }
     }

@@ -211,6 +211,7 @@ fn node_pool(name: &str, count: u32, upgrade: bool, instance_spec: &MachineSpec)
         machine: instance_spec.clone(),
         group: TEST_NODE_GROUP_SPEC,
         size: None,
+        spare_hosts: None,
         pace: Default::default(),
     }
 }
@@ -349,6 +350,7 @@ fn control_plane_spec(instance_spec: MachineSpec) -> ControlPlaneSpec {
         from: Version::new(1, 14, 10),
         to: Version::new(1, 15, 7),
         hops: Vec::new(),
+        spare_hosts: None,
         packaging: Default::default(),
         restart_delay: Span::ZERO,
         renews_etcd: false,

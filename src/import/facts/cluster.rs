@@ -10,6 +10,7 @@ use crate::import::cluster::stated::{ClusterFacts, PoolFacts, Provider, Stated, 
 use crate::import::output::tables::{Origin, TomlLine};
 use crate::strategy::catalog;
 use crate::strategy::entry::descriptor::Descriptor;
+use crate::world::spec::cluster::SPARE_HOSTS_KEY;
 use crate::world::spec::pace::{NODE_TIME_RANGE, STOP_DELAY_RANGE};
 
 /// The name of the node pool that the import adds for simulated clients.
@@ -82,6 +83,7 @@ impl FactsParser<'_> {
             let item = reader.optional("kubelet_to");
             let target = item.choice(&[("own", ()), ("load-balancer", ())]);
             lines.extend(target.and_then(|()| self.copy_item("control_plane.kubelet_to", &item)));
+            lines.extend(self.parse_spare_hosts(&mut reader, "control_plane.spare_hosts"));
             reader.finish();
             (replicas, zones)
         });
@@ -240,11 +242,18 @@ impl FactsParser<'_> {
         let mut lines = Vec::from_iter(price.and_then(|_| self.copy_key(reader, "price_per_hour")));
         let max_size = reader.optional("max_size");
         lines.extend(max_size.u32(1..=MAX_NODES).and_then(|_| self.copy_item("max_size", &max_size)));
+        lines.extend(self.parse_spare_hosts(reader, SPARE_HOSTS_KEY));
         for (key, (least, most)) in [("node_time", NODE_TIME_RANGE), ("stop_delay", STOP_DELAY_RANGE)] {
             let item = reader.optional(key);
             lines.extend(item.span_within(least..=most).and_then(|_| self.copy_item(key, &item)));
         }
         lines
+    }
+
+    fn parse_spare_hosts(&self, reader: &mut Reader<'_>, path: &str) -> Option<TomlLine> {
+        let item = reader.optional(SPARE_HOSTS_KEY);
+        item.u32(0..=MAX_NODES)?;
+        self.copy_item(path, &item)
     }
 
     fn parse_machine_type(&self, item: &Item<'_>) -> Option<String> {

@@ -13,6 +13,7 @@ use crate::scenario::defaults::cloud::ManagedKubernetesCloud::{self, Amazon, Aut
 use crate::scenario::loading::load::Scenario;
 use crate::strategy::catalog::related;
 use crate::world::spec::app::{AppSpec, ExternalPolicy};
+use crate::world::spec::cluster::SPARE_HOSTS_KEY;
 
 /// How many times larger than guessed the real cluster may be. An estimate.
 const CAPACITY_FACTOR: i64 = 2;
@@ -28,6 +29,8 @@ const SAFE_PRE_STOP: Span = Span::secs(40);
 const GENERIC_PRESET: &str = "generic";
 /// The zones of a highly available control plane. An estimate, as is the default of `control_plane.zones`.
 const PLANE_ZONES: u32 = 3;
+const SPARE_HOST_CHOICES: Choices = Choices::Of(&["1", "0"]);
+const SPARE_HOST_HELP: &str = "Count the free hosts that its template selects, as in `kubectl get baremetalhosts`.";
 const COUNT: &[&str] = &["count"];
 const SIZE: &[&str] = &["cpu", "memory"];
 
@@ -128,6 +131,34 @@ guesses! {
         help: "See `kubectl get nodes -L topology.kubernetes.io/zone`.",
         details: "One zone is worse for a tool that upgrades zone by zone, and better for a pod whose volume binds \
             it to a zone.",
+    }
+    SpareHosts "spare-hosts" {
+        subject: Subject::Pool,
+        keys: &[SPARE_HOSTS_KEY],
+        worse: Edited(occupy_hosts),
+        about: "that a node pool on bare metal has spare hosts",
+        claim: "A bare-metal host is spare",
+        statement: |it| format!("Each surge node of {} finds a spare bare-metal host", it.names),
+        condition: Text("If all hosts are in use"),
+        options: &["spare_hosts=N"],
+        choices: SPARE_HOST_CHOICES,
+        question: "How many spare bare-metal hosts can the pool use?",
+        help: SPARE_HOST_HELP,
+        details: "Adding the hosts of Metal3, Hetzner or Tinkerbell to the input answers this too. A rollout with \
+            `maxSurge: 0` needs none.",
+    }
+    PlaneHosts "plane-hosts" {
+        subject: Subject::ControlPlane,
+        keys: &[SPARE_HOSTS_KEY],
+        worse: Edited(occupy_hosts),
+        about: "that a control plane on bare metal has a spare host",
+        claim: "The control plane has a spare host",
+        statement: |_| "A new control-plane node finds a spare bare-metal host".to_owned(),
+        condition: Text("If all hosts are in use"),
+        options: &["spare_hosts=N"],
+        choices: SPARE_HOST_CHOICES,
+        question: "How many spare bare-metal hosts can the control plane use?",
+        help: SPARE_HOST_HELP,
     }
     PlaneCount "plane-count" {
         subject: Subject::ControlPlane,
@@ -254,6 +285,11 @@ fn shrink_plane(edit: &mut Edit<'_>) -> bool {
 fn forbid_growth(edit: &mut Edit<'_>) -> bool {
     let least = edit.table.get("min_size").and_then(Value::as_u64).unwrap_or(1);
     edit.table.set("max_size", least.max(1));
+    true
+}
+
+fn occupy_hosts(edit: &mut Edit<'_>) -> bool {
+    edit.table.set(SPARE_HOSTS_KEY, 0_u32);
     true
 }
 

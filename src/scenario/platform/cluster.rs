@@ -192,6 +192,7 @@ fn read_control_plane(
         machine: build_machine_spec(&machines, ctx.shutdown_grace),
         // A control-plane node cannot change zones, because its etcd volume is zonal.
         group: NodeGroupSpec { zone_fallback: false, rebalance: false, ..build_node_group_spec(&groups) },
+        spare_hosts: own.optional(pool_records::SPARE_HOSTS),
         // These are set once `[strategy]` and the other tables have been read.
         packaging: Default::default(),
         restart_delay: Span::ZERO,

@@ -2,7 +2,7 @@
 
 use super::cluster_keys::{CONTROL_PLANE_KEYS, ETCD_KEYS};
 use super::layout::nodes::NODE_GROUP_KEYS;
-use super::pool_records::MACHINE_KEYS;
+use super::pool_records::{MACHINE_KEYS, SPARE_HOSTS};
 use crate::base::Span;
 use crate::config::constructors::{
     MIN_UNITLESS_CAPACITY, bool_setting, count_setting, define_table, dist_setting, duration_setting, estimate,
@@ -26,7 +26,7 @@ pub(crate) static CONTROL_PLANE_TABLE: TomlTableDefinition = TomlTableDefinition
     CONTROL_PLANE_SETTINGS,
     &["kops docs/operations/high_availability.md"],
 ))
-.with_optional_keys(&[&KUBELET_TO.setting, &LEADER.setting])
+.with_optional_keys(&[&KUBELET_TO.setting, &LEADER.setting, &SPARE_HOSTS.setting])
 .with_keys(&[CONTROL_PLANE_KEYS, NODE_GROUP_KEYS, MACHINE_KEYS]);
 pub(super) const KUBELET_TO: Optional<&str> = setting(
     "kubelet_to",

@@ -185,6 +185,7 @@ fn build_pool_spec(
         machine: build_machine_spec(machine_preset, shutdown_grace),
         group: build_node_group_spec(node_group_preset),
         size: None,
+        spare_hosts: fields.optional(keys::SPARE_HOSTS),
         pace: PoolPace::default(),
     }
 }

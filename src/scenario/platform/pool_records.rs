@@ -13,6 +13,7 @@ use crate::engine::dist::Dist;
 use crate::scenario::settings::key::{Presets, Shape, keys, optional, preset, required};
 use crate::scenario::settings::section::{Optional, SettingPresetCatalog, TomlTableDefinition};
 use crate::scenario::upgrade::pool_strategy::pool_strategy_json_schema;
+use crate::world::spec::cluster::{SPARE_HOSTS_KEY, UNLIMITED_HOSTS};
 use crate::world::spec::pace::{NODE_TIME_RANGE, STOP_DELAY_RANGE};
 
 const KOPS_INSTANCE_CITATION: &str =
@@ -25,7 +26,13 @@ pub(crate) static NODE_POOL_TABLE: TomlTableDefinition = TomlTableDefinition::ne
     NODE_POOL_SETTINGS,
     &[KOPS_INSTANCE_CITATION],
 ))
-.with_optional_keys(&[&MIN_SIZE.setting, &MAX_SIZE.setting, &NODE_TIME.setting, &STOP_DELAY.setting])
+.with_optional_keys(&[
+    &MIN_SIZE.setting,
+    &MAX_SIZE.setting,
+    &SPARE_HOSTS.setting,
+    &NODE_TIME.setting,
+    &STOP_DELAY.setting,
+])
 .with_keys(&[NODE_POOL_KEYS, NODE_GROUP_KEYS, MACHINE_KEYS]);
 keys! { pub(super) static NODE_POOL_KEYS = [
     NAME = required("name", Shape::Label),
@@ -316,6 +323,16 @@ pub(super) const MAX_SIZE: Optional<u32> = count_setting(
     POOL_LIMITS_CITATION,
 )
 .disabled_by_default("none");
+pub(super) const SPARE_HOSTS: Optional<u32> = count_setting(
+    SPARE_HOSTS_KEY,
+    "hosts",
+    0..=100_000,
+    "1",
+    "On bare metal, the free hosts that the group can use beside those of its nodes. A new node waits for a host, and \
+     an old node frees its host once it is off.",
+    "cluster-api-provider-metal3 baremetal/metal3machine_manager.go, chooseHost",
+)
+.disabled_by_default(UNLIMITED_HOSTS);
 const POOL_LIMITS_CITATION: &str = "kubernetes/autoscaler cluster-autoscaler/FAQ.md: --nodes=min:max:group";
 
 /// The node group presets for the `group` key of the control plane and of node pools.

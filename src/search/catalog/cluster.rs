@@ -108,6 +108,13 @@ rules! {
         remaining_fix: |index, _| index.upgrades_one_at_a_time().then_some("raise the cloud account's instance quota"),
         properties: &[Property::DependsOnPace],
     }
+    NoSpareHost "no-spare-host" Blocks {
+        explanation: "A surge on bare metal needs a spare host, and all are in use.",
+        fix: "add a spare host, or roll without a surge: maxSurge: 0, and for workers maxUnavailable: 1",
+        source: "cluster-api-provider-metal3 baremetal/metal3machine_manager.go, chooseHost",
+        signal: Stop(|causes| causes.lacks_host),
+        remedy: Fix::Cluster(|index| index.no_surge_remedy()),
+    }
     PdbCheckFailed "pdb-check-failed" Blocks {
         explanation: "The upgrade tool rejects any PodDisruptionBudget with maxUnavailable: 0, whatever it selects.",
         fix: "set maxUnavailable: 1 in that PodDisruptionBudget, or delete it for the upgrade",

@@ -8,6 +8,7 @@ pub(crate) mod change;
 mod cluster;
 mod containers;
 mod gaps;
+mod hosts;
 mod network;
 mod operators;
 pub(crate) mod pace;

@@ -30,6 +30,7 @@ pub(in crate::sim) fn find_causes(setbacks: &[StepFailure], world: &World) -> St
             StepFailure::Api(_) => causes.has_api_error = true,
             StepFailure::Shutdown(_, pod) => causes.slow_workloads.push(world.store().pods().app(pod)),
             StepFailure::Quota => causes.lacks_quota = true,
+            StepFailure::NoHost => causes.lacks_host = true,
             StepFailure::FullSubnet(index) => causes.full_subnet = causes.full_subnet.or(Some(index)),
             StepFailure::RequestedRollback => causes.is_requested = true,
         }

@@ -430,6 +430,7 @@ pub(crate) struct StopCauses {
     /// A failed API request has ended a drain.
     pub(crate) has_api_error: bool,
     pub(crate) lacks_quota: bool,
+    pub(crate) lacks_host: bool,
     /// The index of a subnet that has no addresses for another node.
     pub(crate) full_subnet: Option<usize>,
     /// The strategy's settings asked for the rollback that ended the upgrade.

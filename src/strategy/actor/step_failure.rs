@@ -15,6 +15,8 @@ pub(crate) enum StepFailure {
     /// The tool has found a PodDisruptionBudget that can never allow an eviction.
     UnsatisfiablePdb,
     Quota,
+    /// No bare-metal host is free for another node.
+    NoHost,
     /// The subnet with this index has no addresses for another node.
     FullSubnet(usize),
     /// The strategy's settings ask for a rollback.
@@ -27,6 +29,7 @@ impl StepFailure {
             StepFailure::Eviction(node, ..) | StepFailure::Shutdown(node, _) | StepFailure::Api(node) => Some(node),
             StepFailure::UnsatisfiablePdb
             | StepFailure::Quota
+            | StepFailure::NoHost
             | StepFailure::FullSubnet(_)
             | StepFailure::RequestedRollback => None,
         }
@@ -36,6 +39,7 @@ impl StepFailure {
     pub(crate) fn of_launch(why: LaunchFailure) -> Option<StepFailure> {
         match why {
             LaunchFailure::Quota => Some(StepFailure::Quota),
+            LaunchFailure::NoHost => Some(StepFailure::NoHost),
             LaunchFailure::SubnetFull(index) => Some(StepFailure::FullSubnet(index.into())),
             LaunchFailure::Zone | LaunchFailure::Failed => None,
         }

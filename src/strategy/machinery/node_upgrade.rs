@@ -12,9 +12,10 @@ use super::draining::RunningNodeDrain;
 use super::health_check::RunningHealthCheck;
 use super::kubeadm::KubeadmUpgrade;
 use super::options::ToolOptions;
-use super::plan::{Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
+use super::plan::{Amount, Drain, ErrorAction, ErrorClass, Gate, OnError, Stage, Step, Transition};
 use super::select::has_left_etcd;
 use super::static_pods::StaticPodUpgrade;
+use super::surge::surge_limit;
 use crate::base::{Collect, Name, Span, Time};
 use crate::strategy::actor::turn::ActorTurn;
 use crate::strategy::actor::wait::Poll;
@@ -62,6 +63,13 @@ pub(super) struct NodeGroupUpgradeContext<'a> {
     pub(super) leftover_surge_nodes: &'a mut Vec<NodeId>,
     /// In lockstep mode, the index of the slowest node's step. No node may start a later step.
     pub(super) lockstep_step_index: Option<usize>,
+}
+
+impl NodeGroupUpgradeContext<'_> {
+    fn is_surge_full(&self, most: Amount, turn: &ActorTurn<'_, '_>) -> bool {
+        let limit = surge_limit(self.stage, self.group, self.group_size, turn);
+        self.surge_replacement_count >= most.of(self.group_size).min(limit)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -277,7 +285,7 @@ impl NodeUpgrade {
         match step {
             Step::Surge { .. } | Step::Gate(_) if self.skips_replacement => None,
             Step::Surge { most, until } => {
-                if self.replacement.is_none() && ctx.surge_replacement_count >= most.of(ctx.group_size) {
+                if self.replacement.is_none() && ctx.is_surge_full(*most, turn) {
                     return None;
                 }
                 self.enter_phase(Some(StepPhase::SurgeWait), turn);

@@ -2,7 +2,7 @@
 
 use super::arrival::{InstanceRef, NodeSlot, UpgradeGroup};
 use super::condition::{free_ordinal, launched_instance_count};
-use super::plan::SurgeBy;
+use super::plan::{Concurrency, Stage, SurgeBy};
 use crate::strategy::actor::turn::ActorTurn;
 use crate::world::messages::command::Command;
 
@@ -13,6 +13,15 @@ pub(super) fn surge_node_count(surge_rule: SurgeBy, group_size: usize, outdated_
         SurgeBy::UpTo(amount) => amount.of(group_size).min(outdated_count),
         SurgeBy::PerZone { each, least } => ((each * zones) as usize).max(least.of(group_size)),
     }
+}
+
+/// The most surge nodes that a rolling update of `group` waits for at once. If it may also take nodes away, a surge node
+/// that finds no spare host gets the host of one of those, and so is only that node's replacement.
+pub(super) fn surge_limit(stage: &Stage, group: UpgradeGroup, group_size: usize, turn: &ActorTurn<'_, '_>) -> usize {
+    let UpgradeGroup::Workers(pool) = group else { return usize::MAX };
+    let Concurrency::Surge { unavailable, .. } = stage.pace else { return usize::MAX };
+    let spare = turn.seen.spec.pools[pool].spare_hosts.filter(|_| unavailable.of(group_size) > 0);
+    spare.map_or(usize::MAX, |hosts| hosts as usize)
 }
 
 /// Launches `count` surge nodes, round-robin across zones. Does nothing unless `group` is a single node pool.

@@ -233,6 +233,18 @@ fn check_quota(spec: &Spec) -> Result<(), String> {
     }
 }
 
+/// On bare metal, each node of the second cluster needs a spare host.
+fn check_hosts(spec: &Spec) -> Result<(), String> {
+    let plane = &spec.control_plane;
+    let pools = spec.pools.iter().map(|pool| (pool.name.as_str(), pool.count, pool.spare_hosts));
+    for (name, nodes, spare) in pools.chain([("the control plane", plane.replicas, plane.spare_hosts)]) {
+        if let Some(spare) = spare.filter(|spare| *spare < nodes) {
+            return Err(format!("the second cluster needs {nodes} spare bare-metal hosts for {name}, and has {spare}"));
+        }
+    }
+    Ok(())
+}
+
 impl Actor for Operator {
     fn act(&mut self, cluster: &ReportedState<'_>, _: &[CommandResponse], orders: &mut Orders) -> Wakeups {
         while let Some(at) = self.stages.front().map(|stage| stage.at) {
@@ -240,7 +252,7 @@ impl Actor for Operator {
                 orders.blocked.push(WaitReason::Pause);
                 return Wakeups::until(at);
             }
-            if let Err(why) = check_quota(cluster.spec) {
+            if let Err(why) = check_quota(cluster.spec).and_then(|()| check_hosts(cluster.spec)) {
                 orders.ended = Some(Err(why));
                 break;
             }

@@ -194,6 +194,13 @@ pub(crate) fn webhook_error(values: &SettingValues, masters: u32) -> Option<Stri
 /// webhook, validateRolloutStrategy.
 const MIN_NODES_WITHOUT_SURGE: u32 = 3;
 
+/// The key of the setting that must become 0 for a control plane of `masters` nodes to roll without an extra node.
+/// `None` if it already is, if it cannot, or if `values` are those of another tool.
+pub(crate) fn optional_plane_surge(values: &SettingValues, masters: u32) -> Option<&'static str> {
+    let surge = values.find::<u64>(CONTROL_PLANE_MAX_SURGE.key)?;
+    (surge > 0 && masters >= MIN_NODES_WITHOUT_SURGE).then_some(CONTROL_PLANE_MAX_SURGE.key)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -44,6 +44,8 @@ pub struct ControlPlaneSpec {
     pub machine: MachineSpec,
     /// Settings of the control plane's node group.
     pub group: NodeGroupSpec,
+    /// See [`PoolSpec::spare_hosts`].
+    pub(crate) spare_hosts: Option<u32>,
     pub(crate) packaging: Packaging,
     /// How long the service manager waits before it starts a process again.
     pub(crate) restart_delay: Span,
@@ -265,8 +267,15 @@ pub struct PoolSpec {
     pub group: NodeGroupSpec,
     /// Minimum and maximum size for an autoscaler. `None` if the pool is not autoscaled.
     pub size: Option<(u32, u32)>,
+    /// The free bare-metal hosts at the start. `None` if instances are created on demand.
+    pub(crate) spare_hosts: Option<u32>,
     pub(crate) pace: PoolPace,
 }
+
+/// The scenario key of [`PoolSpec::spare_hosts`].
+pub(crate) const SPARE_HOSTS_KEY: &str = "spare_hosts";
+/// Its value for no limit.
+pub(crate) const UNLIMITED_HOSTS: &str = "unlimited";
 
 /// The health check that a node group runs on its instances.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

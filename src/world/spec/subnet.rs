@@ -47,7 +47,9 @@ impl ClusterLayout {
             LaunchFailure::SubnetFull(index) => {
                 format!("subnet {} has too few free IP addresses", self.subnets[usize::from(index)].name)
             }
-            LaunchFailure::Quota | LaunchFailure::Zone | LaunchFailure::Failed => why.name().to_owned(),
+            LaunchFailure::Quota | LaunchFailure::Zone | LaunchFailure::Failed | LaunchFailure::NoHost => {
+                why.name().to_owned()
+            }
         }
     }
 }

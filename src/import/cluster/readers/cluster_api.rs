@@ -1,8 +1,9 @@
 //! Reads Cluster API objects: a control plane with MachineDeployments and MachinePools, or a Cluster with a topology.
 //! Source: cluster-api `api/core/v1beta1`, `v1beta2` and `api/controlplane/kubeadm`.
 
+use super::bare_metal::Machines;
 use super::class_patches::{INSTANCE_TYPE_PATHS, Target};
-use super::cluster_class::{BOOTSTRAP, Class, INFRASTRUCTURE, find_template};
+use super::cluster_class::{BOOTSTRAP, Class, INFRASTRUCTURE, Template, find_template};
 use super::{flags, to_owned_pairs};
 use crate::base::{Collect, first_some};
 use crate::config::taint::Taint;
@@ -23,6 +24,15 @@ const MANAGED_KINDS: [(&str, &str); 4] = [
     ("GCPManaged", "gke-surge"),
     ("AzureManaged", "aks-rolling"),
     ("AzureASOManaged", "aks-rolling"),
+];
+
+/// Where a MachineDeployment or MachinePool names the template of its machines.
+const GROUP_MACHINES: &str = "spec.template.spec.infrastructureRef";
+/// Where a control plane does, in v1beta2, in v1beta1, and with older providers.
+const PLANE_MACHINES: [&str; 3] = [
+    "spec.machineTemplate.spec.infrastructureRef",
+    "spec.machineTemplate.infrastructureRef",
+    "spec.infrastructureTemplate",
 ];
 
 pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
@@ -76,6 +86,7 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         }
         cluster.pools.push(pool);
     }
+    read_spare_hosts(&mut cluster, definition, class, objects);
     if let Some(check) = of(Kind::MachineHealthCheck).next().map(|it| it.yaml).or_else(|| class?.health_check()) {
         cluster.add_actor("machine-health-check", check.location());
     }
@@ -89,6 +100,52 @@ pub(super) fn read_capi_cluster(objects: &[Object<'_>]) -> Cluster {
         cluster.strategy = Some(tool);
     }
     cluster
+}
+
+/// Limits the groups on bare metal to their hosts. The pools must be those of the topology, and then of the objects.
+fn read_spare_hosts<'a>(
+    cluster: &mut Cluster,
+    definition: Option<&Object<'a>>,
+    class: Option<Class<'a>>,
+    objects: &[Object<'a>],
+) {
+    let mut templates = Vec::new();
+    if let Some((definition, class)) = definition.zip(class) {
+        templates.push((None, definition, class.plane_machines(objects)));
+        for (pool, group) in class.groups().enumerate() {
+            templates.push((Some(pool), definition, class.worker(group, INFRASTRUCTURE, objects)));
+        }
+    }
+    if let Some(plane) = objects.iter().find(|it| it.kind == Kind::CapiControlPlane) {
+        let reference = PLANE_MACHINES.iter().find_map(|path| plane.yaml.get(path));
+        // It replaces that of the class, from which it was generated.
+        templates.retain(|(pool, ..)| pool.is_some());
+        templates.push((None, plane, Template::referenced(reference, plane, objects)));
+    }
+    let groups = objects.iter().filter(|it| it.kind == Kind::CapiMachineGroup).collect_vec();
+    for (pool, group) in (cluster.pools.len() - groups.len()..).zip(groups) {
+        templates.push((Some(pool), group, Template::referenced(group.yaml.get(GROUP_MACHINES), group, objects)));
+    }
+    let describe = |(pool, owner, template): (Option<usize>, &Object<'a>, Template<'a>)| {
+        let count = match pool {
+            Some(pool) => cluster.pools[pool].count.as_ref(),
+            None => cluster.control_plane.as_ref().map(|plane| &plane.count),
+        };
+        let kind = template.kind()?;
+        let unpatched = template.found().filter(|_| class.is_none_or(|class| !class.may_patch(kind)));
+        Some(Machines {
+            pool,
+            count: count.map_or(1, |count| count.value),
+            namespace: owner.yaml.text_at("metadata.namespace"),
+            kind,
+            template: unpatched.map(|it| it.yaml),
+        })
+    };
+    let all = templates.into_iter().filter_map(describe).collect_vec();
+    for machines in &all {
+        let lines = machines.pool.map_or(&mut cluster.settings, |pool| &mut cluster.pools[pool].lines);
+        lines.extend(machines.spare_hosts(&all, objects));
+    }
 }
 
 /// Reads the `spec` of a control plane or of its template. `rows` are the settings of the strategy.
@@ -237,10 +294,11 @@ fn read_registration(pool: &mut NodePool, key: &str, yaml: YamlRef<'_>) {
 
 /// Reads the infrastructure object that `group` refers to: who replaces the nodes, and their instance type.
 fn read_infrastructure<'a>(pool: &mut NodePool, group: &Object<'a>, objects: &[Object<'a>]) {
-    const REFERENCE: &str = "spec.template.spec.infrastructureRef";
-    let managed = group.yaml.get(REFERENCE).and_then(|at| at.text_at("kind")).and_then(managed_tool);
+    let managed = group.yaml.get(GROUP_MACHINES).and_then(|at| at.text_at("kind")).and_then(managed_tool);
     pool.upgrade_tool = managed.or(pool.upgrade_tool.take());
-    let Some(template) = group.yaml.get(REFERENCE).and_then(|it| find_template(it, group, objects)) else { return };
+    let Some(template) = group.yaml.get(GROUP_MACHINES).and_then(|it| find_template(it, group, objects)) else {
+        return;
+    };
     if pool.upgrade_tool.as_ref().is_some_and(is_managed) {
         read_managed_pool(pool, &template);
     }

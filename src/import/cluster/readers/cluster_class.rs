@@ -26,6 +26,20 @@ pub(in crate::import::cluster) enum Template<'a> {
 }
 
 impl<'a> Template<'a> {
+    /// The template that `reference`, a field of `owner`, names.
+    pub(super) fn referenced(reference: Option<YamlRef<'a>>, owner: &Object<'_>, objects: &[Object<'a>]) -> Self {
+        let Some(reference) = reference else { return Template::Unstated };
+        find_template(reference, owner, objects).map_or(Template::Missing(reference), Template::Found)
+    }
+
+    pub(super) fn kind(self) -> Option<&'a str> {
+        match self {
+            Template::Found(template) => Some(template.kind_name),
+            Template::Missing(reference) => reference.text_at("kind"),
+            Template::Unstated => None,
+        }
+    }
+
     pub(in crate::import::cluster) const fn found(self) -> Option<Object<'a>> {
         match self {
             Template::Found(template) => Some(template),
@@ -49,7 +63,7 @@ pub(in crate::import::cluster) fn find_template<'a>(
 }
 
 /// A manifest without a namespace can be applied to any.
-fn may_be_in(object: &Object<'_>, namespace: Option<&str>) -> bool {
+pub(super) fn may_be_in(object: &Object<'_>, namespace: Option<&str>) -> bool {
     object.yaml.text_at("metadata.namespace").zip(namespace).is_none_or(|(own, wanted)| own == wanted)
 }
 
@@ -81,6 +95,18 @@ impl<'a> Class<'a> {
         self.template(self.object.yaml.get("spec.controlPlane"), objects)
     }
 
+    /// The template of the control plane's machines.
+    pub(super) fn plane_machines(self, objects: &[Object<'a>]) -> Template<'a> {
+        self.template(self.object.yaml.get("spec.controlPlane.machineInfrastructure"), objects)
+    }
+
+    /// Whether a patch may change the templates of this kind.
+    pub(super) fn may_patch(self, kind: &str) -> bool {
+        let selects = |definition: YamlRef<'_>| definition.text_at("selector.kind") == Some(kind);
+        let mut patches = self.object.yaml.items_at("spec.patches");
+        patches.any(|patch| patch.field("external").is_some() || patch.items_at("definitions").any(selects))
+    }
+
     /// The template for `part` of one of the [`Class::groups`], in v1beta2 or v1beta1.
     pub(in crate::import::cluster) fn worker(
         self,
@@ -94,9 +120,9 @@ impl<'a> Class<'a> {
 
     fn template(self, part: Option<YamlRef<'a>>, objects: &[Object<'a>]) -> Template<'a> {
         let Some(part) = part else { return Template::Unstated };
-        if let Some(reference) = part.field("templateRef").or(part.field("ref")) {
-            return find_template(reference, &self.object, objects)
-                .map_or(Template::Missing(reference), Template::Found);
+        let reference = part.field("templateRef").or(part.field("ref"));
+        if reference.is_some() {
+            return Template::referenced(reference, &self.object, objects);
         }
         let Some(yaml) = part.field("template") else { return Template::Unstated };
         let api_version = yaml.text_at("apiVersion").unwrap_or_default();

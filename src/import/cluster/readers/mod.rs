@@ -1,6 +1,7 @@
 //! The readers, one for each format. Each returns only what its format says.
 
 mod autoscaler;
+mod bare_metal;
 pub(super) mod class_patches;
 mod cluster_api;
 pub(super) mod cluster_class;
@@ -56,6 +57,7 @@ pub(super) fn complete(cluster: &mut Cluster, objects: &[Object<'_>]) {
     if !cluster.control_plane_nodes.is_empty() || static_pods::has_api_server(objects) {
         upgrade_tools::discard_managed_tools(cluster);
     }
+    bare_metal::read_nodes(cluster, objects);
     autoscaler::read(cluster, objects);
     node_sources::read(cluster, objects);
     cluster.unused.extend(unread::describe(objects));

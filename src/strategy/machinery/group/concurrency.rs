@@ -12,6 +12,7 @@ use crate::strategy::checks::pdb_checks;
 use crate::strategy::machinery::condition::count_unready_nodes;
 use crate::strategy::machinery::order::reboot_lock_poll_schedule;
 use crate::strategy::machinery::plan::*;
+use crate::strategy::machinery::surge::surge_limit;
 use crate::world::ids::{NodeId, ZoneId};
 use crate::world::messages::reported::WatchedState;
 
@@ -28,7 +29,8 @@ impl NodeGroupUpgrade {
                 most.saturating_sub(under_way + unready).min(self.pending_nodes.len())
             }
             Concurrency::Surge { surge, unavailable } => {
-                let most = (surge.of(self.initial_size) + unavailable.of(self.initial_size)).max(1);
+                let surge = surge.of(self.initial_size).min(surge_limit(stage, self.group, self.initial_size, turn));
+                let most = (surge + unavailable.of(self.initial_size)).max(1);
                 most.saturating_sub(under_way).min(self.pending_nodes.len())
             }
             Concurrency::Batches { size, .. } if under_way == 0 => {

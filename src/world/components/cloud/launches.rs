@@ -1,5 +1,5 @@
-//! Decides whether an instance launch succeeds (quota, subnets, zone capacity, injected failures), and when a failed
-//! launch is retried.
+//! Decides whether an instance launch succeeds (quota, subnets, hosts, zone capacity, injected failures), and when a
+//! failed launch is retried.
 //!
 //! Sources: Amazon EC2 Auto Scaling, "Troubleshoot: instance launch failure" (InsufficientInstanceCapacity,
 //! InstanceLimitExceeded) and "Availability Zone distribution" (another zone when one fails); Compute Engine, "Creating
@@ -138,12 +138,11 @@ impl Cloud {
         if is_refused && !ctx.spec.is_scaffolding(pool) {
             return Err(LaunchFailure::Quota);
         }
-        let holds_addresses =
-            |node: NodeId| self.instances[node].running || launches.stopping_instances.contains(&node);
-        let node_count =
-            |of| self.instances.entries().filter(|(id, it)| it.pool == Some(of) && holds_addresses(*id)).count();
-        if let Some(subnet) = ctx.store.layout().first_full_subnet(pool, |of| node_count(of) as u64) {
+        if let Some(subnet) = ctx.store.layout().first_full_subnet(pool, |of| self.instance_count(Some(of)).into()) {
             return Err(LaunchFailure::SubnetFull(subnet as u16));
+        }
+        if host_count(pool, ctx.spec).is_some_and(|hosts| self.instance_count(pool) >= hosts) {
+            return Err(LaunchFailure::NoHost);
         }
         if launches.launch_blockers.contains(&LaunchProblem::Group(pool)) {
             return Err(LaunchFailure::Failed);
@@ -170,10 +169,24 @@ impl Cloud {
         running.chain(stopping).filter(|instance| !exempt.contains(&instance.pool)).count()
     }
 
+    /// The number of a node group's instances, including those that are shutting down.
+    fn instance_count(&self, pool: Option<PoolId>) -> u32 {
+        let exists = |node: NodeId| self.instances[node].running || self.launches.stopping_instances.contains(&node);
+        self.instances.entries().filter(|(node, instance)| instance.pool == pool && exists(*node)).count() as u32
+    }
+
     /// The number of a node group's instances in a zone, including those that are shutting down.
     fn instances_in_zone(&self, pool: Option<PoolId>, zone: ZoneId) -> u32 {
         let here = |node: NodeId| self.instances[node].pool == pool && self.instances[node].zone == zone;
         let running = self.instances.entries().filter(|(node, machine)| machine.running && here(*node)).count();
         (running + self.launches.stopping_instances.iter().filter(|node| here(**node)).count()) as u32
+    }
+}
+
+/// The bare-metal hosts of a node group, in use or spare. `None` if they are not limited.
+fn host_count(pool: Option<PoolId>, spec: &Spec) -> Option<u32> {
+    match pool {
+        Some(pool) => Some(spec.pools[pool].spare_hosts? + spec.pools[pool].count),
+        None => Some(spec.control_plane.spare_hosts? + spec.control_plane.replicas),
     }
 }
