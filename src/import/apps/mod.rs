@@ -79,6 +79,8 @@ pub(crate) struct App<'a> {
     /// Whether the selector of a Service matches the workload's pods.
     pub(super) has_service: bool,
     pub(super) backends: network::shared::Backends,
+    /// Whether it is a DaemonSet that selects nodes by name, and is simulated on all because the input lacks those.
+    pub(super) names_unknown_nodes: bool,
     /// The port on which the workload is assumed to serve, because no Service selects it.
     pub(super) unexposed_port: Option<YamlRef<'a>>,
     /// The Namespace label that makes the controller of the workload's load balancer inject a readiness gate.
@@ -170,6 +172,7 @@ impl<'a> App<'a> {
             has_callers: false,
             has_service: false,
             backends: Default::default(),
+            names_unknown_nodes: false,
             unexposed_port: None,
             gate_label: None,
             local_policy: None,

@@ -53,6 +53,7 @@ pub(super) fn check(objects: &[Object<'_>], found: &ImportedObjects<'_, '_>, fil
     problems.extend(objects.iter().filter_map(|object| routes::check(object, &index)));
     problems.extend(objects.iter().filter_map(|object| webhooks::check(object, objects, apps, &index)));
     problems.extend(found.services.iter().filter_map(|service| balancers::check(service, apps, &found.zones)));
+    problems.extend(apps.iter().filter_map(starts::check_named_nodes));
     problems.extend(apps.iter().filter_map(addons::check));
     problems.extend(apps.iter().filter_map(proxies::check));
     problems.extend(images::check_addons(&templates));

@@ -4,6 +4,7 @@ use super::problem::Problem;
 use super::template::PodTemplate;
 use crate::base::Collect;
 use crate::config::selector::ZONE_LABEL;
+use crate::import::apps::App;
 use crate::import::objects::lookup::ObjectIndex;
 use crate::import::syntax::quantity::parse_mebibytes;
 use crate::import::syntax::tree::YamlRef;
@@ -51,6 +52,15 @@ pub(super) fn check(template: &PodTemplate<'_, '_>, index: &ObjectIndex<'_>) -> 
         ..Problem::of_pods(PreflightRule::PodStart, template, text, fix).about(topic)
     };
     problems.map(problem).collect_vec()
+}
+
+pub(super) fn check_named_nodes(app: &App<'_>) -> Option<Problem> {
+    if !app.names_unknown_nodes {
+        return None;
+    }
+    let text = "its pods are pinned to nodes by name, and their replacements get other names".to_owned();
+    let fix = "select the nodes by a label of their pool, or add the Node objects to the input";
+    Some(Problem { level: Level::Gap, ..Problem::of_pods(PreflightRule::NamedNodes, &PodTemplate::of(app), text, fix) })
 }
 
 fn needs_large_disk(container: YamlRef<'_>) -> bool {

@@ -163,9 +163,14 @@ rules! {
         source: "rollproof guide kubectl, \"Commands\"",
     }
     NoEligibleNode "no-eligible-node" Outage {
-        explanation: "The runbook's labels or taints leave the DaemonSet no node to run on.",
-        fix: "take the change back, or first adapt the DaemonSet's node selector and tolerations",
-        source: "rollproof guide kubectl, \"Commands\"",
+        explanation: "Too few nodes still match the DaemonSet's node selector, affinity and tolerations.",
+        fix: "select its nodes by a label that new nodes get too, and not by their names",
+        source: "rollproof guide import-reference, \"Scheduling constraints\"",
+        remaining_fix: |index, _| {
+            let fix = "first adapt the DaemonSet's node selector and tolerations to the nodes that the runbook leaves";
+            index.scenario.runbook().map(|_| fix)
+        },
+        keys: &["node_selector"],
     }
     ProbeRestarts "probe-restarts" Outage {
         explanation: "The liveness probe fails, so the kubelet restarts the containers of the new pods.",

@@ -4,9 +4,9 @@ use super::rule::Check::Preflight;
 use super::rule::rules;
 use crate::world::behaviour::preflight::PreflightRule::{
     AddonRollout, AddonVersion, BackendPort, BalancerZones, DataLoss, DroppedNodeLabel, EtcdVersion, KubeProxySkew,
-    NodeDataLoss, PendingRevision, PinnedNodeImage, PodSecurity, PodStart, ProxyController, RemovedApi, RemovedFeature,
-    RetiredNodeImage, RetiredPool, RetiredRegistry, SharedClaim, ShortSleep, SystemWebhook, ToolRequirements,
-    VolumeZone,
+    NamedNodes, NodeDataLoss, PendingRevision, PinnedNodeImage, PodSecurity, PodStart, ProxyController, RemovedApi,
+    RemovedFeature, RetiredNodeImage, RetiredPool, RetiredRegistry, SharedClaim, ShortSleep, SystemWebhook,
+    ToolRequirements, VolumeZone,
 };
 
 rules! {
@@ -76,6 +76,13 @@ rules! {
              the input; a warning for a disk, whose size is a guess",
         ),
         checks: &[("pod-start", Preflight(PodStart))],
+    }
+    NamedNodes "named-nodes" Outage {
+        explanation: "A DaemonSet that selects its nodes by name has no pods on the nodes that replace them.",
+        fix: "select the nodes by a label that their replacements get too",
+        source: "rollproof guide import-reference, \"Scheduling constraints\"",
+        level: Some("a gap, because the input lacks those nodes, and the upgrade may leave them alone"),
+        checks: &[("named-nodes", Preflight(NamedNodes))],
     }
     RetiredNodeImage "retired-node-image" Blocks {
         explanation: "The provider has no image of the nodes' operating system for the target version.",

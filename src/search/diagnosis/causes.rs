@@ -211,7 +211,7 @@ pub(super) fn unavailability_cause(
         Some(_) if spec.volume.is_some_and(|volume| volume.on_node) => RootCause::LocalVolume,
         Some(_) if evidence.is_over_quota => RootCause::OverQuota,
         Some(_) => RootCause::Unschedulable,
-        None if evidence.has_no_nodes => RootCause::NoEligibleNode,
+        None if evidence.lacks_nodes => RootCause::NoEligibleNode,
         None => RootCause::NeverReady,
     }
 }

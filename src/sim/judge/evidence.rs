@@ -68,14 +68,20 @@ pub(in crate::sim) fn collect_workload_problems(
         evidence.follows_api_failure = follows_api_failure(run, evidence);
         evidence.is_failed_job = is_failed_job(world, *app, run.statistics.apps[*app].completed);
         evidence.pending_reason = pod_pending_reason(world, *app).filter(|_| !evidence.is_failed_job);
-        let store = world.store();
-        evidence.has_no_nodes =
-            spec.apps[*app].is_daemon() && store.pods_of(*app).is_empty() && !store.layout().edited.is_empty();
+        evidence.lacks_nodes =
+            spec.apps[*app].is_daemon() && eligible_nodes(world, *app) <= run.statistics.apps[*app].healthy;
         evidence.is_over_quota = describe_exceeded_quota(world, *app).is_some();
         evidence.rejected_by = rejecting_backend(world, *app);
         evidence.revised = super::revised::state_at_harm(run, *app, evidence);
     }
     all
+}
+
+/// The number of Nodes that the workload selects and tolerates.
+fn eligible_nodes(world: &World, app: AppId) -> u32 {
+    let store = world.store();
+    let nodes = world.cloud().instances().entries().filter(|(node, _)| store.nodes().now(*node).exists);
+    nodes.filter(|(node, instance)| store.node_allows_workload(world.spec(), app, *node, instance.pool)).count() as u32
 }
 
 fn rejecting_backend(world: &World, app: AppId) -> Option<AppId> {

@@ -65,8 +65,8 @@ pub(crate) struct ObservedWorkloadProblems {
     pub(crate) scaled_to: Option<u32>,
     /// Whether the workload is a Job whose pod failures exceeded its backoff limit.
     pub(crate) is_failed_job: bool,
-    /// Whether the workload is a DaemonSet that ends without pods after a runbook has edited nodes.
-    pub(crate) has_no_nodes: bool,
+    /// Whether it is a DaemonSet that has a Ready pod on every node that it may still run on, if there is any.
+    pub(crate) lacks_nodes: bool,
     /// Why one of the workload's pods cannot be created or scheduled at the end of the run.
     pub(crate) pending_reason: Option<String>,
     /// Whether a ResourceQuota or LimitRange rejects a missing pod at the end of the run.

@@ -28,11 +28,12 @@ pub(crate) enum PreflightRule {
     NodeDataLoss,
     BalancerZones,
     ToolRequirements,
+    NamedNodes,
 }
 
 impl PreflightRule {
     /// Each rule with its id in the rule table, which also starts the ids of its findings.
-    pub(crate) const ALL: [(&'static str, PreflightRule); 25] = [
+    pub(crate) const ALL: [(&'static str, PreflightRule); 26] = [
         ("pod-security", Self::PodSecurity),
         ("removed-feature", Self::RemovedFeature),
         ("pending-revision", Self::PendingRevision),
@@ -58,6 +59,7 @@ impl PreflightRule {
         ("node-data-loss", Self::NodeDataLoss),
         ("balancer-zones", Self::BalancerZones),
         ("tool-requirements", Self::ToolRequirements),
+        ("named-nodes", Self::NamedNodes),
     ];
 
     pub(crate) const fn id(self) -> &'static str {
@@ -83,9 +85,11 @@ impl PreflightRule {
             Self::SharedClaim => Trigger::CopiesCluster,
             Self::EtcdVersion | Self::KubeProxySkew => Trigger::KeepsCluster,
             Self::NodeRequirements => Trigger::KeepsNodes,
-            Self::NodeDataLoss | Self::RetiredNodeImage | Self::PinnedNodeImage | Self::VolumeZone => {
-                Trigger::ReplacesNodes
-            }
+            Self::NodeDataLoss
+            | Self::RetiredNodeImage
+            | Self::PinnedNodeImage
+            | Self::VolumeZone
+            | Self::NamedNodes => Trigger::ReplacesNodes,
             Self::DroppedNodeLabel
             | Self::BackendPort
             | Self::BalancerZones

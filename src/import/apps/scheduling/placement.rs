@@ -131,8 +131,9 @@ fn import_node_selector(
             true => "its pods are pinned to nodes that are not in the input, so an evicted pod may stay Pending",
             false => "no node pool in the input matches the pods' node selector and tolerations",
         };
-        // A drain does not move a DaemonSet's pods, so their placement cannot block it.
+        // A drain does not move a DaemonSet's pods, so only the replacement of their nodes can harm them.
         if app.workload_kind == WorkloadKind::DaemonSet {
+            app.names_unknown_nodes = is_pinned_to_unknown;
             app.table.add_unsupported_field("nodeSelector, affinity, tolerations", problem, location);
         } else {
             let message = format!("{} is simulated as fitting any node: {problem}", app.object.display_name());
